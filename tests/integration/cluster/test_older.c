@@ -1,5 +1,5 @@
 /* Commands that a release has added, in a cluster with a node of an earlier release. That node has
- * a storaged that claims to be older. */
+ * a storaged that claims to be older. cluster_proposes() sends any command as one of this release. */
 #include "tests/unit/unit.h"
 
 #include "tests/integration/lib/cluster.h"
@@ -121,9 +121,8 @@ START_TEST(test_older_member_delays_new_commands)
     for (unsigned i = 0; i < 3; i++)
         CLUSTER_CHECK(&cluster, cluster_proposes(&cluster, i, COUNT_VERSIONS, "bad_request"));
     acquire_locks("early", false);
-    /* The others have samples of all nodes, but send none to this one (proto/nodes.h). */
-    CLUSTER_WAIT(&cluster, samples_count(1) == 3, CLUSTER_SETTLE_MS);
-    CLUSTER_WAIT(&cluster, samples_count(0) == 1, CLUSTER_SETTLE_MS);
+    for (unsigned i = 0; i < 3; i++)
+        CLUSTER_WAIT(&cluster, samples_count(i) == 3, CLUSTER_SETTLE_MS);
     write_keys();
     upgrade(older);
     CLUSTER_WAIT(&cluster, cluster_proposes(&cluster, 2, COUNT_VERSIONS, "ok"), CLUSTER_SETTLE_MS);
