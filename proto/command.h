@@ -33,7 +33,8 @@ enum command_operation {
     COMMAND_COUNT_VERSIONS = 14, /* has no members */
     COMMAND_GRANT_LEASE_AS = 15, /* has another format: lease.h */
     COMMAND_COMPACT = 16,
-    COMMAND_WITH_CLIENT = 17, /* contains another command: lock.h */
+    COMMAND_WITH_CLIENT = 17,    /* contains another command: lock.h */
+    COMMAND_WITH_KEY_CHECK = 18, /* contains another command: token.h */
 };
 
 /* The MESSAGES_VERSION (hello.h) that has added a command, if only PROPOSE_SINCE may contain it
@@ -42,6 +43,7 @@ enum command_operation {
 #define COMMAND_GRANT_LEASE_AS_SINCE 6u
 #define COMMAND_COMPACT_SINCE 6u
 #define COMMAND_WITH_CLIENT_SINCE 6u
+#define COMMAND_WITH_KEY_CHECK_SINCE 7u
 
 enum command_condition {
     COMMAND_ALWAYS = 0,

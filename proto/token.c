@@ -82,6 +82,10 @@ uint64_t with_token_take(const uint8_t **bytes, size_t *length)
     return command.number;
 }
 
+const struct format with_key_check_format = {
+    sizeof(struct with_key_check),
+    MEMBERS(TAG(COMMAND_WITH_KEY_CHECK), REST(with_key_check, command, 0))};
+
 /* ---- TOKENS ---- */
 
 const struct format tokens_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT64_MAX))};

@@ -9,6 +9,10 @@
  * rights. When the command is applied, the token must still exist; otherwise the status is
  * NO_TOKEN, and nothing is changed.
  *
+ * WITH_KEY_CHECK directly follows WITH_TOKEN, and contains a command that deletes a lease. The status
+ * is FORBIDDEN unless the token may write each key of the lease. A front end cannot check this,
+ * because another client can attach a key before the command is applied.
+ *
  * TOKENS: httpd asks its storaged for all tokens. storaged answers when its version is not that of
  * httpd, which is in the call; 0: none. */
 #pragma once
@@ -68,6 +72,12 @@ COMMAND_FORMAT(with_token, with_token)
 /* Returns the number, and changes *bytes and *length to those of the contained command. 0: the
  * command has no token. */
 uint64_t with_token_take(const uint8_t **bytes, size_t *length);
+
+struct with_key_check {
+    const uint8_t *command;
+    size_t command_bytes;
+};
+COMMAND_FORMAT(with_key_check, with_key_check)
 
 NUMBER_FORMAT(tokens)
 struct tokens_head {

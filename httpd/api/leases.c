@@ -60,6 +60,8 @@ static void answer_write(struct request *request, const struct result_record *re
 static const struct write_kind grant_kind = {.encode_command = encode_grant,
                                              .answer = answer_write};
 static const struct write_kind revoke_kind = {.encode_command = encode_revoke,
+                                              .encode_addition = access_encode_key_check,
+                                              .addition_is_check = true,
                                               .answer = answer_write};
 
 /* ---- renew and show ---- */
@@ -85,6 +87,11 @@ static void answer_lease(struct request *request, const struct lease_reply *repl
                          struct message_list *keys)
 {
     struct buffer body = {0};
+    struct problem problem;
+    if (access_check_lease_keys(request, TOKEN_READ | TOKEN_WRITE, *keys, &problem)) {
+        request_answer_problem(request, &problem);
+        return;
+    }
     buffer_printf(&body, "{\"id\":%llu,\"ttl_s\":%.11g,\"remaining_s\":%.11g,\"keys_count\":%u",
                   (unsigned long long)lease_of(request)->id, (double)reply->ttl_ms / 1000,
                   (double)reply->remaining_ms / 1000, reply->keys_count);
@@ -129,6 +136,8 @@ static struct key_lease *set_data(struct request *request, const struct write_ki
 {
     struct lease_data *data = memory_new_zeroed(1, sizeof(*data));
     data->write = (struct write){.kind = kind, .may_use_reserve = kind == &revoke_kind};
+    if (request->method == METHOD_DELETE)
+        data->write.since = access_key_check_since(request);
     data->answer = answer_lease;
     request_set_data(request, data, free);
     request->write = &data->write;

@@ -110,6 +110,8 @@ static void answer_released(struct request *request, const struct result_record 
 static const struct write_kind acquire_kind = {
     .encode_command = encode_command, .encode_addition = encode_client, .answer = answer_acquired};
 static const struct write_kind release_kind = {.encode_command = encode_command,
+                                               .encode_addition = access_encode_key_check,
+                                               .addition_is_check = true,
                                                .answer = answer_released};
 
 void locks_serve_acquire(struct request *request)
@@ -259,7 +261,8 @@ int locks_prepare(struct request *request, struct problem *problem)
     struct lock_data *data = memory_new_zeroed(1, sizeof(*data));
     bool is_release = request->method == METHOD_DELETE;
     data->base.write = (struct write){.kind = is_release ? &release_kind : &acquire_kind,
-                                      .may_use_reserve = is_release};
+                                      .may_use_reserve = is_release,
+                                      .since = is_release ? access_key_check_since(request) : 0};
     data->base.answer = answer_by_lease;
     request_set_data(request, data, free_data);
     request->write = &data->base.write;

@@ -8,6 +8,8 @@
 #include "httpd/http/origin.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
+#include "proto/command.h"
+#include "proto/lease.h"
 #include "proto/message.h"
 
 #include <gnutls/crypto.h>
@@ -472,16 +474,24 @@ static bool contains(const struct token_prefix *prefix, const struct scan_open *
            range->end[length - 1] == prefix->prefix[length - 1] + 1;
 }
 
-/* `range` is NULL for any key. */
-static bool is_allowed(const struct request *request, uint8_t right, const struct scan_open *range)
+/* `range` is NULL for any key. One of the rights is enough. */
+static bool is_allowed(const struct request *request, uint8_t rights, const struct scan_open *range)
 {
     const struct token *token = token_of(request);
     if (!request->token || request->token == TOKEN_ADMIN)
         return true;
     for (unsigned i = 0; token && i < token->prefixes_count; i++)
-        if (token->prefixes[i].right == right && (!range || contains(&token->prefixes[i], range)))
+        if ((token->prefixes[i].right & rights) && (!range || contains(&token->prefixes[i], range)))
             return true;
     return false;
+}
+
+/* Rights are given for prefixes, so this also applies to all keys that begin with the key. */
+static bool is_key_allowed(const struct request *request, uint8_t rights, struct bytes key)
+{
+    struct scan_open range = {
+        .start = key.bytes, .end = key.bytes, .start_bytes = key.length, .end_bytes = key.length};
+    return is_allowed(request, rights, &range);
 }
 
 static int refuse_keys(const struct request *request, uint8_t right, const char *which,
@@ -510,9 +520,7 @@ static void count(const struct request *request, uint8_t right, const uint8_t *k
 int access_check_key(const struct request *request, uint8_t right, const uint8_t *key,
                      size_t key_bytes, struct problem *problem)
 {
-    struct scan_open range = {
-        .start = key, .end = key, .start_bytes = key_bytes, .end_bytes = key_bytes};
-    if (!is_allowed(request, right, &range))
+    if (!is_key_allowed(request, right, (struct bytes){key, key_bytes}))
         return refuse_keys(request, right, (const char *)key, key_bytes, problem);
     count(request, right, key, key_bytes);
     if (right == TOKEN_WRITE)
@@ -544,6 +552,52 @@ int access_check_any(const struct request *request, uint8_t right, struct proble
     return is_allowed(request, right, NULL)
                ? 0
                : refuse_keys(request, right, "any key", strlen("any key"), problem);
+}
+
+int access_check_prefix(const struct request *request, uint8_t right, struct bytes prefix,
+                        struct problem *problem)
+{
+    return is_key_allowed(request, right, prefix)
+               ? 0
+               : refuse_keys(request, right, (const char *)prefix.bytes, prefix.length, problem);
+}
+
+int access_check_all(const struct request *request, uint8_t right, struct problem *problem)
+{
+    return access_check_prefix(request, right, (struct bytes){0}, problem);
+}
+
+int access_check_maintenance(const struct request *request, struct problem *problem)
+{
+    const struct token *token = token_of(request);
+    return token && (token->rights & TOKEN_CLUSTER)
+               ? 0
+               : access_check_all(request, TOKEN_WRITE, problem);
+}
+
+/* ---- the keys of leases ---- */
+
+int access_check_lease_keys(const struct request *request, uint8_t rights, struct message_list keys,
+                            struct problem *problem)
+{
+    static const char which[] = "a key of this lease";
+    struct lease_key key;
+    while (lease_ok_next(&keys, &key))
+        if (!is_key_allowed(request, rights, (struct bytes){key.key, key.key_bytes}))
+            return refuse_keys(request, TOKEN_READ, which, strlen(which), problem);
+    return 0;
+}
+
+uint16_t access_key_check_since(const struct request *request)
+{
+    return is_key_allowed(request, TOKEN_WRITE, (struct bytes){0}) ? 0
+                                                                   : COMMAND_WITH_KEY_CHECK_SINCE;
+}
+
+void access_encode_key_check(const struct request *request, struct buffer *into)
+{
+    (void)request;
+    with_key_check_encode(into, &(struct with_key_check){0});
 }
 
 /* ---- life ---- */

@@ -44,6 +44,20 @@ int access_check_key(const struct request *request, uint8_t right, const uint8_t
 int access_check_range(const struct request *request, uint8_t right, const struct scan_open *range,
                        struct problem *problem);
 int access_check_any(const struct request *request, uint8_t right, struct problem *problem);
+/* The same for all keys with a prefix, and for all keys, if the request does not read or write them
+ * itself: it is neither counted nor audited as such. */
+int access_check_prefix(const struct request *request, uint8_t right, struct bytes prefix,
+                        struct problem *problem);
+int access_check_all(const struct request *request, uint8_t right, struct problem *problem);
+/* Maintenance of the store needs the right `cluster`, or the right to write all keys. */
+int access_check_maintenance(const struct request *request, struct problem *problem);
+/* Whether the client has one of `rights` for each key in a LEASE_OK. `problem` names no key. */
+int access_check_lease_keys(const struct request *request, uint8_t rights, struct message_list keys,
+                            struct problem *problem);
+/* `since` and `encode_addition` (writes.h) of a write that deletes a lease. With them, storaged
+ * checks that the client may write each key of the lease. */
+uint16_t access_key_check_since(const struct request *request);
+void access_encode_key_check(const struct request *request, struct buffer *into);
 /* Whether the answer may contain any key. This does not refuse the request. False for nodes, which need
  * no keys. */
 bool access_may_read_all(const struct request *request);

@@ -106,7 +106,8 @@ static void write_answer(struct request *request, const struct result_record *re
                          const struct leader_hint *hint)
 {
     bool is_refused =
-        record->status == PROTO_STATUS_BAD_REQUEST || record->status == PROTO_STATUS_BUSY;
+        record->status == PROTO_STATUS_BAD_REQUEST ||
+        (record->status == PROTO_STATUS_BUSY && !request->write->kind->addition_is_check);
     if ((record->status == PROTO_STATUS_NO_SPACE && send_unstored(request)) ||
         (is_refused && send_without_addition(request)))
         return;

@@ -20,6 +20,8 @@ struct write_kind {
     /* Begins a command that contains the one above, and that not every release knows: `since` says it.
      * Until all members must know it, the write is sent without it. NULL: there is none. */
     void (*encode_addition)(const struct request *request, struct buffer *into);
+    /* The addition checks rights, so a busy leader is no reason to send the write without it. */
+    bool addition_is_check;
     /* The command was sent: frees what only encode_command needs. May be NULL. */
     void (*on_sent)(struct request *request);
     /* Answers with the result of storaged. */

@@ -1,5 +1,6 @@
 #include "httpd/etcd/alarm.h"
 
+#include "httpd/backend/access.h"
 #include "httpd/backend/confirm.h"
 #include "httpd/backend/question.h"
 #include "httpd/etcd/rpc/call.h"
@@ -132,7 +133,10 @@ void alarm_serve(struct request *request)
     const struct etcd_alarm_request *message = call->call.message;
     call->call.free = free_call;
     call->until_ms = loop_now_ms(request->httpd->loop) + SPACE_WAIT_MS;
-    if (message->action == ETCD_ALARM_ACTIVATE)
+    struct problem problem;
+    if (message->action != ETCD_ALARM_GET && access_check_maintenance(request, &problem))
+        call_fail(&call->call, &etcd_no_permission);
+    else if (message->action == ETCD_ALARM_ACTIVATE)
         call_fail(&call->call, &etcd_unsupported);
     else
         question_ask_for(request, (struct question_options){.type = PROTO_STORE_STATUS,

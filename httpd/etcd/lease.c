@@ -94,10 +94,12 @@ static void answer_revoke(struct request *request, const struct result_record *r
 void lease_serve_revoke(struct request *request)
 {
     static const struct write_kind kind = {.encode_command = encode_revoke,
+                                           .encode_addition = access_encode_key_check,
+                                           .addition_is_check = true,
                                            .answer = answer_revoke};
     struct call *call = call_begin(request, &etcd_lease_schema, sizeof(*call));
     if (call)
-        begin_write(call, &kind, true, 0);
+        begin_write(call, &kind, true, access_key_check_since(request));
 }
 
 /* ---- using a lease ---- */
@@ -146,18 +148,21 @@ static void on_shown(void *context, unsigned status, struct wire_reader *body)
 {
     struct request *request = context;
     struct call *call = request->data;
+    const struct etcd_lease_time_to_live_request *message = call->message;
+    struct problem problem;
     struct message_list keys;
     struct lease_reply reply;
     status = read_use(status, body, &reply, &keys);
     if (status == PROTO_STATUS_UNKNOWN)
         status = PROTO_STATUS_UNAVAILABLE; /* nothing was to be changed */
     if (status == PROTO_STATUS_NOT_FOUND || status == PROTO_STATUS_NO_LEASE) {
-        const struct etcd_lease_time_to_live_request *message = call->message;
         struct etcd_lease_time_to_live_response response = {
             .header = call_header(call, 0), .ID = message->ID, .TTL = -1};
         call_answer(call, &etcd_lease_time_to_live_response_schema, &response);
     } else if (status) {
         call_fail_status(call, status);
+    } else if (message->keys && access_check_lease_keys(request, TOKEN_READ, keys, &problem)) {
+        call_fail(call, &etcd_no_permission);
     } else {
         answer_time_to_live(call, &reply, &keys);
     }
@@ -219,7 +224,7 @@ void lease_serve_leases(struct request *request)
     if (!call)
         return;
     call->read.on_index = begin_leases;
-    if (access_check_any(request, TOKEN_READ, &problem))
+    if (access_check_all(request, TOKEN_READ, &problem))
         call_fail(call, &etcd_no_permission);
     else
         reads_add(request->httpd->reads, request);

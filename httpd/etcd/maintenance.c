@@ -1,6 +1,7 @@
 #include "httpd/etcd/maintenance.h"
 
 #include "common/wire.h"
+#include "httpd/backend/access.h"
 #include "httpd/backend/question.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/identity.h"
@@ -86,7 +87,12 @@ void maintenance_serve_status(struct request *request)
 void maintenance_serve_defragment(struct request *request)
 {
     struct call *call = call_begin(request, &etcd_empty_schema, sizeof(*call));
-    if (call)
+    struct problem problem;
+    if (!call)
+        return;
+    if (access_check_maintenance(request, &problem))
+        call_fail(call, &etcd_no_permission);
+    else
         call_answer_header(call, 0);
 }
 

@@ -202,6 +202,25 @@ int leases_check_token(struct store *store, uint64_t token, uint64_t id)
     return code ? code : check_token(store, token, &lease);
 }
 
+struct key_check {
+    struct store *store;
+    int code;
+};
+
+static void check_key(void *context, struct bytes key)
+{
+    struct key_check *check = context;
+    if (!check->code)
+        check->code = tokens_check_key(check->store, key);
+}
+
+static int check_keys(struct store *store, const struct lease_info *lease)
+{
+    struct key_check check = {.store = store};
+    int code = leases_walk_keys(store, lease->id, lease->keys_count, check_key, &check);
+    return code ? code : check.code;
+}
+
 uint16_t leases_revoke_status(int code)
 {
     return code == STORE_NOT_FOUND ? PROTO_STATUS_NO_LEASE : tokens_status(code);
@@ -213,6 +232,8 @@ int leases_revoke(struct store *store, const struct lease_revoke *revoke, uint64
     int code = lease_get(store, revoke->id, &lease);
     if (!code && !revoke->is_expired)
         code = check_token(store, store->token, &lease);
+    if (!code && store->checks_keys)
+        code = check_keys(store, &lease.info);
     if (!code)
         code =
             store_reserve_leaves(store, store_leaves_of_key(store, true) * lease.info.keys_count);

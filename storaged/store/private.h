@@ -38,6 +38,7 @@ struct store {
         has_owned_leases;    /* so that nothing is searched if there are none (tokens.h) */
     uint64_t tokens_index;   /* store_tokens_index */
     uint64_t token;          /* of the command that is being applied; 0: none */
+    bool checks_keys;        /* this command is in a WITH_KEY_CHECK (proto/token.h) */
     struct bytes client;     /* in a WITH_CLIENT that is being applied (proto/lock.h) */
     uint64_t admitted_token; /* this token exists; 0: unknown */
     bool is_expiring;        /* keys are being deleted because their lease has expired */

@@ -136,6 +136,10 @@ int tokens_admit(struct store *store, struct bytes *command, uint16_t *ret_statu
     uint64_t number = with_token_take(&command->bytes, &command->length);
     *ret_status = PROTO_STATUS_OK;
     store->token = number;
+    struct with_key_check with;
+    store->checks_keys = number && !with_key_check_decode(command->bytes, command->length, &with);
+    if (store->checks_keys)
+        *command = (struct bytes){with.command, with.command_bytes};
     if (number)
         return check_number(store, number, ret_status);
     if (store->has_tokens && !is_by_cluster(*command))
@@ -201,6 +205,15 @@ int tokens_check_lease(struct store *store, uint64_t number, uint64_t lease, str
     if (code)
         return code == STORE_NOT_FOUND ? STORE_FORBIDDEN : code;
     return covers(&token, &creator) ? 0 : STORE_FORBIDDEN;
+}
+
+int tokens_check_key(struct store *store, struct bytes key)
+{
+    struct token token;
+    if (store->token == TOKEN_ADMIN)
+        return 0;
+    int code = token_get(store, 'P', store->token, &token);
+    return code || may_write(&token, key.bytes, key.length) ? code : STORE_FORBIDDEN;
 }
 
 uint16_t tokens_status(int code)

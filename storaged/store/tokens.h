@@ -7,7 +7,8 @@
  *
  * A lease deletes its keys, so not everyone may use it: only tokens that may write everything that
  * the token of its creator could write. A lease without a record 'O' needs a token that may write all
- * keys, unless it belongs to a single key. */
+ * keys, unless it belongs to a single key. A token with more rights can attach other keys, so
+ * WITH_KEY_CHECK also checks each key before the lease is deleted. */
 #pragma once
 
 #include "proto/token.h"
@@ -35,5 +36,7 @@ int tokens_on_lease_deleted(struct store *store, uint64_t lease);
 /* Whether a client with this token may use the lease. `key` is that of a lease that belongs to a
  * single key, otherwise empty. STORE_FORBIDDEN or STORE_NO_TOKEN: no. */
 int tokens_check_lease(struct store *store, uint64_t number, uint64_t lease, struct bytes key);
+/* Whether the token of the command that is being applied may write the key. STORE_FORBIDDEN: no. */
+int tokens_check_key(struct store *store, struct bytes key);
 /* The PROTO_STATUS of a STORE_FORBIDDEN or STORE_NO_TOKEN, and otherwise PROTO_STATUS_OK. */
 uint16_t tokens_status(int code);

@@ -90,7 +90,7 @@ void kv_serve_compact(struct request *request)
         return;
     call->write =
         (struct write){.kind = &kind, .may_use_reserve = true, .since = COMMAND_COMPACT_SINCE};
-    if (access_check_any(request, TOKEN_WRITE, &problem))
+    if (access_check_all(request, TOKEN_WRITE, &problem))
         call_fail(call, &etcd_no_permission);
     else
         counted_add(request);

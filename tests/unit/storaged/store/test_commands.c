@@ -163,6 +163,13 @@ static void build_delete_again(struct buffer *into)
     command_encode(into, &command);
 }
 
+static void build_revoke_with_key_check(struct buffer *into)
+{
+    with_token_encode(into, &(struct with_token){.number = TOKEN_ADMIN});
+    with_key_check_encode(into, &(struct with_key_check){0});
+    lease_revoke_encode(into, &(struct lease_revoke){.id = CHOSEN_LEASE});
+}
+
 /* All in hexadecimal: the bytes of the command, its result in APPLIED, and the state hash after
  * it. */
 static const struct row {
@@ -231,6 +238,8 @@ static const struct row {
      "26c75b314b6df3ba62c048d58de33af7"},
     {build_acquire_with_client, "1103000000616e6e09012823000000000000040000006c6f636b",
      "0000006c00000000000001", "174af7326594aeff9418bce72a7feb40"},
+    {build_revoke_with_key_check, "0dffffffffffffffff1206004c00000000000000",
+     "0000000000000000000001", "128cedc96ed11f900a23fcb98d1e40c5"},
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 
@@ -312,6 +321,7 @@ static bool is_command(unsigned operation)
     case COMMAND_GRANT_LEASE_AS:
     case COMMAND_COMPACT:
     case COMMAND_WITH_CLIENT:
+    case COMMAND_WITH_KEY_CHECK:
         return true;
     }
     return false;

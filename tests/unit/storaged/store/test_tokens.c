@@ -175,6 +175,47 @@ START_TEST(test_tokens_protect_leases)
 }
 END_TEST
 
+static uint16_t revoke_checked(struct store *store, uint64_t token, uint64_t id)
+{
+    struct buffer bytes = {0};
+    with_key_check_encode(&bytes, &(struct with_key_check){0});
+    lease_revoke_encode(&bytes, &(struct lease_revoke){.id = id});
+    return apply_with(store, token, &bytes).status;
+}
+
+START_TEST(test_tokens_protect_each_key_of_a_lease)
+{
+    static const char *const foreign[] = {"a", "app", "z"};
+    enter_folder();
+    struct store *store = open_store();
+    uint64_t all = create(store, 0, "all", ""), app = create(store, all, "app", "app/");
+    uint64_t lease = grant(store, app), next = grant(store, app);
+    ck_assert_uint_eq(put_by(store, all, "b", next, 0), PROTO_STATUS_OK);
+    for (unsigned i = 1; i < LIMIT_LEASE_KEYS_MAX; i++) {
+        char key[16];
+        snprintf(key, sizeof(key), "app/%u", i);
+        ck_assert_uint_eq(put_by(store, app, key, lease, 0), PROTO_STATUS_OK);
+    }
+    for (unsigned i = 0; i < sizeof(foreign) / sizeof(*foreign); i++) {
+        ck_assert_uint_eq(put_by(store, all, foreign[i], lease, 0), PROTO_STATUS_OK);
+        struct store_status before = status_of(store);
+        ck_assert_uint_eq(revoke_checked(store, app, lease), PROTO_STATUS_FORBIDDEN);
+        struct store_status after = status_of(store);
+        ck_assert_mem_eq(after.state_hash, before.state_hash, 16);
+        ck_assert_uint_eq(put_by(store, all, foreign[i], 0, 0), PROTO_STATUS_OK);
+    }
+    ck_assert_uint_eq(revoke_checked(store, app, lease), PROTO_STATUS_OK);
+    ck_assert_uint_eq(revoke_checked(store, app, lease), PROTO_STATUS_NO_LEASE);
+    ck_assert_uint_eq(revoke_checked(store, 0, next), PROTO_STATUS_NO_TOKEN);
+    ck_assert_uint_eq(revoke_checked(store, app, next), PROTO_STATUS_FORBIDDEN);
+    /* The command of release 0.3 keeps its meaning. */
+    ck_assert_uint_eq(revoke_lease(store, app, next, false), PROTO_STATUS_OK);
+    ck_assert_uint_eq(status_of(store).keys, 3);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 /* The leader deletes expired leases and old results without a token. */
 START_TEST(test_tokens_are_not_needed_by_the_cluster)
 {
@@ -243,5 +284,5 @@ START_TEST(test_tokens_are_sent_when_they_change)
 END_TEST
 
 UNIT_MAIN("tokens", test_tokens_deleted_ones_change_nothing, test_tokens_survive_a_restart,
-          test_tokens_protect_leases, test_tokens_are_not_needed_by_the_cluster,
-          test_tokens_are_sent_when_they_change)
+          test_tokens_protect_leases, test_tokens_protect_each_key_of_a_lease,
+          test_tokens_are_not_needed_by_the_cluster, test_tokens_are_sent_when_they_change)
