@@ -132,7 +132,8 @@ static void complete(struct exchange *exchange)
         !reply_is_set(&request->answer))
         refuse(exchange, HTTP_BAD_REQUEST, "Content-Length is not the length of the body");
     request->server->new_requests++;
-    request_complete(request);
+    if (!exchange->is_discarded)
+        request_complete(request);
 }
 
 /* The client waits for this before it sends the body. */
@@ -149,6 +150,8 @@ void exchange_on_head(struct exchange *exchange, bool has_body)
     struct request *request = &exchange->request;
     begin_request(exchange, has_body);
     exchange->started_ms = http2_now_ms(http2_of(exchange));
+    if (exchange->is_discarded)
+        return; /* it was refused */
     if (!has_body) {
         complete(exchange);
     } else if (reply_is_set(&request->answer)) {
@@ -186,6 +189,8 @@ static void stop_body(const struct exchange *exchange)
 
 void exchange_add_body(struct exchange *exchange, struct bytes part)
 {
+    if (exchange->is_discarded)
+        return;
     exchange->not_allowed += part.length;
     exchange->body_bytes += part.length;
     if (!request_add_body(&exchange->request, part.bytes, part.length) && exchange->request.on_body)
@@ -197,6 +202,8 @@ void exchange_add_body(struct exchange *exchange, struct bytes part)
 void exchange_on_body(struct exchange *exchange, bool is_end)
 {
     struct request *request = &exchange->request;
+    if (exchange->is_discarded)
+        return;
     if (exchange->is_served) {
         request->has_whole_body = is_end;
         if (request->on_body)

@@ -443,6 +443,26 @@ START_TEST(test_http2_answers_that_nobody_reads_do_not_fill_the_memory)
 }
 END_TEST
 
+START_TEST(test_http2_refusals_stay_refusals_when_memory_is_short)
+{
+    enum { UNREAD = 8, REFUSED = 4 };
+    struct http2_call calls[UNREAD + REFUSED], *refused = calls + UNREAD;
+    begin(1);
+    for (unsigned i = 0; i < UNREAD; i++)
+        http2_call_begin(&calls[i], &client, "GET", "/test/big", NULL, NULL);
+    http2_call_begin(&refused[0], &client, "GET", "/test/hold?color=red", NULL, NULL);
+    http2_call_begin(&refused[1], &client, "GET", "/test/hold", NULL, "body");
+    http2_call_begin(&refused[2], &client, "PUT", "/kv/a", "origin: http://evil.example\n", "v");
+    http2_call_begin(&refused[3], &client, "GET", "/nowhere", NULL, NULL);
+    for (unsigned i = 0; i < REFUSED; i++)
+        HTTP2_WAIT_FOR(&client, refused[i].has_head || refused[i].has_ended);
+    ck_assert_uint_eq(held_count + fixture.calls, 0);
+    for (unsigned i = 0; i < UNREAD + REFUSED; i++)
+        http2_call_free(&calls[i]);
+    end();
+}
+END_TEST
+
 START_TEST(test_http2_client_that_receives_nothing_is_disconnected)
 {
     enum { COUNT = 6 }; /* more than sockets take */
@@ -590,5 +610,6 @@ UNIT_MAIN("http2", test_http2_answers_are_those_of_http_1_1, test_http2_trailers
           test_http2_server_confirms_a_part_of_a_request_of_http_1_1,
           test_http2_long_heads_are_refused,
           test_http2_answers_that_nobody_reads_do_not_fill_the_memory,
+          test_http2_refusals_stay_refusals_when_memory_is_short,
           test_http2_client_that_receives_nothing_is_disconnected,
           test_http2_body_that_does_not_arrive_is_408, test_http2_floods_end_the_connection)
