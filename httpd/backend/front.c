@@ -98,6 +98,7 @@ static int open_server(struct httpd *httpd, struct server *server, int listen_fd
     server->routes = httpd->routes;
     server->httpd = httpd;
     server->authorize = access_authorize;
+    server->is_still_authorized = access_is_still_valid;
     server->leave_question = question_leave;
     server->expire_question = question_expire;
     server->is_admin = server == &httpd->admin_server;

@@ -35,8 +35,6 @@ void reconnect_await(struct request *request)
 void reconnect_serve(struct httpd *httpd)
 {
     struct request *request;
-    while ((request = TAILQ_FIRST(&httpd->disconnected))) {
-        request_move(request, NULL);
-        request->route->serve(request);
-    }
+    while ((request = TAILQ_FIRST(&httpd->disconnected)))
+        request_serve_again(request);
 }

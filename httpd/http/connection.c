@@ -69,7 +69,7 @@ static void on_timer(void *context)
             loop_timer_set(loop, &connection->timer, connection->deadline_ms, on_timer, connection);
         return;
     }
-    if (!is_reading || reply_is_set(&connection->request.answer)) {
+    if (!is_reading || request_has_answer(&connection->request)) {
         connection_free(connection);
         return;
     }
@@ -82,6 +82,7 @@ static void complete(struct connection *connection)
 {
     connection->state = CONNECTION_SERVING;
     connection->deadline_ms = NO_DEADLINE;
+    connection->must_continue = false;
     connection->server->new_requests++;
     request_complete(&connection->request);
 }
@@ -133,7 +134,7 @@ static size_t use_head(struct connection *connection, const uint8_t *bytes, size
         return skipped;
     }
     request_begin(request, (const char *)bytes + skipped, head);
-    connection->must_linger = reply_is_set(&request->answer) && request->closes;
+    connection->must_linger = request->state == REQUEST_REFUSED && request->closes;
     if (connection->must_linger || !request_has_body(request)) {
         complete(connection);
     } else {
@@ -263,8 +264,9 @@ static enum step read_request(struct connection *connection)
         return connection->body_bytes ? STEP_ON : send_continue(connection);
     }
     if (!connection->is_readable)
-        return connection->ends_if_idle && !connection->request.has_begun && !had_input ? STEP_END
-                                                                                        : STEP_WAIT;
+        return connection->ends_if_idle && connection->request.state == REQUEST_IDLE && !had_input
+                   ? STEP_END
+                   : STEP_WAIT;
     enum step step = receive(connection);
     limit_reading(connection, had_input);
     return step;
@@ -322,12 +324,12 @@ static void begin_answer(struct connection *connection)
 
 static enum step serve(struct connection *connection)
 {
-    if (reply_is_set(&connection->request.answer)) {
+    if (request_has_answer(&connection->request)) {
         begin_answer(connection);
         return STEP_ON;
     }
     bool has_left = connection->has_ended && connection->request.waits_long;
-    return has_left || connection->request.is_dropped ? STEP_END : STEP_WAIT;
+    return has_left || connection->request.state == REQUEST_DROPPED ? STEP_END : STEP_WAIT;
 }
 
 static void drop_sent(struct connection *connection, size_t sent)

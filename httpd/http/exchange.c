@@ -65,7 +65,7 @@ void exchange_end(struct exchange *exchange)
     struct http2 *http2 = http2_of(exchange);
     struct connection *connection = http2->connection;
     struct request *request = &exchange->request;
-    if (request->has_begun)
+    if (request->state != REQUEST_IDLE)
         request_end(request);
     buffer_clear(&request->text, HTTPD_BODY_KEEP_BYTES_MAX); /* the head may be incomplete */
     http2->unsent_bytes -= exchange->unsent;
@@ -94,12 +94,11 @@ void exchange_end(struct exchange *exchange)
 void exchange_add_field(struct exchange *exchange, struct bytes name, struct bytes value)
 {
     struct buffer *text = &exchange->request.text;
-    if (text->length + name.length + value.length + 2 > HTTPD_HEADER_BYTES_MAX)
-        exchange->refusal = HTTP_FIELDS_TOO_LARGE;
-    else if (!head_is_valid_field(name, value))
-        exchange->refusal = HTTP_BAD_REQUEST;
-    if (exchange->refusal)
-        return;
+    bool fits = text->length + name.length + value.length + 2 <= HTTPD_HEADER_BYTES_MAX;
+    if (!fits || !head_is_valid_field(name, value)) {
+        exchange->refusal = fits ? HTTP_BAD_REQUEST : HTTP_FIELDS_TOO_LARGE;
+        return; /* the other fields say how the client wants to be told */
+    }
     uint8_t *at = buffer_reserve(text, name.length + value.length + 2);
     memcpy(at, name.bytes, name.length + 1);
     memcpy(at + name.length + 1, value.bytes, value.length + 1);
@@ -115,13 +114,14 @@ static void refuse(struct exchange *exchange, unsigned status, const char *detai
 
 static void begin_request(struct exchange *exchange, bool has_body)
 {
+    struct problem problem;
     if (exchange->refusal == HTTP_FIELDS_TOO_LARGE)
-        refuse(exchange, HTTP_FIELDS_TOO_LARGE,
-               "the request headers are larger than the limit of 16384 bytes");
+        problem_set(&problem, HTTP_FIELDS_TOO_LARGE,
+                    "the request headers are larger than the limit of %u bytes",
+                    HTTPD_HEADER_BYTES_MAX);
     else if (exchange->refusal)
-        refuse(exchange, HTTP_BAD_REQUEST, "invalid header field");
-    else
-        request_begin_2(&exchange->request, has_body);
+        problem_set(&problem, HTTP_BAD_REQUEST, "invalid header field");
+    request_begin_2(&exchange->request, has_body, exchange->refusal ? &problem : NULL);
 }
 
 static void complete(struct exchange *exchange)
@@ -129,11 +129,10 @@ static void complete(struct exchange *exchange)
     struct request *request = &exchange->request;
     const struct head *head = &request->head;
     if (head->has_length && head->content_length != exchange->body_bytes &&
-        !reply_is_set(&request->answer))
+        request->state == REQUEST_AUTHORIZED)
         refuse(exchange, HTTP_BAD_REQUEST, "Content-Length is not the length of the body");
     request->server->new_requests++;
-    if (!exchange->is_discarded)
-        request_complete(request);
+    request_complete(request);
 }
 
 /* The client waits for this before it sends the body. */
@@ -150,12 +149,10 @@ void exchange_on_head(struct exchange *exchange, bool has_body)
     struct request *request = &exchange->request;
     begin_request(exchange, has_body);
     exchange->started_ms = http2_now_ms(http2_of(exchange));
-    if (exchange->is_discarded)
-        return; /* it was refused */
     if (!has_body) {
         complete(exchange);
-    } else if (reply_is_set(&request->answer)) {
-        return; /* it was refused */
+    } else if (request->state != REQUEST_AUTHORIZED) {
+        return;
     } else if (request->route->is_stream) {
         exchange->is_served = true;
         request_serve(request);
@@ -189,8 +186,6 @@ static void stop_body(const struct exchange *exchange)
 
 void exchange_add_body(struct exchange *exchange, struct bytes part)
 {
-    if (exchange->is_discarded)
-        return;
     exchange->not_allowed += part.length;
     exchange->body_bytes += part.length;
     if (!request_add_body(&exchange->request, part.bytes, part.length) && exchange->request.on_body)
@@ -202,8 +197,6 @@ void exchange_add_body(struct exchange *exchange, struct bytes part)
 void exchange_on_body(struct exchange *exchange, bool is_end)
 {
     struct request *request = &exchange->request;
-    if (exchange->is_discarded)
-        return;
     if (exchange->is_served) {
         request->has_whole_body = is_end;
         if (request->on_body)
@@ -248,7 +241,7 @@ static void count_unsent(struct exchange *exchange)
 void exchange_wake(struct request *request)
 {
     struct exchange *exchange = (struct exchange *)(void *)request;
-    if (reply_is_set(&request->answer) && !exchange->is_answering && !exchange->unsent)
+    if (request_has_answer(request) && !exchange->is_answering && !exchange->unsent)
         count_unsent(exchange);
     add_to_ready(exchange);
 }
@@ -335,7 +328,7 @@ void exchange_continue(struct exchange *exchange)
     struct http2 *http2 = http2_of(exchange);
     if (exchange->is_discarded) {
         reset(exchange, NGHTTP2_ENHANCE_YOUR_CALM);
-    } else if (reply_is_set(&request->answer) && !exchange->is_answering) {
+    } else if (request_has_answer(request) && !exchange->is_answering) {
         exchange->sent_ms = http2_now_ms(http2);
         answer(exchange);
     }
@@ -365,8 +358,7 @@ void exchange_check(struct exchange *exchange)
     const struct request *request = &exchange->request;
     uint64_t now_ms = http2_now_ms(http2_of(exchange));
     uint64_t body_ms = HTTPD_BODY_MS_MAX + exchange->body_bytes * 1000 / HTTPD_BODY_BYTES_PER_S_MIN;
-    bool is_receiving = request->has_begun && !request->has_whole_body && !exchange->is_served &&
-                        !exchange->is_discarded && !reply_is_set(&request->answer);
+    bool is_receiving = request->state == REQUEST_AUTHORIZED && !request->has_whole_body;
     if (is_receiving && now_ms >= exchange->started_ms + body_ms)
         refuse(exchange, HTTP_REQUEST_TIMEOUT, "timed out while reading the request body");
     /* The client does not take the answer, or it has the answer and does not end the body. */

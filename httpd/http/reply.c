@@ -305,11 +305,6 @@ struct bytes reply_body(const struct reply *reply)
     return (struct bytes){bytes, reply->body_bytes};
 }
 
-bool reply_is_set(const struct reply *reply)
-{
-    return reply->text.length > 0;
-}
-
 void reply_free(struct reply *reply)
 {
     if (reply->stream) {

@@ -7,7 +7,6 @@
 
 #include <sys/uio.h>
 
-/* Empty (zeroed): there is no answer yet. */
 struct reply {
     struct buffer text;    /* space for the first lines, the header fields, and perhaps the body */
     size_t head_bytes;     /* of `text` before the body */
@@ -89,5 +88,4 @@ struct bytes reply_fields(const struct reply *reply);
 struct bytes reply_body(const struct reply *reply);
 /* The value of the Date field. */
 const char *reply_date(void);
-bool reply_is_set(const struct reply *reply);
 void reply_free(struct reply *reply);

@@ -9,6 +9,25 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* ---- the state ---- */
+
+#define FROM(state) (1u << REQUEST_##state)
+
+static void enter(struct request *request, enum request_state state)
+{
+    static const unsigned allowed[] = {
+        [REQUEST_IDLE] = ~FROM(IDLE),
+        [REQUEST_CHECKING] = FROM(IDLE),
+        [REQUEST_AUTHORIZED] = FROM(CHECKING) | FROM(SERVING),
+        [REQUEST_SERVING] = FROM(AUTHORIZED),
+        [REQUEST_REFUSED] = FROM(CHECKING) | FROM(AUTHORIZED),
+        [REQUEST_ANSWERED] = FROM(SERVING),
+        [REQUEST_DROPPED] = FROM(SERVING),
+    };
+    assert(allowed[state] & 1u << request->state);
+    request->state = state;
+}
+
 /* ---- waiting ---- */
 
 void request_expire(struct request *request)
@@ -83,7 +102,7 @@ static void count_answer(const struct request *request, unsigned status)
 
 void request_answer(struct request *request, unsigned status, struct reply answer)
 {
-    assert(!reply_is_set(&request->answer));
+    enter(request, request->state == REQUEST_SERVING ? REQUEST_ANSWERED : REQUEST_REFUSED);
     count_answer(request, status);
     request_stop_waiting(request);
     request->answer = answer;
@@ -107,7 +126,7 @@ bool request_drop(struct request *request)
     if (request->connection->http2)
         return false;
     request_stop_waiting(request);
-    request->is_dropped = true;
+    enter(request, REQUEST_DROPPED);
     request_wake(request);
     return true;
 }
@@ -115,18 +134,19 @@ bool request_drop(struct request *request)
 /* Forgets the request before. */
 static void reset(struct request *request)
 {
-    request->has_begun = true;
+    enter(request, REQUEST_CHECKING);
     request->closes = request->waits_long = request->has_whole_body = false;
     request->started_us = clock_monotonic_us();
-    request->is_dropped = false;
+    request->token = 0;
     request->route = NULL;
     request->method = 0;
     request->head = (struct head){0};
+    request->uri = (struct uri){.path = (const uint8_t *)""};
 }
 
 void request_refuse(struct request *request, const struct problem *problem)
 {
-    if (!request->has_begun)
+    if (request->state == REQUEST_IDLE)
         reset(request);
     request->closes = true;
     request_answer_problem(request, problem);
@@ -258,8 +278,10 @@ static void admit(struct request *request, int status, struct problem *problem)
         status = read_target(request, problem);
     if (!status)
         status = admit_body(request, problem);
-    if (!status)
+    if (!status) {
+        enter(request, REQUEST_AUTHORIZED);
         return;
+    }
     if (request_has_body(request) &&
         (!is_short(&request->head) || status == HTTP_CONTENT_TOO_LARGE))
         problem->close = true;
@@ -276,7 +298,7 @@ void request_begin(struct request *request, const char *head, size_t length)
     admit(request, status, &problem);
 }
 
-void request_begin_2(struct request *request, bool has_body)
+void request_begin_2(struct request *request, bool has_body, const struct problem *refusal)
 {
     struct problem problem;
     struct buffer *text = &request->text;
@@ -284,7 +306,10 @@ void request_begin_2(struct request *request, bool has_body)
     (void)buffer_reserve(text, text->length);
     int status =
         head_read_fields((char *)text->bytes, text->length, has_body, &request->head, &problem);
-    admit(request, status, &problem);
+    if (refusal)
+        request_refuse(request, refusal);
+    else
+        admit(request, status, &problem);
 }
 
 /* ---- the body ---- */
@@ -292,7 +317,7 @@ void request_begin_2(struct request *request, bool has_body)
 uint8_t *request_body_space(struct request *request, size_t bytes_left, size_t *ret_bytes)
 {
     struct buffer *body = &request->body;
-    if (reply_is_set(&request->answer) || body->length == request->body_start)
+    if (request->state != REQUEST_AUTHORIZED || body->length == request->body_start)
         return NULL;
     if (body->capacity == body->length)
         reserve_body(request, 1);
@@ -305,13 +330,12 @@ bool request_add_body(struct request *request, const uint8_t *bytes, size_t leng
 {
     struct problem problem;
     struct buffer *body = &request->body;
-    bool is_answered = reply_is_set(&request->answer);
-    if (is_answered && !request->on_body)
-        return true;
+    if (request->state != REQUEST_AUTHORIZED && !request->on_body)
+        return true; /* nobody reads it */
     int status = request->on_body ? 0 : check_body_size(request, length, &problem);
     if (!status)
         status = check_all_bodies(request, length, &problem);
-    if (status && !is_answered)
+    if (status && !request_has_answer(request))
         request_refuse(request, &problem);
     if (status)
         return false;
@@ -326,10 +350,38 @@ bool request_add_body(struct request *request, const uint8_t *bytes, size_t leng
     return true;
 }
 
+/* The client's token may have been deleted while the request was waiting. Another token does not
+ * replace it, because `prepare` has checked the rights of the first one. */
+static int authorize_again(struct request *request, struct problem *problem)
+{
+    uint64_t token = request->token;
+    if (request->server->is_still_authorized(request))
+        return 0;
+    int status = request->server->authorize(request, problem);
+    if (status || request->token == token)
+        return status;
+    return problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
+                       "the access tokens have changed; nothing was done");
+}
+
 void request_serve(struct request *request)
 {
-    if (!reply_is_set(&request->answer))
-        request->route->serve(request);
+    struct problem problem;
+    if (request->state != REQUEST_AUTHORIZED)
+        return;
+    if (authorize_again(request, &problem)) {
+        request_answer_problem(request, &problem);
+        return;
+    }
+    enter(request, REQUEST_SERVING);
+    request->route->serve(request);
+}
+
+void request_serve_again(struct request *request)
+{
+    request_stop_waiting(request);
+    enter(request, REQUEST_AUTHORIZED);
+    request_serve(request);
 }
 
 void request_complete(struct request *request)
@@ -394,12 +446,12 @@ void request_end(struct request *request)
     request->write = NULL;
     request_drop_body(request);
     buffer_clear(&request->text, HTTPD_BODY_KEEP_BYTES_MAX);
-    request->has_begun = false;
+    enter(request, REQUEST_IDLE);
 }
 
 void request_free(struct request *request)
 {
-    if (request->has_begun)
+    if (request->state != REQUEST_IDLE)
         request_end(request);
     buffer_free(&request->body);
     buffer_free(&request->text);

@@ -1,8 +1,11 @@
-/* One request, from its head to its answer.
+/* One request, from its head to its answer. It has one state, for HTTP/1.1 and HTTP/2:
  *
- *   request_begin --+--> request_add_body ... --> request_complete --> (the route) --> request_answer
- *                   |                                  |
- *                   +--> refused: the body is ignored -+--> the answer is already there
+ *   IDLE --> CHECKING --> AUTHORIZED --request_serve--> SERVING --+--> ANSWERED
+ *               |           |     ^                        |      +--> DROPPED
+ *               +-> REFUSED <+    +--request_serve_again---+
+ *
+ * Invariant 13: only request_serve calls the handler of a route, and only in the state AUTHORIZED.
+ * request_end returns from every state to IDLE.
  *
  * The struct belongs to its connection and is used again for the next request there. With HTTP/2, a
  * connection has one for each request in progress. There, a route with `is_stream` is served after
@@ -26,7 +29,7 @@
 struct request_credentials {
     uint64_t generation, token;
     unsigned index; /* in the list of tokens of this generation */
-    size_t length; /* 0: they are not in a header field */
+    size_t length;  /* 0: they are not in a header field */
     char text[HTTPD_CREDENTIALS_BYTES_MAX];
     char certificate[LIMIT_NODE_ID_BYTES_MAX + 1]; /* the common name of the client's, or "" */
 };
@@ -42,13 +45,22 @@ struct write;
 
 typedef void request_fn(struct request *request);
 
+enum request_state {
+    REQUEST_IDLE,       /* there is no request */
+    REQUEST_CHECKING,   /* its head is being checked */
+    REQUEST_AUTHORIZED, /* it has passed all checks, and waits for its body or for memory */
+    REQUEST_SERVING,    /* the handler has it */
+    REQUEST_REFUSED,    /* it has an answer, and no handler will see it */
+    REQUEST_ANSWERED,
+    REQUEST_DROPPED, /* the connection ends without an answer (request_drop) */
+};
+
 struct request {
     struct connection *connection;
     struct server *server;
     struct httpd *httpd; /* for the functions of the route; not used in this folder */
-    bool has_begun;      /* there is a request */
+    enum request_state state;
     bool closes;         /* the connection ends after the answer */
-    bool is_dropped;     /* it ends without one (request_drop) */
     uint64_t started_us; /* clock_monotonic_us() */
 
     struct buffer
@@ -105,13 +117,19 @@ struct request {
 
 TAILQ_HEAD(request_list, request);
 
+static inline bool request_has_answer(const struct request *request)
+{
+    return request->state == REQUEST_REFUSED || request->state == REQUEST_ANSWERED;
+}
+
 /* ---- called by the connection ---- */
 
 /* `head` is a complete head, which is copied. If the request is refused, it has its answer
  * afterwards. */
 void request_begin(struct request *request, const char *head, size_t length);
-/* The same with HTTP/2, after the fields were added to `text` (head_read_fields). */
-void request_begin_2(struct request *request, bool has_body);
+/* The same with HTTP/2, after the fields were added to `text` (head_read_fields). `refusal`: why some
+ * were left out, or NULL. */
+void request_begin_2(struct request *request, bool has_body, const struct problem *refusal);
 /* Whether a body follows that must be read before the answer is sent. */
 bool request_has_body(const struct request *request);
 /* Space in which the next bytes of the body can be received, or NULL. */
@@ -120,7 +138,8 @@ uint8_t *request_body_space(struct request *request, size_t bytes_left, size_t *
  * HTTP/2, only the request must end, also if it is already being answered. */
 bool request_add_body(struct request *request, const uint8_t *bytes, size_t length);
 void request_complete(struct request *request);
-/* Serves a route with `is_stream` before the body is complete. */
+/* Passes an authorized request to its handler, and ignores any other. request_complete calls it; for a
+ * route with `is_stream`, the connection does so before the body is complete. */
 void request_serve(struct request *request);
 /* Answers a request that was not received completely, perhaps not even its head. The connection ends
  * after the answer. */
@@ -136,6 +155,8 @@ bool request_is_encrypted(const struct request *request);
 /* Whether the client has shut down its side of the connection or closed it. */
 bool request_is_disconnected(const struct request *request);
 
+/* The handler has done nothing, and begins again. */
+void request_serve_again(struct request *request);
 /* Continues at the end of the turn, because there is an answer, or more of it. */
 void request_wake(struct request *request);
 /* Removes the first bytes of the body. */

@@ -58,6 +58,8 @@ struct server {
     /* Finds out who the client is and whether it may use the route. Returns 0, or the status in
      * `problem`. */
     int (*authorize)(struct request *request, struct problem *problem);
+    /* false: `authorize` must be asked again. */
+    bool (*is_still_authorized)(const struct request *request);
     /* Answers a request with an error; NULL: as reply_problem. */
     void (*answer_problem)(struct request *request, const struct problem *problem);
     /* For request.question: the request has ended; the question must end now. */

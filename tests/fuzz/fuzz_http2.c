@@ -93,6 +93,12 @@ static int allow(struct request *request, struct problem *problem)
     return 0;
 }
 
+static bool always(const struct request *request)
+{
+    (void)request;
+    return true;
+}
+
 /* ---- the server ---- */
 
 static void at_turn_end(void *context)
@@ -112,6 +118,7 @@ static void open_server(void)
     server.config = &config;
     server.routes = routes;
     server.authorize = allow;
+    server.is_still_authorized = always;
     server.http2 = &http2_functions;
     REQUIRE(!server_open(&server, fd, &error));
     loop_at_turn_end(server.loop, at_turn_end, NULL);
@@ -158,7 +165,7 @@ static void send_frame(struct script *script, uint8_t type)
 static void answer_held(struct request *request)
 {
     struct buffer empty = {0};
-    if (request && !reply_is_set(&request->answer))
+    if (request && !request_has_answer(request))
         request_answer(request, HTTP_OK, reply_grpc(&empty));
 }
 

@@ -108,6 +108,55 @@ START_TEST(test_request_body_over_the_limit_of_all_is_503)
 }
 END_TEST
 
-UNIT_MAIN("request", test_request_counts_a_body_as_it_arrives,
+static void receive_until(int fd, char text[4096], const char *end)
+{
+    uint64_t until_ms = clock_monotonic_ms() + WAIT_MS_MAX;
+    memset(text, 0, 4096);
+    while (!strstr(text, end)) {
+        ck_assert_msg(clock_monotonic_ms() < until_ms, "%s", text);
+        loop_turn(fixture.httpd.loop, 1);
+        (void)recv(fd, text + strlen(text), 4095 - strlen(text), MSG_DONTWAIT);
+    }
+}
+
+START_TEST(test_request_is_refused_if_its_right_ends_before_its_body)
+{
+    char text[4096];
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    int fd = fixture_begin(&fixture, "POST /remove HTTP/1.1\r\nHost: localhost\r\n"
+                                     "Content-Length: 11\r\n\r\n{\"ID\":\"n2\"");
+    wait_for_bodies_bytes(10);
+    fixture_set_tokens(&fixture, &(struct token){.id = "admin", .number = 1}, 1);
+    ck_assert_int_eq(send(fd, "}", 1, MSG_NOSIGNAL), 1);
+    receive_until(fd, text, "\r\n\r\n");
+    ck_assert_msg(strstr(text, " 401 "), "%s", text);
+    ck_assert_uint_eq(fixture.calls, 0);
+    close(fd);
+    fixture_close(&fixture);
+}
+END_TEST
+
+START_TEST(test_request_that_is_complete_gets_no_100_continue)
+{
+    static const char next[] = "GET /nowhere HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    char text[4096];
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.result = &(struct command_result){.revision = 7};
+    int fd =
+        fixture_begin(&fixture, "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\n"
+                                "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n");
+    receive_until(fd, text, "OK\n");
+    ck_assert_ptr_null(strstr(text, "Continue"));
+    ck_assert_int_gt(send(fd, next, sizeof(next) - 1, MSG_NOSIGNAL), 0);
+    receive_until(fd, text, " 404 ");
+    ck_assert_ptr_null(strstr(text, "Continue"));
+    close(fd);
+    fixture_close(&fixture);
+}
+END_TEST
+
+UNIT_MAIN("request", test_request_is_refused_if_its_right_ends_before_its_body,
+          test_request_that_is_complete_gets_no_100_continue,
+          test_request_counts_a_body_as_it_arrives,
           test_request_that_is_refused_does_not_end_its_connection,
           test_request_body_over_the_limit_of_all_is_503)
