@@ -4,13 +4,14 @@
 #include "httpd/backend/changes.h"
 #include "httpd/backend/front.h"
 #include "httpd/backend/reads.h"
+#include "httpd/etcd/health.h"
 #include "httpd/etcd/routes.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/counted.h"
+#include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/fetch.h"
 #include "httpd/etcd/rpc/identity.h"
-#include "httpd/etcd/watch.h"
 #include "httpd/http/http2.h"
 #include "proto/message.h"
 #include "proto/read.h"
@@ -19,7 +20,16 @@
 static void check_streams(struct httpd *httpd)
 {
     (void)identity_header(httpd, 0);
-    watch_check_streams(httpd);
+    duplex_check_all(httpd);
+    call_check_waiting(httpd);
+}
+
+/* Calls may begin to wait after the drain has begun. */
+static void at_turn_end(struct httpd *httpd)
+{
+    health_at_turn_end(httpd);
+    if (httpd->server.is_draining)
+        call_check_waiting(httpd);
 }
 
 int etcd_start(struct httpd *httpd, int listen_fd, int admin_fd, struct error *error)
@@ -35,13 +45,15 @@ int etcd_start(struct httpd *httpd, int listen_fd, int admin_fd, struct error *e
     httpd->answer_status = etcd_answer_status;
     httpd->server.answer_problem = etcd_answer_problem;
     httpd->check_streams = check_streams;
+    httpd->at_turn_end = at_turn_end;
     httpd->always_forwards = true;
     httpd->has_etcd_tokens = true;
     httpd->etcd = &etcd;
     etcd.identity = identity_new(httpd);
     etcd.fetches = fetches_new(httpd);
     etcd.counted = counted_new(httpd);
-    TAILQ_INIT(&etcd.watch_streams);
+    TAILQ_INIT(&etcd.calls);
+    TAILQ_INIT(&etcd.streams);
     return front_open(httpd, listen_fd, admin_fd, error);
 }
 

@@ -3,6 +3,7 @@
 #include "httpd/etcd/alarm.h"
 #include "httpd/etcd/auth.h"
 #include "httpd/etcd/cluster.h"
+#include "httpd/etcd/health.h"
 #include "httpd/etcd/kv/kv.h"
 #include "httpd/etcd/kv/range.h"
 #include "httpd/etcd/kv/txn.h"
@@ -77,6 +78,9 @@ const struct route etcd_routes[] = {
          false),
     CALL("/v3electionpb.Election/Observe", "election/observe", ACCESS_KEYS, election_serve_observe,
          true),
+
+    CALL("/grpc.health.v1.Health/Check", NULL, ACCESS_EVERYONE, health_serve_check, false),
+    CALL("/grpc.health.v1.Health/Watch", NULL, ACCESS_EVERYONE, health_serve_watch, true),
 
     /* Further paths in JSON. */
     CALL("/v3/kv/lease/revoke", "kv/lease/revoke", ACCESS_KEYS, lease_serve_revoke, false),

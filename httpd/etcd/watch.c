@@ -5,7 +5,6 @@
 #include "httpd/backend/question.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/duplex.h"
-#include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/etcd/rpc/keys.h"
 #include "httpd/http/share.h"
@@ -39,8 +38,7 @@ struct etcd_watch {
 TAILQ_HEAD(etcd_watch_list, etcd_watch);
 
 struct watch_stream {
-    struct duplex duplex; /* first */
-    TAILQ_ENTRY(watch_stream) link;
+    struct duplex duplex;           /* first */
     struct etcd_watch_list watches; /* those that are not created yet are the last ones */
     struct etcd_watch_list news;
     int64_t next_id;
@@ -487,7 +485,6 @@ static void free_stream(struct duplex *duplex)
     loop_timer_cancel(loop, &stream->timer);
     loop_timer_cancel(loop, &stream->revision_timer);
     loop_timer_cancel(loop, &stream->notify_timer);
-    TAILQ_REMOVE(&duplex->httpd->etcd->watch_streams, stream, link);
 }
 
 void watch_serve(struct request *request)
@@ -501,16 +498,6 @@ void watch_serve(struct request *request)
         (struct watch_stream *)duplex_new(request, &kind, sizeof(*stream));
     TAILQ_INIT(&stream->watches);
     TAILQ_INIT(&stream->news);
-    TAILQ_INSERT_TAIL(&request->httpd->etcd->watch_streams, stream, link);
     on_notify(stream);
     duplex_answer(&stream->duplex);
-}
-
-void watch_check_streams(struct httpd *httpd)
-{
-    struct watch_stream *stream;
-    TAILQ_FOREACH(stream, &httpd->etcd->watch_streams, link)
-    {
-        duplex_wake(&stream->duplex);
-    }
 }

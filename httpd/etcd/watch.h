@@ -9,5 +9,3 @@
 #include "httpd/http/request.h"
 
 void watch_serve(struct request *request);
-/* Tokens have changed, or the process ends (httpd.check_streams). */
-void watch_check_streams(struct httpd *httpd);

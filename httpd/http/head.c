@@ -63,6 +63,7 @@ static const struct known_field known_fields_2[] = {
     {NAME("content-type"), KEPT_IN(head.content_type)},
     {NAME("token"), FIRST_IN(head.token)},
     {NAME("grpc-timeout"), KEPT_IN(head.timeout)},
+    {NAME("grpc-encoding"), FIRST_IN(head.message_encoding)},
     {NAME("hasleader"), FIRST_IN(has_leader)},
     {NAME("connection"), FORBIDDEN},
     {NAME("proxy-connection"), FORBIDDEN},
@@ -398,6 +399,11 @@ int head_parse(char *text, size_t length, struct head *ret_head, struct problem 
 
 /* ---- HTTP/2 ---- */
 
+bool head_is_grpc(const struct head *head)
+{
+    return head->content_type && !strncmp(head->content_type, "application/grpc", 16);
+}
+
 bool head_is_valid_field(struct bytes name, struct bytes value)
 {
     const char *text = (const char *)name.bytes;
@@ -422,11 +428,11 @@ static int read_fields_2(struct parser *parser)
         has_others = !is_pseudo;
         if (!known)
             known = find_known(known_fields, FIELDS_COUNT, name, name_bytes);
-        if (count == HTTPD_FIELDS_MAX)
-            return refuse_many(parser);
         int status = known ? keep(parser, known, value) : 0;
         if (status)
             return status;
+        if (count == HTTPD_FIELDS_MAX)
+            return refuse_many(parser);
     }
     return 0;
 }
@@ -449,13 +455,25 @@ static int check_first_line(struct parser *parser)
 static int check_authority(struct parser *parser)
 {
     struct head *head = &parser->head;
-    if (head->content_type && !strncmp(head->content_type, "application/grpc", 16)) {
+    if (head_is_grpc(head)) {
         head->host = NULL;
         return 0;
     }
     if (!head->host)
         head->host = parser->authority;
     return check_host(parser, parser->authority);
+}
+
+/* It may follow the field for which the head was refused. */
+static const char *find_content_type(const struct parser *parser)
+{
+    const char *type = parser->head.content_type;
+    for (const char *name = parser->at; !type && name < parser->end;) {
+        const char *value = name + strlen(name) + 1;
+        type = !strcmp(name, "content-type") ? value : NULL;
+        name = value + strlen(value) + 1;
+    }
+    return type;
 }
 
 int head_read_fields(char *text, size_t length, bool has_body, struct head *ret_head,
@@ -469,7 +487,7 @@ int head_read_fields(char *text, size_t length, bool has_body, struct head *ret_
         status = check_authority(&parser);
     if (!status)
         status = check_framing(&parser);
-    ret_head->content_type = parser.head.content_type;
+    ret_head->content_type = find_content_type(&parser);
     if (status)
         return status;
     parser.head.is_chunked = has_body && !parser.head.has_length;

@@ -40,9 +40,10 @@ struct head {
 
     /* Only with HTTP/2, for gRPC. */
     const char *content_type;
-    const char *token;   /* metadata of etcd's clients: the access token */
-    const char *timeout; /* grpc-timeout */
-    bool has_leader;     /* metadata of etcd's clients: the request ends when there is no leader */
+    const char *token;            /* metadata of etcd's clients: the access token */
+    const char *timeout;          /* grpc-timeout */
+    const char *message_encoding; /* grpc-encoding */
+    bool has_leader; /* metadata of etcd's clients: the request ends when there is no leader */
 };
 
 /* The length of the head at the beginning of `bytes`, with the empty line at its end, whatever ends
@@ -55,6 +56,7 @@ size_t head_find_end(const char *bytes, size_t length);
 int head_parse(char *text, size_t length, struct head *ret_head, struct problem *problem);
 
 /* With HTTP/2 (RFC 9113, section 8): */
+bool head_is_grpc(const struct head *head);
 bool head_is_valid_field(struct bytes name, struct bytes value);
 /* `text` consists of the names and values of valid fields, each with a NUL. `has_body`: the stream
  * continues after them. If it fails, `ret_head` has the content type, by which errors are answered. */

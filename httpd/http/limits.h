@@ -129,6 +129,9 @@
 #define HTTPD_TXN_BYTES_MAX LIMIT_VALUE_BYTES_CAP
 /* A message of etcd. In JSON, values are a third longer. Larger: "request is too large". */
 #define ETCD_BODY_BYTES_MAX (LIMIT_VALUE_BYTES_CAP + LIMIT_VALUE_BYTES_CAP / 2)
+/* A message that a client sends on a stream has at most two keys. Larger: the stream ends with
+ * RESOURCE_EXHAUSTED. */
+#define ETCD_STREAM_MESSAGE_BYTES_MAX (64u << 10)
 /* The JSON of /join, /remove and /transfer: an id and an address. Larger: 413. */
 #define HTTPD_JSON_BYTES_MAX 4096u
 /* The JSON of a new token: 64 prefixes. Larger: 413. */

@@ -68,5 +68,7 @@ static const struct etcd_schema {
     {"ResignResponse", &etcd_header_response_schema},
     {"ProclaimRequest", &etcd_proclaim_request_schema},
     {"ProclaimResponse", &etcd_header_response_schema},
+    {"HealthCheckRequest", &etcd_health_request_schema},
+    {"HealthCheckResponse", &etcd_health_response_schema},
 };
 #define ETCD_SCHEMAS_COUNT (sizeof(etcd_schemas) / sizeof(*etcd_schemas))

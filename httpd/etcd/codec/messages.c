@@ -249,3 +249,12 @@ SCHEMA(resign_request, MESSAGE(resign_request, 1, leader, leader_key));
 
 SCHEMA(proclaim_request, MESSAGE(proclaim_request, 1, leader, leader_key),
        FIELD(proclaim_request, 2, value));
+
+/* ---- grpc.health.v1 ---- */
+
+static const char *const serving_statuses[] = {"UNKNOWN", "SERVING", "NOT_SERVING",
+                                               "SERVICE_UNKNOWN", NULL};
+
+SCHEMA(health_request, TEXT(health_request, 1, service));
+
+SCHEMA(health_response, ENUM(health_response, 1, status, serving_statuses));

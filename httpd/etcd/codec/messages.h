@@ -440,3 +440,22 @@ struct etcd_proclaim_request {
     struct bytes value;
 };
 extern const struct schema etcd_proclaim_request_schema;
+
+/* ---- grpc.health.v1 ---- */
+
+struct etcd_health_request {
+    struct bytes service;
+};
+extern const struct schema etcd_health_request_schema;
+
+enum etcd_serving_status {
+    ETCD_HEALTH_UNKNOWN,
+    ETCD_HEALTH_SERVING,
+    ETCD_HEALTH_NOT_SERVING,
+    ETCD_HEALTH_SERVICE_UNKNOWN,
+};
+
+struct etcd_health_response {
+    enum etcd_serving_status status;
+};
+extern const struct schema etcd_health_response_schema;

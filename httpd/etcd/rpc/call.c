@@ -1,8 +1,11 @@
 #include "httpd/etcd/rpc/call.h"
 
+#include "common/clock.h"
 #include "common/text.h"
 #include "httpd/backend/access.h"
 #include "httpd/backend/reconnect.h"
+#include "httpd/etcd/rpc/deadline.h"
+#include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/http/reply.h"
@@ -15,21 +18,27 @@
 #include <string.h>
 
 /* The paths of gRPC begin with the name of a service, for example "/etcdserverpb.KV/Range", and those of
- * JSON with a version, for example "/v3/kv/range". */
+ * JSON with a version, for example "/v3/kv/range". A request that was refused before it had a
+ * route may have no path. */
 enum encoding call_encoding(const struct request *request)
 {
     const struct uri *uri = &request->uri;
+    if (!request->route)
+        return head_is_grpc(&request->head) ? ENCODING_PROTOBUF : ENCODING_JSON;
     return memchr(uri->path, '.', uri->path_bytes) ? ENCODING_PROTOBUF : ENCODING_JSON;
+}
+
+bool call_has_access(const struct request *request)
+{
+    return request->route->access == ACCESS_EVERYONE || access_is_still_valid(request);
 }
 
 /* ---- errors ---- */
 
-static void answer_grpc(struct request *request, struct buffer *messages, enum etcd_code code,
-                        const char *text)
+static void answer_grpc(struct request *request, struct buffer *messages,
+                        const struct etcd_error *error)
 {
-    buffer_printf(&request->trailers, "grpc-status: %d\r\n", (int)code);
-    if (code)
-        buffer_printf(&request->trailers, "grpc-message: %s\r\n", text);
+    etcd_append_status(&request->trailers, error);
     request_answer(request, HTTP_OK, reply_grpc(messages));
 }
 
@@ -46,19 +55,19 @@ static void answer_json_error(struct request *request, unsigned http_status, enu
     request_answer(request, http_status, reply_json(&body));
 }
 
-static void answer_error(struct request *request, unsigned http_status, enum etcd_code code,
-                         const char *text)
+static void answer_error(struct request *request, unsigned http_status,
+                         const struct etcd_error *error)
 {
     struct buffer nothing = {0};
     if (call_encoding(request) == ENCODING_PROTOBUF)
-        answer_grpc(request, &nothing, code, text);
+        answer_grpc(request, &nothing, error);
     else
-        answer_json_error(request, http_status, code, text);
+        answer_json_error(request, http_status, error->code, error->text);
 }
 
 void etcd_answer_error(struct request *request, const struct etcd_error *error)
 {
-    answer_error(request, etcd_code_to_http(error->code), error->code, error->text);
+    answer_error(request, etcd_code_to_http(error->code), error);
 }
 
 /* UNAVAILABLE means that nothing was done. While a daemon of this node is restarted, the request waits.
@@ -103,8 +112,9 @@ void etcd_answer_problem(struct request *request, const struct problem *problem)
     if (error)
         etcd_answer_error(request, error);
     else
-        answer_error(request, problem->status, etcd_code_of_http(problem->status),
-                     is_unknown ? etcd_unsupported.text : problem->detail);
+        answer_error(request, problem->status,
+                     &(struct etcd_error){etcd_code_of_http(problem->status),
+                                          is_unknown ? etcd_unsupported.text : problem->detail});
 }
 
 /* ---- begin ---- */
@@ -122,45 +132,68 @@ static void free_call(void *data)
 {
     struct call *call = data;
     free_method(call);
+    loop_timer_cancel(call->request->server->loop, &call->deadline);
+    TAILQ_REMOVE(&call->request->httpd->etcd->calls, call, link);
     arena_free(&call->arena);
     buffer_free(&call->body);
     free(call);
 }
 
-static void refuse(struct request *request, int code, const struct error *error)
+static bool is_open(const struct call *call)
 {
-    if (code == -EMSGSIZE)
-        etcd_answer_error(request, &etcd_too_large);
-    else
-        answer_error(request, HTTP_BAD_REQUEST, ETCD_INVALID_ARGUMENT, error->text);
+    return !reply_is_set(&call->request->answer) && !call->request->is_dropped;
 }
 
-/* Returns 0 with the bytes of the message, or a negative errno with an error. */
-static int find_message(const struct call *call, struct bytes *ret_message, struct error *error)
+/* A write may still be applied, which DEADLINE_EXCEEDED allows. */
+static void on_deadline(void *context)
 {
-    size_t used = 0;
+    struct call *call = context;
+    if (!is_open(call))
+        return;
+    free_method(call);
+    call_fail(call, &etcd_deadline_exceeded);
+}
+
+/* Returns false if the call was refused. */
+static bool set_deadline(struct call *call)
+{
+    const struct etcd_error *error =
+        deadline_set(call->request, &call->deadline, on_deadline, call);
+    if (error)
+        call_fail(call, error);
+    return !error;
+}
+
+static const struct etcd_error *find_message(const struct call *call, struct bytes *ret_message)
+{
+    struct bytes rest = {call->body.bytes, call->body.length};
     if (call->encoding == ENCODING_JSON) {
-        *ret_message = (struct bytes){call->body.bytes, call->body.length};
-        return 0;
+        *ret_message = rest;
+        return NULL;
     }
-    int code =
-        frame_next(call->encoding, call->body.bytes, call->body.length, ret_message, &used, error);
-    if (code < 0)
-        return code;
-    return code && used == call->body.length
-               ? 0
-               : error_set(error, -EPROTO, "the request must have one message");
+    const struct etcd_error *error = frame_next(call->request, call->encoding, &rest, ret_message);
+    return !error && (!ret_message->bytes || rest.length) ? &etcd_not_one_message : error;
 }
 
-static int read_message(struct call *call, const struct schema *schema, struct error *error)
+/* Returns false if the call was refused. */
+static bool read_message(struct call *call, const struct schema *schema)
 {
     struct bytes text;
+    const struct etcd_error *refusal = find_message(call, &text);
+    if (refusal) {
+        call_fail(call, refusal);
+        return false;
+    }
+    struct error error = {""};
+    struct etcd_error invalid = {
+        call->encoding == ENCODING_JSON ? ETCD_INVALID_ARGUMENT : ETCD_INTERNAL, error.text};
     void *message = arena_new(&call->arena, schema->struct_bytes);
     call->message = message;
-    int code = find_message(call, &text, error);
-    return code ? code
-                : message_decode(schema, call->encoding, (uint8_t *)(uintptr_t)text.bytes,
-                                 text.length, &call->arena, message, error);
+    int code = message_decode(schema, call->encoding, (uint8_t *)(uintptr_t)text.bytes, text.length,
+                              &call->arena, message, &error);
+    if (code)
+        call_fail(call, code == -EMSGSIZE ? &etcd_too_large : &invalid);
+    return !code;
 }
 
 /* The message was decoded before, which may have changed its bytes. */
@@ -168,12 +201,11 @@ static void *begin_again(struct call *call, size_t bytes)
 {
     free_method(call);
     memset(call + 1, 0, bytes - sizeof(*call));
-    return call;
+    return set_deadline(call) ? call : NULL;
 }
 
 void *call_begin(struct request *request, const struct schema *schema, size_t bytes)
 {
-    struct error error = {""};
     if (request->data)
         return begin_again(request->data, bytes);
     struct call *call = memory_new_zeroed(1, bytes);
@@ -184,11 +216,8 @@ void *call_begin(struct request *request, const struct schema *schema, size_t by
     call->body = request->body;
     request->body = (struct buffer){0};
     request_set_data(request, call, free_call);
-    int code = read_message(call, schema, &error);
-    if (!code)
-        return call;
-    refuse(request, code, &error);
-    return NULL;
+    TAILQ_INSERT_TAIL(&request->httpd->etcd->calls, call, link);
+    return set_deadline(call) && read_message(call, schema) ? call : NULL;
 }
 
 /* ---- the answer ---- */
@@ -203,9 +232,7 @@ const struct etcd_response_header *call_header(struct call *call, uint64_t revis
  * client must learn that they were carried out. */
 static bool may_answer(const struct call *call)
 {
-    const struct request *request = call->request;
-    return call->write.kind || request->route->access == ACCESS_EVERYONE ||
-           access_is_still_valid(request);
+    return call->write.kind || call_has_access(call->request);
 }
 
 void call_answer(struct call *call, const struct schema *schema, const void *answer)
@@ -221,7 +248,7 @@ void call_answer(struct call *call, const struct schema *schema, const void *ans
     message_encode(schema, call->encoding, answer, &body);
     if (is_grpc) {
         frame_end(call->encoding, false, &body, begin);
-        answer_grpc(request, &body, ETCD_OK, NULL);
+        answer_grpc(request, &body, NULL);
     } else {
         request_answer(request, HTTP_OK, reply_json(&body));
     }
@@ -247,4 +274,35 @@ void call_give_up(struct call *call, unsigned status)
 {
     free_method(call);
     call_fail_status(call, status);
+}
+
+/* ---- long waits ---- */
+
+/* A write in flight must end first: only then does the method know what it has to undo. */
+static bool is_waiting(const struct call *call)
+{
+    const struct request *request = call->request;
+    return request->waits_long && is_open(call) && !request->list && !request->slot &&
+           !request->question;
+}
+
+/* A call that has just arrived gets the time to take a lock that is free. */
+static bool delays_drain(const struct request *request)
+{
+    return request->server->is_draining &&
+           (clock_monotonic_us() - request->started_us) / 1000 >= HTTPD_DRAIN_IDLE_MS_MAX;
+}
+
+void call_check_waiting(struct httpd *httpd)
+{
+    struct call *call;
+    TAILQ_FOREACH(call, &httpd->etcd->calls, link)
+    {
+        if (!is_waiting(call))
+            continue;
+        if (!call_has_access(call->request))
+            call_give_up(call, PROTO_STATUS_NO_TOKEN);
+        else if (delays_drain(call->request))
+            call_give_up(call, PROTO_STATUS_UNAVAILABLE);
+    }
 }

@@ -18,6 +18,8 @@
 /* The first member of the struct of a method. */
 struct call {
     struct request *request;
+    TAILQ_ENTRY(call) link;     /* in etcd.calls */
+    struct loop_timer deadline; /* does nothing once the response has begun */
     struct read read; /* what the method reads and writes: request->read and request->write */
     struct write write;
     enum encoding encoding;
@@ -32,6 +34,8 @@ struct call {
 
 /* Whether the client uses gRPC or JSON. */
 enum encoding call_encoding(const struct request *request);
+/* False if the method needs a token, and that of the request was deleted since it began. */
+bool call_has_access(const struct request *request);
 
 /* Reads the message of the request. `bytes` is the size of the method's struct, which is zeroed. NULL:
  * the request was refused. If the request is served again (reconnect.h), it begins again. */
@@ -47,6 +51,9 @@ void call_fail(struct call *call, const struct etcd_error *error);
 void call_fail_status(struct call *call, unsigned status);
 /* For timeouts: ends what the method still waits for, and answers. */
 void call_give_up(struct call *call, unsigned status);
+/* Ends the calls that wait for other clients (request.waits_long) if their token was deleted or the
+ * process ends. */
+void call_check_waiting(struct httpd *httpd);
 
 /* Answers any request with an error. For httpd.answer_status, server.answer_problem, and requests that
  * have no call yet. */

@@ -1,10 +1,10 @@
 #include "httpd/etcd/rpc/duplex.h"
 
-#include "httpd/backend/access.h"
 #include "httpd/etcd/rpc/call.h"
+#include "httpd/etcd/rpc/deadline.h"
+#include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
 #include "httpd/http/reply.h"
-#include "proto/message.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +16,12 @@
 
 static void refuse_message(struct duplex *duplex)
 {
-    static const struct etcd_error invalid = {ETCD_INVALID_ARGUMENT, "the message is not valid"};
-    duplex_end(duplex, &invalid);
+    static const char text[] = "the message is not valid";
+    static const struct etcd_error invalid[] = {
+        [ENCODING_PROTOBUF] = {ETCD_INTERNAL, text},
+        [ENCODING_JSON] = {ETCD_INVALID_ARGUMENT, text},
+    };
+    duplex_end(duplex, &invalid[duplex->encoding]);
 }
 
 static void take_message(struct duplex *duplex, struct bytes text)
@@ -25,6 +29,7 @@ static void take_message(struct duplex *duplex, struct bytes text)
     const struct schema *schema = duplex->kind->request;
     struct error error;
     void *message = arena_new(&duplex->arena, schema->struct_bytes);
+    duplex->has_message = true;
     if (message_decode(schema, duplex->encoding, (uint8_t *)(uintptr_t)text.bytes, text.length,
                        &duplex->arena, message, &error))
         refuse_message(duplex);
@@ -38,26 +43,31 @@ static bool is_busy(const struct duplex *duplex)
     return duplex->kind->is_busy && duplex->kind->is_busy(duplex);
 }
 
+/* The client has ended its side, and all its messages were read. */
+static void on_half_close(struct duplex *duplex)
+{
+    if (duplex->kind->needs_message && !duplex->has_message)
+        duplex_end(duplex, &etcd_not_one_message);
+    else if (duplex->kind->is_busy)
+        duplex_end(duplex, NULL);
+}
+
+/* What arrives after the end of the call is discarded. */
 static void read_messages(struct duplex *duplex)
 {
     struct request *request = duplex->out.request;
-    struct error error;
-    struct bytes text;
-    size_t used = 0, all = 0;
-    int code = 1;
-    while (!duplex->has_ended && duplex->unsent.length < UNSENT_BYTES_MAX && !is_busy(duplex) &&
-           (code = frame_next(duplex->encoding, request->body.bytes + all,
-                              request->body.length - all, &text, &used, &error)) > 0) {
+    struct bytes rest = {request->body.bytes, request->body.length}, text;
+    while (!duplex->has_ended && duplex->unsent.length < UNSENT_BYTES_MAX && !is_busy(duplex)) {
+        const struct etcd_error *error = frame_next(request, duplex->encoding, &rest, &text);
+        if (error)
+            duplex_end(duplex, error);
+        else if (!text.bytes && request->has_whole_body)
+            on_half_close(duplex);
+        if (!text.bytes)
+            break;
         take_message(duplex, text);
-        all += used;
     }
-    if (all)
-        request_use_body(request, all);
-    if (code < 0)
-        refuse_message(duplex);
-    bool has_all = request->has_whole_body && !code;
-    if (has_all && duplex->kind->is_busy)
-        duplex_end(duplex, NULL);
+    request_use_body(request, request->body.length - (duplex->has_ended ? 0 : rest.length));
 }
 
 static void on_body(struct request *request)
@@ -80,6 +90,8 @@ void duplex_end_message(struct duplex *duplex, size_t begin)
 
 void duplex_send(struct duplex *duplex, const void *response)
 {
+    if (duplex->has_ended)
+        return;
     size_t begin = duplex_begin_message(duplex);
     message_encode(duplex->kind->response, duplex->encoding, response, &duplex->unsent);
     duplex_end_message(duplex, begin);
@@ -133,13 +145,9 @@ static void take_unsent(struct duplex *duplex)
     memmove(unsent->bytes, unsent->bytes + length, unsent->length);
 }
 
-static void set_trailers(const struct duplex *duplex)
+static void on_deadline(void *context)
 {
-    struct buffer *trailers = &duplex->out.request->trailers;
-    const struct etcd_error *error = duplex->error;
-    buffer_printf(trailers, "grpc-status: %d\r\n", error ? (int)error->code : ETCD_OK);
-    if (error)
-        buffer_printf(trailers, "grpc-message: %s\r\n", error->text);
+    duplex_end(context, &etcd_deadline_exceeded);
 }
 
 static void on_no_leader(void *context)
@@ -163,10 +171,27 @@ static void check(struct duplex *duplex)
 {
     struct request *request = duplex->out.request;
     check_leader(duplex);
-    if (!access_is_still_valid(request))
-        duplex_end(duplex, etcd_error_of_status(PROTO_STATUS_NO_TOKEN));
-    else if (request->server->is_draining)
-        duplex_end(duplex, etcd_error_of_status(PROTO_STATUS_UNAVAILABLE));
+    if (!call_has_access(request))
+        duplex_end(duplex, &etcd_no_token);
+}
+
+/* A call that only waits for its last responses is completed like a unary one. The error must not be
+ * "no leader", after which etcd's client cancels its watches instead of resuming them. */
+static void check_drain(struct duplex *duplex)
+{
+    const struct request *request = duplex->out.request;
+    if (request->server->is_draining && !(request->has_whole_body && is_busy(duplex)))
+        duplex_end(duplex, &etcd_stopped);
+}
+
+void duplex_check_all(struct httpd *httpd)
+{
+    struct duplex *duplex;
+    TAILQ_FOREACH(duplex, &httpd->etcd->streams, link)
+    {
+        check(duplex);
+        duplex_wake(duplex);
+    }
 }
 
 static enum stream_outcome render(struct stream *out)
@@ -178,6 +203,7 @@ static enum stream_outcome render(struct stream *out)
             duplex->kind->on_space(duplex);
         read_messages(duplex);
     }
+    check_drain(duplex);
     if (duplex->unsent.length) {
         take_unsent(duplex);
         return STREAM_TEXT;
@@ -186,7 +212,7 @@ static enum stream_outcome render(struct stream *out)
         return STREAM_WAIT;
     if (is_broken(duplex))
         return STREAM_BROKEN;
-    set_trailers(duplex);
+    etcd_append_status(&out->request->trailers, duplex->error);
     return STREAM_END;
 }
 
@@ -195,7 +221,10 @@ static enum stream_outcome render(struct stream *out)
 static void free_stream(struct stream *out)
 {
     struct duplex *duplex = (struct duplex *)out;
-    duplex->kind->free(duplex);
+    if (duplex->kind->free)
+        duplex->kind->free(duplex);
+    TAILQ_REMOVE(&duplex->httpd->etcd->streams, duplex, link);
+    loop_timer_cancel(duplex->httpd->loop, &duplex->deadline);
     loop_timer_cancel(duplex->httpd->loop, &duplex->no_leader);
     arena_free(&duplex->arena);
     buffer_free(&duplex->unsent);
@@ -210,12 +239,16 @@ struct duplex *duplex_new(struct request *request, const struct duplex_kind *kin
     duplex->kind = kind;
     duplex->httpd = request->httpd;
     duplex->encoding = call_encoding(request);
+    TAILQ_INSERT_TAIL(&duplex->httpd->etcd->streams, duplex, link);
     return duplex;
 }
 
 void duplex_answer(struct duplex *duplex)
 {
     struct request *request = duplex->out.request;
+    const struct etcd_error *error = deadline_set(request, &duplex->deadline, on_deadline, duplex);
+    if (error)
+        duplex_end(duplex, error);
     request->waits_long = true;
     request->on_body = on_body;
     request_answer(request, HTTP_OK,

@@ -12,13 +12,14 @@ struct duplex;
 
 struct duplex_kind {
     const struct schema *request, *response;
+    bool needs_message; /* the call fails if the client ends its side without one */
     void (*on_message)(struct duplex *duplex, const void *message);
     /* Whether the last message has no answer yet. The next one waits for it. After the last answer, the
      * call ends if the client has ended its side. NULL: messages do not wait, and the call goes on. */
     bool (*is_busy)(const struct duplex *duplex);
     /* The client can receive more: sends what has happened in the meantime. May be NULL. */
     void (*on_space)(struct duplex *duplex);
-    void (*free)(struct duplex *duplex);
+    void (*free)(struct duplex *duplex); /* may be NULL */
 };
 
 /* The first member of the struct of a method. */
@@ -30,6 +31,9 @@ struct duplex {
     struct arena arena;          /* of the message that is being read */
     struct buffer unsent;        /* messages with their frames */
     struct loop_timer no_leader; /* ends the call of a client that wants to know */
+    struct loop_timer deadline;
+    TAILQ_ENTRY(duplex) link; /* in etcd.streams */
+    bool has_message;         /* the client has sent one */
     bool has_ended;
     const struct etcd_error *error; /* with which it ends; NULL: none */
 };
@@ -47,3 +51,5 @@ void duplex_end_message(struct duplex *duplex, size_t begin);
 void duplex_end(struct duplex *duplex, const struct etcd_error *error);
 /* Calls on_space soon. */
 void duplex_wake(struct duplex *duplex);
+/* Tokens, the leader or the health have changed, or the process ends (httpd.check_streams). */
+void duplex_check_all(struct httpd *httpd);

@@ -37,6 +37,11 @@ const struct etcd_error
     etcd_no_token = {ETCD_UNAUTHENTICATED, PREFIX "invalid auth token"},
     etcd_no_permission = {ETCD_PERMISSION_DENIED, PREFIX "permission denied"},
     etcd_not_capable = {ETCD_UNAVAILABLE, PREFIX "not capable"},
+    etcd_stopped = {ETCD_UNAVAILABLE, PREFIX "server stopped"},
+    etcd_deadline_exceeded = {ETCD_DEADLINE_EXCEEDED, "context deadline exceeded"},
+    etcd_compressed = {ETCD_UNIMPLEMENTED,
+                       "compressed messages are not supported: use the grpc-encoding identity"},
+    etcd_not_one_message = {ETCD_UNIMPLEMENTED, "the request must have one message"},
     etcd_unsupported = {ETCD_UNIMPLEMENTED, "ConureDB does not support this request"};
 
 static const struct etcd_error timed_out = {ETCD_UNAVAILABLE, PREFIX "request timed out"},
@@ -69,6 +74,31 @@ const struct etcd_error *etcd_error_of_status(unsigned status)
     return error ? error : &unexpected;
 }
 
+/* The value of a field must not begin or end with a space (RFC 9113, 8.2.1). */
+static void append_percent_encoded(struct buffer *into, const char *text)
+{
+    for (const char *at = text; *at; at++) {
+        uint8_t byte = (uint8_t)*at;
+        bool is_inner_space = byte == ' ' && at != text && at[1];
+        if (is_inner_space || (byte > ' ' && byte <= '~' && byte != '%'))
+            buffer_append(into, at, 1);
+        else
+            buffer_printf(into, "%%%02X", byte);
+    }
+}
+
+void etcd_append_status(struct buffer *trailers, const struct etcd_error *error)
+{
+    buffer_printf(trailers, "grpc-status: %d\r\n", error ? (int)error->code : ETCD_OK);
+    if (!error)
+        return;
+    buffer_printf(trailers, "grpc-message: ");
+    append_percent_encoded(trailers, error->text);
+    buffer_printf(trailers, "\r\n");
+    if (error == &etcd_compressed)
+        buffer_printf(trailers, "grpc-accept-encoding: identity\r\n");
+}
+
 static const struct {
     enum etcd_code code;
     unsigned http_status;
@@ -82,6 +112,9 @@ static const struct {
     {ETCD_NOT_FOUND, HTTP_NOT_FOUND},
     {ETCD_UNIMPLEMENTED, HTTP_NOT_IMPLEMENTED},
     {ETCD_RESOURCE_EXHAUSTED, HTTP_TOO_MANY_REQUESTS},
+    {ETCD_RESOURCE_EXHAUSTED, HTTP_CONTENT_TOO_LARGE},
+    {ETCD_RESOURCE_EXHAUSTED, HTTP_FIELDS_TOO_LARGE},
+    {ETCD_DEADLINE_EXCEEDED, HTTP_GATEWAY_TIMEOUT},
     {ETCD_UNAVAILABLE, HTTP_SERVICE_UNAVAILABLE},
 };
 

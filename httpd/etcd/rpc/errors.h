@@ -9,6 +9,7 @@ enum etcd_code {
     ETCD_OK = 0,
     ETCD_UNKNOWN = 2,
     ETCD_INVALID_ARGUMENT = 3,
+    ETCD_DEADLINE_EXCEEDED = 4,
     ETCD_NOT_FOUND = 5,
     ETCD_PERMISSION_DENIED = 7,
     ETCD_RESOURCE_EXHAUSTED = 8,
@@ -32,7 +33,11 @@ extern const struct etcd_error etcd_no_key, etcd_duplicate_key, etcd_too_many_op
     etcd_lease_provided, etcd_key_not_found, etcd_invalid_sort, etcd_no_leader, etcd_no_member,
     etcd_not_leader, etcd_bad_peer_url, etcd_peer_url_exists, etcd_not_learner,
     etcd_learner_not_ready, etcd_auth_not_enabled, etcd_auth_failed, etcd_no_user, etcd_no_token,
-    etcd_no_permission, etcd_not_capable, etcd_unsupported;
+    etcd_no_permission, etcd_not_capable, etcd_unsupported, etcd_stopped, etcd_deadline_exceeded,
+    etcd_compressed, etcd_not_one_message;
+
+/* Appends the trailers with which a call of gRPC ends. `error` is NULL for OK. */
+void etcd_append_status(struct buffer *trailers, const struct etcd_error *error);
 
 /* The error for a PROTO_STATUS other than OK. */
 const struct etcd_error *etcd_error_of_status(unsigned status);

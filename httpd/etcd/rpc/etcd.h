@@ -4,8 +4,10 @@
 #include "httpd/backend/httpd.h"
 
 struct etcd {
-    struct identity *identity;                /* identity.h */
-    struct fetches *fetches;                  /* fetch.h */
-    struct counted *counted;                  /* counted.h */
-    TAILQ_HEAD(, watch_stream) watch_streams; /* watch.h */
+    struct identity *identity;    /* identity.h */
+    struct fetches *fetches;      /* fetch.h */
+    struct counted *counted;      /* counted.h */
+    TAILQ_HEAD(, call) calls;     /* call.h */
+    TAILQ_HEAD(, duplex) streams; /* duplex.h */
+    bool is_serving;              /* health.h: at the end of the last turn */
 };

@@ -1,26 +1,46 @@
 #include "httpd/etcd/rpc/frame.h"
 
 #include <endian.h>
-#include <errno.h>
 #include <string.h>
 
 #define HEAD_BYTES 5u /* of a message in gRPC */
 
-static int next_of_grpc(const uint8_t *bytes, size_t length, struct bytes *ret_message,
-                        size_t *ret_used, struct error *error)
+static const struct etcd_error
+    too_large = {ETCD_RESOURCE_EXHAUSTED,
+                 "the message is larger than the limit of 65536 bytes for streams"},
+    invalid_flag = {ETCD_INTERNAL, "the compressed flag must be 0, or 1 with a grpc-encoding"},
+    truncated = {ETCD_INTERNAL, "unexpected EOF"},
+    no_object = {ETCD_INVALID_ARGUMENT, "the message is not valid"};
+_Static_assert(ETCD_STREAM_MESSAGE_BYTES_MAX == 65536, "too_large names the limit");
+
+static struct bytes take(struct bytes *rest, size_t length)
 {
-    if (length < HEAD_BYTES)
-        return 0;
-    if (bytes[0])
-        return error_set(error, -EPROTO, "compressed messages are not supported");
+    struct bytes taken = {rest->bytes, length};
+    rest->bytes += length;
+    rest->length -= length;
+    return taken;
+}
+
+static const struct etcd_error *next_of_grpc(const struct request *request, struct bytes *rest,
+                                             struct bytes *ret_message)
+{
+    const char *coding = request->head.message_encoding;
+    if (rest->length < HEAD_BYTES)
+        return NULL;
+    if (rest->bytes[0] == 1 && coding && strcmp(coding, "identity") != 0)
+        return &etcd_compressed;
+    if (rest->bytes[0])
+        return &invalid_flag;
     uint32_t big_endian;
-    memcpy(&big_endian, bytes + 1, sizeof(big_endian));
+    memcpy(&big_endian, rest->bytes + 1, sizeof(big_endian));
     size_t message_bytes = be32toh(big_endian);
-    if (length - HEAD_BYTES < message_bytes)
-        return 0;
-    *ret_message = (struct bytes){bytes + HEAD_BYTES, message_bytes};
-    *ret_used = HEAD_BYTES + message_bytes;
-    return 1;
+    if (request->route->is_stream && message_bytes > ETCD_STREAM_MESSAGE_BYTES_MAX)
+        return &too_large;
+    if (rest->length - HEAD_BYTES < message_bytes)
+        return NULL;
+    (void)take(rest, HEAD_BYTES);
+    *ret_message = take(rest, message_bytes);
+    return NULL;
 }
 
 /* The end of the object that begins at the first brace; 0: it has not arrived yet. */
@@ -42,28 +62,31 @@ static size_t find_json_end(const uint8_t *bytes, size_t length)
     return 0;
 }
 
-static int next_of_json(const uint8_t *bytes, size_t length, struct bytes *ret_message,
-                        size_t *ret_used, struct error *error)
+/* Only streams have frames in JSON. */
+static const struct etcd_error *next_of_json(struct bytes *rest, struct bytes *ret_message)
 {
-    size_t begin = 0;
-    while (begin < length && strchr(" \t\r\n", bytes[begin]) && bytes[begin])
-        begin++;
-    if (begin == length)
-        return 0;
-    if (bytes[begin] != '{')
-        return error_set(error, -EPROTO, "the body must be a JSON object");
-    size_t end = find_json_end(bytes + begin, length - begin);
-    *ret_message = (struct bytes){bytes + begin, end};
-    *ret_used = begin + end;
-    return end > 0;
+    while (rest->length && rest->bytes[0] && strchr(" \t\r\n", rest->bytes[0]))
+        (void)take(rest, 1);
+    if (rest->length && rest->bytes[0] != '{')
+        return &no_object;
+    size_t end = find_json_end(rest->bytes, rest->length);
+    if ((end ? end : rest->length) > ETCD_STREAM_MESSAGE_BYTES_MAX)
+        return &too_large;
+    if (end)
+        *ret_message = take(rest, end);
+    return NULL;
 }
 
-int frame_next(enum encoding encoding, const uint8_t *bytes, size_t length,
-               struct bytes *ret_message, size_t *ret_used, struct error *error)
+const struct etcd_error *frame_next(const struct request *request, enum encoding encoding,
+                                    struct bytes *rest, struct bytes *ret_message)
 {
-    return encoding == ENCODING_PROTOBUF
-               ? next_of_grpc(bytes, length, ret_message, ret_used, error)
-               : next_of_json(bytes, length, ret_message, ret_used, error);
+    bool is_grpc = encoding == ENCODING_PROTOBUF;
+    *ret_message = (struct bytes){0};
+    const struct etcd_error *error =
+        is_grpc ? next_of_grpc(request, rest, ret_message) : next_of_json(rest, ret_message);
+    if (!error && !ret_message->bytes && rest->length && request->has_whole_body)
+        return is_grpc ? &truncated : &no_object;
+    return error;
 }
 
 size_t frame_begin(enum encoding encoding, bool is_stream, struct buffer *into)

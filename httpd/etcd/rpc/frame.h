@@ -7,11 +7,14 @@
 #pragma once
 
 #include "httpd/etcd/codec/codec.h"
+#include "httpd/etcd/rpc/errors.h"
+#include "httpd/http/request.h"
 
-/* Takes the next message from the bytes that have arrived. Returns 1; 0 if it is not complete yet; or
- * -EPROTO with an error. *ret_used: how many bytes the message and its frame have. */
-int frame_next(enum encoding encoding, const uint8_t *bytes, size_t length,
-               struct bytes *ret_message, size_t *ret_used, struct error *error);
+/* Takes the next message from the beginning of `rest`, which is what has arrived of the request's body
+ * and was not used yet. ret_message->bytes is NULL if there is no complete one. Returns NULL, or the
+ * error with which the call ends. */
+const struct etcd_error *frame_next(const struct request *request, enum encoding encoding,
+                                    struct bytes *rest, struct bytes *ret_message);
 
 /* Writes the frame around a message: frame_begin, the message, frame_end with what frame_begin has
  * returned. */

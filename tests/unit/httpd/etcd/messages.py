@@ -30,6 +30,7 @@ EventType PUT DELETE
 FilterType NOPUT NODELETE
 AlarmAction GET ACTIVATE DEACTIVATE
 AlarmType NONE NOSPACE CORRUPT
+ServingStatus UNKNOWN SERVING NOT_SERVING SERVICE_UNKNOWN
 """
 
 # MESSAGE NUMBER:NAME:TYPE ..., where "*" is a list and "|" a member of the oneof
@@ -124,6 +125,9 @@ ResignRequest 1:leader:LeaderKey
 ResignResponse 1:header:ResponseHeader
 ProclaimRequest 1:leader:LeaderKey 2:value:bytes
 ProclaimResponse 1:header:ResponseHeader
+
+HealthCheckRequest 1:service:string
+HealthCheckResponse 1:status:ServingStatus
 """
 
 HEADER = ('"header":{"cluster_id":"4989847324882585737","member_id":"5138483852803829615","revision":"5",'

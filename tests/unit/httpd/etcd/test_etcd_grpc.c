@@ -1,0 +1,395 @@
+/* What gRPC requires of every method, and how streams and long waits end. Every lock has an owner. */
+#include "tests/unit/httpd/http2_client.h"
+
+#include "httpd/backend/front.h"
+#include "httpd/etcd/rpc/errors.h"
+#include "proto/scan.h"
+#include "proto/txn.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define COUNT(table) (sizeof(table) / sizeof(*(table)))
+#define BYTES(text) ((struct bytes){(const uint8_t *)(text), sizeof(text) - 1})
+#define EMPTY BYTES("\0\0\0\0\0")
+#define LEASE BYTES("\0\0\0\0\2\10\32")
+#define LOCK BYTES("\0\0\0\0\5\12\1n\20\32") /* the key is n/1a */
+#define NAME BYTES("\0\0\0\0\3\12\1n")
+#define SERVING "\0\0\0\0\2\10\1"
+#define NOT_SERVING "\0\0\0\0\2\10\2"
+#define SERVICE_UNKNOWN "\0\0\0\0\2\10\3"
+
+#define UNARY "/etcdserverpb.Lease/LeaseTimeToLive"
+#define STREAM "/etcdserverpb.Lease/LeaseKeepAlive"
+#define HEALTH "/grpc.health.v1.Health/"
+
+static const char *const both[] = {UNARY, STREAM};
+static const struct token token = {.id = "a"};
+
+static struct fixture fixture;
+static struct http2_client client;
+static struct http2_call call;
+static struct buffer txn_result;
+static bool is_watching;
+
+static void play_storaged(struct fixture *which, struct bus_request *request)
+{
+    static const char *const keys[] = {"n/01", "n/1a"};
+    struct buffer reply = {0};
+    (void)which;
+    is_watching = is_watching || request->type == PROTO_EVENTS;
+    if (request->type != PROTO_RECORDS_OPEN)
+        return;
+    records_chunk_begin(&reply, NULL);
+    for (unsigned i = 0; i < COUNT(keys); i++)
+        records_chunk_add(&reply, &(struct scan_record){.revision = 76 + i,
+                                                        .key = (const uint8_t *)keys[i],
+                                                        .key_bytes = strlen(keys[i]),
+                                                        .lineage.created = 76 + i});
+    records_chunk_finish(&reply, &(struct scan_chunk_head){.index = 77, .keys = COUNT(keys)});
+    bus_reply(&request->route, PROTO_RECORDS_CHUNK, &reply);
+    buffer_free(&reply);
+}
+
+static void begin(void)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.on_storaged = play_storaged;
+    fixture.lease.ttl_ms = 5000;
+    txn_result_begin(&txn_result, &(struct txn_result_head){.index = 77});
+    txn_result_add(&txn_result, &(struct txn_result_record){.kind = TXN_PUT, .revision = 77});
+    fixture.txn_result = &txn_result;
+    is_watching = false;
+    http2_client_open(&client, &fixture, 0);
+}
+
+static void end(void)
+{
+    http2_client_close(&client);
+    http2_call_free(&call);
+    fixture_close(&fixture);
+    buffer_free(&txn_result);
+}
+
+static void send_call(const char *path, const char *fields, struct bytes body, bool ends)
+{
+    char all[256];
+    snprintf(all, sizeof(all), "%scontent-type: application/%s\n", fields,
+             strchr(path, '.') ? "grpc" : "json");
+    http2_call_free(&call);
+    http2_call_open(&call, &client, path, all);
+    http2_call_send(&call, body.bytes, body.length, ends);
+}
+
+static bool has_text(const struct buffer *buffer, const char *text)
+{
+    return buffer->length && memmem(buffer->bytes, buffer->length, text, strlen(text));
+}
+
+static void expect_trailer(const char *text)
+{
+    HTTP2_WAIT_FOR(&client, call.has_ended);
+    const struct buffer *lines = call.trailers.length ? &call.trailers : &call.head;
+    ck_assert_msg(has_text(lines, text), "no %s in %.*s", text, (int)lines->length, lines->bytes);
+}
+
+static void expect_status(int code)
+{
+    char line[32];
+    snprintf(line, sizeof(line), "grpc-status: %d\n", code);
+    expect_trailer(line);
+}
+
+static void expect_messages(struct bytes messages)
+{
+    HTTP2_WAIT_FOR(&client, call.answer.length >= messages.length || call.has_ended);
+    ck_assert_uint_eq(call.answer.length, messages.length);
+    ck_assert_mem_eq(call.answer.bytes, messages.bytes, messages.length);
+    call.answer.length = 0;
+}
+
+/* ---- messages and header fields ---- */
+
+START_TEST(test_grpc_executes_only_valid_calls)
+{
+    const struct {
+        const char *fields;
+        struct bytes body;
+        int code;
+    } rows[] = {
+        {"", LEASE, 0},
+        {"", BYTES("\0\0"), 13},
+        {"", BYTES("\0\0\0\0\2\10"), 13},
+        {"", BYTES("\0\0\0\0\1\377"), 13},
+        {"", BYTES("\1\0\0\0\0"), 13},
+        {"grpc-encoding: identity\n", BYTES("\1\0\0\0\0"), 13},
+        {"grpc-encoding: gzip\n", BYTES("\2\0\0\0\0"), 13},
+        {"grpc-encoding: gzip\n", BYTES("\1\0\0\0\0"), 12},
+        {"grpc-encoding: gzip\n", LEASE, 0},
+        {"grpc-timeout: 99999999H\n", LEASE, 0},
+        {"grpc-timeout: 1M\n", LEASE, 0},
+        {"grpc-timeout: 0S\n", LEASE, 4},
+        {"grpc-timeout: 1n\n", LEASE, 4},
+        {"grpc-timeout: 100000000S\n", LEASE, 13},
+        {"grpc-timeout: S\n", LEASE, 13},
+        {"grpc-timeout: 1\n", LEASE, 13},
+        {"grpc-timeout: 1s\n", LEASE, 13},
+        {"grpc-timeout: 1ms\n", LEASE, 13},
+        {"grpc-timeout: -1S\n", LEASE, 13},
+        {"grpc-timeout: \n", LEASE, 13},
+        {"origin: a\norigin: b\n", LEASE, 3},
+        {"content-length: x\n", LEASE, 3},
+    };
+    begin();
+    for (unsigned i = 0; i < 2 * COUNT(rows); i++) {
+        unsigned calls = fixture.calls;
+        send_call(both[i % 2], rows[i / 2].fields, rows[i / 2].body, true);
+        expect_status(rows[i / 2].code);
+        if (rows[i / 2].code == 12)
+            expect_trailer("grpc-accept-encoding: identity\n");
+        ck_assert_uint_eq(fixture.calls - calls, !rows[i / 2].code);
+    }
+    send_call(UNARY, "", BYTES(""), true);
+    expect_status(12);
+    send_call(UNARY, "", BYTES("\0\0\0\0\0\0\0\0\0\0"), true);
+    expect_status(12);
+    send_call("/etcdserverpb.Auth/UserAdd", "content-length: 9999999\n", LEASE, true);
+    expect_status(8);
+    struct fixture_answer answer = fixture_do(&fixture, "GET /favicon.ico", NULL, NULL);
+    ck_assert_int_eq(answer.status, 404);
+    fixture_answer_free(&answer);
+    end();
+}
+END_TEST
+
+START_TEST(test_grpc_message_is_percent_encoded)
+{
+    struct buffer trailers = {0};
+    etcd_append_status(&trailers, &(struct etcd_error){ETCD_UNKNOWN, " 5% ~\r\n\177\303\244 "});
+    ck_assert(has_text(&trailers, "grpc-message: %205%25 ~%0D%0A%7F%C3%A4%20\r\n"));
+    buffer_free(&trailers);
+}
+END_TEST
+
+START_TEST(test_grpc_messages_of_streams_have_a_limit)
+{
+    static const uint8_t largest[5 + 65536] = "\0\0\1\0\0\172\374\377\3"; /* an unknown field */
+    begin();
+    send_call(STREAM, "", (struct bytes){largest, sizeof(largest)}, true);
+    expect_status(0);
+    send_call(STREAM, "", BYTES("\0\0\1\0\1"), false);
+    expect_status(8);
+    expect_trailer("limit of 65536 bytes");
+    end();
+}
+END_TEST
+
+START_TEST(test_json_messages_of_streams_have_a_limit)
+{
+    static const struct {
+        int width;
+        const char *last, *response;
+        bool ends;
+    } rows[] = {{65535, "}", "\"TTL\":\"5\"", true},
+                {65536, "}", "limit of 65536 bytes", true},
+                {65536, "", "limit of 65536 bytes", false},
+                {1, "", "not valid", true}};
+    begin();
+    for (unsigned i = 0; i < COUNT(rows); i++) {
+        struct buffer body = {0};
+        buffer_printf(&body, "%70000s%*s", "{", rows[i].width, rows[i].last);
+        send_call("/v3/lease/keepalive", "", (struct bytes){body.bytes, body.length}, rows[i].ends);
+        HTTP2_WAIT_FOR(&client, call.has_ended);
+        ck_assert_msg(has_text(&call.answer, rows[i].response), "row %u", i);
+        buffer_free(&body);
+    }
+    end();
+}
+END_TEST
+
+/* ---- deadlines ---- */
+
+START_TEST(test_grpc_deadline_has_units)
+{
+    static const char *const fields[] = {"grpc-timeout: 50m\n", "grpc-timeout: 50000u\n",
+                                         "grpc-timeout: 50000000n\n", "grpc-timeout: 1S\n"};
+    static const unsigned ms[] = {50, 50, 50, 1000};
+    begin();
+    fixture.silent = true;
+    for (unsigned i = 0; i < COUNT(fields); i++) {
+        uint64_t started_ms = clock_monotonic_ms();
+        send_call(both[i % 2], fields[i], LEASE, true);
+        expect_status(4);
+        ck_assert_uint_ge(clock_monotonic_ms() - started_ms, ms[i]);
+    }
+    end();
+}
+END_TEST
+
+START_TEST(test_grpc_deadline_is_counted_from_the_head)
+{
+    begin();
+    send_call(UNARY, "grpc-timeout: 20m\n", LEASE, false);
+    HTTP2_WAIT_FOR(&client, fixture.httpd.server.streams_count);
+    fixture_turn(&fixture, 30);
+    http2_call_send(&call, "", 0, true);
+    expect_status(4);
+    ck_assert_uint_eq(fixture.calls, 0);
+    end();
+}
+END_TEST
+
+/* ---- the end of streams and long waits ---- */
+
+enum { STREAMS = 3, WAITS = 5 };
+
+static void send_wait(unsigned kind, const char *fields)
+{
+    static const char *const paths[WAITS] = {
+        STREAM, "/etcdserverpb.Watch/Watch", "/v3electionpb.Election/Observe",
+        "/v3electionpb.Election/Campaign", "/v3lockpb.Lock/Lock"};
+    const struct bytes bodies[WAITS] = {LEASE, BYTES("\0\0\0\0\2\12\0"), NAME, LOCK, LOCK};
+    send_call(paths[kind], fields, bodies[kind], kind >= 2);
+}
+
+static void begin_wait(unsigned kind, const char *fields)
+{
+    begin();
+    send_wait(kind, fields);
+    HTTP2_WAIT_FOR(&client, (is_watching || call.answer.length) &&
+                                TAILQ_EMPTY(&fixture.httpd.server.streaming));
+}
+
+static bool has_deleted_key(void)
+{
+    struct command command;
+    return !command_decode(fixture.last_command.bytes, fixture.last_command.length, &command) &&
+           command.operation == COMMAND_DELETE;
+}
+
+START_TEST(test_waits_end_at_the_deadline)
+{
+    for (unsigned kind = 0; kind < WAITS; kind++) {
+        begin();
+        send_wait(kind, "grpc-timeout: 200m\n");
+        expect_status(4);
+        if (kind >= STREAMS && is_watching)
+            HTTP2_WAIT_FOR(&client, has_deleted_key());
+        end();
+    }
+}
+END_TEST
+
+static void expect_drained(unsigned kind)
+{
+    expect_status(14);
+    ck_assert_uint_lt(clock_monotonic_ms() - fixture.httpd.server.drain_started_ms,
+                      HTTPD_DRAIN_MS_MAX);
+    if (kind < STREAMS)
+        expect_trailer("etcdserver: server stopped");
+    else
+        HTTP2_WAIT_FOR(&client, has_deleted_key());
+    end();
+}
+
+START_TEST(test_waits_end_at_a_restart)
+{
+    for (unsigned kind = 0; kind < WAITS; kind++) {
+        begin_wait(kind, "");
+        front_drain(&fixture.httpd);
+        expect_drained(kind);
+
+        begin(); /* The call is on its way when the drain begins. */
+        send_call(UNARY, "", LEASE, true);
+        expect_status(0);
+        send_wait(kind, "");
+        front_drain(&fixture.httpd);
+        expect_drained(kind);
+    }
+}
+END_TEST
+
+START_TEST(test_single_renewal_is_completed_at_a_restart)
+{
+    begin();
+    send_call(UNARY, "", LEASE, true);
+    expect_status(0);
+    send_call(STREAM, "", LEASE, true);
+    front_drain(&fixture.httpd);
+    expect_status(0);
+    ck_assert_uint_gt(call.answer.length, 0);
+    end();
+}
+END_TEST
+
+/* The first token ends the access of clients without one. */
+START_TEST(test_waits_end_without_access)
+{
+    for (unsigned kind = 0; kind < WAITS; kind++) {
+        begin_wait(kind, "");
+        fixture_set_tokens(&fixture, &token, 1);
+        expect_status(16);
+        end();
+    }
+}
+END_TEST
+
+START_TEST(test_streams_end_without_a_leader)
+{
+    for (unsigned kind = 0; kind < STREAMS; kind++) {
+        begin_wait(kind, "hasleader: true\n");
+        fixture.config.election_timeout_ms = 10;
+        fixture_set_leader(&fixture, false);
+        expect_trailer("etcdserver: no leader");
+        end();
+    }
+}
+END_TEST
+
+/* ---- health ---- */
+
+START_TEST(test_health_check_needs_no_token_and_no_leader)
+{
+    begin();
+    fixture_set_tokens(&fixture, &token, 1);
+    fixture_set_leader(&fixture, false);
+    send_call(HEALTH "Check", "", EMPTY, true);
+    expect_status(0);
+    expect_messages(BYTES(SERVING));
+    send_call(HEALTH "Check", "", NAME, true);
+    expect_status(5);
+    send_call(HEALTH "Watch", "", BYTES(""), true);
+    expect_status(12);
+    send_call(HEALTH "Watch", "", NAME, true);
+    expect_messages(BYTES(SERVICE_UNKNOWN));
+    front_drain(&fixture.httpd);
+    expect_status(14);
+    ck_assert_uint_eq(call.answer.length, 0);
+    end();
+}
+END_TEST
+
+START_TEST(test_health_watch_sends_each_change)
+{
+    begin();
+    send_call(HEALTH "Watch", "", EMPTY, true);
+    expect_messages(BYTES(SERVING));
+    fixture_set_tokens(&fixture, &token, 1);
+    fixture_end_raftd(&fixture);
+    expect_messages(BYTES(NOT_SERVING));
+    fixture_start_raftd(&fixture);
+    expect_messages(BYTES(SERVING));
+    front_drain(&fixture.httpd);
+    expect_status(14);
+    expect_messages(BYTES(NOT_SERVING));
+    end();
+}
+END_TEST
+
+UNIT_MAIN("etcd_grpc", test_grpc_executes_only_valid_calls, test_grpc_message_is_percent_encoded,
+          test_grpc_messages_of_streams_have_a_limit, test_json_messages_of_streams_have_a_limit,
+          test_grpc_deadline_has_units, test_grpc_deadline_is_counted_from_the_head,
+          test_waits_end_at_the_deadline, test_waits_end_at_a_restart,
+          test_single_renewal_is_completed_at_a_restart, test_waits_end_without_access,
+          test_streams_end_without_a_leader, test_health_check_needs_no_token_and_no_leader,
+          test_health_watch_sends_each_change)
