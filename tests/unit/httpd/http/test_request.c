@@ -126,7 +126,7 @@ START_TEST(test_request_is_refused_if_its_right_ends_before_its_body)
     int fd = fixture_begin(&fixture, "POST /remove HTTP/1.1\r\nHost: localhost\r\n"
                                      "Content-Length: 11\r\n\r\n{\"ID\":\"n2\"");
     wait_for_bodies_bytes(10);
-    fixture_set_tokens(&fixture, &(struct token){.id = "admin", .number = 1}, 1);
+    fixture_set_tokens(&fixture, &(struct token){.id = "admin"}, 1);
     ck_assert_int_eq(send(fd, "}", 1, MSG_NOSIGNAL), 1);
     receive_until(fd, text, "\r\n\r\n");
     ck_assert_msg(strstr(text, " 401 "), "%s", text);
