@@ -161,6 +161,10 @@ endforeach
 test('large_store', find_program('operation/large_store.py'), suite: 'nightly', timeout: 1200, is_parallel: false,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 
+parallel_lists = find_program('clients/parallel_lists.py')
+test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, is_parallel: false, depends: binaries,
+  args: [meson.project_build_root(), '--megabytes', '500'])
+
 # It builds the previous release first.
 upgrade = executable('integration_test_upgrade', 'cluster/test_upgrade.c', link_with: integration_lib,
   dependencies: [tests_dep, proto_dep, check, curl, threads], implicit_include_directories: false)

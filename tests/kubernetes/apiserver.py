@@ -1,0 +1,99 @@
+"""A real kube-apiserver on loopback, without kubelets or controllers, and a client for it."""
+import contextlib
+import http.client
+import json
+import pathlib
+import secrets
+import shutil
+import ssl
+import subprocess
+import sys
+import threading
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "bench"))
+import servers  # noqa: E402
+
+PACKAGE = "kubernetes-server>=1.34"
+SKIPPED = 77  # the exit code for meson
+TIMEOUT_S = 90
+
+
+def find_program(build):
+    """The one on the PATH, or else that of conda-forge, which is installed in the build folder."""
+    prefix = pathlib.Path(build).resolve() / "kubernetes-server"
+    found = shutil.which("kube-apiserver") or shutil.which(prefix / "bin/kube-apiserver")
+    if found:
+        return found
+    if not shutil.which("micromamba"):
+        print("skipped: the PATH has neither kube-apiserver, nor micromamba to install it", file=sys.stderr)
+        sys.exit(SKIPPED)
+    subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", prefix, "--override-channels",
+                    "--channel", "conda-forge", PACKAGE], check=True)
+    return prefix / "bin/kube-apiserver"
+
+
+class ApiServer(servers.Server):
+    name = "kube-apiserver"
+
+    def __init__(self, folder, program, store_address):
+        self.program, self.store_address = program, store_address
+        self.token, self.local = secrets.token_hex(), threading.local()
+        self.port, = servers.free_ports(1)
+        super().__init__(folder, 1, None)
+
+    def start(self):
+        key, cert, tokens = (pathlib.Path(self.folder, name) for name in ("key", "cert", "tokens"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", cert,
+                        "-subj", "/CN=kube", "-addext", "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True)
+        tokens.write_text(f"{self.token},admin,admin,system:masters\n")
+        self.tls = ssl.create_default_context(cafile=cert)
+        # The endpoint reconciler refuses a loopback address.
+        self.spawn(self.program, f"--etcd-servers=http://{self.store_address}", "--bind-address=127.0.0.1",
+                   f"--secure-port={self.port}", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
+                   "--authorization-mode=AlwaysAllow", f"--token-auth-file={tokens}", f"--tls-cert-file={cert}",
+                   f"--tls-private-key-file={key}", "--service-account-issuer=https://localhost",
+                   f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}",
+                   "--service-cluster-ip-range=10.96.0.0/24")
+
+    def restart(self):
+        child = self.children.pop()
+        child.kill()
+        child.wait()
+        self.local = threading.local()
+        self.spawn(*self.commands.pop())
+
+    def connect(self):
+        return http.client.HTTPSConnection("127.0.0.1", self.port, context=self.tls, timeout=TIMEOUT_S)
+
+    def send(self, connection, method, target, body=None):
+        """Raises OSError unless the request succeeds."""
+        try:
+            connection.request(method, target, body and json.dumps(body).encode(),
+                               {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"})
+            response = connection.getresponse()
+            if response.status not in (200, 201):
+                raise OSError(f"{method} {target}: {response.status} {response.read(1000).decode()}")
+            return response
+        except OSError:
+            connection.close()
+            raise
+
+    def text(self, method, target, body=None):
+        """Each thread keeps its connection."""
+        if not hasattr(self.local, "connection"):
+            self.local.connection = self.connect()
+        return self.send(self.local.connection, method, target, body).read().decode()
+
+    def request(self, method, target, body=None):
+        return json.loads(self.text(method, target, body))
+
+    @contextlib.contextmanager
+    def watch(self, path, version):
+        """An iterator over the events."""
+        with contextlib.closing(self.connect()) as connection:
+            yield map(json.loads, self.send(connection, "GET", f"{path}?watch=true&resourceVersion={version}"))
+
+    def metric(self, name, *labels):
+        """The sum of the series that have all these labels."""
+        lines = [line for line in self.text("GET", "/metrics").splitlines() if all(each in line for each in labels)]
+        return servers.figures("\n".join(lines)).get(name, 0)
