@@ -18,7 +18,6 @@
 #define RECEIVE_BYTES (64u << 10)
 /* Fits into the buffer of a socket that is nearly empty. */
 #define QUICK_BYTES_MAX (64u << 10)
-#define QUICK_CHECK_MS 1u
 #define KEEP_BYTES_MAX (2u * LIMIT_BATCH_BYTES_SOFT) /* memory that an idle stream may keep */
 
 int bus_errno(int nng_code)
@@ -154,16 +153,15 @@ struct bus_stream {
     nng_aio *receive_now;        /* receives bytes that have arrived, without a callback */
     struct bus_transfer receive; /* used by nng's threads */
     struct bus_transfer send;
-    nng_aio *quick_send;           /* for small writes, without a callback */
-    bool is_quick;                 /* `quick_send` is being used */
-    struct loop_timer quick_timer; /* checks whether `quick_send` has completed */
-    struct buffer in;              /* received bytes; nng writes after its length */
-    struct tls_session *session;   /* NULL: the frames are not encrypted */
-    struct buffer sealed;          /* received bytes that must be decrypted */
-    struct buffer plain;           /* queued bytes that must be encrypted */
-    struct frames sending;         /* belongs to nng during a write */
-    size_t sent;                   /* bytes of `sending` that were sent */
-    uint64_t written_bytes;        /* total of this connection */
+    nng_aio *quick_send;         /* for small writes, without a callback */
+    nng_aio *stopped;            /* by aio_end_now, or NULL */
+    struct buffer in;            /* received bytes; nng writes after its length */
+    struct tls_session *session; /* NULL: the frames are not encrypted */
+    struct buffer sealed;        /* received bytes that must be decrypted */
+    struct buffer plain;         /* queued bytes that must be encrypted */
+    struct frames sending;       /* belongs to nng during a write */
+    size_t sent;                 /* bytes of `sending` that were sent */
+    uint64_t written_bytes;      /* total of this connection */
     struct frames queued;
     struct loop_task flush;
     size_t body_bytes_max;
@@ -176,15 +174,36 @@ struct bus_stream {
     bool has_received; /* has received at least once */
 };
 
-/* For aios without a callback. nng sets their count or result shortly before it has finished using
- * them, so this function also waits for the end. */
-static bool aio_has_finished(nng_aio *aio, int *ret_code)
+struct outcome {
+    int code; /* of nng */
+    size_t bytes;
+};
+
+/* Ends the operation of an aio without a callback, because its result is undefined until then.
+ * NNG_ECANCELED: it would have had to wait.
+ *
+ * nng 1.5 cannot tell whether an aio is busy. In later releases, nng_aio_cancel may overwrite the
+ * result of a completed operation. nng_aio_stop does not, but the aio cannot be used again. It is
+ * freed only after a further call has locked the connection: with nng 1.10, the thread that
+ * completes it may still use it until then. */
+static struct outcome aio_end_now(struct bus_stream *stream, nng_aio **aio)
 {
-    if (!nng_aio_count(aio) && !nng_aio_result(aio))
-        return false;
-    nng_aio_wait(aio);
-    *ret_code = nng_aio_result(aio);
-    return true;
+#if NNG_MAJOR_VERSION == 1 && NNG_MINOR_VERSION < 6
+    (void)stream;
+    nng_aio_cancel(*aio);
+    nng_aio_wait(*aio);
+#else
+    if (nng_aio_busy(*aio)) {
+        nng_aio_stop(*aio);
+        struct outcome outcome = {nng_aio_result(*aio), nng_aio_count(*aio)};
+        nng_aio_free(stream->stopped);
+        stream->stopped = *aio;
+        if (nng_aio_alloc(aio, NULL, NULL))
+            memory_fail(0);
+        return outcome;
+    }
+#endif
+    return (struct outcome){nng_aio_result(*aio), nng_aio_count(*aio)};
 }
 
 /* The buffer into which nng writes. */
@@ -316,6 +335,38 @@ static unsigned frames_after(const struct frames *frames, size_t sent, nng_iov p
     return count;
 }
 
+/* Errors of a write to a peer that has disconnected. The stream does not end yet, because the last
+ * frames of the peer may still be unread; the receive will fail after them. */
+static bool is_disconnect(int nng_code)
+{
+    return nng_code == NNG_ECLOSED || nng_code == NNG_ECONNSHUT || nng_code == NNG_ECONNRESET;
+}
+
+static void stream_on_sent(struct bus_stream *stream, struct outcome outcome)
+{
+    stream->sent += outcome.bytes;
+    stream->written_bytes += outcome.bytes;
+    if (!outcome.code)
+        return;
+    stream_discard_queued(stream);
+    stream->has_ended = stream->has_ended || !is_disconnect(outcome.code);
+}
+
+static void stream_check_sent(struct bus_stream *stream)
+{
+    int code;
+    if (bus_transfer_take(&stream->send, &code))
+        stream_on_sent(stream, (struct outcome){code, nng_aio_count(stream->send.aio)});
+}
+
+static void stream_send_rest(struct bus_stream *stream, nng_aio *aio)
+{
+    nng_iov parts[2];
+    int code = nng_aio_set_iov(aio, frames_after(&stream->sending, stream->sent, parts), parts);
+    assert(code == 0);
+    nng_stream_send(stream->options.connection, aio);
+}
+
 /* nng may write fewer bytes than requested. The remaining ones are sent first. */
 static void stream_write(struct bus_stream *stream)
 {
@@ -327,43 +378,16 @@ static void stream_write(struct bus_stream *stream)
         frames_clear(&stream->queued);
         stream->sent = 0;
     }
-    size_t bytes = frames_bytes(sending) - stream->sent;
-    stream->is_quick = bytes <= QUICK_BYTES_MAX;
-    nng_aio *aio = stream->is_quick ? stream->quick_send : stream->send.aio;
-    nng_iov parts[2];
-    int code = nng_aio_set_iov(aio, frames_after(sending, stream->sent, parts), parts);
-    assert(code == 0);
-    if (!stream->is_quick)
-        bus_transfer_begin(&stream->send);
-    nng_stream_send(stream->options.connection, aio);
-}
-
-/* Errors of a write to a peer that has disconnected. The stream does not end yet, because the last
- * frames of the peer may still be unread; the receive will fail after them. */
-static bool is_disconnect(int nng_code)
-{
-    return nng_code == NNG_ECLOSED || nng_code == NNG_ECONNSHUT || nng_code == NNG_ECONNRESET;
-}
-
-static void stream_check_sent(struct bus_stream *stream)
-{
-    int code;
-    nng_aio *aio = stream->is_quick ? stream->quick_send : stream->send.aio;
-    if (!(stream->is_quick ? aio_has_finished(aio, &code)
-                           : bus_transfer_take(&stream->send, &code)))
-        return;
-    stream->is_quick = false;
-    stream->sent += nng_aio_count(aio);
-    stream->written_bytes += nng_aio_count(aio);
-    if (!code)
-        return;
-    stream_discard_queued(stream);
-    stream->has_ended = stream->has_ended || !is_disconnect(code);
-}
-
-static bool stream_is_writing(const struct bus_stream *stream)
-{
-    return stream->is_quick || !transfer_is_idle(&stream->send);
+    if (frames_bytes(sending) - stream->sent <= QUICK_BYTES_MAX) {
+        stream_send_rest(stream, stream->quick_send);
+        struct outcome outcome = aio_end_now(stream, &stream->quick_send);
+        if (outcome.code != NNG_ECANCELED) {
+            stream_on_sent(stream, outcome);
+            return;
+        }
+    }
+    bus_transfer_begin(&stream->send);
+    stream_send_rest(stream, stream->send.aio);
 }
 
 static void stream_encrypt(struct bus_stream *stream)
@@ -378,18 +402,14 @@ static void stream_encrypt(struct bus_stream *stream)
 static void stream_flush(void *context)
 {
     struct bus_stream *stream = context;
-    struct loop *loop = stream->options.loop;
     stream_check_sent(stream);
     if (stream->plain.length)
         stream_encrypt(stream);
-    while (!stream->has_ended && !stream->is_peer_gone && !stream_is_writing(stream) &&
+    while (!stream->has_ended && !stream->is_peer_gone && transfer_is_idle(&stream->send) &&
            stream_unwritten_bytes(stream)) {
         stream_write(stream);
         stream_check_sent(stream);
     }
-    if (stream->is_quick)
-        loop_timer_set(loop, &stream->quick_timer, loop_now_ms(loop) + QUICK_CHECK_MS, stream_flush,
-                       stream);
     if (stream->has_ended || (stream->is_paused && !stream_is_backlogged(stream)))
         bus_wakeup_send(stream->options.wakeup);
 }
@@ -447,17 +467,17 @@ static void stream_on_bytes(struct bus_stream *stream)
 /* Processes the end of a receive. If a peer exits with unread frames, the connection is reset, and
  * nng reports an error although replies may still wait in the socket. Another receive returns
  * these, or fails immediately. Returns false after the last bytes. */
-static bool stream_on_received(struct bus_stream *stream, nng_aio *aio, int code)
+static bool stream_on_received(struct bus_stream *stream, struct outcome outcome)
 {
-    stream_arrivals(stream)->length += nng_aio_count(aio);
+    stream_arrivals(stream)->length += outcome.bytes;
     stream->received_ms = loop_now_ms(stream->options.loop);
-    if (!code)
+    if (!outcome.code)
         stream_on_bytes(stream);
     else if (!stream->is_draining)
         stream_receive(stream, FRAME_HEADER_BYTES);
     else
         return false;
-    stream->is_draining = code != 0;
+    stream->is_draining = outcome.code != 0;
     return true;
 }
 
@@ -468,16 +488,13 @@ static void stream_finish_if_ended(struct bus_stream *stream, bool is_open)
         stream->options.on_end(stream->options.context, stream->damage);
 }
 
-/* Receives the bytes that have arrived, which nng does immediately. Otherwise the receive would
- * have to wait for nng's threads, so the stream is closed. */
+/* Receives the bytes that have arrived, which nng does immediately. If there are none after all, the
+ * loop goes on waiting for the socket. */
 static bool stream_receive_now(struct bus_stream *stream)
 {
-    int code;
     stream_fill(stream, stream->receive_now);
-    if (aio_has_finished(stream->receive_now, &code))
-        return stream_on_received(stream, stream->receive_now, code);
-    stream->has_ended = true;
-    return true;
+    struct outcome outcome = aio_end_now(stream, &stream->receive_now);
+    return outcome.code == NNG_ECANCELED || stream_on_received(stream, outcome);
 }
 
 /* If the peer disconnects while the stream waits for it to read its replies, the replies are
@@ -500,7 +517,8 @@ void bus_stream_on_wakeup(struct bus_stream *stream)
     bool is_open = true;
     int code;
     if (bus_transfer_take(&stream->receive, &code))
-        is_open = stream_on_received(stream, stream->receive.aio, code);
+        is_open =
+            stream_on_received(stream, (struct outcome){code, nng_aio_count(stream->receive.aio)});
     if (stream->is_paused && !stream_is_backlogged(stream))
         stream_process(stream);
     stream_check_sent(stream);
@@ -544,7 +562,7 @@ void bus_stream_flush(struct bus_stream *stream)
 
 size_t bus_stream_unsent_bytes(struct bus_stream *stream)
 {
-    stream_check_sent(stream); /* small writes complete without a callback */
+    stream_check_sent(stream);
     return stream->plain.length + stream_unwritten_bytes(stream);
 }
 
@@ -627,7 +645,6 @@ void bus_stream_free(struct bus_stream *stream)
     if (!stream)
         return;
     loop_task_cancel(stream->options.loop, &stream->flush);
-    loop_timer_cancel(stream->options.loop, &stream->quick_timer);
     loop_unwatch(stream->options.loop, stream->socket);
     if (stream->socket_fd >= 0)
         (void)close(stream->socket_fd);
@@ -636,6 +653,7 @@ void bus_stream_free(struct bus_stream *stream)
     bus_transfer_end(&stream->send, false);
     aio_end(stream->receive_now);
     aio_end(stream->quick_send);
+    aio_end(stream->stopped);
     nng_stream_free(stream->options.connection);
     if (stream->session)
         stream->options.tls->end(stream->session);

@@ -11,8 +11,8 @@
  * Usually, no thread of nng wakes up. The loop watches the socket itself (bus_descriptor.h) and
  * calls nng only when bytes have arrived. Before the first bytes, and if the socket cannot be
  * found, nng's threads receive. A small write normally completes while nng is called, because it
- * fits into the socket's buffer. It has no callback; if it has not completed immediately, a timer
- * checks it again. */
+ * fits into the socket's buffer. It has no callback; if it has not completed immediately, it is
+ * cancelled and repeated with one. */
 #pragma once
 
 #include "common/bus/bus.h"

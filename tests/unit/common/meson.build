@@ -21,6 +21,7 @@ test('test_bus_tls', executable('test_bus_tls', 'test_bus_tls.c', 'bus_fixture.c
   suite: ['unit', 'common'], timeout: 300, priority: 50)
 foreach name : [
   'test_bus',
+  'test_bus_eagain',
   'test_bus_limits',
   'test_bus_peers',
   'test_bus_tcp',
