@@ -197,9 +197,20 @@ bool base64_decode(uint8_t *text, size_t length, size_t *ret_length)
            decode_letters(text, without_padding(text, length), ret_length);
 }
 
+static size_t remove_line_breaks(uint8_t *text, size_t length)
+{
+    size_t kept = 0;
+    if (!memchr(text, '\n', length) && !memchr(text, '\r', length))
+        return length;
+    for (size_t at = 0; at < length; at++)
+        if (text[at] != '\n' && text[at] != '\r')
+            text[kept++] = text[at];
+    return kept;
+}
+
 bool base64_decode_any(uint8_t *text, size_t length, size_t *ret_length)
 {
-    length = without_padding(text, length);
+    length = without_padding(text, remove_line_breaks(text, length));
     return length % 4 != 1 && decode_letters(text, length, ret_length);
 }
 

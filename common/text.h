@@ -33,7 +33,7 @@ void base64_append(struct buffer *into, const uint8_t *bytes, size_t length);
 /* Decodes in place. False if the text is not valid base64 with padding and without line breaks (RFC
  * 4648, 4). */
 bool base64_decode(uint8_t *text, size_t length, size_t *ret_length);
-/* The same, and also accepts the alphabet for URLs (RFC 4648, 5) and missing padding. */
+/* The same, and also accepts the alphabet for URLs (RFC 4648, 5), missing padding and line breaks. */
 bool base64_decode_any(uint8_t *text, size_t length, size_t *ret_length);
 
 /* Appends `"name":"..."`, or `"name_base64":"..."` if the bytes are not valid UTF-8. */
