@@ -249,6 +249,12 @@ void lock_waits_at_turn_end(struct lock_waits *waits)
 
 /* ---- waiting ---- */
 
+static void end_for_drain(struct request *request)
+{
+    lock_waits_abandon(data_of(request)->wait);
+    answer_unavailable(request, "the node is shutting down");
+}
+
 void lock_waits_add(struct request *request, const struct lock_wait_options *options)
 {
     struct lock_waits *waits = request->httpd->lock_waits;
@@ -270,6 +276,8 @@ void lock_waits_add(struct request *request, const struct lock_wait_options *opt
     request_set_timeout(request, options->wait_ms ? options->wait_ms : LIMIT_WRITE_MS_MAX,
                         on_timeout);
     set_timer(wait, options->is_repeated ? 0 : options->ttl_ms / 3);
+    if (request->httpd->server.is_draining && !wait->only_confirms)
+        end_for_drain(request);
 }
 
 void lock_waits_drain(struct lock_waits *waits)
@@ -280,8 +288,7 @@ void lock_waits_drain(struct lock_waits *waits)
         next = TAILQ_NEXT(wait, others);
         if (!request)
             continue;
-        lock_waits_abandon(wait);
-        answer_unavailable(request, "the node is shutting down");
+        end_for_drain(request);
     }
 }
 

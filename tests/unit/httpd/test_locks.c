@@ -401,6 +401,20 @@ START_TEST(test_locks_keep_the_position_of_clients_that_can_return)
 }
 END_TEST
 
+START_TEST(test_locks_do_not_begin_to_wait_while_the_node_ends)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.result =
+        &(struct command_result){.status = PROTO_STATUS_OK, .revision = 5, .existed = true};
+    int fd = fixture_send(&fixture,
+                          "POST /locks/job?ttl=1s&wait=30s HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    front_drain(&fixture.httpd); /* before the result arrives */
+    expect_answer(fd, "503", "the node is shutting down");
+    expect_use(LEASE_END);
+    fixture_close(&fixture);
+}
+END_TEST
+
 UNIT_MAIN("locks", test_locks_are_acquired_and_released, test_locks_refuse_what_is_wrong,
           test_locks_name_their_client_if_all_members_can,
           test_locks_with_a_key_are_the_same_without_the_text, test_locks_are_shown,
@@ -410,4 +424,5 @@ UNIT_MAIN("locks", test_locks_are_acquired_and_released, test_locks_refuse_what_
           test_locks_end_with_the_time_of_the_client,
           test_locks_are_not_given_to_disconnected_clients, test_locks_notice_disconnected_clients,
           test_locks_end_with_the_node, test_locks_confirm_the_owner_if_the_request_is_repeated,
-          test_locks_keep_the_position_of_clients_that_can_return)
+          test_locks_keep_the_position_of_clients_that_can_return,
+          test_locks_do_not_begin_to_wait_while_the_node_ends)
