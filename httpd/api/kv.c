@@ -13,8 +13,10 @@
 #include "httpd/http/route.h"
 #include "proto/message.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 /* ---- the key ---- */
 
@@ -196,6 +198,21 @@ static int read_value(struct request *request, struct command *command, struct p
     return 0;
 }
 
+/* A part would replace the whole value (RFC 9110, 14.5). `curl -C -` names all bytes as the range. */
+static int check_content_range(const struct head *head, struct problem *problem)
+{
+    unsigned long long length = head->content_length;
+    char whole[64];
+    if (!head->content_range)
+        return 0;
+    snprintf(whole, sizeof(whole), "bytes 0-%llu/%llu", length - 1, length);
+    if (length && !strcasecmp(head->content_range, whole))
+        return 0;
+    return problem_set(
+        problem, HTTP_BAD_REQUEST,
+        "a part of a value cannot be written: send all of it, without Content-Range");
+}
+
 int kv_prepare_put(struct request *request, struct problem *problem)
 {
     int status = prepare_write(request, COMMAND_PUT, problem);
@@ -204,6 +221,8 @@ int kv_prepare_put(struct request *request, struct problem *problem)
         status = ttl_read_query(&request->uri, &write->command.lease, problem);
     if (!status)
         status = read_value(request, &write->command, problem);
+    if (!status)
+        status = check_content_range(&request->head, problem);
     /* A lease would follow the value. */
     if (!status && request->head.content_length > HTTPD_BODY_COPY_BYTES_MAX &&
         !key_lease_exists(&write->command.lease))

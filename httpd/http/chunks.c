@@ -7,6 +7,7 @@
 enum chunks_state {
     SIZE_BEGIN, /* before the first digit */
     SIZE,
+    SIZE_BLANK, /* blanks may follow the size only before a ';' */
     EXTENSION,
     SIZE_LF, /* CR was read */
     DATA,
@@ -35,6 +36,11 @@ static bool add_digit(struct chunks *chunks, uint8_t byte)
     return true;
 }
 
+static enum chunks_state before_extension(uint8_t byte)
+{
+    return byte == ';' ? EXTENSION : byte == ' ' || byte == '\t' ? SIZE_BLANK : INVALID;
+}
+
 /* The state after a byte of the text around the data. */
 static enum chunks_state next_state(struct chunks *chunks, uint8_t byte)
 {
@@ -45,7 +51,9 @@ static enum chunks_state next_state(struct chunks *chunks, uint8_t byte)
     case SIZE:
         if (byte == '\r')
             return SIZE_LF;
-        return byte == ';' ? EXTENSION : add_digit(chunks, byte) ? SIZE : INVALID;
+        return add_digit(chunks, byte) ? SIZE : before_extension(byte);
+    case SIZE_BLANK:
+        return before_extension(byte);
     case EXTENSION:
         return byte == '\r' ? SIZE_LF : is_text ? EXTENSION : INVALID;
     case SIZE_LF:

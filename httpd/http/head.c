@@ -5,6 +5,7 @@
 
 #include <limits.h>
 #include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -20,9 +21,10 @@ struct parser {
 struct known_field {
     const char *text;
     size_t bytes;
-    /* A VALUE must not be sent several times. Of several METADATA, the first one counts. */
-    enum { VALUE, METADATA, LIST, PROXY, FORBIDDEN } kind;
-    size_t offset; /* of a VALUE and METADATA in struct parser */
+    /* A VALUE must not be sent several times. Of several METADATA, the first one counts. The
+     * lines of a JOINED field are one list (RFC 9110, section 5.3). */
+    enum { VALUE, METADATA, JOINED, LIST, PROXY, FORBIDDEN } kind;
+    size_t offset; /* of a VALUE, METADATA and JOINED in struct parser */
 };
 
 /* The fields that every program uses. */
@@ -30,6 +32,7 @@ static const struct known_field known_fields[] = {
 #define NAME(text) text, sizeof(text) - 1
 #define KEPT_IN(member) VALUE, offsetof(struct parser, member)
 #define FIRST_IN(member) METADATA, offsetof(struct parser, member)
+#define JOINED_IN(member) JOINED, offsetof(struct parser, member)
     {NAME("Host"), KEPT_IN(head.host)},
     {NAME("Origin"), KEPT_IN(head.origin)},
     {NAME("Sec-Fetch-Site"), KEPT_IN(head.fetch_site)},
@@ -39,8 +42,9 @@ static const struct known_field known_fields[] = {
     {NAME("Transfer-Encoding"), KEPT_IN(transfer_encoding)},
     {NAME("Expect"), KEPT_IN(expect)},
     {NAME("Accept"), FIRST_IN(head.accept)},
-    {NAME("If-Match"), KEPT_IN(head.if_match)},
-    {NAME("If-None-Match"), KEPT_IN(head.if_none_match)},
+    {NAME("If-Match"), JOINED_IN(head.if_match)},
+    {NAME("If-None-Match"), JOINED_IN(head.if_none_match)},
+    {NAME("Content-Range"), KEPT_IN(head.content_range)},
     {NAME(CLIENT_HEADER), KEPT_IN(head.program)},
     {NAME("Last-Event-ID"), KEPT_IN(head.last_event_id)},
     {NAME("Idempotency-Key"), KEPT_IN(head.idempotency_key)},
@@ -280,9 +284,38 @@ static const struct known_field *find_known(const struct known_field *fields, si
     return NULL;
 }
 
+static const char **kept_value(struct parser *parser, const struct known_field *field)
+{
+    return (const char **)(void *)((char *)parser + field->offset);
+}
+
+static void move_values(struct parser *parser, const struct known_field *fields, size_t count,
+                        const char *after, size_t distance)
+{
+    for (const struct known_field *field = fields; field < fields + count; field++) {
+        const char **kept = kept_value(parser, field);
+        if (field->offset && *kept && *kept > after)
+            *kept += distance;
+    }
+}
+
+/* Moves the value of this line behind `list` and a comma. The text between them is shifted. */
+static void join(struct parser *parser, const char *list, const char *value)
+{
+    char *end = (char *)(uintptr_t)list + strlen(list);
+    size_t length = strlen(value);
+    char *copy = memcpy(memory_new(length + 1), value, length + 1);
+    memmove(end + 1 + length, end, (size_t)(value - 1 - end));
+    *end = ',';
+    memcpy(end + 1, copy, length + 1);
+    free(copy);
+    move_values(parser, known_fields, FIELDS_COUNT, end, 1 + length);
+    move_values(parser, known_fields_2, FIELDS_COUNT_2, end, 1 + length);
+}
+
 static int keep(struct parser *parser, const struct known_field *field, const char *value)
 {
-    const char **kept = (const char **)(void *)((char *)parser + field->offset);
+    const char **kept = kept_value(parser, field);
     if (field->kind == LIST) {
         read_connection(&parser->head, value);
     } else if (field->kind == PROXY) {
@@ -291,6 +324,8 @@ static int keep(struct parser *parser, const struct known_field *field, const ch
         return refuse(parser, HTTP_BAD_REQUEST, "HTTP/2 has no header fields for the connection");
     } else if (!*kept) {
         *kept = value;
+    } else if (field->kind == JOINED) {
+        join(parser, *kept, value);
     } else if (field->kind == VALUE) {
         problem_set(parser->problem, HTTP_BAD_REQUEST, "header field %s is given twice",
                     field->text);

@@ -31,7 +31,8 @@ struct head {
     const char *host, *origin;
     const char *fetch_site, *fetch_mode, *fetch_dest; /* Sec-Fetch-... */
     const char *accept;
-    const char *if_match, *if_none_match;
+    const char *if_match, *if_none_match; /* all their lines, joined with commas */
+    const char *content_range;
     const char *last_event_id;
     const char *idempotency_key;
     const char *authorization;

@@ -379,10 +379,38 @@ START_TEST(test_writes_of_one_turn_are_one_batch)
 }
 END_TEST
 
+START_TEST(test_writes_refuse_parts_and_several_revisions)
+{
+    static const struct {
+        const char *header;
+        int status;
+    } cases[] = {
+        {"Content-Range: bytes 5-9/10\r\n", 400},
+        {"Content-Range: bytes 0-4/10\r\n", 400},
+        {"Content-Range: bytes 0-4/*\r\n", 400},
+        {"content-range:\r\n", 400},
+        {"Content-Range: bytes 0-4/5\r\n", 200},
+        {"If-Match: \"1\"\r\nIf-Match: \"2\"\r\n", 400},
+        {"If-Match: *\r\nIf-Match: \"2\"\r\n", 400},
+        {"If-Match: \"2\"\r\nIf-Match: \"2\"\r\n", 200},
+    };
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.result = &stored;
+    for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        unsigned calls = fixture.calls;
+        struct fixture_answer answer = fixture_do(&fixture, "PUT /kv/a", cases[i].header, "world");
+        ck_assert_msg(answer.status == cases[i].status, "%s%s", cases[i].header, answer.text);
+        ck_assert_uint_eq(fixture.calls - calls, answer.status == 200);
+        fixture_answer_free(&answer);
+    }
+    fixture_close(&fixture);
+}
+END_TEST
+
 UNIT_MAIN("writes", test_writes_may_be_answered_by_storaged, test_writes_are_encoded_as_commands,
           test_writes_of_large_values, test_writes_of_large_values_in_one_batch,
           test_writes_of_large_values_let_small_ones_pass,
           test_writes_of_large_values_continue_after_a_pause,
           test_writes_of_large_values_pause_longer_for_many_others, test_writes_have_a_lease,
           test_writes_results_become_answers, test_writes_without_a_result_are_unknown,
-          test_writes_of_one_turn_are_one_batch)
+          test_writes_of_one_turn_are_one_batch, test_writes_refuse_parts_and_several_revisions)

@@ -128,7 +128,7 @@ START_TEST(test_head_refuses_ambiguous_heads)
         HEAD("PUT / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: xchunked\r\n\r\n"),
         HEAD("PUT / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding:\r\n\r\n"),
         HEAD("PUT / HTTP/1.0\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"),
-        HEAD("PUT / HTTP/1.1\r\nHost: a\r\nIf-Match: \"1\"\r\nIf-Match: \"2\"\r\n\r\n"),
+        HEAD("PUT / HTTP/1.1\r\nHost: a\r\nContent-Range: a\r\nContent-Range: b\r\n\r\n"),
     };
     for (unsigned i = 0; i < sizeof(heads) / sizeof(*heads); i++) {
         struct head head = {.content_length = 77};
@@ -348,9 +348,31 @@ START_TEST(test_head_knows_valid_fields_of_http2)
 }
 END_TEST
 
+START_TEST(test_head_joins_the_lines_of_lists)
+{
+    struct head head;
+    struct problem problem;
+    ck_assert_int_eq(CHECK("PUT /p HTTP/1.1\r\nIf-Match: a \r\nHost: h\r\nIf-None-Match:\r\n"
+                           "If-Match:longer than the name\r\nContent-Length: 12\r\n"
+                           "If-None-Match: x\r\nIf-Match:\r\nIf-Match: c\r\nOrigin: o\r\n\r\n",
+                           &head, &problem),
+                     0);
+    ck_assert_str_eq(head.if_match, "a,longer than the name,,c");
+    ck_assert_str_eq(head.if_none_match, ",x");
+    ck_assert_str_eq(head.target, "/p");
+    ck_assert_str_eq(head.host, "h");
+    ck_assert_str_eq(head.origin, "o");
+    ck_assert_uint_eq(head.content_length, 12);
+    char text[] = FIRST "if-match\0a\0token\0t\0if-match\0b\0host\0h";
+    ck_assert_int_eq(head_read_fields(text, sizeof(text), true, &head, &problem), 0);
+    ck_assert_str_eq(head.if_match, "a,b");
+    ck_assert_str_eq(head.token, "t");
+}
+END_TEST
+
 UNIT_MAIN("head", test_head_reads_the_fields_of_http2, test_head_knows_the_metadata_of_etcd,
           test_head_knows_valid_fields_of_http2, test_head_accepts_valid_heads,
           test_head_refuses_ambiguous_heads, test_head_finds_what_the_head_says,
           test_head_refuses_what_is_too_large, test_head_refuses_too_many_fields,
           test_head_uses_the_host_of_an_absolute_target,
-          test_head_knows_whether_the_connection_ends)
+          test_head_knows_whether_the_connection_ends, test_head_joins_the_lines_of_lists)
