@@ -141,7 +141,7 @@ static void free_call(void *data)
 
 static bool is_open(const struct call *call)
 {
-    return !reply_is_set(&call->request->answer) && !call->request->is_dropped;
+    return call->request->state == REQUEST_SERVING;
 }
 
 /* A write may still be applied, which DEADLINE_EXCEEDED allows. */
