@@ -33,7 +33,7 @@ static void warn_if_key_is_readable(const struct config *config)
     (void)close(fd);
     logger_warning("sandbox_incomplete",
                    "missing=cluster_key_file reason=\"%s can read it, because it is in the "
-                   "directory of tls_cert or tls_key\"",
+                   "directory of tls_cert, tls_key or tls_client_ca\"",
                    program->name);
 }
 
@@ -85,7 +85,8 @@ int program_run(const struct program *which, int argc, char **argv)
     static struct config config;
     static struct httpd httpd = {.config = &config};
     struct error error = {""};
-    const char *const certificates[] = {config.tls_cert, config.tls_key, NULL};
+    const char *const certificates[] = {config.tls_cert, config.tls_key, config.tls_client_ca,
+                                        NULL};
     program = which;
     share_open(program->kind);
     load(&config, argc, argv);

@@ -28,11 +28,16 @@ struct stamp {
     struct timespec changed;
 };
 
+/* The contents of the files, in PEM. */
+struct texts {
+    gnutls_datum_t chain, key, client_authorities;
+};
+
 static struct {
     const struct config *config;
-    struct certificate *newest;        /* NULL: HTTPS is not used */
-    struct stamp stamps[2];            /* of the files that were read last */
-    gnutls_datum_t client_authorities; /* PEM; empty: clients need no certificate */
+    struct certificate *newest; /* NULL: HTTPS is not used */
+    struct texts texts; /* of `newest`, so that an invalid file does not hold back the others */
+    struct stamp chain_stamp, key_stamp, authorities_stamp; /* when they were read last */
     struct loop *loop;
     struct loop_timer timer;
 } own;
@@ -61,13 +66,12 @@ static int read_text(const char *path, gnutls_datum_t *ret_text, struct error *e
 }
 
 /* GnuTLS refuses a key that does not belong to the certificate. */
-static int fill(struct certificate *certificate, const gnutls_datum_t *chain,
-                const gnutls_datum_t *key, struct error *error)
+static int fill(struct certificate *certificate, const struct texts *texts, struct error *error)
 {
     int code = gnutls_certificate_allocate_credentials(&certificate->credentials);
     if (code)
         return fail(error, own.config->tls_cert, code);
-    code = gnutls_certificate_set_x509_key_mem(certificate->credentials, chain, key,
+    code = gnutls_certificate_set_x509_key_mem(certificate->credentials, &texts->chain, &texts->key,
                                                GNUTLS_X509_FMT_PEM);
     if (code == GNUTLS_E_CERTIFICATE_KEY_MISMATCH)
         return error_set(error, -EINVAL, "tls_key %s does not belong to tls_cert %s",
@@ -75,10 +79,12 @@ static int fill(struct certificate *certificate, const gnutls_datum_t *chain,
     if (code < 0)
         return error_set(error, -EINVAL, "cannot use tls_cert %s with tls_key %s: %s",
                          own.config->tls_cert, own.config->tls_key, gnutls_strerror(code));
-    if (!own.client_authorities.size)
+    if (!texts->client_authorities.data)
         return 0;
-    code = gnutls_certificate_set_x509_trust_mem(certificate->credentials, &own.client_authorities,
-                                                 GNUTLS_X509_FMT_PEM);
+    code = gnutls_certificate_set_x509_trust_mem(certificate->credentials,
+                                                 &texts->client_authorities, GNUTLS_X509_FMT_PEM);
+    if (!code)
+        code = GNUTLS_E_NO_CERTIFICATE_FOUND;
     return code < 0 ? fail(error, own.config->tls_client_ca, code) : 0;
 }
 
@@ -102,28 +108,51 @@ static int check_key_mode(struct error *error)
                : secret_check("tls_key", own.config->tls_key, &status, true, error);
 }
 
-static int read_newest(struct error *error)
+/* Frees the texts that `kept` does not have, too. */
+static void free_texts(const struct texts *texts, const struct texts *kept)
 {
-    gnutls_datum_t chain = {NULL, 0}, key = {NULL, 0};
-    struct certificate *certificate = memory_new_zeroed(1, sizeof(*certificate));
-    certificate->users = 1;
-    int code = read_text(own.config->tls_cert, &chain, error);
+    if (texts->chain.data != kept->chain.data)
+        free(texts->chain.data);
+    if (texts->client_authorities.data != kept->client_authorities.data)
+        free(texts->client_authorities.data);
+    if (texts->key.data && texts->key.data != kept->key.data) {
+        gnutls_memset(texts->key.data, 0, texts->key.size);
+        free(texts->key.data);
+    }
+}
+
+typedef int read_fn(struct texts *into, struct error *error);
+
+static int read_pair(struct texts *into, struct error *error)
+{
+    int code = read_text(own.config->tls_cert, &into->chain, error);
     if (!code)
         code = check_key_mode(error);
+    return code ? code : read_text(own.config->tls_key, &into->key, error);
+}
+
+static int read_authorities(struct texts *into, struct error *error)
+{
+    return read_text(own.config->tls_client_ca, &into->client_authorities, error);
+}
+
+/* After an error, nothing has changed. */
+static int read_newest(read_fn *read_files, struct error *error)
+{
+    struct texts texts = own.texts;
+    struct certificate *certificate = memory_new_zeroed(1, sizeof(*certificate));
+    certificate->users = 1;
+    int code = read_files(&texts, error);
     if (!code)
-        code = read_text(own.config->tls_key, &key, error);
-    if (!code)
-        code = fill(certificate, &chain, &key, error);
-    if (!code)
-        certificate->expires_s = expiry_of(&chain);
-    free(chain.data);
-    if (key.data)
-        gnutls_memset(key.data, 0, key.size);
-    free(key.data);
+        code = fill(certificate, &texts, error);
     if (code) {
+        free_texts(&texts, &own.texts);
         certificate_release(certificate);
         return code;
     }
+    certificate->expires_s = expiry_of(&texts.chain);
+    free_texts(&own.texts, &texts);
+    own.texts = texts;
     certificate_release(own.newest);
     own.newest = certificate;
     return 0;
@@ -131,40 +160,47 @@ static int read_newest(struct error *error)
 
 /* ---- replacing ---- */
 
-static bool has_changed(void)
+static bool has_changed(const char *path, struct stamp *stamp)
 {
-    const char *const paths[] = {own.config->tls_cert, own.config->tls_key};
-    bool changed = false;
-    for (unsigned i = 0; i < 2; i++) {
-        struct stat status;
-        struct stamp now = {0};
-        if (!stat(paths[i], &status))
-            now = (struct stamp){.inode = status.st_ino, .changed = status.st_ctim};
-        changed = changed || now.inode != own.stamps[i].inode ||
-                  now.changed.tv_sec != own.stamps[i].changed.tv_sec ||
-                  now.changed.tv_nsec != own.stamps[i].changed.tv_nsec;
-        own.stamps[i] = now;
-    }
-    return changed;
+    struct stat status;
+    struct stamp before = *stamp;
+    *stamp =
+        stat(path, &status) ? (struct stamp){0} : (struct stamp){status.st_ino, status.st_ctim};
+    return stamp->inode != before.inode || stamp->changed.tv_sec != before.changed.tv_sec ||
+           stamp->changed.tv_nsec != before.changed.tv_nsec;
 }
 
-static void read_again(void)
+static bool pair_has_changed(void)
+{
+    bool has_new_chain = has_changed(own.config->tls_cert, &own.chain_stamp);
+    return has_changed(own.config->tls_key, &own.key_stamp) || has_new_chain;
+}
+
+static bool authorities_have_changed(void)
+{
+    return certificate_clients_need_one() &&
+           has_changed(own.config->tls_client_ca, &own.authorities_stamp);
+}
+
+static bool read_again(read_fn *read_files)
 {
     struct error error = {""};
     char reason[ERROR_TEXT_BYTES + 8];
-    if (read_newest(&error))
+    int code = read_newest(read_files, &error);
+    if (code)
         logger_error("certificate_refused", "reason=%s",
                      logger_quoted(reason, sizeof(reason), error.text));
-    else
-        logger_info("certificate_replaced", "expires_s=%lld", (long long)own.newest->expires_s);
+    return !code;
 }
 
 /* ---- connections ---- */
 
 struct certificate *certificate_take(void)
 {
-    if (has_changed())
-        read_again();
+    if (pair_has_changed() && read_again(read_pair))
+        logger_info("certificate_replaced", "expires_s=%lld", (long long)own.newest->expires_s);
+    if (authorities_have_changed() && read_again(read_authorities))
+        logger_info("client_ca_replaced", "file=%s", own.config->tls_client_ca);
     own.newest->users++;
     return own.newest;
 }
@@ -185,14 +221,7 @@ void certificate_release(struct certificate *certificate)
 
 bool certificate_clients_need_one(void)
 {
-    return own.client_authorities.size > 0;
-}
-
-static int read_client_authorities(struct error *error)
-{
-    if (!own.config->tls_client_ca[0])
-        return 0;
-    return read_text(own.config->tls_client_ca, &own.client_authorities, error);
+    return own.config && own.config->tls_client_ca[0];
 }
 
 /* ---- start and end ---- */
@@ -202,9 +231,10 @@ int certificate_open(const struct config *config, struct error *error)
     if (!config->tls_cert[0])
         return 0;
     own.config = config;
-    (void)has_changed();
-    int code = read_client_authorities(error);
-    return code ? code : read_newest(error);
+    (void)pair_has_changed();
+    (void)authorities_have_changed();
+    int code = read_newest(read_pair, error);
+    return code || !certificate_clients_need_one() ? code : read_newest(read_authorities, error);
 }
 
 int certificate_days_left(void)
@@ -236,7 +266,7 @@ void certificate_close(void)
     if (own.loop)
         loop_timer_cancel(own.loop, &own.timer);
     certificate_release(own.newest);
-    free(own.client_authorities.data);
+    free_texts(&own.texts, &(struct texts){0});
     memset(&own, 0, sizeof(own));
 }
 

@@ -1,6 +1,7 @@
 /* The certificate and the key of this node for HTTPS. They are read again when one of the files has
  * changed, so they can be replaced at any time: the next connection uses the new ones. If the new
- * files are invalid or do not belong together, the previous pair stays in use. */
+ * files are invalid or do not belong together, the previous pair stays in use. The same applies to
+ * tls_client_ca, independently of the pair. */
 #pragma once
 
 #include "common/config/config.h"

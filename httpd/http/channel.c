@@ -126,11 +126,15 @@ bool channel_greets_by_sending(const struct channel *channel)
     return gnutls_record_get_direction(channel->tls->session) == 1;
 }
 
+/* A certificate that names its purposes must name that of a client (RFC 5280, 4.2.1.12). */
 bool channel_trusts_client(const struct channel *channel)
 {
+    unsigned char oid[] = GNUTLS_KP_TLS_WWW_CLIENT;
+    gnutls_typed_vdata_st purpose = {.type = GNUTLS_DT_KEY_PURPOSE_OID, .data = oid};
     unsigned status = 0;
     return !channel->tls || !certificate_clients_need_one() ||
-           (!gnutls_certificate_verify_peers2(channel->tls->session, &status) && !status);
+           (!gnutls_certificate_verify_peers(channel->tls->session, &purpose, 1, &status) &&
+            !status);
 }
 
 /* The client's certificate must have exactly one common name, because programs disagree about which of

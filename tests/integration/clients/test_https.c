@@ -166,6 +166,105 @@ START_TEST(test_https_asks_clients_for_certificates)
 }
 END_TEST
 
+/* Creates NAME.pem, with the chain of its signer, and NAME.key in tls/. */
+static void make_certificate(const char *name, const char *signer, const char *purposes)
+{
+    TYPES(0,
+          "cd %s/tls; n=%s s=%s p=%s; openssl req -x509 -newkey ec -pkeyopt "
+          "ec_paramgen_curve:P-256 -nodes -keyout $n.key -out $n.pem -subj /CN=$n "
+          "${s:+-CA $s.pem -CAkey $s.key} ${p:+-addext extendedKeyUsage=$p} && "
+          "cat /dev/null ${s:+$s.pem} >> $n.pem",
+          node.folder, name, signer, purposes);
+}
+
+/* At both addresses. An empty name stands for a client without a certificate. */
+static void expect_client(const char *name, bool is_accepted)
+{
+    TYPES(0,
+          "cd %s/tls; n=%s; curl -sS --max-time 20 -o response -o response -w '%%{http_code} ' "
+          "--cacert ca.pem ${n:+--cert $n.pem --key $n.key} https://localhost:%u/livez "
+          "https://localhost:%u/version",
+          node.folder, name, node.http_port, node.etcd_port);
+    ck_assert_msg(!strcmp(output, is_accepted ? "200 200 " : "403 403 "), "%s: %s", name, output);
+}
+
+/* tls_client_ca is in a folder of its own, which the sandbox must allow. */
+static void start_with_client_ca(void)
+{
+    char lines[1024], folder[128];
+    node_new_with(&node, &(struct node_options){.has_etcd = true});
+    snprintf(folder, sizeof(folder), "%s/tls", node.folder);
+    certificates_make(folder);
+    TYPES(0, "cd %s; mkdir clients; cp tls/ca.pem clients", node.folder);
+    snprintf(lines, sizeof(lines),
+             "tls_cert: %s/first.pem\ntls_key: %s/first.key\ntls_client_ca: %s/clients/ca.pem\n",
+             folder, folder, node.folder);
+    node_configure(&node, lines);
+    node_launch(&node);
+    NODE_WAIT(&node, node_log_count(&node, "daemon=launch event=ready", NULL, NULL) == 1, 20000);
+}
+
+static void set_client_ca(const char *files)
+{
+    TYPES(0, "cd %s/tls; cat %s > new && mv new ../clients/ca.pem", node.folder, files);
+}
+
+START_TEST(test_https_checks_the_purpose_of_client_certificates)
+{
+    static const struct {
+        const char *name, *signer, *purposes;
+        bool is_accepted;
+    } rows[] = {
+        {"unlimited", "ca", "", true},
+        {"user", "ca", "clientAuth", true},
+        {"both", "ca", "serverAuth,clientAuth", true},
+        {"server", "ca", "serverAuth", false},
+        {"mail", "ca", "emailProtection", false},
+        {"below_both", "both", "clientAuth", true},
+        {"below_server", "server", "clientAuth", false},
+    };
+    start_with_client_ca();
+    for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        make_certificate(rows[i].name, rows[i].signer, rows[i].purposes);
+        expect_client(rows[i].name, rows[i].is_accepted);
+    }
+    make_certificate("self_signed", "", "serverAuth");
+    set_client_ca("self_signed.pem");
+    expect_client("self_signed", false);
+    node_free(&node);
+}
+END_TEST
+
+START_TEST(test_https_replaces_the_client_ca)
+{
+    start_with_client_ca();
+    make_certificate("ca2", "", "");
+    make_certificate("client2", "ca2", "");
+    expect_client("client2", false);
+    set_client_ca("ca.pem ca2.pem");
+    expect_client("client", true);
+    expect_client("client2", true);
+    /* An invalid pair does not keep an authority trusted. */
+    TYPES(0, "cd %s/tls; cp second.pem first.pem", node.folder);
+    set_client_ca("ca2.pem");
+    expect_client("client", false);
+    expect_client("client2", true);
+    /* A file without a certificate changes nothing, and does not hold back a new pair. */
+    for (unsigned i = 0; i < 2; i++) {
+        set_client_ca(i ? "/dev/null" : "names");
+        expect_client("", false);
+        expect_client("client2", true);
+    }
+    ck_assert_uint_ge(node_log_count(&node, "certificate_refused", "clients/ca.pem", NULL), 1);
+    TYPES(0, "cd %s/tls; cp second.key first.key", node.folder);
+    expect_name("second");
+    node_stop(&node);
+    node_launch(&node);
+    NODE_WAIT(&node, node_log_count(&node, "start_failed", "clients/ca.pem", NULL) > 0, 20000);
+    node_free(&node);
+}
+END_TEST
+
 /* A node with the first one as its seed. */
 struct second {
     const char *certificate, *authority; /* files in tls/, without .pem */
@@ -225,9 +324,27 @@ START_TEST(test_https_seeds_get_the_certificate_of_the_node)
 }
 END_TEST
 
+START_TEST(test_https_replaces_the_ca_of_seeds)
+{
+    struct node other;
+    start(NULL);
+    make_certificate("seeds", "", "");
+    start_second(&other, &(struct second){"second", "seeds", false, NULL});
+    NODE_WAIT(&other, node_log_count(&other, "event=seeds_wrong", "SSL peer", NULL) == 1, 20000);
+    TYPES(0, "cd %s/tls; cp ca.pem new; mv new seeds.pem", node.folder);
+    NODE_WAIT(&other,
+              !run_command(output, sizeof(output), "%s/raft/config | grep node2", curl("-f")),
+              20000);
+    node_free(&other);
+    node_free(&node);
+}
+END_TEST
+
 UNIT_MAIN("https", test_https_serves_curl_and_the_shell, test_https_refuses_readably,
           test_https_answers_without_a_body_at_once, test_https_replaces_the_certificate_under_load,
           test_https_refuses_a_key_that_others_can_read,
           test_https_without_a_certificate_refuses_at_once,
           test_https_seeds_get_the_certificate_of_the_node,
-          test_https_asks_clients_for_certificates)
+          test_https_asks_clients_for_certificates,
+          test_https_checks_the_purpose_of_client_certificates, test_https_replaces_the_client_ca,
+          test_https_replaces_the_ca_of_seeds)
