@@ -64,6 +64,7 @@ whole = [
   'clients/test_https',
   'clients/test_import',
   'clients/test_lease_faults',
+  'clients/test_lease_rights',
   'clients/test_node',
   'clients/test_processes',
   'clients/test_proxy',

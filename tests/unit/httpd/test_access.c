@@ -383,6 +383,30 @@ START_TEST(test_access_writes_carry_the_token)
 }
 END_TEST
 
+static bool has_key_check(void)
+{
+    const uint8_t *bytes = fixture.last_command.bytes;
+    size_t length = fixture.last_command.length;
+    return with_token_take(&bytes, &length) && bytes[0] == COMMAND_WITH_KEY_CHECK;
+}
+
+START_TEST(test_access_key_check_is_omitted_only_for_older_members)
+{
+    static const char *const requests[] = {"DELETE /leases/5", "DELETE /locks/a%2Fx?lease=5"};
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture_set_tokens(&fixture, tokens, TOKENS_COUNT);
+    for (unsigned i = 0; i < 2; i++) {
+        fixture.status = PROTO_STATUS_BUSY;
+        ck_assert_int_eq(ask("writer", requests[i], NULL), 503);
+        ck_assert(has_key_check() && fixture.last_is_optional);
+        fixture.status = PROTO_STATUS_BAD_REQUEST;
+        (void)ask("writer", requests[i], NULL);
+        ck_assert(!has_key_check() && fixture.last_type == PROTO_PROPOSE);
+    }
+    fixture_close(&fixture);
+}
+END_TEST
+
 /* The token was deleted after httpd has checked it. */
 START_TEST(test_access_refusal_by_storaged)
 {
@@ -437,4 +461,5 @@ UNIT_MAIN("access", test_access_every_right_for_every_route,
           test_access_nodes_wait_for_the_cluster_key, test_access_too_many_wrong_tokens,
           test_access_attempts_are_counted_for_each_network, test_access_changes_apply_immediately,
           test_access_proxied_requests_are_not_local, test_access_writes_carry_the_token,
-          test_access_refusal_by_storaged, test_access_bodies_of_new_tokens)
+          test_access_key_check_is_omitted_only_for_older_members, test_access_refusal_by_storaged,
+          test_access_bodies_of_new_tokens)
