@@ -110,6 +110,8 @@ static const struct row {
     {"Election/Leader", "Leader", "'name':" B, "gk"},
     {"Election/Observe", "Leader", "'name':" A, "bgkr"},
     {"Election/Observe", "Leader", "'name':" B, "gk"},
+    {"Health/Check", "HealthCheck", "", EVERYONE},
+    {"Health/Watch", "HealthCheck", "", EVERYONE},
     {"/version", NULL, NULL, EVERYONE},
     {"/health", NULL, NULL, EVERYONE},
 };
@@ -204,12 +206,19 @@ static bool is_refused(const struct http2_call *call, char who)
     return says(call, who == '-' ? "user name is empty" : "permission denied");
 }
 
-/* raftd and storaged fail, which ends the requests that are allowed. */
 static void on_storaged(struct fixture *opened, struct bus_request *request)
 {
     (void)opened;
     storaged_calls++;
     bus_refuse(&request->route, PROTO_STATUS_DAMAGED, "no");
+}
+
+static void round_trip(struct http2_client *client)
+{
+    struct http2_call call;
+    http2_call_begin(&call, client, "GET", "/version", NULL, NULL);
+    HTTP2_WAIT_FOR(client, call.has_ended);
+    http2_call_free(&call);
 }
 
 static void try_call(const struct row *row, const char *path, char who, bool is_allowed)
@@ -221,6 +230,7 @@ static void try_call(const struct row *row, const char *path, char who, bool is_
     begin_call(&call, &client, row, path, who);
     HTTP2_WAIT_FOR(&client,
                    call.has_ended || call.answer.length || fixture.calls || storaged_calls);
+    round_trip(&client); /* an earlier watch may have called storaged before this call arrived */
     ck_assert_msg(is_allowed || !(fixture.calls || storaged_calls),
                   "%s {%s} by %c has reached the backend", path, row->members, who);
     ck_assert_msg(is_refused(&call, who) != is_allowed, "%s {%s} by %c was %s", path, row->members,
