@@ -12,7 +12,8 @@
 
 static struct cluster cluster;
 
-static const struct cluster_options options = {.count = 3, .more = "follower_mode: forward\n"};
+static const struct cluster_options options = {
+    .count = 3, .has_etcd = true, .more = "follower_mode: forward\n"};
 
 /* Like a package: a process that is running keeps the old file. */
 static void install(struct node *node, const char *storaged)
@@ -21,10 +22,10 @@ static void install(struct node *node, const char *storaged)
     snprintf(node->programs, sizeof(node->programs), "%s/programs", node->folder);
     int code = run_command(
         output, sizeof(output),
-        "mkdir -p %s && cp --remove-destination %s %s %s %s && cp --remove-destination %s "
+        "mkdir -p %s && cp --remove-destination %s %s %s %s %s && cp --remove-destination %s "
         "%s/conure-storaged",
         node->programs, binary("conure-launch"), binary("conure-raftd"), binary("conure-httpd"),
-        node->programs, binary(storaged), node->programs);
+        binary("conure-etcdd"), node->programs, binary(storaged), node->programs);
     ck_assert_msg(code == 0, "%s", output);
 }
 
@@ -140,6 +141,35 @@ START_TEST(test_older_member_delays_new_commands)
 }
 END_TEST
 
+static bool grant_gets(int status, const char *text)
+{
+    const char *body = "{\"TTL\":600,\"ID\":7}";
+    struct client *client = client_new(cluster.nodes[1].etcd_url, CLUSTER_SETTLE_MS);
+    struct answer answer = client_do(client, "POST", "/v3/lease/grant", body, strlen(body), NULL);
+    bool is_right = answer.status == status && strstr(answer.body, text);
+    client_free(client);
+    return is_right;
+}
+
+/* A command of 0.3 requires only that release, but the leader must know the versions of all members. */
+START_TEST(test_older_member_applies_the_commands_that_it_has)
+{
+    struct node *older = start_older();
+    for (unsigned i = 0; i < 3; i++)
+        node_stop(&cluster.nodes[i]);
+    node_launch(&cluster.nodes[1]);
+    node_start(&cluster.nodes[2]);
+    CLUSTER_WAIT(&cluster, grant_gets(503, "etcdserver: not capable"), CLUSTER_SETTLE_MS);
+    node_start(older);
+    CLUSTER_WAIT(&cluster, grant_gets(200, "\"ID\":\"7\""), CLUSTER_SETTLE_MS);
+    CLUSTER_CHECK(&cluster,
+                  cluster_log_count(&cluster, "event=release_required", "messages=6", NULL) == 1);
+    acquire_locks("named", true);
+    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
+    cluster_free(&cluster);
+}
+END_TEST
+
 /* After an upgrade, the way back remains until the operator or a command of this release ends it. Locks
  * alone do not, although clients name themselves. */
 START_TEST(test_operator_finishes_an_upgrade)
@@ -207,6 +237,7 @@ START_TEST(test_older_node_is_refused_by_a_restored_cluster)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(280, "older", test_older_member_delays_new_commands,
-                 test_operator_finishes_an_upgrade, test_older_node_is_refused_by_a_new_cluster,
+UNIT_MAIN_WITHIN(280, "older", test_older_member_applies_the_commands_that_it_has,
+                 test_older_member_delays_new_commands, test_operator_finishes_an_upgrade,
+                 test_older_node_is_refused_by_a_new_cluster,
                  test_older_node_is_refused_by_a_restored_cluster)

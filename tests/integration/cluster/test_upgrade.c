@@ -11,16 +11,22 @@
 #include "tests/integration/lib/fill.h"
 
 #include <inttypes.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define NODES 3u
 #define JOINER NODES
+#define WRITER_PAUSE_MS 10u
 #define SERVES_MS_MAX 5000u /* after a node or a daemon was replaced */
 
 static const char *const programs[] = {"conure-launch", "conure-storaged", "conure-raftd",
-                                       "conure-httpd"};
+                                       "conure-httpd", "conure-etcdd"};
 #define PROGRAMS (sizeof(programs) / sizeof(*programs))
+#define DAEMONS (PROGRAMS - 1)
+#define COMBINATIONS (1u << DAEMONS)
 
 static const char *this_release(void)
 {
@@ -68,6 +74,72 @@ static void replace_node(struct cluster *cluster, unsigned node, const char *rel
     node_stop(&cluster->nodes[node]);
     node_start(&cluster->nodes[node]);
     CLUSTER_WAIT(cluster, cluster_is_led(cluster), CLUSTER_SETTLE_MS);
+}
+
+/* ---- programs written for etcd ---- */
+
+/* Returns the status. A response with 200 must contain the text. Keys and values are in base64. */
+static int etcd_call(const struct node *node, const char *method, const char *body,
+                     const char *text)
+{
+    char target[64];
+    struct client *client = client_new(node->etcd_url, CLUSTER_SETTLE_MS);
+    snprintf(target, sizeof(target), "/v3/%s", method);
+    struct answer answer = client_do(client, "POST", target, body, strlen(body), NULL);
+    bool is_right = answer.status == 200 ? strstr(answer.body, text) != NULL
+                                         : !answer.status || answer.status >= 503;
+    if (!is_right)
+        ck_abort_msg("%s %s through %s: %d %s", method, body, node->id, answer.status, answer.body);
+    client_free(client);
+    return answer.status;
+}
+
+/* A client that runs while programs are replaced. It creates one key after the other, and reads each through the next node. */
+static struct {
+    pthread_t thread;
+    atomic_bool is_stopping;
+    unsigned keys, reads;
+} writer;
+
+static void *write_and_read(void *context)
+{
+    const struct node *nodes = context;
+    char key[32], value[32], body[80];
+    bool is_written = false;
+    for (unsigned turn = 0; !is_written || !writer.is_stopping; turn++) {
+        usleep(WRITER_PAUSE_MS * 1000);
+        /* Eight digits are valid base64. */
+        snprintf(key, sizeof(key), "\"key\":\"etcd%08u\"", writer.keys);
+        snprintf(value, sizeof(value), "\"value\":\"%08u\"", writer.keys);
+        snprintf(body, sizeof(body), "{%s,%s}", key, value);
+        is_written = etcd_call(&nodes[turn % NODES], "kv/put", body, "revision") == 200;
+        if (!is_written)
+            continue;
+        writer.keys++;
+        snprintf(body, sizeof(body), "{%s}", key);
+        writer.reads += etcd_call(&nodes[(turn + 1) % NODES], "kv/range", body, value) == 200;
+    }
+    return NULL;
+}
+
+static void writer_start(struct cluster *cluster)
+{
+    memset(&writer, 0, sizeof(writer));
+    ck_assert_int_eq(pthread_create(&writer.thread, NULL, write_and_read, cluster->nodes), 0);
+}
+
+static void writer_finish(struct cluster *cluster)
+{
+    const char *all = "{\"key\":\"etcd\",\"range_end\":\"etce\",\"count_only\":true}";
+    char count[32];
+    writer.is_stopping = true;
+    ck_assert_int_eq(pthread_join(writer.thread, NULL), 0);
+    fprintf(stderr, "through etcd's API: %u writes, %u reads\n", writer.keys, writer.reads);
+    ck_assert_uint_gt(writer.reads, 0);
+    snprintf(count, sizeof(count), "\"count\":\"%u\"", writer.keys);
+    for (unsigned i = 0; i < NODES; i++)
+        CLUSTER_WAIT(cluster, etcd_call(&cluster->nodes[i], "kv/range", all, count) == 200,
+                     SERVES_MS_MAX);
 }
 
 /* ---- using the cluster ---- */
@@ -125,6 +197,33 @@ static bool succeeds(struct cluster *cluster, unsigned via, unsigned request)
     return answer.status == 200;
 }
 
+#define PUT_E "{\"key\":\"ZQ==\",\"value\":\"MQ==\"}"
+#define GET_E "{\"key\":\"ZQ==\"}"
+
+/* The same for etcd's API, with a part of the response. */
+static const struct {
+    const char *method, *body, *text;
+} calls[] = {
+    {"kv/put", PUT_E, "revision"},
+    {"kv/range", GET_E, "\"value\":\"MQ==\""},
+    {"kv/txn", "{\"success\":[{\"request_range\":" GET_E "},{\"request_put\":" PUT_E "}]}",
+     "\"value\":\"MQ==\""},
+    {"kv/range", "{\"key\":\"ZQ==\",\"range_end\":\"ZQE=\"}", "\"value\":\"MQ==\""},
+    {"kv/deleterange", GET_E, "revision"},
+    {"lease/grant", "{\"TTL\":2,\"ID\":\"7000000000%u\"}", "\"ID\":\"7000000000"},
+    {"lease/leases", "{}", "revision"},
+    {"cluster/member/list", "{}", "node3"},
+    {"maintenance/status", "{}", "dbSize"},
+};
+#define CALLS (sizeof(calls) / sizeof(*calls))
+
+static bool call_succeeds(const struct node *node, unsigned call)
+{
+    static unsigned number;
+    return etcd_call(node, calls[call].method, numbered(calls[call].body, ++number),
+                     calls[call].text) == 200;
+}
+
 static void make_leader(struct cluster *cluster, unsigned node)
 {
     const char *id = cluster->nodes[node].id;
@@ -139,6 +238,9 @@ static void use(struct cluster *cluster)
         make_leader(cluster, leader);
         for (unsigned i = 0; i < NODES * REQUESTS; i++)
             CLUSTER_WAIT(cluster, succeeds(cluster, i / REQUESTS, i % REQUESTS), SERVES_MS_MAX);
+        for (unsigned i = 0; i < NODES * CALLS; i++)
+            CLUSTER_WAIT(cluster, call_succeeds(&cluster->nodes[i / CALLS], i % CALLS),
+                         SERVES_MS_MAX);
     }
 }
 
@@ -161,7 +263,7 @@ static void join_by_snapshot(struct cluster *cluster, const struct fill *fill, c
 /* ---- the tests ---- */
 
 static const struct cluster_options options = {
-    .count = NODES, .has_network = true, .more = "follower_mode: forward\n"};
+    .count = NODES, .has_network = true, .has_etcd = true, .more = "follower_mode: forward\n"};
 
 /* The previous release creates the cluster, because others cannot return to it. */
 static struct clients *start(struct cluster *cluster)
@@ -170,6 +272,7 @@ static struct clients *start(struct cluster *cluster)
     for (unsigned i = 0; i < NODES; i++)
         install_first(&cluster->nodes[i], previous_release());
     cluster_start(cluster);
+    writer_start(cluster);
     return clients_start(cluster, &(struct clients_options){.nodes = NODES, .seed = now_ms()});
 }
 
@@ -181,6 +284,9 @@ static void finish(struct cluster *cluster, struct clients *clients, uint64_t be
     unsigned gap_ms = clients_longest_gap_ms(clients, began_ns, clients_now_ns());
     fprintf(stderr, "longest time without a write: %u ms\n", gap_ms);
     clients_check(clients);
+    writer_finish(cluster);
+    /* Nothing has ended the way back. */
+    CLUSTER_CHECK(cluster, !cluster_log_count(cluster, "event=release_required", NULL, NULL));
     cluster_wait_same(cluster, CLUSTER_SETTLE_MS);
     cluster_check_logs(cluster);
     ck_assert_uint_lt(gap_ms, SERVES_MS_MAX);
@@ -210,15 +316,9 @@ START_TEST(test_upgrade_nodes_one_at_a_time_and_back)
 }
 END_TEST
 
-/* An old storaged refuses the messages of a request that it does not know, and an old httpd the request
- * itself. Nothing else is affected. */
-static void request_backup(struct cluster *cluster, bool is_old)
+static bool sends_backup(struct cluster *cluster)
 {
-    struct answer answer = session_ask(&cluster->session, 0, "GET", "/backup", NULL, 0, NULL);
-    fprintf(stderr, "GET /backup: %d%s%s\n", answer.status, answer.status == 200 ? "" : " ",
-            answer.status == 200 ? "" : answer.body);
-    CLUSTER_CHECK(cluster, answer.status == 200 ||
-                               (is_old && (answer.status == 404 || answer.status == 503)));
+    return session_ask(&cluster->session, 0, "GET", "/backup", NULL, 0, NULL).status == 200;
 }
 
 /* The programs of the first node take all combinations of the two releases. */
@@ -232,9 +332,9 @@ START_TEST(test_upgrade_daemons_one_at_a_time)
     struct node *node = &cluster.nodes[0];
     const char *releases[] = {this_release(), previous_release()};
     unsigned old_daemons = 0;
-    for (unsigned step = 1; step <= 16; step++) {
-        /* In a Gray code, each step changes one bit, and 8 steps have all combinations. */
-        unsigned daemon = step % 8 ? (unsigned)__builtin_ctz(step) : 2;
+    for (unsigned step = 1; step <= 2 * COMBINATIONS; step++) {
+        /* In a Gray code, each step changes one bit. */
+        unsigned daemon = step % COMBINATIONS ? (unsigned)__builtin_ctz(step) : DAEMONS - 1;
         const char *program = programs[daemon + 1];
         old_daemons ^= 1u << daemon;
         const char *release = releases[old_daemons >> daemon & 1];
@@ -243,8 +343,8 @@ START_TEST(test_upgrade_daemons_one_at_a_time)
         node_kill_daemon(node, program + strlen("conure-"));
         CLUSTER_WAIT(&cluster, cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
         use(&cluster);
-        request_backup(&cluster, old_daemons != 0);
-        if (step != 8)
+        CLUSTER_CHECK(&cluster, sends_backup(&cluster));
+        if (step != COMBINATIONS)
             continue;
         install(node, programs[0], previous_release());
         node_stop(node);
@@ -324,8 +424,8 @@ START_TEST(test_upgrade_new_command_needs_all_nodes_and_ends_downgrades)
     for (unsigned i = 0; i < PROGRAMS; i++)
         install(older, programs[i], previous_release());
     node_launch(&cluster.nodes[0]);
-    /* storaged or raftd finds data that it cannot read. */
-    CLUSTER_WAIT(&cluster, node_log_count(older, "event=child_failed", "cannot correct", NULL) > 0,
+    CLUSTER_WAIT(&cluster,
+                 node_log_count(older, "event=storaged_refused", "earlier release", NULL) > 0,
                  CLUSTER_SETTLE_MS);
     CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, 1), SERVES_MS_MAX);
     node_kill_all(&cluster.nodes[0]);
@@ -338,37 +438,7 @@ START_TEST(test_upgrade_new_command_needs_all_nodes_and_ends_downgrades)
 }
 END_TEST
 
-/* ---- programs written for etcd ---- */
-
-/* While the previous release runs, node.yaml must not contain etcd_addr. */
-static void use_etcd(struct node *node, bool is_on, uint16_t port)
-{
-    node->etcd_port = is_on ? port : 0;
-    node_configure(node, options.more);
-}
-
-static void upgrade_with_etcd(struct cluster *cluster, unsigned node, uint16_t port)
-{
-    use_etcd(&cluster->nodes[node], true, port);
-    install(&cluster->nodes[node], "conure-etcdd", this_release());
-    replace_node(cluster, node, this_release());
-}
-
-/* Whether the node answers with this status and text. Keys and values are in base64. */
-static bool etcd_answers(const struct node *node, const char *method, const char *body, int status,
-                         const char *text)
-{
-    char target[64];
-    struct client *client = client_new(node->etcd_url, CLUSTER_SETTLE_MS);
-    snprintf(target, sizeof(target), "/v3/%s", method);
-    struct answer answer = client_do(client, "POST", target, body, strlen(body), NULL);
-    bool is_right = answer.status == status && strstr(answer.body, text);
-    if (!is_right)
-        fprintf(stderr, "%s %s: %d %s\n", method, body, answer.status,
-                answer.status ? answer.body : "");
-    client_free(client);
-    return is_right;
-}
+/* ---- what the previous release has written ---- */
 
 /* All values that a key has had, with their revisions and times. */
 static void read_versions(struct cluster *cluster, unsigned via, char *into, size_t size)
@@ -410,28 +480,12 @@ static unsigned long long take_lock(struct cluster *cluster)
     return number_after(&answer, answer.status == 200 ? "\"fence\":" : "the fence number ");
 }
 
-#define PUT_E "{\"key\":\"ZQ==\",\"value\":\"MQ==\"}"
-#define GET_E "{\"key\":\"ZQ==\"}"
-#define GRANT_7 "{\"TTL\":600,\"ID\":7}"
-#define NOT_CAPABLE "\"etcdserver: not capable\""
-
-/* What was written with the previous release remains, with its history. Programs written for etcd can
- * use a node as soon as it is upgraded, except for what older members cannot do. */
-START_TEST(test_upgrade_then_programs_written_for_etcd)
+/* Keys remain with their history and versions, and so do leases and locks. */
+START_TEST(test_upgrade_keeps_what_was_written)
 {
     static struct cluster cluster;
     static char before[8192], after[8192];
-    uint16_t ports[NODES];
-    cluster_new(&cluster,
-                &(struct cluster_options){.count = NODES, .has_etcd = true, .more = options.more});
-    for (unsigned i = 0; i < NODES; i++) {
-        ports[i] = cluster.nodes[i].etcd_port;
-        use_etcd(&cluster.nodes[i], false, 0);
-        install_first(&cluster.nodes[i], previous_release());
-    }
-    cluster_start(&cluster);
-    struct clients *clients =
-        clients_start(&cluster, &(struct clients_options){.nodes = NODES, .seed = now_ms()});
+    struct clients *clients = start(&cluster);
     uint64_t began_ns = clients_now_ns();
     for (unsigned i = 0; i < 30; i++)
         CLUSTER_CHECK(&cluster,
@@ -441,30 +495,19 @@ START_TEST(test_upgrade_then_programs_written_for_etcd)
     unsigned long long fence = take_lock(&cluster);
     for (unsigned i = NODES; i-- > 0;) {
         make_leader(&cluster, 0); /* it is upgraded last */
-        upgrade_with_etcd(&cluster, i, ports[i]);
-        const struct node *node = &cluster.nodes[i];
-        CLUSTER_WAIT(&cluster, etcd_answers(node, "kv/put", PUT_E, 200, "revision"), SERVES_MS_MAX);
-        CLUSTER_CHECK(&cluster, etcd_answers(node, "kv/range", GET_E, 200, "\"value\":\"MQ==\""));
-        /* An old leader refuses the request in another way than a new one with an old follower. */
-        for (unsigned leader = 0; i && leader < NODES; leader += i) {
-            make_leader(&cluster, leader);
-            CLUSTER_WAIT(&cluster, etcd_answers(node, "lease/grant", GRANT_7, 503, NOT_CAPABLE),
-                         SERVES_MS_MAX);
-        }
-        if (i) /* nothing was written that the previous release cannot read */
-            CLUSTER_CHECK(&cluster,
-                          !cluster_log_count(&cluster, "event=release_required", NULL, NULL));
+        CLUSTER_CHECK(&cluster, etcd_call(&cluster.nodes[i], "kv/put", PUT_E, "revision") == 200);
+        replace_node(&cluster, i, this_release());
     }
-    CLUSTER_WAIT(&cluster, etcd_answers(&cluster.nodes[1], "lease/grant", GRANT_7, 200, "\"7\""),
-                 SERVES_MS_MAX);
     for (unsigned i = 0; i < NODES; i++) {
-        CLUSTER_CHECK(&cluster, etcd_answers(&cluster.nodes[i], "kv/put", PUT_E, 200, "revision"));
+        CLUSTER_WAIT(&cluster,
+                     etcd_call(&cluster.nodes[i], "kv/range", GET_E, "\"version\":\"3\"") == 200,
+                     SERVES_MS_MAX);
         read_versions(&cluster, i, after, sizeof(after));
         ck_assert_str_eq(after, before);
     }
     snprintf(after, sizeof(after), "{\"ID\":\"%llu\",\"keys\":true}", lease);
-    CLUSTER_CHECK(&cluster, etcd_answers(&cluster.nodes[2], "lease/timetolive", after, 200,
-                                         "\"keys\":[\"bGVhc2Vk\"]"));
+    CLUSTER_CHECK(&cluster, etcd_call(&cluster.nodes[2], "lease/timetolive", after,
+                                      "\"keys\":[\"bGVhc2Vk\"]") == 200);
     ck_assert_uint_eq(take_lock(&cluster), fence);
     finish(&cluster, clients, began_ns);
 }
@@ -498,6 +541,6 @@ END_TEST
 UNIT_MAIN_WITHIN(3600, "upgrade", test_upgrade_nodes_one_at_a_time_and_back,
                  test_upgrade_daemons_one_at_a_time, test_upgrade_shell_in_a_mixed_cluster,
                  test_upgrade_new_command_needs_all_nodes_and_ends_downgrades,
-                 test_upgrade_then_programs_written_for_etcd,
+                 test_upgrade_keeps_what_was_written,
                  test_upgrade_one_old_node_of_three_under_faults,
                  test_upgrade_two_old_nodes_of_three_under_faults)
