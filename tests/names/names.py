@@ -12,6 +12,7 @@ their openapi.json, and in the results of commands. released.txt has one name in
   request METHOD PATH: NAME   a parameter, a header, or a field of the body
   answer METHOD PATH: NAME    a field, header, event or check that was in a real answer; the same for commands
   promise METHOD PATH: NAME   a field, a header or =VALUE that openapi.json describes
+  etcd METHOD PATH            a method of etcd's API, in gRPC or JSON (etcd_names.py)
 """
 import http.client
 import json
@@ -24,6 +25,8 @@ import subprocess
 import sys
 import tempfile
 import time
+
+import etcd_names
 
 RELEASED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released.txt")
 PROGRAMS = ("conure-launch", "conure-doctor", "conure-storaged", "conure-raftd", "conure-httpd", "conure-etcdd",
@@ -184,8 +187,9 @@ def free_port():
 class Node:
     def __init__(self, build, folder, name, **settings):
         known, self.port = keys_of(build), free_port()
+        self.etcd_address = f"127.0.0.1:{free_port()}"
         settings |= {"node_id": name, "data_dir": f"{folder}/{name}", "http_addr": f"127.0.0.1:{self.port}",
-                     "raft_addr": f"127.0.0.1:{free_port()}"}
+                     "raft_addr": f"127.0.0.1:{free_port()}", "etcd_addr": self.etcd_address}
         settings = {key: value for key, value in settings.items() if key in known}  # an older release has fewer
         self.url = f"http{'s' if 'tls_cert' in settings else ''}://127.0.0.1:{self.port}"
         self.folder, self.config, self.log = f"{folder}/{name}", f"{folder}/{name}.yaml", f"{folder}/{name}.log"
@@ -299,6 +303,7 @@ def collect(build, released, seconds):
             nodes[0].wait()
             nodes.append(Node(build, folder, "node2", seeds=f"[{nodes[0].url}]", **certificate))
             nodes[1].wait()
+            names |= {*etcd_names.names_at(nodes[0].etcd_address)}
             names |= {*names_in_results(build, nodes[0], SHELL_TOKENS)}
             nodes[0].wait()
             nodes[1].wait()

@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+"""Checks that this build opens the data directories and restores the backups that the releases have written.
+
+usage: files.py BUILD                checks all archives in files/
+       files.py BUILD --write NAME   creates files/NAME.tar.xz; do this with the build of each release
+
+An archive contains a data directory whose last changes are only in the Raft log, a backup and a continuous backup if
+the release had them, and the responses of the release to some reads. Never replace an archive.
+"""
+import contextlib
+import json
+import lzma
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+
+import names
+
+ARCHIVES = pathlib.Path(__file__).resolve().parent / "files"
+BACKUPS = ("backup", "continuous")
+SIZES = [*range(1, 200, 5), 2100, 4096, 4097, 20000]  # in leaves, and in runs of pages
+CHANGING = {"remaining_s"}
+WAIT_S = 30
+
+
+@contextlib.contextmanager
+def running(build, folder, **settings):
+    node = names.Node(build, folder, "node1", **settings)
+    try:
+        node.wait()
+        yield node
+    finally:
+        node.process.terminate()
+        node.process.wait()
+
+
+def run(*command):
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def succeed(node, method, target, body=None):
+    status, _, text = node.request(method, target, body)
+    assert status == 200, f"{method} {target}: {status} {text}"
+    return text
+
+
+def write_keys(node, prefix):
+    """Returns the targets that read them."""
+    targets = [f"/kv?key={prefix}/{size}" for size in SIZES]
+    for target, size in zip(targets, SIZES):
+        succeed(node, "PUT", target, (f"{size}." * size)[:size])
+    succeed(node, "DELETE", targets[0])
+    return targets
+
+
+def write_others(node, prefix):
+    """The same for a lease, a lock and the history."""
+    lease = json.loads(succeed(node, "POST", "/leases?ttl=1h"))["id"]
+    succeed(node, "POST", f"/locks/{prefix}?ttl=1h")
+    succeed(node, "PUT", f"/kv/{prefix}", "old")
+    revision = json.loads(succeed(node, "GET", "/kv?prefix=&count_only=true"))["revision"]
+    succeed(node, "PUT", f"/kv/{prefix}?lease={lease}", "new")
+    return [f"/leases/{lease}", f"/locks/{prefix}", f"/kv/{prefix}", f"/kv/{prefix}?at={revision}"]
+
+
+def read(node, target):
+    status, _, text = node.request("GET", target)
+    return status if status != 200 else json.loads(text) if text.startswith("{") else text
+
+
+def back_up(build, node, folder):
+    run(f"{build}/conure-repl", "--server", node.url, "backup", folder / "backup")
+    revision = json.loads(succeed(node, "GET", "/kv?prefix=&count_only=true"))["revision"]
+    until = time.monotonic() + WAIT_S
+    while f"(revision {revision})" not in names.run(build, "conure-launch", "restore", folder / "continuous", "--list"):
+        assert time.monotonic() < until, f"the continuous backup lacks revision {revision}"
+        time.sleep(0.05)
+
+
+def kill(node):
+    pid = node.process.pid
+    pids = [pid, *map(int, pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split())]
+    for number in (signal.SIGSTOP, signal.SIGKILL):
+        for each in pids:
+            os.kill(each, number)
+
+
+def write(build, archive, folder):
+    has_backups, targets = "backup_dir" in names.keys_of(build), []
+    (folder / "continuous").mkdir()
+    for prefix in ("checkpointed", "logged"):
+        with running(build, folder, backup_dir=folder / "continuous") as node:
+            targets += write_keys(node, prefix) + (write_others(node, prefix) if has_backups else [])
+            if prefix == "logged":
+                (folder / "reads.json").write_text(json.dumps({target: read(node, target) for target in targets}))
+                if has_backups:
+                    back_up(build, node, folder)
+                succeed(node, "PUT", "/kv?key=last", "1")
+                kill(node)
+    run("tar", "-cJf", archive, "-C", folder, "--exclude=node1/run", "node1", "reads.json",
+        *(BACKUPS if has_backups else ()))
+
+
+def contains(found, expected):
+    """A later release may add fields."""
+    if isinstance(found, dict) and isinstance(expected, dict):
+        return all(contains(found.get(name), expected[name]) for name in expected.keys() - CHANGING)
+    return found == expected
+
+
+def check_node(build, folder, reads):
+    with running(build, folder) as node:
+        for target, expected in reads.items():
+            found = read(node, target)
+            assert contains(found, expected), f"GET {target}: {found} instead of {expected}"
+        write_keys(node, "new")
+    run(f"{build}/conure-storaged", "--check", f"{node.folder}/store/conure.db")
+
+
+def check(build, archive, folder):
+    run("tar", "-xf", archive, "-C", folder, "--no-same-owner")
+    reads = json.loads((folder / "reads.json").read_text())
+    print(f"{archive.name}: data directory", flush=True)
+    check_node(build, folder, reads | {"/kv?key=last": "1"})
+    for name in BACKUPS:
+        if (folder / name).exists():
+            print(f"{archive.name}: {name}", flush=True)
+            restored = folder / f"from-{name}"
+            restored.mkdir()
+            run(f"{build}/conure-launch", "restore", folder / name, "--node-id=node1", f"--data-dir={restored}/node1")
+            check_node(build, restored, reads)
+
+
+def check_memtable(build):
+    """Only large stores get format version 3, so this small one was written with store_use_memtable(). Its log has
+    each kind of operation, and --check compares the resulting keys with the state hash in the file."""
+    with tempfile.NamedTemporaryFile(prefix="conure-files-") as file:
+        file.write(lzma.decompress((ARCHIVES / "0.3.0-memtable.db.xz").read_bytes()))
+        file.flush()
+        run(f"{build}/conure-storaged", "--check", file.name)
+
+
+def main():
+    is_written = "--write" in sys.argv
+    archives = [ARCHIVES / f"{sys.argv[3]}.tar.xz"] if is_written else sorted(ARCHIVES.glob("*.tar.xz"))
+    for archive in archives:
+        with tempfile.TemporaryDirectory(prefix="conure-files-") as folder:
+            (write if is_written else check)(sys.argv[1], archive, pathlib.Path(folder))
+    if not is_written:
+        check_memtable(sys.argv[1])
+
+
+if __name__ == "__main__":
+    main()
