@@ -144,8 +144,10 @@
 
 /* ---- reads ---- */
 
-/* Read views of the tree that are open at the same time. No further view is opened. */
-#define LIMIT_VIEWS_MAX 64u
+/* Read views of the tree that are open at the same time. No further view is opened. Scans leave
+ * the last ones to backups and snapshots. */
+#define LIMIT_VIEWS_MAX (LIMIT_SCAN_VIEWS_MAX + 128u)
+#define LIMIT_SCAN_VIEWS_MAX (2 * LIMIT_FRONTS_MAX * LIMIT_SCANS_MIN)
 /* Old pages that views keep from being reused: 64 MiB, or half of the pages in use if that is more.
  * Then the oldest view expires, and its reader gets an error. A backup may hold as many pages again as
  * the tree has, while the disk has space (view_allow_all). */
@@ -155,8 +157,10 @@
 /* Scans of one front end that need several messages; each one keeps a view open. httpd has no more
  * than these at the same time, so if there is another one, it has forgotten the least recently used
  * scan, and storaged ends that one. After the time limit, a scan ends, and the client is
- * told where to continue. */
-#define LIMIT_SCANS_MAX 32u
+ * told where to continue; for a pinned scan (proto/scan.h), the time begins again with each chunk.
+ * The processes of a front end divide MAX among them, but each gets MIN, the limit of release 0.3. */
+#define LIMIT_SCANS_MAX 256u
+#define LIMIT_SCANS_MIN 32u
 #define LIMIT_SCAN_MS_MAX 120000u
 /* One message of a scan. It ends with the record that exceeds the size, or after this many records,
  * so that it occupies storaged for less than a millisecond. Counting keys is faster, because it

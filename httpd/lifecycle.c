@@ -19,7 +19,6 @@ static const struct watch_call watch_call = {
 
 static void at_turn_end(struct httpd *httpd)
 {
-    scans_at_turn_end(httpd->scans);
     lock_waits_at_turn_end(httpd->lock_waits);
 }
 

@@ -41,6 +41,9 @@ static void serve_write(struct request *request)
     writes_add(request->httpd->writes, request);
 }
 
+#define CHUNK .response_bytes = HTTPD_RESPONSE_CHUNK_BYTES
+#define PAGE .response_bytes = HTTPD_RESPONSE_PAGE_BYTES
+
 /* clang-format off */
 const struct route routes[] = {
     {"/kv",           ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     read_parameters,   0,                    kv_prepare_read,     kv_serve_read},
@@ -53,14 +56,14 @@ const struct route routes[] = {
     {"/txn",          ROUTE_EXACT, METHOD_POST,   ACCESS_KEYS,     no_parameters,     HTTPD_TXN_BYTES_MAX,  NULL,                transaction_serve},
 
     {"/leases",       ROUTE_EXACT, METHOD_POST,   ACCESS_KEYS,     ttl_parameter,     0,                    leases_prepare_new,  serve_write},
-    {"/leases",       ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     page_parameters,   0,                    lease_lists_prepare_leases, lease_lists_serve},
+    {"/leases",       ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     page_parameters,   0,                    lease_lists_prepare_leases, lease_lists_serve, PAGE},
     {"/leases/",      ROUTE_BELOW, METHOD_POST,   ACCESS_KEYS,     no_parameters,     0,                    leases_prepare_id,   leases_serve_use},
-    {"/leases/",      ROUTE_BELOW, READ_METHODS,  ACCESS_KEYS,     no_parameters,     0,                    leases_prepare_id,   leases_serve_use},
+    {"/leases/",      ROUTE_BELOW, READ_METHODS,  ACCESS_KEYS,     no_parameters,     0,                    leases_prepare_id,   leases_serve_use, PAGE},
     {"/leases/",      ROUTE_BELOW, METHOD_DELETE, ACCESS_KEYS,     no_parameters,     0,                    leases_prepare_id,   serve_write},
 
-    {"/locks",        ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     locks_parameters,  0,                    lease_lists_prepare_locks, lease_lists_serve},
+    {"/locks",        ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     locks_parameters,  0,                    lease_lists_prepare_locks, lease_lists_serve, PAGE},
     {"/locks/",       ROUTE_BELOW, METHOD_POST,   ACCESS_KEYS,     lock_parameters,   0,                    locks_prepare,       locks_serve_acquire},
-    {"/locks/",       ROUTE_BELOW, READ_METHODS,  ACCESS_KEYS,     no_parameters,     0,                    locks_prepare,       locks_serve_show},
+    {"/locks/",       ROUTE_BELOW, READ_METHODS,  ACCESS_KEYS,     no_parameters,     0,                    locks_prepare,       locks_serve_show, CHUNK},
     {"/locks/",       ROUTE_BELOW, METHOD_DELETE, ACCESS_KEYS,     lease_parameter,   0,                    locks_prepare,       serve_write},
 
     {"/watch",        ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     watch_parameters,  0,                    watches_prepare,     watches_serve},
@@ -71,17 +74,17 @@ const struct route routes[] = {
     {"/transfer",     ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     HTTPD_JSON_BYTES_MAX, NULL,                members_serve_transfer},
     {"/finish-upgrade", ROUTE_EXACT, METHOD_POST, ACCESS_CLUSTER,  no_parameters,     0,                    NULL,                members_serve_finish_upgrade},
 
-    {"/tokens",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKENS,   no_parameters,     0,                    NULL,                tokens_serve_list},
+    {"/tokens",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKENS,   no_parameters,     0,                    NULL,                tokens_serve_list, PAGE},
     {"/tokens",       ROUTE_EXACT, METHOD_POST,   ACCESS_TOKENS,   no_parameters,     HTTPD_TOKEN_BYTES_MAX, NULL,               tokens_serve_create},
     {"/tokens/",      ROUTE_BELOW, METHOD_DELETE, ACCESS_TOKENS,   no_parameters,     0,                    tokens_prepare_id,   serve_write},
 
     {"/status",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_status},
-    {"/nodes",        ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    since_parameter,   0,                    nodes_prepare,       nodes_serve},
+    {"/nodes",        ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    since_parameter,   0,                    nodes_prepare,       nodes_serve, PAGE},
     {"/raft/config",  ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_raft_config},
     {"/raft/stats",   ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_raft_stats},
     {"/readyz",       ROUTE_EXACT, READ_METHODS,  ACCESS_EVERYONE, ready_parameters,  0,                    pages_prepare_ready, pages_serve_ready},
     {"/livez",        ROUTE_EXACT, READ_METHODS,  ACCESS_EVERYONE, no_parameters,     0,                    NULL,                pages_serve_live},
-    {"/metrics",      ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                exposition_serve},
+    {"/metrics",      ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                exposition_serve, CHUNK},
     {"/openapi.json", ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                openapi_serve},
     {"/",             ROUTE_EXACT, READ_METHODS,  ACCESS_EVERYONE, no_parameters,     0,                    NULL,                console_serve_root},
     {"/console/",     ROUTE_BELOW, READ_METHODS,  ACCESS_EVERYONE, no_parameters,     0,                    NULL,                console_serve},

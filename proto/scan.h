@@ -13,7 +13,12 @@
  * including the delimiter.
  *
  * RECORDS_OPEN, RECORDS_NEXT and RECORDS_CHUNK are the same for clients that also need the lineage
- * of each record, but do not return versions. SCAN_CLOSE ends both. */
+ * of each record, but do not return versions. SCAN_CLOSE ends both.
+ *
+ * RECORDS_SEEK gives such a scan, or a new one, another range, and pins it: from then on it reads
+ * everything from one view, also earlier revisions, and outlives the last chunk of a range. So a
+ * front end can first add up the sizes of the records and then send exactly these records. The reply
+ * is chunk 0, without records. */
 #pragma once
 
 #include "proto/format.h"
@@ -55,10 +60,15 @@ struct scan_open {
     const uint8_t *delimiter; /* keys that contain it are returned as folders; empty: none are */
     const uint8_t *search;    /* only keys that contain it, or whose value does; empty: all */
     size_t delimiter_bytes, search_bytes;
+    /* Only in RECORDS_SEEK: */
+    uint64_t scan;   /* 0: a new one */
+    bool sizes_only; /* each value is replaced by its length, a u32 */
 };
 MESSAGE_FORMAT(scan_open, scan_open)
 MESSAGE_FORMAT(list_open, scan_open)
 MESSAGE_FORMAT(records_open, scan_open)
+MESSAGE_FORMAT(records_seek, scan_open)
+#define SCAN_SEEK_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added RECORDS_SEEK */
 
 struct scan_next {
     uint64_t scan;
@@ -72,7 +82,7 @@ struct scan_chunk_head {
      * has ended), BUSY (too many scans), GAP (the state at this revision can no longer be read),
      * BAD_REQUEST (the time is in the future) or DAMAGED */
     uint16_t status;
-    uint64_t scan;   /* 0: this is the last chunk, and storaged has ended the scan */
+    uint64_t scan;   /* 0: this is the last chunk, which ends a scan that is not pinned */
     uint64_t index;  /* revision whose state the records show */
     uint64_t oldest; /* GAP: the oldest revision that can be read; otherwise 0 */
     uint64_t keys;   /* counted so far */

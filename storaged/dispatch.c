@@ -253,6 +253,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_SCAN_NEXT] = pass_to_scans_on_next,
     [PROTO_SCAN_CLOSE] = pass_to_scans_on_close,
     [PROTO_RECORDS_OPEN] = pass_to_scans_on_open,
+    [PROTO_RECORDS_SEEK] = pass_to_scans_on_open,
     [PROTO_RECORDS_NEXT] = pass_to_scans_on_next,
     [PROTO_WATCH] = pass_to_watches_on_request,
     [PROTO_EVENTS] = pass_to_watches_on_request,

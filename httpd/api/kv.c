@@ -68,6 +68,8 @@ static int read_key(struct request *request, uint8_t right, const uint8_t **ret_
 static void free_read(void *data)
 {
     struct kv_read *read = data;
+    if (read->view.request)
+        views_close(read->view.request->httpd, &read->view);
     free(read->range);
     free(read);
 }

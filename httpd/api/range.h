@@ -3,6 +3,7 @@
 #pragma once
 
 #include "httpd/backend/reads.h"
+#include "httpd/backend/views.h"
 #include "httpd/http/problem.h"
 #include "httpd/http/request.h"
 #include "httpd/http/uri.h"
@@ -17,6 +18,7 @@ struct range {
 
 /* What a GET /kv asks for; the data of its request. */
 struct kv_read {
+    struct view_slot view;
     struct read read;
     bool is_stale;       /* stale=true: the node's own data, whatever the leader has */
     uint64_t at;         /* the state at this revision, which is the same on every node; 0: now */

@@ -16,8 +16,6 @@
 
 struct scans {
     struct httpd *httpd;
-    struct request_list
-        blocked; /* wait for space, or do not fit into one chunk and wait for a view */
     struct request_list future; /* read a revision that storaged has not applied yet */
     struct watcher watcher;     /* waits for the first revision of `future` */
 };
@@ -154,6 +152,8 @@ static bool render(struct parts *parts)
 static void end(struct parts *parts)
 {
     struct scan *scan = (struct scan *)parts;
+    if (parts->status == PROTO_STATUS_TIMEOUT || parts->status == PROTO_STATUS_NOT_FOUND)
+        request_overrun(parts->out.request, OVERRUN_VIEW_AGE);
     if (!parts->status)
         add_last_line(scan);
     else if (!scan->is_in_value)
@@ -162,7 +162,7 @@ static void end(struct parts *parts)
 
 /* ---- revisions that are not applied yet ---- */
 
-static const struct kv_read *read_of(const struct request *request)
+static struct kv_read *read_of(const struct request *request)
 {
     return request->data;
 }
@@ -232,12 +232,21 @@ static void answer_future(struct request *request)
     request_answer_problem(request, &problem);
 }
 
+static void on_view(void *context)
+{
+    struct request *request = context;
+    if (!request_has_answer(request))
+        add(request);
+}
+
 static void answer_failure(struct request *request, const struct scan *scan)
 {
     struct scans *scans = request->httpd->scans;
     unsigned status = scan->parts.status;
     if (status == PROTO_STATUS_BUSY && scan->parts.is_single) {
-        request_move(request, &scans->blocked);
+        request_move(request, NULL);
+        budget_release(&request->claim);
+        views_wait(&read_of(request)->view, request, on_view, request);
     } else if (status == PROTO_STATUS_TIMEOUT && read_of(request)->at) {
         request_move(request, &scans->future);
         watch_future(scans);
@@ -252,13 +261,19 @@ static void answer_failure(struct request *request, const struct scan *scan)
     }
 }
 
+/* If there is no memory for the first chunk, the scan begins again when there is. */
 static void begin(struct parts *parts)
 {
     struct scan *scan = (struct scan *)parts;
     struct request *request = parts->out.request;
     const char *type = "application/x-ndjson";
+    bool has_memory = parts->status || budget_reserve(&request->claim, parts->bytes.length, add);
+    if (!parts->view || !has_memory)
+        views_close(request->httpd, &read_of(request)->view);
     if (parts->status)
         answer_failure(request, scan);
+    else if (!has_memory)
+        request_move(request, NULL);
     else if (is_for_value(request))
         answer_past_value(request, scan);
     else
@@ -284,13 +299,6 @@ static struct buffer *next_message(uint64_t view, uint32_t number)
 static const struct parts_kind scan_kind = SCAN_KIND(PROTO_SCAN_NEXT);
 static const struct parts_kind records_kind = SCAN_KIND(PROTO_RECORDS_NEXT);
 
-/* storaged keeps at most LIMIT_SCANS_MAX views. */
-static bool has_free_view(const struct scans *scans)
-{
-    return parts_views(scans->httpd, &scan_kind) + parts_views(scans->httpd, &records_kind) <
-           LIMIT_SCANS_MAX;
-}
-
 static void open_view(struct scan *scan, struct request *request, const struct scan_open *open,
                       uint64_t ms_max)
 {
@@ -307,15 +315,16 @@ static void open_view(struct scan *scan, struct request *request, const struct s
 /* Without a free view, storaged answers only if the scan fits into one chunk, and otherwise with
  * BUSY. If a given revision is not applied yet, it answers immediately, so that such requests
  * cannot use all calls. HEAD is answered like GET, but without lines. */
-static void ask_open(struct scans *scans, struct request *request)
+static void add(struct request *request)
 {
-    const struct kv_read *read = read_of(request);
+    struct kv_read *read = read_of(request);
     struct scan_open open = read->range->open;
     struct scan *scan = memory_new_zeroed(1, sizeof(*scan));
-    uint64_t wait_ms = open.at ? HTTPD_PAST_READ_MS_MAX : scans->httpd->config->barrier_timeout_ms;
+    uint64_t wait_ms =
+        open.at ? HTTPD_PAST_READ_MS_MAX : request->httpd->config->barrier_timeout_ms;
     open.wait_ms = read->at ? 0 : (uint32_t)wait_ms;
     open.is_time = read->at_ms;
-    if (is_for_value(request) || !has_free_view(scans)) /* a single value always fits */
+    if (is_for_value(request) || !views_take(&read->view, request)) /* a single value always fits */
         open.flags |= SCAN_SHORT;
     if (request->method == METHOD_HEAD && !is_for_value(request)) {
         open.flags |= SCAN_KEYS_ONLY;
@@ -328,24 +337,7 @@ static void ask_open(struct scans *scans, struct request *request)
     open_view(scan, request, &open, wait_ms + HTTPD_CALL_SLACK_MS);
 }
 
-void scans_at_turn_end(struct scans *scans)
-{
-    while (!TAILQ_EMPTY(&scans->blocked) && parts_have_space(scans->httpd) && has_free_view(scans))
-        ask_open(scans, TAILQ_FIRST(&scans->blocked));
-    if (!TAILQ_EMPTY(&scans->blocked))
-        parts_abort_slowest(scans->httpd);
-}
-
 /* ---- requests ---- */
-
-static void add(struct request *request)
-{
-    struct scans *scans = request->httpd->scans;
-    if (parts_have_space(scans->httpd))
-        ask_open(scans, request);
-    else
-        request_move(request, &scans->blocked);
-}
 
 static void on_timeout(struct request *request)
 {
@@ -378,7 +370,6 @@ struct scans *scans_new(struct httpd *httpd)
 {
     struct scans *scans = memory_new_zeroed(1, sizeof(*scans));
     scans->httpd = httpd;
-    TAILQ_INIT(&scans->blocked);
     TAILQ_INIT(&scans->future);
     return scans;
 }

@@ -30,5 +30,3 @@ void scans_free(struct scans *scans);
 /* For read.on_index: reads the range at `index_min` or later. The data of the request is a `struct
  * kv_read` (range.h). */
 void scans_add(struct request *request, uint64_t index_min);
-/* Sends the requests that have waited for space or a view. */
-void scans_at_turn_end(struct scans *scans);

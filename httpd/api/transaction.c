@@ -138,6 +138,12 @@ static int check_access(const struct request *request, const struct txn_lists *l
     return status ? status : check_operations(request, lists->elses, lists->elses_count, problem);
 }
 
+static void send_write(struct request *request)
+{
+    writes_add(request->httpd->writes, request);
+}
+
+/* The memory for the results is reserved first, because a write cannot be repeated. */
 void transaction_serve(struct request *request)
 {
     const struct config *config = request->httpd->config;
@@ -154,5 +160,6 @@ void transaction_serve(struct request *request)
     write->write = (struct write){.kind = &transaction_kind,
                                   .may_use_reserve = !write->transaction.has_puts,
                                   .result_bytes_max = write->transaction.lists.result_bytes_max};
-    writes_add(request->httpd->writes, request);
+    if (budget_reserve(&request->claim, write->write.result_bytes_max, send_write))
+        send_write(request);
 }

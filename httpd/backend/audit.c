@@ -7,7 +7,6 @@
 #include "httpd/backend/httpd.h"
 #include "httpd/http/route.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 
 #define CLIENT_BYTES (LIMIT_NODE_ID_BYTES_MAX + INET6_ADDRSTRLEN + 32)
@@ -15,13 +14,9 @@
 /* "token=ci address=10.0.0.5" */
 static const char *describe_client(const struct request *request, char into[CLIENT_BYTES])
 {
-    char address[INET6_ADDRSTRLEN] = "local";
-    const struct in6_addr *client = &request->address;
-    if (IN6_IS_ADDR_V4MAPPED(client))
-        (void)inet_ntop(AF_INET, client->s6_addr + 12, address, sizeof(address));
-    else if (!IN6_IS_ADDR_UNSPECIFIED(client))
-        (void)inet_ntop(AF_INET6, client, address, sizeof(address));
-    snprintf(into, CLIENT_BYTES, "token=%s address=%s", access_client_name(request), address);
+    char address[INET6_ADDRSTRLEN];
+    snprintf(into, CLIENT_BYTES, "token=%s address=%s", access_client_name(request),
+             request_address(request, address));
     return into;
 }
 

@@ -11,6 +11,7 @@
 #include "httpd/backend/question.h"
 #include "httpd/backend/reads.h"
 #include "httpd/backend/reconnect.h"
+#include "httpd/backend/views.h"
 #include "httpd/backend/writes.h"
 #include "httpd/http/server.h"
 
@@ -52,6 +53,7 @@ static void at_turn_end(void *context)
     changes_at_turn_end(httpd->changes);
     run_streams(httpd, HTTPD_STREAMS_US);
     parts_at_turn_end(httpd);
+    views_at_turn_end(httpd);
     if (httpd->at_turn_end)
         httpd->at_turn_end(httpd);
     questions_at_turn_end(httpd);
@@ -114,6 +116,7 @@ int front_open(struct httpd *httpd, int listen_fd, int admin_fd, struct error *e
     TAILQ_INIT(&httpd->disconnected);
     TAILQ_INIT(&httpd->parts);
     httpd->questions = questions_new();
+    httpd->views = views_new();
     httpd->writes = writes_new(httpd);
     httpd->reads = reads_new(httpd, httpd->read_call);
     httpd->gather = gather_new(httpd->loop);
@@ -162,6 +165,7 @@ void front_close(struct httpd *httpd)
 
 void front_free(struct httpd *httpd)
 {
+    views_end(httpd);
     writes_free(httpd->writes);
     reads_free(httpd->reads);
     gather_free(httpd->gather);

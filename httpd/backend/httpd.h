@@ -64,10 +64,9 @@ struct httpd {
     struct edge edges[EDGES_COUNT];
     struct questions *questions;
     struct changes *changes;
-    TAILQ_HEAD(, parts) parts;     /* answers in parts (parts.h) */
-    size_t parts_bytes;            /* of parts that clients have not read yet */
-    bool parts_wait;               /* for space */
-    struct loop_timer parts_timer; /* when an answer is aborted because others wait */
+    TAILQ_HEAD(, parts) parts; /* answers in parts (parts.h) */
+    bool parts_wait;           /* some need their next part */
+    struct views *views;
     /* Called when a connection was established. If one is lost, question.c ends the questions. */
     void (*on_edge_up)(struct httpd *httpd, enum edge_peer peer);
     struct pulse pulse;

@@ -9,7 +9,8 @@
 
 static void drop_bytes(struct parts *parts)
 {
-    parts->httpd->parts_bytes -= parts->bytes.length;
+    if (parts->held)
+        budget_hold(&parts->out.request->claim, &parts->held, 0);
     buffer_free(&parts->bytes);
 }
 
@@ -61,8 +62,8 @@ static void close_view(struct parts *parts)
 static void leave(struct stream *out)
 {
     struct parts *parts = (struct parts *)out;
-    out->request = NULL;
     drop_bytes(parts);
+    out->request = NULL;
     buffer_free(&out->text);
     close_view(parts);
     free_if_unused(parts);
@@ -83,16 +84,15 @@ static void abort_answer(struct parts *parts, unsigned status)
 static void take_bytes(struct parts *parts, const struct wire_reader *body)
 {
     buffer_append(&parts->bytes, body->at, body->left);
-    parts->httpd->parts_bytes += parts->bytes.length;
+    parts->expected = parts->bytes.length;
     parts->connection = edge_connections(parts->httpd, EDGE_STORAGED);
-    parts->part_ms = loop_now_ms(parts->httpd->loop);
     parts->number++;
 }
 
 static void on_part(void *context, unsigned status, struct wire_reader *body)
 {
     struct parts *parts = context;
-    const struct request *request = parts->out.request;
+    struct request *request = parts->out.request;
     parts->is_asked = false;
     if (body) {
         take_bytes(parts, body);
@@ -106,10 +106,18 @@ static void on_part(void *context, unsigned status, struct wire_reader *body)
         close_view(parts);
     if (request && !parts->has_begun)
         parts->kind->begin(parts);
-    if (!request || !parts->has_begun)
+    if (!request || !parts->has_begun) {
         leave(&parts->out);
-    else
-        stream_wake(&parts->out);
+        return;
+    }
+    budget_release(&request->claim);
+    budget_hold(&request->claim, &parts->held, parts->bytes.length);
+    stream_wake(&parts->out);
+}
+
+static void on_memory(struct request *request)
+{
+    request->httpd->parts_wait = true;
 }
 
 static void ask_next(struct parts *parts)
@@ -117,9 +125,7 @@ static void ask_next(struct parts *parts)
     const struct parts_kind *kind = parts->kind;
     if (!has_view(parts))
         abort_answer(parts, PROTO_STATUS_UNAVAILABLE);
-    else if (!parts_have_space(parts->httpd))
-        parts->httpd->parts_wait = true;
-    else
+    else if (budget_reserve(&parts->out.request->claim, parts->expected, on_memory))
         ask(parts, (struct question_options){.type = kind->next,
                                              .body = kind->next_message(parts->view, parts->number),
                                              .on_end = on_part});
@@ -136,7 +142,7 @@ static enum stream_outcome render(struct stream *out)
         return STREAM_TEXT;
     drop_bytes(parts);
     if (parts->view && !parts->status && !parts->is_asked)
-        ask_next(parts);
+        parts->httpd->parts_wait = true;
     if ((parts->status || !parts->view) && !parts->has_ended) {
         parts->kind->end(parts);
         parts->has_ended = true;
@@ -170,11 +176,6 @@ void parts_answer(struct parts *parts, struct reply reply)
 
 /* ---- all answers ---- */
 
-bool parts_have_space(const struct httpd *httpd)
-{
-    return httpd->parts_bytes < HTTPD_PARTS_BYTES_MAX;
-}
-
 unsigned parts_views(const struct httpd *httpd, const struct parts_kind *kind)
 {
     const struct parts *parts;
@@ -186,37 +187,46 @@ unsigned parts_views(const struct httpd *httpd, const struct parts_kind *kind)
     return count;
 }
 
-void parts_abort_slowest(struct httpd *httpd)
+unsigned parts_abandoned(const struct httpd *httpd)
 {
-    struct parts *parts, *slowest = NULL;
+    const struct parts *parts;
+    unsigned count = 0;
     TAILQ_FOREACH(parts, &httpd->parts, link)
     {
-        if (parts->kind->ms_max && parts->bytes.length &&
-            (!slowest || parts->part_ms < slowest->part_ms))
-            slowest = parts;
+        count += !parts->out.request && !parts->is_single;
     }
-    if (!slowest || question_count(httpd, slowest->kind->close)) /* a view is being closed */
-        return;
-    uint64_t slow_ms = slowest->part_ms + HTTPD_SCAN_SLOW_MS_MIN;
-    if (loop_now_ms(httpd->loop) >= slow_ms)
-        abort_answer(slowest, PROTO_STATUS_TIMEOUT);
-    else
-        loop_again_at(httpd->loop, &httpd->parts_timer, slow_ms);
+    return count;
 }
 
+/* An answer that gets a part becomes the last one in the list. The others return what they were granted,
+ * because the parts that arrive in the meantime may be larger than expected. */
 void parts_at_turn_end(struct httpd *httpd)
 {
-    struct parts *parts;
+    struct parts *parts, *next;
+    unsigned asked = 0;
     if (!httpd->parts_wait)
         return;
     httpd->parts_wait = false;
     TAILQ_FOREACH(parts, &httpd->parts, link)
     {
-        if (parts->view && !parts->is_asked && !parts->bytes.length)
-            ask_next(parts);
+        asked += parts->view && parts->is_asked;
     }
-    if (httpd->parts_wait)
-        parts_abort_slowest(httpd);
+    for (parts = TAILQ_FIRST(&httpd->parts); parts; parts = next) {
+        next = TAILQ_NEXT(parts, link);
+        if (!parts->view || parts->is_asked || parts->bytes.length)
+            continue;
+        if (asked >= HTTPD_PARTS_ASKED_MAX) {
+            budget_release(&parts->out.request->claim);
+            httpd->parts_wait = true;
+            continue;
+        }
+        ask_next(parts);
+        if (!parts->is_asked)
+            continue;
+        asked++;
+        TAILQ_REMOVE(&httpd->parts, parts, link);
+        TAILQ_INSERT_TAIL(&httpd->parts, parts, link);
+    }
 }
 
 void parts_check(struct httpd *httpd, bool is_end)
@@ -235,7 +245,6 @@ void parts_check(struct httpd *httpd, bool is_end)
 void parts_free(struct httpd *httpd)
 {
     struct parts *parts;
-    loop_timer_cancel(httpd->loop, &httpd->parts_timer);
     while ((parts = TAILQ_FIRST(&httpd->parts))) {
         TAILQ_REMOVE(&httpd->parts, parts, link);
         free(parts);

@@ -25,8 +25,7 @@ struct parts_kind {
     bool (*render)(struct parts *parts);
     /* Appends the end of the answer, or the error `status`. */
     void (*end)(struct parts *parts);
-    /* How long the answer may take. Then it is aborted, or earlier if its client is the slowest while
-     * others wait. 0: any time. */
+    /* How long the answer may take. Then it is aborted. 0: any time. */
     uint64_t ms_max;
 };
 
@@ -43,7 +42,8 @@ struct parts {
     uint64_t connection; /* on which the view is valid */
     uint32_t number;     /* of the next part */
     struct buffer bytes; /* the part, until it was rendered */
-    uint64_t part_ms;    /* when it arrived */
+    size_t held;         /* its size in the budget */
+    size_t expected;     /* the size of the last part, as an estimate for the next one */
     uint64_t deadline_ms;
     unsigned status; /* PROTO_STATUS: not OK if no more parts follow */
     bool is_asked;   /* a question is in flight */
@@ -56,14 +56,11 @@ void parts_open(struct parts *parts, struct request *request, uint16_t type, str
 /* `reply` has parts->out as its stream. */
 void parts_answer(struct parts *parts, struct reply reply);
 
-/* Whether there is memory for further parts. */
-bool parts_have_space(const struct httpd *httpd);
 /* How many views storaged may have for answers of this kind. */
 unsigned parts_views(const struct httpd *httpd, const struct parts_kind *kind);
-/* Others wait: aborts the answer whose client has been reading its part for the longest time, if that is
- * too long. */
-void parts_abort_slowest(struct httpd *httpd);
-/* Requests the parts for which there was no space. */
+/* How many views storaged may still have for clients that have left. */
+unsigned parts_abandoned(const struct httpd *httpd);
+/* Requests the next parts, as far as there is memory for them. */
 void parts_at_turn_end(struct httpd *httpd);
 /* Aborts the answers of clients that may not read any more, or all if the process ends. */
 void parts_check(struct httpd *httpd, bool is_end);

@@ -46,6 +46,7 @@ static const struct question_row rows[] = {
     {STORAGED(LIST_OPEN, SCAN_CHUNK),                   HTTPD_LIST_CALLS_MAX,       GIVEN,                    READS},
     {STORAGED(RECORDS_NEXT, RECORDS_CHUNK),             2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .pace_ms = ETCD_RANGE_PACE_MS},
     {STORAGED(RECORDS_OPEN, RECORDS_CHUNK),             HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS},
+    {STORAGED(RECORDS_SEEK, RECORDS_CHUNK),             2,                          GIVEN,                    READS},
     {STORAGED(WATCH, WATCH_OK),                         HTTPD_WATCH_CALLS_MAX,      HTTPD_WATCH_CALL_MS_MAX,  READS},
     {STORAGED(EVENTS, EVENTS_OK),                       HTTPD_WATCH_CALLS_MAX,      HTTPD_WATCH_CALL_MS_MAX,  READS},
     {STORAGED(LOCK_WAIT, LOCK_WAIT_OK),                 HTTPD_LOCK_WAIT_CALLS_MAX,  HTTPD_AVAILABILITY_MS,    READS},

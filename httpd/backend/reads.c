@@ -78,11 +78,22 @@ static void on_timeout(struct request *request)
     request->httpd->answer_status(request, PROTO_STATUS_TIMEOUT, NULL);
 }
 
+static void read_again(struct request *request)
+{
+    reads_add(request->httpd->reads, request);
+}
+
+/* The size of a value is known only now. If there is no memory for it, it is read again later. */
 static void read_answer(struct request *request, const struct read_record *record,
                         uint64_t applied_index, struct read_queue *queue)
 {
     if (record->status == PROTO_STATUS_AGAIN) { /* the reply had no space for this value */
         request_move(request, &queue->requests);
+        request_restart_timeout(request);
+        return;
+    }
+    if (!budget_reserve(&request->claim, record->value_bytes, read_again)) {
+        request_move(request, NULL);
         return;
     }
     if (!request->read->is_local)

@@ -7,6 +7,7 @@
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/fetch.h"
 #include "httpd/etcd/rpc/identity.h"
+#include "httpd/etcd/rpc/splice.h"
 #include "proto/command.h"
 #include "proto/lease.h"
 #include "proto/message.h"
@@ -152,6 +153,8 @@ static void on_shown(void *context, unsigned status, struct wire_reader *body)
     struct problem problem;
     struct message_list keys;
     struct lease_reply reply;
+    if (body && message->keys && !budget_reserve(&request->claim, body->left, request_serve_again))
+        return;
     status = read_use(status, body, &reply, &keys);
     if (status == PROTO_STATUS_UNKNOWN)
         status = PROTO_STATUS_UNAVAILABLE; /* nothing was to be changed */
@@ -182,39 +185,29 @@ void lease_serve_time_to_live(struct request *request)
 
 /* ---- all leases ---- */
 
-static int64_t id_of(const struct etcd_key_value *record)
-{
-    uint64_t id = 0;
-    for (size_t i = 0; i < record->key.length; i++)
-        id = id << 8 | record->key.bytes[i];
-    return (int64_t)id;
-}
-
 static void on_leases(void *context, unsigned status)
 {
     struct call *call = context;
-    const struct fetched *fetched = fetch_result(call->fetch);
+    struct selection *selection = fetch_selection(call->fetch, 0);
     if (status) {
         call_fail_status(call, status);
         return;
     }
-    struct etcd_lease *leases = memory_new((fetched->count + 1) * sizeof(*leases));
-    for (size_t i = 0; i < fetched->count; i++)
-        leases[i].ID = id_of(&fetched->records[i]);
-    struct etcd_lease_leases_response response = {.header = call_header(call, fetched->index),
-                                                  .leases = leases,
-                                                  .leases_count = fetched->count};
-    call_answer(call, &etcd_lease_leases_response_schema, &response);
-    free(leases);
+    struct etcd_lease_leases_response response = {.header = call_header(call, selection->index)};
+    selection->member = &response.leases;
+    splice_answer(call, &etcd_lease_leases_response_schema, &response);
 }
 
 static void begin_leases(struct request *request, uint64_t index)
 {
     struct call *call = request->data;
-    struct fetch_options options = {
-        .open = {.index_min = index, .flags = SCAN_LEASES}, .on_end = on_leases, .context = call};
     request_stop_waiting(request);
-    call->fetch = fetch_begin(request->httpd, &options);
+    call->fetch = fetch_new(request, 1);
+    (void)fetch_add(call->fetch,
+                    &(struct selection){.is_of_leases = true,
+                                        .field = gap_field(&etcd_lease_leases_response_schema)});
+    fetch_begin(call->fetch,
+                &(struct fetch_options){.index_min = index, .on_end = on_leases, .context = call});
 }
 
 void lease_serve_leases(struct request *request)

@@ -10,7 +10,6 @@
 #include "httpd/etcd/rpc/counted.h"
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/etcd.h"
-#include "httpd/etcd/rpc/fetch.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/http/http2.h"
 #include "proto/message.h"
@@ -50,7 +49,6 @@ int etcd_start(struct httpd *httpd, int listen_fd, int admin_fd, struct error *e
     httpd->has_etcd_tokens = true;
     httpd->etcd = &etcd;
     etcd.identity = identity_new(httpd);
-    etcd.fetches = fetches_new(httpd);
     etcd.counted = counted_new(httpd);
     TAILQ_INIT(&etcd.calls);
     TAILQ_INIT(&etcd.streams);
@@ -61,7 +59,6 @@ void etcd_end(struct httpd *httpd)
 {
     front_close(httpd);
     counted_free(httpd->etcd->counted);
-    fetches_free(httpd->etcd->fetches);
     identity_free(httpd->etcd->identity);
     front_free(httpd);
 }

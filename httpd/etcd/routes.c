@@ -40,6 +40,7 @@ const struct route etcd_routes[] = {
     METHOD("KV/Put", "kv/put", ACCESS_KEYS, kv_serve_put),
     METHOD("KV/Txn", "kv/txn", ACCESS_KEYS, txn_serve),
     METHOD("KV/DeleteRange", "kv/deleterange", ACCESS_KEYS, kv_serve_delete_range),
+    METHOD("KV/RangeStream", NULL, ACCESS_KEYS, range_serve_stream),
     METHOD("KV/Compact", "kv/compaction", ACCESS_KEYS, kv_serve_compact),
     STREAM("Watch/Watch", "watch", ACCESS_KEYS, watch_serve),
     METHOD("Lease/LeaseGrant", "lease/grant", ACCESS_KEYS, lease_serve_grant),

@@ -453,10 +453,18 @@ static void on_message(struct duplex *duplex, const void *message)
 
 /* ---- the stream ---- */
 
+static void on_memory(struct request *request)
+{
+    stream_wake(request->answer.stream);
+}
+
 static void on_space(struct duplex *duplex)
 {
     struct watch_stream *stream = stream_of(duplex);
     struct etcd_watch *watch = TAILQ_FIRST(&stream->news), *next;
+    if (watch && !budget_reserve(&duplex->out.request->claim, MESSAGE_BYTES_SOFT, on_memory))
+        return;
+    budget_release(&duplex->out.request->claim);
     for (; watch && duplex->unsent.length < MESSAGE_BYTES_SOFT; watch = next) {
         next = watch;
         if (send_events(watch))

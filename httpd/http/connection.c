@@ -69,6 +69,8 @@ static void on_timer(void *context)
             loop_timer_set(loop, &connection->timer, connection->deadline_ms, on_timer, connection);
         return;
     }
+    if (connection->state == CONNECTION_ANSWERING)
+        request_overrun(&connection->request, OVERRUN_SEND_TIME);
     if (!is_reading || request_has_answer(&connection->request)) {
         connection_free(connection);
         return;
@@ -286,8 +288,8 @@ static bool has_parts(const struct connection *connection)
 static void add_chunk(struct connection *connection, struct stream *stream)
 {
     struct iovec *parts = connection->parts;
-    connection->outcome = stream->text.length ? STREAM_TEXT : stream->render(stream);
-    stream->is_waiting = connection->outcome == STREAM_WAIT;
+    connection->outcome = stream->text.length ? STREAM_TEXT : stream_render(stream);
+    connection->taken_ms = loop_now_ms(connection->server->loop);
     parts[2] = (struct iovec){stream->text.bytes, stream->text.length};
     if (!connection->has_chunks)
         return;
@@ -317,6 +319,7 @@ static void begin_answer(struct connection *connection)
                                     .has_chunks = connection->has_chunks};
     reply_begin(&request->answer, &options, connection->parts);
     connection->outcome = STREAM_END;
+    connection->taken_ms = loop_now_ms(connection->server->loop);
     if (stream && !is_head)
         add_chunk(connection, stream);
     connection->state = CONNECTION_ANSWERING;
@@ -382,6 +385,7 @@ static bool send_parts(struct connection *connection)
         if (sent < 0)
             return false;
         drop_sent(connection, (size_t)sent);
+        connection->taken_ms = loop_now_ms(connection->server->loop);
     }
     return true;
 }
@@ -566,6 +570,7 @@ struct connection *connection_new(struct server *server, int fd, const struct so
     connection->request.server = server;
     connection->request.httpd = server->httpd;
     connection->request.credentials = &connection->credentials;
+    budget_open_share(&connection->share);
     read_client(address, &connection->request);
     server_read_network(address, connection->network);
     TAILQ_INSERT_TAIL(&server->connections, connection, link);

@@ -64,6 +64,10 @@ struct connection {
     bool has_chunks;
     enum stream_outcome outcome; /* of the last step of the stream; STREAM_END without one */
 
+    uint64_t taken_ms; /* when the client last took a part of a response */
+    struct budget_share share;
+    unsigned views_count; /* that storaged keeps for its requests (backend/views.h) */
+
     struct request request;
     struct http2 *http2;    /* with HTTP/2, instead of `request` */
     unsigned streams_count; /* requests in progress there */

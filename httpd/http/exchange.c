@@ -48,7 +48,7 @@ void exchange_begin(struct http2 *http2, int32_t id)
     exchange->id = id;
     exchange->refusal = 0;
     exchange->is_served = false;
-    exchange->is_discarded = exchange->is_answering = false;
+    exchange->is_answering = false;
     exchange->is_waiting = exchange->is_answered = false;
     exchange->not_allowed = 0;
     exchange->body_bytes = 0;
@@ -68,9 +68,6 @@ void exchange_end(struct exchange *exchange)
     if (request->state != REQUEST_IDLE)
         request_end(request);
     buffer_clear(&request->text, HTTPD_BODY_KEEP_BYTES_MAX); /* the head may be incomplete */
-    http2->unsent_bytes -= exchange->unsent;
-    connection->server->unsent_bytes -= exchange->unsent;
-    exchange->unsent = 0;
     if (exchange->is_ready)
         TAILQ_REMOVE(&http2->ready, exchange, ready_link);
     exchange->is_ready = false;
@@ -168,7 +165,8 @@ void exchange_on_head(struct exchange *exchange, bool has_body)
 static void allow_more(struct exchange *exchange)
 {
     const struct request *request = &exchange->request;
-    bool is_behind = request->on_body && request->body.length >= request->route->body_bytes_max;
+    bool is_behind = request->on_body && (request->body.length >= request->route->body_bytes_max ||
+                                          request->body.length >= HTTPD_STREAM_WINDOW_BYTES);
     if (exchange->not_allowed < HTTPD_STREAM_WINDOW_BYTES / 4 || is_behind)
         return;
     (void)nghttp2_session_consume_stream(http2_of(exchange)->session, exchange->id,
@@ -189,7 +187,7 @@ void exchange_add_body(struct exchange *exchange, struct bytes part)
     exchange->not_allowed += part.length;
     exchange->body_bytes += part.length;
     if (!request_add_body(&exchange->request, part.bytes, part.length) && exchange->request.on_body)
-        reset(exchange, NGHTTP2_INTERNAL_ERROR); /* it has an answer already */
+        exchange_abort(&exchange->request, false); /* it has an answer already */
     else if (exchange->is_answered)
         stop_body(exchange);
 }
@@ -210,40 +208,15 @@ void exchange_on_body(struct exchange *exchange, bool is_end)
 
 /* ---- the answer ---- */
 
-static void add_to_ready(struct exchange *exchange)
+void exchange_wake(struct request *request)
 {
+    struct exchange *exchange = (struct exchange *)(void *)request;
     struct http2 *http2 = http2_of(exchange);
     if (exchange->is_ready)
         return;
     exchange->is_ready = true;
     TAILQ_INSERT_TAIL(&http2->ready, exchange, ready_link);
     connection_wake(http2->connection);
-}
-
-/* Frees an answer for which there is no memory. */
-static void count_unsent(struct exchange *exchange)
-{
-    struct http2 *http2 = http2_of(exchange);
-    struct server *server = http2->connection->server;
-    struct reply *answer = &exchange->request.answer;
-    size_t bytes = answer->body_bytes;
-    if (bytes && (http2->unsent_bytes + bytes > HTTPD_UNSENT_BYTES_MAX ||
-                  server->unsent_bytes + bytes > HTTPD_ALL_UNSENT_BYTES_MAX)) {
-        reply_free(answer);
-        exchange->is_discarded = true;
-        return;
-    }
-    exchange->unsent = bytes;
-    http2->unsent_bytes += bytes;
-    server->unsent_bytes += bytes;
-}
-
-void exchange_wake(struct request *request)
-{
-    struct exchange *exchange = (struct exchange *)(void *)request;
-    if (request_has_answer(request) && !exchange->is_answering && !exchange->unsent)
-        count_unsent(exchange);
-    add_to_ready(exchange);
 }
 
 void exchange_render(struct request *request)
@@ -253,9 +226,7 @@ void exchange_render(struct request *request)
     struct http2 *http2 = http2_of(exchange);
     if (!exchange->is_waiting)
         return; /* the last text was not sent completely */
-    stream->text.length = 0;
-    exchange->outcome = stream->render(stream);
-    stream->is_waiting = exchange->outcome == STREAM_WAIT;
+    exchange->outcome = stream_render(stream);
     exchange->left = (struct bytes){stream->text.bytes, stream->text.length};
     exchange->is_waiting = false;
     exchange->sent_ms = http2_now_ms(http2);
@@ -300,6 +271,14 @@ static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *into, 
     return NGHTTP2_ERR_DEFERRED;
 }
 
+/* By default, libnghttp2 sends one response to its end before it begins the next one (RFC 9218). */
+static void take_turns(const struct exchange *exchange)
+{
+    const nghttp2_extpri incremental = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+    (void)nghttp2_session_change_extpri_stream_priority(http2_of(exchange)->session, exchange->id,
+                                                        &incremental, 1);
+}
+
 static void answer(struct exchange *exchange)
 {
     const struct request *request = &exchange->request;
@@ -317,6 +296,8 @@ static void answer(struct exchange *exchange)
     if (!has_body)
         http2_fields_add(&fields,
                          (struct bytes){request->trailers.bytes, request->trailers.length});
+    if (stream || exchange->left.length > HTTPD_RESPONSE_SMALL_BYTES)
+        take_turns(exchange);
     if (nghttp2_submit_response(http2_of(exchange)->session, exchange->id, fields.each,
                                 fields.count, has_body ? &provider : NULL))
         reset(exchange, NGHTTP2_INTERNAL_ERROR);
@@ -326,9 +307,7 @@ void exchange_continue(struct exchange *exchange)
 {
     const struct request *request = &exchange->request;
     struct http2 *http2 = http2_of(exchange);
-    if (exchange->is_discarded) {
-        reset(exchange, NGHTTP2_ENHANCE_YOUR_CALM);
-    } else if (request_has_answer(request) && !exchange->is_answering) {
+    if (request_has_answer(request) && !exchange->is_answering) {
         exchange->sent_ms = http2_now_ms(http2);
         answer(exchange);
     }
@@ -341,7 +320,7 @@ void exchange_take(struct exchange *exchange, size_t length, struct buffer *into
     buffer_append(into, exchange->left.bytes, length);
     exchange->left.bytes += length;
     exchange->left.length -= length;
-    exchange->sent_ms = http2_now_ms(http2_of(exchange));
+    exchange->request.connection->taken_ms = exchange->sent_ms = http2_now_ms(http2_of(exchange));
 }
 
 void exchange_on_answered(struct exchange *exchange)
@@ -353,6 +332,31 @@ void exchange_on_answered(struct exchange *exchange)
 
 /* ---- time limits ---- */
 
+/* While its window is open, a response only waits for its turn on the connection. */
+uint64_t exchange_unread_ms(const struct request *request)
+{
+    const struct exchange *exchange = (const struct exchange *)(const void *)request;
+    const struct http2 *http2 = http2_of(exchange);
+    if (!request_has_answer(request) || !exchange->is_answering || exchange->is_waiting)
+        return 0;
+    uint64_t since_ms = exchange->sent_ms;
+    if (!exchange->is_answered && since_ms < request->connection->taken_ms &&
+        nghttp2_session_get_stream_remote_window_size(http2->session, exchange->id) > 0)
+        since_ms = request->connection->taken_ms;
+    return http2_now_ms(http2) - since_ms;
+}
+
+/* The exchange remains, without a request, until the client has taken the reset. */
+void exchange_abort(struct request *request, bool is_canceled)
+{
+    struct exchange *exchange = (struct exchange *)(void *)request;
+    exchange->left = (struct bytes){0};
+    exchange->outcome = STREAM_BROKEN;
+    request_end(request);
+    reset(exchange, is_canceled ? NGHTTP2_CANCEL : NGHTTP2_INTERNAL_ERROR);
+    exchange_wake(request);
+}
+
 void exchange_check(struct exchange *exchange)
 {
     const struct request *request = &exchange->request;
@@ -362,7 +366,8 @@ void exchange_check(struct exchange *exchange)
     if (is_receiving && now_ms >= exchange->started_ms + body_ms)
         refuse(exchange, HTTP_REQUEST_TIMEOUT, "timed out while reading the request body");
     /* The client does not take the answer, or it has the answer and does not end the body. */
-    if (exchange->is_answering && !exchange->is_waiting &&
-        now_ms >= exchange->sent_ms + HTTPD_SEND_MS_MAX)
-        reset(exchange, NGHTTP2_INTERNAL_ERROR);
+    if (exchange_unread_ms(request) < HTTPD_SEND_MS_MAX)
+        return;
+    request_overrun(request, OVERRUN_SEND_TIME);
+    exchange_abort(&exchange->request, false);
 }

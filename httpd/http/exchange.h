@@ -23,13 +23,11 @@ struct exchange {
         not_allowed; /* bytes of the body in place of which the client may not send new ones yet */
     uint64_t started_ms, body_bytes; /* of the body */
 
-    bool is_discarded;           /* the answer was too much */
     bool is_answering;           /* libnghttp2 has the header fields of the answer */
     bool is_waiting;             /* libnghttp2 waits for more of it */
     bool is_answered;            /* it was sent completely */
     struct bytes left;           /* of the answer, or of the current text of its stream */
     enum stream_outcome outcome; /* what follows after `left` */
-    size_t unsent;               /* what counts in http2->unsent_bytes */
     uint64_t sent_ms;            /* when the client last took a part of the answer */
 };
 
@@ -43,7 +41,6 @@ struct http2 {
     uint64_t heading_ms;
 
     struct buffer unsent; /* frames for which the socket had no space */
-    size_t unsent_bytes;  /* of all answers */
     bool must_send;       /* something was received in this turn */
     bool has_answered;    /* a request, since the last check */
 
@@ -78,5 +75,7 @@ void exchange_render(struct request *request);
 /* Moves the next bytes of the answer into the buffer. */
 void exchange_take(struct exchange *exchange, size_t length, struct buffer *into);
 void exchange_on_answered(struct exchange *exchange);
+uint64_t exchange_unread_ms(const struct request *request);
+void exchange_abort(struct request *request, bool is_canceled);
 /* Ends it if it has taken too long. */
 void exchange_check(struct exchange *exchange);

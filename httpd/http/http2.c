@@ -166,11 +166,9 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
                         size_t length, nghttp2_data_source *source, void *context)
 {
     (void)session, (void)frame, (void)context;
-    if (output.length >= HTTPD_OUTPUT_BYTES_SOFT)
-        return NGHTTP2_ERR_WOULDBLOCK; /* the next call has the same frame */
     buffer_append(&output, head, FRAME_HEAD_BYTES);
     exchange_take(source->ptr, length, &output);
-    return 0;
+    return output.length < HTTPD_OUTPUT_BYTES_SOFT ? 0 : NGHTTP2_ERR_PAUSE;
 }
 
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *context)
@@ -188,17 +186,21 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
     return 0;
 }
 
-/* Returns false if libnghttp2 has failed. */
-static bool fill_output(struct http2 *http2)
+static void continue_ready(struct http2 *http2)
 {
     struct exchange *exchange;
-    const uint8_t *frame;
-    ssize_t length = 1;
     while ((exchange = TAILQ_FIRST(&http2->ready))) {
         TAILQ_REMOVE(&http2->ready, exchange, ready_link);
         exchange->is_ready = false;
         exchange_continue(exchange);
     }
+}
+
+/* Returns false if libnghttp2 has failed. */
+static bool fill_output(struct http2 *http2)
+{
+    const uint8_t *frame;
+    ssize_t length = 1;
     output.length = 0;
     while (length > 0 && output.length < HTTPD_OUTPUT_BYTES_SOFT) {
         length = nghttp2_session_mem_send(http2->session, &frame);
@@ -265,6 +267,7 @@ static enum http2_outcome send_frames(struct http2 *http2)
 {
     struct connection *connection = http2->connection;
     for (unsigned i = 0; i < HTTPD_OUTPUTS_MAX; i++) {
+        continue_ready(http2);
         if (http2->unsent.length && !transmit(http2, &http2->unsent))
             return HTTP2_BROKEN;
         if (connection->is_blocked)
@@ -322,6 +325,8 @@ static bool check(struct http2 *http2, uint64_t now_ms)
     bool is_stuck = http2->unsent.length && now_ms >= http2->sent_ms + HTTPD_SEND_MS_MAX;
     bool is_slow = http2->heading && now_ms >= http2->heading_ms + HTTPD_HEAD_MS_MAX;
     uint64_t quiet_ms = now_ms - http2->received_ms;
+    if (is_stuck)
+        request_overrun(&connection->request, OVERRUN_SEND_TIME);
     if (is_stuck || is_slow || (connection->streams_count && quiet_ms >= 2 * HTTPD_PING_MS))
         return false;
     TAILQ_FOREACH(exchange, &http2->open, link)
@@ -466,6 +471,8 @@ const struct http2_functions http2_functions = {
     .run = run,
     .wake = exchange_wake,
     .render = exchange_render,
+    .unread_ms = exchange_unread_ms,
+    .abort = exchange_abort,
     .end = end,
     .leave = leave,
     .expire = expire,

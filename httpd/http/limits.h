@@ -79,11 +79,6 @@
  * taken them. */
 #define HTTPD_STREAM_WINDOW_BYTES (256u << 10)
 #define HTTPD_CONNECTION_WINDOW_BYTES (4u << 20)
-/* Answers of one connection, and of all, that clients have not read yet, because they are slow or allow
- * only a few bytes. Further ones with a body are discarded, and their requests end with
- * ENHANCE_YOUR_CALM. */
-#define HTTPD_UNSENT_BYTES_MAX (64u << 20)
-#define HTTPD_ALL_UNSENT_BYTES_MAX (512u << 20)
 /* What is sent at once, and how often in a row before others have their turn. */
 #define HTTPD_OUTPUT_BYTES_SOFT (64u << 10)
 #define HTTPD_OUTPUTS_MAX 4u
@@ -110,11 +105,36 @@
 #define HTTPD_PING_DELAY_MS 100u
 #define HTTPD_PING_BYTES (4u << 10)
 
+/* ---- responses ---- */
+
+/* Responses that clients have not read yet, in all front ends of the node (budget.h). At the limit,
+ * work waits before it begins. */
+#define HTTPD_RESPONSES_BYTES_MAX (192u << 20)
+/* What each connection may hold even then, so that small requests are always served. */
+#define HTTPD_RESPONSE_SMALL_BYTES (16u << 10)
+/* Up to this size, the chunks of ranges and watches go ahead of large values. */
+#define HTTPD_RESPONSE_CHUNK_BYTES (512u << 10)
+/* Reserved for a page of leases, locks, tokens or samples, whose size is not known beforehand. */
+#define HTTPD_RESPONSE_PAGE_BYTES (2u << 20)
+/* A client that has taken nothing for so long does not read. Its request is aborted if others need its
+ * memory or its view, and otherwise after HTTPD_SEND_MS_MAX. */
+#define HTTPD_STALL_MS 5000u
+#define HTTPD_BUDGET_CHECK_MS 100u
+/* Waiting requests that go on in one turn of the event loop. */
+#define HTTPD_GRANTS_MAX 256u
+/* What a socket takes beyond the bytes that are on their way. With the kernel's megabytes, a slow
+ * client would seem not to read, and a short response would wait behind all of them. */
+#define HTTPD_SOCKET_UNSENT_BYTES (128u << 10)
+/* The log names each limit once in this time (overrun.h). */
+#define HTTPD_OVERRUN_LOG_MS 10000u
+
 /* ---- bodies ---- */
 
 /* The bodies of all requests that are being received or processed. Further requests fail with
  * 503. */
 #define HTTPD_BODIES_BYTES_MAX (128u << 20)
+/* A stream with more unread messages than this is reset when half of that is in use. */
+#define HTTPD_STREAM_BACKLOG_BYTES 512u
 /* A line of "Transfer-Encoding: chunked", or all trailers. Longer: 400. */
 #define HTTPD_CHUNK_LINE_BYTES_MAX 4096u
 /* The body of a refused request is read and discarded if it is no longer than this, so that the
@@ -204,13 +224,12 @@
 
 #define HTTPD_SCAN_CALLS_MAX 5u /* that open a scan; further ones wait */
 #define HTTPD_LIST_CALLS_MAX 2u /* the same with a delimiter or a search */
-/* Parts of scans and backups that clients have not read yet. At the limit, no further parts are
- * requested. */
-#define HTTPD_PARTS_BYTES_MAX (64u << 20)
+/* Parts of scans and backups that were requested. Their size is only estimated until they arrive, so
+ * further ones wait. */
+#define HTTPD_PARTS_ASKED_MAX 4u
+/* Ranges of one connection that have a view in storaged (LIMIT_SCANS_MAX). Further ones wait. */
+#define HTTPD_CONNECTION_VIEWS_MAX 16u
 #define HTTPD_SCAN_CHUNK_MS_MAX 10000u
-/* While other scans wait, the scan of the slowest client is aborted if that client has needed more
- * than this for its current chunk. */
-#define HTTPD_SCAN_SLOW_MS_MIN 2000u
 /* The complete answer: somewhat longer than storaged keeps the view. */
 #define HTTPD_SCAN_MS_MAX (LIMIT_SCAN_MS_MAX + 30000u)
 /* The text of a stream is rendered in steps of this size. */
@@ -223,6 +242,15 @@
 #define HTTPD_SCAN_PACE_MS 10u
 /* The same for the ranges of etcd. Their clients read all records of a kind and wait for the last one. */
 #define ETCD_RANGE_PACE_MS 1u
+
+/* While memory is spare, so much of a range of etcd is read in one pass. The rest is measured first, and
+ * read again while it is sent. A message of RangeStream stays below what clients accept by default. */
+#define ETCD_RANGE_KEPT_BYTES_SOFT (4u << 20)
+#define ETCD_RANGE_MESSAGE_BYTES_SOFT (1u << 20)
+/* A range that is not sorted by key is read once for each window of about this size. */
+#define ETCD_SORT_WINDOW_BYTES (16u << 20)
+/* The largest message of gRPC. Larger ranges fail, and must be read in pages or with RangeStream. */
+#define ETCD_RESPONSE_BYTES_MAX 2147483647u
 
 /* ---- backups ---- */
 

@@ -2,8 +2,10 @@
 
 #include "common/client_header.h"
 #include "common/clock.h"
+#include "common/wire.h"
 #include "httpd/http/connection.h"
 
+#include <arpa/inet.h>
 #include <assert.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -50,7 +52,20 @@ void request_set_timeout(struct request *request, uint64_t wait_ms, request_fn *
 {
     struct loop *loop = request->server->loop;
     request->on_timeout = on_timeout;
+    request->timeout_ms = wait_ms;
     loop_timer_set(loop, &request->timeout, loop_now_ms(loop) + wait_ms, on_timer, request);
+}
+
+void request_pause_timeout(struct request *request)
+{
+    if (loop_timer_is_set(&request->timeout))
+        loop_timer_set(request->server->loop, &request->timeout, UINT64_MAX, on_timer, request);
+}
+
+void request_restart_timeout(struct request *request)
+{
+    if (loop_timer_is_set(&request->timeout))
+        request_set_timeout(request, request->timeout_ms, request->on_timeout);
 }
 
 void request_move(struct request *request, struct request_list *list)
@@ -76,6 +91,7 @@ void request_stop_waiting(struct request *request)
 {
     loop_timer_cancel(request->server->loop, &request->timeout);
     request_move(request, NULL);
+    budget_stop_waiting(&request->claim);
     if (request->question)
         request->server->leave_question(request->question);
 }
@@ -105,6 +121,11 @@ void request_answer(struct request *request, unsigned status, struct reply answe
     enter(request, request->state == REQUEST_SERVING ? REQUEST_ANSWERED : REQUEST_REFUSED);
     count_answer(request, status);
     request_stop_waiting(request);
+    budget_release(&request->claim);
+    budget_hold(&request->claim, &request->claim.sending,
+                answer.stream           ? answer.stream->text.length
+                : answer.is_body_static ? 0
+                                        : answer.body_bytes);
     request->answer = answer;
     request->answer_status = status;
     if (!answer.stream)
@@ -131,6 +152,27 @@ bool request_drop(struct request *request)
     return true;
 }
 
+void request_overrun(const struct request *request, enum overrun limit)
+{
+    char address[INET6_ADDRSTRLEN];
+    overrun_log(limit, ++share_own()->figures.overruns[limit], request_address(request, address),
+                loop_now_ms(request->server->loop));
+}
+
+/* If a client of HTTP/2 reads nothing at all, its waiting requests would only take the memory again. */
+void request_abort(struct request *request, enum overrun limit)
+{
+    struct connection *connection = request->connection;
+    bool is_deaf = limit && connection->share.waiting_count &&
+                   loop_now_ms(request->server->loop) >= connection->taken_ms + HTTPD_STALL_MS;
+    if (limit)
+        request_overrun(request, limit);
+    if (connection->http2 && !is_deaf)
+        request->server->http2->abort(request, !limit);
+    else
+        connection_free(connection);
+}
+
 /* Forgets the request before. */
 static void reset(struct request *request)
 {
@@ -138,6 +180,8 @@ static void reset(struct request *request)
     request->closes = request->waits_long = request->has_whole_body = false;
     request->started_us = clock_monotonic_us();
     request->token = 0;
+    request->claim =
+        (struct budget_claim){&request->server->budget, &request->connection->share, request};
     request->route = NULL;
     request->method = 0;
     request->head = (struct head){0};
@@ -210,7 +254,9 @@ static int check_body_size(const struct request *request, size_t more, struct pr
 
 static int check_all_bodies(const struct request *request, size_t more, struct problem *problem)
 {
-    if (request->server->bodies_bytes + more <= HTTPD_BODIES_BYTES_MAX)
+    /* The messages of a stream pile up while its client does not read. They leave half to others. */
+    bool piles_up = request->on_body && request->body.length > HTTPD_STREAM_BACKLOG_BYTES;
+    if (request->server->bodies_bytes + more <= HTTPD_BODIES_BYTES_MAX / (piles_up ? 2 : 1))
         return 0;
     return problem_set(
         problem, HTTP_SERVICE_UNAVAILABLE,
@@ -326,13 +372,28 @@ uint8_t *request_body_space(struct request *request, size_t bytes_left, size_t *
     return space ? body->bytes + body->length : NULL;
 }
 
+/* A message of gRPC begins with a flag and its length, so it can be refused before it arrives. */
+static size_t announced_bytes(const struct request *request, const uint8_t *bytes, size_t length)
+{
+    uint8_t prefix[5];
+    size_t known = request->body.length;
+    if (known >= sizeof(prefix) || known + length < sizeof(prefix) || !head_is_grpc(&request->head))
+        return length;
+    for (size_t i = 0; i < sizeof(prefix); i++)
+        prefix[i] = i < known ? request->body.bytes[i] : bytes[i - known];
+    size_t rest = sizeof(prefix) + __builtin_bswap32(wire_load_u32(prefix + 1)) - known;
+    return rest > length ? rest : length;
+}
+
 bool request_add_body(struct request *request, const uint8_t *bytes, size_t length)
 {
     struct problem problem;
     struct buffer *body = &request->body;
     if (request->state != REQUEST_AUTHORIZED && !request->on_body)
         return true; /* nobody reads it */
-    int status = request->on_body ? 0 : check_body_size(request, length, &problem);
+    int status = request->on_body
+                     ? 0
+                     : check_body_size(request, announced_bytes(request, bytes, length), &problem);
     if (!status)
         status = check_all_bodies(request, length, &problem);
     if (status && !request_has_answer(request))
@@ -364,17 +425,25 @@ static int authorize_again(struct request *request, struct problem *problem)
                        "the access tokens have changed; nothing was done");
 }
 
-void request_serve(struct request *request)
+static void call_handler(struct request *request)
 {
     struct problem problem;
-    if (request->state != REQUEST_AUTHORIZED)
-        return;
     if (authorize_again(request, &problem)) {
         request_answer_problem(request, &problem);
         return;
     }
     enter(request, REQUEST_SERVING);
     request->route->serve(request);
+}
+
+/* A stream asks for memory for each of its messages. */
+void request_serve(struct request *request)
+{
+    if (request->state != REQUEST_AUTHORIZED)
+        return;
+    if (request->route->is_stream ||
+        budget_reserve(&request->claim, request->route->response_bytes, call_handler))
+        call_handler(request);
 }
 
 void request_serve_again(struct request *request)
@@ -417,6 +486,24 @@ bool request_is_disconnected(const struct request *request)
     return poll(&socket, 1, 0) > 0;
 }
 
+bool request_is_stalled(const struct request *request)
+{
+    const struct connection *connection = request->connection;
+    if (connection->http2)
+        return request->server->http2->unread_ms(request) >= HTTPD_STALL_MS;
+    return connection->state == CONNECTION_ANSWERING && connection->is_blocked &&
+           loop_now_ms(request->server->loop) >= connection->taken_ms + HTTPD_STALL_MS;
+}
+
+const char *request_address(const struct request *request, char into[INET6_ADDRSTRLEN])
+{
+    const struct in6_addr *client = &request->address;
+    if (IN6_IS_ADDR_V4MAPPED(client))
+        return inet_ntop(AF_INET, client->s6_addr + 12, into, INET6_ADDRSTRLEN);
+    return IN6_IS_ADDR_UNSPECIFIED(client) ? "local"
+                                           : inet_ntop(AF_INET6, client, into, INET6_ADDRSTRLEN);
+}
+
 void request_set_data(struct request *request, void *data, void (*free_data)(void *data))
 {
     request->data = data;
@@ -440,6 +527,9 @@ void request_end(struct request *request)
     if (request->data)
         request->free_data(request->data);
     request->data = NULL;
+    budget_release(&request->claim);
+    budget_hold(&request->claim, &request->claim.sending, 0);
+    assert(!request->claim.bytes);
     request->on_body = NULL;
     request->trailers.length = 0;
     request->read = NULL;

@@ -16,7 +16,9 @@
 
 #include "common/buffer.h"
 #include "common/loop.h"
+#include "httpd/http/budget.h"
 #include "httpd/http/head.h"
+#include "httpd/http/overrun.h"
 #include "httpd/http/problem.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/uri.h"
@@ -95,6 +97,7 @@ struct request {
     struct write *write;
 
     size_t bytes_reserved; /* of server->bodies_bytes, until the answer was sent */
+    struct budget_claim claim;
     struct reply answer;
     unsigned answer_status;
     /* Lines that end with CR LF. HTTP/2 sends them after the body, HTTP/1.1 does not. They must be
@@ -103,6 +106,7 @@ struct request {
 
     /* For the module that serves the request. */
     struct loop_timer timeout;
+    uint64_t timeout_ms;
     request_fn *on_timeout;
     struct request_list *list; /* the list that the request is in, or NULL */
     TAILQ_ENTRY(request) link;
@@ -154,6 +158,10 @@ void request_free(struct request *request);
 bool request_is_encrypted(const struct request *request);
 /* Whether the client has shut down its side of the connection or closed it. */
 bool request_is_disconnected(const struct request *request);
+/* Whether the client has not read what is ready for it, for HTTPD_STALL_MS. */
+bool request_is_stalled(const struct request *request);
+/* The client's address for the log. */
+const char *request_address(const struct request *request, char into[INET6_ADDRSTRLEN]);
 
 /* The handler has done nothing, and begins again. */
 void request_serve_again(struct request *request);
@@ -170,17 +178,25 @@ void request_answer_problem(struct request *request, const struct problem *probl
 /* Closes the connection instead of an answer. false: not possible with HTTP/2, which has other requests
  * on the connection. */
 bool request_drop(struct request *request);
+/* Counts and logs that the client has reached a limit. The request may be the idle one of a connection. */
+void request_overrun(const struct request *request, enum overrun limit);
+/* Ends a request whose response has begun, and frees its memory at once, perhaps together with its
+ * connection. So only a timer may call it. OVERRUN_NONE: the client's deadline is over. */
+void request_abort(struct request *request, enum overrun limit);
 
 /* If there is no answer within `wait_ms`, calls `on_timeout`, which must answer the request. */
 void request_set_timeout(struct request *request, uint64_t wait_ms, request_fn *on_timeout);
-/* Does so now, if a timeout is set. */
+/* Time in which the request waits for its turn does not count. These do nothing without a timeout. */
+void request_pause_timeout(struct request *request);
+void request_restart_timeout(struct request *request);
+/* Calls `on_timeout` now, if a timeout is set. */
 void request_expire(struct request *request);
 /* Moves the request from its list or slot to the end of this list; NULL: to none. */
 void request_move(struct request *request, struct request_list *list);
 /* Moves the request to the slot of a call in flight. If the request ends or moves on before the
  * call does, the slot is set to NULL. */
 void request_take_slot(struct request *request, struct request **slot);
-/* Cancels the timeout, and removes the request from its list, slot and question. */
+/* Cancels the timeout, and removes the request from its list, slot, question and the budget's queue. */
 void request_stop_waiting(struct request *request);
 /* Frees the memory of the body. Its bytes still count until the answer was sent, because they are
  * in a message now. */

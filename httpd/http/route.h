@@ -59,6 +59,9 @@ struct route {
     /* The path after a version that begins with 3, for example "kv/range" for "/v3/kv/range" and
      * "/v3beta/kv/range", which are other paths of this route. NULL: there are none. */
     const char *path_3;
+    /* Memory that is reserved before `serve` is called (budget.h). 0: the response is small, or the
+     * handler reserves it when it knows the size. */
+    size_t response_bytes;
 };
 
 #define ROUTE_ALLOW_BYTES 40u /* "GET, HEAD, PUT, DELETE, POST" and the NUL */

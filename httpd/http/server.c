@@ -235,6 +235,7 @@ void server_run(struct server *server)
         server->ready_count--;
         connection_run(connection);
     }
+    budget_run(&server->budget);
     accept_if_possible(server);
     if (server->has_more && server->source) {
         server->has_more = false;
@@ -293,6 +294,7 @@ static void check_drain(struct server *server)
 void server_finish_turn(struct server *server)
 {
     check_drain(server);
+    budget_finish_turn(&server->budget);
     if (server->ready_count || !TAILQ_EMPTY(&server->streaming))
         loop_again(server->loop);
 }
@@ -358,7 +360,7 @@ bool server_uses_tls(const struct server *server)
 
 int server_open(struct server *server, int listen_fd, struct error *error)
 {
-    int on = 1;
+    int on = 1, unsent = HTTPD_SOCKET_UNSENT_BYTES;
     int code = find_connections_max(&server->connections_max, error);
     if (code)
         return code;
@@ -367,9 +369,16 @@ int server_open(struct server *server, int listen_fd, struct error *error)
     TAILQ_INIT(&server->connections);
     TAILQ_INIT(&server->ready);
     TAILQ_INIT(&server->streaming);
+    server->budget = (struct budget){.loop = server->loop,
+                                     .pause = request_pause_timeout,
+                                     .resume = request_restart_timeout,
+                                     .is_stalled = request_is_stalled,
+                                     .abort = request_abort};
+    budget_open(&server->budget);
     server->listen_fd = listen_fd;
     /* Connections inherit it: answers are sent in one piece, and the next one must not wait. */
     (void)setsockopt(listen_fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    (void)setsockopt(listen_fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof(unsent));
     /* Another process that uses the socket may accept a connection first. */
     if (fcntl(listen_fd, F_SETFL, fcntl(listen_fd, F_GETFL) | O_NONBLOCK) < 0)
         return error_set_errno(error, -errno, "cannot use the socket for HTTP");
@@ -391,4 +400,5 @@ void server_close(struct server *server)
     loop_timer_cancel(server->loop, &server->polite_timer);
     loop_timer_cancel(server->loop, &server->drain_timer);
     loop_timer_cancel(server->loop, &server->http2_timer);
+    loop_timer_cancel(server->loop, &server->budget.timer);
 }

@@ -10,6 +10,7 @@
 #include "common/config/config.h"
 #include "common/error.h"
 #include "common/loop.h"
+#include "httpd/http/budget.h"
 #include "httpd/http/metrics.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
@@ -38,6 +39,10 @@ struct http2_functions {
     void (*wake)(struct request *request);
     /* Renders the next text of the stream with which the request is answered. `run` then sends it. */
     void (*render)(struct request *request);
+    /* For how long the client has not taken the bytes that are ready for it. */
+    uint64_t (*unread_ms)(const struct request *request);
+    /* Ends the request now, and resets its stream. `is_canceled`: the client's deadline is over. */
+    void (*abort)(struct request *request, bool is_canceled);
     /* Ends the requests that are left. */
     void (*end)(struct connection *connection);
 
@@ -94,7 +99,7 @@ struct server {
     uint64_t next_balance_ms;
     struct loop_timer hold_timer, pause_timer, drain_timer, polite_timer, http2_timer;
     unsigned streams_count; /* requests in progress with HTTP/2 */
-    size_t unsent_bytes;    /* of their answers */
+    struct budget budget;
     uint64_t drain_started_ms;
     loop_fn *on_drained;
     void *on_drained_context;

@@ -91,7 +91,8 @@ static struct share_part *next_part(const struct share_part *part, enum share_ki
 {
     (void)share_own();
     uint64_t used = __atomic_load_n(&share->used, __ATOMIC_ACQUIRE);
-    for (unsigned i = part ? (unsigned)(part - share->parts) + 1 : 0; i < PARTS_MAX; i++)
+    for (unsigned i = part ? (unsigned)(part - share->parts) + 1 : 0; i < PARTS_MAX && used >> i;
+         i++)
         if (used >> i & 1 && (kind == SHARE_ALL || i / LIMIT_FRONTS_MAX == (unsigned)kind))
             return &share->parts[i];
     return NULL;
@@ -264,6 +265,25 @@ struct share_gauges share_now(void)
         sum.lock_waits += __atomic_load_n(&now->lock_waits, __ATOMIC_RELAXED);
     }
     return sum;
+}
+
+size_t share_response_bytes_elsewhere(void)
+{
+    const struct share_part *part = NULL;
+    size_t bytes = 0;
+    while ((part = next_part(part, SHARE_ALL)))
+        if (part != share_own())
+            bytes += __atomic_load_n(&part->figures.now.response_bytes, __ATOMIC_RELAXED);
+    return bytes;
+}
+
+unsigned share_count_processes(void)
+{
+    const struct share_part *part = NULL;
+    unsigned count = 0;
+    while ((part = next_part(part, own_kind())))
+        count++;
+    return count;
 }
 
 /* An eighth more is not worth a delay. */

@@ -12,6 +12,7 @@
 #include "httpd/http/busy_prefixes.h"
 #include "httpd/http/limits.h"
 #include "httpd/http/metrics.h"
+#include "httpd/http/overrun.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -27,11 +28,13 @@ struct share_figures {
     struct metrics metrics;
     uint64_t backend_calls[SHARE_CALLS_MAX];
     uint64_t watch_events;
+    uint64_t overruns[OVERRUNS_COUNT];
     uint64_t full_refusals;    /* writes of etcd's clients for which there was no space */
     uint64_t restarts, cpu_us; /* of the processes */
     /* The rest begins again. */
     struct share_gauges {
         uint64_t connections, body_bytes, watches, watch_unsent_bytes, lock_waits;
+        uint64_t response_bytes, response_waits; /* budget.h */
         uint64_t memory_bytes;
     } now;
 };
@@ -83,6 +86,10 @@ void share_name_routes(const struct route *routes);
 const struct share_route *share_route_at(enum share_kind kind, unsigned index);
 /* What the processes of this kind have now, for limits. */
 struct share_gauges share_now(void);
+/* The memory for responses that all other processes hold. */
+size_t share_response_bytes_elsewhere(void);
+/* How many processes of this kind the node has had. */
+unsigned share_count_processes(void);
 /* Whether another process of this kind has clearly fewer connections and accepts new ones. */
 bool share_prefers_another(void);
 /* How many connections this process has above the average of its kind, if these are clearly too many;

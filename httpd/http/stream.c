@@ -3,6 +3,20 @@
 #include "httpd/http/request.h"
 #include "httpd/http/server.h"
 
+/* Only the length of the text is counted, so a buffer that is much larger is not kept. */
+enum stream_outcome stream_render(struct stream *stream)
+{
+    struct request *request = stream->request;
+    buffer_clear(&stream->text, 4 * HTTPD_STREAM_STEP_BYTES);
+    budget_hold(&request->claim, &request->claim.sending, 0);
+    enum stream_outcome outcome = stream->render(stream);
+    stream->is_waiting = outcome == STREAM_WAIT;
+    if (!stream->text.length)
+        buffer_clear(&stream->text, HTTPD_BODY_KEEP_BYTES_MAX);
+    budget_hold(&request->claim, &request->claim.sending, stream->text.length);
+    return outcome;
+}
+
 void stream_continue(struct stream *stream)
 {
     if (!stream->is_ready)

@@ -35,6 +35,8 @@ void stream_wake(struct stream *stream);
 
 /* ---- for this folder ---- */
 
+/* Replaces the text, which was sent, by the next one. */
+enum stream_outcome stream_render(struct stream *stream);
 /* The client has received the text, and the next one can be rendered. */
 void stream_continue(struct stream *stream);
 void stream_stop(struct stream *stream);

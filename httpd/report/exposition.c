@@ -110,6 +110,11 @@ static const struct figure archive_figures[] = {
 static const struct figure http_figures[] = {
     {"conure_http_request_body_bytes", "Size of the bodies of all requests in progress.",
      AT(share_figures, now.body_bytes)},
+    {"conure_http_response_bytes",
+     "Memory held or reserved for responses that clients have not read yet.",
+     AT(share_figures, now.response_bytes)},
+    {"conure_http_response_waits", "Requests that wait for memory for their responses.",
+     AT(share_figures, now.response_waits)},
     {"conure_http_connections", "Number of client connections.",
      AT(share_figures, now.connections)},
     {"conure_http_watches", "Number of watches.", AT(share_figures, now.watches)},
@@ -333,6 +338,15 @@ static void put_calls(struct buffer *into, const struct share_figures *total)
                       proto_entry_of(row->call)->name, (unsigned long long)total->backend_calls[i]);
 }
 
+static void put_overruns(struct buffer *into, const struct share_figures *total)
+{
+    put_head(into, "conure_limit_reached_total",
+             "Requests and connections that were refused or ended at a limit.");
+    for (enum overrun limit = OVERRUN_NONE + 1; limit < OVERRUNS_COUNT; limit++)
+        buffer_printf(into, "conure_limit_reached_total{limit=\"%s\"} %llu\n", overrun_name(limit),
+                      (unsigned long long)total->overruns[limit]);
+}
+
 static void put_clients(struct buffer *into, const struct totals *totals)
 {
     put_head(into, "conure_http_requests_total", "Requests that were answered.");
@@ -342,6 +356,7 @@ static void put_clients(struct buffer *into, const struct totals *totals)
                         "# TYPE conure_http_request_duration_seconds histogram\n");
     put_routes(into, totals, put_latency);
     put_calls(into, &totals->all);
+    put_overruns(into, &totals->all);
     put_figures(into, &totals->all, http_figures, COUNT(http_figures));
     put_figures(into, &totals->kinds[SHARE_HTTPD], own_figures, COUNT(own_figures));
     if (certificate_is_used())

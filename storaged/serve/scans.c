@@ -39,6 +39,9 @@ struct scan {
     struct lineages lineages;    /* of the view, only for RECORDS_CHUNK */
     unsigned store_number;       /* store_replacements when the scan began */
     uint8_t flags;
+    bool is_pinned, sizes_only; /* RECORDS_SEEK */
+    bool is_open;               /* the range has its position in the view */
+    uint64_t compacted;         /* lineage_oldest when the view was opened */
     uint64_t keys, keys_max;
     bool has_more;          /* there are more keys than the limit allows */
     uint64_t last_revision; /* of the last key that the limit allows, if keys are counted */
@@ -65,7 +68,8 @@ struct scans {
 
 static const struct format *reply_format(const struct bus_request *request)
 {
-    return request->type == PROTO_RECORDS_OPEN || request->type == PROTO_RECORDS_NEXT
+    return request->type == PROTO_RECORDS_OPEN || request->type == PROTO_RECORDS_NEXT ||
+                   request->type == PROTO_RECORDS_SEEK
                ? &records_chunk_format
                : &scan_chunk_format;
 }
@@ -128,13 +132,37 @@ static void end_first_above_limit(struct scans *scans, uint64_t front)
 }
 
 /* The keys are those of the system records (leases.h). */
-static void range_init_leases(struct range *range)
+static void range_init_leases(struct range *range, const struct scan_open *open)
 {
+    uint8_t after[1 + sizeof(uint64_t)] = "L";
+    bool continues = open->after_bytes == sizeof(uint64_t);
+    if (continues)
+        memcpy(after + 1, open->after, open->after_bytes);
     range_init(range, &(struct scan_open){.start = (const uint8_t *)"L",
                                           .start_bytes = 1,
                                           .end = (const uint8_t *)"M",
-                                          .end_bytes = 1});
+                                          .end_bytes = 1,
+                                          .after = after,
+                                          .after_bytes = continues ? sizeof(after) : 0});
     range->tree = TREE_SYSTEM;
+}
+
+static void scan_set_range(struct scan *scan, const struct scan_open *open)
+{
+    scan->keys = scan->next_chunk = 0;
+    scan->has_more = scan->is_open = false;
+    scan->sizes_only = open->sizes_only;
+    scan->flags = open->flags;
+    scan->keys_max = open->keys_max ? open->keys_max : UINT64_MAX;
+    if (open->flags & SCAN_LEASES)
+        range_init_leases(&scan->range, open);
+    else
+        range_init(&scan->range, open);
+    if (open->is_time) {
+        range_set_revision(&scan->range, 0);
+        scan->search.time_ms = open->at;
+    }
+    text_search_init(&scan->text, (struct bytes){open->search, open->search_bytes});
 }
 
 static struct scan *scan_new(struct scans *scans, uint64_t front, const struct scan_open *open)
@@ -143,17 +171,7 @@ static struct scan *scan_new(struct scans *scans, uint64_t front, const struct s
     scan->scans = scans;
     scan->number = ++scans->number_last;
     scan->store_number = store_replacements(scans->store);
-    scan->flags = open->flags;
-    scan->keys_max = open->keys_max ? open->keys_max : UINT64_MAX;
-    if (open->flags & SCAN_LEASES)
-        range_init_leases(&scan->range);
-    else
-        range_init(&scan->range, open);
-    if (open->is_time) {
-        range_set_revision(&scan->range, 0);
-        scan->search.time_ms = open->at;
-    }
-    text_search_init(&scan->text, (struct bytes){open->search, open->search_bytes});
+    scan_set_range(scan, open);
     if (!is_short(scan))
         end_first_above_limit(scans, front);
     TAILQ_INSERT_TAIL(&scans->list, scan, link);
@@ -173,6 +191,12 @@ static void chunk_add(struct buffer *into, const struct scan *scan,
                                .value = has_value ? record->value.bytes : NULL,
                                .value_bytes = has_value ? record->value.length : 0,
                                .lineage = *lineage};
+    uint8_t size[4];
+    if (scan->sizes_only) {
+        wire_store_u32(size, (uint32_t)line.value_bytes);
+        line.value = size;
+        line.value_bytes = sizeof(size);
+    }
     format_add(into, scan->format, &line);
 }
 
@@ -196,7 +220,8 @@ static int scan_take(struct scan *scan, struct buffer *into, struct tree_record 
     size_t folder_bytes = range_folder_bytes(&scan->range, record->key);
     if (folder_bytes)
         *record = (struct tree_record){.key = {record->key.bytes, folder_bytes}};
-    int code = folder_bytes || scan->flags & (SCAN_KEYS_ONLY | SCAN_COUNT_ONLY)
+    bool knows_size = scan->sizes_only && !scan->range.is_old;
+    int code = folder_bytes || knows_size || scan->flags & (SCAN_KEYS_ONLY | SCAN_COUNT_ONLY)
                    ? 0
                    : range_load(&scan->range, record);
     if (!code && !is_counted)
@@ -324,7 +349,7 @@ static uint16_t status_of(struct scans *scans, int code)
     return PROTO_STATUS_DAMAGED;
 }
 
-/* Sends the chunk in scans->reply. Any code except 0 also ends the scan. */
+/* Sends the chunk in scans->reply. Any code except 0 makes it the last one. */
 static void scan_answer(struct scan *scan, int code)
 {
     struct scans *scans = scan->scans;
@@ -383,29 +408,48 @@ static int scan_find_revision(struct scan *scan)
 /* Whether COMPACT has hidden the revision. */
 static bool is_compacted(const struct scan *scan)
 {
-    return has_lineage(scan) && scan->range.at &&
-           scan->range.at < lineage_oldest(scan->scans->store);
+    return has_lineage(scan) && scan->range.at && scan->range.at < scan->compacted;
+}
+
+static int scan_borrow_view(struct scan *scan)
+{
+    struct store *store = scan->scans->store;
+    scan->view = store_borrow_view(store);
+    scan->compacted = lineage_oldest(store);
+    if (has_lineage(scan))
+        scan->lineages = lineages_of_view(scan->view);
+    return scan->store_number == store_replacements(store) ? 0 : -ESTALE;
+}
+
+static uint64_t deadline_of(const struct scan *scan)
+{
+    return loop_now_ms(scan->scans->loop) + LIMIT_SCAN_MS_MAX;
+}
+
+static int scan_retain_view(struct scan *scan)
+{
+    if (views_open(view_pager(scan->view)) >= LIMIT_SCAN_VIEWS_MAX)
+        return -EBUSY;
+    return view_retain(scan->view, deadline_of(scan));
 }
 
 /* The first chunk, and each chunk of an earlier revision, is read from a view of the current
- * state. */
+ * state, unless the scan is pinned. */
 static int scan_open_view(struct scan *scan)
 {
-    struct store *store = scan->scans->store;
-    if (scan->view)
+    if (scan->is_open)
         return 0;
-    scan->view = store_borrow_view(store);
-    if (scan->store_number != store_replacements(store))
-        return -ESTALE;
-    if (has_lineage(scan))
-        scan->lineages = lineages_of_view(scan->view);
+    int code = !scan->view ? scan_borrow_view(scan) : view_is_expired(scan->view) ? -ESTALE : 0;
+    if (code)
+        return code;
     if (is_compacted(scan)) {
-        scan->range.oldest = lineage_oldest(store);
+        scan->range.oldest = scan->compacted;
         return -ERANGE;
     }
+    scan->is_open = !is_past(scan);
     if (scan->flags & SCAN_VERSIONS) /* even one chunk may take several turns */
-        return view_retain(scan->view, loop_now_ms(scan->scans->loop) + LIMIT_SCAN_MS_MAX);
-    int code = scan->search.time_ms ? scan_find_revision(scan) : 0;
+        return scan_retain_view(scan);
+    code = scan->search.time_ms ? scan_find_revision(scan) : 0;
     return code ? code : range_open(&scan->range, scan->view);
 }
 
@@ -416,7 +460,7 @@ static int scan_keep_view(struct scan *scan)
         return -EBUSY;
     if (is_past(scan) || scan->next_chunk || scan->flags & SCAN_VERSIONS)
         return 0;
-    return view_retain(scan->view, loop_now_ms(scan->scans->loop) + LIMIT_SCAN_MS_MAX);
+    return scan_retain_view(scan);
 }
 
 /* Whether to send the chunk, although the next window of the range must be prepared. */
@@ -442,11 +486,13 @@ static bool scan_read_chunk(void *context)
         code = scan_keep_view(scan);
     if (code != -EAGAIN)
         scan_answer(scan, code);
-    if (is_past(scan)) {
+    if (scan->is_pinned) {
+        view_set_deadline(scan->view, deadline_of(scan));
+    } else if (is_past(scan)) {
         view_close(scan->view);
         scan->view = NULL;
     }
-    if (code && code != -EAGAIN)
+    if (code && code != -EAGAIN && !(scan->is_pinned && code == CURSOR_END))
         scan_end(scan);
     return code == -EAGAIN;
 }
@@ -467,9 +513,41 @@ static int decode_open(struct bus_request *request, struct scan_open *ret_open)
         return list_open_decode(&request->body, ret_open);
     if (request->type == PROTO_RECORDS_OPEN)
         return records_open_decode(&request->body, ret_open);
+    if (request->type == PROTO_RECORDS_SEEK)
+        return records_seek_decode(&request->body, ret_open);
     int code = scan_open_decode(&request->body, ret_open);
     ret_open->is_time = request->type == PROTO_SCAN_OPEN_TIME;
     return code;
+}
+
+/* A view cannot show a revision that is newer than itself. */
+static int scan_pin(struct scan *scan)
+{
+    scan->is_pinned = true;
+    if (scan->view)
+        return scan->range.at > view_state(scan->view)->applied_index ? -ESTALE : 0;
+    int code = scan_borrow_view(scan);
+    return code ? code : scan_retain_view(scan);
+}
+
+static void answer_seek(struct scans *scans, const struct bus_request *request,
+                        const struct scan_open *open)
+{
+    struct scan *scan =
+        open->scan ? scans_find(scans, open->scan) : scan_new(scans, request->route.link, open);
+    if (!scan || scan->work.is_queued || (open->scan && !has_lineage(scan))) {
+        answer_status(scans, request, PROTO_STATUS_NOT_FOUND);
+        return;
+    }
+    range_free(&scan->range);
+    scan_set_range(scan, open);
+    scan->format = &records_chunk_format;
+    scan->route = request->route;
+    int code = scan_pin(scan);
+    format_begin(&scans->reply, scan->format, NULL);
+    scan_answer(scan, code);
+    if (code)
+        scan_end(scan);
 }
 
 static void answer_open(void *context, struct bus_request *request, bool in_time)
@@ -478,7 +556,9 @@ static void answer_open(void *context, struct bus_request *request, bool in_time
     struct scan_open open;
     if (decode_open(request, &open))
         return; /* cannot happen: it was decoded before it waited */
-    if (in_time)
+    if (in_time && request->type == PROTO_RECORDS_SEEK)
+        answer_seek(scans, request, &open);
+    else if (in_time)
         scan_request_chunk(scan_new(scans, request->route.link, &open), request);
     else
         answer_status(scans, request, PROTO_STATUS_TIMEOUT);

@@ -182,6 +182,13 @@ int view_open(struct view **ret_view, struct pager *pager, const struct view_sta
     return code;
 }
 
+void view_set_deadline(struct view *view, uint64_t deadline_ms)
+{
+    view->deadline_ms = deadline_ms;
+    if (view->recent)
+        view->recent->deadline_ms = deadline_ms;
+}
+
 void view_allow_all(struct view *view)
 {
     uint64_t pages = freemap_used(&view->pager->freemap);

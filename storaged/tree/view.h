@@ -28,6 +28,7 @@ int view_open(struct view **ret_view, struct pager *pager, const struct view_sta
  * view_retain before that. If this returns -EBUSY, the view is still borrowed. */
 struct view *view_borrow(struct pager *pager, const struct view_state *state);
 int view_retain(struct view *view, uint64_t deadline_ms);
+void view_set_deadline(struct view *view, uint64_t deadline_ms);
 /* The view may hold all pages that are in use now, in addition to the limit, as long as the disk has
  * space: for a reader that needs the complete state, and has to begin again if the view expires. */
 void view_allow_all(struct view *view);

@@ -234,7 +234,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length)
     for (unsigned i = 0; i < 100 && !TAILQ_EMPTY(&server.connections); i++)
         loop_turn(server.loop, 0);
     REQUIRE(TAILQ_EMPTY(&server.connections) && TAILQ_EMPTY(&held));
-    REQUIRE(!server.streams_count && !server.bodies_bytes && !server.unsent_bytes);
+    REQUIRE(!server.streams_count && !server.bodies_bytes &&
+            !share_own()->figures.now.response_bytes);
     REQUIRE(!server.sockets_count && !server.connections_count && !server.lingering_count);
     return 0;
 }

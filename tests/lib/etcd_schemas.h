@@ -10,6 +10,7 @@ static const struct etcd_schema {
 } etcd_schemas[] = {
     {"RangeRequest", &etcd_range_request_schema},
     {"RangeResponse", &etcd_range_response_schema},
+    {"RangeStreamResponse", &etcd_range_stream_response_schema},
     {"PutRequest", &etcd_put_request_schema},
     {"PutResponse", &etcd_put_response_schema},
     {"DeleteRangeRequest", &etcd_delete_range_request_schema},

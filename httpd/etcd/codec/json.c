@@ -250,7 +250,7 @@ static void put_comma(struct buffer *into)
         put_text(into, ",");
 }
 
-static void put_name(struct buffer *into, const struct field *field)
+void json_put_name(const struct field *field, struct buffer *into)
 {
     put_comma(into);
     put_text(into, "\"");
@@ -260,7 +260,7 @@ static void put_name(struct buffer *into, const struct field *field)
 
 void json_begin_list(const struct field *list, struct buffer *into)
 {
-    put_name(into, list);
+    json_put_name(list, into);
     put_text(into, "[");
 }
 
@@ -291,7 +291,7 @@ void json_put_members(const struct field *field, const struct field *end, const 
         if (values.count && field->is_list) {
             put_list(into, field, values);
         } else if (values.count) {
-            put_name(into, field);
+            json_put_name(field, into);
             put_value(into, field, values.at);
         }
     }

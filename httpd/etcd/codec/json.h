@@ -21,3 +21,5 @@ void json_put_members(const struct field *field, const struct field *end, const 
 void json_begin_list(const struct field *list, struct buffer *into);
 void json_put_record(const struct field *list, const void *record, struct buffer *into);
 void json_end_list(struct buffer *into);
+/* Begins a member. */
+void json_put_name(const struct field *field, struct buffer *into);

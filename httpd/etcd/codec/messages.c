@@ -82,6 +82,8 @@ SCHEMA(range_request, FIELD(range_request, 1, key), FIELD(range_request, 2, rang
 SCHEMA(range_response, HEADER(range_response), LIST(range_response, 2, kvs, key_value),
        FIELD(range_response, 3, more), FIELD(range_response, 4, count));
 
+SCHEMA(range_stream_response, MESSAGE(range_stream_response, 1, range_response, range_response));
+
 SCHEMA(put_request, FIELD(put_request, 1, key), FIELD(put_request, 2, value),
        FIELD(put_request, 3, lease), FIELD(put_request, 4, prev_kv),
        FIELD(put_request, 5, ignore_value), FIELD(put_request, 6, ignore_lease));

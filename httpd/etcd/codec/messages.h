@@ -72,6 +72,11 @@ struct etcd_range_response {
 };
 extern const struct schema etcd_range_response_schema;
 
+struct etcd_range_stream_response {
+    const struct etcd_range_response *range_response;
+};
+extern const struct schema etcd_range_stream_response_schema;
+
 struct etcd_put_request {
     struct bytes key, value;
     int64_t lease;

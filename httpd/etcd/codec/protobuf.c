@@ -242,3 +242,14 @@ void protobuf_put_record(const struct field *list, const void *record, struct bu
     into->length = (size_t)(put_value(at, list, record) - into->bytes);
     assert(into->length <= into->capacity);
 }
+
+size_t protobuf_record_bytes(const struct field *list, const void *record)
+{
+    return value_bytes(list, record);
+}
+
+size_t protobuf_prefix(const struct field *field, uint64_t length,
+                       uint8_t into[PROTOBUF_PREFIX_BYTES_MAX])
+{
+    return (size_t)(put_varint(put_varint(into, field->number << 3 | WIRE_BYTES), length) - into);
+}

@@ -13,3 +13,9 @@ void protobuf_put_members(const struct field *field, const struct field *end, co
                           struct buffer *into);
 /* Appends one element of a list of messages. */
 void protobuf_put_record(const struct field *list, const void *record, struct buffer *into);
+/* Its size. Of bytes and texts, only the length is read. */
+size_t protobuf_record_bytes(const struct field *list, const void *record);
+/* Writes the tag and the length of an embedded message. Returns their size. */
+#define PROTOBUF_PREFIX_BYTES_MAX 15u
+size_t protobuf_prefix(const struct field *field, uint64_t length,
+                       uint8_t into[PROTOBUF_PREFIX_BYTES_MAX]);

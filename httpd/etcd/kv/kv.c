@@ -4,6 +4,7 @@
 #include "httpd/etcd/kv/range.h"
 #include "httpd/etcd/kv/txn.h"
 #include "httpd/etcd/rpc/counted.h"
+#include "httpd/etcd/rpc/splice.h"
 #include "proto/command.h"
 #include "proto/message.h"
 
@@ -11,9 +12,8 @@
 
 static void answer_put_of_txn(struct txn_call *call, const struct etcd_txn_response *response)
 {
-    struct etcd_put_response put = *response->responses[0].response_put;
-    put.header = response->header;
-    call_answer(&call->call, &etcd_put_response_schema, &put);
+    call->inner_header = *response->header;
+    splice_answer(&call->call, &etcd_put_response_schema, response->responses[0].response_put);
 }
 
 static void run_put(struct txn_of_one *call)
@@ -115,9 +115,9 @@ void kv_serve_put(struct request *request)
 
 static void answer_delete_of_txn(struct txn_call *call, const struct etcd_txn_response *response)
 {
-    struct etcd_delete_range_response deletion = *response->responses[0].response_delete_range;
-    deletion.header = response->header;
-    call_answer(&call->call, &etcd_delete_range_response_schema, &deletion);
+    call->inner_header = *response->header;
+    splice_answer(&call->call, &etcd_delete_range_response_schema,
+                  response->responses[0].response_delete_range);
 }
 
 void kv_serve_delete_range(struct request *request)

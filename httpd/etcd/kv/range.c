@@ -2,79 +2,8 @@
 
 #include "httpd/backend/access.h"
 #include "httpd/etcd/rpc/keys.h"
+#include "httpd/etcd/rpc/splice.h"
 #include "proto/message.h"
-
-#include <stdlib.h>
-#include <string.h>
-
-/* ---- in which order ---- */
-
-static bool has_filter(const struct etcd_range_request *range)
-{
-    return range->min_mod_revision || range->max_mod_revision || range->min_create_revision ||
-           range->max_create_revision;
-}
-
-/* storaged returns the records in the order of their keys, or in the reverse order. */
-static bool is_sorted_here(const struct etcd_range_request *range)
-{
-    return range->sort_target != ETCD_SORT_KEY;
-}
-
-static int compare_numbers(int64_t a, int64_t b)
-{
-    return (a > b) - (a < b);
-}
-
-/* Records with equal values stay in the order of their keys, as with etcd, also in `name`_down. */
-#define COMPARE_BY(name, comparison)                                                               \
-    static int name(const void *left, const void *right)                                           \
-    {                                                                                              \
-        const struct etcd_key_value *a = left, *b = right;                                         \
-        int order = comparison;                                                                    \
-        return order ? order : bytes_compare(a->key, b->key);                                      \
-    }                                                                                              \
-    static int name##_down(const void *left, const void *right)                                    \
-    {                                                                                              \
-        const struct etcd_key_value *a = left, *b = right;                                         \
-        int order = comparison;                                                                    \
-        return order ? -order : bytes_compare(a->key, b->key);                                     \
-    }
-COMPARE_BY(by_version, compare_numbers(a->version, b->version))
-COMPARE_BY(by_create, compare_numbers(a->create_revision, b->create_revision))
-COMPARE_BY(by_mod, compare_numbers(a->mod_revision, b->mod_revision))
-COMPARE_BY(by_value, bytes_compare(a->value, b->value))
-
-static void sort(const struct etcd_range_request *range, struct etcd_key_value *records,
-                 size_t count)
-{
-    static int (*const orders[][2])(const void *, const void *) = {
-        [ETCD_SORT_VERSION] = {by_version, by_version_down},
-        [ETCD_SORT_CREATE] = {by_create, by_create_down},
-        [ETCD_SORT_MOD] = {by_mod, by_mod_down},
-        [ETCD_SORT_VALUE] = {by_value, by_value_down},
-    };
-    if (count > 1)
-        qsort(records, count, sizeof(*records),
-              orders[range->sort_target][range->sort_order == ETCD_SORT_DESCEND]);
-}
-
-static bool is_between(int64_t revision, int64_t min, int64_t max)
-{
-    return (!min || revision >= min) && (!max || revision <= max);
-}
-
-static size_t filter(const struct etcd_range_request *range, struct etcd_key_value *records,
-                     size_t count)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < count; i++)
-        if (is_between(records[i].mod_revision, range->min_mod_revision, range->max_mod_revision) &&
-            is_between(records[i].create_revision, range->min_create_revision,
-                       range->max_create_revision))
-            records[kept++] = records[i];
-    return kept;
-}
 
 /* ---- the request and its answer ---- */
 
@@ -85,43 +14,18 @@ const struct etcd_error *range_check(const struct etcd_range_request *range)
     return is_known ? keys_check(range->key, range->range_end) : &etcd_invalid_sort;
 }
 
-void range_set_options(const struct etcd_range_request *range, struct fetch_options *options)
+void range_set_response(struct selection *selection, struct etcd_range_response *response)
 {
-    struct scan_open *open = &options->open;
-    bool is_limited_here = has_filter(range) || is_sorted_here(range);
-    bool needs_values = !range->keys_only || range->sort_target == ETCD_SORT_VALUE;
-    keys_set(range->key, range->range_end, options);
-    open->at = range->revision > 0 ? (uint64_t)range->revision : 0;
-    open->flags = (uint8_t)((range->count_only ? SCAN_COUNT_ONLY : SCAN_COUNT_ALL) |
-                            (needs_values ? 0 : SCAN_KEYS_ONLY));
-    if (!is_sorted_here(range) && range->sort_order == ETCD_SORT_DESCEND)
-        open->flags |= SCAN_REVERSE;
-    if (range->limit > 0 && !is_limited_here && !range->count_only)
-        open->keys_max = (uint64_t)range->limit;
-}
-
-void range_set_response(const struct etcd_range_request *range, const struct fetched *fetched,
-                        struct etcd_range_response *ret_response)
-{
-    size_t count = fetched->count, limit = range->limit > 0 ? (size_t)range->limit : SIZE_MAX;
-    uint64_t matching = fetched->all_count;
-    if (has_filter(range))
-        matching = count = filter(range, fetched->records, count);
-    if (is_sorted_here(range))
-        sort(range, fetched->records, count);
-    for (size_t i = 0; range->keys_only && i < count; i++)
-        fetched->records[i].value.length = 0;
-    ret_response->kvs = fetched->records;
-    ret_response->kvs_count = count < limit ? count : limit;
-    ret_response->more = !range->count_only && matching > limit;
-    ret_response->count = (int64_t)fetched->all_count;
+    selection->member = &response->kvs;
+    response->more = selection->more;
+    response->count = (int64_t)selection->all_count;
 }
 
 /* ---- the method ---- */
 
 struct range_call {
     struct call call; /* first */
-    struct fetch_options options;
+    bool is_stream;
     uint64_t index; /* that was confirmed; 0: the client accepts old data */
 };
 
@@ -139,14 +43,16 @@ static void on_timeout(struct request *request)
  * that is the last one seen. */
 static void answer_range(struct range_call *call)
 {
-    const struct fetched *fetched = fetch_result(call->call.fetch);
-    struct etcd_range_response response = {0};
-    uint64_t revision = fetched->index > call->index ? fetched->index : call->index;
-    range_set_response(range_of(&call->call), fetched, &response);
-    response.header = call_header(&call->call, revision);
-    if (call->options.open.at && !call->index)
+    struct selection *selection = fetch_selection(call->call.fetch, 0);
+    uint64_t revision = selection->index > call->index ? selection->index : call->index;
+    struct etcd_range_response response = {.header = call_header(&call->call, revision)};
+    range_set_response(selection, &response);
+    if (selection->range.revision > 0 && !call->index)
         response.header = call_header(&call->call, 0);
-    call_answer(&call->call, &etcd_range_response_schema, &response);
+    if (call->is_stream)
+        splice_answer_in_parts(&call->call, &response);
+    else
+        splice_answer(&call->call, &etcd_range_response_schema, &response);
 }
 
 static void on_fetched(void *context, unsigned status)
@@ -154,7 +60,7 @@ static void on_fetched(void *context, unsigned status)
     struct range_call *call = context;
     if (!status)
         answer_range(call);
-    else if (status == PROTO_STATUS_TIMEOUT && call->options.open.at)
+    else if (status == PROTO_STATUS_TIMEOUT && range_of(&call->call)->revision > 0)
         call_fail(&call->call, &etcd_future_revision);
     else
         call_fail_status(&call->call, status);
@@ -163,15 +69,24 @@ static void on_fetched(void *context, unsigned status)
 static void begin_fetch(struct request *request, uint64_t index)
 {
     struct range_call *call = request->data;
-    struct scan_open *open = &call->options.open;
-    if (index && open->at > index) {
+    const struct etcd_range_request *range = range_of(&call->call);
+    if (index && range->revision > (int64_t)index) {
         call_fail(&call->call, &etcd_future_revision);
         return;
     }
-    call->index = open->index_min = index;
+    call->index = index;
     request_stop_waiting(request);
     request_set_timeout(request, HTTPD_SCAN_MS_MAX, on_timeout);
-    call->call.fetch = fetch_begin(request->httpd, &call->options);
+    call->call.fetch = fetch_new(request, 1);
+    (void)fetch_add(
+        call->call.fetch,
+        &(struct selection){.range = *range, .field = gap_field(&etcd_range_response_schema)});
+    fetch_begin(call->call.fetch,
+                &(struct fetch_options){.index_min = index,
+                                        .kept_bytes_soft =
+                                            call->is_stream ? ETCD_RANGE_MESSAGE_BYTES_SOFT : 0,
+                                        .on_end = on_fetched,
+                                        .context = call});
 }
 
 struct etcd_key_value range_record(struct bytes key, const struct read_record *record)
@@ -192,18 +107,19 @@ static void answer_key(struct request *request, const struct read_record *record
     const struct etcd_range_request *range = range_of(call);
     struct etcd_key_value kv = range_record(range->key, record);
     bool exists = record->status == PROTO_STATUS_OK;
-    struct fetched fetched = {.records = &kv, .count = exists, .all_count = exists};
-    struct etcd_range_response response = {.header = call_header(call, applied_index)};
-    range_set_response(range, &fetched, &response);
-    if (range->count_only)
-        response.kvs_count = 0;
+    struct etcd_range_response response = {.header = call_header(call, applied_index),
+                                           .kvs = &kv,
+                                           .kvs_count = exists && selection_accepts(range, &kv),
+                                           .count = exists};
+    if (range->keys_only)
+        kv.value.length = 0;
     call_answer(call, &etcd_range_response_schema, &response);
 }
 
-static struct read read_for(const struct etcd_range_request *range)
+static struct read read_for(const struct etcd_range_request *range, bool is_stream)
 {
     bool is_key = keys_are_one(range->range_end) && !range->revision;
-    if (!is_key)
+    if (!is_key || is_stream)
         return (struct read){.is_local = range->serializable, .on_index = begin_fetch};
     return (struct read){.is_local = range->serializable,
                          .key = range->key.bytes,
@@ -211,7 +127,7 @@ static struct read read_for(const struct etcd_range_request *range)
                          .answer = answer_key};
 }
 
-void range_serve(struct request *request)
+static void serve(struct request *request, bool is_stream)
 {
     struct range_call *call =
         call_begin(request, &etcd_range_request_schema, sizeof(struct range_call));
@@ -219,13 +135,22 @@ void range_serve(struct request *request)
         return;
     const struct etcd_range_request *range = range_of(&call->call);
     const struct etcd_error *error = range_check(range);
-    call->options = (struct fetch_options){.on_end = on_fetched, .context = call};
-    range_set_options(range, &call->options);
+    call->is_stream = is_stream;
     if (!error)
         error = keys_check_access(call->call.request, TOKEN_READ, range->key, range->range_end);
-    call->call.read = read_for(range);
+    call->call.read = read_for(range, is_stream);
     if (error)
         call_fail(&call->call, error);
     else
         reads_add(request->httpd->reads, request);
+}
+
+void range_serve(struct request *request)
+{
+    serve(request, false);
+}
+
+void range_serve_stream(struct request *request)
+{
+    serve(request, true);
 }

@@ -13,16 +13,10 @@ static void *new_for_answer(struct txn_call *call, size_t bytes)
     return memory;
 }
 
-static const struct fetched *fetched_of(const struct txn_step *step)
-{
-    static const struct fetched nothing = {0};
-    return step->fetch ? fetch_result(step->fetch) : &nothing;
-}
-
 static struct etcd_response_op respond_to_range(struct txn_step *step)
 {
     struct etcd_range_response *range = new_for_answer(step->call, sizeof(*range));
-    range_set_response(step->op->request_range, fetched_of(step), range);
+    range_set_response(step->selection, range);
     range->header = &step->call->inner_header;
     return (struct etcd_response_op){.response_range = range};
 }
@@ -30,20 +24,19 @@ static struct etcd_response_op respond_to_range(struct txn_step *step)
 static struct etcd_response_op respond_to_put(struct txn_step *step)
 {
     struct etcd_put_response *put = new_for_answer(step->call, sizeof(*put));
-    const struct fetched *before = fetched_of(step);
     put->header = &step->call->inner_header;
-    put->prev_kv = before->count ? before->records : NULL;
+    if (step->selection)
+        step->selection->member = &put->prev_kv;
     return (struct etcd_response_op){.response_put = put};
 }
 
 static struct etcd_response_op respond_to_delete(struct txn_step *step)
 {
     struct etcd_delete_range_response *answer = new_for_answer(step->call, sizeof(*answer));
-    const struct fetched *before = fetched_of(step);
-    *answer = (struct etcd_delete_range_response){.header = &step->call->inner_header,
-                                                  .deleted = (int64_t)step->deleted,
-                                                  .prev_kvs = before->records,
-                                                  .prev_kvs_count = before->count};
+    answer->header = &step->call->inner_header;
+    answer->deleted = (int64_t)step->deleted;
+    if (step->selection)
+        step->selection->member = &answer->prev_kvs;
     return (struct etcd_response_op){.response_delete_range = answer};
 }
 

@@ -15,8 +15,8 @@ struct txn_key {
 struct txn_step {
     struct txn_call *call;
     const struct etcd_request_op *op;
-    uint64_t deleted; /* how many keys */
-    struct fetch *fetch;
+    uint64_t deleted;            /* how many keys */
+    struct selection *selection; /* what it returns, in call.fetch; NULL: nothing */
 };
 
 struct operations {

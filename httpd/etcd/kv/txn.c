@@ -9,6 +9,7 @@
 #include "httpd/etcd/kv/steps.h"
 #include "httpd/etcd/rpc/counted.h"
 #include "httpd/etcd/rpc/keys.h"
+#include "httpd/etcd/rpc/splice.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -20,10 +21,6 @@
 
 static void answer(struct txn_call *call)
 {
-    if (call->status) {
-        call_fail_status(&call->call, call->status);
-        return;
-    }
     struct etcd_txn_response response = *response_make(call);
     response.header = call_header(&call->call, call->revision);
     call->answer(call, &response);
@@ -31,10 +28,10 @@ static void answer(struct txn_call *call)
 
 static void on_fetched(void *context, unsigned status)
 {
-    struct txn_call *call = ((struct txn_step *)context)->call;
+    struct txn_call *call = context;
     if (status)
-        call->status = call->has_written ? PROTO_STATUS_UNKNOWN : status;
-    if (!--call->fetches_left)
+        call_fail_status(&call->call, call->has_written ? PROTO_STATUS_UNKNOWN : status);
+    else
         answer(call);
 }
 
@@ -52,20 +49,28 @@ static bool needs_fetch(const struct txn_step *step)
            (op->request_delete_range && op->request_delete_range->prev_kv && step->deleted);
 }
 
-static void begin_fetch(struct txn_step *step, uint64_t revision)
+static struct selection selection_of(const struct etcd_request_op *op)
 {
-    const struct etcd_request_op *op = step->op;
-    struct fetch_options options = {.on_end = on_fetched, .context = step};
+    const struct etcd_delete_range_request *deletion = op->request_delete_range;
     if (op->request_range)
-        range_set_options(op->request_range, &options);
-    else if (op->request_put)
-        keys_set(op->request_put->key, (struct bytes){0}, &options);
-    else
-        keys_set(op->request_delete_range->key, op->request_delete_range->range_end, &options);
-    options.open.at = options.open.at ? options.open.at : revision;
-    options.open.index_min = step->call->revision;
-    step->fetch = fetch_begin(step->call->call.request->httpd, &options);
-    step->call->fetches_left++;
+        return (struct selection){.range = *op->request_range,
+                                  .field = gap_field(&etcd_range_response_schema)};
+    if (op->request_put)
+        return (struct selection){.range.key = op->request_put->key,
+                                  .field = gap_field(&etcd_put_response_schema)};
+    return (struct selection){.range = {.key = deletion->key, .range_end = deletion->range_end},
+                              .field = gap_field(&etcd_delete_range_response_schema)};
+}
+
+static void add_to_fetch(struct txn_step *step)
+{
+    struct call *call = &step->call->call;
+    struct selection selection = selection_of(step->op);
+    if (selection.range.revision <= 0)
+        selection.range.revision = (int64_t)revision_for(step);
+    if (!call->fetch)
+        call->fetch = fetch_new(call->request, step->call->steps_count);
+    step->selection = fetch_add(call->fetch, &selection);
 }
 
 static void on_timeout(struct request *request)
@@ -82,8 +87,12 @@ static void read_results(struct txn_call *call)
     request_set_timeout(request, HTTPD_SCAN_MS_MAX, on_timeout);
     for (size_t i = 0; i < call->steps_count; i++)
         if (needs_fetch(&call->steps[i]))
-            begin_fetch(&call->steps[i], revision_for(&call->steps[i]));
-    if (!call->fetches_left)
+            add_to_fetch(&call->steps[i]);
+    if (call->call.fetch)
+        fetch_begin(call->call.fetch, &(struct fetch_options){.index_min = call->revision,
+                                                              .on_end = on_fetched,
+                                                              .context = call});
+    else
         answer(call);
 }
 
@@ -333,8 +342,6 @@ static const struct etcd_error *check_direct(struct txn_call *call, bool *ret_ha
 void txn_free(struct call *base)
 {
     struct txn_call *call = (struct txn_call *)base;
-    for (size_t i = 0; i < call->steps_count; i++)
-        fetch_free(call->steps[i].fetch);
     free(call->steps);
     free(call->known);
     buffer_free(&call->known_bytes);
@@ -388,7 +395,7 @@ void txn_answer_header(struct txn_call *call, const struct etcd_txn_response *re
 
 static void answer_txn(struct txn_call *call, const struct etcd_txn_response *response)
 {
-    call_answer(&call->call, &etcd_txn_response_schema, response);
+    splice_answer(&call->call, &etcd_txn_response_schema, response);
 }
 
 void txn_serve(struct request *request)

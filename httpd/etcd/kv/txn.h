@@ -36,9 +36,7 @@ struct txn_call {
     size_t known_count;
     struct txn_step *steps; /* the operations that were chosen */
     size_t steps_count;
-    size_t fetches_left;
     uint64_t revision;                        /* of the transaction, or of what it has read */
-    unsigned status;                          /* why a read has failed */
     struct etcd_response_header inner_header; /* of the responses to operations */
     struct arena answer_arena;
     struct lease_error lease_error;

@@ -83,7 +83,7 @@ static void on_read(struct queue *queue, unsigned status, const struct etcd_key_
 /* The node ends. */
 static void on_timeout(struct request *request)
 {
-    etcd_answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
+    call_give_up(request->data, PROTO_STATUS_UNAVAILABLE);
 }
 
 static void on_stored(struct txn_call *txn, const struct etcd_txn_response *response)
@@ -146,6 +146,7 @@ void campaign_begin(struct campaign *campaign)
     call->free = free_campaign;
     call->request->waits_long = true;
     campaign->queue.on_read = on_read;
+    campaign->queue.needs_all = true;
     const struct etcd_error *error = queue_open(&campaign->queue, call->request, campaign->name);
     if (error) {
         call_fail(call, error);

@@ -111,7 +111,7 @@ static void on_leader(struct queue *queue, unsigned status, const struct etcd_ke
         call_fail_status(call, status);
     else if (!count)
         call_fail(call, &no_leader);
-    else
+    else if (budget_reserve(&call->request->claim, keys->value.length, request_serve_again))
         call_answer(
             call, &etcd_leader_response_schema,
             &(struct etcd_leader_response){.header = call_header(call, queue->index), .kv = keys});
@@ -146,8 +146,15 @@ void election_serve_leader(struct request *request)
 struct observer {
     struct duplex duplex; /* first */
     struct queue queue;
-    int64_t told; /* the revision of the leader's key that the client has seen last */
+    int64_t told;   /* the revision of the leader's key that the client has seen last */
+    bool is_paused; /* until the client has taken the last message */
 };
+
+static void read_again(struct request *request)
+{
+    struct queue *queue = &((struct observer *)request->answer.stream)->queue;
+    queue_read(queue, queue->index);
+}
 
 static void on_change(struct queue *queue, unsigned status, const struct etcd_key_value *keys,
                       size_t count)
@@ -160,18 +167,31 @@ static void on_change(struct queue *queue, unsigned status, const struct etcd_ke
         return;
     }
     if (count && keys->mod_revision != observer->told) {
+        if (!budget_reserve(&queue->request->claim, keys->value.length, read_again))
+            return;
         duplex_send(&observer->duplex,
                     &(struct etcd_leader_response){.header = &header, .kv = keys});
         observer->told = keys->mod_revision;
     }
-    queue_wait(queue, (struct bytes){0});
+    budget_release(&queue->request->claim);
+    observer->is_paused = true;
+    duplex_wake(&observer->duplex);
+}
+
+static void on_space(struct duplex *duplex)
+{
+    struct observer *observer = (struct observer *)duplex;
+    if (!observer->is_paused || duplex->unsent.length)
+        return;
+    observer->is_paused = false;
+    queue_wait(&observer->queue, (struct bytes){0});
 }
 
 static void on_observe(struct duplex *duplex, const void *message)
 {
     struct observer *observer = (struct observer *)duplex;
     const struct etcd_leader_request *leader = message;
-    if (observer->queue.httpd)
+    if (observer->queue.request)
         return; /* there is only one message */
     observer->queue.on_read = on_change;
     const struct etcd_error *error =
@@ -191,7 +211,9 @@ void election_serve_observe(struct request *request)
 {
     static const struct duplex_kind kind = {.request = &etcd_leader_request_schema,
                                             .response = &etcd_leader_response_schema,
+                                            .needs_message = true,
                                             .on_message = on_observe,
+                                            .on_space = on_space,
                                             .free = free_observer};
     duplex_answer(duplex_new(request, &kind, sizeof(struct observer)));
 }

@@ -1,8 +1,8 @@
 #include "httpd/etcd/lock/queue.h"
 
 #include "httpd/backend/access.h"
-#include "httpd/etcd/kv/range.h"
 #include "httpd/etcd/rpc/keys.h"
+#include "proto/message.h"
 
 static struct bytes bytes_of(const struct buffer *buffer)
 {
@@ -15,36 +15,41 @@ static void on_fetched(void *context, unsigned status)
 {
     struct queue *queue = context;
     struct fetch *fetch = queue->fetch;
-    const struct fetched *fetched = fetch_result(fetch);
-    struct etcd_range_response keys = {0};
-    queue->index = fetched->index;
-    queue->fetch = NULL; /* on_read may free the queue */
-    if (!status)
-        range_set_response(&queue->range, fetched, &keys);
-    queue->on_read(queue, status, keys.kvs, keys.kvs_count);
+    struct selection *selection = fetch_selection(fetch, 0);
+    struct window keys = selection->window;
+    if (!status && queue->needs_all && selection->more) {
+        request_overrun(queue->request, OVERRUN_RESPONSE_SIZE);
+        status = PROTO_STATUS_TOO_LARGE;
+    }
+    queue->index = selection->index;
+    queue->fetch = NULL;
+    selection->window = (struct window){0};
     fetch_free(fetch);
+    queue->on_read(queue, status, keys.records, status ? 0 : keys.count); /* may free the queue */
+    window_clear(&keys);
 }
 
 void queue_read(struct queue *queue, uint64_t index_min)
 {
-    struct fetch_options options = {.on_end = on_fetched, .context = queue};
-    range_set_options(&queue->range, &options);
-    options.open.index_min = index_min;
-    queue->fetch = fetch_begin(queue->httpd, &options);
+    queue->fetch = fetch_new(queue->request, 1);
+    (void)fetch_add(queue->fetch, &(struct selection){.range = queue->range});
+    fetch_begin(queue->fetch, &(struct fetch_options){
+                                  .index_min = index_min, .on_end = on_fetched, .context = queue});
 }
 
-const struct etcd_error *queue_open(struct queue *queue, const struct request *request,
-                                    struct bytes name)
+const struct etcd_error *queue_open(struct queue *queue, struct request *request, struct bytes name)
 {
     if (name.length >= LIMIT_KEY_BYTES_CAP)
         return &etcd_too_large;
-    queue->httpd = request->httpd;
+    queue->request = request;
     buffer_append(&queue->prefix, name.bytes, name.length);
     buffer_append(&queue->prefix, "/", 1);
     buffer_append(&queue->end, name.bytes, name.length);
     buffer_append(&queue->end, "0", 1); /* follows '/' */
     queue->range = (struct etcd_range_request){.key = bytes_of(&queue->prefix),
                                                .range_end = bytes_of(&queue->end),
+                                               .limit = !queue->needs_all,
+                                               .keys_only = queue->needs_all,
                                                .sort_target = ETCD_SORT_CREATE};
     return keys_check_access(request, TOKEN_READ, queue->range.key, queue->range.range_end);
 }
@@ -85,7 +90,7 @@ void queue_wait(struct queue *queue, struct bytes key)
                                       .on_news = on_news,
                                       .context = queue};
     queue->is_watching = true;
-    watcher_begin(queue->httpd->changes, &queue->watcher, NULL);
+    watcher_begin(queue->request->httpd->changes, &queue->watcher, NULL);
 }
 
 void queue_end(struct queue *queue)

@@ -13,10 +13,11 @@ struct queue {
     /* `status` is a PROTO_STATUS, and the keys are valid until the function returns. */
     void (*on_read)(struct queue *queue, unsigned status, const struct etcd_key_value *keys,
                     size_t count);
+    bool needs_all; /* all keys, without values; otherwise only the first, with its value */
     uint64_t index; /* the revision of these keys */
 
     /* For queue.c. */
-    struct httpd *httpd;
+    struct request *request;
     struct buffer prefix;  /* "NAME/" */
     struct buffer end;     /* the first key after all with this prefix */
     struct buffer watched; /* a key or the prefix */
@@ -27,7 +28,7 @@ struct queue {
 };
 
 /* NULL, or why the client may not read the queue. */
-const struct etcd_error *queue_open(struct queue *queue, const struct request *request,
+const struct etcd_error *queue_open(struct queue *queue, struct request *request,
                                     struct bytes name);
 /* Reads the keys as soon as storaged has applied the revision `index_min`. */
 void queue_read(struct queue *queue, uint64_t index_min);

@@ -148,10 +148,12 @@ static bool is_open(const struct call *call)
 static void on_deadline(void *context)
 {
     struct call *call = context;
-    if (!is_open(call))
-        return;
-    free_method(call);
-    call_fail(call, &etcd_deadline_exceeded);
+    if (is_open(call)) {
+        free_method(call);
+        call_fail(call, &etcd_deadline_exceeded);
+    } else if (call->request->answer.stream) {
+        request_abort(call->request, OVERRUN_NONE);
+    }
 }
 
 /* Returns false if the call was refused. */
@@ -230,28 +232,30 @@ const struct etcd_response_header *call_header(struct call *call, uint64_t revis
 
 /* The token may have been deleted since the request began. storaged has checked it for writes, and the
  * client must learn that they were carried out. */
-static bool may_answer(const struct call *call)
+bool call_may_answer(const struct call *call)
 {
     return call->write.kind || call_has_access(call->request);
 }
 
+void call_answer_encoded(struct call *call, struct buffer *body)
+{
+    if (call->encoding == ENCODING_PROTOBUF)
+        answer_grpc(call->request, body, NULL);
+    else
+        request_answer(call->request, HTTP_OK, reply_json(body));
+}
+
 void call_answer(struct call *call, const struct schema *schema, const void *answer)
 {
-    struct request *request = call->request;
-    if (!may_answer(call)) {
+    if (!call_may_answer(call)) {
         call_fail(call, &etcd_no_token);
         return;
     }
     struct buffer body = {0};
-    bool is_grpc = call->encoding == ENCODING_PROTOBUF;
-    size_t begin = is_grpc ? frame_begin(call->encoding, false, &body) : 0;
+    size_t begin = frame_begin(call->encoding, false, &body);
     message_encode(schema, call->encoding, answer, &body);
-    if (is_grpc) {
-        frame_end(call->encoding, false, &body, begin);
-        answer_grpc(request, &body, NULL);
-    } else {
-        request_answer(request, HTTP_OK, reply_json(&body));
-    }
+    frame_end(call->encoding, false, &body, begin);
+    call_answer_encoded(call, &body);
 }
 
 void call_answer_header(struct call *call, uint64_t revision)

@@ -18,8 +18,8 @@
 /* The first member of the struct of a method. */
 struct call {
     struct request *request;
-    TAILQ_ENTRY(call) link;     /* in etcd.calls */
-    struct loop_timer deadline; /* does nothing once the response has begun */
+    TAILQ_ENTRY(call) link; /* in etcd.calls */
+    struct loop_timer deadline;
     struct read read; /* what the method reads and writes: request->read and request->write */
     struct write write;
     enum encoding encoding;
@@ -45,6 +45,10 @@ void *call_begin(struct request *request, const struct schema *schema, size_t by
 const struct etcd_response_header *call_header(struct call *call, uint64_t revision);
 /* `answer` is a struct of codec/messages.h. */
 void call_answer(struct call *call, const struct schema *schema, const void *answer);
+/* The same with a message in its frame. Takes the memory of the buffer. */
+void call_answer_encoded(struct call *call, struct buffer *body);
+/* False if the client may no longer see the response. */
+bool call_may_answer(const struct call *call);
 /* Answers with nothing but the header. */
 void call_answer_header(struct call *call, uint64_t revision);
 void call_fail(struct call *call, const struct etcd_error *error);

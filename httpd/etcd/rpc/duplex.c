@@ -12,6 +12,18 @@
 /* While so much is unsent, no further message of the client is read. */
 #define UNSENT_BYTES_MAX (256u << 10)
 
+static void count_unsent(struct duplex *duplex)
+{
+    budget_hold(&duplex->out.request->claim, &duplex->held, duplex->unsent.length);
+}
+
+/* When memory is short, each message must have left before the next one is made. */
+static bool has_space(const struct duplex *duplex)
+{
+    return !duplex->unsent.length || (duplex->unsent.length < UNSENT_BYTES_MAX &&
+                                      budget_admits(&duplex->out.request->claim, UNSENT_BYTES_MAX));
+}
+
 /* ---- what the client sends ---- */
 
 static void refuse_message(struct duplex *duplex)
@@ -57,7 +69,7 @@ static void read_messages(struct duplex *duplex)
 {
     struct request *request = duplex->out.request;
     struct bytes rest = {request->body.bytes, request->body.length}, text;
-    while (!duplex->has_ended && duplex->unsent.length < UNSENT_BYTES_MAX && !is_busy(duplex)) {
+    while (!duplex->has_ended && has_space(duplex) && !is_busy(duplex)) {
         const struct etcd_error *error = frame_next(request, duplex->encoding, &rest, &text);
         if (error)
             duplex_end(duplex, error);
@@ -85,6 +97,7 @@ size_t duplex_begin_message(struct duplex *duplex)
 void duplex_end_message(struct duplex *duplex, size_t begin)
 {
     frame_end(duplex->encoding, true, &duplex->unsent, begin);
+    count_unsent(duplex);
     stream_wake(&duplex->out);
 }
 
@@ -198,7 +211,7 @@ static enum stream_outcome render(struct stream *out)
 {
     struct duplex *duplex = (struct duplex *)out;
     check(duplex);
-    if (!duplex->has_ended && duplex->unsent.length < UNSENT_BYTES_MAX) {
+    if (!duplex->has_ended && has_space(duplex)) {
         if (duplex->kind->on_space)
             duplex->kind->on_space(duplex);
         read_messages(duplex);
@@ -206,8 +219,10 @@ static enum stream_outcome render(struct stream *out)
     check_drain(duplex);
     if (duplex->unsent.length) {
         take_unsent(duplex);
+        count_unsent(duplex);
         return STREAM_TEXT;
     }
+    buffer_clear(&duplex->unsent, HTTPD_BODY_KEEP_BYTES_MAX);
     if (!duplex->has_ended)
         return STREAM_WAIT;
     if (is_broken(duplex))
@@ -228,6 +243,7 @@ static void free_stream(struct stream *out)
     loop_timer_cancel(duplex->httpd->loop, &duplex->no_leader);
     arena_free(&duplex->arena);
     buffer_free(&duplex->unsent);
+    count_unsent(duplex);
     buffer_free(&out->text);
     free(duplex);
 }

@@ -30,6 +30,7 @@ struct duplex {
     enum encoding encoding;
     struct arena arena;          /* of the message that is being read */
     struct buffer unsent;        /* messages with their frames */
+    size_t held;                 /* their size in the budget */
     struct loop_timer no_leader; /* ends the call of a client that wants to know */
     struct loop_timer deadline;
     TAILQ_ENTRY(duplex) link; /* in etcd.streams */

@@ -5,7 +5,6 @@
 
 struct etcd {
     struct identity *identity;    /* identity.h */
-    struct fetches *fetches;      /* fetch.h */
     struct counted *counted;      /* counted.h */
     TAILQ_HEAD(, call) calls;     /* call.h */
     TAILQ_HEAD(, duplex) streams; /* duplex.h */

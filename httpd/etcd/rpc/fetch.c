@@ -1,243 +1,379 @@
 #include "httpd/etcd/rpc/fetch.h"
 
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
-#include "httpd/etcd/rpc/etcd.h"
+#include "httpd/backend/views.h"
+#include "httpd/etcd/rpc/call.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
-#include <string.h>
+
+struct fetch_range {
+    struct selection selection;
+    struct fetch *fetch;
+    struct question *probe;
+    size_t held; /* in the budget */
+};
 
 struct fetch {
-    struct fetches *fetches;
-    TAILQ_ENTRY(fetch) link; /* in fetches.waiting */
+    struct httpd *httpd;
+    struct request
+        *request; /* NULL: fetch_free was called, but storaged has yet to name the scan */
     struct fetch_options options;
-    bool is_waiting;           /* in fetches.waiting */
-    bool is_running;           /* it counts in fetches.running */
-    bool is_left;              /* fetch_free was called, but storaged has yet to name the view */
-    struct question *question; /* for the next part */
-    uint64_t view;             /* in storaged; 0: none */
-    uint32_t number;           /* of the next part */
-    uint64_t connection;       /* on which the view is valid */
-    struct buffer *parts;
-    unsigned parts_count;
-    size_t parts_bytes, records_max;
-    struct fetched result;
+    size_t probes_left;
+    bool is_sending; /* on_end was called */
+    unsigned status; /* why it has failed */
+
+    struct view_slot view;
+    bool is_pinned;
+    struct fetch_range *current; /* that the scan reads */
+    struct question *question;
+    uint32_t chunk; /* the number of the next one; 0: a pass begins */
+
+    size_t count;
+    struct fetch_range ranges[];
 };
 
-struct fetches {
-    struct httpd *httpd;
-    unsigned running;
-    size_t bytes; /* of all parts */
-    TAILQ_HEAD(, fetch) waiting;
-};
+static void go_on(void *context);
+
+/* ---- memory ---- */
+
+static void count_memory(struct fetch_range *range)
+{
+    budget_hold(&range->fetch->request->claim, &range->held,
+                selection_held_bytes(&range->selection));
+}
+
+static void forget(struct fetch_range *range)
+{
+    selection_reset(&range->selection);
+    count_memory(range);
+}
+
+/* During an upgrade, storaged may be of the release before. Ranges must then fit into memory. */
+static bool can_measure(const struct fetch_range *range)
+{
+    return range->selection.field &&
+           range->fetch->httpd->edges[EDGE_STORAGED].version_max >= SCAN_SEEK_SINCE;
+}
+
+/* Whether the chunk that has just arrived may stay. That of a single range is sent first, whereas
+ * those of several ranges are held while others are read (budget.h). */
+static bool may_keep(const struct fetch_range *range)
+{
+    const struct request *request = range->fetch->request;
+    size_t bytes = selection_held_bytes(&range->selection);
+    size_t more = bytes > range->held ? bytes - range->held : 0;
+    if (!more || budget_has_spare(&request->claim, more))
+        return true;
+    return (range->fetch->count == 1 ||
+            request->claim.bytes + more <= HTTPD_RESPONSE_SMALL_BYTES) &&
+           budget_admits(&request->claim, more);
+}
+
+static bool may_keep_more(const struct fetch_range *range)
+{
+    const struct fetch *fetch = range->fetch;
+    size_t bytes_soft = selection_is_sorted(&range->selection) ? ETCD_SORT_WINDOW_BYTES
+                                                               : fetch->options.kept_bytes_soft;
+    return selection_is_full(&range->selection) || range->held <= HTTPD_RESPONSE_SMALL_BYTES ||
+           (range->held < bytes_soft && budget_has_spare(&fetch->request->claim, 0));
+}
+
+/* Decides after each chunk whether the range goes on in memory. Returns a PROTO_STATUS. */
+static unsigned keep_or_measure(struct fetch_range *range)
+{
+    struct selection *selection = &range->selection;
+    if (!can_measure(range)) {
+        count_memory(range);
+        if (!selection->field || (selection->state != SELECTION_MEASURING &&
+                                  budget_admits(&range->fetch->request->claim, 0)))
+            return PROTO_STATUS_OK;
+        request_overrun(range->fetch->request, OVERRUN_RESPONSE_SIZE);
+        return PROTO_STATUS_BUSY;
+    }
+    bool fits = may_keep(range);
+    if (!fits)
+        selection_reset(selection);
+    count_memory(range);
+    if (!fits || (selection->state == SELECTION_KEEPING && !may_keep_more(range)))
+        selection_measure_rest(selection);
+    count_memory(range);
+    return PROTO_STATUS_OK;
+}
 
 /* ---- the end ---- */
 
-static void start(struct fetch *fetch);
-
-static void start_next(struct fetches *fetches)
+static bool needs_view(const struct fetch *fetch)
 {
-    struct fetch *next = TAILQ_FIRST(&fetches->waiting);
-    if (!next || fetches->running >= LIMIT_SCANS_MAX)
-        return;
-    TAILQ_REMOVE(&fetches->waiting, next, link);
-    next->is_waiting = false;
-    start(next);
+    for (size_t i = fetch->count; i > 0; i--)
+        if (fetch->ranges[i - 1].selection.state != SELECTION_DONE)
+            return !fetch->status;
+    return false;
 }
 
-static void stop_running(struct fetches *fetches)
+/* Tells the owner that the sizes are known, that there is text, or that the fetch has failed. */
+static void report(struct fetch *fetch, unsigned status)
 {
-    fetches->running--;
-    start_next(fetches);
+    fetch->status = status;
+    if (!needs_view(fetch))
+        views_close(fetch->httpd, &fetch->view);
+    if (fetch->is_sending) {
+        stream_wake(fetch->request->answer.stream);
+        return;
+    }
+    fetch->is_sending = true;
+    fetch->options.on_end(fetch->options.context, status);
 }
 
 static void release(struct fetch *fetch)
 {
-    fetch->fetches->bytes -= fetch->parts_bytes;
-    for (unsigned i = 0; i < fetch->parts_count; i++)
-        buffer_free(&fetch->parts[i]);
-    free(fetch->parts);
-    free(fetch->result.records);
+    if (fetch->question)
+        question_leave(fetch->question);
+    views_close(fetch->httpd, &fetch->view);
     free(fetch);
-}
-
-static void on_closed(void *context, unsigned status, struct wire_reader *body)
-{
-    (void)status, (void)body;
-    stop_running(context);
-}
-
-/* storaged must not keep the view after the last part. The next fetch waits until it is closed. */
-static void close_view(struct fetch *fetch)
-{
-    struct httpd *httpd = fetch->fetches->httpd;
-    bool is_open = fetch->view && edge_is_connected(httpd, EDGE_STORAGED) &&
-                   fetch->connection == edge_connections(httpd, EDGE_STORAGED);
-    if (!fetch->is_running)
-        return;
-    fetch->is_running = false;
-    if (!is_open) {
-        stop_running(fetch->fetches);
-        return;
-    }
-    question_ask(httpd, &(struct question_options){.type = PROTO_SCAN_CLOSE,
-                                                   .body = scan_close_message(fetch->view),
-                                                   .on_end = on_closed,
-                                                   .context = fetch->fetches});
-}
-
-static void end(struct fetch *fetch, unsigned status)
-{
-    close_view(fetch);
-    fetch->options.on_end(fetch->options.context, status);
 }
 
 void fetch_free(struct fetch *fetch)
 {
     if (!fetch)
         return;
-    if (fetch->is_waiting)
-        TAILQ_REMOVE(&fetch->fetches->waiting, fetch, link);
-    fetch->is_left = fetch->question && !fetch->view;
-    if (fetch->is_left)
-        return;
-    if (fetch->question)
-        question_leave(fetch->question);
-    close_view(fetch);
-    release(fetch);
-}
-
-/* ---- parts ---- */
-
-static void add_record(struct fetch *fetch, const struct scan_record *record)
-{
-    struct fetched *result = &fetch->result;
-    if (result->count == fetch->records_max) {
-        fetch->records_max = fetch->records_max ? 2 * fetch->records_max : 16;
-        result->records =
-            memory_resize(result->records, fetch->records_max * sizeof(*result->records));
+    for (size_t i = 0; i < fetch->count; i++) {
+        if (fetch->ranges[i].probe)
+            question_leave(fetch->ranges[i].probe);
+        forget(&fetch->ranges[i]);
     }
-    result->records[result->count++] = (struct etcd_key_value){
-        .key = {record->key, record->key_bytes},
-        .value = {record->value, record->value_bytes},
-        .create_revision = (int64_t)record->lineage.created,
-        .mod_revision = (int64_t)record->revision,
-        .version = (int64_t)record->lineage.version,
-        .lease = (int64_t)record->lineage.lease,
-    };
+    views_leave(&fetch->view);
+    fetch->request = NULL;
+    if (!fetch->question || fetch->view.scan)
+        release(fetch);
 }
 
-/* With SCAN_COUNT_ONLY, a chunk may have the last key, which nobody needs. */
-static unsigned take_part(struct fetch *fetch, const struct wire_reader *body)
-{
+/* ---- chunks ---- */
+
+struct chunk {
     struct scan_chunk_head head;
-    struct message_list list;
-    struct scan_record record;
-    fetch->parts = memory_resize(fetch->parts, (fetch->parts_count + 1) * sizeof(*fetch->parts));
-    struct buffer *part = &fetch->parts[fetch->parts_count++];
-    *part = (struct buffer){0};
-    buffer_append(part, body->at, body->left);
-    fetch->parts_bytes += part->length;
-    fetch->fetches->bytes += part->length;
-    struct wire_reader reader = wire_reader_of(part->bytes, part->length);
-    if (records_chunk_decode(&reader, &head, &list))
-        return PROTO_STATUS_UNAVAILABLE;
-    fetch->view = head.scan;
-    fetch->connection = edge_connections(fetch->fetches->httpd, EDGE_STORAGED);
-    fetch->number++;
-    fetch->result.index = head.index;
-    fetch->result.all_count = head.keys;
-    while (!(fetch->options.open.flags & SCAN_COUNT_ONLY) && records_chunk_next(&list, &record))
-        add_record(fetch, &record);
-    return head.status                               ? head.status
-           : fetch->parts_bytes > FETCH_BYTES_MAX    ? PROTO_STATUS_TOO_LARGE
-           : fetch->fetches->bytes > FETCH_BYTES_MAX ? PROTO_STATUS_BUSY
-                                                     : PROTO_STATUS_OK;
-}
+    struct message_list records;
+};
 
-static void on_part(void *context, unsigned status, struct wire_reader *body);
-
-static void ask(struct fetch *fetch, uint16_t type, struct buffer *message, uint64_t ms_max)
+static unsigned decode(unsigned status, struct wire_reader *body, struct chunk *ret_chunk)
 {
-    question_ask(fetch->fetches->httpd, &(struct question_options){.type = type,
-                                                                   .body = message,
-                                                                   .on_end = on_part,
-                                                                   .context = fetch,
-                                                                   .slot = &fetch->question,
-                                                                   .ms_max = ms_max});
+    if (status)
+        return status;
+    return records_chunk_decode(body, &ret_chunk->head, &ret_chunk->records)
+               ? PROTO_STATUS_UNAVAILABLE
+               : ret_chunk->head.status;
 }
 
-static void on_part(void *context, unsigned status, struct wire_reader *body)
+static unsigned take(struct fetch_range *range, struct chunk *chunk)
+{
+    bool was_keeping = range->selection.state == SELECTION_KEEPING;
+    if (!selection_take(&range->selection, &chunk->head, &chunk->records))
+        return PROTO_STATUS_UNKNOWN;
+    return was_keeping ? keep_or_measure(range) : PROTO_STATUS_OK;
+}
+
+static void ask_pass(struct fetch_range *range, uint8_t flags, struct question_options options)
+{
+    const struct fetch *fetch = range->fetch;
+    uint8_t end[LIMIT_KEY_BYTES_CAP + 1];
+    struct scan_open open = selection_begin_pass(&range->selection, end);
+    open.flags |= flags;
+    open.scan = fetch->view.scan;
+    open.index_min = fetch->options.index_min;
+    open.wait_ms = (uint32_t)fetch->httpd->config->barrier_timeout_ms;
+    options.type = fetch->is_pinned ? PROTO_RECORDS_SEEK : PROTO_RECORDS_OPEN;
+    options.body = fetch->is_pinned ? records_seek_message(&open) : records_open_message(&open);
+    options.ms_max = open.wait_ms + HTTPD_SCAN_CHUNK_MS_MAX;
+    question_ask(fetch->httpd, &options);
+}
+
+static void ask_chunk(struct fetch *fetch);
+
+/* The scan goes on until there is something to send, or its range needs another pass. */
+static void use_chunk(struct fetch *fetch, struct chunk *chunk)
+{
+    struct fetch_range *range = fetch->current;
+    enum selection_state state = range->selection.state;
+    unsigned status = take(range, chunk);
+    fetch->chunk = chunk->head.scan && state == range->selection.state ? fetch->chunk + 1 : 0;
+    if (!status && fetch->chunk && !(fetch->is_sending && range->selection.text.length)) {
+        ask_chunk(fetch);
+        return;
+    }
+    if (state != SELECTION_KEEPING)
+        budget_release(&fetch->request->claim);
+    count_memory(range);
+    if (status || fetch->is_sending)
+        report(fetch, status);
+    else
+        go_on(fetch);
+}
+
+static void on_chunk(void *context, unsigned status, struct wire_reader *body)
 {
     struct fetch *fetch = context;
-    if (body)
-        status = take_part(fetch, body);
-    struct scan_next next = {.scan = fetch->view, .chunk = fetch->number};
-    if (fetch->is_left)
-        fetch_free(fetch);
-    else if (status || !fetch->view)
-        end(fetch, status);
+    struct chunk chunk = {0};
+    status = decode(status, body, &chunk);
+    bool has_expired = body && fetch->view.scan &&
+                       (status == PROTO_STATUS_TIMEOUT || status == PROTO_STATUS_NOT_FOUND);
+    if (body && (chunk.head.scan || !fetch->is_pinned))
+        views_set_scan(fetch->httpd, &fetch->view, chunk.head.scan);
+    if (!fetch->request) {
+        release(fetch);
+    } else if (has_expired) {
+        request_overrun(fetch->request, OVERRUN_VIEW_AGE);
+        report(fetch, PROTO_STATUS_UNKNOWN);
+    } else if (status) {
+        report(fetch, !body && status == PROTO_STATUS_TIMEOUT ? PROTO_STATUS_UNKNOWN : status);
+    } else {
+        use_chunk(fetch, &chunk);
+    }
+}
+
+/* After a restart, storaged would take the number of the scan for that of another one. */
+static void ask_chunk(struct fetch *fetch)
+{
+    struct question_options options = {
+        .on_end = on_chunk, .context = fetch, .slot = &fetch->question};
+    if (fetch->view.scan && !views_has_scan(fetch->httpd, &fetch->view)) {
+        report(fetch, PROTO_STATUS_UNAVAILABLE);
+    } else if (fetch->chunk) {
+        options.type = PROTO_RECORDS_NEXT;
+        options.body = scan_next_message(&(struct scan_next){fetch->view.scan, fetch->chunk});
+        question_ask(fetch->httpd, &options);
+    } else {
+        fetch->is_pinned = fetch->is_pinned || fetch->current->selection.state != SELECTION_KEEPING;
+        ask_pass(fetch->current, 0, options);
+    }
+}
+
+/* Only ranges for a response wait for memory, and these belong to a call. */
+static void on_memory(struct request *request)
+{
+    ask_chunk(((struct call *)request->data)->fetch);
+}
+
+static void reserve_and_ask(struct fetch *fetch)
+{
+    if (budget_reserve(&fetch->request->claim, selection_step_bytes(&fetch->current->selection),
+                       on_memory))
+        ask_chunk(fetch);
+}
+
+/* ---- until the sizes are known ---- */
+
+/* Begins the next pass. While the fetch waits for a view, it holds nothing. */
+static void go_on(void *context)
+{
+    struct fetch *fetch = context;
+    struct fetch_range *range = fetch->ranges, *end = range + fetch->count;
+    while (range < end && range->selection.state >= SELECTION_SENDING)
+        range++;
+    fetch->current = range;
+    if (range == end) {
+        report(fetch, PROTO_STATUS_OK);
+    } else if (!views_take(&fetch->view, fetch->request)) {
+        for (range = fetch->ranges; range < end; range++)
+            forget(range);
+        views_wait(&fetch->view, fetch->request, go_on, fetch);
+    } else if (range->selection.state == SELECTION_MEASURING &&
+               selection_is_sorted(&range->selection)) {
+        reserve_and_ask(fetch);
+    } else {
+        ask_chunk(fetch);
+    }
+}
+
+static void on_probe(void *context, unsigned status, struct wire_reader *body)
+{
+    struct fetch_range *range = context;
+    struct fetch *fetch = range->fetch;
+    struct chunk chunk = {0};
+    status = decode(status, body, &chunk);
+    if (!status)
+        status = chunk.head.scan ? PROTO_STATUS_UNAVAILABLE : take(range, &chunk);
+    if (status && chunk.head.status != PROTO_STATUS_BUSY)
+        fetch->status = status;
+    if (--fetch->probes_left)
+        return;
+    if (fetch->status)
+        report(fetch, fetch->status);
     else
-        ask(fetch, PROTO_RECORDS_NEXT, scan_next_message(&next), 0);
+        go_on(fetch);
 }
 
-/* ---- begin ---- */
-
-/* The range of one key ends before the same key with an additional NUL. */
-static struct scan_open open_of(const struct fetch *fetch, uint8_t end[LIMIT_KEY_BYTES_CAP + 1])
+/* A probe needs no view, so all run at once. It fails with BUSY if its range has several chunks. */
+void fetch_begin(struct fetch *fetch, const struct fetch_options *options)
 {
-    struct scan_open open = fetch->options.open;
-    open.wait_ms = (uint32_t)fetch->fetches->httpd->config->barrier_timeout_ms;
-    if (!fetch->options.is_key)
-        return open;
-    memcpy(end, open.start, open.start_bytes);
-    end[open.start_bytes] = 0;
-    open.end = end;
-    open.end_bytes = open.start_bytes + 1;
-    return open;
-}
-
-static void start(struct fetch *fetch)
-{
-    uint8_t end[LIMIT_KEY_BYTES_CAP + 1];
-    struct scan_open open = open_of(fetch, end);
-    fetch->is_running = true;
-    fetch->fetches->running++;
-    ask(fetch, PROTO_RECORDS_OPEN, records_open_message(&open),
-        open.wait_ms + HTTPD_SCAN_CHUNK_MS_MAX);
-}
-
-struct fetch *fetch_begin(struct httpd *httpd, const struct fetch_options *options)
-{
-    struct fetches *fetches = httpd->etcd->fetches;
-    struct fetch *fetch = memory_new_zeroed(1, sizeof(*fetch));
-    fetch->fetches = fetches;
     fetch->options = *options;
-    fetch->is_waiting = fetches->running >= LIMIT_SCANS_MAX;
-    if (!fetch->is_waiting)
-        start(fetch);
-    else
-        TAILQ_INSERT_TAIL(&fetches->waiting, fetch, link);
+    if (!options->kept_bytes_soft)
+        fetch->options.kept_bytes_soft = ETCD_RANGE_KEPT_BYTES_SOFT;
+    if (fetch->count == 1 && views_take(&fetch->view, fetch->request)) {
+        go_on(fetch);
+        return;
+    }
+    fetch->probes_left = fetch->count;
+    for (struct fetch_range *range = fetch->ranges; range < fetch->ranges + fetch->count; range++)
+        ask_pass(
+            range, SCAN_SHORT,
+            (struct question_options){.on_end = on_probe, .context = range, .slot = &range->probe});
+}
+
+/* ---- sending ---- */
+
+/* While memory is spare, the next chunk is read while this one is sent. */
+enum stream_outcome fetch_read(struct fetch *fetch, size_t index, struct buffer *into)
+{
+    struct fetch_range *range = &fetch->ranges[index];
+    struct buffer *text = &range->selection.text;
+    bool has_text = text->length > 0 && !fetch->status;
+    if (has_text && !into->length) {
+        buffer_free(into);
+        *into = *text;
+        *text = (struct buffer){0};
+    } else if (has_text) {
+        buffer_append(into, text->bytes, text->length);
+        buffer_free(text);
+    }
+    budget_hold(&fetch->request->claim, &range->held, 0);
+    bool has_rest = range->selection.state == SELECTION_SENDING;
+    if (has_rest && !fetch->status && !fetch->question &&
+        (!has_text || budget_has_spare(&fetch->request->claim, into->length))) {
+        fetch->current = range;
+        reserve_and_ask(fetch);
+    }
+    return has_text        ? STREAM_TEXT
+           : fetch->status ? STREAM_BROKEN
+           : has_rest      ? STREAM_WAIT
+                           : STREAM_END;
+}
+
+/* ---- the ranges ---- */
+
+struct fetch *fetch_new(struct request *request, size_t ranges_max)
+{
+    struct fetch *fetch =
+        memory_new_zeroed(1, sizeof(*fetch) + ranges_max * sizeof(*fetch->ranges));
+    fetch->httpd = request->httpd;
+    fetch->request = request;
     return fetch;
 }
 
-const struct fetched *fetch_result(const struct fetch *fetch)
+struct selection *fetch_add(struct fetch *fetch, const struct selection *selection)
 {
-    return &fetch->result;
+    struct fetch_range *range = &fetch->ranges[fetch->count++];
+    range->fetch = fetch;
+    range->selection = *selection;
+    range->selection.encoding = call_encoding(fetch->request);
+    return &range->selection;
 }
 
-/* ---- life ---- */
-
-struct fetches *fetches_new(struct httpd *httpd)
+size_t fetch_count(const struct fetch *fetch)
 {
-    struct fetches *fetches = memory_new_zeroed(1, sizeof(*fetches));
-    fetches->httpd = httpd;
-    TAILQ_INIT(&fetches->waiting);
-    return fetches;
+    return fetch->count;
 }
 
-void fetches_free(struct fetches *fetches)
+struct selection *fetch_selection(struct fetch *fetch, size_t index)
 {
-    free(fetches);
+    return &fetch->ranges[index].selection;
 }

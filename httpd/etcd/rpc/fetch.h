@@ -1,42 +1,35 @@
-/* Reads all records of a range from storaged. Answers of etcd begin with their length, so they cannot
- * be sent while they are read, as httpd does with scans.
+/* Reads the ranges of one request from storaged, in bounded memory.
  *
- *   fetch_begin --RECORDS_OPEN--> part --RECORDS_NEXT--> ... --last part--> on_end --> fetch_free
+ *   fetch_new, fetch_add ..., fetch_begin --> on_end: all sizes are known --> fetch_read ... --> fetch_free
  *
- * storaged keeps only a few views for each client. Further fetches wait. */
+ * A message of gRPC begins with its length. Most ranges are small, and are simply kept until all have
+ * arrived. What does not fit is measured on a pinned view (RECORDS_SEEK), and read from that view again
+ * as fast as the client takes it. All ranges of a request share the view. */
 #pragma once
 
 #include "httpd/backend/httpd.h"
-#include "httpd/etcd/codec/messages.h"
-#include "proto/scan.h"
+#include "httpd/etcd/rpc/selection.h"
 
-/* The largest answer. Larger ranges fail with TOO_LARGE; clients read them in pages. This is also the
- * limit for all fetches together, which otherwise fail with BUSY. */
-#define FETCH_BYTES_MAX (512u << 20)
-
-struct fetches;
 struct fetch;
 
 struct fetch_options {
-    struct scan_open open; /* without wait_ms. Its keys must remain valid until `on_end` */
-    bool is_key;           /* only the key open.start; open.end is not used */
-    /* `status` is a PROTO_STATUS. The records are valid until fetch_free. Never called from
+    uint64_t index_min;     /* that storaged must have applied */
+    size_t kept_bytes_soft; /* 0: ETCD_RANGE_KEPT_BYTES_SOFT */
+    /* `status` is a PROTO_STATUS; TIMEOUT means that a revision was not reached. Never called from
      * fetch_begin, and not after fetch_free. */
     void (*on_end)(void *context, unsigned status);
     void *context;
 };
 
-struct fetch *fetch_begin(struct httpd *httpd, const struct fetch_options *options);
-/* Also while it is running. `fetch` may be NULL. */
+struct fetch *fetch_new(struct request *request, size_t ranges_max);
+/* Copies what the owner of a selection sets. Its keys must remain valid. */
+struct selection *fetch_add(struct fetch *fetch, const struct selection *selection);
+void fetch_begin(struct fetch *fetch, const struct fetch_options *options);
+/* Also while it is running, but before its request ends. `fetch` may be NULL. */
 void fetch_free(struct fetch *fetch);
 
-struct fetched {
-    struct etcd_key_value *records;
-    size_t count;
-    uint64_t all_count; /* of the range, also after the limit */
-    uint64_t index;     /* the revision of the state */
-};
-const struct fetched *fetch_result(const struct fetch *fetch);
-
-struct fetches *fetches_new(struct httpd *httpd);
-void fetches_free(struct fetches *fetches);
+size_t fetch_count(const struct fetch *fetch);
+struct selection *fetch_selection(struct fetch *fetch, size_t index);
+/* Appends the next records of a range, which are read in their order. After STREAM_WAIT, the stream of
+ * the request is woken. */
+enum stream_outcome fetch_read(struct fetch *fetch, size_t index, struct buffer *into);

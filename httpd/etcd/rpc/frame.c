@@ -99,11 +99,16 @@ size_t frame_begin(enum encoding encoding, bool is_stream, struct buffer *into)
     return begin;
 }
 
+void frame_set_length(struct buffer *into, size_t begin, uint32_t length)
+{
+    uint32_t big_endian = htobe32(length);
+    memcpy(into->bytes + begin + 1, &big_endian, sizeof(big_endian));
+}
+
 void frame_end(enum encoding encoding, bool is_stream, struct buffer *into, size_t begin)
 {
-    uint32_t big_endian = htobe32((uint32_t)(into->length - begin - HEAD_BYTES));
     if (encoding == ENCODING_PROTOBUF)
-        memcpy(into->bytes + begin + 1, &big_endian, sizeof(big_endian));
+        frame_set_length(into, begin, (uint32_t)(into->length - begin - HEAD_BYTES));
     else if (is_stream)
         buffer_append(into, "}\n", 2);
 }

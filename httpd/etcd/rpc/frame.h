@@ -20,3 +20,5 @@ const struct etcd_error *frame_next(const struct request *request, enum encoding
  * returned. */
 size_t frame_begin(enum encoding encoding, bool is_stream, struct buffer *into);
 void frame_end(enum encoding encoding, bool is_stream, struct buffer *into, size_t begin);
+/* Instead of frame_end, for a message of gRPC of which the buffer has only a part. */
+void frame_set_length(struct buffer *into, size_t begin, uint32_t length);

@@ -12,13 +12,12 @@ bool keys_are_open_ended(struct bytes range_end)
     return range_end.length == 1 && !range_end.bytes[0];
 }
 
-void keys_set(struct bytes key, struct bytes range_end, struct fetch_options *options)
+struct scan_open keys_range(struct bytes key, struct bytes range_end)
 {
-    options->is_key = keys_are_one(range_end);
-    options->open.start = key.bytes;
-    options->open.start_bytes = key.length;
-    options->open.end = range_end.bytes;
-    options->open.end_bytes = keys_are_open_ended(range_end) ? 0 : range_end.length;
+    return (struct scan_open){.start = key.bytes,
+                              .start_bytes = key.length,
+                              .end = range_end.bytes,
+                              .end_bytes = keys_are_open_ended(range_end) ? 0 : range_end.length};
 }
 
 bool keys_contain(struct bytes key, struct bytes range_end, struct bytes other)
@@ -40,10 +39,10 @@ const struct etcd_error *keys_check(struct bytes key, struct bytes range_end)
 const struct etcd_error *keys_check_access(const struct request *request, uint8_t right,
                                            struct bytes key, struct bytes range_end)
 {
-    struct fetch_options range = {0};
+    struct scan_open range = keys_range(key, range_end);
     struct problem problem;
-    keys_set(key, range_end, &range);
-    int status = range.is_key ? access_check_key(request, right, key.bytes, key.length, &problem)
-                              : access_check_range(request, right, &range.open, &problem);
+    int status = keys_are_one(range_end)
+                     ? access_check_key(request, right, key.bytes, key.length, &problem)
+                     : access_check_range(request, right, &range, &problem);
     return status ? &etcd_no_permission : NULL;
 }

@@ -3,14 +3,14 @@
 #pragma once
 
 #include "httpd/etcd/rpc/errors.h"
-#include "httpd/etcd/rpc/fetch.h"
 #include "httpd/http/request.h"
+#include "proto/scan.h"
 
 bool keys_are_one(struct bytes range_end);
 bool keys_are_open_ended(struct bytes range_end);
 bool keys_contain(struct bytes key, struct bytes range_end, struct bytes other);
 /* Sets what must be fetched. */
-void keys_set(struct bytes key, struct bytes range_end, struct fetch_options *options);
+struct scan_open keys_range(struct bytes key, struct bytes range_end);
 
 /* NULL, or why a request for these keys is refused. */
 const struct etcd_error *keys_check(struct bytes key, struct bytes range_end);

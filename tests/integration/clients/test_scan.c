@@ -2,6 +2,7 @@
  * others write. If a scan cannot continue, its answer says so. */
 #include "tests/unit/unit.h"
 
+#include "common/limits.h"
 #include "tests/integration/lib/client.h"
 #include "tests/integration/lib/clients.h"
 #include "tests/integration/lib/cluster.h"
@@ -228,7 +229,7 @@ static void fill_large(struct client *client)
  * continue. */
 START_TEST(test_scan_slow_readers_do_not_delay_others)
 {
-    enum { READERS = 32 };
+    enum { READERS = LIMIT_SCANS_MAX };
     int fds[READERS];
     char last[1024];
     node_new(&node, NULL);

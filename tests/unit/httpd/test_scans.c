@@ -432,7 +432,7 @@ END_TEST
  * although nothing else happens: a long turn ends only with an event or a timer. */
 START_TEST(test_scans_need_no_other_event_to_disconnect_the_slowest_client)
 {
-    enum { SLOW = 6 };
+    enum { SLOW = 13 };
     int slow[SLOW];
     char answer[4096] = "";
     fixture_open(&fixture, FOLLOWER_REDIRECT);
@@ -441,17 +441,19 @@ START_TEST(test_scans_need_no_other_event_to_disconnect_the_slowest_client)
     uint64_t until_ms = clock_monotonic_ms() + 20000;
     for (unsigned i = 0; i < SLOW; i++)
         slow[i] = fixture_begin(&fixture, "GET /kv?prefix=k HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    while (fixture.httpd.parts_bytes < HTTPD_PARTS_BYTES_MAX) {
+    while (!share_own()->figures.now.response_waits) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
         fixture_turn(&fixture, 1);
     }
-    play(1, 1);
+    play(1, 10);
+    store.value_bytes = 90000;
     int fd = fixture_begin(&fixture, "GET /kv?prefix=k&at=5 HTTP/1.1\r\nHost: localhost\r\n\r\n");
     while (recv(fd, answer, sizeof(answer) - 1, MSG_DONTWAIT) < 0) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
         loop_turn(fixture.httpd.loop, 10000);
     }
     ck_assert_msg(!strncmp(answer, "HTTP/1.1 200", 12), "%s", answer);
+    ck_assert_uint_gt(share_own()->figures.overruns[OVERRUN_RESPONSE_MEMORY], 0);
     close(fd);
     for (unsigned i = 0; i < SLOW; i++)
         close(slow[i]);

@@ -138,7 +138,8 @@ static const char *const none[] = {NULL};
 struct route http2_routes[METRICS_ROUTES_MAX] = {
     {"/test/echo", ROUTE_EXACT, METHOD_POST, ACCESS_EVERYONE, none, BIG_BYTES, NULL, serve_echo},
     {"/test/fail", ROUTE_EXACT, METHOD_POST, ACCESS_EVERYONE, none, 100, NULL, serve_failure},
-    {"/test/big", ROUTE_EXACT, METHOD_GET, ACCESS_EVERYONE, none, 0, NULL, serve_big},
+    {"/test/big", ROUTE_EXACT, METHOD_GET, ACCESS_EVERYONE, none, 0, NULL, serve_big,
+     .response_bytes = BIG_BYTES},
     {"/test/hold", ROUTE_EXACT, METHOD_GET, ACCESS_EVERYONE, none, 0, NULL, serve_held},
     {"/test/talk", ROUTE_EXACT, METHOD_POST, ACCESS_EVERYONE, none, 100, NULL, serve_conversation,
      true},

@@ -49,6 +49,11 @@ static struct http2 *connection_of_client(void)
     return connection->http2;
 }
 
+static uint64_t response_bytes(void)
+{
+    return share_own()->figures.now.response_bytes;
+}
+
 /* Runs the check of all time limits now. */
 static void check_times(void)
 {
@@ -157,7 +162,7 @@ START_TEST(test_http2_large_bodies_in_both_directions)
     ck_assert_uint_eq(call.answer.length, body.length);
     ck_assert_int_eq(memcmp(call.answer.bytes, body.bytes, body.length), 0);
     ck_assert(http2_has_line(&call.trailers, "grpc-status: 0"));
-    ck_assert_uint_eq(server->bodies_bytes + server->unsent_bytes, 0);
+    ck_assert_uint_eq(server->bodies_bytes + response_bytes(), 0);
     buffer_free(&body);
     http2_call_free(&call);
     end();
@@ -418,26 +423,29 @@ END_TEST
 
 START_TEST(test_http2_answers_that_nobody_reads_do_not_fill_the_memory)
 {
-    enum { FIT = HTTPD_UNSENT_BYTES_MAX / BIG_BYTES };
-    struct http2_call calls[FIT + 2];
-    struct server *server = begin(1);
-    for (unsigned i = 0; i < FIT + 2; i++)
+    enum { FIT = 2 }; /* into the share of one connection */
+    struct http2_call calls[2 * FIT];
+    begin(1);
+    for (unsigned i = 0; i < 2 * FIT; i++)
         http2_call_begin(&calls[i], &client, "GET", "/test/big", NULL, NULL);
-    HTTP2_WAIT_FOR(&client, client.ended == 2);
-    ck_assert_uint_eq(calls[FIT].code, NGHTTP2_ENHANCE_YOUR_CALM);
-    ck_assert_uint_eq(calls[FIT + 1].code, NGHTTP2_ENHANCE_YOUR_CALM);
-    ck_assert_uint_eq(server->unsent_bytes, HTTPD_UNSENT_BYTES_MAX);
     HTTP2_WAIT_FOR(&client, calls[FIT - 1].answer.length == 1);
-    struct exchange *exchange;
-    TAILQ_FOREACH(exchange, &connection_of_client()->open, link)
-    {
-        exchange->sent_ms -= HTTPD_SEND_MS_MAX; /* instead of waiting */
+    ck_assert_uint_eq(response_bytes(), FIT * BIG_BYTES);
+    ck_assert_uint_eq(share_own()->figures.now.response_waits, FIT);
+    ck_assert_uint_eq(client.ended, 0);
+    for (unsigned ended = FIT; ended <= 2 * FIT; ended += FIT) {
+        struct exchange *exchange;
+        HTTP2_WAIT_FOR(&client, calls[ended - 1].answer.length == 1);
+        TAILQ_FOREACH(exchange, &connection_of_client()->open, link)
+        {
+            exchange->sent_ms -= HTTPD_SEND_MS_MAX; /* instead of waiting */
+        }
+        check_times();
+        HTTP2_WAIT_FOR(&client, client.ended == ended);
     }
-    check_times();
-    HTTP2_WAIT_FOR(&client, client.ended == FIT + 2);
     ck_assert_uint_eq(calls[0].code, NGHTTP2_INTERNAL_ERROR);
-    ck_assert_uint_eq(server->unsent_bytes, 0);
-    for (unsigned i = 0; i < FIT + 2; i++)
+    ck_assert_uint_eq(response_bytes(), 0);
+    ck_assert_uint_eq(share_own()->figures.overruns[OVERRUN_SEND_TIME], 2 * FIT);
+    for (unsigned i = 0; i < 2 * FIT; i++)
         http2_call_free(&calls[i]);
     end();
 }
@@ -473,8 +481,7 @@ START_TEST(test_http2_client_that_receives_nothing_is_disconnected)
                      0);
     for (unsigned i = 0; i < COUNT; i++)
         http2_call_begin(&calls[i], &client, "GET", "/test/big", NULL, NULL);
-    HTTP2_WAIT_FOR(&client,
-                   fixture.httpd.server.unsent_bytes && connection_of_client()->unsent.length);
+    HTTP2_WAIT_FOR(&client, response_bytes() && connection_of_client()->unsent.length);
     connection_of_client()->sent_ms -= HTTPD_SEND_MS_MAX; /* instead of waiting */
     check_times();
     HTTP2_WAIT_FOR(&client, TAILQ_EMPTY(&fixture.httpd.server.connections));

@@ -1,0 +1,36 @@
+/* The views that storaged keeps for the ranges of this process. A range that needs more than one chunk
+ * takes one, and waits if none is free. Meanwhile, clients that do not read lose theirs.
+ *
+ *   views_take --> (storaged has the view) --views_close--> SCAN_CLOSE --> free for the next range */
+#pragma once
+
+#include "httpd/backend/httpd.h"
+
+/* The right of one request to a view. Zeroed: it has none. */
+struct view_slot {
+    struct request *request; /* NULL: it has left */
+    TAILQ_ENTRY(view_slot) link;
+    bool is_taken;
+    void (*on_taken)(void *context); /* NULL: it does not wait */
+    void *context;
+    uint64_t scan;       /* in storaged; 0: none */
+    uint64_t connection; /* on which `scan` is valid */
+};
+
+/* false: no view is free. */
+bool views_take(struct view_slot *slot, struct request *request);
+/* Waits for one, without a time limit. */
+void views_wait(struct view_slot *slot, struct request *request, void (*on_taken)(void *context),
+                void *context);
+/* Notes the scan that a reply has named, or 0 if it has ended. */
+void views_set_scan(struct httpd *httpd, struct view_slot *slot, uint64_t scan);
+/* A scan ends with the connection on which it was opened. */
+bool views_has_scan(const struct httpd *httpd, const struct view_slot *slot);
+/* The request ends, but storaged has yet to name the scan. */
+void views_leave(struct view_slot *slot);
+/* Ends the scan or the wait, if there is one, and zeroes the slot. */
+void views_close(struct httpd *httpd, struct view_slot *slot);
+
+struct views *views_new(void);
+void views_at_turn_end(struct httpd *httpd);
+void views_end(struct httpd *httpd);

@@ -1,0 +1,113 @@
+#include "httpd/etcd/codec/gaps.h"
+
+#include "httpd/etcd/codec/fields.h"
+#include "httpd/etcd/codec/json.h"
+#include "httpd/etcd/codec/protobuf.h"
+
+#include <assert.h>
+
+struct encoder {
+    bool is_json;
+    struct gap *next, *end;
+    struct buffer *into;
+};
+
+static void put_message(struct encoder *encoder, const struct schema *schema, const void *message);
+
+static void put_json(const struct encoder *encoder, bool is_needed, const char *sign)
+{
+    if (encoder->is_json && is_needed)
+        buffer_append(encoder->into, sign, 1);
+}
+
+/* The length is known only afterwards, so the message and its gaps move. */
+static void put_with_length(struct encoder *encoder, const struct field *field, const void *message)
+{
+    struct buffer *into = encoder->into;
+    struct gap *first = encoder->next;
+    uint8_t prefix[PROTOBUF_PREFIX_BYTES_MAX];
+    size_t begin = into->length;
+    put_message(encoder, field->message, message);
+    uint64_t length = into->length - begin;
+    for (const struct gap *gap = first; gap < encoder->next; gap++)
+        length += gap->bytes;
+    size_t shift = protobuf_prefix(field, length, prefix);
+    (void)buffer_reserve(into, shift);
+    memmove(into->bytes + begin + shift, into->bytes + begin, into->length - begin);
+    memcpy(into->bytes + begin, prefix, shift);
+    into->length += shift;
+    for (struct gap *gap = first; gap < encoder->next; gap++)
+        gap->offset += shift;
+}
+
+static void put_embedded(struct encoder *encoder, const struct field *field, const void *message)
+{
+    struct field_values values = field_values(field, message);
+    bool is_gap = encoder->next < encoder->end &&
+                  encoder->next->member == (const char *)message + field->offset;
+    bool is_present = is_gap ? encoder->next->bytes > 0 : values.count > 0;
+    if (encoder->is_json && is_present)
+        json_put_name(field, encoder->into);
+    put_json(encoder, is_present && field->is_list, "[");
+    if (is_gap)
+        (encoder->next++)->offset = encoder->into->length;
+    for (size_t i = 0; i < values.count; i++, values.at += field->size) {
+        put_json(encoder, i > 0, ",");
+        if (encoder->is_json)
+            put_message(encoder, field->message, values.at);
+        else
+            put_with_length(encoder, field, values.at);
+    }
+    put_json(encoder, is_present && field->is_list, "]");
+}
+
+static void put_message(struct encoder *encoder, const struct schema *schema, const void *message)
+{
+    put_json(encoder, true, "{");
+    for (const struct field *field = schema->fields; field->number; field++)
+        if (field->kind == FIELD_MESSAGE)
+            put_embedded(encoder, field, message);
+        else if (encoder->is_json)
+            json_put_members(field, field + 1, message, encoder->into);
+        else
+            protobuf_put_members(field, field + 1, message, encoder->into);
+    put_json(encoder, true, "}");
+}
+
+void gaps_encode(const struct schema *schema, enum encoding encoding, const void *message,
+                 struct gap *gaps, size_t count, struct buffer *into)
+{
+    struct encoder encoder = {encoding == ENCODING_JSON, gaps, gaps + count, into};
+    put_message(&encoder, schema, message);
+    assert(encoder.next == encoder.end);
+}
+
+/* ---- the content of a gap ---- */
+
+const struct field *gap_field(const struct schema *schema)
+{
+    const struct field *found = NULL;
+    for (const struct field *field = schema->fields; field->number; field++)
+        if (field->kind == FIELD_MESSAGE)
+            found = field;
+    return found;
+}
+
+size_t gap_record_bytes(const struct field *field, const void *record)
+{
+    return protobuf_record_bytes(field, record);
+}
+
+size_t gap_add_record(const struct field *field, enum encoding encoding, const void *record,
+                      bool is_first, struct buffer *into)
+{
+    size_t begin = into->length;
+    if (encoding == ENCODING_PROTOBUF) {
+        protobuf_put_record(field, record, into);
+        return into->length - begin;
+    }
+    if (!is_first)
+        buffer_append(into, ",", 1);
+    message_encode(field->message, encoding, record, into);
+    return gap_record_bytes(field, record);
+}

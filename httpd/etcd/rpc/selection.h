@@ -1,0 +1,64 @@
+/* What a RangeRequest selects from the records that storaged returns: filters, order and limit. It does no
+ * I/O; fetch.c gives it the chunks.
+ *
+ *   KEEPING --+--> DONE                               all records are in `text`
+ *             +--> MEASURING --> SENDING --> DONE     the rest is read twice: its size, then its text
+ *
+ * Each state needs one pass over the range; a sorted range needs one for each window (window.h). */
+#pragma once
+
+#include "httpd/etcd/codec/gaps.h"
+#include "httpd/etcd/rpc/window.h"
+#include "proto/scan.h"
+
+enum selection_state { SELECTION_KEEPING, SELECTION_MEASURING, SELECTION_SENDING, SELECTION_DONE };
+
+struct selection_position {
+    struct etcd_key_value last; /* a copy; the next pass continues after it. Without a key: none */
+    uint64_t count;             /* records that were selected */
+    uint64_t seen;              /* the same with those that a filter has left out */
+};
+
+struct selection {
+    /* Set by the owner. */
+    struct etcd_range_request range;
+    bool is_of_leases; /* instead of keys */
+    /* Of the response. NULL, only for a sorted range: the records stay in `window`. */
+    const struct field *field;
+    enum encoding encoding;
+    const void *member; /* of the response, for its gap */
+
+    /* The result, known from SENDING on. */
+    uint64_t index;     /* the revision of the state */
+    uint64_t all_count; /* of the range, whatever the limit and the filters are */
+    bool more;
+    uint64_t bytes; /* of all selected records (gap.bytes) */
+
+    enum selection_state state;
+    struct buffer text; /* encoded records, which the owner takes */
+    struct window window;
+    struct selection_position position, mark; /* SENDING begins at `mark` */
+    uint64_t skipped;                         /* position.seen when the pass began */
+    uint64_t left_bytes;                      /* measured, but not encoded yet */
+    size_t largest_bytes;                     /* of these records */
+};
+
+bool selection_is_sorted(const struct selection *selection);
+/* Whether the record passes the filters of the request. */
+bool selection_accepts(const struct etcd_range_request *range, const struct etcd_key_value *record);
+
+/* Begins a pass. `end` is space for a key, to which the result may point. */
+struct scan_open selection_begin_pass(struct selection *selection, uint8_t *end);
+/* Takes the next chunk of the pass. false: the records are not those that were measured. */
+bool selection_take(struct selection *selection, const struct scan_chunk_head *head,
+                    struct message_list *records);
+/* Whether further chunks of the pass can only count keys. */
+bool selection_is_full(const struct selection *selection);
+/* Keeps `text`, and measures what follows. */
+void selection_measure_rest(struct selection *selection);
+/* Frees its memory. It is as the owner has set it, and can begin again. */
+void selection_reset(struct selection *selection);
+
+/* The memory that it has now, and about what its next text needs. */
+size_t selection_held_bytes(const struct selection *selection);
+size_t selection_step_bytes(const struct selection *selection);
