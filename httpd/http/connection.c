@@ -348,6 +348,20 @@ static void drop_sent(struct connection *connection, size_t sent)
     }
 }
 
+/* The client that has had the most time to read its answer gives way, in the next turn. */
+static void end_oldest_lingering(struct server *server)
+{
+    struct connection *each, *oldest = NULL;
+    TAILQ_FOREACH(each, &server->connections, link)
+    {
+        if (each->state == CONNECTION_LINGERING && each->deadline_ms > loop_now_ms(server->loop) &&
+            (!oldest || each->deadline_ms < oldest->deadline_ms))
+            oldest = each;
+    }
+    if (oldest)
+        limit(oldest, 0);
+}
+
 /* Closes the connection when the client has read the last answer. */
 static enum step finish(struct connection *connection)
 {
@@ -356,6 +370,8 @@ static enum step finish(struct connection *connection)
     bool lingers = connection->must_linger || connection->input.length || connection->is_readable;
     if (!lingers || server->lingering_count == HTTPD_LINGER_COUNT_MAX)
         return STEP_END;
+    if (server->lingering_count >= HTTPD_LINGER_COUNT_SOFT)
+        end_oldest_lingering(server);
     server->lingering_count++;
     server_stop_counting(server, connection);
     connection->is_readable = true;

@@ -60,9 +60,10 @@
 /* If the machine has no free descriptors, no connections are accepted for this time. */
 #define HTTPD_ACCEPT_PAUSE_MS 100u
 
-/* Connections that wait until the client has read its last answer (connection.c). Further ones are
- * closed immediately. */
-#define HTTPD_LINGER_COUNT_MAX 64u
+/* Connections that wait until the client has read its last answer (connection.c). Above SOFT, each
+ * replaces the oldest one; at MAX, it is closed immediately. */
+#define HTTPD_LINGER_COUNT_SOFT 64u
+#define HTTPD_LINGER_COUNT_MAX 128u
 #define HTTPD_LINGER_MS_MAX 2000u
 #define HTTPD_LINGER_BYTES_MAX (64u << 20)
 

@@ -6,10 +6,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -313,6 +315,14 @@ void server_expire_requests(struct server *server)
     }
 }
 
+/* Whether the connection only waits for a client that has received everything to close it. */
+static bool is_delivered(const struct connection *connection)
+{
+    int unacknowledged = 0;
+    return connection->state == CONNECTION_LINGERING &&
+           !ioctl(connection->channel.fd, SIOCOUTQ, &unacknowledged) && !unacknowledged;
+}
+
 static void end_idle_connections(struct server *server)
 {
     uint64_t now_ms = loop_now_ms(server->loop);
@@ -324,6 +334,8 @@ static void end_idle_connections(struct server *server)
         next = TAILQ_NEXT(connection, link);
         if (connection->http2)
             server->http2->leave(connection);
+        else if (has_waited && is_delivered(connection))
+            connection_free(connection);
         else if (has_waited && connection_is_idle(connection) &&
                  now_ms >= connection->idle_since_ms + wait_ms)
             connection_end_if_idle(connection);

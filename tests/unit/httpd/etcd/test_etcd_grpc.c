@@ -283,6 +283,7 @@ END_TEST
 static void expect_drained(unsigned kind)
 {
     expect_status(14);
+    HTTP2_WAIT_FOR(&client, !fixture.httpd.server.sockets_count); /* the client does not close */
     ck_assert_uint_lt(clock_monotonic_ms() - fixture.httpd.server.drain_started_ms,
                       HTTPD_DRAIN_MS_MAX);
     if (kind < STREAMS)
