@@ -386,6 +386,7 @@ static void answer_too_many(struct request *request)
     struct httpd *httpd = request->httpd;
     struct watch_stream *stream;
     uint64_t now_ms = loop_now_ms(httpd->loop);
+    request_overrun(request, OVERRUN_WATCHES);
     answer_unavailable(request, "there are too many watches on this node; try another one");
     if (now_ms < httpd->watches_probed_ms + HTTPD_WATCH_PROBE_MS)
         return;

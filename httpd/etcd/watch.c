@@ -409,6 +409,12 @@ static void add_watch(struct watch_stream *stream, const struct etcd_watch_creat
     ask_revision(stream);
 }
 
+static void refuse_at(struct watch_stream *stream, enum overrun limit, const char *reason)
+{
+    request_overrun(stream->duplex.out.request, limit);
+    refuse(stream, reason);
+}
+
 /* A request without a key means the key of one zero byte, as with etcd. */
 static void create(struct watch_stream *stream, const struct etcd_watch_create_request *create)
 {
@@ -416,13 +422,14 @@ static void create(struct watch_stream *stream, const struct etcd_watch_create_r
     struct bytes key = create->key.length ? create->key : (struct bytes){zero, 1};
     const struct request *request = stream->duplex.out.request;
     if (keys_check(key, create->range_end))
-        refuse(stream, etcd_too_large.text);
+        refuse_at(stream, OVERRUN_REQUEST_SIZE, etcd_too_large.text);
     else if (keys_check_access(request, TOKEN_READ, key, create->range_end))
         refuse(stream, etcd_no_permission.text);
     else if (create->watch_id && find_watch(stream, create->watch_id))
         refuse(stream, "mvcc: duplicate watch ID provided on the WatchStream");
     else if (share_now().watches >= ETCD_WATCHES_MAX)
-        refuse(stream, "there are too many watches on this node; try another one");
+        refuse_at(stream, OVERRUN_WATCHES,
+                  "there are too many watches on this node; try another one");
     else
         add_watch(stream, create, key);
 }

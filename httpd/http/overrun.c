@@ -12,6 +12,9 @@ static const struct {
     [OVERRUN_SEND_TIME] = {"send_time", "the client has read nothing for a minute"},
     [OVERRUN_VIEWS] = {"views", "the client does not read its range, and other ranges wait"},
     [OVERRUN_VIEW_AGE] = {"view_age", "the state from which a range was being read has expired"},
+    [OVERRUN_REQUEST_SIZE] = {"request_size",
+                              "a key, a value, a body or a transaction is too large"},
+    [OVERRUN_WATCHES] = {"watches", "the node has too many watches"},
 };
 
 const char *overrun_name(enum overrun limit)
