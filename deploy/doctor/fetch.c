@@ -1,6 +1,7 @@
 #include "deploy/doctor/fetch.h"
 
 #include "common/client_header.h"
+#include "common/curl_ca.h"
 #include "common/datadir.h"
 
 #include <cjson/cJSON.h>
@@ -36,7 +37,7 @@ static size_t on_header(char *bytes, size_t one, size_t length, void *context)
 static void set_tls(CURL *easy, const struct config *config, const struct fetch_call *call)
 {
     if (config->tls_ca[0])
-        (void)curl_easy_setopt(easy, CURLOPT_CAINFO, config->tls_ca);
+        (void)curl_ca_trust_only(easy, config->tls_ca);
     if (call->is_unchecked) {
         (void)curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
         (void)curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);

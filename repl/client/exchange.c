@@ -3,6 +3,7 @@
 #include "repl/client/exchange.h"
 
 #include "common/client_header.h"
+#include "common/curl_ca.h"
 #include "repl/client/interrupt.h"
 
 #include <curl/curl.h>
@@ -70,7 +71,7 @@ static bool exchange_prepare(struct exchange *exchange)
 bool exchange_set_tls(struct exchange *exchange, const struct exchange_tls *tls)
 {
     CURL *curl = exchange->curl;
-    return (!tls->authorities || !curl_easy_setopt(curl, CURLOPT_CAINFO, tls->authorities)) &&
+    return (!tls->authorities || curl_ca_trust_only(curl, tls->authorities)) &&
            (!tls->certificate || !curl_easy_setopt(curl, CURLOPT_SSLCERT, tls->certificate)) &&
            (!tls->key || !curl_easy_setopt(curl, CURLOPT_SSLKEY, tls->key));
 }

@@ -3,6 +3,7 @@
 #include "tests/unit/unit.h"
 
 #include "tests/integration/lib/certificates.h"
+#include "tests/integration/lib/disk.h"
 #include "tests/integration/lib/node.h"
 
 #include <stdio.h>
@@ -340,6 +341,29 @@ START_TEST(test_https_replaces_the_ca_of_seeds)
 }
 END_TEST
 
+/* In a mount namespace of this test, the CA of the node is the only one of the system. */
+START_TEST(test_https_given_ca_replaces_those_of_the_system)
+{
+    struct node other;
+    if (!disk_mount("/etc/ssl/certs", "tmpfs", 1))
+        return;
+    start(NULL);
+    make_certificate("stranger", "", "");
+    TYPES(0, "cd /etc/ssl/certs && cp %s/tls/ca.pem ca-certificates.crt && openssl rehash .",
+          node.folder);
+    TYPES(0, "%s/kv/a", curl("-f -X PUT -d value"));
+    TYPES(0, "%s --server https://localhost:%u get a", binary("conure-repl"), node.http_port);
+    TYPES(0, "! %s --server https://localhost:%u --cacert %s/tls/stranger.pem get a",
+          binary("conure-repl"), node.http_port, node.folder);
+    ck_assert_msg(strstr(output, "certificate") != NULL, "%s", output);
+    start_second(&other, &(struct second){"second", "stranger", false, NULL});
+    NODE_WAIT(&other, node_log_count(&other, "event=seeds_wrong", "SSL peer", NULL) == 1, 20000);
+    node_free(&other);
+    node_free(&node);
+    disk_unmount("/etc/ssl/certs");
+}
+END_TEST
+
 UNIT_MAIN("https", test_https_serves_curl_and_the_shell, test_https_refuses_readably,
           test_https_answers_without_a_body_at_once, test_https_replaces_the_certificate_under_load,
           test_https_refuses_a_key_that_others_can_read,
@@ -347,4 +371,4 @@ UNIT_MAIN("https", test_https_serves_curl_and_the_shell, test_https_refuses_read
           test_https_seeds_get_the_certificate_of_the_node,
           test_https_asks_clients_for_certificates,
           test_https_checks_the_purpose_of_client_certificates, test_https_replaces_the_client_ca,
-          test_https_replaces_the_ca_of_seeds)
+          test_https_replaces_the_ca_of_seeds, test_https_given_ca_replaces_those_of_the_system)
