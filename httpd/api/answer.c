@@ -12,24 +12,25 @@
 static const struct {
     unsigned proto_status, http_status;
     const char *detail;
+    enum overrun limit;
 } answers[] = {
     {PROTO_STATUS_NOT_FOUND, HTTP_NOT_FOUND, "no such key"},
     {PROTO_STATUS_CONDITION_FAILED, HTTP_PRECONDITION_FAILED,
      "the condition does not hold; nothing was changed"},
     {PROTO_STATUS_TOO_LARGE, HTTP_CONTENT_TOO_LARGE,
-     "the key or value is too large; nothing was stored"},
+     "the key or value is too large; nothing was stored", OVERRUN_REQUEST_SIZE},
     {PROTO_STATUS_NO_LEASE, HTTP_NOT_FOUND,
      "there is no such lease (it may have expired), or it already has 1024 keys; nothing was "
      "changed"},
     {PROTO_STATUS_LEASES_FULL, HTTP_INSUFFICIENT_STORAGE,
-     "there are already 10000000 leases, which is the limit; nothing was changed"},
+     "there are already 10000000 leases, which is the limit; nothing was changed", OVERRUN_LEASES},
     {PROTO_STATUS_KEY_REUSED, HTTP_UNPROCESSABLE_CONTENT,
      "this Idempotency-Key was already used for a different request; nothing was changed"},
     {PROTO_STATUS_BAD_REQUEST, HTTP_BAD_REQUEST, "invalid request; nothing was changed"},
     {PROTO_STATUS_NO_TOKEN, HTTP_UNAUTHORIZED, "the token was deleted; nothing was changed"},
     {PROTO_STATUS_REFUSED, HTTP_CONFLICT, "refused; nothing was changed"},
     {PROTO_STATUS_UNREACHABLE, HTTP_BAD_GATEWAY, "the node cannot be reached; nothing was changed"},
-    {PROTO_STATUS_BUSY, HTTP_SERVICE_UNAVAILABLE, "overloaded; nothing was done"},
+    {PROTO_STATUS_BUSY, HTTP_SERVICE_UNAVAILABLE, "overloaded; nothing was done", OVERRUN_BACKLOG},
     {PROTO_STATUS_UNAVAILABLE, HTTP_SERVICE_UNAVAILABLE,
      "the leader has just changed, or a daemon of this node was restarted; nothing was done, try "
      "again"},
@@ -37,9 +38,10 @@ static const struct {
      "there was no answer in time: the change may or may not be made"},
     {PROTO_STATUS_DAMAGED, HTTP_INTERNAL_SERVER_ERROR,
      "the stored data is damaged: its checksum is wrong"},
-    {PROTO_STATUS_TIMEOUT, HTTP_SERVICE_UNAVAILABLE, "the read took too long; try again"},
+    {PROTO_STATUS_TIMEOUT, HTTP_SERVICE_UNAVAILABLE, "the read took too long; try again",
+     OVERRUN_READ_TIME},
     {PROTO_STATUS_NO_SPACE, HTTP_SERVICE_UNAVAILABLE,
-     "the disk is full; nothing was changed. Reads still work"},
+     "the disk is full; nothing was changed. Reads still work", OVERRUN_DISK_SPACE},
 };
 
 _Static_assert(LIMIT_LEASE_KEYS_MAX == 1024 && LIMIT_LEASES_MAX == 10000000,
@@ -58,8 +60,10 @@ void answer_set_problem(const struct httpd *httpd, unsigned status, const struct
     problem_set(problem, HTTP_INTERNAL_SERVER_ERROR, "unexpected status %s",
                 proto_status_name(status));
     for (unsigned i = 0; i < sizeof(answers) / sizeof(*answers); i++)
-        if (answers[i].proto_status == status)
+        if (answers[i].proto_status == status) {
             problem_set(problem, answers[i].http_status, "%s", answers[i].detail);
+            problem->limit = answers[i].limit;
+        }
     problem->outcome_unknown = status == PROTO_STATUS_UNKNOWN;
     problem->token_error = status == PROTO_STATUS_NO_TOKEN ? PROBLEM_TOKEN_INVALID : NULL;
     if (status != PROTO_STATUS_UNAVAILABLE)

@@ -81,6 +81,7 @@ void backups_serve(struct request *request)
     if (!availability_allows_local_reads(request->httpd)) {
         answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
     } else if (parts_views(request->httpd, &backup_kind) == HTTPD_BACKUPS_MAX) {
+        request_overrun(request, OVERRUN_BACKUPS);
         answer_status(request, PROTO_STATUS_BUSY, NULL);
     } else {
         struct backup *backup = memory_new_zeroed(1, sizeof(*backup));

@@ -116,10 +116,12 @@ static const struct write_kind release_kind = {.encode_command = encode_command,
 
 void locks_serve_acquire(struct request *request)
 {
-    if (data_of(request)->wait_ms && share_now().lock_waits >= HTTPD_LOCK_WAITS_MAX)
+    if (data_of(request)->wait_ms && share_now().lock_waits >= HTTPD_LOCK_WAITS_MAX) {
+        request_overrun(request, OVERRUN_LOCK_WAITS);
         answer_status(request, PROTO_STATUS_BUSY, NULL);
-    else
+    } else {
         writes_add(request->httpd->writes, request);
+    }
 }
 
 /* ---- showing a lock ---- */

@@ -219,6 +219,8 @@ static void answer(struct request *request, const struct result_record *record)
     for (unsigned i = 0; i < sizeof(failures) / sizeof(*failures); i++)
         if (failures[i].status == result.status)
             problem_set(&problem, failures[i].http_status, "%s", failures[i].detail);
+    if (result.status == PROTO_STATUS_TOO_LARGE)
+        problem.limit = OVERRUN_TOKENS;
     audit_change(request, is_create(request) ? "create_token" : "delete_token", write->token.id,
                  result.status == PROTO_STATUS_OK ? HTTP_OK : problem.status);
     write->index = record->index;

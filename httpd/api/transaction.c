@@ -95,6 +95,7 @@ static void answer(struct request *request, const struct result_record *record)
                           "Idempotency-Key; nothing was changed"
                         : "the values that the gets return are too large for one answer; nothing "
                           "was changed");
+        problem.limit = OVERRUN_RESPONSE_SIZE;
         request_answer_problem(request, &problem);
     } else {
         answer_status(request, head.status, NULL);

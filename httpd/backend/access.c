@@ -302,6 +302,7 @@ static int refuse_wrong(struct request *request, struct problem *problem)
     problem_set(problem, HTTP_TOO_MANY_REQUESTS,
                 "your address has sent too many wrong tokens; try again later");
     problem->retry_after_s = HTTPD_WRONG_TOKENS_MS / 1000;
+    problem->limit = OVERRUN_WRONG_TOKENS;
     return is_first ? refuse(request, problem) : (int)problem->status;
 }
 

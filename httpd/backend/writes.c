@@ -121,6 +121,8 @@ static void write_answer(struct request *request, const struct result_record *re
 
 static void on_timeout(struct request *request)
 {
+    if (request->slot && !request->server->is_draining)
+        request_overrun(request, OVERRUN_WRITE_TIME);
     request->httpd->answer_status(request, request->slot ? PROTO_STATUS_UNKNOWN : PROTO_STATUS_BUSY,
                                   NULL);
 }

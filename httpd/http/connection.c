@@ -71,6 +71,9 @@ static void on_timer(void *context)
     }
     if (connection->state == CONNECTION_ANSWERING)
         request_overrun(&connection->request, OVERRUN_SEND_TIME);
+    else if (connection->state == CONNECTION_GREETING ||
+             (is_reading && request_has_answer(&connection->request)))
+        request_overrun(&connection->request, OVERRUN_REQUEST_TIME);
     if (!is_reading || request_has_answer(&connection->request)) {
         connection_free(connection);
         return;
@@ -183,6 +186,8 @@ static size_t use_chunks(struct connection *connection, const uint8_t *bytes, si
         complete(connection);
     } else if (outcome == CHUNKS_INVALID) {
         problem_set(&problem, HTTP_BAD_REQUEST, "invalid chunk in the request body");
+        if (connection->chunks.line_bytes > HTTPD_CHUNK_LINE_BYTES_MAX)
+            problem.limit = OVERRUN_REQUEST_SIZE;
         refuse(connection, &problem);
     }
     return length - left;
@@ -348,7 +353,7 @@ static void drop_sent(struct connection *connection, size_t sent)
     }
 }
 
-/* The client that has had the most time to read its answer gives way, in the next turn. */
+/* The client that has had the most time to read its answer is disconnected in the next turn. */
 static void end_oldest_lingering(struct server *server)
 {
     struct connection *each, *oldest = NULL;
@@ -556,10 +561,12 @@ void connection_end_if_idle(struct connection *connection)
 void connection_refuse(struct connection *connection, const struct problem *problem)
 {
     server_stop_counting(connection->server, connection);
-    if (connection->state == CONNECTION_GREETING)
+    if (connection->state == CONNECTION_GREETING) {
+        request_overrun(&connection->request, problem->limit);
         connection_free(connection); /* an answer would need the handshake */
-    else
+    } else {
         refuse(connection, problem);
+    }
 }
 
 /* Sets the address of the client. An IPv4 address is mapped to IPv6. */

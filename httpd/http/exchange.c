@@ -359,7 +359,7 @@ void exchange_abort(struct request *request, bool is_canceled)
 
 void exchange_check(struct exchange *exchange)
 {
-    const struct request *request = &exchange->request;
+    struct request *request = &exchange->request;
     uint64_t now_ms = http2_now_ms(http2_of(exchange));
     uint64_t body_ms = HTTPD_BODY_MS_MAX + exchange->body_bytes * 1000 / HTTPD_BODY_BYTES_PER_S_MIN;
     bool is_receiving = request->state == REQUEST_AUTHORIZED && !request->has_whole_body;

@@ -26,12 +26,32 @@ static struct exchange *find(nghttp2_session *session, int32_t id)
 
 /* ---- what arrives ---- */
 
+static void count_flood(struct http2 *http2)
+{
+    if (!http2->is_flooded)
+        request_overrun(&http2->connection->request, OVERRUN_FRAMES);
+    http2->is_flooded = true;
+}
+
+/* The GOAWAY that terminates the session cannot have debug data, so another one precedes it. */
+static void end_flood(struct http2 *http2)
+{
+    const char *name = overrun_name(OVERRUN_FRAMES);
+    if (!http2->is_flooded)
+        (void)nghttp2_submit_goaway(http2->session, NGHTTP2_FLAG_NONE,
+                                    nghttp2_session_get_last_proc_stream_id(http2->session),
+                                    NGHTTP2_ENHANCE_YOUR_CALM, (const uint8_t *)name, strlen(name));
+    (void)nghttp2_session_terminate_session(http2->session, NGHTTP2_ENHANCE_YOUR_CALM);
+    count_flood(http2);
+}
+
 /* Counts frames that ask for nothing. on_data and on_frame_sent subtract those that had a reason. Too
  * many end the connection. */
 static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head, void *context)
 {
     struct http2 *http2 = context;
     uint64_t now_ms = http2_now_ms(http2);
+    (void)session;
     if (head->type == NGHTTP2_HEADERS || head->type == NGHTTP2_RST_STREAM)
         return 0; /* libnghttp2 limits them */
     if (now_ms >= http2->second_ms + 1000) {
@@ -39,7 +59,7 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head
         http2->empty_frames = 0;
     }
     if (++http2->empty_frames > HTTPD_EMPTY_FRAMES_MAX)
-        (void)nghttp2_session_terminate_session(session, NGHTTP2_ENHANCE_YOUR_CALM);
+        end_flood(http2);
     return 0;
 }
 
@@ -52,9 +72,21 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
         exchange_begin(http2, frame->hd.stream_id);
         return 0;
     }
+    request_overrun(&http2->connection->request, OVERRUN_STREAMS);
     (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
                                     NGHTTP2_REFUSED_STREAM);
     return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+}
+
+/* libnghttp2 enforces the limit of streams for one connection. */
+static int on_invalid_frame(nghttp2_session *session, const nghttp2_frame *frame, int code,
+                            void *context)
+{
+    const struct http2 *http2 = context;
+    (void)session, (void)code;
+    if (frame->hd.type == NGHTTP2_HEADERS && http2->connection->streams_count >= HTTPD_STREAMS_MAX)
+        request_overrun(&http2->connection->request, OVERRUN_STREAMS);
+    return 0;
 }
 
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
@@ -139,7 +171,10 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
 static bool use(struct http2 *http2, const uint8_t *bytes, size_t length)
 {
     http2->received_ms = http2_now_ms(http2);
-    return nghttp2_session_mem_recv(http2->session, bytes, length) == (ssize_t)length;
+    ssize_t used = nghttp2_session_mem_recv(http2->session, bytes, length);
+    if (used == NGHTTP2_ERR_FLOODED || used == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS)
+        count_flood(http2);
+    return used == (ssize_t)length;
 }
 
 /* Returns false if the connection is broken. */
@@ -174,6 +209,10 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *context)
 {
     struct http2 *http2 = context;
+    /* libnghttp2 does not report otherwise that one of its rate limits was exceeded. */
+    if (frame->hd.type == NGHTTP2_GOAWAY && (frame->goaway.error_code == NGHTTP2_INTERNAL_ERROR ||
+                                             frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM))
+        count_flood(http2);
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA)
         return 0;
     http2->empty_frames -= http2->empty_frames > 0;
@@ -325,9 +364,13 @@ static bool check(struct http2 *http2, uint64_t now_ms)
     bool is_stuck = http2->unsent.length && now_ms >= http2->sent_ms + HTTPD_SEND_MS_MAX;
     bool is_slow = http2->heading && now_ms >= http2->heading_ms + HTTPD_HEAD_MS_MAX;
     uint64_t quiet_ms = now_ms - http2->received_ms;
-    if (is_stuck)
-        request_overrun(&connection->request, OVERRUN_SEND_TIME);
-    if (is_stuck || is_slow || (connection->streams_count && quiet_ms >= 2 * HTTPD_PING_MS))
+    bool is_silent = connection->streams_count && quiet_ms >= 2 * HTTPD_PING_MS;
+    enum overrun limit = is_stuck    ? OVERRUN_SEND_TIME
+                         : is_slow   ? OVERRUN_REQUEST_TIME
+                         : is_silent ? OVERRUN_PING_TIME
+                                     : OVERRUN_NONE;
+    request_overrun(&connection->request, limit);
+    if (limit)
         return false;
     TAILQ_FOREACH(exchange, &http2->open, link)
     {
@@ -368,6 +411,7 @@ static void set_callbacks(nghttp2_session_callbacks *callbacks)
 {
     nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, on_begin_frame);
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin_headers);
+    nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(callbacks, on_invalid_frame);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);

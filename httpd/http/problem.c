@@ -8,11 +8,24 @@
 #include <stdlib.h>
 #include <string.h>
 
+static const struct {
+    unsigned status;
+    enum overrun limit;
+} implied[] = {
+    {HTTP_REQUEST_TIMEOUT, OVERRUN_REQUEST_TIME},
+    {HTTP_CONTENT_TOO_LARGE, OVERRUN_REQUEST_SIZE},
+    {HTTP_URI_TOO_LONG, OVERRUN_HEADER_SIZE},
+    {HTTP_FIELDS_TOO_LARGE, OVERRUN_HEADER_SIZE},
+};
+
 int problem_set(struct problem *problem, unsigned status, const char *format, ...)
 {
     va_list arguments;
     *problem =
         (struct problem){.status = status, .retry_after_s = status == HTTP_SERVICE_UNAVAILABLE};
+    for (unsigned i = 0; i < sizeof(implied) / sizeof(*implied); i++)
+        if (implied[i].status == status)
+            problem->limit = implied[i].limit;
     va_start(arguments, format);
     (void)vsnprintf(problem->detail, sizeof(problem->detail), format, arguments);
     va_end(arguments);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "httpd/http/limits.h"
+#include "httpd/http/overrun.h"
 #include "httpd/http/status.h"
 
 #include <stdbool.h>
@@ -23,11 +24,13 @@ struct problem {
     bool has_revision;    /* with 412: */
     uint64_t revision;    /* the key's current revision, 0 if it does not exist */
     uint64_t oldest_revision; /* with 410: of the history; 0: the answer does not mention it */
+    enum overrun limit;       /* that the client has reached, if any */
     bool close; /* the end of the request is not certain: the connection must be closed */
 };
 
 /* Sets status and detail, and clears everything else, except that a client which gets 503 should try
- * again after a second. Returns the status. Bytes that are not printable ASCII are replaced by '?',
+ * again after a second, and that some statuses imply a limit. Returns the status.
+ * Bytes that are not printable ASCII are replaced by '?',
  * because the text may quote the client. */
 int problem_set(struct problem *problem, unsigned status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -77,6 +77,18 @@ static void end_head(struct reply *reply)
     reply->head_bytes = reply->text.length;
 }
 
+void reply_insert_field(struct reply *reply, const char *name, const char *value)
+{
+    struct buffer old = reply->text;
+    size_t head_bytes = reply->head_bytes;
+    reply->text = (struct buffer){0};
+    buffer_append(&reply->text, old.bytes, head_bytes - 2);
+    add_field(reply, name, value);
+    end_head(reply);
+    buffer_append(&reply->text, old.bytes + head_bytes, old.length - head_bytes);
+    buffer_free(&old);
+}
+
 static struct reply with_copy(struct reply reply, const void *body, size_t length)
 {
     end_head(&reply);

@@ -65,6 +65,9 @@ struct reply reply_problem(const struct problem *problem);
 struct reply reply_grpc(struct buffer *messages);
 struct reply reply_grpc_stream(struct stream *stream);
 
+/* Adds a header field to a reply that is complete otherwise. */
+void reply_insert_field(struct reply *reply, const char *name, const char *value);
+
 /* A key's entity tag is its revision in decimal, in quotes. */
 void reply_format_etag(uint64_t revision, char into[REPLY_ETAG_BYTES]);
 

@@ -126,6 +126,8 @@ void request_answer(struct request *request, unsigned status, struct reply answe
                 answer.stream           ? answer.stream->text.length
                 : answer.is_body_static ? 0
                                         : answer.body_bytes);
+    if (request->limit)
+        reply_insert_field(&answer, OVERRUN_FIELD, overrun_name(request->limit));
     request->answer = answer;
     request->answer_status = status;
     if (!answer.stream)
@@ -136,6 +138,7 @@ void request_answer(struct request *request, unsigned status, struct reply answe
 void request_answer_problem(struct request *request, const struct problem *problem)
 {
     request->closes = request->closes || problem->close;
+    request_overrun(request, problem->limit);
     if (request->server->answer_problem)
         request->server->answer_problem(request, problem);
     else
@@ -152,9 +155,13 @@ bool request_drop(struct request *request)
     return true;
 }
 
-void request_overrun(const struct request *request, enum overrun limit)
+void request_overrun(struct request *request, enum overrun limit)
 {
     char address[INET6_ADDRSTRLEN];
+    bool is_open = request->state != REQUEST_IDLE && !request_has_answer(request);
+    if (!limit || (is_open && request->limit))
+        return;
+    request->limit = limit;
     overrun_log(limit, ++share_own()->figures.overruns[limit], request_address(request, address),
                 loop_now_ms(request->server->loop));
 }
@@ -165,8 +172,7 @@ void request_abort(struct request *request, enum overrun limit)
     struct connection *connection = request->connection;
     bool is_deaf = limit && connection->share.waiting_count &&
                    loop_now_ms(request->server->loop) >= connection->taken_ms + HTTPD_STALL_MS;
-    if (limit)
-        request_overrun(request, limit);
+    request_overrun(request, limit);
     if (connection->http2 && !is_deaf)
         request->server->http2->abort(request, !limit);
     else
@@ -180,6 +186,7 @@ static void reset(struct request *request)
     request->closes = request->waits_long = request->has_whole_body = false;
     request->started_us = clock_monotonic_us();
     request->token = 0;
+    request->limit = OVERRUN_NONE;
     request->claim =
         (struct budget_claim){&request->server->budget, &request->connection->share, request};
     request->route = NULL;
@@ -258,9 +265,10 @@ static int check_all_bodies(const struct request *request, size_t more, struct p
     bool piles_up = request->on_body && request->body.length > HTTPD_STREAM_BACKLOG_BYTES;
     if (request->server->bodies_bytes + more <= HTTPD_BODIES_BYTES_MAX / (piles_up ? 2 : 1))
         return 0;
-    return problem_set(
-        problem, HTTP_SERVICE_UNAVAILABLE,
-        "overloaded: the requests in progress have too many bytes; nothing was done");
+    problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
+                "overloaded: the requests in progress have too many bytes; nothing was done");
+    problem->limit = piles_up ? OVERRUN_STREAM_BACKLOG : OVERRUN_REQUEST_MEMORY;
+    return HTTP_SERVICE_UNAVAILABLE;
 }
 
 /* Nothing is reserved for a body that was only announced. Otherwise a few clients that send nothing
@@ -398,6 +406,8 @@ bool request_add_body(struct request *request, const uint8_t *bytes, size_t leng
         status = check_all_bodies(request, length, &problem);
     if (status && !request_has_answer(request))
         request_refuse(request, &problem);
+    else if (status)
+        request_overrun(request, problem.limit);
     if (status)
         return false;
     request->server->bodies_bytes += length;

@@ -100,6 +100,7 @@ struct request {
     struct budget_claim claim;
     struct reply answer;
     unsigned answer_status;
+    enum overrun limit; /* that the answer will name */
     /* Lines that end with CR LF. HTTP/2 sends them after the body, HTTP/1.1 does not. They must be
      * complete when the answer is there, or when its stream ends. */
     struct buffer trailers;
@@ -178,8 +179,10 @@ void request_answer_problem(struct request *request, const struct problem *probl
 /* Closes the connection instead of an answer. false: not possible with HTTP/2, which has other requests
  * on the connection. */
 bool request_drop(struct request *request);
-/* Counts and logs that the client has reached a limit. The request may be the idle one of a connection. */
-void request_overrun(const struct request *request, enum overrun limit);
+/* Counts and logs that the client has reached a limit. The request may be the idle one of a connection.
+ * Until a request has its answer, only the first limit counts, and the answer names it. OVERRUN_NONE
+ * does nothing. */
+void request_overrun(struct request *request, enum overrun limit);
 /* Ends a request whose response has begun, and frees its memory at once, perhaps together with its
  * connection. So only a timer may call it. OVERRUN_NONE: the client's deadline is over. */
 void request_abort(struct request *request, enum overrun limit);

@@ -69,8 +69,10 @@ static bool make_space(struct server *server, const uint8_t *network)
             (!found || each->idle_since_ms < found->idle_since_ms))
             found = each;
     }
-    if (found)
-        connection_end_if_idle(found);
+    if (!found)
+        return false;
+    request_overrun(&found->request, OVERRUN_IDLE_CONNECTIONS);
+    connection_end_if_idle(found);
     return server->connections_count < count;
 }
 
@@ -93,8 +95,11 @@ static int check_limits(struct server *server, const struct connection *connecti
         status = problem_set(problem, HTTP_TOO_MANY_REQUESTS,
                              "too many connections from your address or IPv6 network (limit %u)",
                              of_one);
-    if (status)
-        problem->retry_after_s = 1;
+    if (!status)
+        return 0;
+    problem->retry_after_s = 1;
+    problem->limit =
+        status == HTTP_TOO_MANY_REQUESTS ? OVERRUN_ADDRESS_CONNECTIONS : OVERRUN_CONNECTIONS;
     return status;
 }
 

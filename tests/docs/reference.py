@@ -6,6 +6,7 @@ usage: reference.py SOURCE_ROOT BUILD
 - The man page of each program has every option, and every command of the shell, that --help shows.
 - conuredb.yaml(5) and deploy/OPERATING.md have every configuration key and its default.
 - Every log event and metric in deploy/OPERATING.md exists in the sources, and every section that the doctor names exists.
+- deploy/OPERATING.md lists exactly the labels of conure_limit_reached_total.
 """
 
 import glob
@@ -80,10 +81,19 @@ def check_names(root):
             yield f"deploy/OPERATING.md: there is no section '{section}' for conure-launch doctor"
 
 
+def check_limits(root):
+    labels = set(re.findall(r'\[OVERRUN_\w+\] =\s*{"(\w+)"', read(root, "httpd/http/overrun.c")))
+    constants = set(re.findall(r"^    overrun_(\w+),", read(root, "httpd/http/overrun.h").lower(), re.M)) - {"none"}
+    section = read(root, "deploy/OPERATING.md").split("\n### Which limit was reached\n")[1].split("\n#")[0]
+    for place, names in ("overrun.h", constants), ("OPERATING.md", re.findall(r"^\| `(\w+)` \|", section, re.M)):
+        for name in labels.symmetric_difference(names):
+            yield f"the limit {name} is in only one of overrun.c and {place}"
+
+
 def main():
     root, build = sys.argv[1:]
     keys = keys_of(help_of(build, "conure-httpd"))
-    errors = [*check_keys(root, keys), *check_names(root)]
+    errors = [*check_keys(root, keys), *check_names(root), *check_limits(root)]
     for program in PAGES:
         errors += check_page(root, program, help_of(build, program), {} if program == "conure-repl" else keys)
     print("\n".join(errors) or f"{len(keys)} keys, {len(PAGES)} man pages")

@@ -162,6 +162,11 @@ endforeach
 test('large_store', find_program('operation/large_store.py'), suite: 'nightly', timeout: 1200, is_parallel: false,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 
+foreach name, group : {'limits_visibility': 'Visibility', 'limits_back_pressure': 'BackPressure'}
+  test(name, find_program('clients/limits.py'), args: group, suite: 'integration', timeout: 300, depends: binaries,
+    env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
 parallel_lists = find_program('clients/parallel_lists.py')
 test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), '--megabytes', '500'])

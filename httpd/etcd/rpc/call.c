@@ -59,6 +59,7 @@ static void answer_error(struct request *request, unsigned http_status,
                          const struct etcd_error *error)
 {
     struct buffer nothing = {0};
+    request_overrun(request, error->limit);
     if (call_encoding(request) == ENCODING_PROTOBUF)
         answer_grpc(request, &nothing, error);
     else
@@ -88,6 +89,7 @@ void etcd_answer_status(struct request *request, unsigned status, const struct l
         reconnect_await(request);
         return;
     }
+    request_overrun(request, error->limit);
     bool may_leave = error->code == ETCD_UNAVAILABLE && status != PROTO_STATUS_UNKNOWN &&
                      call_encoding(request) == ENCODING_JSON;
     if (!may_leave || !request_drop(request))

@@ -136,6 +136,11 @@ void duplex_end(struct duplex *duplex, const struct etcd_error *error)
         return;
     duplex->has_ended = true;
     duplex->error = error;
+    if (error && error->limit) {
+        request_overrun(duplex->out.request, error->limit);
+        buffer_printf(&duplex->out.request->trailers, OVERRUN_FIELD ": %s\r\n",
+                      overrun_name(error->limit));
+    }
     if (error && duplex->encoding == ENCODING_JSON && !is_broken(duplex))
         add_json_error(duplex, error);
     stream_wake(&duplex->out);

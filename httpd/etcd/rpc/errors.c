@@ -4,13 +4,16 @@
 #include "proto/message.h"
 
 #define PREFIX "etcdserver: "
+#define TOO_MANY PREFIX "too many requests"
+#define TIMED_OUT PREFIX "request timed out"
 
 const struct etcd_error
     etcd_no_key = {ETCD_INVALID_ARGUMENT, PREFIX "key is not provided"},
     etcd_duplicate_key = {ETCD_INVALID_ARGUMENT, PREFIX "duplicate key given in txn request"},
-    etcd_too_many_operations = {ETCD_INVALID_ARGUMENT, PREFIX "too many operations in txn request"},
-    etcd_too_large = {ETCD_INVALID_ARGUMENT, PREFIX "request is too large"},
-    etcd_too_many_requests = {ETCD_RESOURCE_EXHAUSTED, PREFIX "too many requests"},
+    etcd_too_many_operations = {ETCD_INVALID_ARGUMENT, PREFIX "too many operations in txn request",
+                                OVERRUN_REQUEST_SIZE},
+    etcd_too_large = {ETCD_INVALID_ARGUMENT, PREFIX "request is too large", OVERRUN_REQUEST_SIZE},
+    etcd_lease_full = {ETCD_RESOURCE_EXHAUSTED, TOO_MANY, OVERRUN_LEASE_KEYS},
     etcd_no_lease = {ETCD_NOT_FOUND, PREFIX "requested lease not found"},
     etcd_lease_exists = {ETCD_FAILED_PRECONDITION, PREFIX "lease already exists"},
     etcd_lease_ttl_too_large = {ETCD_OUT_OF_RANGE, PREFIX "too large lease TTL"},
@@ -44,9 +47,14 @@ const struct etcd_error
     etcd_not_one_message = {ETCD_UNIMPLEMENTED, "the request must have one message"},
     etcd_unsupported = {ETCD_UNIMPLEMENTED, "ConureDB does not support this request"};
 
-static const struct etcd_error timed_out = {ETCD_UNAVAILABLE, PREFIX "request timed out"},
+static const struct etcd_error timed_out = {ETCD_UNAVAILABLE, TIMED_OUT},
+                               read_timed_out = {ETCD_UNAVAILABLE, TIMED_OUT, OVERRUN_READ_TIME},
+                               busy = {ETCD_RESOURCE_EXHAUSTED, TOO_MANY, OVERRUN_BACKLOG},
+                               too_many_leases = {ETCD_RESOURCE_EXHAUSTED, TOO_MANY,
+                                                  OVERRUN_LEASES},
                                no_space = {ETCD_RESOURCE_EXHAUSTED,
-                                           PREFIX "mvcc: database space exceeded"},
+                                           PREFIX "mvcc: database space exceeded",
+                                           OVERRUN_DISK_SPACE},
                                damaged = {ETCD_DATA_LOSS, PREFIX "corrupt cluster"},
                                unexpected = {ETCD_INTERNAL, PREFIX "unexpected error"};
 
@@ -54,16 +62,16 @@ static const struct etcd_error timed_out = {ETCD_UNAVAILABLE, PREFIX "request ti
 static const struct etcd_error *const of_status[PROTO_STATUS_MAX + 1] = {
     [PROTO_STATUS_NOT_FOUND] = &etcd_key_not_found,
     [PROTO_STATUS_TOO_LARGE] = &etcd_too_large,
-    [PROTO_STATUS_BUSY] = &etcd_too_many_requests,
+    [PROTO_STATUS_BUSY] = &busy,
     [PROTO_STATUS_NOT_LEADER] = &etcd_no_leader,
     [PROTO_STATUS_UNAVAILABLE] = &etcd_no_leader,
     [PROTO_STATUS_UNKNOWN] = &timed_out,
-    [PROTO_STATUS_TIMEOUT] = &timed_out,
+    [PROTO_STATUS_TIMEOUT] = &read_timed_out,
     [PROTO_STATUS_DAMAGED] = &damaged,
     [PROTO_STATUS_GAP] = &etcd_compacted,
     [PROTO_STATUS_NO_SPACE] = &no_space,
     [PROTO_STATUS_NO_LEASE] = &etcd_no_lease,
-    [PROTO_STATUS_LEASES_FULL] = &etcd_too_many_requests,
+    [PROTO_STATUS_LEASES_FULL] = &too_many_leases,
     [PROTO_STATUS_FORBIDDEN] = &etcd_no_permission,
     [PROTO_STATUS_NO_TOKEN] = &etcd_no_token,
 };

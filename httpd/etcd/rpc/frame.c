@@ -7,7 +7,8 @@
 
 static const struct etcd_error
     too_large = {ETCD_RESOURCE_EXHAUSTED,
-                 "the message is larger than the limit of 65536 bytes for streams"},
+                 "the message is larger than the limit of 65536 bytes for streams",
+                 OVERRUN_REQUEST_SIZE},
     invalid_flag = {ETCD_INTERNAL, "the compressed flag must be 0, or 1 with a grpc-encoding"},
     truncated = {ETCD_INTERNAL, "unexpected EOF"},
     no_object = {ETCD_INVALID_ARGUMENT, "the message is not valid"};

@@ -296,6 +296,7 @@ START_TEST(test_access_too_many_wrong_tokens)
     for (unsigned i = 0; i < HTTPD_WRONG_TOKENS_MAX; i++)
         ck_assert_int_eq(ask("missing", "GET /status", NULL), 401);
     ck_assert_int_eq(ask("missing", "GET /status", NULL), 429);
+    ck_assert_uint_eq(share_own()->figures.overruns[OVERRUN_WRONG_TOKENS], 1);
     ck_assert_int_eq(ask("all", "GET /openapi.json", NULL), 200);
     fixture_close(&fixture);
 }

@@ -3,6 +3,7 @@
 
 #include "httpd/backend/front.h"
 #include "httpd/etcd/rpc/errors.h"
+#include "httpd/http/share.h"
 #include "proto/scan.h"
 #include "proto/txn.h"
 
@@ -387,10 +388,81 @@ START_TEST(test_health_watch_sends_each_change)
 }
 END_TEST
 
-UNIT_MAIN("etcd_grpc", test_grpc_executes_only_valid_calls, test_grpc_message_is_percent_encoded,
-          test_grpc_messages_of_streams_have_a_limit, test_json_messages_of_streams_have_a_limit,
-          test_grpc_deadline_has_units, test_grpc_deadline_is_counted_from_the_head,
-          test_waits_end_at_the_deadline, test_waits_end_at_a_restart,
-          test_single_renewal_is_completed_at_a_restart, test_waits_end_without_access,
-          test_streams_end_without_a_leader, test_health_check_needs_no_token_and_no_leader,
-          test_health_watch_sends_each_change)
+/* ---- limits ---- */
+
+START_TEST(test_grpc_oversized_message_is_refused_at_its_prefix)
+{
+    begin();
+    for (unsigned i = 0; i < COUNT(both); i++) {
+        uint64_t before = share_own()->figures.overruns[OVERRUN_REQUEST_SIZE];
+        send_call(both[i], "", BYTES("\0\2\0"), false);
+        HTTP2_WAIT_FOR(&client, fixture.httpd.server.bodies_bytes >= 3);
+        http2_call_send(&call, "\0\0", 2, false);
+        const struct buffer *lines = i ? &call.trailers : &call.head;
+        HTTP2_WAIT_FOR(&client, has_text(lines, "grpc-status: 8\n"));
+        ck_assert(http2_has_line(lines, "x-conure-limit: request_size"));
+        ck_assert_uint_eq(share_own()->figures.overruns[OVERRUN_REQUEST_SIZE], before + 1);
+        if (!call.has_ended)
+            http2_call_cancel(&call);
+        HTTP2_WAIT_FOR(&client, call.has_ended);
+    }
+    end();
+}
+END_TEST
+
+START_TEST(test_grpc_names_the_limits_of_the_backend)
+{
+    static const struct {
+        uint16_t status;
+        enum overrun limit;
+        const char *text;
+    } rows[] = {
+        {PROTO_STATUS_BUSY, OVERRUN_BACKLOG, "etcdserver: too many requests\n"},
+        {PROTO_STATUS_LEASES_FULL, OVERRUN_LEASES, "etcdserver: too many requests\n"},
+        {PROTO_STATUS_NO_SPACE, OVERRUN_DISK_SPACE, "etcdserver: mvcc: database space exceeded\n"},
+        {PROTO_STATUS_TIMEOUT, OVERRUN_READ_TIME, "etcdserver: request timed out\n"},
+        {PROTO_STATUS_OK, OVERRUN_WRITE_TIME, "etcdserver: request timed out\n"},
+    };
+    begin();
+    for (unsigned i = 0; i < COUNT(rows); i++) {
+        bool is_of_storaged = rows[i].status == PROTO_STATUS_LEASES_FULL;
+        fixture.status = is_of_storaged ? PROTO_STATUS_OK : rows[i].status;
+        fixture.txn_result = NULL;
+        fixture.result = &(struct command_result){.status = rows[i].status};
+        fixture.silent = !rows[i].status;
+        send_call("/etcdserverpb.Lease/LeaseGrant", "", LEASE, true);
+        expect_trailer(rows[i].text);
+        expect_trailer(overrun_name(rows[i].limit));
+        ck_assert_uint_eq(share_own()->figures.overruns[rows[i].limit], 1);
+    }
+    end();
+}
+END_TEST
+
+/* A long head is freed after its request. AddressSanitizer reports it if the refusal of the next one
+ * reads its path. */
+START_TEST(test_refused_head_does_not_use_the_previous_path)
+{
+    struct buffer requests = {0};
+    begin();
+    buffer_printf(&requests, "GET /version HTTP/1.1\r\nHost: localhost\r\nX: %06000d\r\n\r\n", 0);
+    buffer_printf(&requests, "GET /version HTTP/1.1\r\n\r\n");
+    struct fixture_answer answer =
+        fixture_ask(&fixture, (const char *)requests.bytes, requests.length);
+    const char *refusal = strstr(answer.text, "HTTP/1.1 400");
+    ck_assert_msg(refusal && strstr(refusal, "\"code\":3"), "%s", answer.text);
+    fixture_answer_free(&answer);
+    buffer_free(&requests);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("etcd_grpc", test_grpc_oversized_message_is_refused_at_its_prefix,
+          test_grpc_names_the_limits_of_the_backend,
+          test_refused_head_does_not_use_the_previous_path, test_grpc_executes_only_valid_calls,
+          test_grpc_message_is_percent_encoded, test_grpc_messages_of_streams_have_a_limit,
+          test_json_messages_of_streams_have_a_limit, test_grpc_deadline_has_units,
+          test_grpc_deadline_is_counted_from_the_head, test_waits_end_at_the_deadline,
+          test_waits_end_at_a_restart, test_single_renewal_is_completed_at_a_restart,
+          test_waits_end_without_access, test_streams_end_without_a_leader,
+          test_health_check_needs_no_token_and_no_leader, test_health_watch_sends_each_change)

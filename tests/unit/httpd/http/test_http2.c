@@ -300,6 +300,7 @@ START_TEST(test_http2_pings_of_both_sides)
     http2->received_ms -= 2 * HTTPD_PING_MS;
     check_times();
     HTTP2_WAIT_FOR(&client, client.is_closed);
+    ck_assert_uint_eq(share_own()->figures.overruns[OVERRUN_PING_TIME], 1);
     http2_call_free(&call);
     end();
 }
@@ -363,6 +364,7 @@ START_TEST(test_http2_idle_connection_gives_its_place_to_another_one)
     ck_assert_uint_eq(client.goaway, NGHTTP2_NO_ERROR);
     fixture_answer_free(&answer);
     http2_call_free(&call);
+    ck_assert_uint_eq(share_own()->figures.overruns[OVERRUN_IDLE_CONNECTIONS], 1);
     close(others[0]);
     close(others[1]);
     end();
@@ -502,6 +504,7 @@ START_TEST(test_http2_body_that_does_not_arrive_is_408)
     check_times();
     HTTP2_WAIT_FOR(&client, call.answer.length > 0);
     ck_assert(http2_has_line(&call.head, ":status: 408"));
+    ck_assert(http2_has_line(&call.head, "x-conure-limit: request_time"));
     http2_call_free(&call);
     end();
 }
@@ -522,6 +525,7 @@ static const struct {
     const char *again;
     size_t again_bytes;
     bool has_new_ids; /* the last four bytes of each head are the id of a new stream */
+    bool is_invalid;  /* so no limit is reached */
 } floods[] = {
     {"pings", TEXT(""),
      TEXT("\0\0\x08\x06\0\0\0\0\0"
@@ -539,7 +543,8 @@ static const struct {
      TEXT("\0\0\x06\x01\x05\0\0\0\0" GET_ROOT "\0\0\x04\x03\0\0\0\0\0"
           "\0\0\0\x08"),
      true},
-    {"bytes that are no frames", TEXT(""), TEXT("GET / HTTP/1.1\r\nHost: a\r\n\r\n")},
+    {"bytes that are no frames", TEXT(""), TEXT("GET / HTTP/1.1\r\nHost: a\r\n\r\n"),
+     .is_invalid = true},
 };
 
 static void put_id(uint8_t *into, uint32_t id)
@@ -595,8 +600,13 @@ START_TEST(test_http2_floods_end_the_connection)
 {
     struct http2_call call;
     struct server *server = begin(0);
-    for (unsigned i = 0; i < sizeof(floods) / sizeof(*floods); i++)
+    for (unsigned i = 0; i < sizeof(floods) / sizeof(*floods); i++) {
+        uint64_t before = share_own()->figures.overruns[OVERRUN_FRAMES];
         flood(i, true);
+        ck_assert_msg(share_own()->figures.overruns[OVERRUN_FRAMES] - before ==
+                          !floods[i].is_invalid,
+                      "%s", floods[i].name);
+    }
     http2_call_begin(&call, &client, "GET", "/livez", NULL, NULL); /* others are still served */
     HTTP2_WAIT_FOR(&client, call.has_ended);
     ck_assert_uint_eq(server->streams_count, 0);
