@@ -5,7 +5,8 @@
  * more.
  *
  * EVENTS is the same call with any range of keys, and EVENTS_OK also contains the lineage of the
- * records before and after each change. */
+ * records before and after each change. FOLLOW is EVENTS for watches that are up to date: COMPACT hides
+ * nothing from it. */
 #pragma once
 
 #include "proto/format.h"
@@ -38,6 +39,7 @@ struct watch {
 };
 MESSAGE_FORMAT(watch, watch)
 MESSAGE_FORMAT(events, watch)
+#define WATCH_FOLLOW_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added FOLLOW */
 /* Whether the key passes the filter. */
 bool watch_accepts(const struct watch *watch, const uint8_t *key, size_t key_bytes);
 

@@ -256,6 +256,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_RECORDS_SEEK] = pass_to_scans_on_open,
     [PROTO_RECORDS_NEXT] = pass_to_scans_on_next,
     [PROTO_WATCH] = pass_to_watches_on_request,
+    [PROTO_FOLLOW] = pass_to_watches_on_request,
     [PROTO_EVENTS] = pass_to_watches_on_request,
     [PROTO_EXPIRED] = pass_to_expiry_on_expired,
     [PROTO_LEASE_USE] = pass_to_expiry_on_use,

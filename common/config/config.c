@@ -31,6 +31,8 @@ const struct config_key config_keys[] = {
      "address to listen on for clients that use the API of etcd (default: none)"},
     {"etcd_processes", SCOPE_NODE, KIND_COUNT, AT(etcd_processes), NULL, 1, LIMIT_FRONTS_MAX,
      "the same as http_processes for etcd_addr"},
+    {"etcd_progress_interval", SCOPE_FRONTS, KIND_DURATION, AT(etcd_progress_interval_ms), "1m",
+     100, 3600000, "how often an idle etcd watch with progress_notify learns its revision"},
     {"tls_cert", SCOPE_NODE, KIND_FILE, AT(tls_cert), NULL, 0, 0,
      "certificate of this node and of the authorities between it and the root, in PEM format; "
      "clients then use https"},

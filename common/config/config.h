@@ -41,6 +41,7 @@ struct config {
     bool audits_writes; /* the audit log also contains the keys of writes */
     bool bootstrap;
     uint64_t http_processes, etcd_processes; /* 0: according to the number of cores */
+    uint64_t etcd_progress_interval_ms;
     uint64_t barrier_timeout_ms;
     uint64_t election_timeout_ms;
     uint64_t heartbeat_interval_ms;

@@ -180,23 +180,25 @@ static void watch_future(struct scans *scans)
         if (read_of(request)->at < lowest)
             lowest = read_of(request)->at;
     }
-    if (scans->watcher.changes)
-        watcher_end(&scans->watcher);
+    watcher_end(&scans->watcher);
     scans->watcher = (struct watcher){.watch = {.from = lowest, .filter = WATCH_NOTHING},
                                       .until = lowest,
                                       .on_news = on_applied,
                                       .context = scans};
     if (lowest != UINT64_MAX)
-        watcher_begin(scans->httpd->changes, &scans->watcher, NULL);
+        watcher_begin(scans->httpd->feed, &scans->watcher);
 }
 
 static void on_applied(void *context)
 {
     struct scans *scans = context;
     struct request *request, *next;
+    (void)watcher_peek(&scans->watcher, &(struct feed_event){0});
+    if (!watcher_has_all(&scans->watcher))
+        return;
     for (request = TAILQ_FIRST(&scans->future); request; request = next) {
         next = TAILQ_NEXT(request, link);
-        if (read_of(request)->at < scans->watcher.watch.from)
+        if (read_of(request)->at <= watcher_progress(&scans->watcher))
             add(request);
     }
     watch_future(scans);
@@ -376,7 +378,6 @@ struct scans *scans_new(struct httpd *httpd)
 
 void scans_free(struct scans *scans)
 {
-    if (scans->watcher.changes)
-        watcher_end(&scans->watcher);
+    watcher_end(&scans->watcher);
     free(scans);
 }

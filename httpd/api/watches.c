@@ -35,6 +35,7 @@ struct watch_stream {
     bool needs_beat;
     enum watch_step step;
     struct watch_change change; /* that is being rendered */
+    struct chunk *chunk;        /* that contains it, if it needs several steps */
     struct json_bytes value;    /* the rest of its value */
 };
 
@@ -146,6 +147,9 @@ static void end_change(struct watch_stream *stream)
 {
     if (!stream->change.ordinal)
         stream->last_id = stream->change.index;
+    chunk_release(stream->chunk);
+    stream->chunk = NULL;
+    budget_release(&stream->out.request->claim);
     stream->step = WATCH_STEP_EVENT;
 }
 
@@ -251,8 +255,8 @@ static void add_beat(struct watch_stream *stream)
 {
     const struct watcher *watcher = &stream->watcher;
     buffer_printf(&stream->out.text, ":\n\n");
-    uint64_t reached = watcher_position(watcher) - 1;
-    if (watcher_is_live(watcher) && reached > stream->last_id) {
+    uint64_t reached = watcher_progress(watcher);
+    if (!watcher->watch.skip && reached > stream->last_id) {
         stream->last_id = reached;
         buffer_printf(&stream->out.text, "id: %llu\n\n", (unsigned long long)stream->last_id);
     }
@@ -264,7 +268,7 @@ static void add_beat(struct watch_stream *stream)
 /* There are no changes now. */
 static enum stream_outcome render_rest(struct watch_stream *stream)
 {
-    if (stream->watcher.state == WATCHER_GONE)
+    if (stream->watcher.gone_oldest)
         add_gone(stream);
     else if (watcher_has_all(&stream->watcher))
         add_end(stream);
@@ -275,21 +279,40 @@ static enum stream_outcome render_rest(struct watch_stream *stream)
     return STREAM_TEXT;
 }
 
+static void on_memory(struct request *request)
+{
+    stream_wake(request->answer.stream);
+}
+
+/* A large event keeps its chunk until it was rendered. false: it waits for this memory. */
+static bool begin_event(struct watch_stream *stream, const struct feed_event *event)
+{
+    stream->change = event->change;
+    if (event->change.value_bytes + event->change.replaced_value_bytes > HTTPD_STREAM_STEP_BYTES) {
+        if (!budget_reserve(&stream->out.request->claim, event->chunk->bytes, on_memory))
+            return false;
+        stream->chunk = event->chunk;
+        stream->chunk->users++;
+    }
+    watcher_take(&stream->watcher, event);
+    if (is_wanted(stream))
+        add_event_begin(stream);
+    else
+        end_change(stream);
+    while (!stream->chunk && stream->step != WATCH_STEP_EVENT)
+        add_value(stream);
+    return true;
+}
+
 static enum stream_outcome render_changes(struct watch_stream *stream)
 {
     struct buffer *text = &stream->out.text;
-    while (text->length < HTTPD_STREAM_STEP_BYTES) {
-        if (stream->step != WATCH_STEP_EVENT) {
+    struct feed_event event;
+    while (text->length < HTTPD_STREAM_STEP_BYTES)
+        if (stream->step != WATCH_STEP_EVENT)
             add_value(stream);
-        } else if (watcher_next(&stream->watcher, &stream->change)) {
-            if (is_wanted(stream))
-                add_event_begin(stream);
-            else
-                end_change(stream);
-        } else {
+        else if (!watcher_peek(&stream->watcher, &event) || !begin_event(stream, &event))
             return text->length ? STREAM_TEXT : render_rest(stream);
-        }
-    }
     return STREAM_TEXT;
 }
 
@@ -330,6 +353,7 @@ static void stream_free(struct stream *out)
     struct watch_stream *stream = (struct watch_stream *)out;
     struct httpd *httpd = stream->httpd;
     watcher_end(&stream->watcher);
+    chunk_release(stream->chunk);
     loop_timer_cancel(httpd->loop, &stream->beat_timer);
     TAILQ_REMOVE(&httpd->watches, stream, link);
     share_own()->figures.now.watches--;
@@ -375,7 +399,7 @@ static void begin_answer(struct request *request, uint64_t applied, const struct
     TAILQ_INSERT_TAIL(&httpd->watches, stream, link);
     share_own()->figures.now.watches++;
     set_beat_timer(stream);
-    watcher_begin(httpd->changes, watcher, reply);
+    watcher_begin_with(httpd->feed, watcher, reply, changes_epoch(httpd));
     request->waits_long = true;
     request_answer(request, HTTP_OK, reply_events(&stream->out, applied));
 }

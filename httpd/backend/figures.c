@@ -24,7 +24,7 @@ void figures_publish(const struct httpd *httpd)
     static uint64_t published_ms;
     struct share_figures *own = &share_own()->figures;
     own->now.body_bytes = httpd->server.bodies_bytes;
-    own->now.watch_unsent_bytes = changes_bytes(httpd->changes);
+    own->now.watch_unsent_bytes = feed_bytes(httpd->feed);
     if (loop_now_ms(httpd->loop) < published_ms + PROCESS_PERIOD_MS)
         return;
     published_ms = loop_now_ms(httpd->loop);

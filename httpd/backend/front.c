@@ -50,8 +50,9 @@ static void at_turn_end(void *context)
     availability_tell_forwarding(httpd);
     writes_at_turn_end(httpd->writes);
     reads_at_turn_end(httpd->reads);
-    changes_at_turn_end(httpd->changes);
+    changes_tell(httpd->changes);
     run_streams(httpd, HTTPD_STREAMS_US);
+    changes_ask(httpd->changes);
     parts_at_turn_end(httpd);
     views_at_turn_end(httpd);
     if (httpd->at_turn_end)

@@ -64,6 +64,7 @@ struct httpd {
     struct edge edges[EDGES_COUNT];
     struct questions *questions;
     struct changes *changes;
+    struct feed *feed;
     TAILQ_HEAD(, parts) parts; /* answers in parts (parts.h) */
     bool parts_wait;           /* some need their next part */
     struct views *views;

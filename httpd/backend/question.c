@@ -49,6 +49,7 @@ static const struct question_row rows[] = {
     {STORAGED(RECORDS_SEEK, RECORDS_CHUNK),             2,                          GIVEN,                    READS},
     {STORAGED(WATCH, WATCH_OK),                         HTTPD_WATCH_CALLS_MAX,      HTTPD_WATCH_CALL_MS_MAX,  READS},
     {STORAGED(EVENTS, EVENTS_OK),                       HTTPD_WATCH_CALLS_MAX,      HTTPD_WATCH_CALL_MS_MAX,  READS},
+    {STORAGED(FOLLOW, EVENTS_OK),                       2,                          GIVEN,                    READS},
     {STORAGED(LOCK_WAIT, LOCK_WAIT_OK),                 HTTPD_LOCK_WAIT_CALLS_MAX,  HTTPD_AVAILABILITY_MS,    READS},
     {STORAGED(TOKENS, TOKENS_OK),                       1,                          HTTPD_AVAILABILITY_MS,    READS},
     {STORAGED(BACKUP, BACKUP_PART),                     1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},

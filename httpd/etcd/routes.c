@@ -13,7 +13,7 @@
 #include "httpd/etcd/maintenance.h"
 #include "httpd/etcd/members.h"
 #include "httpd/etcd/version.h"
-#include "httpd/etcd/watch.h"
+#include "httpd/etcd/watch/watch.h"
 #include "httpd/http/limits.h"
 #include "httpd/http/metrics.h"
 

@@ -267,13 +267,16 @@
 /* Those of etcd's clients. Many share a connection, so each needs less memory. */
 #define ETCD_WATCHES_MAX 131072u
 #define HTTPD_WATCH_CALLS_MAX 4u
+/* The changes in one reply: for a watch that is behind, and for all others together. */
 #define HTTPD_WATCH_CHUNK_BYTES_SOFT (64u << 10)
-/* Changes that clients have not read yet. At the limit, no further changes are requested, and a
- * watch may miss changes that leave the history in the meantime. It then gets an event that says
- * so. */
-#define HTTPD_WATCH_BYTES_MAX (64u << 20)
-/* Changes that watches get in one turn of the event loop: 32 small ones, or fewer larger ones. */
-#define HTTPD_WATCH_NEWS_BYTES (128u << 10)
+#define HTTPD_WATCH_TAIL_BYTES_SOFT (256u << 10)
+/* The cache for each of the two kinds (feed/feed.h). Older changes are read from storaged again. */
+#define HTTPD_WATCH_CACHE_BYTES_MAX (4u << 20)
+#define HTTPD_WATCH_CACHE_CHUNKS_MAX 256u
+/* Watches that are told of their changes in one turn of the event loop, and for how long further
+ * changes wait for that. */
+#define HTTPD_WATCH_NEWS_MAX 32u
+#define HTTPD_WATCH_PAUSE_MS_MAX 100u
 /* After so long without a change, a watch gets a comment. */
 #define HTTPD_WATCH_BEAT_MS 10000u
 /* When there are too many watches, all get a comment, which reveals disconnected clients. At most

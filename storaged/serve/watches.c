@@ -57,7 +57,7 @@ static bool has_more(const struct history *history, const struct watch *watch, u
 }
 
 /* Adds the changes from entry watch->from on, which is in the history. `view` has the replaced
- * records; NULL: they were not requested. Returns 0 or the error of past_load. */
+ * records; NULL: they were not requested. Returns 0 or why one of them cannot be read. */
 static int add_changes(struct watches *watches, const struct watch_reply *reply,
                        const struct watch *watch, const struct view *view, struct watch_head *head)
 {
@@ -65,6 +65,7 @@ static int add_changes(struct watches *watches, const struct watch_reply *reply,
     uint64_t position = history_find(history, watch->from, watch->skip);
     const struct history_change *next;
     size_t empty_bytes = watches->reply.length;
+    uint64_t logged_from = view ? change_log_oldest(view) : 0;
     int code = 0;
     for (unsigned i = 0; !code && (next = history_at(history, position)); i++, position++) {
         const struct change *change = &next->change;
@@ -79,7 +80,9 @@ static int add_changes(struct watches *watches, const struct watch_reply *reply,
         if (!passes(watch, change))
             continue;
         if (view && change->old_revision)
-            code = past_load(view, change->revision, change->ordinal, &old);
+            code = change->revision < logged_from
+                       ? -ERANGE
+                       : past_load(view, change->revision, change->ordinal, &old);
         watch_reply_add(reply, &watches->reply, change, next->value, &old,
                         !has_more(history, watch, position));
     }
@@ -96,31 +99,30 @@ static bool add_from_memory(struct watches *watches, const struct watch_reply *r
     if (!watch->with_replaced)
         return !add_changes(watches, reply, watch, NULL, head);
     struct view *view = store_borrow_view(watches->store);
-    bool is_possible =
-        watch->from >= change_log_oldest(view) && !add_changes(watches, reply, watch, view, head);
+    bool is_possible = !add_changes(watches, reply, watch, view, head);
     view_close(view);
     return is_possible;
 }
 
 static struct watch_reply reply_to(const struct bus_request *request)
 {
-    return request->type == PROTO_EVENTS
+    return request->type != PROTO_WATCH
                ? (struct watch_reply){request->route, PROTO_EVENTS_OK, &events_ok_format}
                : (struct watch_reply){request->route, PROTO_WATCH_OK, &watch_ok_format};
 }
 
 static int decode(struct bus_request *request, struct watch *ret_watch)
 {
-    return request->type == PROTO_EVENTS ? events_decode(&request->body, ret_watch)
-                                         : watch_decode(&request->body, ret_watch);
+    return request->type != PROTO_WATCH ? events_decode(&request->body, ret_watch)
+                                        : watch_decode(&request->body, ret_watch);
 }
 
 /* COMPACT hides earlier changes from EVENTS. Returns whether some of those that are asked for are
  * hidden. */
-static bool hide_compacted(const struct watches *watches, const struct watch_reply *reply,
+static bool hide_compacted(const struct watches *watches, const struct bus_request *request,
                            const struct watch *watch, struct watch_head *head)
 {
-    uint64_t oldest = reply->type == PROTO_EVENTS_OK ? lineage_oldest(watches->store) : 0;
+    uint64_t oldest = request->type == PROTO_EVENTS ? lineage_oldest(watches->store) : 0;
     if (watch->from >= oldest)
         return false;
     head->status = PROTO_STATUS_GAP;
@@ -143,7 +145,7 @@ static void watches_answer(void *context, struct bus_request *request, bool in_t
                               .applied = applied,
                               .next = watch.from > applied + 1 ? watch.from : applied + 1};
     format_begin(&watches->reply, reply.format, NULL);
-    if (has_changes && !hide_compacted(watches, &reply, &watch, &head) &&
+    if (has_changes && !hide_compacted(watches, request, &watch, &head) &&
         !add_from_memory(watches, &reply, &watch, &head)) {
         old_changes_answer(watches->old, &reply, &watch);
     } else {

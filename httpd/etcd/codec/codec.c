@@ -3,7 +3,6 @@
 #include "httpd/etcd/codec/json.h"
 #include "httpd/etcd/codec/protobuf.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <string.h>
 
@@ -61,42 +60,4 @@ void message_encode(const struct schema *schema, enum encoding encoding, const v
     put_brace("{", encoding, into);
     put_members(schema->fields, NULL, encoding, message, into);
     put_brace("}", encoding, into);
-}
-
-static const struct field *find_list(const struct schema *schema)
-{
-    const struct field *field = schema->fields;
-    while (field->number && !(field->is_list && field->kind == FIELD_MESSAGE))
-        field++;
-    assert(field->number);
-    return field;
-}
-
-void message_begin(struct message_writer *writer, const struct schema *schema,
-                   enum encoding encoding, const void *message, struct buffer *into)
-{
-    *writer =
-        (struct message_writer){.list = find_list(schema), .encoding = encoding, .into = into};
-    put_brace("{", encoding, into);
-    put_members(schema->fields, writer->list, encoding, message, into);
-}
-
-void message_add(struct message_writer *writer, const void *record)
-{
-    if (writer->encoding == ENCODING_PROTOBUF) {
-        protobuf_put_record(writer->list, record, writer->into);
-        return;
-    }
-    if (!writer->has_records)
-        json_begin_list(writer->list, writer->into);
-    json_put_record(writer->list, record, writer->into);
-    writer->has_records = true;
-}
-
-void message_end(struct message_writer *writer, const void *message)
-{
-    if (writer->has_records)
-        json_end_list(writer->into);
-    put_members(writer->list + 1, NULL, writer->encoding, message, writer->into);
-    put_brace("}", writer->encoding, writer->into);
 }

@@ -32,18 +32,3 @@ int message_decode(const struct schema *schema, enum encoding encoding, uint8_t 
 /* Appends the message to the buffer. */
 void message_encode(const struct schema *schema, enum encoding encoding, const void *message,
                     struct buffer *into);
-
-/* The same for an answer with a long list, such as `kvs` or `events`, without an array of its records:
- * message_begin, one message_add for each record, message_end. The list is the only one of messages in
- * the schema, and it is empty in `message`. message_begin writes the members before the list, and
- * message_end those after it. Nothing else may change the buffer in the meantime. */
-struct message_writer {
-    const struct field *list;
-    enum encoding encoding;
-    struct buffer *into;
-    bool has_records; /* in JSON: the list has begun */
-};
-void message_begin(struct message_writer *writer, const struct schema *schema,
-                   enum encoding encoding, const void *message, struct buffer *into);
-void message_add(struct message_writer *writer, const void *record);
-void message_end(struct message_writer *writer, const void *message);

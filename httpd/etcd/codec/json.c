@@ -258,29 +258,15 @@ void json_put_name(const struct field *field, struct buffer *into)
     put_text(into, "\":");
 }
 
-void json_begin_list(const struct field *list, struct buffer *into)
-{
-    json_put_name(list, into);
-    put_text(into, "[");
-}
-
-void json_put_record(const struct field *list, const void *record, struct buffer *into)
-{
-    put_comma(into);
-    put_value(into, list, record);
-}
-
-void json_end_list(struct buffer *into)
-{
-    put_text(into, "]");
-}
-
 static void put_list(struct buffer *into, const struct field *field, struct field_values values)
 {
-    json_begin_list(field, into);
-    for (; values.count > 0; values.count--, values.at += field->size)
-        json_put_record(field, values.at, into);
-    json_end_list(into);
+    json_put_name(field, into);
+    put_text(into, "[");
+    for (; values.count > 0; values.count--, values.at += field->size) {
+        put_comma(into);
+        put_value(into, field, values.at);
+    }
+    put_text(into, "]");
 }
 
 void json_put_members(const struct field *field, const struct field *end, const void *message,

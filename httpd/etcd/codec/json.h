@@ -17,9 +17,5 @@ int json_decode(const struct schema *schema, struct json_reader *reader, struct 
 void json_put_members(const struct field *field, const struct field *end, const void *message,
                       struct buffer *into);
 
-/* A list of messages, one by one. */
-void json_begin_list(const struct field *list, struct buffer *into);
-void json_put_record(const struct field *list, const void *record, struct buffer *into);
-void json_end_list(struct buffer *into);
 /* Begins a member. */
 void json_put_name(const struct field *field, struct buffer *into);

@@ -136,7 +136,8 @@ SCHEMA(watch_create_request, FIELD(watch_create_request, 1, key),
        FIELD(watch_create_request, 2, range_end), FIELD(watch_create_request, 3, start_revision),
        FIELD(watch_create_request, 4, progress_notify),
        LIST_OF_ENUMS(watch_create_request, 5, filters, FILTERS),
-       FIELD(watch_create_request, 6, prev_kv), FIELD(watch_create_request, 7, watch_id));
+       FIELD(watch_create_request, 6, prev_kv), FIELD(watch_create_request, 7, watch_id),
+       FIELD(watch_create_request, 8, fragment));
 
 SCHEMA(watch_cancel_request, FIELD(watch_cancel_request, 1, watch_id));
 
@@ -147,7 +148,7 @@ SCHEMA(watch_request, ONE_OF_MESSAGES(watch_request, 1, create_request, watch_cr
 SCHEMA(watch_response, HEADER(watch_response), FIELD(watch_response, 2, watch_id),
        FIELD(watch_response, 3, created), FIELD(watch_response, 4, canceled),
        FIELD(watch_response, 5, compact_revision), TEXT(watch_response, 6, cancel_reason),
-       LIST(watch_response, 11, events, event));
+       FIELD(watch_response, 7, fragment), LIST(watch_response, 11, events, event));
 
 /* ---- Lease ---- */
 

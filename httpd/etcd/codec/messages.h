@@ -191,6 +191,7 @@ struct etcd_watch_create_request {
     size_t filters_count;
     bool prev_kv;
     int64_t watch_id;
+    bool fragment;
 };
 extern const struct schema etcd_watch_create_request_schema;
 
@@ -213,6 +214,7 @@ struct etcd_watch_response {
     bool created, canceled;
     int64_t compact_revision;
     struct bytes cancel_reason;
+    bool fragment;
     const struct etcd_event *events;
     size_t events_count;
 };

@@ -56,24 +56,19 @@ const struct etcd_error *queue_open(struct queue *queue, struct request *request
 
 /* ---- waiting ---- */
 
-static void stop_watching(struct queue *queue)
-{
-    if (queue->is_watching)
-        watcher_end(&queue->watcher);
-    queue->is_watching = false;
-}
-
 static void on_news(void *context)
 {
     struct queue *queue = context;
-    struct watch_change change;
+    struct feed_event event;
     bool wants_all = queue->watcher.watch.filter != WATCH_KEY;
-    bool has_come = queue->watcher.state == WATCHER_GONE;
-    while (!has_come && watcher_next(&queue->watcher, &change))
-        has_come = wants_all || change.kind != WATCH_PUT;
+    bool has_come = queue->watcher.gone_oldest;
+    while (!has_come && watcher_peek(&queue->watcher, &event)) {
+        has_come = wants_all || event.change.kind != WATCH_PUT;
+        watcher_take(&queue->watcher, &event);
+    }
     if (!has_come)
         return;
-    stop_watching(queue);
+    watcher_end(&queue->watcher);
     queue_read(queue, queue->index);
 }
 
@@ -85,17 +80,15 @@ void queue_wait(struct queue *queue, struct bytes key)
     queue->watcher = (struct watcher){.watch = {.from = queue->index + 1,
                                                 .filter = key.length ? WATCH_KEY : WATCH_PREFIX,
                                                 .key = queue->watched.bytes,
-                                                .key_bytes = queue->watched.length,
-                                                .bytes_soft = HTTPD_WATCH_CHUNK_BYTES_SOFT},
+                                                .key_bytes = queue->watched.length},
                                       .on_news = on_news,
                                       .context = queue};
-    queue->is_watching = true;
-    watcher_begin(queue->request->httpd->changes, &queue->watcher, NULL);
+    watcher_begin(queue->request->httpd->feed, &queue->watcher);
 }
 
 void queue_end(struct queue *queue)
 {
-    stop_watching(queue);
+    watcher_end(&queue->watcher);
     fetch_free(queue->fetch);
     queue->fetch = NULL;
     buffer_free(&queue->prefix);

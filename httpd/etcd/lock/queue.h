@@ -24,7 +24,6 @@ struct queue {
     struct etcd_range_request range;
     struct fetch *fetch;
     struct watcher watcher;
-    bool is_watching;
 };
 
 /* NULL, or why the client may not read the queue. */

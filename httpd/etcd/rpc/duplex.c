@@ -69,7 +69,8 @@ static void read_messages(struct duplex *duplex)
 {
     struct request *request = duplex->out.request;
     struct bytes rest = {request->body.bytes, request->body.length}, text;
-    while (!duplex->has_ended && has_space(duplex) && !is_busy(duplex)) {
+    while (!duplex->has_ended && has_space(duplex) && !is_busy(duplex) && !duplex->is_paused) {
+        struct bytes before = rest;
         const struct etcd_error *error = frame_next(request, duplex->encoding, &rest, &text);
         if (error)
             duplex_end(duplex, error);
@@ -77,9 +78,21 @@ static void read_messages(struct duplex *duplex)
             on_half_close(duplex);
         if (!text.bytes)
             break;
+        if (duplex->kind->on_arrival && before.length - rest.length > duplex->allowed_bytes) {
+            rest = before;
+            duplex->kind->on_arrival(duplex, rest.length);
+            break;
+        }
+        duplex->allowed_bytes -= before.length - rest.length;
         take_message(duplex, text);
     }
     request_use_body(request, request->body.length - (duplex->has_ended ? 0 : rest.length));
+}
+
+void duplex_allow(struct duplex *duplex, size_t bytes)
+{
+    duplex->allowed_bytes = bytes;
+    read_messages(duplex);
 }
 
 static void on_body(struct request *request)
@@ -89,14 +102,9 @@ static void on_body(struct request *request)
 
 /* ---- what is sent to the client ---- */
 
-size_t duplex_begin_message(struct duplex *duplex)
+void duplex_send_bytes(struct duplex *duplex, const struct buffer *bytes)
 {
-    return frame_begin(duplex->encoding, true, &duplex->unsent);
-}
-
-void duplex_end_message(struct duplex *duplex, size_t begin)
-{
-    frame_end(duplex->encoding, true, &duplex->unsent, begin);
+    buffer_append(&duplex->unsent, bytes->bytes, bytes->length);
     count_unsent(duplex);
     stream_wake(&duplex->out);
 }
@@ -105,9 +113,11 @@ void duplex_send(struct duplex *duplex, const void *response)
 {
     if (duplex->has_ended)
         return;
-    size_t begin = duplex_begin_message(duplex);
+    size_t begin = frame_begin(duplex->encoding, true, &duplex->unsent);
     message_encode(duplex->kind->response, duplex->encoding, response, &duplex->unsent);
-    duplex_end_message(duplex, begin);
+    frame_end(duplex->encoding, true, &duplex->unsent, begin);
+    count_unsent(duplex);
+    stream_wake(&duplex->out);
 }
 
 void duplex_wake(struct duplex *duplex)

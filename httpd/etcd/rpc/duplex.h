@@ -17,6 +17,8 @@ struct duplex_kind {
     /* Whether the last message has no answer yet. The next one waits for it. After the last answer, the
      * call ends if the client has ended its side. NULL: messages do not wait, and the call goes on. */
     bool (*is_busy)(const struct duplex *duplex);
+    /* If it is not NULL, messages wait until duplex_allow is called with these `bytes`. */
+    void (*on_arrival)(struct duplex *duplex, size_t bytes);
     /* The client can receive more: sends what has happened in the meantime. May be NULL. */
     void (*on_space)(struct duplex *duplex);
     void (*free)(struct duplex *duplex); /* may be NULL */
@@ -35,6 +37,8 @@ struct duplex {
     struct loop_timer deadline;
     TAILQ_ENTRY(duplex) link; /* in etcd.streams */
     bool has_message;         /* the client has sent one */
+    size_t allowed_bytes;     /* duplex_allow */
+    bool is_paused;           /* set by the method: no message is read until the next on_space */
     bool has_ended;
     const struct etcd_error *error; /* with which it ends; NULL: none */
 };
@@ -45,9 +49,10 @@ struct duplex *duplex_new(struct request *request, const struct duplex_kind *kin
 void duplex_answer(struct duplex *duplex);
 
 void duplex_send(struct duplex *duplex, const void *response);
-/* For answers with many records: the message is written to `unsent` between these two. */
-size_t duplex_begin_message(struct duplex *duplex);
-void duplex_end_message(struct duplex *duplex, size_t begin);
+/* For messages that the method frames itself, and perhaps sends in pieces. */
+void duplex_send_bytes(struct duplex *duplex, const struct buffer *bytes);
+/* Reads the messages in the next bytes of the body. */
+void duplex_allow(struct duplex *duplex, size_t bytes);
 /* Ends the call after what was sent. */
 void duplex_end(struct duplex *duplex, const struct etcd_error *error);
 /* Calls on_space soon. */

@@ -100,7 +100,7 @@ size_t frame_begin(enum encoding encoding, bool is_stream, struct buffer *into)
     return begin;
 }
 
-void frame_set_length(struct buffer *into, size_t begin, uint32_t length)
+static void set_length(struct buffer *into, size_t begin, uint32_t length)
 {
     uint32_t big_endian = htobe32(length);
     memcpy(into->bytes + begin + 1, &big_endian, sizeof(big_endian));
@@ -109,7 +109,21 @@ void frame_set_length(struct buffer *into, size_t begin, uint32_t length)
 void frame_end(enum encoding encoding, bool is_stream, struct buffer *into, size_t begin)
 {
     if (encoding == ENCODING_PROTOBUF)
-        frame_set_length(into, begin, (uint32_t)(into->length - begin - HEAD_BYTES));
+        set_length(into, begin, (uint32_t)(into->length - begin - HEAD_BYTES));
     else if (is_stream)
         buffer_append(into, "}\n", 2);
+}
+
+uint64_t frame_with_gaps(enum encoding encoding, bool is_stream, const struct schema *schema,
+                         const void *message, struct gap *gaps, size_t count, struct buffer *into)
+{
+    size_t begin = frame_begin(encoding, is_stream, into), content = into->length;
+    gaps_encode(schema, encoding, message, gaps, count, into);
+    uint64_t length = into->length - content;
+    for (size_t i = 0; i < count; i++)
+        length += gaps[i].bytes;
+    frame_end(encoding, is_stream, into, begin);
+    if (encoding == ENCODING_PROTOBUF)
+        set_length(into, begin, (uint32_t)length);
+    return length;
 }

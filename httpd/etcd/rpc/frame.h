@@ -6,7 +6,7 @@
  * | JSON      | JSON                          | requests: JSON texts; answers: {"result":...}\n  | */
 #pragma once
 
-#include "httpd/etcd/codec/codec.h"
+#include "httpd/etcd/codec/gaps.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "httpd/http/request.h"
 
@@ -20,5 +20,6 @@ const struct etcd_error *frame_next(const struct request *request, enum encoding
  * returned. */
 size_t frame_begin(enum encoding encoding, bool is_stream, struct buffer *into);
 void frame_end(enum encoding encoding, bool is_stream, struct buffer *into, size_t begin);
-/* Instead of frame_end, for a message of gRPC of which the buffer has only a part. */
-void frame_set_length(struct buffer *into, size_t begin, uint32_t length);
+/* Writes a message with gaps in its frame. Returns the length of the message with their content. */
+uint64_t frame_with_gaps(enum encoding encoding, bool is_stream, const struct schema *schema,
+                         const void *message, struct gap *gaps, size_t count, struct buffer *into);

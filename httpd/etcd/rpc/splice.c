@@ -20,20 +20,6 @@ struct splice {
     struct gap gaps[];
 };
 
-/* Returns the length of the message with its records. */
-static uint64_t encode(enum encoding encoding, const struct schema *schema, const void *message,
-                       struct gap *gaps, size_t count, struct buffer *into)
-{
-    size_t begin = frame_begin(encoding, false, into), content = into->length;
-    gaps_encode(schema, encoding, message, gaps, count, into);
-    uint64_t length = into->length - content;
-    for (size_t i = 0; i < count; i++)
-        length += gaps[i].bytes;
-    if (encoding == ENCODING_PROTOBUF)
-        frame_set_length(into, begin, (uint32_t)length);
-    return length;
-}
-
 /* ---- the text ---- */
 
 /* Nothing follows the gap in such a message. */
@@ -43,9 +29,9 @@ static enum stream_outcome read_part(struct splice *splice)
     struct etcd_range_response part = {0};
     enum stream_outcome outcome = fetch_read(splice->call->fetch, 0, &records);
     if (records.length)
-        (void)encode(ENCODING_PROTOBUF, &etcd_range_stream_response_schema,
-                     &(struct etcd_range_stream_response){&part},
-                     &(struct gap){&part.kvs, records.length}, 1, &splice->out.text);
+        (void)frame_with_gaps(ENCODING_PROTOBUF, true, &etcd_range_stream_response_schema,
+                              &(struct etcd_range_stream_response){&part},
+                              &(struct gap){&part.kvs, records.length}, 1, &splice->out.text);
     buffer_append(&splice->out.text, records.bytes, records.length);
     buffer_free(&records);
     return outcome;
@@ -142,8 +128,8 @@ void splice_answer(struct call *call, const struct schema *schema, const void *r
         splice->gaps[i] = (struct gap){selection->member, selection->bytes};
         is_complete = is_complete && selection->state == SELECTION_DONE;
     }
-    uint64_t length =
-        encode(call->encoding, schema, response, splice->gaps, splice->count, &splice->frame);
+    uint64_t length = frame_with_gaps(call->encoding, false, schema, response, splice->gaps,
+                                      splice->count, &splice->frame);
     if (call->encoding == ENCODING_PROTOBUF && length > ETCD_RESPONSE_BYTES_MAX) {
         request_overrun(call->request, OVERRUN_RESPONSE_SIZE);
         call_fail(call, call->write.kind ? etcd_error_of_status(PROTO_STATUS_UNKNOWN) : &too_large);
@@ -161,7 +147,8 @@ void splice_answer_in_parts(struct call *call, const struct etcd_range_response 
 {
     struct splice *splice = splice_new(call);
     splice->is_in_parts = true;
-    (void)encode(ENCODING_PROTOBUF, &etcd_range_stream_response_schema,
-                 &(struct etcd_range_stream_response){response}, splice->gaps, 0, &splice->frame);
+    (void)frame_with_gaps(ENCODING_PROTOBUF, true, &etcd_range_stream_response_schema,
+                          &(struct etcd_range_stream_response){response}, splice->gaps, 0,
+                          &splice->frame);
     answer_with_stream(splice);
 }

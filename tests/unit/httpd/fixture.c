@@ -253,6 +253,8 @@ static void storaged_request(void *context, struct bus_request *request)
             answer_tokens(fixture);
         return;
     }
+    if (request->type == PROTO_FOLLOW)
+        request->type = PROTO_EVENTS; /* they differ only after a compaction */
     if (fixture->on_storaged)
         fixture->on_storaged(fixture, request);
 }

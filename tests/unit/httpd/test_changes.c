@@ -20,6 +20,8 @@ static struct bus_route asked; /* the last EVENTS */
 static struct watch question;
 static char question_key[LIMIT_KEY_BYTES_CAP + 1], question_end[LIMIT_KEY_BYTES_CAP + 2];
 static unsigned questions;
+static uint64_t last_applied;
+static bool with_replaced; /* of the next watcher */
 
 static void copy_text(char *into, const uint8_t *bytes, size_t length)
 {
@@ -63,9 +65,10 @@ static void answer_part(uint64_t first, const char *const *keys, uint64_t applie
                                                      .key = (const uint8_t *)*keys,
                                                      .key_bytes = strlen(*keys),
                                                      .lineage = {first, 1, 1024}});
-    events_ok_finish(
-        &reply,
-        &(struct watch_head){.oldest = 1, .applied = applied ? applied : first - 1, .next = first});
+    applied = applied ? applied : first - 1;
+    last_applied = applied > last_applied ? applied : last_applied;
+    events_ok_finish(&reply,
+                     &(struct watch_head){.oldest = 1, .applied = last_applied, .next = first});
     bus_reply(&asked, PROTO_EVENTS_OK, &reply);
     buffer_free(&reply);
 }
@@ -79,7 +82,15 @@ static void answer(uint64_t first, const char *const *keys)
 
 static void on_news(void *context)
 {
-    (void)context;
+    (void)watcher_peek(context, &(struct feed_event){0});
+}
+
+static void start(struct watcher *watcher)
+{
+    watcher->context = watcher;
+    watcher->watch.with_replaced = with_replaced;
+    watcher_begin(fixture.httpd.feed, watcher);
+    feed_on_applied(fixture.httpd.feed, last_applied, changes_epoch(&fixture.httpd));
 }
 
 static void begin(struct watcher *watcher, uint64_t from, const char *key, const char *end)
@@ -91,7 +102,7 @@ static void begin(struct watcher *watcher, uint64_t from, const char *key, const
                                           .end = (const uint8_t *)end,
                                           .end_bytes = strlen(end)},
                                 .on_news = on_news};
-    watcher_begin(fixture.httpd.changes, watcher, NULL);
+    start(watcher);
 }
 
 static void begin_key(struct watcher *watcher, uint64_t from, const char *key)
@@ -101,16 +112,18 @@ static void begin_key(struct watcher *watcher, uint64_t from, const char *key)
                                           .key = (const uint8_t *)key,
                                           .key_bytes = strlen(key)},
                                 .on_news = on_news};
-    watcher_begin(fixture.httpd.changes, watcher, NULL);
+    start(watcher);
 }
 
 static void expect_change(struct watcher *watcher, uint64_t revision, const char *key)
 {
-    struct watch_change change;
+    struct feed_event event;
     uint64_t until_ms = clock_monotonic_ms() + 20000;
     while (watcher->state != WATCHER_TOLD && clock_monotonic_ms() < until_ms)
         fixture_turn(&fixture, 1);
-    ck_assert(watcher_next(watcher, &change));
+    ck_assert(watcher_peek(watcher, &event));
+    struct watch_change change = event.change;
+    watcher_take(watcher, &event);
     ck_assert_uint_eq(change.index, revision);
     ck_assert_uint_eq(change.key_bytes, strlen(key));
     ck_assert_mem_eq(change.key, key, change.key_bytes);
@@ -120,8 +133,8 @@ static void expect_change(struct watcher *watcher, uint64_t revision, const char
 
 static void expect_no_more(struct watcher *watcher)
 {
-    struct watch_change change;
-    ck_assert(!watcher_next(watcher, &change));
+    struct feed_event event;
+    ck_assert(!watcher_peek(watcher, &event));
 }
 
 static void open_fixture(void)
@@ -130,6 +143,8 @@ static void open_fixture(void)
     fixture.on_storaged = on_storaged;
     changes_free(fixture.httpd.changes);
     fixture.httpd.changes = changes_new(&fixture.httpd, &watch_call);
+    last_applied = 5;
+    with_replaced = false;
     questions = 0;
 }
 
@@ -141,8 +156,8 @@ START_TEST(test_changes_of_all_ranges_come_with_one_question)
     struct watcher all, some;
     open_fixture();
     begin(&all, 6, "a/", "a0");
+    with_replaced = true;
     begin(&some, 6, "a/k", "a/m");
-    some.watch.with_replaced = true;
     expect_question(WATCH_PREFIX, "a/", "");
     ck_assert(question.with_replaced);
     answer(6, (const char *const[]){"a/a", "a/k", "a/lll", "a/m", NULL});
@@ -217,21 +232,22 @@ START_TEST(test_changes_between_two_parts_are_not_left_out)
 {
     struct watcher slow, second, third;
     open_fixture();
-    begin(&slow, 6, "a", "b");
-    expect_question(WATCH_PREFIX, "a", "");
-    answer_part(6, (const char *const[]){"a", NULL}, 20);
-    expect_change(&slow, 6, "a");
-    begin(&second, 21, "b", "c");
-    expect_question(WATCH_PREFIX, "b", "");
+    last_applied = 20;
+    begin(&slow, 6, "ka", "kb");
+    expect_question(WATCH_RANGE, "ka", "kb");
+    answer_part(6, (const char *const[]){"ka", NULL}, 20);
+    expect_change(&slow, 6, "ka");
+    begin(&second, 21, "kb", "kc");
+    expect_question(WATCH_PREFIX, "k", "");
     begin(&third, 21, "c", "d");
     expect_question(WATCH_PREFIX, "", "");
     uint64_t begin_ms = clock_monotonic_ms();
     expect_no_more(&slow);
-    expect_question(WATCH_RANGE, "a", "b");
+    expect_question(WATCH_RANGE, "ka", "kb");
     ck_assert_uint_lt(clock_monotonic_ms(), begin_ms + HTTPD_WATCH_BEAT_MS / 2);
     ck_assert_uint_eq(question.from, 7);
-    answer(7, (const char *const[]){"a", NULL});
-    expect_change(&slow, 7, "a");
+    answer(7, (const char *const[]){"ka", NULL});
+    expect_change(&slow, 7, "ka");
     watcher_end(&slow);
     watcher_end(&second);
     watcher_end(&third);
@@ -260,8 +276,8 @@ START_TEST(test_changes_reach_only_the_watchers_of_the_key)
     expect_no_more(&watchers[7]);
     expect_change(&twin, 6, "k/7");
     expect_change(&watchers[8], 8, "k/8");
-    ck_assert(watcher_is_live(&watchers[9]));
-    ck_assert_uint_eq(watcher_position(&watchers[9]), 10);
+    ck_assert(watchers[9].state == WATCHER_IDLE_BY_KEY);
+    ck_assert_uint_eq(watcher_progress(&watchers[9]), 9);
     expect_question(WATCH_PREFIX, "k/", "");
     ck_assert_uint_eq(question.from, 10);
     answer(10, (const char *const[]){"k/9", NULL});

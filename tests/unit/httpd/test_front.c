@@ -4,6 +4,7 @@
 
 #include "tests/unit/unit.h"
 
+#include "httpd/backend/changes.h"
 #include "httpd/backend/front.h"
 #include "httpd/backend/reads.h"
 #include "httpd/backend/writes.h"
@@ -134,6 +135,7 @@ static const struct route routes[] = {
     {0},
 };
 static const struct read_call read_call = {.type = PROTO_LOOKUP, .reply = &lookup_ok_format};
+static const struct watch_call watch_call = {PROTO_EVENTS, &events_format, &events_ok_format};
 
 static void do_nothing(struct httpd *httpd)
 {
@@ -145,6 +147,7 @@ int lifecycle_start(struct httpd *httpd, int listen_fd, int admin_fd, struct err
     httpd->hello = hello_of(PROTO_ROLE_HTTPD, 1, httpd->config->node_id);
     httpd->routes = routes;
     httpd->read_call = &read_call;
+    httpd->watch_call = &watch_call;
     httpd->answer_status = answer_failure;
     httpd->at_turn_end = httpd->check_streams = do_nothing;
     return front_open(httpd, listen_fd, admin_fd, error);

@@ -63,6 +63,10 @@ static void play_storaged(struct fixture *which, struct bus_request *request)
         answer_open(&request->route, store.last.at);
     } else if (request->type == PROTO_WATCH) {
         ck_assert_int_eq(watch_decode(&request->body, &watch), 0);
+        if (!watch.wait_ms || watch.from <= store.applied) {
+            answer_watch(&request->route);
+            return;
+        }
         store.waits++;
         store.waiting = request->route;
         store.waiting_index = watch.from;

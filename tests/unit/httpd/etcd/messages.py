@@ -62,11 +62,11 @@ CompactionResponse 1:header:ResponseHeader
 WatchRequest 1:create_request:WatchCreateRequest| 2:cancel_request:WatchCancelRequest| \
 3:progress_request:WatchProgressRequest|
 WatchCreateRequest 1:key:bytes 2:range_end:bytes 3:start_revision:int64 4:progress_notify:bool 5:filters:FilterType* \
-6:prev_kv:bool 7:watch_id:int64
+6:prev_kv:bool 7:watch_id:int64 8:fragment:bool
 WatchCancelRequest 1:watch_id:int64
 WatchProgressRequest
 WatchResponse 1:header:ResponseHeader 2:watch_id:int64 3:created:bool 4:canceled:bool 5:compact_revision:int64 \
-6:cancel_reason:string 11:events:Event*
+6:cancel_reason:string 7:fragment:bool 11:events:Event*
 
 LeaseGrantRequest 1:TTL:int64 2:ID:int64
 LeaseGrantResponse 1:header:ResponseHeader 2:ID:int64 3:TTL:int64

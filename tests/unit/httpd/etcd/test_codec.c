@@ -3,7 +3,7 @@
 #include "tests/unit/unit.h"
 
 #include "common/limits.h"
-#include "httpd/etcd/codec/codec.h"
+#include "httpd/etcd/codec/gaps.h"
 #include "httpd/etcd/codec/messages.h"
 
 #include <errno.h>
@@ -254,15 +254,19 @@ START_TEST(test_codec_records_can_be_written_one_by_one)
     for (enum encoding encoding = ENCODING_PROTOBUF; encoding <= ENCODING_JSON; encoding++)
         for (size_t count = 0; count <= 2; count++) {
             struct buffer expected = {0}, actual = {0};
-            struct message_writer writer;
+            struct buffer frame = {0};
+            struct gap gap = {&answer.kvs, count};
             struct etcd_range_response complete = answer;
             complete.kvs = kvs;
             complete.kvs_count = count;
             message_encode(&etcd_range_response_schema, encoding, &complete, &expected);
-            message_begin(&writer, &etcd_range_response_schema, encoding, &answer, &actual);
+            gaps_encode(&etcd_range_response_schema, encoding, &answer, &gap, 1, &frame);
+            buffer_append(&actual, frame.bytes, gap.offset);
             for (size_t i = 0; i < count; i++)
-                message_add(&writer, &kvs[i]);
-            message_end(&writer, &answer);
+                (void)gap_add_record(gap_field(&etcd_range_response_schema), encoding, &kvs[i], !i,
+                                     &actual);
+            buffer_append(&actual, frame.bytes + gap.offset, frame.length - gap.offset);
+            buffer_free(&frame);
             ck_assert_uint_eq(actual.length, expected.length);
             ck_assert_mem_eq(actual.bytes, expected.bytes, expected.length);
             buffer_free(&expected);

@@ -77,6 +77,7 @@ static void answer_events(const struct bus_route *route)
 static void answer_change(const struct bus_route *route, uint64_t revision)
 {
     static uint8_t value[EVENT_BYTES];
+    uint64_t newest_event = events_end > revision ? events_end - 1 : revision;
     struct buffer reply = {0};
     events_ok_begin(&reply, NULL);
     events_ok_add(&reply, &(struct watch_change){.index = revision,
@@ -85,8 +86,8 @@ static void answer_change(const struct bus_route *route, uint64_t revision)
                                                  .key_bytes = 1,
                                                  .value = value,
                                                  .value_bytes = sizeof(value)});
-    events_ok_finish(&reply,
-                     &(struct watch_head){.oldest = 1, .applied = revision, .next = revision + 1});
+    events_ok_finish(
+        &reply, &(struct watch_head){.oldest = 1, .applied = newest_event, .next = revision + 1});
     bus_reply(route, PROTO_EVENTS_OK, &reply);
     buffer_free(&reply);
     events_sent++;

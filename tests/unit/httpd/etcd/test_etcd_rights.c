@@ -1,5 +1,6 @@
 /* Every method of etcd's API with every kind of token, in gRPC and in JSON. Who may use a certain
  * lease is decided by storaged: see tests/integration/clients/test_lease_rights.c. */
+#include "proto/watch.h"
 #include "tests/unit/httpd/http2_client.h"
 
 #include "httpd/etcd/codec/codec.h"
@@ -209,9 +210,16 @@ static bool is_refused(const struct http2_call *call, char who)
     return says(call, who == '-' ? "user name is empty" : "permission denied");
 }
 
+/* A stream of watches asks for the current revision before it reads any request. */
 static void on_storaged(struct fixture *opened, struct bus_request *request)
 {
-    (void)opened;
+    struct watch watch;
+    if (request->type == PROTO_EVENTS && !events_decode(&request->body, &watch) && !watch.from &&
+        watch.filter == WATCH_NOTHING) {
+        events_ok_begin(&opened->reply, &(struct watch_head){.oldest = 1, .applied = 1, .next = 2});
+        bus_reply(&request->route, PROTO_EVENTS_OK, &opened->reply);
+        return;
+    }
     storaged_calls++;
     bus_refuse(&request->route, PROTO_STATUS_DAMAGED, "no");
 }

@@ -20,7 +20,7 @@ static void answer(const struct bus_route *route, uint64_t next)
 {
     struct buffer reply = {0};
     events_ok_begin(&reply, NULL);
-    events_ok_finish(&reply, &(struct watch_head){.oldest = 1, .applied = next - 1, .next = next});
+    events_ok_finish(&reply, &(struct watch_head){.oldest = 1, .applied = applied, .next = next});
     bus_reply(route, PROTO_EVENTS_OK, &reply);
     buffer_free(&reply);
 }

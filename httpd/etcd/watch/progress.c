@@ -1,0 +1,110 @@
+#include "httpd/etcd/watch/progress.h"
+
+/* ---- on request ---- */
+
+static void on_marker(void *context)
+{
+    struct watch_stream *stream = context;
+    duplex_wake(&stream->duplex);
+}
+
+/* Watches that are behind wake the stream themselves, but idle ones move silently with the tail. */
+static void wake_at(struct watch_stream *stream, uint64_t revision)
+{
+    watcher_end(&stream->marker);
+    stream->marker = (struct watcher){.until = revision, .on_news = on_marker, .context = stream};
+    watcher_begin_at_tail(stream->duplex.httpd->feed, &stream->marker);
+}
+
+/* Clients resume all watches of the stream after this revision, so it must not be below an event that one of
+ * them has had, or below the start of one. The oldest request keeps its revision, which would otherwise never
+ * be reached while further ones arrive. */
+static bool answer_request(struct watch_stream *stream)
+{
+    const struct etcd_watch *watch;
+    uint64_t needed = stream->progress > stream->delivered ? stream->progress : stream->delivered;
+    uint64_t reached = TAILQ_EMPTY(&stream->watches) ? needed : UINT64_MAX;
+    TAILQ_FOREACH(watch, &stream->watches, link)
+    {
+        uint64_t progress = watch->watcher.gone_oldest ? 0 : watcher_progress(&watch->watcher);
+        reached = progress < reached ? progress : reached;
+        needed = watch->floor > needed ? watch->floor : needed;
+    }
+    if (reached < needed) {
+        wake_at(stream, needed);
+        return false;
+    }
+    watcher_end(&stream->marker);
+    watch_stream_send(stream, reached, (struct etcd_watch_response){.watch_id = WATCH_NO_ID});
+    stream->delivered = reached;
+    stream->progress = stream->newest_progress;
+    stream->newest_progress = 0;
+    return true;
+}
+
+static void answer_requests(struct watch_stream *stream)
+{
+    while (stream->progress && answer_request(stream))
+        continue;
+}
+
+void progress_request(struct watch_stream *stream)
+{
+    bool is_first = !stream->progress;
+    *(is_first ? &stream->progress : &stream->newest_progress) = stream->revision;
+    if (is_first)
+        answer_requests(stream);
+}
+
+/* ---- periodically ---- */
+
+static void notify(struct etcd_watch *watch)
+{
+    uint64_t reached = watcher_progress(&watch->watcher);
+    bool is_due = watch->wants_notice && !watch->had_events && !watch->watcher.gone_oldest;
+    watch->had_events = false;
+    if (!is_due || reached < watch->floor)
+        return;
+    watch_stream_send(watch->stream, reached, (struct etcd_watch_response){.watch_id = watch->id});
+    if (reached > watch->stream->delivered)
+        watch->stream->delivered = reached;
+}
+
+static void on_notify_timer(void *context)
+{
+    struct watch_stream *stream = context;
+    stream->must_notify = true;
+    duplex_wake(&stream->duplex);
+    progress_begin(stream);
+}
+
+void progress_send(struct watch_stream *stream)
+{
+    struct etcd_watch *watch;
+    if (stream->long_revision.watch)
+        return;
+    if (TAILQ_EMPTY(&stream->news))
+        answer_requests(stream);
+    if (!stream->must_notify)
+        return;
+    stream->must_notify = false;
+    TAILQ_FOREACH(watch, &stream->watches, link)
+    {
+        notify(watch);
+    }
+}
+
+void progress_begin(struct watch_stream *stream)
+{
+    const struct httpd *httpd = stream->duplex.httpd;
+    if (!loop_timer_is_set(&stream->notify_timer))
+        loop_timer_set(httpd->loop, &stream->notify_timer,
+                       loop_now_ms(httpd->loop) + httpd->config->etcd_progress_interval_ms,
+                       on_notify_timer, stream);
+}
+
+void progress_end(struct watch_stream *stream)
+{
+    watcher_end(&stream->marker);
+    loop_timer_cancel(stream->duplex.httpd->loop, &stream->notify_timer);
+}

@@ -1,0 +1,206 @@
+#include "httpd/etcd/watch/watch.h"
+
+#include "httpd/backend/access.h"
+#include "httpd/backend/question.h"
+#include "httpd/etcd/rpc/keys.h"
+#include "httpd/etcd/watch/events.h"
+#include "httpd/etcd/watch/progress.h"
+#include "proto/message.h"
+
+#include <string.h>
+
+/* When storaged does not answer, it is asked again after this time. */
+#define REVISION_PAUSE_MS 20u
+
+static struct watch_stream *stream_of(struct duplex *duplex)
+{
+    return (struct watch_stream *)duplex;
+}
+
+/* ---- the current revision ---- */
+
+static void wake(void *context)
+{
+    duplex_wake(context);
+}
+
+/* If there is no answer, storaged is being restarted or busy, and the requests wait. The feed learns the
+ * revision before it has the new watches, for which it is no step back, and again to make them idle. */
+static void on_revision(void *context, unsigned status, struct wire_reader *body)
+{
+    struct watch_stream *stream = context;
+    struct httpd *httpd = stream->duplex.httpd;
+    struct watch_head head;
+    struct message_list list;
+    if (status || events_ok_decode(body, &head, &list)) {
+        loop_timer_set(httpd->loop, &stream->retry_timer,
+                       loop_now_ms(httpd->loop) + REVISION_PAUSE_MS, wake, stream);
+        return;
+    }
+    stream->revision = head.applied;
+    feed_on_applied(httpd->feed, head.applied, changes_epoch(httpd));
+    duplex_allow(&stream->duplex, stream->asked_bytes);
+    feed_on_applied(httpd->feed, head.applied, changes_epoch(httpd));
+}
+
+static void ask_revision(struct duplex *duplex, size_t bytes)
+{
+    struct watch_stream *stream = stream_of(duplex);
+    const struct watch nothing = {.filter = WATCH_NOTHING};
+    if (stream->question || loop_timer_is_set(&stream->retry_timer))
+        return;
+    stream->asked_bytes = bytes;
+    question_ask(stream->duplex.httpd,
+                 &(struct question_options){.type = PROTO_EVENTS,
+                                            .body = events_message(&nothing),
+                                            .on_end = on_revision,
+                                            .context = stream,
+                                            .slot = &stream->question,
+                                            .ms_max = HTTPD_STALE_READ_MS_MAX});
+}
+
+/* ---- requests ---- */
+
+static void refuse(struct watch_stream *stream, const char *reason)
+{
+    watch_stream_send(stream, stream->revision,
+                      (struct etcd_watch_response){.watch_id = WATCH_NO_ID,
+                                                   .created = true,
+                                                   .canceled = true,
+                                                   .cancel_reason = etcd_text(reason)});
+}
+
+static void refuse_at(struct watch_stream *stream, enum overrun limit, const char *reason)
+{
+    request_overrun(stream->duplex.out.request, limit);
+    refuse(stream, reason);
+}
+
+static int64_t choose_id(struct watch_stream *stream)
+{
+    while (watch_stream_find(stream, stream->next_id))
+        stream->next_id++;
+    return stream->next_id++;
+}
+
+/* The keys are copied, because the message ends before the watch. */
+static void set_keys(struct etcd_watch *watch, struct bytes key, struct bytes range_end)
+{
+    struct watch *into = &watch->watcher.watch;
+    bool has_end = !keys_are_one(range_end) && !keys_are_open_ended(range_end);
+    memcpy(watch->keys, key.bytes, key.length);
+    into->filter = keys_are_one(range_end) ? WATCH_KEY : WATCH_RANGE;
+    into->key = watch->keys;
+    into->key_bytes = key.length;
+    if (!has_end)
+        return;
+    memcpy(watch->keys + key.length, range_end.bytes, range_end.length);
+    into->end = watch->keys + key.length;
+    into->end_bytes = range_end.length;
+}
+
+static void set_filters(struct etcd_watch *watch, const struct etcd_watch_create_request *create)
+{
+    for (size_t i = 0; i < create->filters_count; i++) {
+        watch->skips_puts = watch->skips_puts || create->filters[i] == ETCD_FILTER_NOPUT;
+        watch->skips_deletes = watch->skips_deletes || create->filters[i] == ETCD_FILTER_NODELETE;
+    }
+}
+
+static void add_watch(struct watch_stream *stream, const struct etcd_watch_create_request *create,
+                      struct bytes key)
+{
+    struct etcd_watch *watch =
+        memory_new_zeroed(1, sizeof(*watch) + key.length + create->range_end.length);
+    uint64_t start = create->start_revision > 0 ? (uint64_t)create->start_revision : 0;
+    watch->id = create->watch_id ? create->watch_id : choose_id(stream);
+    watch->floor = start > stream->revision ? start : stream->revision;
+    watch->wants_notice = create->progress_notify;
+    watch->wants_fragments = create->fragment;
+    set_filters(watch, create);
+    set_keys(watch, key, create->range_end);
+    watch->watcher.watch.from = start ? start : stream->revision + 1;
+    watch->watcher.watch.with_replaced = create->prev_kv;
+    watch_stream_add(stream, watch);
+    if (watch->wants_notice)
+        progress_begin(stream);
+    watch_stream_send(stream, stream->revision,
+                      (struct etcd_watch_response){.watch_id = watch->id, .created = true});
+}
+
+/* A request without a key means the key of one zero byte, as with etcd. */
+static void create(struct watch_stream *stream, const struct etcd_watch_create_request *create)
+{
+    static const uint8_t zero[] = {0};
+    struct bytes key = create->key.length ? create->key : (struct bytes){zero, 1};
+    const struct request *request = stream->duplex.out.request;
+    if (keys_check(key, create->range_end))
+        refuse_at(stream, OVERRUN_REQUEST_SIZE, etcd_too_large.text);
+    else if (keys_check_access(request, TOKEN_READ, key, create->range_end))
+        refuse(stream, etcd_no_permission.text);
+    else if (create->watch_id && watch_stream_find(stream, create->watch_id))
+        refuse(stream, "mvcc: duplicate watch ID provided on the WatchStream");
+    else if (share_now().watches >= ETCD_WATCHES_MAX)
+        refuse_at(stream, OVERRUN_WATCHES,
+                  "there are too many watches on this node; try another one");
+    else
+        add_watch(stream, create, key);
+}
+
+static void cancel(struct watch_stream *stream, int64_t id)
+{
+    struct etcd_watch *watch = watch_stream_find(stream, id);
+    if (!watch)
+        return;
+    watch_stream_send(stream,
+                      stream->revision > stream->delivered ? stream->revision : stream->delivered,
+                      (struct etcd_watch_response){.watch_id = id, .canceled = true});
+    watch_stream_remove(watch);
+}
+
+static void on_message(struct duplex *duplex, const void *message)
+{
+    const struct etcd_watch_request *request = message;
+    struct watch_stream *stream = stream_of(duplex);
+    if (request->create_request)
+        create(stream, request->create_request);
+    else if (request->cancel_request)
+        cancel(stream, request->cancel_request->watch_id);
+    else if (request->progress_request)
+        progress_request(stream);
+}
+
+/* ---- the stream ---- */
+
+static void on_space(struct duplex *duplex)
+{
+    events_send(stream_of(duplex));
+    progress_send(stream_of(duplex));
+}
+
+static void free_stream(struct duplex *duplex)
+{
+    struct watch_stream *stream = stream_of(duplex);
+    while (!TAILQ_EMPTY(&stream->watches))
+        watch_stream_remove(TAILQ_FIRST(&stream->watches));
+    progress_end(stream);
+    if (stream->question)
+        question_leave(stream->question);
+    loop_timer_cancel(duplex->httpd->loop, &stream->retry_timer);
+    buffer_free(&stream->suffix);
+}
+
+void watch_serve(struct request *request)
+{
+    static const struct duplex_kind kind = {.request = &etcd_watch_request_schema,
+                                            .response = &etcd_watch_response_schema,
+                                            .on_message = on_message,
+                                            .on_arrival = ask_revision,
+                                            .on_space = on_space,
+                                            .free = free_stream};
+    struct watch_stream *stream =
+        (struct watch_stream *)duplex_new(request, &kind, sizeof(*stream));
+    TAILQ_INIT(&stream->watches);
+    TAILQ_INIT(&stream->news);
+    duplex_answer(&stream->duplex);
+}
