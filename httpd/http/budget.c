@@ -56,12 +56,22 @@ void budget_hold(struct budget_claim *claim, size_t *held, size_t bytes)
     claim->bytes += bytes - *held;
     claim->share->bytes += bytes - *held;
     *process_bytes = *process_bytes + bytes - *held;
+    if (held == &claim->reserved || held == &claim->sending)
+        claim->share->moving += bytes - *held;
     *held = bytes;
     if (!claim->bytes)
         TAILQ_REMOVE(&budget->holders, claim, holder_link);
 }
 
 /* ---- waiting ---- */
+
+/* A connection with nearly nothing on its way would wait for itself, so it is treated like a new one. */
+static bool may_reserve(const struct budget_claim *claim, size_t bytes)
+{
+    return budget_admits(claim, bytes) ||
+           (claim->share->moving <= HTTPD_RESPONSE_SMALL_BYTES &&
+            node_bytes(claim->budget) < classes[class_of(bytes)].limit);
+}
 
 void budget_release(struct budget_claim *claim)
 {
@@ -89,7 +99,7 @@ bool budget_reserve(struct budget_claim *claim, size_t bytes,
     if (claim->reserved && claim->reserved >= bytes)
         return true;
     budget_release(claim);
-    if (TAILQ_EMPTY(&share->waiting[class_of(bytes)]) && budget_admits(claim, bytes)) {
+    if (TAILQ_EMPTY(&share->waiting[class_of(bytes)]) && may_reserve(claim, bytes)) {
         budget_hold(claim, &claim->reserved, bytes);
         return true;
     }
@@ -111,7 +121,7 @@ static struct budget_claim *next_admitted(struct budget *budget)
     {
         for (unsigned row = 0; row < BUDGET_CLASSES; row++) {
             struct budget_claim *claim = TAILQ_FIRST(&share->waiting[row]);
-            if (!claim || !budget_admits(claim, claim->wanted))
+            if (!claim || !may_reserve(claim, claim->wanted))
                 continue;
             TAILQ_REMOVE(&budget->waiting, share, link);
             TAILQ_INSERT_TAIL(&budget->waiting, share, link);

@@ -7,7 +7,8 @@
  *
  * Waiting ends because clients read. If they do not, and half of the account is in use, their requests
  * are aborted. So that nothing waits for itself, a request may wait only while what it holds is on its
- * way to the client, or was spare (budget_has_spare). */
+ * way to the client, or was spare (budget_has_spare). Only the former returns by itself, so the latter
+ * alone never makes a connection wait. */
 #pragma once
 
 #include "common/loop.h"
@@ -39,6 +40,7 @@ struct budget_claim {
 /* The same for a connection. */
 struct budget_share {
     size_t bytes;
+    size_t moving; /* of these, `reserved` and `sending` */
     unsigned waiting_count;
     TAILQ_HEAD(, budget_claim) waiting[BUDGET_CLASSES];
     TAILQ_ENTRY(budget_share) link;
