@@ -16,9 +16,14 @@ struct views {
     struct loop_timer timer;
 };
 
+unsigned views_count(const struct httpd *httpd)
+{
+    return httpd->views->count + parts_abandoned(httpd);
+}
+
 static bool is_full(const struct httpd *httpd)
 {
-    unsigned count = httpd->views->count + parts_abandoned(httpd);
+    unsigned count = views_count(httpd);
     return count >= LIMIT_SCANS_MIN && (httpd->edges[EDGE_STORAGED].version_max < SCAN_SEEK_SINCE ||
                                         (count + 1) * share_count_processes() > LIMIT_SCANS_MAX);
 }
@@ -54,6 +59,7 @@ void views_wait(struct view_slot *slot, struct request *request, void (*on_taken
     *slot = (struct view_slot){.request = request, .on_taken = on_taken, .context = context};
     TAILQ_INSERT_TAIL(&request->httpd->views->waiting, slot, link);
     request_pause_timeout(request);
+    budget_release(&request->claim);
 }
 
 static void stop_waiting(struct view_slot *slot)

@@ -19,7 +19,8 @@ struct view_slot {
 
 /* false: no view is free. */
 bool views_take(struct view_slot *slot, struct request *request);
-/* Waits for one, without a time limit. */
+/* Waits for one, without a time limit. The request loses its reservation (budget.h), for which the
+ * owners of the views may be waiting. */
 void views_wait(struct view_slot *slot, struct request *request, void (*on_taken)(void *context),
                 void *context);
 /* Notes the scan that a reply has named, or 0 if it has ended. */
@@ -30,6 +31,9 @@ bool views_has_scan(const struct httpd *httpd, const struct view_slot *slot);
 void views_leave(struct view_slot *slot);
 /* Ends the scan or the wait, if there is one, and zeroes the slot. */
 void views_close(struct httpd *httpd, struct view_slot *slot);
+
+/* How many are in use, also those that are being closed. */
+unsigned views_count(const struct httpd *httpd);
 
 struct views *views_new(void);
 void views_at_turn_end(struct httpd *httpd);
