@@ -31,3 +31,4 @@ foreach target : fuzz_targets
     test('fuzz_' + target[0], fuzz_program, args: [target[5], target.length() > 6 ? target[6] : []], suite: 'unit', timeout: 300)
   endif
 endforeach
+subdir('front')
