@@ -162,6 +162,9 @@
 #define LIMIT_SCANS_MAX 256u
 #define LIMIT_SCANS_MIN 32u
 #define LIMIT_SCAN_MS_MAX 120000u
+/* Between two chunks of a pinned scan, a slow client may have to read 20 MiB. Its front end closes the
+ * scan if it stops reading. */
+#define LIMIT_SCAN_PINNED_MS_MAX 3600000u
 /* One message of a scan. It ends with the record that exceeds the size, or after this many records,
  * so that it occupies storaged for less than a millisecond. Counting keys is faster, because it
  * counts complete pages. */

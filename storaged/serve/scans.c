@@ -423,7 +423,8 @@ static int scan_borrow_view(struct scan *scan)
 
 static uint64_t deadline_of(const struct scan *scan)
 {
-    return loop_now_ms(scan->scans->loop) + LIMIT_SCAN_MS_MAX;
+    return loop_now_ms(scan->scans->loop) +
+           (scan->is_pinned ? LIMIT_SCAN_PINNED_MS_MAX : LIMIT_SCAN_MS_MAX);
 }
 
 static int scan_retain_view(struct scan *scan)

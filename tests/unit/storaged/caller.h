@@ -54,3 +54,15 @@ UNUSED static struct wire_reader caller_call(struct caller *caller, uint16_t typ
     HARNESS_UNTIL(&caller->harness, caller->answer.is_there);
     return answer_body(&caller->answer, reply_type);
 }
+
+/* Frees the command. Returns the revision, or the id of the lease. */
+UNUSED static uint64_t caller_apply(struct caller *caller, struct buffer *command)
+{
+    struct command_result result;
+    struct apply_entry entry = {
+        .term = 1, .kind = ENTRY_COMMAND, .data = command->bytes, .data_bytes = command->length};
+    ck_assert_int_eq(store_apply(caller_store(caller), &entry, &result), 0);
+    ck_assert_uint_eq(result.status, PROTO_STATUS_OK);
+    buffer_free(command);
+    return result.revision;
+}

@@ -24,6 +24,7 @@ names = [
   'history/test_past',
   'serve/test_records',
   'serve/test_scans',
+  'serve/test_seek',
   'serve/test_snapshots',
   'tree/test_space',
   'serve/test_text_search',
@@ -55,7 +56,7 @@ foreach name : ['test_compact', 'test_pager', 'test_space', 'test_store', 'test_
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_PLAIN_RUNS': '1'})
 endforeach
 # The same in a store with a memtable (storaged/tree/memtable.h).
-foreach name : ['test_compact', 'test_space', 'test_store', 'test_view']
+foreach name : ['test_compact', 'test_seek', 'test_space', 'test_store', 'test_view']
   test(name + '_memtable', programs[name], suite: ['unit', 'storaged'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_MEMTABLE': '1'})
 endforeach

@@ -11,23 +11,11 @@
 static struct caller caller;
 static struct message_list list;
 
-/* Returns the revision, or the id of the lease. */
-static uint64_t apply_bytes(struct buffer *command)
-{
-    struct command_result result;
-    struct apply_entry entry = {
-        .term = 1, .kind = ENTRY_COMMAND, .data = command->bytes, .data_bytes = command->length};
-    ck_assert_int_eq(store_apply(caller_store(&caller), &entry, &result), 0);
-    ck_assert_uint_eq(result.status, PROTO_STATUS_OK);
-    buffer_free(command);
-    return result.revision;
-}
-
 static uint64_t grant(void)
 {
     struct buffer command = {0};
     lease_grant_encode(&command, &(struct lease_grant){5000});
-    return apply_bytes(&command);
+    return caller_apply(&caller, &command);
 }
 
 static uint64_t put_text(const char *key, const char *text, uint64_t lease)
@@ -39,7 +27,7 @@ static uint64_t put_text(const char *key, const char *text, uint64_t lease)
                                                .value = (const uint8_t *)text,
                                                .value_bytes = strlen(text),
                                                .lease.id = lease});
-    return apply_bytes(&command);
+    return caller_apply(&caller, &command);
 }
 
 static void assert_lineage(struct lineage found, uint64_t created, uint64_t version, uint64_t lease)
