@@ -165,13 +165,28 @@ static void abort_stalled(struct budget *budget, size_t share_bytes_min)
     }
 }
 
+/* Whether connections with at most one chunk have a real part in a shortage. Otherwise they are spared:
+ * a slow application behind the large window of a gRPC library also reads nothing for many seconds. */
+static bool do_chunks_add_up(const struct budget *budget)
+{
+    const struct budget_claim *claim;
+    size_t bytes = 0;
+    TAILQ_FOREACH(claim, &budget->holders, holder_link)
+    {
+        if (claim->share->bytes <= HTTPD_RESPONSE_CHUNK_BYTES)
+            bytes += claim->bytes;
+    }
+    return bytes * share_count_processes() >= HTTPD_RESPONSES_BYTES_MAX / 8;
+}
+
 /* The timer also begins a turn, in which waiting requests get what other processes have freed. */
 static void on_timer(void *context)
 {
     struct budget *budget = context;
     budget->elsewhere = share_response_bytes_elsewhere();
     abort_stalled(budget, HTTPD_RESPONSE_CHUNK_BYTES);
-    abort_stalled(budget, HTTPD_RESPONSE_SMALL_BYTES);
+    if (is_short(budget) && do_chunks_add_up(budget))
+        abort_stalled(budget, HTTPD_RESPONSE_SMALL_BYTES);
 }
 
 void budget_finish_turn(struct budget *budget)
