@@ -26,10 +26,24 @@ static void answer(struct txn_call *call)
     call->answer(call, &response);
 }
 
+static bool reads_only_current_state(const struct txn_call *call)
+{
+    for (size_t i = 0; i < call->steps_count; i++)
+        if (call->steps[i].op->request_range && call->steps[i].op->request_range->revision > 0)
+            return false;
+    return !call->has_written;
+}
+
+static void compare_again(struct txn_call *call);
+
+/* The state that was compared may be compacted before it is read, e.g. during a wait for a view. */
 static void on_fetched(void *context, unsigned status)
 {
     struct txn_call *call = context;
-    if (status)
+    if (status == PROTO_STATUS_GAP && reads_only_current_state(call) &&
+        call->attempts + 1 < ATTEMPTS_MAX)
+        compare_again(call);
+    else if (status)
         call_fail_status(&call->call, call->has_written ? PROTO_STATUS_UNKNOWN : status);
     else
         answer(call);
@@ -97,8 +111,6 @@ static void read_results(struct txn_call *call)
 }
 
 /* ---- writing ---- */
-
-static void compare_again(struct txn_call *call);
 
 static void explain_lease(struct txn_call *call)
 {
@@ -286,6 +298,9 @@ static void begin_compare(struct txn_call *call)
 static void compare_again(struct txn_call *call)
 {
     request_stop_waiting(call->call.request);
+    fetch_free(call->call.fetch);
+    call->call.fetch = NULL;
+    budget_release(&call->call.request->claim);
     call->call.write.kind = NULL; /* nothing was written */
     if (++call->attempts == ATTEMPTS_MAX)
         call_fail_status(&call->call, PROTO_STATUS_BUSY);
