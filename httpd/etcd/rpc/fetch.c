@@ -177,6 +177,7 @@ static void ask_pass(struct fetch_range *range, uint8_t flags, struct question_o
     const struct fetch *fetch = range->fetch;
     uint8_t end[LIMIT_KEY_BYTES_CAP + 1];
     struct scan_open open = selection_begin_pass(&range->selection, end);
+    range->selection.window.is_unbounded = range->selection.field && !can_measure(range);
     open.flags |= flags;
     open.scan = fetch->view.scan;
     open.index_min = fetch->options.index_min;
