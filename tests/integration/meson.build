@@ -167,6 +167,11 @@ foreach name, group : {'limits_visibility': 'Visibility', 'limits_back_pressure'
     env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
+foreach name : ['Results', 'OlderStoraged', 'Interruptions', 'Shortage']
+  test('etcd_ranges_' + name.to_lower(), find_program('clients/etcd_ranges.py'), suite: ['integration', 'etcd_ranges'],
+    timeout: 300, depends: binaries, args: [meson.project_build_root(), name])
+endforeach
+
 parallel_lists = find_program('clients/parallel_lists.py')
 test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), '--megabytes', '500'])

@@ -333,4 +333,5 @@ def main():
     print(f"{check_messages(sys.argv[1], known)} conversions of {len(known)} messages")
 
 
-main()
+if __name__ == "__main__":
+    main()

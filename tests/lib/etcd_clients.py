@@ -1,0 +1,102 @@
+"""Clients of etcd's API with the same interface for gRPC and JSON, and a relay that makes them read slowly."""
+import contextlib
+import http.client
+import pathlib
+import socket
+import sys
+import threading
+
+import grpc
+from google.protobuf import json_format
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "unit/httpd/etcd"))
+import messages  # noqa: E402
+
+TYPES = messages.load_messages()
+TIMEOUT_S = 120
+# By the name of their messages: the paths for gRPC and for JSON.
+METHODS = {"Range": ("KV/Range", "kv/range"), "Put": ("KV/Put", "kv/put"), "Txn": ("KV/Txn", "kv/txn"),
+           "DeleteRange": ("KV/DeleteRange", "kv/deleterange"), "Compaction": ("KV/Compact", "kv/compaction"),
+           "LeaseGrant": ("Lease/LeaseGrant", "lease/grant"), "LeaseLeases": ("Lease/LeaseLeases", "lease/leases")}
+
+
+def prefix(key, **options):
+    return {"key": key, "range_end": key[:-1] + bytes([key[-1] + 1]), **options}
+
+
+class Grpc:
+    """Has a connection of its own."""
+    OPTIONS = [("grpc.max_receive_message_length", -1), ("grpc.use_local_subchannel_pool", 1),
+               ("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 0)]
+
+    def __init__(self, address, token=None, timeout=TIMEOUT_S):
+        self.channel = grpc.insecure_channel(address, self.OPTIONS)
+        self.options = {"timeout": timeout, "metadata": [("token", token)] if token else []}
+
+    def start(self, name, **fields):
+        method = self.channel.unary_unary(f"/etcdserverpb.{METHODS[name][0]}", None,
+                                          TYPES[f"{name}Response"].FromString)
+        return method.future(TYPES[f"{name}Request"](**fields).SerializeToString(), **self.options)
+
+    def call(self, name, **fields):
+        return self.start(name, **fields).result()
+
+
+class RangeStream(Grpc):
+    def parts(self, **fields):
+        method = self.channel.unary_stream("/etcdserverpb.KV/RangeStream", None,
+                                           TYPES["RangeStreamResponse"].FromString)
+        return method(TYPES["RangeRequest"](**fields).SerializeToString(), **self.options)
+
+    def call(self, name, **fields):
+        merged = TYPES[f"{name}Response"]()
+        for part in self.parts(**fields):
+            assert not merged.HasField("header"), "only the last message has a header"
+            merged.MergeFrom(part.range_response)
+        return merged
+
+
+class Json:
+    def __init__(self, address, token=None, timeout=TIMEOUT_S):
+        self.address, self.timeout, self.headers = address, timeout, {"Authorization": token} if token else {}
+
+    def call(self, name, **fields):
+        body = json_format.MessageToJson(TYPES[f"{name}Request"](**fields), preserving_proto_field_name=True)
+        with contextlib.closing(http.client.HTTPConnection(self.address, timeout=self.timeout)) as connection:
+            connection.request("POST", f"/v3/{METHODS[name][1]}", body, self.headers)
+            response = connection.getresponse()
+            text = response.read()
+        assert response.status == 200, text
+        return json_format.Parse(text, TYPES[f"{name}Response"]())
+
+
+class Relay:
+    """Forwards one connection. After the first bytes of the server, it pauses or is slow until `resume` is set."""
+    STEP_BYTES = 32768
+
+    def __init__(self, address, bytes_per_s=0):
+        self.is_paused, self.resume = threading.Event(), threading.Event()
+        self.bytes_per_s = bytes_per_s
+        listener = socket.create_server(("127.0.0.1", 0))
+        self.address = f"127.0.0.1:{listener.getsockname()[1]}"
+        threading.Thread(target=self.serve, args=(listener, address), daemon=True).start()
+
+    def serve(self, listener, address):
+        with listener, listener.accept()[0] as client, socket.create_connection(address.split(":")) as server:
+            requests = threading.Thread(target=self.copy, args=(client, server, False), daemon=True)
+            requests.start()
+            self.copy(server, client, True)
+            requests.join()
+
+    def copy(self, source, target, is_slow):
+        copied = 0
+        with contextlib.suppress(OSError):
+            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while part := source.recv(self.STEP_BYTES):
+                target.sendall(part)
+                copied += len(part)
+                if is_slow and copied >= self.STEP_BYTES:
+                    self.is_paused.set()
+                    self.resume.wait(len(part) / self.bytes_per_s if self.bytes_per_s else None)
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_WR)
