@@ -2,6 +2,7 @@
  *
  * Clients and backend act, and time passes, while the event loop waits. So the loop has no turn that
  * it would not have in a node, and a lost wake-up leaves a client waiting. */
+#include "httpd/backend/parts.h"
 #include "httpd/backend/views.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/share.h"
@@ -130,6 +131,17 @@ static void check_account(size_t bytes)
     world_fail("responses have %zu bytes, of which watches have %zu", bytes, of_watches);
 }
 
+/* All scans share one wake-up, so the next scan would hide that it was lost. */
+static void check_parts(void)
+{
+    const struct parts *parts;
+    TAILQ_FOREACH(parts, &httpd.parts, link)
+    {
+        bool is_granted = parts->view && !parts->is_asked && parts->out.request->claim.reserved;
+        REQUIRE(!is_granted || httpd.parts_wait, "a scan has its memory, but does not go on");
+    }
+}
+
 static void check_turn(void)
 {
     const struct share_gauges *now = &share_own()->figures.now;
@@ -147,6 +159,7 @@ static void check_turn(void)
     REQUIRE(bytes == now->response_bytes && waits == now->response_waits,
             "the account is not the sum of the connections");
     check_account(bytes);
+    check_parts();
     REQUIRE(httpd.server.bodies_bytes <= HTTPD_BODIES_BYTES_MAX, "bodies have too many bytes");
     REQUIRE(views_count(&httpd) <= LIMIT_SCANS_MAX, "too many views");
     world.reached[GOAL_MEMORY_WAIT] += waits > 0;
