@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """Measures how long a change takes to all clients that watch it, and how many messages storaged gets for it.
 
-usage: watch.py [--build build ...] [--watchers 1000] [--changes 200] [--others]
+usage: watch.py [--build build ...] [--watchers 1000] [--changes 200] [--others] [--etcd]
 
 With several builds, they take turns. --others: the clients watch other keys, one each, so that nobody gets an event.
-Then only the messages and the CPU time are measured.
+Then only the messages and the CPU time are measured. --etcd: the watches use etcd's API, on 100 streams of JSON;
+GET /watch allows only 1,024.
 """
 import argparse
+import base64
+import json
 import os
 import re
 import selectors
@@ -20,16 +23,18 @@ import urllib.request
 import servers
 
 ROUNDS = 5
+ETCD_STREAMS = 100
 
 
 def messages(node):
-    """How many WATCH httpd has sent to storaged."""
+    """How often the front ends have asked storaged for changes."""
     text = servers.fetch(f"http://{node.address}/metrics")
-    return int(re.search(r'^conure_http_backend_calls_total{message="WATCH"} (\d+)', text, re.M).group(1))
+    return sum(map(int, re.findall(r'^conure_http_backend_calls_total{message="(?:WATCH|EVENTS|FOLLOW)"} (\d+)', text, re.M)))
 
 
 class Watchers:
     """Clients that have begun to watch."""
+    event = b"event: put"
 
     def __init__(self, node, count, has_others):
         host, port = node.address.split(":")
@@ -50,6 +55,28 @@ class Watchers:
                 missing -= text in key.fileobj.recv(65536)
 
 
+class EtcdWatchers:
+    """The same with several watches on each stream. Each message is a line."""
+    event = b"}\n"
+
+    def __init__(self, node, count, has_others):
+        self.selector = selectors.DefaultSelector()
+        self.count = count
+        for first in range(ETCD_STREAMS):
+            keys = (f"other/{number}" if has_others else "watched" for number in range(first, count, ETCD_STREAMS))
+            body = "".join(json.dumps({"create_request": {"key": base64.b64encode(key.encode()).decode()}}) for key in keys)
+            client = socket.create_connection(("127.0.0.1", node.etcd_port))
+            client.sendall(f"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+            self.selector.register(client, selectors.EVENT_READ)
+        self.wait(self.event)
+
+    def wait(self, text):
+        missing = self.count
+        while missing:
+            for key, _ in self.selector.select(10):
+                missing -= key.fileobj.recv(1 << 20).count(text)
+
+
 def put(node, key, value):
     urllib.request.urlopen(urllib.request.Request(f"http://{node.address}/kv/{key}", value, method="PUT")).read()
 
@@ -61,7 +88,7 @@ def measure(node, watchers, arguments):
         began = time.monotonic()
         put(node, "watched", str(number).encode())
         if not arguments.others:
-            watchers.wait(b"event: put")
+            watchers.wait(watchers.event)
         times.append((time.monotonic() - began) * 1000)
         time.sleep(0.002)  # each change is one of its own
     return (statistics.median(times), (messages(node) - before) / len(times),
@@ -74,19 +101,25 @@ def main():
     parser.add_argument("--watchers", type=int, default=1000)
     parser.add_argument("--changes", type=int, default=200)
     parser.add_argument("--others", action="store_true")
+    parser.add_argument("--etcd", action="store_true")
     arguments = parser.parse_args()
     folder = tempfile.mkdtemp(prefix="watch-")
     nodes, results = [], []
     try:
         for i, build in enumerate(arguments.build):
             os.mkdir(os.path.join(folder, str(i)))
+            port, = servers.free_ports(1)
+            servers.Conure.flags = ["--etcd-addr", f"127.0.0.1:{port}"] if arguments.etcd else []
             nodes.append(servers.Conure(os.path.join(folder, str(i)), 1, os.path.abspath(build)))
-        watchers = [Watchers(node, arguments.watchers, arguments.others) for node in nodes]
+            nodes[-1].etcd_port = port
+        kind = EtcdWatchers if arguments.etcd else Watchers
+        watchers = [kind(node, arguments.watchers, arguments.others) for node in nodes]
         for _ in range(ROUNDS):
             results.append([measure(node, watchers[i], arguments) for i, node in enumerate(nodes)])
         for i, build in enumerate(arguments.build):
             ms, calls, cpu_us = (statistics.median(each[i][figure] for each in results) for figure in range(3))
-            print(f"{build}: {ms:.1f} ms, {calls:.1f} messages and {cpu_us:,.0f} us of CPU time for each change")
+            print(f"{build}: {ms:.1f} ms, {calls:.1f} messages and {cpu_us:,.0f} us of CPU time for each change; "
+                  f"{nodes[i].memory_kib()[1]:,} KiB of memory")
     finally:
         for node in nodes:
             node.stop()

@@ -173,6 +173,8 @@ foreach name : ['Results', 'OlderStoraged', 'Interruptions', 'Shortage']
 endforeach
 
 parallel_lists = find_program('clients/parallel_lists.py')
+test('parallel_lists', parallel_lists, suite: 'integration', timeout: 300, is_parallel: false, priority: -10,
+  depends: binaries, args: [meson.project_build_root(), '--seconds', '120'])
 test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), '--megabytes', '500'])
 

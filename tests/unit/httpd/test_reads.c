@@ -19,7 +19,8 @@
 static struct fixture fixture;
 static uint64_t applied, index_min_last;
 static unsigned reads_count, keys_count;
-static bool holds; /* storaged does not answer yet */
+static bool holds;    /* storaged does not answer yet */
+static bool is_large; /* the value */
 static struct bus_route held;
 
 /* Answers as storaged: the value of every key is the applied index. */
@@ -32,6 +33,11 @@ static void answer_read(const struct bus_route *route)
                                  .revision = 1,
                                  .value = (const uint8_t *)value,
                                  .value_bytes = (size_t)length};
+    static const uint8_t large[2 * HTTPD_RESPONSE_SMALL_BYTES] = "large";
+    if (is_large) {
+        record.value = large;
+        record.value_bytes = sizeof(large);
+    }
     read_ok_begin(&reply, &(struct read_ok_head){applied});
     for (unsigned i = 0; i < keys_count; i++)
         read_ok_add(&reply, &record);
@@ -274,7 +280,32 @@ START_TEST(test_reads_and_writes_wait_in_any_number)
 }
 END_TEST
 
-UNIT_MAIN("reads", test_reads_ahead_count_if_the_index_was_applied,
+START_TEST(test_reads_of_large_values_wait_for_memory_without_a_timeout)
+{
+    struct share_gauges *now = &share_own()->figures.now;
+    open_fixture(5);
+    now->response_bytes += HTTPD_RESPONSES_BYTES_MAX; /* of other clients */
+    is_large = true;
+    int fd = fixture_begin(&fixture, "GET /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    for (unsigned ms = 0; !now->response_waits; ms++) {
+        ck_assert_uint_lt(ms, TURNS_MS_MAX);
+        fixture_turn(&fixture, 1);
+    }
+    const struct budget_share *share = TAILQ_FIRST(&fixture.httpd.server.budget.waiting);
+    ck_assert_uint_eq(TAILQ_FIRST(&share->waiting[BUDGET_CHUNK])->request->timeout.due_ms,
+                      UINT64_MAX);
+    is_large = false;
+    expect("at 5");
+    is_large = true;
+    now->response_bytes -= HTTPD_RESPONSES_BYTES_MAX;
+    expect_on(fd, "large");
+    is_large = false;
+    fixture_close(&fixture);
+}
+END_TEST
+
+UNIT_MAIN("reads", test_reads_of_large_values_wait_for_memory_without_a_timeout,
+          test_reads_ahead_count_if_the_index_was_applied,
           test_reads_ahead_of_an_older_state_are_read_again,
           test_reads_wait_for_no_index_of_another_cluster,
           test_reads_ahead_wait_for_both_answers_in_either_order,
