@@ -175,6 +175,11 @@ static unsigned first_server(const struct client *client, const struct url_serve
     return 0;
 }
 
+void client_prefer_next(struct client *client, const struct url_servers *servers)
+{
+    strcpy(client->preferred, servers->urls[(first_server(client, servers) + 1) % servers->count]);
+}
+
 static void note_failure(struct client *client, const struct url_servers *servers,
                          const char *server, enum outcome outcome, struct error *error)
 {
@@ -200,7 +205,11 @@ static enum outcome attempt_servers(struct attempt *attempt, enum client_result 
         const char *server = servers->urls[(first + i) % servers->count];
         bool has_next = i + 1 < servers->count && !request->is_change;
         attempt->silence_s = has_next ? (long)(request->wait_ms / 1000 + REPL_ANSWER_S_MAX) : 0;
+        if (request->on_data)
+            attempt->silence_s = REPL_SILENCE_S_MAX;
         outcome = attempt_server(attempt, server);
+        if (request->on_data && outcome == OUTCOME_BROKEN) /* a stream outlasts the timeout */
+            attempt->until_ms = clock_monotonic_ms() + request->timeout_ms;
         verdict = outcome_judge(outcome, client->answer.status, request->is_write);
         if (verdict == VERDICT_DONE && outcome == OUTCOME_ANSWERED)
             strcpy(client->preferred, server);

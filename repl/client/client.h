@@ -21,6 +21,8 @@ struct client {
 /* -ENOMEM if libcurl cannot be set up. */
 int client_open(struct client *client, const struct exchange_tls *tls);
 void client_close(struct client *client);
+/* The next call begins at the server after the one that has answered last. */
+void client_prefer_next(struct client *client, const struct url_servers *servers);
 
 enum client_result {
     CLIENT_ANSWERED = 0, /* client->answer contains the answer, which may have any status */

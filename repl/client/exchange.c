@@ -3,6 +3,7 @@
 #include "repl/client/exchange.h"
 
 #include "common/client_header.h"
+#include "common/clock.h"
 #include "common/curl_ca.h"
 #include "repl/client/interrupt.h"
 
@@ -16,7 +17,10 @@ struct exchange {
     struct curl_slist *headers;
     const struct exchange_attempt *attempt; /* the current one */
     struct buffer *body;                    /* receives its answer */
-    bool too_large, cancelled;
+    bool too_large, cancelled, is_silent;
+    uint64_t silence_ms;    /* that ends the attempt; 0: none */
+    curl_off_t moved_bytes; /* sent and received */
+    uint64_t moved_ms;      /* when that has changed */
     char reason[CURL_ERROR_SIZE];
 };
 
@@ -29,6 +33,7 @@ static size_t exchange_on_body(char *bytes, size_t one, size_t length, void *con
     (void)curl_easy_getinfo(exchange->curl, CURLINFO_RESPONSE_CODE, &status);
     if (request->on_data && status == 200) {
         exchange->cancelled = length && !request->on_data(request->on_data_context, bytes, length);
+        exchange->moved_ms = clock_monotonic_ms(); /* the output may have blocked */
         return exchange->cancelled ? CURL_WRITEFUNC_ERROR : length;
     }
     size_t most = request->is_large ? REPL_LARGE_ANSWER_BYTES_MAX : REPL_ANSWER_BYTES_MAX;
@@ -40,11 +45,19 @@ static size_t exchange_on_body(char *bytes, size_t one, size_t length, void *con
     return length;
 }
 
-static int exchange_on_progress(void *context, curl_off_t a, curl_off_t b, curl_off_t c,
-                                curl_off_t d)
+/* libcurl can only demand one byte per second, which is more than the heartbeats of an idle watch. */
+static int exchange_on_progress(void *context, curl_off_t to_receive, curl_off_t received,
+                                curl_off_t to_send, curl_off_t sent)
 {
-    (void)context, (void)a, (void)b, (void)c, (void)d;
-    return interrupt_requested;
+    struct exchange *exchange = context;
+    uint64_t now_ms = clock_monotonic_ms();
+    (void)to_receive, (void)to_send;
+    if (received + sent != exchange->moved_bytes)
+        exchange->moved_ms = now_ms;
+    exchange->moved_bytes = received + sent;
+    exchange->is_silent =
+        exchange->silence_ms && now_ms - exchange->moved_ms >= exchange->silence_ms;
+    return interrupt_requested || exchange->is_silent;
 }
 
 /* Sets the options that are the same for every request. */
@@ -65,6 +78,7 @@ static bool exchange_prepare(struct exchange *exchange)
            !curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, exchange_on_body) &&
            !curl_easy_setopt(curl, CURLOPT_WRITEDATA, exchange) &&
            !curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, exchange_on_progress) &&
+           !curl_easy_setopt(curl, CURLOPT_XFERINFODATA, exchange) &&
            !curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
 }
 
@@ -104,11 +118,8 @@ static bool exchange_set_times(CURL *curl, const struct exchange_attempt *attemp
     uint64_t connect_ms =
         attempt->timeout_ms < REPL_CONNECT_MS_MAX ? attempt->timeout_ms : REPL_CONNECT_MS_MAX;
     long whole_ms = request->on_data ? 0 : (long)attempt->timeout_ms;
-    long silence_s = request->on_data ? (long)REPL_SILENCE_S_MAX : attempt->silence_s;
     return !curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, whole_ms) &&
-           !curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)connect_ms) &&
-           !curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, silence_s ? 1L : 0L) &&
-           !curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, silence_s);
+           !curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)connect_ms);
 }
 
 static bool exchange_set_body(CURL *curl, const struct client_request *request)
@@ -151,7 +162,7 @@ static enum outcome exchange_outcome(const struct exchange *exchange, CURLcode c
     (void)curl_easy_getinfo(exchange->curl, CURLINFO_REQUEST_SIZE, &sent_bytes);
     if (code == CURLE_OK)
         return OUTCOME_ANSWERED;
-    if (code == CURLE_ABORTED_BY_CALLBACK || exchange->cancelled)
+    if ((code == CURLE_ABORTED_BY_CALLBACK && !exchange->is_silent) || exchange->cancelled)
         return OUTCOME_INTERRUPTED;
     if (exchange->too_large)
         return OUTCOME_TOO_LARGE;
@@ -190,7 +201,9 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
 {
     exchange->attempt = attempt;
     exchange->body = &answer->body;
-    exchange->too_large = exchange->cancelled = false;
+    exchange->too_large = exchange->cancelled = exchange->is_silent = false;
+    exchange->silence_ms = (uint64_t)attempt->silence_s * 1000;
+    exchange->moved_ms = clock_monotonic_ms();
     exchange->reason[0] = '\0';
     buffer_clear(&answer->body, 1u << 20);
     CURLcode code = exchange_perform(exchange, attempt);
@@ -205,6 +218,8 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
     const char *reason = exchange->reason[0] ? exchange->reason : curl_easy_strerror(code);
     if (outcome == OUTCOME_TOO_LARGE)
         reason = "the answer is too large";
+    else if (exchange->is_silent)
+        reason = "timed out: the server sends nothing";
     else if (code == CURLE_COULDNT_CONNECT && attempt->request->servers->socket[0])
         reason = socket_reason(exchange->curl);
     (void)error_set(error, 0, "%s", reason);

@@ -17,6 +17,7 @@ struct watcher {
         header[sizeof(ID_HEADER) + ID_BYTES_MAX]; /* with the id of the last event printed, or "" */
     char id[ID_BYTES_MAX], type[16];              /* of the event being read */
     struct buffer data;
+    char reason[256];     /* why the server has ended the answer, or "" */
     bool is_disconnected; /* no server is available, which has been printed */
     int exit_code;        /* ends the watch if it is not 0 */
 };
@@ -71,7 +72,7 @@ static bool read_field(const char *line, size_t length, const char *name, char *
     return true;
 }
 
-/* Ignores comments and unknown fields. */
+/* Ignores other comments and unknown fields. */
 static bool watcher_on_line(void *context, char *line, size_t length)
 {
     static const char data[] = "data: ";
@@ -87,12 +88,22 @@ static bool watcher_on_line(void *context, char *line, size_t length)
         watcher_end_event(watcher);
     else if (length >= name_bytes && !memcmp(line, data, name_bytes))
         buffer_append(&watcher->data, line + name_bytes, length - name_bytes);
-    else if (!read_field(line, length, "id: ", watcher->id, sizeof(watcher->id)))
+    else if (!read_field(line, length, "id: ", watcher->id, sizeof(watcher->id)) &&
+             !read_field(line, length, ": unavailable: ", watcher->reason, sizeof(watcher->reason)))
         (void)read_field(line, length, "event: ", watcher->type, sizeof(watcher->type));
     return !watcher->exit_code;
 }
 
 /* ---- requests ---- */
+
+static void watcher_leave_server(struct watcher *watcher, const struct url_servers *servers)
+{
+    struct client *client = &watcher->invocation->session->client;
+    (void)FAIL(watcher->invocation, EXIT_UNAVAILABLE, "%s: %s; reconnecting",
+               servers->socket[0] ? servers->socket : client->preferred, watcher->reason);
+    client_prefer_next(client, servers);
+    watcher->reason[0] = '\0';
+}
 
 /* Returns true if the watch has to send another request. Once it has received an event, it waits
  * until a server is available again; before that, it fails. */
@@ -103,6 +114,8 @@ static bool watcher_continues(struct watcher *watcher, const struct client_reque
     bool has_begun = watcher->header[0];
     if (watcher->exit_code || result == CLIENT_INTERRUPTED)
         return false;
+    if (watcher->reason[0])
+        watcher_leave_server(watcher, request->servers);
     if (result == CLIENT_ANSWERED && status == 200)
         return true;
     bool is_unavailable =
