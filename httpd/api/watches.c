@@ -7,6 +7,7 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/changes.h"
+#include "httpd/backend/liveness.h"
 #include "httpd/backend/question.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
@@ -30,7 +31,8 @@ struct watch_stream {
     bool with_times, keys_only;
     enum watch_kind only; /* the other events are left out; 0: none */
 
-    uint64_t last_id; /* the revision after which the client would continue */
+    uint64_t first_applied; /* the node's revision when the answer began */
+    uint64_t last_id;       /* the revision after which the client would continue */
     struct loop_timer beat_timer;
     bool needs_beat;
     enum watch_step step;
@@ -263,7 +265,30 @@ static void add_beat(struct watch_stream *stream)
     stream->needs_beat = false;
 }
 
+static void add_unavailable(struct buffer *text, const char *reason)
+{
+    buffer_printf(text, ": unavailable: %s\n\n", reason);
+}
+
 /* ---- the answer ---- */
+
+/* Whether the client has all changes that this node can still deliver. */
+static bool is_exhausted(const struct watch_stream *stream)
+{
+    const struct liveness *liveness = stream->httpd->liveness;
+    enum watcher_state state = stream->watcher.state;
+    uint64_t reached = watcher_progress(&stream->watcher);
+    if (liveness_has(liveness, LIVENESS_NO_STORAGED))
+        return state != WATCHER_TOLD && state != WATCHER_WOKEN;
+    return (state == WATCHER_IDLE || state == WATCHER_IDLE_BY_KEY) &&
+           reached >= stream->first_applied && reached >= liveness_applied(liveness);
+}
+
+static void end_unavailable(struct watch_stream *stream)
+{
+    add_unavailable(&stream->out.text, liveness_reason(stream->httpd->liveness));
+    stream->step = WATCH_STEP_END;
+}
 
 /* There are no changes now. */
 static enum stream_outcome render_rest(struct watch_stream *stream)
@@ -272,6 +297,8 @@ static enum stream_outcome render_rest(struct watch_stream *stream)
         add_gone(stream);
     else if (watcher_has_all(&stream->watcher))
         add_end(stream);
+    else if (liveness_reason(stream->httpd->liveness) && is_exhausted(stream))
+        end_unavailable(stream);
     else if (stream->needs_beat)
         add_beat(stream);
     else
@@ -355,6 +382,7 @@ static void stream_free(struct stream *out)
     watcher_end(&stream->watcher);
     chunk_release(stream->chunk);
     loop_timer_cancel(httpd->loop, &stream->beat_timer);
+    liveness_remove_stream(httpd->liveness);
     TAILQ_REMOVE(&httpd->watches, stream, link);
     share_own()->figures.now.watches--;
     buffer_free(&stream->out.text);
@@ -396,6 +424,8 @@ static void begin_answer(struct request *request, uint64_t applied, const struct
     buffer_printf(&stream->out.text, ":\n\n");
     if (!from && !stream->until_now)
         buffer_printf(&stream->out.text, "id: %llu\n\n", (unsigned long long)applied);
+    stream->first_applied = applied;
+    liveness_add_stream(httpd->liveness);
     TAILQ_INSERT_TAIL(&httpd->watches, stream, link);
     share_own()->figures.now.watches++;
     set_beat_timer(stream);
@@ -421,6 +451,45 @@ static void answer_too_many(struct request *request)
     }
 }
 
+/* ---- refusals ---- */
+
+static bool is_endless(const struct watch_stream *stream)
+{
+    return !stream->until_now && !stream->watcher.until;
+}
+
+static enum stream_outcome render_refusal(struct stream *out)
+{
+    (void)out;
+    return STREAM_END;
+}
+
+static void free_refusal(struct stream *out)
+{
+    buffer_free(&out->text);
+    free(out);
+}
+
+/* EventSource never retries after any status but 200, and reconnects after a stream that ends. */
+static void refuse_event_source(struct request *request, const char *reason)
+{
+    struct stream *out = memory_new_zeroed(1, sizeof(*out));
+    *out = (struct stream){.request = request, .render = render_refusal, .free = free_refusal};
+    add_unavailable(&out->text, reason ? reason : "this node cannot serve watches now");
+    request_answer(request, HTTP_OK, reply_events(out, liveness_applied(request->httpd->liveness)));
+}
+
+static void refuse(struct request *request, unsigned status)
+{
+    const char *reason = liveness_reason(request->httpd->liveness), *accept = request->head.accept;
+    if (is_endless(request->data) && accept && !strcmp(accept, "text/event-stream"))
+        refuse_event_source(request, reason);
+    else if (reason)
+        answer_unavailable(request, reason);
+    else
+        answer_status(request, status, NULL);
+}
+
 /* ---- requests ---- */
 
 static void on_reply(void *context, unsigned status, struct wire_reader *body)
@@ -433,6 +502,8 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
         status = watch_ok_decode(&reader, &head, &changes) ? PROTO_STATUS_UNAVAILABLE : head.status;
     if (status == PROTO_STATUS_GAP)
         answer_gone(request, head.oldest);
+    else if (!body)
+        refuse(request, status);
     else if (status)
         answer_status(request, status, NULL);
     else if (share_now().watches >= HTTPD_WATCHES_MAX)
@@ -444,8 +515,9 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
 void watches_serve(struct request *request)
 {
     const struct watch_stream *stream = request->data;
-    if (!availability_allows_local_reads(request->httpd))
-        answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
+    if (!availability_allows_local_reads(request->httpd) ||
+        (is_endless(stream) && liveness_reason(request->httpd->liveness)))
+        refuse(request, PROTO_STATUS_UNAVAILABLE);
     else if (share_now().watches >= HTTPD_WATCHES_MAX)
         answer_too_many(request);
     else

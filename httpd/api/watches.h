@@ -14,8 +14,10 @@
  * it gets `event: gone`, and the answer ends.
  *
  * Every node answers from its own data. Each client uses the memory of one chunk of changes; the
- * next chunk is requested when the client has received it. While storaged is not running, nothing
- * is sent, and the answer continues afterwards. */
+ * next chunk is requested when the client has received it.
+ *
+ * If the node no longer learns of changes (backend/liveness.h), the answer ends with the comment
+ * `: unavailable: REASON`. It is not an event, because released clients fail at unknown events. */
 #pragma once
 
 #include "httpd/backend/httpd.h"

@@ -6,6 +6,7 @@
 #include "httpd/backend/edges.h"
 #include "httpd/backend/figures.h"
 #include "httpd/backend/gather.h"
+#include "httpd/backend/liveness.h"
 #include "httpd/backend/parts.h"
 #include "httpd/backend/pulse.h"
 #include "httpd/backend/question.h"
@@ -50,6 +51,7 @@ static void at_turn_end(void *context)
     availability_tell_forwarding(httpd);
     writes_at_turn_end(httpd->writes);
     reads_at_turn_end(httpd->reads);
+    liveness_at_turn_end(httpd->liveness);
     changes_tell(httpd->changes);
     run_streams(httpd, HTTPD_STREAMS_US);
     changes_ask(httpd->changes);
@@ -122,6 +124,7 @@ int front_open(struct httpd *httpd, int listen_fd, int admin_fd, struct error *e
     httpd->reads = reads_new(httpd, httpd->read_call);
     httpd->gather = gather_new(httpd->loop);
     httpd->changes = changes_new(httpd, httpd->watch_call);
+    httpd->liveness = liveness_new(httpd);
     httpd->access = access_new(httpd);
     httpd->forwards = httpd->always_forwards || httpd->config->follower_mode == FOLLOWER_FORWARD;
     int code = open_server(httpd, &httpd->server, listen_fd, error);
@@ -171,5 +174,6 @@ void front_free(struct httpd *httpd)
     reads_free(httpd->reads);
     gather_free(httpd->gather);
     changes_free(httpd->changes);
+    liveness_free(httpd->liveness);
     access_free(httpd->access);
 }

@@ -65,6 +65,7 @@ void health_serve_watch(struct request *request)
     static const struct duplex_kind kind = {.request = &etcd_health_request_schema,
                                             .response = &etcd_health_response_schema,
                                             .needs_message = true,
+                                            .outlives_faults = true,
                                             .on_message = on_message,
                                             .on_space = on_space};
     duplex_answer(duplex_new(request, &kind, sizeof(struct health_watch)));

@@ -34,6 +34,7 @@ split = [
   'clients/test_locks',
   'clients/test_scan',
   'clients/test_watch',
+  'clients/test_watch_liveness',
   'cluster/test_encryption',
   'cluster/test_failover',
   'cluster/test_forward',
@@ -154,6 +155,7 @@ foreach name : [
   'test_snapshot_join',
   'test_tokens',
   'test_watch',
+  'test_watch_liveness',
 ]
   test(name + '_nightly', integration[name], suite: 'nightly', timeout: 7200, is_parallel: false, depends: binaries,
     env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})

@@ -3,6 +3,7 @@
 import {getJson, list, Problem, send, textLines} from './api.js';
 import {bytesOf, isEqual, keyOf} from './bytes.js';
 
+const UNAVAILABLE = ': unavailable: '; // the last line if the node no longer learns of changes
 const FIRST_PART = 16; // revisions; each of them may have a thousand changes
 
 /* The key and the values are decoded when they are needed: of thousands of changes, people see the last ones. */
@@ -37,6 +38,8 @@ export async function readChanges(query, fn, {signal} = {}) {
         throw new Problem(410, 'The node has deleted the next changes from its history.', data);
       fn(changeOf(kind, data));
       id = '';
+    } else if (line.startsWith(UNAVAILABLE)) {
+      throw new Problem(503, line.slice(UNAVAILABLE.length));
     } else if (!line && id) {
       reached = Number(id); // an id without an event
     }

@@ -1,5 +1,6 @@
 #include "httpd/etcd/rpc/duplex.h"
 
+#include "httpd/backend/liveness.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
@@ -178,21 +179,23 @@ static void on_deadline(void *context)
     duplex_end(context, &etcd_deadline_exceeded);
 }
 
-static void on_no_leader(void *context)
-{
-    duplex_end(context, &etcd_no_leader);
-}
-
-/* Some clients leave a node that has no leader. An election must not make them. */
+/* Without a leader, etcd ends only the streams of clients that require one. */
 static void check_leader(struct duplex *duplex)
 {
-    const struct httpd *httpd = duplex->httpd;
-    uint64_t wait_ms = 2 * (uint64_t)httpd->config->election_timeout_ms;
-    if (!duplex->out.request->head.has_leader || !httpd->availability.state.reason[0])
-        loop_timer_cancel(httpd->loop, &duplex->no_leader);
-    else if (!loop_timer_is_set(&duplex->no_leader))
-        loop_timer_set(httpd->loop, &duplex->no_leader, loop_now_ms(httpd->loop) + wait_ms,
-                       on_no_leader, duplex);
+    if (duplex->out.request->head.has_leader &&
+        liveness_has(duplex->httpd->liveness, LIVENESS_NO_LEADER))
+        duplex_end(duplex, &etcd_no_leader);
+}
+
+/* etcd exits if it is removed or loses its store, and its clients resume at another member. They retry
+ * without a pause, so a new stream ends only with the next probe. */
+static void check_member(struct duplex *duplex)
+{
+    const struct liveness *liveness = duplex->httpd->liveness;
+    if (!duplex->kind->outlives_faults &&
+        (liveness_has(liveness, LIVENESS_REMOVED) || liveness_has(liveness, LIVENESS_NO_STORAGED) ||
+         liveness_has(liveness, LIVENESS_NOT_APPLYING)))
+        duplex_end(duplex, &etcd_stopped);
 }
 
 static void check(struct duplex *duplex)
@@ -217,6 +220,7 @@ void duplex_check_all(struct httpd *httpd)
     struct duplex *duplex;
     TAILQ_FOREACH(duplex, &httpd->etcd->streams, link)
     {
+        check_member(duplex);
         check(duplex);
         duplex_wake(duplex);
     }
@@ -255,7 +259,7 @@ static void free_stream(struct stream *out)
         duplex->kind->free(duplex);
     TAILQ_REMOVE(&duplex->httpd->etcd->streams, duplex, link);
     loop_timer_cancel(duplex->httpd->loop, &duplex->deadline);
-    loop_timer_cancel(duplex->httpd->loop, &duplex->no_leader);
+    liveness_remove_stream(duplex->httpd->liveness);
     arena_free(&duplex->arena);
     buffer_free(&duplex->unsent);
     count_unsent(duplex);
@@ -271,6 +275,7 @@ struct duplex *duplex_new(struct request *request, const struct duplex_kind *kin
     duplex->httpd = request->httpd;
     duplex->encoding = call_encoding(request);
     TAILQ_INSERT_TAIL(&duplex->httpd->etcd->streams, duplex, link);
+    liveness_add_stream(duplex->httpd->liveness);
     return duplex;
 }
 

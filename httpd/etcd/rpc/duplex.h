@@ -12,7 +12,8 @@ struct duplex;
 
 struct duplex_kind {
     const struct schema *request, *response;
-    bool needs_message; /* the call fails if the client ends its side without one */
+    bool needs_message;   /* the call fails if the client ends its side without one */
+    bool outlives_faults; /* the call goes on if the node is removed or has no store */
     void (*on_message)(struct duplex *duplex, const void *message);
     /* Whether the last message has no answer yet. The next one waits for it. After the last answer, the
      * call ends if the client has ended its side. NULL: messages do not wait, and the call goes on. */
@@ -30,10 +31,9 @@ struct duplex {
     const struct duplex_kind *kind;
     struct httpd *httpd;
     enum encoding encoding;
-    struct arena arena;          /* of the message that is being read */
-    struct buffer unsent;        /* messages with their frames */
-    size_t held;                 /* their size in the budget */
-    struct loop_timer no_leader; /* ends the call of a client that wants to know */
+    struct arena arena;   /* of the message that is being read */
+    struct buffer unsent; /* messages with their frames */
+    size_t held;          /* their size in the budget */
     struct loop_timer deadline;
     TAILQ_ENTRY(duplex) link; /* in etcd.streams */
     bool has_message;         /* the client has sent one */

@@ -348,6 +348,50 @@ START_TEST(test_streams_end_without_a_leader)
 }
 END_TEST
 
+START_TEST(test_streams_have_no_leader_without_raftd)
+{
+    begin_wait(0, "hasleader: true\n");
+    fixture.config.election_timeout_ms = 10;
+    fixture_end_raftd(&fixture);
+    expect_trailer("etcdserver: no leader");
+    fixture_start_raftd(&fixture);
+    end();
+}
+END_TEST
+
+/* After "no leader", etcd's client would cancel its watches instead of resuming them elsewhere. */
+START_TEST(test_streams_end_on_a_removed_node)
+{
+    for (unsigned strict = 0; strict < 2; strict++) {
+        begin_wait(0, strict ? "hasleader: true\n" : "");
+        fixture.config.election_timeout_ms = 10;
+        fixture.availability.state.kind = AVAILABILITY_REMOVED;
+        fixture_set_leader(&fixture, false);
+        expect_trailer("etcdserver: server stopped");
+        end();
+    }
+}
+END_TEST
+
+static void play_stuck_storaged(struct fixture *which, struct bus_request *request)
+{
+    if (request->type != PROTO_STORE_STATUS)
+        return;
+    store_status_encode(&which->reply, &(struct store_status){.applied_index = 1});
+    bus_reply(&request->route, PROTO_STORE_STATUS_OK, &which->reply);
+}
+
+START_TEST(test_streams_end_if_nothing_is_applied)
+{
+    static const struct raft_status ahead = {.state = RAFT_STATE_FOLLOWER, .commit_index = 2};
+    begin_wait(0, "");
+    fixture.raft_status = &ahead;
+    fixture.on_storaged = play_stuck_storaged;
+    expect_trailer("etcdserver: server stopped");
+    end();
+}
+END_TEST
+
 /* ---- health ---- */
 
 START_TEST(test_health_check_needs_no_token_and_no_leader)
@@ -465,4 +509,6 @@ UNIT_MAIN("etcd_grpc", test_grpc_oversized_message_is_refused_at_its_prefix,
           test_grpc_deadline_is_counted_from_the_head, test_waits_end_at_the_deadline,
           test_waits_end_at_a_restart, test_single_renewal_is_completed_at_a_restart,
           test_waits_end_without_access, test_streams_end_without_a_leader,
-          test_health_check_needs_no_token_and_no_leader, test_health_watch_sends_each_change)
+          test_streams_end_if_nothing_is_applied, test_streams_have_no_leader_without_raftd,
+          test_streams_end_on_a_removed_node, test_health_check_needs_no_token_and_no_leader,
+          test_health_watch_sends_each_change)

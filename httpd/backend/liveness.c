@@ -1,0 +1,183 @@
+#include "httpd/backend/liveness.h"
+
+#include "httpd/backend/edges.h"
+#include "httpd/backend/question.h"
+#include "proto/message.h"
+#include "proto/status.h"
+
+#include <stdlib.h>
+
+struct liveness {
+    struct httpd *httpd;
+    unsigned streams;
+    uint64_t due_ms[LIVENESS_FAULTS_COUNT]; /* when the fault counts; 0: it is absent */
+    unsigned faults;                        /* a bit for each one that counts */
+    struct loop_timer due_timer, probe_timer;
+
+    struct question *raft_probe, *store_probe;
+    uint64_t committed, applied;
+    uint64_t expected; /* what was committed when store_probe was sent */
+    bool is_store_silent, is_store_stuck;
+};
+
+/* A fault counts after `ms` and so many election timeouts. */
+static const struct {
+    unsigned ms, elections;
+    const char *reason;
+} rows[LIVENESS_FAULTS_COUNT] = {
+    [LIVENESS_REMOVED] = {LIVENESS_PROBE_MS, 0, "this node was removed from its cluster"},
+    [LIVENESS_NO_STORAGED] = {LIVENESS_RESTART_MS, 0, "storaged is down or hangs on this node"},
+    [LIVENESS_NO_RAFTD] = {LIVENESS_RESTART_MS, 0, "raftd is down or hangs on this node"},
+    [LIVENESS_NOT_APPLYING] = {LIVENESS_RESTART_MS, 0, "this node does not apply committed writes"},
+    [LIVENESS_CUT_OFF] = {LIVENESS_RESTART_MS, 3, "this node has no leader"},
+    [LIVENESS_NO_LEADER] = {0, 2, NULL},
+};
+
+/* ---- probes ---- */
+
+/* If there is no reply, pulse.c notices it. */
+static void on_raft_status(void *context, unsigned status, struct wire_reader *body)
+{
+    struct liveness *liveness = context;
+    struct raft_status raft;
+    if (!status && !raft_status_decode(body, &raft))
+        liveness->committed = raft.commit_index;
+}
+
+static void on_store_status(void *context, unsigned status, struct wire_reader *body)
+{
+    struct liveness *liveness = context;
+    struct store_status store;
+    liveness->is_store_silent = status == PROTO_STATUS_TIMEOUT || status == PROTO_STATUS_BUSY;
+    liveness->is_store_stuck = false;
+    if (status || store_status_decode(body, &store))
+        return;
+    liveness->is_store_stuck =
+        store.applied_index == liveness->applied && store.applied_index < liveness->expected;
+    liveness->applied = store.applied_index;
+}
+
+static void ask(struct liveness *liveness, uint16_t type, question_fn *on_end,
+                struct question **slot)
+{
+    if (!*slot)
+        question_ask(liveness->httpd,
+                     &(struct question_options){
+                         .type = type, .on_end = on_end, .context = liveness, .slot = slot});
+}
+
+static void check_streams(struct httpd *httpd)
+{
+    if (httpd->check_streams)
+        httpd->check_streams(httpd);
+}
+
+static void probe(void *context)
+{
+    struct liveness *liveness = context;
+    liveness->expected = liveness->committed;
+    ask(liveness, PROTO_RAFT_STATUS, on_raft_status, &liveness->raft_probe);
+    ask(liveness, PROTO_STORE_STATUS, on_store_status, &liveness->store_probe);
+    if (liveness->faults)
+        check_streams(liveness->httpd);
+}
+
+/* ---- faults ---- */
+
+/* After a restart, raftd must be connected before an election can begin. */
+static uint64_t grace_ms(const struct httpd *httpd, unsigned fault)
+{
+    bool restarts = fault == LIVENESS_NO_LEADER && !edge_is_up(httpd, EDGE_RAFTD);
+    return (restarts ? HTTPD_RECONNECT_MS_MAX : rows[fault].ms) +
+           rows[fault].elections * (uint64_t)httpd->config->election_timeout_ms;
+}
+
+static bool counts(struct liveness *liveness, unsigned fault, bool is_present)
+{
+    struct loop *loop = liveness->httpd->loop;
+    struct loop_timer *timer = &liveness->due_timer;
+    uint64_t *due_ms = &liveness->due_ms[fault];
+    if (!is_present) {
+        *due_ms = 0;
+        return false;
+    }
+    if (!*due_ms)
+        *due_ms = loop_now_ms(loop) + grace_ms(liveness->httpd, fault);
+    if (loop_now_ms(loop) >= *due_ms)
+        return true;
+    if (!loop_timer_is_set(timer) || *due_ms < timer->due_ms)
+        loop_again_at(loop, timer, *due_ms);
+    return false;
+}
+
+void liveness_at_turn_end(struct liveness *liveness)
+{
+    struct httpd *httpd = liveness->httpd;
+    const struct availability_state *state = &httpd->availability.state;
+    bool has_raftd = edge_is_up(httpd, EDGE_RAFTD), has_leader = has_raftd && !state->reason[0];
+    const bool is_present[LIVENESS_FAULTS_COUNT] = {
+        [LIVENESS_REMOVED] = state->kind == AVAILABILITY_REMOVED,
+        [LIVENESS_NO_STORAGED] = !edge_is_up(httpd, EDGE_STORAGED) || liveness->is_store_silent,
+        [LIVENESS_NO_RAFTD] = !has_raftd,
+        [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,
+        [LIVENESS_CUT_OFF] = !has_leader,
+        [LIVENESS_NO_LEADER] = !has_leader && state->kind != AVAILABILITY_REMOVED,
+    };
+    unsigned before = liveness->faults;
+    liveness->faults = 0;
+    for (unsigned fault = 0; fault < LIVENESS_FAULTS_COUNT; fault++)
+        if (counts(liveness, fault, is_present[fault]))
+            liveness->faults |= 1u << fault;
+    if (liveness->faults & ~before)
+        check_streams(httpd);
+    if ((liveness->streams || liveness->is_store_silent || liveness->is_store_stuck) &&
+        !loop_timer_is_set(&liveness->probe_timer))
+        loop_timer_set(httpd->loop, &liveness->probe_timer,
+                       loop_now_ms(httpd->loop) + LIVENESS_PROBE_MS, probe, liveness);
+}
+
+bool liveness_has(const struct liveness *liveness, enum liveness_fault fault)
+{
+    return liveness->faults & (1u << fault);
+}
+
+const char *liveness_reason(const struct liveness *liveness)
+{
+    for (unsigned fault = 0; fault < LIVENESS_FAULTS_COUNT; fault++)
+        if (liveness_has(liveness, fault))
+            return rows[fault].reason;
+    return NULL;
+}
+
+uint64_t liveness_applied(const struct liveness *liveness)
+{
+    return liveness->applied;
+}
+
+/* ---- life ---- */
+
+/* The end of this turn may have passed, and the first probe needs one. */
+void liveness_add_stream(struct liveness *liveness)
+{
+    if (!liveness->streams++)
+        loop_again(liveness->httpd->loop);
+}
+
+void liveness_remove_stream(struct liveness *liveness)
+{
+    liveness->streams--;
+}
+
+struct liveness *liveness_new(struct httpd *httpd)
+{
+    struct liveness *liveness = memory_new_zeroed(1, sizeof(*liveness));
+    liveness->httpd = httpd;
+    return liveness;
+}
+
+void liveness_free(struct liveness *liveness)
+{
+    loop_timer_cancel(liveness->httpd->loop, &liveness->due_timer);
+    loop_timer_cancel(liveness->httpd->loop, &liveness->probe_timer);
+    free(liveness);
+}

@@ -1,0 +1,34 @@
+/* Decides whether this node still learns of changes, so that a stream never looks healthy while it
+ * misses them (invariant 19 in proto/README.md). A fault counts only when it has lasted longer than
+ * an election or the restart of a daemon. A daemon that hangs reports nothing, so both are probed
+ * while there are streams. httpd.check_streams is called when a fault begins to count, and with
+ * each probe from then on. */
+#pragma once
+
+#include "httpd/backend/httpd.h"
+
+#define LIVENESS_PROBE_MS 1000u
+#define LIVENESS_RESTART_MS 5000u
+
+/* Causes come before their effects. */
+enum liveness_fault {
+    LIVENESS_REMOVED,
+    LIVENESS_NO_STORAGED,
+    LIVENESS_NO_RAFTD,
+    LIVENESS_NOT_APPLYING,
+    LIVENESS_CUT_OFF,
+    LIVENESS_NO_LEADER, /* counts sooner than CUT_OFF, for clients that require a leader */
+    LIVENESS_FAULTS_COUNT,
+};
+
+struct liveness *liveness_new(struct httpd *httpd);
+void liveness_free(struct liveness *liveness);
+void liveness_at_turn_end(struct liveness *liveness);
+void liveness_add_stream(struct liveness *liveness);
+void liveness_remove_stream(struct liveness *liveness);
+
+bool liveness_has(const struct liveness *liveness, enum liveness_fault fault);
+/* Why the node does not learn of changes, in one line. NULL: it does. */
+const char *liveness_reason(const struct liveness *liveness);
+/* The revision of storaged at the last probe. */
+uint64_t liveness_applied(const struct liveness *liveness);
