@@ -1,4 +1,5 @@
 proto_lib = static_library('proto',
+  'applied_file.c',
   'apply.c',
   'backup.c',
   'command.c',

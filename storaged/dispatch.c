@@ -135,8 +135,11 @@ static int storaged_on_apply(struct storaged *storaged, struct bus_request *requ
         /* No reply: the changes are lost with this process, and raftd sends the entries again. */
         return 0;
     }
+    catch_up_on_applied(&storaged->catch_up);
     token_calls_on_applied(storaged->token_calls);
     store_fill_applied(storaged->store, head);
+    if (head->status == PROTO_STATUS_BUSY && head->health == PROTO_STATUS_NO_SPACE)
+        catch_up_skip(&storaged->catch_up, "the disk is full");
     if (has_calls && head->status == PROTO_STATUS_OK) {
         struct message_list results = {
             wire_reader_of(storaged->reply.bytes + results_at, storaged->reply.length - results_at),
@@ -188,6 +191,7 @@ void storaged_on_install_ended(void *context, bool is_installed)
     if (is_installed && storaged->archive)
         archive_on_installed(storaged->archive);
     if (is_installed) {
+        catch_up_on_installed(&storaged->catch_up);
         expiry_reset(storaged->expiry);
         token_calls_on_installed(storaged->token_calls);
     }
@@ -303,6 +307,10 @@ static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *
         code = hello_check_process(&peer, bus_server_greeting_pid(storaged->server), error);
     if (code)
         return code;
+    if (peer.role == PROTO_ROLE_RAFTD && peer.version_max < APPLIED_FILE_SINCE)
+        catch_up_skip(&storaged->catch_up, "raftd is of an earlier release");
+    if (peer.role == PROTO_ROLE_HTTPD && catch_up_is_pending(&storaged->catch_up))
+        return error_set(error, -EAGAIN, "storaged is catching up after a crash");
     *ret_peer = (uint32_t)peer.role;
     bus_server_name_client(storaged->server, peer.boot_epoch);
     /* There is only one raftd, so its previous connection is gone. */

@@ -8,6 +8,7 @@
 #include "storaged/archive/archive.h"
 #include "storaged/serve/answers.h"
 #include "storaged/serve/backups.h"
+#include "storaged/serve/catch_up.h"
 #include "storaged/serve/expiry.h"
 #include "storaged/serve/install.h"
 #include "storaged/serve/lock_waits.h"
@@ -37,6 +38,7 @@ struct storaged {
     struct lock_waits *lock_waits;
     struct token_calls *token_calls;
     struct archive *archive; /* NULL: backup_dir is not set */
+    struct catch_up catch_up;
     struct bus_server *server;
     struct hello hello; /* what this process sends in a HELLO */
     struct buffer reply;

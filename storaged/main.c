@@ -230,6 +230,7 @@ static int start(struct storaged *storaged, const struct config *config, struct 
                                                         .store = storaged->store,
                                                         .on_failed = on_checkpoint_failed,
                                                         .context = storaged->loop});
+    catch_up_open(&storaged->catch_up, storaged->store);
     storaged->steps = steps_new(storaged->loop);
     storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
     storaged->reads = reads_new(storaged->wait_queue, storaged->store);
@@ -272,6 +273,7 @@ static int run(struct storaged *storaged)
     }
     logger_info("stopped", "durable_index=%llu",
                 (unsigned long long)store_durable_index(storaged->store));
+    catch_up_close(&storaged->catch_up);
     archive_free(storaged->archive);
     worker_free(storaged->worker);
     snapshots_free(storaged->snapshots);

@@ -6,6 +6,7 @@
 #include "common/entropy.h"
 #include "common/file.h"
 #include "common/logger.h"
+#include "proto/applied_file.h"
 #include "proto/status.h"
 
 #include <assert.h>
@@ -220,6 +221,22 @@ static int check_overlap(struct consensus *consensus, uint64_t stored_index, uin
     return 0;
 }
 
+/* What storaged had applied before a crash is committed (invariant 20). If the log does not have that
+ * entry, the data was replaced, and storaged must not wait for it. */
+static uint64_t check_applied_file(struct consensus *consensus, uint64_t stored_index)
+{
+    struct applied_entry entry = applied_file_read();
+    if (entry.index <= stored_index)
+        return stored_index;
+    if (consensus->log && entry.index <= log_last_index(consensus->log) && entry.term &&
+        log_term_at(consensus, entry.index) == entry.term)
+        return entry.index;
+    int code = applied_file_clear();
+    logger_warning("catch_up_skipped", "reason=\"run/applied: %s\"",
+                   code ? strerror(-code) : "its entry is not in the log");
+    return stored_index;
+}
+
 /* Starts the core. */
 static int start_running(struct consensus *consensus, uint64_t stored_index, struct error *error)
 {
@@ -251,6 +268,7 @@ int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index
         code = end_install(consensus, stored_index, stored_term, error);
     if (!code)
         code = check_overlap(consensus, stored_index, stored_term, error);
+    uint64_t applied_index = code ? 0 : check_applied_file(consensus, stored_index);
     if (!code && consensus->phase == PHASE_NO_CLUSTER) {
         const struct config *config = consensus->options.config;
         if (!config->bootstrap || config->seeds_count) { /* seeds.c decides */
@@ -260,7 +278,7 @@ int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index
         code = consensus_create_cluster(consensus, error);
     }
     if (!code && consensus->phase == PHASE_WAITING)
-        code = start_running(consensus, stored_index, error);
+        code = start_running(consensus, applied_index, error);
     return code;
 }
 

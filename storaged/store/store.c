@@ -274,6 +274,11 @@ uint64_t store_applied_index(const struct store *store)
     return store->applied_index;
 }
 
+uint64_t store_applied_term(const struct store *store)
+{
+    return store->applied_term;
+}
+
 uint64_t store_keys(const struct store *store)
 {
     return store->keys;

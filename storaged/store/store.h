@@ -58,6 +58,7 @@ int store_reopen(struct store *store, const char *path, struct pager **ret_old,
 /* How often store_reopen has replaced the data, possibly by that of another cluster. */
 unsigned store_replacements(const struct store *store);
 uint64_t store_applied_index(const struct store *store);
+uint64_t store_applied_term(const struct store *store);
 uint64_t store_keys(const struct store *store);
 /* The entries up to this one survive a power failure. 0 until the first checkpoint after store_open,
  * because the process before may have ended without a successful sync. */
