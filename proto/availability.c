@@ -19,6 +19,10 @@ const struct format availability_ok_format = {
             MEMBER(availability_reply, state.reason), COPY(availability_reply, proofs.hashes)),
     .is_valid = reply_is_valid};
 
+const struct format standing_format = {
+    sizeof(struct standing), MEMBERS(MEMBER(standing, cluster), MEMBER(standing, term),
+                                     MEMBER(standing, applied_index), MEMBER(standing, is_full))};
+
 const char *availability_name(unsigned kind)
 {
     static const char *const names[] = {

@@ -51,5 +51,16 @@ struct availability_reply {
 };
 MESSAGE_FORMAT(availability_ok, availability_reply)
 
+/* raftd sends STANDING without a call: after WELCOME, when it first knows an applied index, and whenever
+ * another member of the struct changes. */
+#define STANDING_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added it */
+struct standing {
+    uint64_t cluster; /* the first 8 bytes of its id, as a big-endian number; 0: none */
+    uint64_t term;
+    uint64_t applied_index; /* at least */
+    bool is_full;           /* the disk: entries may not be applied for a long time */
+};
+MESSAGE_FORMAT(standing, standing)
+
 /* Returns the name for /status, for example "waiting". */
 const char *availability_name(unsigned kind);

@@ -203,6 +203,7 @@ static int raftd_on_hello(void *context, struct wire_reader *body, uint32_t *ret
     *ret_peer = (uint32_t)peer.role;
     if (peer.version_max >= APPLY_AND_ANSWER_SINCE)
         bus_server_name_client(raftd->server, peer.boot_epoch);
+    standing_on_hello(&raftd->standing, &peer);
     hello_encode(welcome, &raftd->hello);
     return 0;
 }
@@ -218,6 +219,7 @@ static void raftd_at_turn_end(void *context)
 {
     struct raftd *raftd = context;
     raftd_flush(raftd);
+    standing_flush(raftd);
     if (raftd->draining && proposals_is_empty(raftd->proposals) && held_is_empty(raftd->held) &&
         forward_is_idle(raftd->forward) && !consensus_raft(raftd->consensus)->transfer_to)
         loop_stop(raftd->loop, EXIT_CODE_OK);

@@ -42,6 +42,7 @@
 #include "raftd/replication/replicate.h"
 #include "raftd/replication/snapshot_in.h"
 #include "raftd/replication/snapshot_out.h"
+#include "raftd/standing.h"
 
 #define RAFTD_DRAIN_MS_MAX 1500u /* stopping waits so long for pending answers */
 /* The pause between two attempts to transfer leadership to a healthy node. */
@@ -64,6 +65,7 @@ struct raftd {
     struct changes *changes;
     struct state_check *state_check;
     struct seeds *seeds; /* NULL: the configuration has none */
+    struct standing_sender standing;
     struct availability *availability;
     struct disk_space disk_space;
     struct snapshot_out *snapshot_out;

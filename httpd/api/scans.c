@@ -358,7 +358,7 @@ static void on_timeout(struct request *request)
 void scans_add(struct request *request, uint64_t index_min)
 {
     struct kv_read *read = request->data;
-    read->range->open.index_min = index_min;
+    read->range->open.index_min = read->at ? 0 : index_min; /* it names its own revision */
     add(request);
     if (read->at || read->at_ms)
         request_set_timeout(request, HTTPD_PAST_READ_MS_MAX, on_timeout);

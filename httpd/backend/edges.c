@@ -57,6 +57,8 @@ static int on_welcome(void *context, struct wire_reader *body, uint64_t *ret_epo
     }
     *ret_epoch = peer.boot_epoch;
     edge->version_max = peer.version_max;
+    if (edge->peer == EDGE_RAFTD && peer.version_max < STANDING_SINCE)
+        edge->httpd->standing = (struct standing){0};
     return 0;
 }
 
@@ -82,6 +84,11 @@ static void on_cast(void *context, uint16_t type, struct wire_reader *body)
 {
     const struct edge *edge = context;
     struct call_result call;
+    struct standing standing;
+    if (edge->peer == EDGE_RAFTD && type == PROTO_STANDING && !standing_decode(body, &standing)) {
+        edge->httpd->standing = standing;
+        return;
+    }
     if (edge->peer != EDGE_STORAGED || type != PROTO_CALL_RESULT ||
         call_result_decode(body, &call)) {
         logger_error("message_damaged", "type=%u from=%s", type, edge_name(edge->peer));

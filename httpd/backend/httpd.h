@@ -72,6 +72,7 @@ struct httpd {
     void (*on_edge_up)(struct httpd *httpd, enum edge_peer peer);
     struct pulse pulse;
     struct liveness *liveness;
+    struct standing standing;               /* the newest of raftd; zeros: it sends none */
     struct availability_reply availability; /* the newest of raftd (availability_watch.h) */
     struct question *availability_question; /* waits in raftd until there is news */
     /* raftd forwards requests to the leader: because of follower_mode or always_forwards, because

@@ -343,6 +343,8 @@ void reads_at_turn_end(struct reads *reads)
         !gather_must_wait(reads->httpd->gather))
         reads_send_round(reads);
     reads_send_queue(reads, &reads->confirmed);
+    if (!TAILQ_EMPTY(&reads->local.requests))
+        reads->local.index_min = writes_acknowledged(reads->httpd);
     reads_send_queue(reads, &reads->local);
     buffer_clear(&reads->message, KEPT_BYTES_MAX);
 }
@@ -364,7 +366,7 @@ void reads_add(struct reads *reads, struct request *request)
         return;
     }
     if (read->is_local && read->on_index) {
-        read->on_index(request, 0);
+        read->on_index(request, writes_acknowledged(httpd));
         return;
     }
     if (read->is_local)

@@ -1,7 +1,7 @@
 /* Reads single keys, and obtains the read index for other linearizable reads, such as scans.
  *
  *   linearizable: new --READ_INDEX--> asked --> confirmed --READ at that index--> answered
- *   local:        new --READ of the current state--> answered
+ *   local:        new --READ at the last index that the node has acknowledged--> answered
  *
  * One READ_INDEX is valid for all reads that arrived before it was sent. A read that fails is
  * answered with an error (httpd.answer_status); it can be repeated without risk. */

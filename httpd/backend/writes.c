@@ -8,6 +8,7 @@
 #include "httpd/backend/edges.h"
 #include "httpd/backend/gather.h"
 #include "httpd/backend/question.h"
+#include "httpd/http/share.h"
 #include "proto/message.h"
 #include "proto/once.h"
 
@@ -35,6 +36,7 @@ struct writes {
 struct write_batch {
     struct writes *writes;
     struct queue *queue;
+    uint64_t cluster; /* of the node when it was sent */
     unsigned count;
     struct request *slots[];
 };
@@ -138,9 +140,14 @@ static unsigned batch_answer(struct write_batch *batch, struct wire_reader *body
         logger_error("message_damaged", "type=RESULT");
         return 0;
     }
-    for (; answered < batch->count && result_next(&list, &record); answered++)
-        if (batch->slots[answered])
-            write_answer(batch->slots[answered], &record, &head.leader);
+    for (; answered < batch->count && result_next(&list, &record); answered++) {
+        if (!batch->slots[answered])
+            continue;
+        if (record.status == PROTO_STATUS_OK &&
+            batch->cluster == batch->writes->httpd->standing.cluster)
+            share_raise_mark(SHARE_ACKNOWLEDGED, batch->cluster, record.index);
+        write_answer(batch->slots[answered], &record, &head.leader);
+    }
     return answered;
 }
 
@@ -313,6 +320,7 @@ static void writes_send(struct writes *writes, struct queue *queue)
     struct write_batch *batch = memory_new(sizeof(*batch) + count * sizeof(*batch->slots));
     batch->writes = writes;
     batch->queue = queue;
+    batch->cluster = writes->httpd->standing.cluster;
     batch->count = count;
     queue->in_flight++;
     queue->sent_ms = loop_now_ms(writes->httpd->loop);
@@ -369,6 +377,14 @@ void writes_at_turn_end(struct writes *writes)
 }
 
 /* ---- requests ---- */
+
+uint64_t writes_acknowledged(const struct httpd *httpd)
+{
+    const struct standing *standing = &httpd->standing;
+    return standing->cluster && !standing->is_full
+               ? share_mark(SHARE_ACKNOWLEDGED, standing->cluster)
+               : 0;
+}
 
 bool writes_are_pending(const struct writes *writes)
 {

@@ -3,6 +3,7 @@
 #include "common/wire.h"
 #include "httpd/backend/access.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/etcd/version.h"
@@ -43,7 +44,9 @@ static void on_store_status(void *context, unsigned code, struct wire_reader *bo
     struct store_status store;
     if (!read_store(&call->call, code, body, &store))
         return;
-    call->response.header = call_header(&call->call, store.applied_index);
+    uint64_t acknowledged = writes_acknowledged(call->call.request->httpd);
+    call->response.header = call_header(
+        &call->call, acknowledged > store.applied_index ? acknowledged : store.applied_index);
     call->response.raftAppliedIndex = store.applied_index;
     call->response.dbSize = call->response.dbSizeInUse = (int64_t)store.file_bytes;
     call_answer(&call->call, &etcd_status_response_schema, &call->response);

@@ -211,6 +211,32 @@ bool share_know_tokens_after(uint64_t index)
     return true;
 }
 
+/* ---- revisions ---- */
+
+void share_raise_mark(enum share_mark mark, uint64_t cluster, uint64_t revision)
+{
+    struct share_part *part = share_own();
+    if (part->marks[mark].cluster != cluster) {
+        __atomic_store_n(&part->marks[mark].revision, 0, __ATOMIC_RELEASE);
+        __atomic_store_n(&part->marks[mark].cluster, cluster, __ATOMIC_RELEASE);
+    }
+    if (revision > part->marks[mark].revision)
+        __atomic_store_n(&part->marks[mark].revision, revision, __ATOMIC_RELEASE);
+}
+
+uint64_t share_mark(enum share_mark mark, uint64_t cluster)
+{
+    const struct share_part *part = NULL;
+    uint64_t highest = 0;
+    while ((part = next_part(part, SHARE_ALL))) {
+        if (__atomic_load_n(&part->marks[mark].cluster, __ATOMIC_ACQUIRE) != cluster)
+            continue;
+        uint64_t revision = __atomic_load_n(&part->marks[mark].revision, __ATOMIC_ACQUIRE);
+        highest = revision > highest ? revision : highest;
+    }
+    return highest;
+}
+
 /* ---- figures ---- */
 
 void share_name_routes(const struct route *routes)

@@ -41,7 +41,17 @@ struct share_figures {
 
 enum share_kind { SHARE_HTTPD, SHARE_ETCDD, SHARE_KINDS, SHARE_ALL = SHARE_KINDS };
 
+/* The highest revisions that clients of the node were given. */
+enum share_mark {
+    SHARE_ACKNOWLEDGED, /* of a write, which a follower may not have applied yet */
+    SHARE_APPLIED,
+    SHARE_MARKS
+};
+
 struct share_part {
+    struct {
+        uint64_t cluster, revision;
+    } marks[SHARE_MARKS];    /* they remain when the process ends */
     uint64_t is_accepting;   /* new connections */
     uint64_t tokens_version; /* that it knows (backend/access.h) */
     struct share_figures figures;
@@ -64,6 +74,11 @@ unsigned share_add_client(const uint8_t network[16]);
 void share_remove_client(unsigned slot);
 /* The connections to the node; with a network, only those from there. */
 unsigned share_count_clients(const uint8_t *network);
+
+/* Revisions count only within their cluster, because a node that joins another one starts lower. */
+void share_raise_mark(enum share_mark mark, uint64_t cluster, uint64_t revision);
+/* The highest one of all processes; 0: none. */
+uint64_t share_mark(enum share_mark mark, uint64_t cluster);
 
 /* Counts a wrong token, as attempts_add. */
 bool share_add_attempt(const struct in6_addr *address, uint64_t now_ms, bool *ret_is_first);

@@ -47,7 +47,7 @@ static void answer_range(struct range_call *call)
     uint64_t revision = selection->index > call->index ? selection->index : call->index;
     struct etcd_range_response response = {.header = call_header(&call->call, revision)};
     range_set_response(selection, &response);
-    if (selection->range.revision > 0 && !call->index)
+    if (selection->range.revision > 0 && selection->range.serializable)
         response.header = call_header(&call->call, 0);
     if (call->is_stream)
         splice_answer_in_parts(&call->call, &response);

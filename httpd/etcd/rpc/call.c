@@ -228,6 +228,7 @@ void *call_begin(struct request *request, const struct schema *schema, size_t by
 
 const struct etcd_response_header *call_header(struct call *call, uint64_t revision)
 {
+    identity_on_applied(call->request->httpd, revision);
     call->header = identity_header(call->request->httpd, revision);
     return &call->header;
 }

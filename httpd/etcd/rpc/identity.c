@@ -2,7 +2,9 @@
 
 #include "httpd/backend/access.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/etcd.h"
+#include "httpd/http/share.h"
 #include "proto/message.h"
 
 #include <endian.h>
@@ -46,6 +48,7 @@ static void take_status(struct httpd *httpd, const struct raft_status *status)
     struct identity *identity = httpd->etcd->identity;
     identity->header.cluster_id = cluster_id_of(status->cluster_id);
     identity->header.raft_term = status->term;
+    identity_on_applied(httpd, status->applied_index);
 }
 
 /* ---- the header ---- */
@@ -71,15 +74,34 @@ static void refresh(struct httpd *httpd)
                                                    .slot = &identity->question});
 }
 
+static uint64_t higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+void identity_on_applied(struct httpd *httpd, uint64_t revision)
+{
+    share_raise_mark(SHARE_APPLIED, httpd->standing.cluster, revision);
+}
+
+/* An empty etcd has the revision 1, too. */
+static uint64_t current_revision(struct httpd *httpd)
+{
+    identity_on_applied(httpd, higher(httpd->standing.applied_index, 1));
+    return higher(share_mark(SHARE_APPLIED, httpd->standing.cluster), writes_acknowledged(httpd));
+}
+
+/* The status advances the revision while no client reads, and has the ids if raftd sends no STANDING. */
 struct etcd_response_header identity_header(struct httpd *httpd, uint64_t revision)
 {
     refresh(httpd);
-    struct etcd_response_header *header = &httpd->etcd->identity->header;
-    struct etcd_response_header copy = *header;
-    if ((int64_t)revision > header->revision)
-        header->revision = (int64_t)revision;
-    copy.revision = revision ? (int64_t)revision : header->revision;
-    return copy;
+    struct etcd_response_header header = httpd->etcd->identity->header;
+    if (httpd->standing.cluster) {
+        header.cluster_id = httpd->standing.cluster | FIRST_DIGIT_BIT;
+        header.raft_term = httpd->standing.term;
+    }
+    header.revision = (int64_t)(revision ? revision : current_revision(httpd));
+    return header;
 }
 
 /* ---- the status of raftd ---- */

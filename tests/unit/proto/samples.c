@@ -535,6 +535,8 @@ const struct sample samples[] = {
                   .end = TEXT_AT("b"),
                   .end_bytes = 1}),
      NULL, 0, "0500000000000000020000000301b80b00000000010001000000610100000062"},
+    {PROTO_STANDING, HEAD(standing, {1, 2, 3, true}), NULL, 0,
+     "01000000000000000200000000000000030000000000000001"},
     {PROTO_FOLLOW,
      HEAD(watch, {.from = 1,
                   .skip = 2,
