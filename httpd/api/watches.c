@@ -9,6 +9,7 @@
 #include "httpd/backend/changes.h"
 #include "httpd/backend/liveness.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/writes.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
 #include "httpd/http/stream.h"
@@ -31,6 +32,7 @@ struct watch_stream {
     bool with_times, keys_only;
     enum watch_kind only; /* the other events are left out; 0: none */
 
+    uint64_t revision_min;  /* "now" is not before it (invariant 21) */
     uint64_t first_applied; /* the node's revision when the answer began */
     uint64_t last_id;       /* the revision after which the client would continue */
     struct loop_timer beat_timer;
@@ -512,20 +514,42 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
         begin_answer(request, head.applied, body);
 }
 
+static void ask(struct request *request, const struct watch *watch, question_fn *on_end)
+{
+    question_ask_for(request, (struct question_options){.type = PROTO_WATCH,
+                                                        .body = watch_message(watch),
+                                                        .on_end = on_end,
+                                                        .ms_max = HTTPD_STALE_READ_MS_MAX});
+}
+
+static void on_caught_up(void *context, unsigned status, struct wire_reader *body)
+{
+    struct request *request = context;
+    const struct watch_stream *stream = request->data;
+    struct watch_head head;
+    struct message_list changes;
+    if (status || watch_ok_decode(body, &head, &changes) || head.applied < stream->revision_min)
+        refuse(request, status ? status : PROTO_STATUS_TIMEOUT);
+    else
+        ask(request, &stream->watcher.watch, on_reply);
+}
+
 void watches_serve(struct request *request)
 {
-    const struct watch_stream *stream = request->data;
+    struct watch_stream *stream = request->data;
+    if (!stream->watcher.watch.from || stream->until_now)
+        stream->revision_min = writes_acknowledged(request->httpd);
     if (!availability_allows_local_reads(request->httpd) ||
         (is_endless(stream) && liveness_reason(request->httpd->liveness)))
         refuse(request, PROTO_STATUS_UNAVAILABLE);
     else if (share_now().watches >= HTTPD_WATCHES_MAX)
         answer_too_many(request);
+    else if (stream->revision_min)
+        ask(request,
+            &(struct watch){.from = stream->revision_min, .wait_ms = HTTPD_STALE_READ_MS_MAX},
+            on_caught_up);
     else
-        question_ask_for(request,
-                         (struct question_options){.type = PROTO_WATCH,
-                                                   .body = watch_message(&stream->watcher.watch),
-                                                   .on_end = on_reply,
-                                                   .ms_max = HTTPD_STALE_READ_MS_MAX});
+        ask(request, &stream->watcher.watch, on_reply);
 }
 
 void watches_check(struct httpd *httpd)

@@ -35,6 +35,7 @@ struct watch_stream {
 
     uint64_t revision;         /* of the node, for the requests that may be read */
     struct question *question; /* for a later one */
+    uint64_t revision_min;     /* that it waits for (invariant 21) */
     size_t asked_bytes;        /* of requests that had arrived before it */
     struct loop_timer retry_timer;
 

@@ -2,6 +2,7 @@
 
 #include "httpd/backend/access.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/keys.h"
 #include "httpd/etcd/watch/events.h"
 #include "httpd/etcd/watch/progress.h"
@@ -32,7 +33,7 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
     struct httpd *httpd = stream->duplex.httpd;
     struct watch_head head;
     struct message_list list;
-    if (status || events_ok_decode(body, &head, &list)) {
+    if (status || events_ok_decode(body, &head, &list) || head.applied < stream->revision_min) {
         loop_timer_set(httpd->loop, &stream->retry_timer,
                        loop_now_ms(httpd->loop) + REVISION_PAUSE_MS, wake, stream);
         return;
@@ -46,10 +47,13 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
 static void ask_revision(struct duplex *duplex, size_t bytes)
 {
     struct watch_stream *stream = stream_of(duplex);
-    const struct watch nothing = {.filter = WATCH_NOTHING};
     if (stream->question || loop_timer_is_set(&stream->retry_timer))
         return;
     stream->asked_bytes = bytes;
+    stream->revision_min = writes_acknowledged(duplex->httpd);
+    const struct watch nothing = {.from = stream->revision_min,
+                                  .filter = WATCH_NOTHING,
+                                  .wait_ms = stream->revision_min ? HTTPD_STALE_READ_MS_MAX : 0};
     question_ask(stream->duplex.httpd,
                  &(struct question_options){.type = PROTO_EVENTS,
                                             .body = events_message(&nothing),
