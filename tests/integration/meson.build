@@ -174,6 +174,9 @@ foreach name : ['Results', 'OlderStoraged', 'Interruptions', 'Shortage']
     timeout: 300, depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
+test('local_reads', find_program('clients/local_reads.py'), suite: 'integration', timeout: 300, depends: binaries,
+  env: {'CONURE_BIN': meson.project_build_root()})
+
 parallel_lists = find_program('clients/parallel_lists.py')
 test('parallel_lists', parallel_lists, suite: 'integration', timeout: 300, is_parallel: false, priority: -10,
   depends: binaries, args: [meson.project_build_root(), '--seconds', '120'])
