@@ -12,6 +12,9 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
+/* From this MESSAGES_VERSION on, a leader appends forwarded commands only in the term of FORWARD. */
+#define SAME_TERM_SINCE 7u
+
 /* A request that was sent to the leader. Its body is kept for another attempt. */
 struct forwarded {
     struct forward *forward;
@@ -20,6 +23,7 @@ struct forwarded {
     struct bus_request request;
     struct buffer message;
     uint64_t arrived_us;
+    uint64_t term;    /* of the entries that it creates; 0: unknown */
     bool is_repeated; /* its reply does not matter any more */
 };
 
@@ -122,6 +126,22 @@ static void forwarded_free(struct forwarded *forwarded)
     free(forwarded);
 }
 
+/* Local reads wait for these entries (invariant 21), and the leader may fail before it announces that they
+ * are committed. */
+static void learn_commit(const struct forwarded *forwarded, struct wire_reader body)
+{
+    static struct result_head head;
+    struct message_list list;
+    struct result_record record;
+    uint64_t index = 0;
+    if (result_decode(&body, &head, &list))
+        return;
+    while (result_next(&list, &record))
+        if (record.status == PROTO_STATUS_OK)
+            index = record.index;
+    consensus_on_committed(forwarded->forward->raftd->consensus, index, forwarded->term);
+}
+
 static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
     struct forwarded *forwarded = context;
@@ -133,6 +153,8 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
         forwarded_free(forwarded);
         return;
     }
+    if (end == BUS_REPLIED && type == PROTO_RESULT && forwarded->term)
+        learn_commit(forwarded, *body);
     if (end == BUS_REPLIED && !may_repeat) {
         struct buffer reply = {.bytes = (uint8_t *)body->at, .length = body->left};
         bus_reply(&request->route, type, &reply);
@@ -179,6 +201,8 @@ void forward_send(struct forward *forward, const struct bus_request *request, ui
     struct forwarded *forwarded = forwarded_new(forward, request);
     forwarded->kind = kind;
     forwarded->arrived_us = arrived_us;
+    if (peers_version(raftd->peers, raft->leader) >= SAME_TERM_SINCE)
+        forwarded->term = raft->hard_state.term;
     int outcome = BUS_DOWN;
     if (kind->changes_nothing || !peers_may_have_ended(raftd->peers, raft->leader, arrived_us))
         outcome = kind->call(raftd->peers, raft->leader, PROTO_FORWARD, &forwarded->message,
@@ -222,7 +246,8 @@ int forward_receive(struct forward *forward, uint64_t from, struct bus_request *
     request->type = message.type;
     request->body = wire_reader_of(message.body, message.body_bytes);
     request->peer = PROTO_ROLE_HTTPD;
-    if (!accepts(raftd, message.type))
+    bool is_same_term = message.term == consensus_raft(raftd->consensus)->hard_state.term;
+    if (!accepts(raftd, message.type) || (propose_is(message.type) && !is_same_term))
         forward_return(forward, request);
     else if (message.type == PROTO_READ_INDEX)
         raftd_read_index(raftd, &request->route, from, message.term);

@@ -525,6 +525,16 @@ const struct raft *consensus_raft(const struct consensus *consensus)
     return &consensus->raft;
 }
 
+/* Logs with the same entry also have the same ones before it. */
+void consensus_on_committed(struct consensus *consensus, uint64_t index, uint64_t term)
+{
+    const struct raft *raft = &consensus->raft;
+    if (consensus->phase == PHASE_RUNNING && raft->role == RAFT_FOLLOWER &&
+        index > raft->commit_index && index <= raft->terms.last_index &&
+        terms_at(&raft->terms, index) == term)
+        consensus_step(consensus, (struct raft_event){.type = RAFT_ON_STORED, .index = index});
+}
+
 uint64_t consensus_apply_index(const struct consensus *consensus)
 {
     const struct raft *raft = &consensus->raft;

@@ -109,6 +109,8 @@ void consensus_on_removed(struct consensus *consensus, const struct peer_removed
 int consensus_create_cluster(struct consensus *consensus, struct error *error);
 /* Entries up to this index are committed, and durable on this node. */
 uint64_t consensus_apply_index(const struct consensus *consensus);
+/* Another node has applied this entry. Nothing happens if the log does not contain it. */
+void consensus_on_committed(struct consensus *consensus, uint64_t index, uint64_t term);
 /* The node with this configuration as a voter. */
 void consensus_own_server(const struct config *config, struct raft_server *server);
 const struct identity *consensus_identity(const struct consensus *consensus);

@@ -162,6 +162,14 @@ class LocalReads(unittest.TestCase):
                     concurrent.futures.wait(reads, 0.3)
                     os.kill(storaged, signal.SIGCONT)
 
+    def test_leader_fails_after_acknowledging(self):
+        leader, follower = self.pair()
+        raftd = leader.pid("raftd")
+        for _ in range(100):
+            revision = follower.put_http()
+            with frozen(raftd):
+                self.assertEqual(follower.modified(), revision)
+
     def test_term(self):
         nodes = self.pair()
         for node in nodes[::-1] * 2:
