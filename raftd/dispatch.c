@@ -11,7 +11,9 @@
 #include "proto/process.h"
 #include "proto/status.h"
 
+#include <endian.h>
 #include <errno.h>
+#include <string.h>
 
 typedef int raftd_handler(struct raftd *raftd, struct bus_request *request);
 
@@ -215,11 +217,21 @@ static void raftd_on_disconnected(void *context, uint32_t peer, uint64_t link)
     availability_on_gone(raftd->availability, link);
 }
 
+static struct standing standing_of(const struct raftd *raftd)
+{
+    uint64_t cluster;
+    memcpy(&cluster, consensus_identity(raftd->consensus)->cluster_id, sizeof(cluster));
+    return (struct standing){.cluster = be64toh(cluster),
+                             .term = consensus_hard_state(raftd->consensus)->raft.term,
+                             .applied_index = feed_applied_index(raftd->feed),
+                             .is_full = raftd_health(raftd) == PROTO_STATUS_NO_SPACE};
+}
+
 static void raftd_at_turn_end(void *context)
 {
     struct raftd *raftd = context;
     raftd_flush(raftd);
-    standing_flush(raftd);
+    standing_flush(&raftd->standing, raftd->server, standing_of(raftd));
     if (raftd->draining && proposals_is_empty(raftd->proposals) && held_is_empty(raftd->held) &&
         forward_is_idle(raftd->forward) && !consensus_raft(raftd->consensus)->transfer_to)
         loop_stop(raftd->loop, EXIT_CODE_OK);

@@ -1,10 +1,6 @@
 #include "raftd/standing.h"
 
 #include "proto/applied_file.h"
-#include "raftd/raftd.h"
-
-#include <endian.h>
-#include <string.h>
 
 void standing_on_hello(struct standing_sender *sender, const struct hello *peer)
 {
@@ -18,21 +14,9 @@ void standing_on_hello(struct standing_sender *sender, const struct hello *peer)
         sender->fronts[sender->count++] = peer->boot_epoch;
 }
 
-static struct standing standing_of(const struct raftd *raftd)
+void standing_flush(struct standing_sender *sender, struct bus_server *server, struct standing now)
 {
-    uint64_t cluster;
-    memcpy(&cluster, consensus_identity(raftd->consensus)->cluster_id, sizeof(cluster));
-    return (struct standing){.cluster = be64toh(cluster),
-                             .term = consensus_hard_state(raftd->consensus)->raft.term,
-                             .applied_index = feed_applied_index(raftd->feed),
-                             .is_full = raftd_health(raftd) == PROTO_STATUS_NO_SPACE};
-}
-
-void standing_flush(struct raftd *raftd)
-{
-    struct standing_sender *sender = &raftd->standing;
     const struct standing *sent = &sender->sent;
-    struct standing now = standing_of(raftd);
     if (!sender->has_new_front && now.cluster == sent->cluster && now.term == sent->term &&
         now.is_full == sent->is_full && !now.applied_index == !sent->applied_index)
         return;
@@ -44,8 +28,7 @@ void standing_flush(struct raftd *raftd)
         now.applied_index = target;
     unsigned kept = 0;
     for (unsigned i = 0; i < sender->count; i++)
-        if (bus_server_cast(raftd->server, sender->fronts[i], PROTO_STANDING,
-                            standing_message(&now)))
+        if (bus_server_cast(server, sender->fronts[i], PROTO_STANDING, standing_message(&now)))
             sender->fronts[kept++] = sender->fronts[i];
     sender->count = kept;
 }

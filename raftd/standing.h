@@ -1,11 +1,10 @@
 /* Sends STANDING (proto/availability.h) to the front ends. */
 #pragma once
 
+#include "common/bus/bus.h"
 #include "common/limits.h"
 #include "proto/availability.h"
 #include "proto/hello.h"
-
-struct raftd;
 
 struct standing_sender {
     /* Their names on the bus. Each connection may have been replaced since the last message. */
@@ -17,4 +16,4 @@ struct standing_sender {
 
 void standing_on_hello(struct standing_sender *sender, const struct hello *peer);
 /* Call at turn end. */
-void standing_flush(struct raftd *raftd);
+void standing_flush(struct standing_sender *sender, struct bus_server *server, struct standing now);

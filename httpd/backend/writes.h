@@ -63,5 +63,5 @@ bool writes_are_pending(const struct writes *writes);
 /* Sends the writes that have arrived, as far as raftd accepts them. */
 void writes_at_turn_end(struct writes *writes);
 /* The index that local reads and new watches wait for: that of the last write which any front end of the
- * node has acknowledged (invariant 21). 0 with a full disk, where they would wait in vain. */
+ * node has acknowledged (invariant 21). 0 with a full disk, where they would time out. */
 uint64_t writes_acknowledged(const struct httpd *httpd);
