@@ -309,8 +309,10 @@ static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *
         return code;
     if (peer.role == PROTO_ROLE_RAFTD && peer.version_max < APPLIED_FILE_SINCE)
         catch_up_skip(&storaged->catch_up, "raftd is of an earlier release");
-    if (peer.role == PROTO_ROLE_HTTPD && catch_up_is_pending(&storaged->catch_up))
-        return error_set(error, -EAGAIN, "storaged is catching up after a crash");
+    if (peer.role == PROTO_ROLE_HTTPD && catch_up_is_pending(&storaged->catch_up)) {
+        storaged->has_deferred_fronts = true;
+        return -EINPROGRESS;
+    }
     *ret_peer = (uint32_t)peer.role;
     bus_server_name_client(storaged->server, peer.boot_epoch);
     /* There is only one raftd, so its previous connection is gone. */
@@ -336,6 +338,10 @@ static void storaged_on_disconnected(void *context, uint32_t peer, uint64_t link
 static void storaged_at_turn_end(void *context)
 {
     struct storaged *storaged = context;
+    if (storaged->has_deferred_fronts && !catch_up_is_pending(&storaged->catch_up)) {
+        storaged->has_deferred_fronts = false;
+        bus_server_greet_deferred(storaged->server);
+    }
     views_expire(store_pager(storaged->store), loop_now_ms(storaged->loop));
     if (!storaged->has_applied || storaged->damaged)
         return; /* an entry may be half applied and must not get into a checkpoint (invariant 5) */

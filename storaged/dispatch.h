@@ -39,6 +39,7 @@ struct storaged {
     struct token_calls *token_calls;
     struct archive *archive; /* NULL: backup_dir is not set */
     struct catch_up catch_up;
+    bool has_deferred_fronts; /* they wait for WELCOME until it has caught up */
     struct bus_server *server;
     struct hello hello; /* what this process sends in a HELLO */
     struct buffer reply;

@@ -142,7 +142,7 @@ struct bus_server_options {
     const struct tls *tls; /* NULL: connections are not encrypted */
     /* Receives the body of HELLO. Returns 0 to accept the client, with a number for it and the body
      * of WELCOME appended to `welcome`. Otherwise the error is sent in REFUSED. A client may send
-     * HELLO again. */
+     * HELLO again. -EINPROGRESS defers the answer until bus_server_greet_deferred. */
     int (*on_hello)(void *context, struct wire_reader *body, uint32_t *ret_peer,
                     struct buffer *welcome, struct error *error);
     /* Receives a call from an accepted client. The reply may be sent later or never, because the
@@ -177,6 +177,8 @@ struct bus_server;
 int bus_server_new(struct bus_server **ret_server, const struct bus_server_options *options,
                    struct error *error);
 void bus_server_free(struct bus_server *server);
+/* Calls on_hello again for the clients that it has deferred. */
+void bus_server_greet_deferred(struct bus_server *server);
 /* During on_hello: the process on this machine that has sent HELLO, according to the kernel; 0 for
  * tcp. */
 pid_t bus_server_greeting_pid(const struct bus_server *server);

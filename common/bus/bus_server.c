@@ -25,6 +25,8 @@ struct link {
     uint32_t peer; /* set by on_hello */
     uint64_t name; /* bus_server_name_client */
     struct loop_timer greeting_timer;
+    struct buffer deferred_hello;
+    struct bus_route deferred_route; /* zeros: no HELLO is deferred */
 };
 
 struct bus_server {
@@ -132,8 +134,15 @@ static void link_on_hello(struct link *link, struct bus_request *request)
     link_disconnected(link);
     server->greeting = link;
     link->name = 0;
-    if (server->options.on_hello(server->options.context, &request->body, &link->peer, &welcome,
-                                 &error)) {
+    link->deferred_route = (struct bus_route){0};
+    struct wire_reader body = request->body;
+    int code =
+        server->options.on_hello(server->options.context, &body, &link->peer, &welcome, &error);
+    if (code == -EINPROGRESS) {
+        link->deferred_route = request->route;
+        link->deferred_hello.length = 0;
+        buffer_append(&link->deferred_hello, request->body.at, request->body.left);
+    } else if (code) {
         server_report_refusal(server, error.text);
         bus_refuse(&request->route, BUS_STATUS_BAD_REQUEST, error.text);
     } else {
@@ -143,6 +152,20 @@ static void link_on_hello(struct link *link, struct bus_request *request)
         bus_reply(&request->route, FRAME_TYPE_WELCOME, &welcome);
     }
     buffer_free(&welcome);
+}
+
+void bus_server_greet_deferred(struct bus_server *server)
+{
+    for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++) {
+        struct link *link = &server->links[i];
+        struct buffer hello = link->deferred_hello;
+        link->deferred_hello = (struct buffer){0};
+        if (link->deferred_route.server)
+            link_on_hello(link,
+                          &(struct bus_request){.route = link->deferred_route,
+                                                .body = wire_reader_of(hello.bytes, hello.length)});
+        buffer_free(&hello);
+    }
 }
 
 static void link_on_frame(void *context, const struct frame *frame)
@@ -176,6 +199,7 @@ static void link_close(void *context)
     loop_timer_cancel(link->server->options.loop, &link->greeting_timer);
     bus_stream_free(link->stream);
     link_disconnected(link);
+    buffer_free(&link->deferred_hello);
     *link = (struct link){0};
 }
 
