@@ -552,6 +552,11 @@ void *feed_context(const struct feed *feed)
     return feed->options.context;
 }
 
+uint64_t feed_newest(const struct feed *feed)
+{
+    return feed->newest;
+}
+
 size_t feed_bytes(const struct feed *feed)
 {
     return feed->shared.bytes + feed->owned.bytes;

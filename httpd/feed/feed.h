@@ -91,6 +91,10 @@ struct feed_event {
     bool has_revision; /* the rest of the revision can be taken at once */
 };
 
+/* The highest revision that storaged has applied. While there are watchers, it decreases only if the data is
+ * replaced. */
+uint64_t feed_newest(const struct feed *feed);
+
 void watcher_begin(struct feed *feed, struct watcher *watcher);
 /* The same with the reply to a call for watcher->watch that the owner has made. */
 void watcher_begin_with(struct feed *feed, struct watcher *watcher, const struct wire_reader *reply,

@@ -21,16 +21,19 @@ static void wake_at(struct watch_stream *stream, uint64_t revision)
  * be reached while further ones arrive. */
 static bool answer_request(struct watch_stream *stream)
 {
-    const struct etcd_watch *watch;
-    uint64_t needed = stream->progress > stream->delivered ? stream->progress : stream->delivered;
+    struct etcd_watch *watch;
+    uint64_t needed = watch_stream_at_least(stream, stream->progress);
     uint64_t reached = TAILQ_EMPTY(&stream->watches) ? needed : UINT64_MAX;
     TAILQ_FOREACH(watch, &stream->watches, link)
     {
         uint64_t progress = watch->watcher.gone_oldest ? 0 : watcher_progress(&watch->watcher);
         reached = progress < reached ? progress : reached;
         needed = watch->floor > needed ? watch->floor : needed;
-    }
-    if (reached < needed) {
+        if (reached >= needed)
+            continue;
+        /* It is examined first the next time, so that waiting costs nothing for the other watches. */
+        TAILQ_REMOVE(&stream->watches, watch, link);
+        TAILQ_INSERT_HEAD(&stream->watches, watch, link);
         wake_at(stream, needed);
         return false;
     }

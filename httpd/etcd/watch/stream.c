@@ -5,6 +5,13 @@
 #include <search.h>
 #include <stdlib.h>
 
+uint64_t watch_stream_at_least(const struct watch_stream *stream, uint64_t revision)
+{
+    uint64_t newest = feed_newest(stream->duplex.httpd->feed);
+    uint64_t highest = revision > stream->delivered ? revision : stream->delivered;
+    return highest < newest ? highest : newest;
+}
+
 void watch_stream_send(struct watch_stream *stream, uint64_t revision,
                        struct etcd_watch_response response)
 {

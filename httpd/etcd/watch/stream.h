@@ -50,6 +50,8 @@ struct watch_stream {
     bool must_notify;
 };
 
+/* This revision, but at least `delivered`. Revisions of data that was replaced do not count. */
+uint64_t watch_stream_at_least(const struct watch_stream *stream, uint64_t revision);
 /* Adds the header. */
 void watch_stream_send(struct watch_stream *stream, uint64_t revision,
                        struct etcd_watch_response response);

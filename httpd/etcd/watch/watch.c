@@ -156,8 +156,7 @@ static void cancel(struct watch_stream *stream, int64_t id)
     struct etcd_watch *watch = watch_stream_find(stream, id);
     if (!watch)
         return;
-    watch_stream_send(stream,
-                      stream->revision > stream->delivered ? stream->revision : stream->delivered,
+    watch_stream_send(stream, watch_stream_at_least(stream, stream->revision),
                       (struct etcd_watch_response){.watch_id = id, .canceled = true});
     watch_stream_remove(watch);
 }
