@@ -5,7 +5,7 @@
  * more.
  *
  * EVENTS is the same call with any range of keys, and EVENTS_OK also contains the lineage of the
- * records before and after each change. FOLLOW is EVENTS for watches that are up to date: COMPACT hides
+ * records before and after each change. FOLLOW is EVENTS for watches that have begun: COMPACT hides
  * nothing from it. */
 #pragma once
 

@@ -29,13 +29,13 @@ static void on_reply(void *context, unsigned status, struct wire_reader *reply)
     feed_on_reply(read, reply, changes_epoch(changes->httpd));
 }
 
-/* A compaction must not cancel watches that are up to date. */
+/* A compaction must not cancel watches that have begun. */
 static void ask(struct changes *changes, struct feed_read *read)
 {
     struct httpd *httpd = changes->httpd;
-    bool follows = changes->call->type == PROTO_EVENTS && read->is_tail &&
+    bool follows = changes->call->type == PROTO_EVENTS && read->follows &&
                    httpd->edges[EDGE_STORAGED].version_max >= WATCH_FOLLOW_SINCE;
-    read->watch.wait_ms = read->is_tail ? HTTPD_WATCH_BEAT_MS : 0;
+    read->watch.wait_ms = read->waits ? HTTPD_WATCH_BEAT_MS : 0;
     question_ask(httpd, &(struct question_options){
                             .type = follows ? PROTO_FOLLOW : changes->call->type,
                             .body = format_message(changes->call->format, &read->watch),
@@ -68,7 +68,7 @@ void changes_ask(struct changes *changes)
     struct feed_read *read;
     bool is_up = edge_is_up(httpd, EDGE_STORAGED);
     if (is_up && !changes->news_ms && !loop_timer_is_set(&changes->pause) &&
-        (read = feed_next_tail(httpd->feed)))
+        (read = feed_next_tail(httpd->feed, changes_epoch(httpd))))
         ask(changes, read);
     while (is_up && (read = feed_next_read(httpd->feed)))
         ask(changes, read);

@@ -22,6 +22,7 @@ struct feed {
     uint64_t applied, epoch; /* what storaged has said last */
     uint64_t newest;         /* the highest `applied` of its present data */
     bool knows_applied;      /* false: nobody has followed it since */
+    bool is_current; /* false: these are from before the first watcher, and perhaps of other data */
 
     struct position
         tail; /* idle watchers were compared with all changes before it; revision 0: none */
@@ -200,6 +201,7 @@ static void wait_for_changes(struct watcher *watcher)
         return;
     }
     watcher->reads_alone = watcher->watch.skip > 0;
+    watcher->is_accepted = true;
     set_state(watcher, watcher->watch.filter == WATCH_KEY && !watcher->until ? WATCHER_IDLE_BY_KEY
                                                                              : WATCHER_IDLE);
     if (feed->idle_count == feed->count)
@@ -237,7 +239,8 @@ void watcher_rewind(struct watcher *watcher, uint64_t revision)
 
 uint64_t watcher_progress(const struct watcher *watcher)
 {
-    uint64_t taken = cursor_of(watcher).revision - 1, newest = watcher->feed->newest;
+    uint64_t taken = cursor_of(watcher).revision - 1;
+    uint64_t newest = watcher->feed->is_current ? watcher->feed->newest : 0;
     return taken < newest ? taken : newest;
 }
 
@@ -337,8 +340,8 @@ static void narrow(struct feed *feed)
 }
 
 /* A call cannot be taken back while it waits in storaged. The one that replaces it is for all keys, so that
- * no further watcher makes it obsolete. */
-struct feed_read *feed_next_tail(struct feed *feed)
+ * no further watcher makes it obsolete. After a restart, the tail may be far ahead of storaged, so the first call does not wait. */
+struct feed_read *feed_next_tail(struct feed *feed, uint64_t epoch)
 {
     struct feed_read *read = &feed->tails[feed->tails[0].feed != NULL];
     const struct feed_read *other = &feed->tails[feed->tails[0].feed == NULL];
@@ -347,7 +350,8 @@ struct feed_read *feed_next_tail(struct feed *feed)
     if (feed->ended_count > feed->count / 2)
         narrow(feed);
     read->feed = feed;
-    read->is_tail = true;
+    read->is_tail = read->follows = true;
+    read->waits = epoch == feed->epoch;
     read->is_obsolete = false;
     read->filter.watch = (struct watch){.filter = other->feed ? WATCH_PREFIX : WATCH_NOTHING};
     filter_widen(&read->filter, &feed->all.watch);
@@ -378,6 +382,7 @@ struct feed_read *feed_next_read(struct feed *feed)
     read->feed = feed;
     read->is_obsolete = false;
     read->reader = watcher;
+    read->follows = watcher->is_accepted;
     read->watch = watcher->watch;
     read->watch.bytes_soft = feed->options.read_bytes_soft;
     return read;
@@ -393,6 +398,7 @@ static void set_gone(struct watcher *watcher, uint64_t oldest)
 static void take_own(struct watcher *watcher, struct chunk *chunk)
 {
     set_state(watcher, WATCHER_WOKEN);
+    watcher->is_accepted = !chunk->head.status;
     if (chunk->head.status) {
         set_gone(watcher, chunk->head.oldest);
     } else if (!chunk->count) {
@@ -412,13 +418,14 @@ static void take_own(struct watcher *watcher, struct chunk *chunk)
 static void on_replaced(struct feed *feed, uint64_t oldest)
 {
     struct watcher *watcher, *next;
+    struct position end = {feed->applied + 1, 0};
     feed->newest = feed->applied;
     trim(&feed->owned, 0, 0);
     for (unsigned state = 0; state < WATCHER_STATES_COUNT; state++)
         for (watcher = TAILQ_FIRST(&feed->lists[state]); watcher; watcher = next) {
             next = TAILQ_NEXT(watcher, link);
-            if (watcher->watch.from > feed->applied + 1 && watcher->watch.filter != WATCH_NOTHING &&
-                !watcher->gone_oldest)
+            if (position_is_before(end, cursor_of(watcher)) &&
+                watcher->watch.filter != WATCH_NOTHING && !watcher->gone_oldest)
                 set_gone(watcher, oldest);
         }
 }
@@ -427,12 +434,13 @@ static void on_replaced(struct feed *feed, uint64_t oldest)
  * epoch, when its data is replaced by that of another cluster. */
 static void note_applied(struct feed *feed, uint64_t applied, uint64_t oldest, uint64_t epoch)
 {
-    bool is_lower = applied < feed->applied, is_replaced = is_lower && epoch == feed->epoch;
+    bool is_lower = applied < feed->applied,
+         is_replaced = is_lower && epoch == feed->epoch && feed->is_current;
     feed->applied = applied;
     feed->epoch = epoch;
-    feed->knows_applied = feed->count > 0;
-    if (applied > feed->newest || !feed->count)
+    if (applied > feed->newest || !feed->is_current)
         feed->newest = applied;
+    feed->knows_applied = feed->is_current = feed->count > 0;
     if (is_lower)
         stop_tail(feed);
     if (is_replaced)
@@ -444,6 +452,15 @@ void feed_on_applied(struct feed *feed, uint64_t applied, uint64_t epoch)
     note_applied(feed, applied, applied + 1, epoch);
 }
 
+/* It may be the only reply that shows a lower revision. */
+static void note_obsolete(struct feed *feed, struct wire_reader reply, uint64_t epoch)
+{
+    struct watch_head head;
+    struct message_list list;
+    if (!format_decode_list(&reply, feed->options.reply, &head, &list))
+        note_applied(feed, head.applied, head.oldest, epoch);
+}
+
 void feed_on_reply(struct feed_read *read, const struct wire_reader *reply, uint64_t epoch)
 {
     struct feed *feed = read->feed;
@@ -452,6 +469,8 @@ void feed_on_reply(struct feed_read *read, const struct wire_reader *reply, uint
     read->feed = NULL;
     if (chunk)
         note_applied(feed, chunk->head.applied, chunk->head.oldest, epoch);
+    else if (reply)
+        note_obsolete(feed, *reply, epoch);
     if (chunk && !read->is_obsolete && read->is_tail)
         take_tail(feed, chunk);
     else if (chunk && !read->is_obsolete)
@@ -498,9 +517,10 @@ void watcher_begin_with(struct feed *feed, struct watcher *watcher, const struct
     if (chunk)
         note_applied(feed, chunk->head.applied, chunk->head.oldest, epoch);
     watcher_begin(feed, watcher);
-    feed->knows_applied = feed->knows_applied || chunk;
-    if (chunk)
-        take_own(watcher, chunk);
+    if (!chunk)
+        return;
+    feed->knows_applied = feed->is_current = true;
+    take_own(watcher, chunk);
     chunk_release(chunk);
 }
 
@@ -527,7 +547,7 @@ void watcher_end(struct watcher *watcher)
         return;
     stop_tail(feed);
     narrow(feed);
-    feed->knows_applied = false;
+    feed->knows_applied = feed->is_current = false;
 }
 
 struct feed *feed_new(const struct feed_options *options)

@@ -38,6 +38,7 @@ struct watcher {
     enum watcher_state state;
     bool
         reads_alone; /* the cache is not for it: it has yet to be checked, or is within a revision */
+    bool is_accepted;  /* its start was not compacted */
     struct chunk *own; /* what it has read alone, or NULL */
     TAILQ_ENTRY(watcher) link;
     LIST_ENTRY(watcher) key_link;
@@ -47,7 +48,9 @@ struct watcher {
 struct feed_read {
     struct feed *feed; /* NULL: the slot is free */
     struct watch watch;
-    bool is_tail;           /* it should wait until its first revision is applied */
+    bool is_tail;
+    bool waits;             /* until its first revision is applied */
+    bool follows;           /* a compaction should hide nothing from it */
     bool is_obsolete;       /* its changes are ignored */
     struct watcher *reader; /* unless it is for the tail */
     struct filter filter;   /* of the tail */
@@ -71,7 +74,7 @@ void *feed_context(const struct feed *feed);
 size_t feed_bytes(const struct feed *feed);
 
 /* The next call to send, or NULL. Each must end with feed_on_reply. */
-struct feed_read *feed_next_tail(struct feed *feed);
+struct feed_read *feed_next_tail(struct feed *feed, uint64_t epoch);
 struct feed_read *feed_next_read(struct feed *feed);
 /* `reply` is NULL if there is none. `epoch` changes when storaged may have been restarted. */
 void feed_on_reply(struct feed_read *read, const struct wire_reader *reply, uint64_t epoch);

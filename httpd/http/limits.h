@@ -267,6 +267,8 @@
 /* Those of etcd's clients. Many share a connection, so each needs less memory. */
 #define ETCD_WATCHES_MAX 131072u
 #define HTTPD_WATCH_CALLS_MAX 4u
+/* For each of EVENTS and FOLLOW: one more than can wait for changes (FEED_TAILS_MAX). */
+#define ETCD_WATCH_CALLS_MAX 3u
 /* The changes in one reply: for a watch that is behind, and for all others together. */
 #define HTTPD_WATCH_CHUNK_BYTES_SOFT (64u << 10)
 #define HTTPD_WATCH_TAIL_BYTES_SOFT (256u << 10)
