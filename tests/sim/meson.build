@@ -31,3 +31,4 @@ test('sim_leases_nightly', sim, args: ['--leases', '--seed', '1000', '--seeds', 
 # Run it after changes to raftd/core, and to the code for leases: meson test -C build --setup nightly sim_mutants
 test('sim_mutants', find_program('mutants.py'), suite: 'nightly', timeout: 3600,
   args: [meson.project_source_root(), meson.current_build_dir() / 'mutants', storaged_lib, proto_lib, common_lib])
+subdir('watch')

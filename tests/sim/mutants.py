@@ -494,14 +494,14 @@ def run(command, **more):
     return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **more)
 
 
-def compile_all(sources, roots, folder):
+def compile_all(sources, roots, folder, flags=()):
     """Objects by the name of their source, with its folder, because several folders have a disk.c or a leases.c."""
     objects = {}
     for source in sources:
         name = os.path.join(*source.split(os.sep)[-2:])
         objects[name] = os.path.join(folder, name.replace(os.sep, "-") + ".o")
         done = run(["cc", "-std=gnu11", "-O1", "-w", "-D_GNU_SOURCE", *(f"-iquote{root}" for root in roots),
-                    "-c", "-o", objects[name], source])
+                    *flags, "-c", "-o", objects[name], source])
         if done.returncode:
             raise RuntimeError("does not build:\n" + done.stdout)
     return objects
@@ -619,4 +619,5 @@ def main():
     sys.exit(0 if caught == len(mutants) and is_silent and set(hazards) == {of for of, _ in results} else 1)
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -203,6 +203,82 @@ START_TEST(test_watches_report_what_the_history_has_forgotten)
 }
 END_TEST
 
-UNIT_MAIN("watches", test_watches_answer_with_the_changes_that_pass_the_filter,
+static void ask_events(uint16_t type, const struct watch *watch)
+{
+    struct wire_reader body = caller_call(&caller, type, events_message(watch), PROTO_EVENTS_OK);
+    ck_assert_int_eq(events_ok_decode(&body, &head, &list), 0);
+}
+
+static void expect_gap(uint64_t oldest)
+{
+    ck_assert_uint_eq(head.status, PROTO_STATUS_GAP);
+    ck_assert_uint_eq(head.oldest, oldest);
+    ck_assert_uint_eq(list.left, 0);
+}
+
+static void expect_event(uint64_t index, const char *replaced)
+{
+    struct watch_change change;
+    ck_assert(events_ok_next(&list, &change));
+    ck_assert_uint_eq(change.index, index);
+    ck_assert_uint_eq(change.replaced_value_bytes, strlen(replaced));
+    if (replaced[0])
+        ck_assert_mem_eq(change.replaced_value, replaced, strlen(replaced));
+}
+
+START_TEST(test_watches_follow_ignores_a_compaction)
+{
+    struct watch request = watch_of(3, WATCH_KEY, "a/1");
+    struct buffer command = {0};
+    request.with_replaced = true;
+    caller_open(&caller);
+    fill();
+    compact_encode(&command, &(struct forget_before){4});
+    caller_apply(&caller, &command);
+    ask_events(PROTO_EVENTS, &request);
+    expect_gap(4);
+    ask_events(PROTO_FOLLOW, &request);
+    expect_event(3, "one");
+    expect_event(4, "");
+    expect_end(7, 0);
+    request.from = 4;
+    ask_events(PROTO_EVENTS, &request);
+    expect_event(4, "");
+    expect_end(7, 0);
+    caller_close(&caller);
+}
+END_TEST
+
+/* Memory has all changes, but the change log begins after "lost" was replaced. */
+START_TEST(test_watches_need_only_the_replaced_values_of_their_keys)
+{
+    struct watch lost = watch_of(1, WATCH_KEY, "lost"), kept = watch_of(1, WATCH_KEY, "kept");
+    caller_open(&caller);
+    store_limit_history(caller_store(&caller), 0, 0);
+    put_text("kept", "one");
+    put_text("lost", "two");
+    put_text("lost", "three");
+    store_limit_history(caller_store(&caller), LIMIT_HISTORY_BYTES_DEFAULT, 0);
+    put_text("kept", "four");
+    ask_events(PROTO_EVENTS, &lost);
+    expect_event(2, "");
+    expect_event(3, "");
+    expect_end(5, 0);
+    lost.with_replaced = kept.with_replaced = true;
+    ask_events(PROTO_EVENTS, &kept);
+    expect_event(1, "");
+    expect_event(4, "one");
+    expect_end(5, 0);
+    ask_events(PROTO_EVENTS, &lost);
+    expect_gap(4);
+    ask_events(PROTO_FOLLOW, &lost);
+    expect_gap(4);
+    caller_close(&caller);
+}
+END_TEST
+
+UNIT_MAIN("watches", test_watches_follow_ignores_a_compaction,
+          test_watches_need_only_the_replaced_values_of_their_keys,
+          test_watches_answer_with_the_changes_that_pass_the_filter,
           test_watches_continue_within_an_entry, test_watches_wait_for_the_next_entry,
           test_watches_report_what_the_history_has_forgotten)
