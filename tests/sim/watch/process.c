@@ -3,6 +3,7 @@
 #include "httpd/backend/edges.h"
 #include "httpd/backend/liveness.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
@@ -291,6 +292,15 @@ const struct etcd_error *deadline_set(const struct request *request, struct loop
                                       loop_fn *on_deadline, void *context)
 {
     return NULL;
+}
+
+uint64_t writes_acknowledged(const struct httpd *httpd)
+{
+    return 0;
+}
+
+void identity_on_applied(struct httpd *httpd, uint64_t revision)
+{
 }
 
 struct etcd_response_header identity_header(struct httpd *httpd, uint64_t revision)
