@@ -1,0 +1,82 @@
+"""What the clients have sent and received. It is plain data, so it can be saved and validated again."""
+import collections
+import dataclasses
+import math
+import time
+import zlib
+
+Record = collections.namedtuple("Record", "key revision value created version lease")  # value None: deleted
+Event = collections.namedtuple("Event", "record previous")
+Header = collections.namedtuple("Header", "revision term member cluster")
+# kind: created, events, fragment, progress, compacted or canceled. `revision` is that of the header, or for
+# "compacted" the oldest one. GET /watch has no header; an event whose id is within a revision is a fragment.
+Response = collections.namedtuple("Response", "time kind revision events header")
+# compares: (key, mod_revision). Operations: ("get", keys), ("delete", keys), ("put", key, value, lease).
+Txn = collections.namedtuple("Txn", "compares success failure")
+Hold = collections.namedtuple("Hold", "begun ended key")
+
+
+def digest(value):
+    return value if len(value) < 40 else b"%s..%d:%x" % (value[:16], len(value), zlib.crc32(value))
+
+
+def includes(keys, key):
+    """Everywhere in this test, `keys` is a prefix if it ends with a slash, and otherwise one key."""
+    return key.startswith(keys) if keys.endswith(b"/") else key == keys
+
+
+def listed():
+    return dataclasses.field(default_factory=list, repr=False)
+
+
+@dataclasses.dataclass(eq=False)
+class Call:
+    node: str
+    method: str
+    txn: Txn = None  # Range, Put and DeleteRange are transactions with one operation
+    serializable: bool = False
+    begun: float = dataclasses.field(default_factory=time.monotonic)
+    ended: float = math.inf
+    header: Header = None  # None: the outcome is unknown
+    result: tuple = dataclasses.field(default=None, repr=False)
+
+
+@dataclasses.dataclass(eq=False)
+class Watch:
+    """One watch on one connection. A client that resumes creates another one."""
+    node: str
+    keys: bytes
+    start: int  # 0: from now on
+    prev_kv: bool = False
+    fragment: bool = False
+    native: bool = False
+    skip: int = 0  # events of the start revision that the client already has
+    begun: float = dataclasses.field(default_factory=time.monotonic)
+    responses: list = listed()
+
+    def first(self):
+        """The first revision that it must deliver, or 0 if that is not known."""
+        return self.start or next((r.revision + 1 for r in self.responses if r.kind in ("created", "progress")), 0)
+
+    def position(self, kinds=("events", "progress")):
+        """The revision at which a client resumes."""
+        for response in reversed(self.responses):
+            if response.kind in kinds:
+                return (response.events[-1].record.revision if response.events else response.revision) + 1
+        return self.first()
+
+
+@dataclasses.dataclass
+class History:
+    is_of_etcd: bool = False
+    calls: list = listed()
+    watches: list = listed()
+    changes: list = listed()  # all records in order, from the reference watch
+    compactions: list = listed()  # (time of the request, revision)
+    holds: list = listed()  # of the lock
+    missed: list = listed()  # (guarantee, text) for each condition that was awaited in vain
+    complete: int = 0  # `changes` is complete up to this revision
+    counts: collections.Counter = dataclasses.field(default_factory=collections.Counter)
+
+    def compacted(self, moment):
+        return max((revision for begun, revision in self.compactions if begun < moment), default=0)

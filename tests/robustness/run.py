@@ -1,0 +1,126 @@
+#!/usr/bin/python3
+"""Checks the guarantees of watches, transactions and locks on three nodes with faults. See README.md."""
+import argparse
+import asyncio
+import contextlib
+import os
+import pathlib
+import pickle
+import random
+import shutil
+import signal
+import sys
+import tempfile
+import time
+
+os.environ.update(GRPC_ENABLE_FORK_SUPPORT="0", GRPC_VERBOSITY="NONE", no_proxy="*")
+import corruptions  # noqa: E402
+import etcd_bugs  # noqa: E402
+import faults  # noqa: E402
+from history import History  # noqa: E402
+from network import make_hosts  # noqa: E402
+from nodes import make_nodes  # noqa: E402
+from validators import validate  # noqa: E402
+from world import Abort, World  # noqa: E402
+
+ROUND_S = 120  # limits the size of a history
+SHOWN, SHOWN_CHARACTERS = 3, 900
+# A round goes on until it has these counts.
+MINIMUM = {"Put": 200, "DeleteRange": 20, "Range": 100, "serializable Range": 300, "true compares": 20,
+           "false compares": 20, "large revisions": 5, "LeaseKeepAlive": 10, "LeaseRevoke": 10, "contended locks": 20,
+           "Compact": 2, "watch events": 1000, "watch fragment": 1, "watch compacted": 1, "events with prev_kv": 300,
+           "progress responses": 30, "progress notifications": 10, "watches from now": 20, "watches from the past": 20,
+           "watches from the future": 20, "resumes on another node": 30}
+NATIVE_MINIMUM = {"native events": 200, "native resumes within a revision": 2}
+
+
+async def inject(world, name, fault):
+    leader = await world.leader()
+    node = world.chance.choice([leader, leader, *world.others(leader)])
+    print(f"{time.monotonic():.3f} revision {world.history.complete}: {name} {node.name}"
+          f"{' (leader)' * (node is leader)}", flush=True)
+    await fault(world, node)
+    await world.settle()
+    await world.more_writes(8)
+    world.history.counts[f"fault {name}"] += 1
+
+
+async def exercise(world, seconds, only):
+    """Injects each fault once, and then random ones until the time is over."""
+    def lacking():
+        minimum = MINIMUM | (NATIVE_MINIMUM if world.is_conure else {})
+        return {name: count for name, count in minimum.items() if world.history.counts[name] < count}
+
+    end, possible = time.monotonic() + seconds, faults.possible(world.nodes[0])
+    names = only or list(possible)
+    if not set(names) <= set(possible):
+        sys.exit(f"--fault: use one of {', '.join(possible)}")
+    await world.start()
+    for name in world.chance.sample(names, len(names)):
+        await inject(world, name, possible[name])
+    while time.monotonic() < end:
+        name = world.chance.choice(names)
+        await inject(world, name, possible[name])
+    await world.until(lambda: f"the counts {lacking()}", lambda: not lacking(), "exercised")
+    await inject(world, "remove_node", faults.remove_node)
+    await world.finish()
+
+
+async def record_round(nodes, seed, seconds, options):
+    world = World(History(not nodes[0].is_conure), nodes, seed, options.patience)
+    try:
+        with contextlib.suppress(Abort):
+            await exercise(world, seconds, options.fault)
+    finally:
+        for node in nodes:
+            node.kill()
+        await world.close()
+    return world.history
+
+
+def passes(history):
+    print(", ".join(f"{name}: {count}" for name, count in sorted(history.counts.items())))
+    if history.is_of_etcd:
+        print("known bugs of etcd:", dict(etcd_bugs.remove_known(history)))
+    violations = validate(history)
+    for name, texts in violations.items():
+        print(f"VIOLATED {name}: {len(texts)}", *(text[:SHOWN_CHARACTERS] for text in texts[:SHOWN]), sep="\n    ")
+    return not violations
+
+
+async def run_rounds(hosts, target, options):
+    rounds = max(1, round(options.seconds / ROUND_S))
+    for seed in range(options.seed, options.seed + rounds):
+        folder = pathlib.Path(tempfile.mkdtemp(prefix="conure-robustness-"))
+        print(f"seed {seed} in {folder}", flush=True)
+        history = await record_round(make_nodes(hosts, folder, target), seed, options.seconds / rounds, options)
+        (folder / "history.pickle").write_bytes(pickle.dumps(history))
+        if not passes(history):
+            return f"seed {seed} has failed; the logs, data and history are in {folder}"
+        if seed == options.seed and (names := list(corruptions.undetected(history))):
+            return f"the validators do not detect {names}"
+        if not os.environ.get("CONURE_KEEP"):
+            shutil.rmtree(folder)
+    print(f"passed; rounds: {rounds}")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("target", help="a build folder, an etcd program, or a history.pickle to validate again")
+    parser.add_argument("--seconds", type=float, default=0, help="run at least so long (default: each fault once)")
+    parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_SEED", random.randrange(10**9)))
+    parser.add_argument("--fault", action="append", help="inject only these faults, before a node is removed")
+    parser.add_argument("--patience", type=float, default=120, help="seconds to wait for a condition (default 120)")
+    parser.add_argument("--loopback", action="store_true", help="use no network namespaces, and skip partitions")
+    options = parser.parse_args()
+    target = pathlib.Path(shutil.which(options.target) or options.target).resolve()
+    if not target.exists():
+        parser.error(f"{options.target} does not exist")
+    if target.suffix == ".pickle":
+        return not passes(pickle.loads(target.read_bytes()))
+    signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
+    return asyncio.run(run_rounds(make_hosts(3, options.loopback), target, options))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
