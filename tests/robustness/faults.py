@@ -138,7 +138,7 @@ async def pause_clients(world, node):
         for stream in paused:
             stream.reading.clear()
             await established(world, stack, lambda: EtcdStream(world, node, [Watch(node.name, b"/k/", 0, True)]))
-        # It falls behind, reads a little, and stops for good while each watch is due a large event.
+        # It falls behind, reads a little, and stops again while each watch is due a large event.
         greedy = await established(world, stack, lambda: EtcdStream(
             world, node, [Watch(node.name, b"/bulk/", 0) for _ in range(GREEDY_WATCHES)]))
         greedy.reading.clear()

@@ -74,7 +74,7 @@ class History:
     changes: list = listed()  # all records in order, from the reference watch
     compactions: list = listed()  # (time of the request, revision)
     holds: list = listed()  # of the lock
-    missed: list = listed()  # (guarantee, text) for each condition that was awaited in vain
+    missed: list = listed()  # (guarantee, text) for each condition that has timed out
     complete: int = 0  # `changes` is complete up to this revision
     counts: collections.Counter = dataclasses.field(default_factory=collections.Counter)
 
