@@ -4,72 +4,40 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sys/mman.h>
+#include <stdbool.h>
 #include <unistd.h>
 
 #define PATH DATADIR_RUN_PATH "/applied"
 #define FLAGS (O_CLOEXEC | O_NOFOLLOW)
 
-/* With two slots, a process that is killed never leaves half of an entry. */
-struct applied_file {
-    uint64_t current;
-    struct applied_entry slots[2];
-};
-
-static struct applied_file load(int fd)
+int applied_file_open(void)
 {
-    struct applied_file file;
-    return pread(fd, &file, sizeof(file), 0) == sizeof(file) ? file : (struct applied_file){0};
+    int fd = open(PATH, O_WRONLY | O_CREAT | FLAGS, 0600);
+    return fd < 0 ? -errno : fd;
 }
 
-/* Writing the content back allocates its block. Through the mapping, a full disk would be a signal. */
-struct applied_file *applied_file_map(void)
+int applied_file_write(int fd, struct applied_entry entry)
 {
-    void *map = MAP_FAILED;
-    int fd = open(PATH, O_RDWR | O_CREAT | FLAGS, 0600);
-    if (fd < 0)
-        return NULL;
-    struct applied_file file = load(fd);
-    if (pwrite(fd, &file, sizeof(file), 0) == sizeof(file))
-        map = mmap(NULL, sizeof(file), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    (void)close(fd);
-    return map == MAP_FAILED ? NULL : map;
-}
-
-void applied_file_unmap(struct applied_file *file)
-{
-    (void)munmap(file, sizeof(*file));
-}
-
-struct applied_entry applied_file_get(const struct applied_file *file)
-{
-    return file->slots[__atomic_load_n(&file->current, __ATOMIC_ACQUIRE) & 1];
-}
-
-void applied_file_set(struct applied_file *file, struct applied_entry entry)
-{
-    uint64_t other = ~file->current & 1;
-    file->slots[other] = entry;
-    __atomic_store_n(&file->current, other, __ATOMIC_RELEASE);
+    return pwrite(fd, &entry, sizeof(entry), 0) < 0 ? -errno : 0;
 }
 
 struct applied_entry applied_file_read(void)
 {
+    struct applied_entry entry = {0};
     int fd = open(PATH, O_RDONLY | FLAGS);
     if (fd < 0)
-        return (struct applied_entry){0};
-    struct applied_file file = load(fd);
+        return entry;
+    bool is_whole = pread(fd, &entry, sizeof(entry), 0) == sizeof(entry);
     (void)close(fd);
-    return applied_file_get(&file);
+    return is_whole ? entry : (struct applied_entry){0};
 }
 
 int applied_file_clear(void)
 {
-    static const struct applied_file empty;
     int fd = open(PATH, O_WRONLY | FLAGS);
     if (fd < 0)
         return -errno;
-    int code = pwrite(fd, &empty, sizeof(empty), 0) < 0 ? -errno : 0;
+    int code = applied_file_write(fd, (struct applied_entry){0});
     (void)close(fd);
     return code;
 }

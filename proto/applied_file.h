@@ -2,8 +2,8 @@
  * After a crash, it tells storaged how far it must catch up, and raftd that these entries are committed,
  * so that this needs no quorum (invariant 20).
  *
- * storaged writes it through a mapping and never syncs it. After a power failure, it may name an earlier
- * entry or none. */
+ * storaged never syncs it. After a power failure, it may name an earlier entry or none. It is not mapped,
+ * because a full copy-on-write file system would then end storaged with a signal. */
 #pragma once
 
 #include <stdint.h>
@@ -14,15 +14,10 @@ struct applied_entry {
     uint64_t index, term; /* zeros: none */
 };
 
-struct applied_file;
+/* For storaged. They return a descriptor, and 0, or a negative errno. */
+int applied_file_open(void);
+int applied_file_write(int fd, struct applied_entry entry);
 
-/* For storaged. NULL, with errno: the file cannot be written, for example on a full disk. */
-struct applied_file *applied_file_map(void);
-void applied_file_unmap(struct applied_file *file);
-struct applied_entry applied_file_get(const struct applied_file *file);
-void applied_file_set(struct applied_file *file, struct applied_entry entry);
-
-/* For raftd. */
 struct applied_entry applied_file_read(void);
 /* Returns 0 or a negative errno. */
 int applied_file_clear(void);

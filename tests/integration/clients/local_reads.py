@@ -145,7 +145,7 @@ class LocalReads(unittest.TestCase):
 
     def test_applied_file_of_other_data(self):
         node = self.node()
-        for content in b"", b"\xff" * 40, struct.pack("5Q", 0, 1000, 1, 0, 0):
+        for content in b"", b"\xff" * 40, struct.pack("2Q", 1000, 1):
             revision = node.put()
             node.kill()
             (node.data / "run/applied").write_bytes(content)

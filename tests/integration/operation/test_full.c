@@ -273,12 +273,17 @@ static void check_when_others_fill_the_disk(const char *copy)
     if (copy)
         ck_assert_msg(!run_command(output, sizeof(output), copy, node.data, node.data), "%s",
                       output);
+    pid_t storaged = node_daemon_pid(&node, "storaged");
     disk_fill(node.data);
     fill();
     check_all();
-    for (unsigned key = 0; key < 50; key++)
+    for (unsigned key = 0; key < 50; key++) {
+        if (key % 10 == 0) /* a page that was written back needs new space for its next change */
+            ck_assert(!run_command(output, sizeof(output), "sync %s/run/applied", node.data));
         delete (key);
+    }
     check_all();
+    ck_assert_int_eq(node_daemon_pid(&node, "storaged"), storaged);
     node_kill_all(&node);
     client_free(client);
     node_launch(&node);
