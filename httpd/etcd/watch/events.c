@@ -141,6 +141,13 @@ static void break_off(struct watch_stream *stream)
     duplex_end(&stream->duplex, etcd_error_of_status(PROTO_STATUS_UNKNOWN));
 }
 
+/* The size shows that the revision has no further event, even if the last reply did not. */
+static void end_long(const struct long_revision *large)
+{
+    watcher_take(&large->watch->watcher, &(struct feed_event){.change.index = large->revision});
+    set_long(large->watch->stream, NULL, 0);
+}
+
 static enum next send_long(struct long_revision *large)
 {
     struct etcd_watch *watch = large->watch;
@@ -163,7 +170,7 @@ static enum next send_long(struct long_revision *large)
     send_events(watch->stream, watch->wants_fragments || bytes == left);
     large->sent_bytes += bytes;
     if (bytes == left)
-        set_long(watch->stream, NULL, 0);
+        end_long(large);
     return NEXT_GO_ON;
 }
 
