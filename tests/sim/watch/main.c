@@ -38,7 +38,6 @@ static void settle(void)
 {
     TRACE("faults stop");
     store_catch_up();
-    sim.is_settling = true;
     for (unsigned turns = 0;; turns++) {
         bool is_busy = process_turn();
         while (process_answer() || process_deliver()) {
@@ -50,7 +49,6 @@ static void settle(void)
             break;
         CHECK(turns < SETTLE_TURNS_MAX, "the node does not become idle");
     }
-    sim.is_settling = false;
     owners_check_settled();
     streams_check_settled();
 }
@@ -72,17 +70,38 @@ static void write_and_trim(void)
     settle();
 }
 
+static void close_all(void)
+{
+    owners_close();
+    streams_close();
+}
+
 static void restart(void)
 {
     process_lose_all();
     store_restart();
     streams_on_rewind(false);
+    if (!one_in(3))
+        return;
+    store.is_up = true; /* new watchers arrive before it has caught up */
+    for (unsigned i = 0; i < 6; i++) {
+        (void)process_turn();
+        (void)process_answer();
+        (void)process_deliver();
+        owners_act();
+    }
 }
 
 /* The feed notices other data only by a lower revision. Paused watchers may have no tail, so a request of
  * another client shows it to them. */
 static void replace(void)
 {
+    for (unsigned i = one_in(4) ? 2 : 0; i; i--) { /* leaves obsolete calls in storaged */
+        close_all();
+        owners_act();
+        settle();
+    }
+
     streams_resume();
     settle();
     if (store.applied < 2)
@@ -121,12 +140,6 @@ static void pass_time(void)
     (void)process_pass_time(one_in(8) ? NOTIFY_MS : below(40));
 }
 
-static void close_all(void)
-{
-    owners_close();
-    streams_close();
-}
-
 /* Each run has its own weights, and leaves out some of the optional actions. */
 static const struct {
     void (*run)(void);
@@ -149,6 +162,7 @@ static const struct {
     {settle_all, 2, true},
     {write_and_trim, 4, true},
     {close_all, 3, true},
+    {owners_add_crowd, 1, true},
 };
 
 /* ---- runs ---- */

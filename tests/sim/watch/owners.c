@@ -4,12 +4,14 @@
 #include "proto/message.h"
 #include "tests/sim/watch/sim.h"
 
+#define OWNERS_ACTIVE 6u /* the others come only as a crowd */
+
 static struct owner {
     struct watcher watcher;
     struct expectation expected;
     struct question *question; /* for its first changes */
     bool has_news, is_paused;
-} owners[6];
+} owners[OWNERS_ACTIVE + HTTPD_WATCH_NEWS_MAX + 4];
 
 #define EACH_OWNER for (struct owner *owner = owners; owner < owners + COUNT_OF(owners); owner++)
 
@@ -43,6 +45,13 @@ static void on_first_reply(void *context, unsigned status, struct wire_reader *b
     watcher_begin_with(sim.httpd.feed, &owner->watcher, body, store.epoch);
 }
 
+static void set_watch(struct owner *owner, struct watch watch, uint64_t until)
+{
+    owner->expected = (struct expectation){.watch = watch, .until = until};
+    owner->watcher =
+        (struct watcher){.watch = watch, .until = until, .on_news = on_news, .context = owner};
+}
+
 static void begin(struct owner *owner)
 {
     struct watch watch = expect_any_watch();
@@ -58,9 +67,7 @@ static void begin(struct owner *owner)
     TRACE("owner %td: from %lu.%u until %lu, filter %u \"%.*s\", replaced %d", owner - owners,
           watch.from, watch.skip, until, watch.filter, (int)watch.key_bytes,
           watch.key ? (const char *)watch.key : "", watch.with_replaced);
-    owner->expected = (struct expectation){.watch = watch, .until = until};
-    owner->watcher =
-        (struct watcher){.watch = watch, .until = until, .on_news = on_news, .context = owner};
+    set_watch(owner, watch, until);
     if (watch.from && one_in(2))
         watcher_begin(sim.httpd.feed, &owner->watcher);
     else
@@ -73,13 +80,26 @@ static void begin(struct owner *owner)
 
 void owners_act(void)
 {
-    struct owner *owner = &owners[below(1 + below(COUNT_OF(owners)))];
+    struct owner *owner = &owners[below(1 + below(OWNERS_ACTIVE))];
     if (!owner->watcher.context)
         begin(owner);
     else if (one_in(3))
         end(owner);
     else
         owner->is_paused = one_in(2);
+}
+
+/* More watchers than are told in one turn, all of which get each change. */
+void owners_add_crowd(void)
+{
+    struct watch watch = {.from = store.applied + 1, .filter = WATCH_PREFIX};
+    EACH_OWNER
+    {
+        if (owner->watcher.context)
+            continue;
+        set_watch(owner, watch, watch.from + 2);
+        watcher_begin(sim.httpd.feed, &owner->watcher);
+    }
 }
 
 static void take(struct owner *owner)
@@ -109,19 +129,20 @@ static void take(struct owner *owner)
 
 bool owners_run(void)
 {
-    bool has_run = false;
+    bool has_more = false, is_slow = !one_in(3);
     EACH_OWNER
     {
-        for (unsigned i = below(8) + sim.is_settling; i && owner->has_news && !owner->is_paused;
-             i--) {
+        if (!owner->watcher.feed)
+            continue;
+        for (unsigned i = is_slow ? below(8) : CHANGES_MAX;
+             i && owner->has_news && !owner->is_paused; i--)
             take(owner);
-            has_run = true;
-        }
+        has_more |= owner->has_news && !owner->is_paused;
         if (owner->watcher.feed && owner->watcher.watch.from && !owner->expected.is_replaced &&
             one_in(4))
             expect_progress(&owner->expected, watcher_progress(&owner->watcher));
     }
-    return has_run;
+    return has_more;
 }
 
 void owners_resume(void)
@@ -168,6 +189,7 @@ void owners_close(void)
 {
     EACH_OWNER
     {
-        end(owner);
+        if (owner->watcher.context)
+            end(owner);
     }
 }

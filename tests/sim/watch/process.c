@@ -213,15 +213,14 @@ bool budget_reserve(struct budget_claim *claim, size_t bytes,
     return is_granted;
 }
 
-bool process_grant(struct budget_claim *claim)
+void process_grant(struct budget_claim *claim)
 {
     request_fn *on_granted = claim->on_granted;
     if (!on_granted)
-        return false;
+        return;
     claim->on_granted = NULL;
     budget_hold(claim, &claim->reserved, claim->wanted);
     on_granted(claim->request);
-    return true;
 }
 
 /* ---- requests, which may do everything ---- */
@@ -296,7 +295,7 @@ const struct etcd_error *deadline_set(const struct request *request, struct loop
 
 uint64_t writes_acknowledged(const struct httpd *httpd)
 {
-    return 0;
+    return one_in(2) ? store.applied : 0;
 }
 
 void identity_on_applied(struct httpd *httpd, uint64_t revision)

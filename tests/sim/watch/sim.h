@@ -20,7 +20,6 @@ struct sim {
     uint64_t now_ms;
     unsigned reply_changes_max, value_bytes_max, keys_count;
     unsigned shortage_per_mille; /* of memory for responses */
-    bool is_settling;            /* there are no faults */
 };
 extern struct sim sim;
 extern bool is_verbose;
@@ -70,7 +69,7 @@ void store_answer(uint16_t type, const struct watch *watch, struct buffer *into)
 
 /* ---- process.c: the event loop, questions and the budget ---- */
 
-/* Each returns whether there was something to do. */
+/* These return whether another turn is needed, like owners_run and streams_run. */
 bool process_answer(void);
 bool process_deliver(void);
 bool process_turn(void);
@@ -78,7 +77,7 @@ bool process_pass_time(uint64_t ms);
 void process_lose_one(void);
 void process_lose_all(void);
 void process_end_waits(void);
-bool process_grant(struct budget_claim *claim);
+void process_grant(struct budget_claim *claim);
 void process_open(void);
 void process_close(void);
 
@@ -109,6 +108,7 @@ void expect_replaced(struct expectation *expected);
 /* ---- owners.c: clients of the feed itself, like GET /watch ---- */
 
 void owners_act(void);
+void owners_add_crowd(void);
 bool owners_run(void);
 void owners_resume(void);
 bool owners_are_paused(void);

@@ -351,19 +351,25 @@ static void on_end(struct client *client)
     close_client(client);
 }
 
-static bool run_client(struct client *client)
+static bool can_render(const struct client *client)
+{
+    const struct stream *stream = client->request.answer.stream;
+    return stream->is_ready && !(client->is_paused && stream->text.length);
+}
+
+static void run_client(struct client *client)
 {
     struct request *request = &client->request;
     struct stream *stream = request->answer.stream;
-    bool has_run = process_grant(&request->claim) || client->unsent.length;
+    process_grant(&request->claim);
     if (client->unsent.length) {
         size_t bytes = one_in(4) ? 1 + below(client->unsent.length) : client->unsent.length;
         buffer_append(&request->body, client->unsent.bytes, bytes);
         consume(&client->unsent, bytes);
         request->on_body(request);
     }
-    if (!stream->is_ready || (client->is_paused && stream->text.length))
-        return has_run;
+    if (!can_render(client))
+        return;
     stream_stop(stream);
     enum stream_outcome outcome = stream_render(stream);
     receive(client, &stream->text);
@@ -371,19 +377,23 @@ static bool run_client(struct client *client)
         stream_continue(stream);
     else if (outcome != STREAM_WAIT)
         on_end(client);
-    return true;
 }
 
 /* ---- all clients ---- */
 
 bool streams_run(void)
 {
-    bool has_run = false;
+    bool has_more = false;
     EACH_CLIENT
     {
-        has_run |= (sim.is_settling || !one_in(3)) && run_client(client);
+        if (!one_in(3))
+            run_client(client);
     }
-    return has_run;
+    EACH_CLIENT
+    {
+        has_more |= can_render(client) || client->unsent.length || client->request.claim.on_granted;
+    }
+    return has_more;
 }
 
 void streams_resume(void)
