@@ -30,6 +30,9 @@ struct chunk {
     struct position end;
     struct watcher *reader; /* that has read it alone, or NULL */
     TAILQ_ENTRY(chunk) link;
+    unsigned searches;
+    uint32_t
+        *by_key; /* the indexes of the changes in the order of their keys, after some searches */
     size_t count;
     struct watch_change changes[];
 };
@@ -41,3 +44,5 @@ struct chunk *chunk_new(const struct watch *asked, const struct format *format,
 void chunk_release(struct chunk *chunk);
 /* The index of the first change after this place, or `count`. */
 size_t chunk_find(const struct chunk *chunk, struct position position);
+/* The index of the first change from `first` on that the watch accepts, or `count`. */
+size_t chunk_search(struct chunk *chunk, const struct watch *watch, size_t first);

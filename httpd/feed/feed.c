@@ -140,12 +140,15 @@ static void drop_own(struct watcher *watcher)
         drop(&watcher->feed->owned, watcher->own);
 }
 
-/* The chunk of the tail that has the whole revision at the watcher's cursor, or NULL. */
-static struct chunk *find_shared(const struct watcher *watcher)
+/* The chunk of the tail that has the whole revision at the watcher's cursor, or NULL. `next` follows the
+ * chunk that it has just passed, or is NULL. */
+static struct chunk *find_shared(const struct watcher *watcher, struct chunk *next)
 {
     const struct watch *watch = &watcher->watch;
     struct chunk *chunk =
         watcher->reads_alone ? NULL : TAILQ_LAST(&watcher->feed->shared.list, chunk_list);
+    if (chunk && next && next->asked.from == watch->from && !next->asked.skip)
+        chunk = next;
     while (chunk && chunk->asked.from + (chunk->asked.skip > 0) > watch->from)
         chunk = TAILQ_PREV(chunk, chunk_list, link);
     bool has_all = chunk && watch->from < chunk->end.revision &&
@@ -161,21 +164,17 @@ static bool accepts(const struct watcher *watcher, const struct watch_change *ch
     return watch_accepts(&watcher->watch, change->key, change->key_bytes);
 }
 
-static bool has_later(const struct watcher *watcher, const struct chunk *chunk, size_t i)
+static bool has_later(const struct watcher *watcher, struct chunk *chunk, size_t i)
 {
-    uint64_t revision = chunk->changes[i].index;
-    while (++i < chunk->count && chunk->changes[i].index == revision)
-        if (accepts(watcher, &chunk->changes[i]))
-            return true;
-    return false;
+    size_t later =
+        chunk->changes[i].ordinal ? chunk_search(chunk, &watcher->watch, i + 1) : chunk->count;
+    return later < chunk->count && chunk->changes[later].index == chunk->changes[i].index;
 }
 
 /* Moves the cursor to the revision of the watcher's next change in the chunk, or else to its end. */
 static bool find_event(struct watcher *watcher, struct chunk *chunk, struct feed_event *ret_event)
 {
-    size_t i = chunk_find(chunk, cursor_of(watcher));
-    while (i < chunk->count && !accepts(watcher, &chunk->changes[i]))
-        i++;
+    size_t i = chunk_search(chunk, &watcher->watch, chunk_find(chunk, cursor_of(watcher)));
     if (i == chunk->count) {
         advance(watcher, chunk->end);
         return false;
@@ -210,13 +209,14 @@ static void wait_for_changes(struct watcher *watcher)
 
 bool watcher_peek(struct watcher *watcher, struct feed_event *ret_event)
 {
-    struct chunk *chunk;
+    struct chunk *chunk, *next = NULL;
     if (watcher->gone_oldest || (watcher->state != WATCHER_TOLD && watcher->state != WATCHER_WOKEN))
         return false;
-    while ((chunk = watcher->own ? watcher->own : find_shared(watcher))) {
+    while ((chunk = watcher->own ? watcher->own : find_shared(watcher, next))) {
         if (find_event(watcher, chunk, ret_event))
             return !watcher_has_all(watcher);
         watcher->reads_alone = watcher->watch.skip > 0;
+        next = watcher->own ? NULL : TAILQ_NEXT(chunk, link);
         drop_own(watcher);
     }
     if (!watcher_has_all(watcher))
@@ -269,11 +269,14 @@ static void wake_by_key(struct feed *feed, const struct watch_change *change)
     }
 }
 
-static void wake_by_search(struct watcher *watcher, const struct chunk *chunk)
+static void wake_by_search(struct watcher *watcher, struct chunk *chunk)
 {
-    for (size_t i = 0; i < chunk->count; i++)
-        if (wake_for(watcher, &chunk->changes[i]))
-            return;
+    size_t first = watcher->watch.from > chunk->asked.from
+                       ? chunk_find(chunk, (struct position){watcher->watch.from, 0})
+                       : 0;
+    size_t i = chunk_search(chunk, &watcher->watch, first);
+    if (i < chunk->count && wake_for(watcher, &chunk->changes[i]))
+        return;
     if (!watcher->until || chunk->end.revision <= watcher->until)
         return;
     set_state(watcher, WATCHER_WOKEN);
@@ -495,12 +498,12 @@ bool feed_has_news(const struct feed *feed)
 
 /* ---- life ---- */
 
-/* Only storaged knows whether a past revision was compacted, so the first changes never come from the cache. */
+/* Only storaged knows whether a past revision was compacted, so such a start never comes from the cache. */
 void watcher_begin(struct feed *feed, struct watcher *watcher)
 {
     watcher->feed = feed;
     watcher->state = WATCHER_WOKEN;
-    watcher->reads_alone = true;
+    watcher->reads_alone = !watcher->is_accepted;
     TAILQ_INSERT_TAIL(&feed->lists[WATCHER_WOKEN], watcher, link);
     if (++feed->count > feed->buckets_count)
         grow_buckets(feed);

@@ -38,7 +38,7 @@ struct watcher {
     enum watcher_state state;
     bool
         reads_alone; /* the cache is not for it: it has yet to be checked, or is within a revision */
-    bool is_accepted;  /* its start was not compacted */
+    bool is_accepted; /* its start was not compacted. The owner may set it if it is in the future */
     struct chunk *own; /* what it has read alone, or NULL */
     TAILQ_ENTRY(watcher) link;
     LIST_ENTRY(watcher) key_link;

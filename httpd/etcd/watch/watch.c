@@ -125,6 +125,7 @@ static void add_watch(struct watch_stream *stream, const struct etcd_watch_creat
     set_keys(watch, key, create->range_end);
     watch->watcher.watch.from = start ? start : stream->revision + 1;
     watch->watcher.watch.with_replaced = create->prev_kv;
+    watch->watcher.is_accepted = watch->watcher.watch.from > stream->revision;
     watch_stream_add(stream, watch);
     if (watch->wants_notice)
         progress_begin(stream);

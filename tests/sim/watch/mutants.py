@@ -58,7 +58,7 @@ MUTANTS = {
         ("rule 4: a compaction ends a watcher", "read->follows = watcher->is_accepted;", ""),
         ("rule 4: a compacted start is accepted", "read->follows = watcher->is_accepted;", "read->follows = true;"),
         ("rule 4: a compacted start comes from the cache",
-         "watcher->reads_alone = true; TAILQ_INSERT_TAIL", "TAILQ_INSERT_TAIL"),
+         "watcher->reads_alone = !watcher->is_accepted; TAILQ_INSERT_TAIL", "TAILQ_INSERT_TAIL"),
         ("rule 5: progress is above the store", "return taken < newest ? taken : newest;", "return taken;"),
         ("rule 5: progress ignores the cursor", "return taken < newest ? taken : newest;", "return newest;"),
         ("rule 5: progress goes back with storaged", "if (applied > feed->newest || !feed->is_current)", ""),
