@@ -14,10 +14,22 @@ def trim_future_watch(watch, found):
     watch.responses = kept
 
 
+def correct_terms(history, found):
+    """A snapshot does not change the term in headers; only the next entry does. So it affects only reads."""
+    calls = [call for call in history.calls if call.header and call.txn and not call.serializable]
+    for node, begun, ended in history.snapshots:
+        for call in calls:
+            if (call.node, call.method) == (node, "Range") and begun < call.ended and call.begun < ended:
+                term = max(other.header.term for other in calls if other.ended < call.begun)
+                found["an old term after a snapshot"] += call.header.term < term
+                call.header = call.header._replace(term=max(term, call.header.term))
+
+
 def remove_known(history):
     """Returns how often each bug has occurred."""
     found = collections.Counter()
     for watch in history.watches:
         if any(response.kind == "created" and response.revision < watch.start for response in watch.responses):
             trim_future_watch(watch, found)
+    correct_terms(history, found)
     return +found

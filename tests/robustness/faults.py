@@ -3,6 +3,7 @@ import asyncio
 import contextlib
 import functools
 import signal
+import time
 
 from history import Watch
 from nodes import send
@@ -121,7 +122,10 @@ async def snapshot(world, node):
         await add_ballast(world, others[0])
         for other in others:
             await world.until(f"{other.name} to truncate its log", lambda: other.has_dropped(index), "exercised")
+        begun = time.monotonic()
     await world.until(f"a snapshot on {node.name}", lambda: node.snapshots() > before, "exercised")
+    await world.write(node)
+    world.history.snapshots.append((node.name, begun, time.monotonic()))
     world.may_compact = True
 
 

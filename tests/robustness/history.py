@@ -73,6 +73,7 @@ class History:
     watches: list = listed()
     changes: list = listed()  # all records in order, from the reference watch
     compactions: list = listed()  # (time of the request, revision)
+    snapshots: list = listed()  # (node, begun, ended) of each catch-up
     holds: list = listed()  # of the lock
     missed: list = listed()  # (guarantee, text) for each condition that has timed out
     complete: int = 0  # `changes` is complete up to this revision

@@ -51,7 +51,7 @@ class EtcdStream(Stream):
             for number, watch in enumerate(self.watches, 1):
                 await call.write({"create_request": {
                     **range_of(watch.keys), "watch_id": number, "start_revision": watch.start, "prev_kv": watch.prev_kv,
-                    "fragment": watch.fragment, "progress_notify": number % 2 == 0}})
+                    "fragment": watch.fragment, "progress_notify": number in (2, 4)}})
             while self.progress_s:
                 await call.write({"progress_request": {}})
                 await asyncio.sleep(self.progress_s)
