@@ -1,6 +1,8 @@
 """Removes from a history of etcd exactly what its known bugs cause (README.md), so that the rest can be validated."""
 import collections
 
+from model import Model
+
 
 def trim_future_watch(watch, found):
     kept = []
@@ -12,6 +14,19 @@ def trim_future_watch(watch, found):
         elif events or not response.events:
             kept.append(response._replace(events=events))
     watch.responses = kept
+
+
+def add_first_prev_kv(history, found):
+    model = Model(history.changes)
+    for watch in history.watches:
+        first = watch.responses[1] if watch.prev_kv and len(watch.responses) > 1 else None
+        if not first or any(event.previous for event in first.events):
+            continue
+        for i, event in enumerate(first.events):
+            previous = model.state(event.record.revision - 1).get(event.record.key)
+            if previous and event.record.revision > history.compacted(first.time):
+                found["no prev_kv in a first response"] += 1
+                first.events[i] = event._replace(previous=previous)
 
 
 def correct_terms(history, found):
@@ -32,4 +47,5 @@ def remove_known(history):
         if any(response.kind == "created" and response.revision < watch.start for response in watch.responses):
             trim_future_watch(watch, found)
     correct_terms(history, found)
+    add_first_prev_kv(history, found)
     return +found
