@@ -20,10 +20,9 @@ OPERATIONS = {"get": ("Range", "range"), "put": ("Put", "put"), "delete": ("Dele
 
 
 def load_messages():
-    """The test of the codec describes etcd's messages. It is a script, so its last line is left out."""
-    script, names = pathlib.Path(__file__).parents[1] / "unit/httpd/etcd/messages.py", {}
-    exec(script.read_text().removesuffix("\nmain()\n"), names)
-    return names["load_messages"]()
+    """The test of the codec describes etcd's messages."""
+    script = pathlib.Path(__file__).parents[1] / "unit/httpd/etcd/messages.py"
+    return runpy.run_path(str(script))["load_messages"]()
 
 
 MESSAGES = load_messages()

@@ -208,6 +208,12 @@ int bus_server_new(struct bus_server **ret_server, const struct bus_server_optio
     return 0;
 }
 
+void bus_server_greet_deferred(struct bus_server *server)
+{
+    (void)server;
+    world_fail("storaged has deferred a HELLO, although it never has to catch up here");
+}
+
 pid_t bus_server_greeting_pid(const struct bus_server *server)
 {
     (void)server;
