@@ -1,6 +1,7 @@
 """A gRPC connection to one node, which records its calls in the history."""
 import asyncio
 import pathlib
+import runpy
 import time
 
 import grpc
