@@ -2,6 +2,8 @@
 
 #include "httpd/http/share.h"
 
+#include <assert.h>
+
 /* Work is admitted while: bytes of the node + weight * bytes of its connection < limit. The size of the
  * work only chooses the row, so a row cannot starve its larger members. The account can be exceeded by
  * one response for each process. */
@@ -136,6 +138,7 @@ void budget_run(struct budget *budget)
     struct budget_claim *claim;
     for (unsigned i = 0; i < HTTPD_GRANTS_MAX && (claim = next_admitted(budget)); i++) {
         void (*on_granted)(struct request * request) = claim->on_granted;
+        assert(on_granted);
         budget_stop_waiting(claim);
         budget_hold(claim, &claim->reserved, claim->wanted);
         budget->resume(claim->request);

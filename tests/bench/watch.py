@@ -29,7 +29,8 @@ ETCD_STREAMS = 100
 def messages(node):
     """How often the front ends have asked storaged for changes."""
     text = servers.fetch(f"http://{node.address}/metrics")
-    return sum(map(int, re.findall(r'^conure_http_backend_calls_total{message="(?:WATCH|EVENTS|FOLLOW)"} (\d+)', text, re.M)))
+    counts = re.findall(r'^conure_http_backend_calls_total{message="(?:WATCH|EVENTS|FOLLOW)"} (\d+)', text, re.M)
+    return sum(map(int, counts))
 
 
 class Watchers:
@@ -64,9 +65,11 @@ class EtcdWatchers:
         self.count = count
         for first in range(ETCD_STREAMS):
             keys = (f"other/{number}" if has_others else "watched" for number in range(first, count, ETCD_STREAMS))
-            body = "".join(json.dumps({"create_request": {"key": base64.b64encode(key.encode()).decode()}}) for key in keys)
+            body = "".join(json.dumps({"create_request": {"key": base64.b64encode(key.encode()).decode()}})
+                           for key in keys)
             client = socket.create_connection(("127.0.0.1", node.etcd_port))
-            client.sendall(f"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+            client.sendall(f"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\n"
+                           f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
             self.selector.register(client, selectors.EVENT_READ)
         self.wait(self.event)
 
