@@ -82,7 +82,7 @@ struct changes *changes_new(struct httpd *httpd, const struct watch_call *call)
     changes->httpd = httpd;
     changes->call = call;
     httpd->feed = feed_new(&(struct feed_options){.reply = call->reply,
-                                                  .tail_bytes_soft = HTTPD_WATCH_TAIL_BYTES_SOFT,
+                                                  .tail_bytes_soft = HTTPD_WATCH_CHUNK_BYTES_SOFT,
                                                   .read_bytes_soft = HTTPD_WATCH_CHUNK_BYTES_SOFT,
                                                   .cache_bytes_max = HTTPD_WATCH_CACHE_BYTES_MAX,
                                                   .cache_chunks_max = HTTPD_WATCH_CACHE_CHUNKS_MAX,

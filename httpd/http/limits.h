@@ -269,9 +269,8 @@
 #define HTTPD_WATCH_CALLS_MAX 4u
 /* For each of EVENTS and FOLLOW: one more than can wait for changes (FEED_TAILS_MAX). */
 #define ETCD_WATCH_CALLS_MAX 3u
-/* The changes in one reply: for a watch that is behind, and for all others together. */
-#define HTTPD_WATCH_CHUNK_BYTES_SOFT (64u << 10)
-#define HTTPD_WATCH_TAIL_BYTES_SOFT (256u << 10)
+/* The changes in one reply. A larger revision is read twice for etcd (etcd/watch/events.h). */
+#define HTTPD_WATCH_CHUNK_BYTES_SOFT (256u << 10)
 /* The cache for each of the two kinds (feed/feed.h). Older changes are read from storaged again. */
 #define HTTPD_WATCH_CACHE_BYTES_MAX (4u << 20)
 #define HTTPD_WATCH_CACHE_CHUNKS_MAX 256u

@@ -6,7 +6,7 @@
 #include "proto/message.h"
 
 /* A message ends with the revision that exceeds this size. */
-#define MESSAGE_BYTES_SOFT HTTPD_WATCH_TAIL_BYTES_SOFT
+#define MESSAGE_BYTES_SOFT HTTPD_WATCH_CHUNK_BYTES_SOFT
 
 /* What a watch does after it has had its turn. */
 enum next { NEXT_WAIT, NEXT_GO_ON, NEXT_NO_MEMORY };
