@@ -2,8 +2,7 @@
  * After a crash, it tells storaged how far it must catch up, and raftd that these entries are committed,
  * so that this needs no quorum (invariant 20).
  *
- * storaged never syncs it. After a power failure, it may name an earlier entry or none. It is not mapped,
- * because a full copy-on-write file system would then end storaged with a signal. */
+ * storaged writes it through a mapping and never syncs it. After a power failure, it may name an earlier entry or none. */
 #pragma once
 
 #include <stdint.h>
@@ -14,9 +13,10 @@ struct applied_entry {
     uint64_t index, term; /* zeros: none */
 };
 
-/* For storaged. They return a descriptor, and 0, or a negative errno. */
-int applied_file_open(void);
-int applied_file_write(int fd, struct applied_entry entry);
+/* For storaged, after its own handler of SIGBUS was set. They return 0 or a negative errno. */
+int applied_file_map(void);
+int applied_file_write(const struct applied_entry *entry);
+void applied_file_unmap(void);
 
 struct applied_entry applied_file_read(void);
 /* Returns 0 or a negative errno. */

@@ -4,7 +4,6 @@
 #include "common/logger.h"
 
 #include <string.h>
-#include <unistd.h>
 
 /* On a full btrfs, a write needs milliseconds to fail. */
 #define RETRY_MS 1000u
@@ -22,18 +21,17 @@ static void remember(struct catch_up *catch_up)
     catch_up->is_behind = false;
     catch_up->index = entry.index;
     if (!catch_up->retry_ms || clock_monotonic_ms() >= catch_up->retry_ms)
-        catch_up->retry_ms =
-            applied_file_write(catch_up->fd, entry) ? clock_monotonic_ms() + RETRY_MS : 0;
+        catch_up->retry_ms = applied_file_write(&entry) ? clock_monotonic_ms() + RETRY_MS : 0;
 }
 
 void catch_up_open(struct catch_up *catch_up, const struct store *store)
 {
-    int fd = applied_file_open();
-    if (fd < 0) {
-        logger_warning("catch_up_skipped", "reason=\"run/applied: %s\"", strerror(-fd));
+    int code = applied_file_map();
+    if (code) {
+        logger_warning("catch_up_skipped", "reason=\"run/applied: %s\"", strerror(-code));
         return;
     }
-    *catch_up = (struct catch_up){.store = store, .fd = fd, .is_behind = true};
+    *catch_up = (struct catch_up){.store = store, .is_behind = true};
     if (is_behind(catch_up))
         logger_info("catching_up", "to_index=%llu", (unsigned long long)applied_file_read().index);
 }
@@ -44,8 +42,8 @@ void catch_up_close(struct catch_up *catch_up)
     if (!catch_up->store)
         return;
     if (applied_file_read().index <= store_durable_index(catch_up->store))
-        (void)applied_file_write(catch_up->fd, (struct applied_entry){0});
-    (void)close(catch_up->fd);
+        (void)applied_file_write(&(struct applied_entry){0});
+    applied_file_unmap();
     *catch_up = (struct catch_up){0};
 }
 

@@ -10,7 +10,6 @@
 /* Zeros: nothing is remembered. */
 struct catch_up {
     const struct store *store;
-    int fd;
     uint64_t index;    /* that was written last */
     bool is_behind;    /* the file may name an entry that the store does not have yet */
     uint64_t retry_ms; /* after a write that has failed */
