@@ -289,20 +289,44 @@ static bool has_parts(const struct connection *connection)
     return false;
 }
 
+/* Puts the end of a chunk and the beginning of the next one between the lines. Returns the length of the
+ * first chunk. */
+static size_t split_lines(struct buffer *text)
+{
+    struct buffer split = {0};
+    size_t first = 0, length;
+    for (size_t at = 0; at < text->length; at += length) {
+        const uint8_t *line = text->bytes + at, *end = memchr(line, '\n', text->length - at);
+        length = end ? (size_t)(end + 1 - line) : text->length - at;
+        if (length == text->length)
+            return length;
+        if (at)
+            buffer_printf(&split, "\r\n%zx\r\n", length);
+        else
+            first = length;
+        buffer_append(&split, line, length);
+    }
+    buffer_free(text);
+    *text = split;
+    return first;
+}
+
 /* Adds the next text of the stream to the parts. */
 static void add_chunk(struct connection *connection, struct stream *stream)
 {
     struct iovec *parts = connection->parts;
     connection->outcome = stream->text.length ? STREAM_TEXT : stream_render(stream);
     connection->taken_ms = loop_now_ms(connection->server->loop);
+    size_t first = stream->text.length;
+    if (first && stream->has_lines && connection->has_chunks)
+        first = split_lines(&stream->text);
     parts[2] = (struct iovec){stream->text.bytes, stream->text.length};
     if (!connection->has_chunks)
         return;
     int length = 0;
     if (stream->text.length) {
         parts[3] = (struct iovec){(void *)(uintptr_t) "\r\n", 2};
-        length = snprintf(connection->chunk_line, sizeof(connection->chunk_line), "%zx\r\n",
-                          stream->text.length);
+        length = snprintf(connection->chunk_line, sizeof(connection->chunk_line), "%zx\r\n", first);
     } else if (connection->outcome == STREAM_END) {
         length = snprintf(connection->chunk_line, sizeof(connection->chunk_line), "0\r\n\r\n");
     }

@@ -23,6 +23,7 @@ struct stream {
     enum stream_outcome (*render)(struct stream *stream); /* appends to `text`, which is empty */
     void (*free)(struct stream *stream);                  /* called when the answer ends */
     struct buffer text; /* may have content before the first step */
+    bool has_lines;     /* with HTTP/1.1, each line of a text is a chunk of its own */
     bool is_waiting;
     bool is_ready; /* it is in the server's list `streaming` */
     TAILQ_ENTRY(stream) link;

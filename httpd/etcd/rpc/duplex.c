@@ -157,21 +157,11 @@ void duplex_end(struct duplex *duplex, const struct etcd_error *error)
     stream_wake(&duplex->out);
 }
 
-/* Clients of JSON expect each message in a chunk of its own, which is what one step becomes. */
 static void take_unsent(struct duplex *duplex)
 {
-    struct buffer *text = &duplex->out.text, *unsent = &duplex->unsent;
-    if (duplex->encoding == ENCODING_PROTOBUF) {
-        struct buffer empty = *text;
-        *text = *unsent;
-        *unsent = empty;
-        return;
-    }
-    const uint8_t *end = memchr(unsent->bytes, '\n', unsent->length);
-    size_t length = end ? (size_t)(end - unsent->bytes) + 1 : unsent->length;
-    buffer_append(text, unsent->bytes, length);
-    unsent->length -= length;
-    memmove(unsent->bytes, unsent->bytes + length, unsent->length);
+    struct buffer empty = duplex->out.text;
+    duplex->out.text = duplex->unsent;
+    duplex->unsent = empty;
 }
 
 static void on_deadline(void *context)
@@ -274,6 +264,7 @@ struct duplex *duplex_new(struct request *request, const struct duplex_kind *kin
     duplex->kind = kind;
     duplex->httpd = request->httpd;
     duplex->encoding = call_encoding(request);
+    duplex->out.has_lines = duplex->encoding == ENCODING_JSON; /* clients parse each chunk alone */
     TAILQ_INSERT_TAIL(&duplex->httpd->etcd->streams, duplex, link);
     liveness_add_stream(duplex->httpd->liveness);
     return duplex;

@@ -342,6 +342,28 @@ START_TEST(test_etcd_keep_alives_in_one_stream)
 }
 END_TEST
 
+START_TEST(test_etcd_watch_has_a_chunk_for_each_message)
+{
+    static const char body[] =
+        "{\"create_request\":{}}{\"create_request\":{}}{\"cancel_request\":{}}";
+    char answer[4096] = "";
+    open_fixture();
+    int fd = begin("watch", body);
+    WAIT_FOR(recv(fd, answer, sizeof(answer) - 1, MSG_PEEK) > 0 && strstr(answer, "canceled"));
+    char *at = strstr(answer, "\r\n\r\n") + 4;
+    for (unsigned i = 0; i < 3; i++) {
+        size_t length = strtoul(at, &at, 16);
+        ck_assert_mem_eq(at, "\r\n{\"result\"", 11);
+        ck_assert_ptr_eq(strchr(at + 2, '\n'), at + 2 + length - 1);
+        ck_assert_mem_eq(at + 2 + length, "\r\n", 2);
+        at += length + 4;
+    }
+    ck_assert_str_eq(at, "");
+    close(fd);
+    close_fixture();
+}
+END_TEST
+
 /* What its client does not take stays in storaged, and nothing is lost. */
 START_TEST(test_etcd_watch_of_a_slow_reader)
 {
@@ -461,5 +483,5 @@ END_TEST
 UNIT_MAIN("etcd_faults", test_etcd_clients_may_leave_at_each_step, test_etcd_may_end_at_each_step,
           test_etcd_reads_begin_again_with_another_storaged, test_etcd_errors_of_storaged,
           test_etcd_write_without_a_reply_has_an_unknown_outcome,
-          test_etcd_keep_alives_in_one_stream, test_etcd_watch_of_a_slow_reader,
-          test_etcd_answers_requests_with_random_bytes)
+          test_etcd_keep_alives_in_one_stream, test_etcd_watch_has_a_chunk_for_each_message,
+          test_etcd_watch_of_a_slow_reader, test_etcd_answers_requests_with_random_bytes)
