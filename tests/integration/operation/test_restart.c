@@ -199,6 +199,8 @@ START_TEST(test_daemon_without_memory_says_so_and_is_started_again)
                   20000);
         ck_assert_uint_eq(node_log_count(&node, name, "level=error", "event=out_of_memory"), 1);
         NODE_WAIT(&node, client_do(client, "PUT", "/kv/a", "1", 1, NULL).status == 200, 10000);
+        /* A write needs no connection from httpd to storaged, but a read and the metrics do. */
+        NODE_WAIT(&node, client_do(client, "GET", "/kv/a", NULL, 0, NULL).status == 200, 10000);
         snprintf(name, sizeof(name), "{daemon=\"%s\"} 1\n", daemons[i]);
         const char *metrics = client_do(client, "GET", "/metrics", NULL, 0, NULL).body;
         const char *restarts = strstr(metrics, "\nconure_daemon_restarts_total{");
