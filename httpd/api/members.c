@@ -34,6 +34,8 @@ static void answer_with_reason(struct request *request, unsigned status, const c
         snprintf(problem.detail, sizeof(problem.detail), "%s", reason);
     else if (status == PROTO_STATUS_NOT_FOUND)
         snprintf(problem.detail, sizeof(problem.detail), "there is no member with this id");
+    if (status == PROTO_STATUS_BUSY)
+        problem.limit = OVERRUN_NONE; /* members change one at a time, which is no overload */
     request_answer_problem(request, &problem);
 }
 

@@ -129,6 +129,7 @@ START_TEST(test_members_answers_of_raftd_have_their_status)
                       answer.text);
         fixture_answer_free(&answer);
     }
+    ck_assert_uint_eq(share_own()->figures.overruns[OVERRUN_BACKLOG], 0);
     fixture_close(&fixture);
 }
 END_TEST
