@@ -240,6 +240,8 @@ class BackPressure(NodeTest):
 
     def test_unread_http1_responses_have_a_common_limit(self):
         self.leave_unread()
+        # /metrics waits while the account is exceeded, so the gauge alone would never show that.
+        self.assertGreater(self.figure("response_waits"), 0)
         self.assertLessEqual(self.figure("response_bytes"), 192 * MIB)
         self.assertEqual(self.ask(self.http, head("GET /kv/small")), (404, None))
         servers.wait_for("a disconnect", lambda: self.counts()["response_memory"])
