@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs the Debian packages that are missing: those to build and run, and with an argument also others:
-#   test, nightly  for the tests; nightly includes prometheus, which tests the alert rules
+#   test, nightly  for the tests; nightly includes prometheus for the alert rules, and systemd-nspawn for the packages
 #   package        for deploy/package.sh
 #   browser, lint, system   only what tests/console, tests/tidy/lint.py, or deploy/system.sh needs
 # If all are installed, it does nothing and needs no rights.
@@ -9,7 +9,7 @@ packages="build-essential meson ninja-build pkg-config libnng-dev libyaml-dev li
 libcurl4-openssl-dev libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check
 python3-xstatic-js-yaml"
 case ${1:-} in test | nightly) packages="$packages curl openssl procps iproute2 util-linux btrfs-progs xfsprogs nginx-light python3-protobuf python3-grpcio etcd-client" ;; esac
-[ "${1:-}" = nightly ] && packages="$packages prometheus"
+[ "${1:-}" = nightly ] && packages="$packages prometheus debootstrap systemd-container"
 [ "${1:-}" = package ] && packages="$packages debhelper"
 [ "${1:-}" = browser ] && packages="chromium chromium-driver python3-selenium"
 [ "${1:-}" = lint ] && packages="clang-tidy flake8"

@@ -1,32 +1,75 @@
 #!/bin/sh
 # Installs what is missing, builds plain and sanitized, and runs the tests, then the most important ones on the other release of
-# Debian. With --nightly also the long ones.
+# Debian. It continues after a failure, and lists the results of all parts at the end.
+#   --nightly              also runs the long tests
+#   --nightly=PART,PART    runs only these parts of the long tests; tests/README.md describes them
 set -eu
 here=$(cd "$(dirname "$0")/.." && pwd)
-nightly=""
+plain="$here/build" san="$here/build-sanitize"
+ordinary="unit plain other_release"
+nightly="faults load models mutants sanitizers packages"
+
+refuse() {
+    echo "test.sh: $1" >&2
+    exit 2
+}
+
+parts=$ordinary
 for argument in "$@"; do
     case $argument in
-    --nightly) nightly=yes ;;
-    *) echo "test.sh: unknown argument $argument (allowed: --nightly)" >&2; exit 2 ;;
+    --nightly) parts="$ordinary $nightly" ;;
+    --nightly=[!,]*)
+        parts=$(echo "${argument#*=}" | tr , ' ')
+        for part in $parts; do
+            case " $nightly " in *" $part "*) ;; *) refuse "unknown part $part (allowed: $nightly)" ;; esac
+        done
+        ;;
+    *) refuse "unknown argument $argument (allowed: --nightly, --nightly=PART,PART)" ;;
     esac
 done
-sh "$here/deploy/packages.sh" "$([ -n "$nightly" ] && echo nightly || echo test)"
+sh "$here/deploy/packages.sh" "$([ "$parts" = "$ordinary" ] && echo test || echo nightly)"
 sh "$here/deploy/packages.sh" lint
 sh "$here/deploy/packages.sh" browser
 
 # The unit tests run under AddressSanitizer and UndefinedBehaviorSanitizer with fault points, the whole-node tests on the
 # build that ships.
-san="$here/build-sanitize"
 [ -f "$san/build.ninja" ] || meson setup "$san" "$here" -Dwerror=true -Dsanitize=true -Dfault_points=true
-[ -f "$here/build/build.ninja" ] || meson setup "$here/build" "$here" -Dwerror=true
-ninja -C "$here/build"
-# Many tests wait more than they work. Those that bound a time run alone whatever the number says. Of the sanitized
-# build, meson builds only what these tests need.
-meson test -C "$san" --print-errorlogs --num-processes 4 --suite unit
-meson test -C "$here/build" --no-rebuild --print-errorlogs --num-processes 4 --suite tidy --suite integration --suite console --suite sim --suite crash
-sh "$here/tests/packages/other_release.sh" || { [ $? -eq 77 ] && echo "LEFT OUT: the tests on the other release of Debian"; }
-if [ -n "$nightly" ]; then
-    "$here/build/tests/sim/conure-sim" --seed 1000000 --seeds 100000
-    meson test -C "$here/build" --no-rebuild --print-errorlogs --setup nightly --suite nightly
-    meson test -C "$san" --print-errorlogs --suite integration --timeout-multiplier 4
-fi
+[ -f "$plain/build.ninja" ] || meson setup "$plain" "$here" -Dwerror=true
+ninja -C "$plain"
+
+# Many tests wait more than they work, so more of them run at once than there are cores. Those that bound a time run alone
+# whatever the number says. Of the sanitized build, meson builds only what the tests need.
+run_tests() { meson test --print-errorlogs --logbase "$part" "$@"; }
+run_long() { run_tests -C "$plain" --no-rebuild --setup nightly "$@"; }
+
+part_unit() { run_tests -C "$san" --num-processes 4 --suite unit; }
+part_plain() {
+    run_tests -C "$plain" --no-rebuild --num-processes 4 --suite tidy --suite integration --suite console --suite sim --suite crash
+}
+part_other_release() {
+    sh "$here/tests/packages/other_release.sh" || { [ $? -eq 77 ] && result="LEFT OUT"; }
+}
+part_faults() { run_long --num-processes 6 --suite faults; }
+# This part takes every long test that is in no other one.
+part_load() { run_long --suite nightly --no-suite faults --no-suite models --no-suite mutants --no-suite packages; }
+part_models() { run_long --suite models; }
+part_mutants() { run_long --suite mutants; }
+part_sanitizers() { run_tests -C "$san" --num-processes 4 --suite integration --timeout-multiplier 4; }
+part_packages() { run_long --suite packages; }
+
+summary="" code=0
+for part in $parts; do
+    began=$(date +%s) result=passed
+    rm -f "$plain/meson-logs/$part"* "$san/meson-logs/$part"*
+    "part_$part" || { result=FAILED code=1; }
+    summary=$(
+        printf '%s\n%-14s %-8s %5d s\n' "$summary" "$part" "$result" $(($(date +%s) - began))
+        cat "$plain/meson-logs/$part"*.json "$san/meson-logs/$part"*.json 2> /dev/null | python3 -c '
+import json, sys
+for test in map(json.loads, sys.stdin):
+    if test["result"] != "OK":
+        print("   ", test["result"], test["name"])'
+    )
+done
+echo "$summary"
+exit $code

@@ -1,4 +1,5 @@
 # The suite `nightly` has the tests that take long: meson test --setup nightly --suite nightly
+# A second suite assigns such a test to a part of the nightly run; see README.md.
 add_test_setup('default', exclude_suites: ['nightly'], is_default: true)
 add_test_setup('nightly')
 subdir('lib')

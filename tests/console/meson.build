@@ -15,5 +15,5 @@ foreach name : [
     env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
-test('console_test_load', find_program('test_load.py'), suite: 'nightly', timeout: 1200, is_parallel: false,
+test('console_test_load', find_program('test_load.py'), suite: ['nightly', 'faults'], timeout: 1200, priority: 10,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})

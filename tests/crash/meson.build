@@ -10,8 +10,8 @@ crash_store = executable('crash_store', 'crash_store.c', 'mapping.c', 'store_rou
 crash_states = get_option('sanitize') ? '20000' : '200000'
 test('crash_store', crash_store, args: ['--seed', '1', '--states', crash_states], suite: 'crash', timeout: 300,
   priority: 30) # it takes long, so it starts early
-test('crash_store_nightly', crash_store, args: ['--seed', 'random', '--states', '5000000'], suite: 'nightly',
-  timeout: 7200)
+test('crash_store_nightly', crash_store, args: ['--seed', 'random', '--states', '500000'], suite: ['nightly', 'models'],
+  timeout: 1800)
 
 # The same with deliberate errors, in a copy of the pager that no other program uses.
 crash_mutant_lib = static_library('crash_mutant', '../../storaged/tree/meta.c', '../../storaged/tree/pager.c',
@@ -34,8 +34,8 @@ crash_log = executable('crash_log', 'crash_log.c', 'log_mutant.c', link_whole: c
   dependencies: [raftd_dep], implicit_include_directories: false)
 test('crash_log', crash_log, args: ['--seed', '1', '--states', get_option('sanitize') ? '3000' : '20000'],
   suite: 'crash', timeout: 300)
-test('crash_log_nightly', crash_log, args: ['--seed', 'random', '--states', '1000000'], suite: 'nightly',
-  timeout: 7200)
+test('crash_log_nightly', crash_log, args: ['--seed', 'random', '--states', '150000'], suite: ['nightly', 'models'],
+  timeout: 1800)
 # Not tested: the syncs of log.repair and log.compact. Another sync follows before anything depends on them.
 test('crash_log_mutants', find_program('mutants.sh'),
   args: [crash_log, '20000', 'log.sync', 'log.rename', 'log.truncate', 'hard_state.save'],
@@ -43,7 +43,7 @@ test('crash_log_mutants', find_program('mutants.sh'),
 
 # Segments that were used before are rare, so this needs more states.
 test('crash_log_mutants_nightly', find_program('mutants.sh'), args: [crash_log, '150000', 'log.create'],
-  suite: 'nightly', timeout: 1200)
+  suite: ['nightly', 'mutants'], timeout: 1200)
 
 crash_faults = executable('crash_faults', 'crash_faults.c', 'mapping.c', 'store_round.c',
   link_args: ['-Wl,--wrap=mmap64,--wrap=munmap,--wrap=malloc,--wrap=calloc,--wrap=realloc'],

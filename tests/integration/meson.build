@@ -135,30 +135,49 @@ foreach path : split + whole
   endforeach
 endforeach
 
-# Long versions.
-foreach name : [
-  'test_backup',
-  'test_chaos',
-  'test_counters',
-  'test_failover',
-  'test_guard',
-  'test_history',
-  'test_kill',
-  'test_lease_faults',
-  'test_locks',
-  'test_moments',
-  'test_moved',
-  'test_recover',
-  'test_repeats',
-  'test_scan',
-  'test_slow',
-  'test_snapshot_join',
-  'test_tokens',
-  'test_watch',
-  'test_watch_liveness',
-]
-  test(name + '_nightly', integration[name], suite: 'nightly', timeout: 7200, is_parallel: false, depends: binaries,
-    env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
+# The cases that CONURE_NIGHTLY makes longer, by the part of the nightly run. An empty list means the whole program.
+long_cases = {
+  'faults': {
+    'cluster/test_snapshot_join': ['test_snapshot_join_interrupted_anywhere_succeeds_later'],
+    'clients/test_counters': [],
+    'clients/test_guard': ['test_guard_lets_only_one_job_run_under_random_faults'],
+    'clients/test_lease_faults': [],
+    'clients/test_locks': ['test_locks_have_one_owner_while_nodes_are_killed', 'test_locks_have_one_owner_with_forwarding'],
+    'clients/test_repeats': [],
+    'clients/test_watch': ['test_watch_sees_every_change_once'],
+    'clients/test_watch_liveness': ['test_idle_shell_reports_nothing'],
+    'cluster/test_failover': ['test_failover_is_not_caused_by_a_large_entry_on_a_slow_network'],
+    'cluster/test_moved': ['test_moved_members_find_each_other'],
+    'cluster/test_seeds': ['test_seeds_nodes_that_start_at_random_form_one_cluster'],
+    'operation/test_backup': ['test_backup_killed_restore_leaves_nothing_or_everything',
+      'test_backup_damaged_or_truncated_is_refused_with_one_line'],
+    'operation/test_chaos': ['test_chaos_one_node_under_kills_stays_linearizable',
+      'test_chaos_three_nodes_that_forward_stay_linearizable'],
+    'operation/test_kill': [],
+    'operation/test_moments': ['test_moments_are_restored_as_clients_were_told'],
+    'operation/test_recover': ['test_recover_killed_leaves_the_old_or_the_new_cluster'],
+  },
+  'load': {
+    'clients/test_history': ['test_history_is_the_same_on_every_node'],
+    'clients/test_scan': ['test_scan_of_all_keys_delays_no_write'],
+    'clients/test_slow': ['test_slow_connections_are_closed_and_do_not_delay_others'],
+    'clients/test_tokens': ['test_tokens_deleted_ones_write_nothing', 'test_tokens_wrong_ones_do_not_slow_down_other_clients'],
+    'cluster/test_failover': ['test_failover_does_not_wait_for_an_election_timeout'],
+    'cluster/test_snapshot_join': ['test_snapshot_join_idle_and_busy'],
+    'operation/test_backup': ['test_backup_of_a_follower_under_load_is_one_state'],
+  },
+}
+foreach part, paths : long_cases
+  foreach path, cases : paths
+    program = fs.name(path)
+    foreach name : cases == [] ? [program] : cases
+      # Check would run nothing, and pass.
+      assert(cases == [] or fs.read(path + '.c').contains('START_TEST(' + name + ')'), path + ' has no case ' + name)
+      test(name + '_nightly', integration[program], suite: ['nightly', part], timeout: 1800, depends: binaries,
+        is_parallel: part == 'faults',
+        env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'} + (cases == [] ? {} : {'CK_RUN_CASE': name}))
+    endforeach
+  endforeach
 endforeach
 
 test('large_store', find_program('operation/large_store.py'), suite: 'nightly', timeout: 1200, is_parallel: false,
@@ -186,6 +205,6 @@ test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, 
 # It builds the previous release first.
 upgrade = executable('integration_test_upgrade', 'cluster/test_upgrade.c', link_with: integration_lib,
   dependencies: [tests_dep, proto_dep, check, curl, threads], implicit_include_directories: false)
-test('test_upgrade', find_program('previous_release.sh'), suite: 'nightly', timeout: 7200, is_parallel: false,
+test('test_upgrade', find_program('previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600, priority: 10,
   args: [meson.project_build_root(), upgrade], depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})

@@ -26,6 +26,9 @@ step() {
 
 build() {
     mkdir /work/old /work/new
+    step "build on Debian $(cat /etc/debian_version)"
+    apt-get update -qq
+    apt-get install -y -qq --no-install-recommends ccache > /dev/null 2>&1
     sh /work/source/deploy/package.sh 1.0 > /work/log 2>&1 || { tail -n 50 /work/log; exit 1; }
     cp /work/source/build-package/*.deb /work/old
     apt-get install -y -qq --no-install-recommends lintian > /dev/null 2>&1

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Builds the packages on bare Debian 12 and 13 systems, and installs, starts, upgrades and purges them on others. Finally it
 # upgrades Debian 12 to 13 below a running node. All this happens in containers, whose changes are lost at the end. The systems
-# that they are based on remain in /var/tmp for the next run, together with the downloaded packages.
+# that they are based on remain in /var/tmp for the next run, together with the downloaded packages and a compiler cache.
 #
 # usage: test.sh [SOURCE_ROOT]. Needs root, debootstrap and systemd-nspawn; exits with 77 without them.
 set -eu
@@ -39,10 +39,10 @@ for release in bookworm trixie; do
         sh "$here/deploy/debootstrap.sh" $release "$base/root" systemd,systemd-sysv,dbus
         mkdir -p "$base/archives" "$base/lists"
     fi
-    mkdir -p "$work/$release/source"
+    mkdir -p "$work/$release/source" "$base/ccache"
     tar -C "$here" --exclude='./build*' --exclude='./data*' --exclude=./.git -cf - . | tar -C "$work/$release/source" -xf -
     cp "$here/tests/packages/inside.sh" "$work/$release/"
-    run $release sh /work/inside.sh build
+    run $release --bind="$base/ccache:/ccache" --setenv=CCACHE_DIR=/ccache sh /work/inside.sh build
     run_booted $release check
 done
 cp -r "$work/trixie/old" "$work/bookworm/trixie"

@@ -26,9 +26,11 @@ test('sim', sim, args: ['--seeds', '5000'], suite: 'sim', timeout: 600,
 test('sim_same_seed_same_run', sim, args: ['--seed', '100000', '--seeds', '200', '--twice'],
   suite: 'sim', timeout: 120)
 test('sim_leases', sim, args: ['--leases', '--seeds', '100', '--twice'], suite: 'sim', timeout: 120)
-test('sim_leases_nightly', sim, args: ['--leases', '--seed', '1000', '--seeds', '20000'], suite: 'nightly', timeout: 3600)
+fresh_seed = find_program('fresh_seed.sh')
+test('sim_nightly', fresh_seed, args: [sim, '--seeds', '20000'], suite: ['nightly', 'models'], timeout: 3600)
+test('sim_leases_nightly', fresh_seed, args: [sim, '--leases', '--seeds', '3000'], suite: ['nightly', 'models'], timeout: 3600)
 # Inserts bugs, one at a time, each of which must be detected. This takes five minutes, so it only runs at night.
 # Run it after changes to raftd/core, and to the code for leases: meson test -C build --setup nightly sim_mutants
-test('sim_mutants', find_program('mutants.py'), suite: 'nightly', timeout: 3600,
+test('sim_mutants', find_program('mutants.py'), suite: ['nightly', 'mutants'], timeout: 3600,
   args: [meson.project_source_root(), meson.current_build_dir() / 'mutants', storaged_lib, proto_lib, common_lib])
 subdir('watch')

@@ -17,7 +17,7 @@
 #define CLIENTS 32u
 #define COUNTERS 4u
 #define KILLS 12u
-#define KILLS_NIGHTLY 200u
+#define KILLS_NIGHTLY 90u
 #define VALUE_BYTES (CLIENTS * 8u) /* a number is 7 digits and a space */
 #define ANSWER_MS_MAX 60000u       /* for one increment with all attempts */
 

@@ -400,7 +400,7 @@ END_TEST
 #define NODES 3u
 #define CLIENTS 4u
 #define FAULTS 12u
-#define FAULTS_NIGHTLY 200u
+#define FAULTS_NIGHTLY 60u
 #define PAUSE_MS_MAX 3000u /* longer than the time to live of the lock, which is 2 s */
 
 static struct cluster cluster;

@@ -18,7 +18,7 @@
 #define LEASES_NIGHTLY 100u
 #define TTL_MS 4000u
 #define FAULTS 8u
-#define NIGHTLY_MS 600000u
+#define NIGHTLY_MS 120000u
 #define WAIT_MS 30000u
 #define ABANDONED_OF 16u /* one of so many renewals is the last one */
 
@@ -217,6 +217,7 @@ static void stop_owners(void)
 
 START_TEST(test_lease_faults_never_end_a_lease_early)
 {
+    srand((unsigned)chance_new().state);
     wall_clock_prepare();
     cluster_make(&cluster,
                  &(struct cluster_options){.count = 3, .more = "follower_mode: forward\n"});

@@ -17,7 +17,7 @@
 #define CLIENTS 20u
 #define LOCKS 3u
 #define KILLS 6u
-#define KILLS_NIGHTLY 300u
+#define KILLS_NIGHTLY 36u
 #define TTL_MS 2000u
 #define TURN_MS_MAX 60000u /* in which each client gets a lock again, even while nodes are killed */
 

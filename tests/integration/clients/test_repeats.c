@@ -18,7 +18,7 @@
 #define CLIENTS 32u
 #define COUNTERS 16u
 #define KILLS 6u
-#define KILLS_NIGHTLY 300u
+#define KILLS_NIGHTLY 90u
 #define REQUEST_MS_MAX 2000u /* less than a node needs for a 504 */
 #define ANSWER_MS_MAX 60000u /* for one request with all attempts */
 

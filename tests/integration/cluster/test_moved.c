@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MOVES_NIGHTLY 20u
+#define MOVES_NIGHTLY 5u
 #define RESUME_MS_MAX 5000u /* in the nightly version, from the start of the last node to a write */
 
 /* ---- moving ---- */

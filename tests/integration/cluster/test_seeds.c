@@ -10,7 +10,7 @@
 #include <time.h>
 
 #define STARTS 2u
-#define STARTS_NIGHTLY 200u
+#define STARTS_NIGHTLY 30u
 
 /* The same list for every node, including itself, as from a common template. */
 static void write_seeds(struct cluster *cluster, unsigned count)

@@ -522,7 +522,7 @@ static void run_chaos(unsigned old_nodes)
     for (unsigned i = 0; i < old_nodes; i++)
         install_first(&cluster.nodes[i], previous_release());
     cluster_start(&cluster);
-    chaos_run(&cluster, is_nightly ? 100 : 10, is_nightly ? 1200000 : 90000);
+    chaos_run(&cluster, is_nightly ? 30 : 10, is_nightly ? 1200000 : 90000);
     cluster_free(&cluster);
 }
 

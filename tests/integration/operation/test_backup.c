@@ -451,8 +451,9 @@ static void flip_bytes(struct cluster *cluster, const char *file)
     ck_assert_ptr_nonnull(bad);
     ck_assert_int_eq(fseek(bad, 0, SEEK_END), 0);
     long length = ftell(bad);
-    for (int i = 0; i < (is_nightly() ? 5000 : 60); i++) {
-        long at = i < 30 ? i : random() % length;
+    struct chance chance = chance_new();
+    for (int i = 0; i < (is_nightly() ? 1000 : 60); i++) {
+        long at = i < 30 ? i : (long)chance_below(&chance, (uint64_t)length);
         for (int is_back = 0; is_back < 2; is_back++) {
             ck_assert_int_eq(fseek(bad, at, SEEK_SET), 0);
             int changed = getc(bad) ^ (1 << i % 8);

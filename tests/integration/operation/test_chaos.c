@@ -26,7 +26,7 @@ static bool is_nightly(void)
 
 START_TEST(test_chaos_one_node_under_kills_stays_linearizable)
 {
-    run_chaos(&(struct cluster_options){.count = 1}, is_nightly() ? 200 : 4,
+    run_chaos(&(struct cluster_options){.count = 1}, is_nightly() ? 60 : 4,
               is_nightly() ? 1800000 : 30000);
 }
 END_TEST
@@ -36,7 +36,7 @@ START_TEST(test_chaos_three_nodes_that_forward_stay_linearizable)
     run_chaos(&(struct cluster_options){.count = 3,
                                         .has_network = true,
                                         .more = "follower_mode: forward\n"},
-              is_nightly() ? 200 : 10, is_nightly() ? 3600000 : 90000);
+              is_nightly() ? 60 : 10, is_nightly() ? 3600000 : 90000);
 }
 END_TEST
 

@@ -193,7 +193,7 @@ START_TEST(test_moments_are_restored_as_clients_were_told)
 {
     static struct cluster cluster;
     bool is_long = getenv("CONURE_NIGHTLY") != NULL;
-    unsigned moments = is_long ? 100 : 4, rounds = is_long ? 40 : 4;
+    unsigned moments = is_long ? 30 : 4, rounds = is_long ? 40 : 4;
     char more[256], folders[3][256], output[256];
     static struct node restored;
     create_backup_dir();

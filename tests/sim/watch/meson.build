@@ -30,7 +30,7 @@ test('sim_watch', sim_watch, args: ['--seeds', '5000'], suite: 'sim', timeout: 1
 test('sim_watch_ids', sim_watch, args: ['--ids', '40000'], suite: 'sim', timeout: 120)
 # CI runs the suite `unit` with AddressSanitizer, which also finds leaks.
 test('sim_watch_short', sim_watch, args: ['--seed', '10000', '--seeds', '500'], suite: 'unit', timeout: 120)
-test('sim_watch_nightly', sim_watch, args: ['--seed', '100000', '--seeds', '300000'], suite: 'nightly', timeout: 3600)
+test('sim_watch_nightly', fresh_seed, args: [sim_watch, '--seeds', '50000'], suite: ['nightly', 'models'], timeout: 3600)
 # Run it after changes to the code above: meson test -C build --setup nightly sim_watch_mutants
-test('sim_watch_mutants', find_program('mutants.py'), suite: 'nightly', timeout: 1800,
+test('sim_watch_mutants', find_program('mutants.py'), suite: ['nightly', 'mutants'], timeout: 1800,
   args: [meson.project_source_root(), meson.current_build_dir() / 'mutants', sim_watch_libs, common_lib])

@@ -16,9 +16,11 @@ foreach name : [
   test(name, executable(name, name + '.c', dependencies: [bus_dep, check], implicit_include_directories: false),
     suite: ['unit', 'common'], timeout: 120)
 endforeach
-test('test_bus_tls', executable('test_bus_tls', 'test_bus_tls.c', 'bus_fixture.c',
-  dependencies: [bus_dep, tls_dep, gnutls, check], implicit_include_directories: false),
-  suite: ['unit', 'common'], timeout: 300, priority: 50)
+bus_tls_test = executable('test_bus_tls', 'test_bus_tls.c', 'bus_fixture.c',
+  dependencies: [bus_dep, tls_dep, gnutls, check], implicit_include_directories: false)
+test('test_bus_tls', bus_tls_test, suite: ['unit', 'common'], timeout: 300, priority: 50)
+test('test_bus_tls_nightly', bus_tls_test, suite: ['nightly', 'models'], timeout: 1200,
+  env: {'CONURE_NIGHTLY': '1', 'CK_RUN_CASE': 'test_bus_tls_carries_many_small_frames', 'CK_TIMEOUT_MULTIPLIER': '20'})
 foreach name : [
   'test_bus',
   'test_bus_eagain',

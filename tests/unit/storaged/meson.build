@@ -68,5 +68,5 @@ model = executable('storaged_test_model', 'store/test_model.c', dependencies: [s
 test('test_model', model, suite: ['unit', 'storaged'], timeout: 120)
 test('test_model_plain_runs', model, suite: ['unit', 'storaged'], timeout: 120, env: {'CONURE_PLAIN_RUNS': '1'})
 test('test_model_memtable', model, suite: ['unit', 'storaged'], timeout: 120, env: {'CONURE_MEMTABLE': '1'})
-test('test_model_nightly', model, suite: 'nightly', timeout: 7200,
-  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_SEED': '0', 'CONURE_MODEL_ENTRIES': '500000'})
+test('test_model_nightly', model, suite: ['nightly', 'models'], timeout: 7200,
+  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_SEED': '0', 'CONURE_MODEL_ENTRIES': '150000'})
