@@ -373,7 +373,6 @@ void reads_add(struct reads *reads, struct request *request)
         gather_stop_expecting(httpd->gather, request);
     else
         gather_on_arrival(httpd->gather, request);
-    writes_on_small(httpd->writes);
     request_move(request, read->is_local ? &reads->local.requests : &reads->new);
     request_set_timeout(request, read->is_local ? reads->local.wait_ms : reads->confirmed.wait_ms,
                         on_timeout);

@@ -17,18 +17,13 @@
 
 struct queue {
     struct request_list unsent;
-    unsigned in_flight;    /* messages */
-    uint64_t sent_ms;      /* when the last of them was sent */
-    uint64_t pause_end_ms; /* the next one waits until then if the queue is limited */
+    unsigned in_flight; /* messages */
 };
 
 struct writes {
     struct httpd *httpd;
     struct queue small, large;
-    uint64_t small_ms;       /* when the last small request arrived */
-    uint64_t small_count;    /* small ones since the last message with large values was sent */
-    struct loop_timer pause; /* a turn of the event loop, in which the large ones continue */
-    unsigned added_count;    /* in this turn, since something was sent */
+    unsigned added_count; /* in this turn, since something was sent */
     struct buffer message;
 };
 
@@ -151,26 +146,6 @@ static unsigned batch_answer(struct write_batch *batch, struct wire_reader *body
     return answered;
 }
 
-/* The more small requests a large value has delayed, the longer the next one waits. */
-static uint64_t pause_after(const struct writes *writes, uint64_t took_ms)
-{
-    uint64_t pause_ms = writes->small_count;
-    if (pause_ms < took_ms)
-        pause_ms = took_ms;
-    if (pause_ms > took_ms * HTTPD_LARGE_PAUSE_SHARE_MAX)
-        pause_ms = took_ms * HTTPD_LARGE_PAUSE_SHARE_MAX;
-    return pause_ms < HTTPD_LARGE_PAUSE_MS_MAX ? pause_ms : HTTPD_LARGE_PAUSE_MS_MAX;
-}
-
-/* Only requests that wait already have to pause, so a client that is alone is not delayed. */
-static void queue_on_result(struct writes *writes, struct queue *queue)
-{
-    uint64_t now_ms = loop_now_ms(writes->httpd->loop);
-    bool is_waiting = !TAILQ_EMPTY(&queue->unsent);
-    queue->in_flight--;
-    queue->pause_end_ms = now_ms + (is_waiting ? pause_after(writes, now_ms - queue->sent_ms) : 0);
-}
-
 /* A request without a result in the reply has an unknown outcome. A leader of an earlier release
  * refuses the message of a write with an addition. */
 static void on_result(void *context, unsigned status, struct wire_reader *body)
@@ -181,7 +156,7 @@ static void on_result(void *context, unsigned status, struct wire_reader *body)
         if ((request = batch->slots[i]) &&
             (status != PROTO_STATUS_BAD_REQUEST || !send_without_addition(request)))
             request->httpd->answer_status(request, status ? status : PROTO_STATUS_UNKNOWN, NULL);
-    queue_on_result(batch->writes, batch->queue);
+    batch->queue->in_flight--;
     free(batch);
 }
 
@@ -259,21 +234,11 @@ static struct propose_head head_of(const struct write *write)
                                  .is_optional = write->since && write->kind->encode_addition};
 }
 
-/* Whether the queue, which is not empty, must leave time for the requests of other clients. */
-static bool is_limited(const struct writes *writes, const struct queue *queue)
-{
-    uint64_t now_ms = loop_now_ms(writes->httpd->loop);
-    return queue == &writes->large && now_ms < writes->small_ms + HTTPD_LARGE_LIMITED_MS &&
-           now_ms + HTTPD_LARGE_HURRY_MS < TAILQ_FIRST(&queue->unsent)->timeout.due_ms;
-}
-
 /* Encodes the oldest unsent requests into one message. Their results must fit into one message,
  * too. Returns their number; they remain in the queue. */
 static unsigned writes_encode(struct writes *writes, const struct queue *queue)
 {
     struct request *request = TAILQ_FIRST(&queue->unsent);
-    size_t bytes_soft =
-        is_limited(writes, queue) ? HTTPD_LARGE_BATCH_BYTES_SOFT : LIMIT_BATCH_BYTES_SOFT;
     struct propose_head head = head_of(request->write);
     unsigned count = 0;
     size_t results_bytes = 0;
@@ -286,7 +251,7 @@ static unsigned writes_encode(struct writes *writes, const struct queue *queue)
             ONCE_RESULT_HEAD_BYTES;
         struct propose_head own = head_of(write);
         if (own.since != head.since || own.is_optional != head.is_optional ||
-            count == LIMIT_BATCH_RECORDS_MAX || writes->message.length >= bytes_soft ||
+            count == LIMIT_BATCH_RECORDS_MAX || writes->message.length >= LIMIT_BATCH_BYTES_SOFT ||
             (count > 0 && results_bytes > HTTPD_RESULTS_BYTES_MAX))
             break;
         if (count == 0 && request->body_start)
@@ -323,9 +288,6 @@ static void writes_send(struct writes *writes, struct queue *queue)
     batch->cluster = writes->httpd->standing.cluster;
     batch->count = count;
     queue->in_flight++;
-    queue->sent_ms = loop_now_ms(writes->httpd->loop);
-    if (queue == &writes->large)
-        writes->small_count = 0;
     question_ask(writes->httpd, &(struct question_options){.type = type,
                                                            .body = &writes->message,
                                                            .on_end = on_result,
@@ -334,30 +296,27 @@ static void writes_send(struct writes *writes, struct queue *queue)
         take_sent(TAILQ_FIRST(&queue->unsent), &batch->slots[i]);
 }
 
-static bool must_wait(struct writes *writes, const struct queue *queue)
+static bool can_send(const struct writes *writes, const struct queue *queue)
 {
-    struct loop *loop = writes->httpd->loop;
-    if (!is_limited(writes, queue))
-        return false;
-    bool is_paused = queue->pause_end_ms > loop_now_ms(loop);
-    if (is_paused)
-        loop_again_at(loop, &writes->pause, queue->pause_end_ms);
-    return is_paused || queue->in_flight;
+    return !TAILQ_EMPTY(&queue->unsent) && question_is_possible(writes->httpd, next_type(queue));
 }
 
-static void send_queue(struct writes *writes, struct queue *queue)
+/* Of the queues that can send, the one with fewer messages in flight, or NULL. */
+static struct queue *next_queue(struct writes *writes)
 {
-    while (!TAILQ_EMPTY(&queue->unsent) && !must_wait(writes, queue) &&
-           question_is_possible(writes->httpd, next_type(queue)))
-        writes_send(writes, queue);
+    struct queue *small = &writes->small, *large = &writes->large;
+    bool has_small = can_send(writes, small);
+    if (!can_send(writes, large) || large->in_flight == HTTPD_LARGE_CALLS_MAX)
+        return has_small ? small : NULL;
+    return has_small && small->in_flight <= large->in_flight ? small : large;
 }
 
-/* The large ones first, because there may always be small ones. */
 static void writes_send_all(struct writes *writes)
 {
+    struct queue *queue;
     writes->added_count = 0;
-    send_queue(writes, &writes->large);
-    send_queue(writes, &writes->small);
+    while ((queue = next_queue(writes)))
+        writes_send(writes, queue);
 }
 
 static void refuse_all(struct writes *writes, struct queue *queue)
@@ -400,12 +359,6 @@ static bool has_valid_key(const struct request *request)
     return once.key_bytes > 0 && once.key_bytes <= ONCE_KEY_BYTES_MAX;
 }
 
-void writes_on_small(struct writes *writes)
-{
-    writes->small_ms = loop_now_ms(writes->httpd->loop);
-    writes->small_count++;
-}
-
 void writes_add(struct writes *writes, struct request *request)
 {
     struct problem problem;
@@ -422,8 +375,6 @@ void writes_add(struct writes *writes, struct request *request)
     gather_stop_expecting(writes->httpd->gather, request);
     bool is_large = request->body.length > HTTPD_LARGE_WRITE_BYTES;
     request_move(request, is_large ? &writes->large.unsent : &writes->small.unsent);
-    if (!is_large)
-        writes_on_small(writes);
     request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_timeout);
     if (++writes->added_count == HTTPD_PROPOSE_EARLY_COUNT) {
         writes_send_all(writes);
@@ -442,7 +393,6 @@ struct writes *writes_new(struct httpd *httpd)
 
 void writes_free(struct writes *writes)
 {
-    loop_timer_cancel(writes->httpd->loop, &writes->pause);
     buffer_free(&writes->message);
     free(writes);
 }

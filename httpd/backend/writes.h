@@ -52,8 +52,6 @@ struct writes *writes_new(struct httpd *httpd);
 void writes_free(struct writes *writes);
 /* The request has its `write`. */
 void writes_add(struct writes *writes, struct request *request);
-/* A read or a small write has arrived, so large values are limited (HTTPD_LARGE_WRITE_BYTES). */
-void writes_on_small(struct writes *writes);
 /* Begins the message with this write in front of the request's body, which has not arrived yet, so
  * that a large value need not be copied. The command must end with a blob, which is still empty and
  * becomes the body. */

@@ -184,20 +184,10 @@
 /* When this many writes have arrived in one turn of the event loop, they are sent before the turn
  * ends, so that raftd writes them to its log while httpd reads further requests. */
 #define HTTPD_PROPOSE_EARLY_COUNT 128u
-/* Writes of larger values leave time for the reads and the small writes of other clients. Only one
- * message with large values is in flight, and it ends with the value that exceeds the size. Those
- * that wait meanwhile pause afterwards, a millisecond for each small request that has arrived
- * since: between one and PAUSE_SHARE_MAX times as long as the message took, but at most
- * PAUSE_MS_MAX. So the slower the disk is, and the more others it delays, the longer they wait.
- * These limits apply until LIMITED_MS after the last small request, because they reduce the
- * throughput of large values, and not while one of them has only HURRY_MS left, because it must
- * not fail for this. */
+/* Larger writes have a queue of their own, so that small ones do not wait for them. While both
+ * queues have requests, each gets half of the calls. Large writes always leave one call free. */
 #define HTTPD_LARGE_WRITE_BYTES (16u << 10)
-#define HTTPD_LARGE_BATCH_BYTES_SOFT (48u << 10)
-#define HTTPD_LARGE_PAUSE_SHARE_MAX 8u
-#define HTTPD_LARGE_PAUSE_MS_MAX 100u
-#define HTTPD_LARGE_LIMITED_MS 1000u
-#define HTTPD_LARGE_HURRY_MS (LIMIT_WRITE_MS_MAX / 2)
+#define HTTPD_LARGE_CALLS_MAX (HTTPD_PROPOSE_CALLS_MAX - 1)
 #define HTTPD_READ_INDEX_CALLS_MAX 1u /* with two, the batches are half the size */
 #define HTTPD_READ_CALLS_MAX 4u
 /* The results of a batch of writes. One more transaction than that still fits into a frame. */

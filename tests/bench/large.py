@@ -5,6 +5,7 @@ usage: large.py [--builds build...] [--etcd] [--value-bytes 65536] [--nodes 1] [
 
 16 clients send small PUTs, then small GETs, first alone, and then beside 16 clients that write large values as fast as
 possible. With several build folders, their nodes are measured in turns, and with --etcd also those of etcd (v2 HTTP).
+The first build folder provides bench_load and the space for the data.
 """
 import argparse
 import json
@@ -20,9 +21,9 @@ import servers
 CLIENTS = 16
 
 
-def start(node, operation, value_bytes, seconds, *more):
+def start(build, node, operation, value_bytes, seconds, *more):
     """Values of each size have keys of their own."""
-    return subprocess.Popen([os.path.join(node.build, "tests/bench/bench_load"), "--dialect", node.dialect, "--address",
+    return subprocess.Popen([os.path.join(build, "tests/bench/bench_load"), "--dialect", node.dialect, "--address",
                              node.address, "--operation", operation, "--connections", str(CLIENTS), "--seconds",
                              str(seconds), "--value-bytes", str(value_bytes), "--keys", "1000", "--first-key",
                              str(value_bytes * 1000), *more], stdout=subprocess.PIPE, text=True)
@@ -37,15 +38,15 @@ def result_of(load):
 
 def measure(node, arguments):
     """The result of each load, by its name."""
-    results, seconds = {}, arguments.seconds
-    result_of(start(node, "put", 100, seconds, "--fill"))
+    results, seconds, build = {}, arguments.seconds, arguments.builds[0]
+    result_of(start(build, node, "put", 100, seconds, "--fill"))
     for operation in "put", "get":
-        results[f"small {operation}, alone"] = result_of(start(node, operation, 100, seconds))
-    large = start(node, "put", arguments.value_bytes, arguments.warm_up + 2 * seconds + 1)
-    time.sleep(arguments.warm_up)
+        results[f"small {operation}, alone"] = result_of(start(build, node, operation, 100, seconds))
+    results["large put, alone"] = result_of(start(build, node, "put", arguments.value_bytes, arguments.warm_up))
     for operation in "put", "get":
-        results[f"small {operation}, beside"] = result_of(start(node, operation, 100, seconds))
-    results["large put"] = result_of(large)
+        large = start(build, node, "put", arguments.value_bytes, seconds)
+        results[f"small {operation}, beside"] = result_of(start(build, node, operation, 100, seconds))
+        results[f"large put, beside {operation}"] = result_of(large)
     return results
 
 
@@ -64,7 +65,7 @@ def main():
     rounds = {one: [] for one in made}
     for _ in range(arguments.rounds):
         for kind, build in made:
-            folder, node = tempfile.mkdtemp(prefix="large-", dir=build), None
+            folder, node = tempfile.mkdtemp(prefix="large-", dir=arguments.builds[0]), None
             try:
                 node = kind(folder, arguments.nodes, os.path.abspath(build))
                 rounds[kind, build].append(measure(node, arguments))
@@ -77,7 +78,7 @@ def main():
         for name in results[0]:
             rate, half, most = (statistics.median(each[name][figure] for each in results)
                                 for figure in ("per_second", "p50_us", "p99_us"))
-            print(f"  {name:17} {rate:7.0f}/s  50 % {half / 1000:6.1f} ms  99 % {most / 1000:6.1f} ms")
+            print(f"  {name:21} {rate:7.0f}/s  50 % {half / 1000:6.1f} ms  99 % {most / 1000:6.1f} ms")
 
 
 main()

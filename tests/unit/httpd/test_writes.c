@@ -3,7 +3,6 @@
 
 #include "tests/unit/unit.h"
 
-#include "httpd/backend/writes.h"
 #include "httpd/http/limits.h"
 #include "proto/apply.h"
 #include "proto/once.h"
@@ -167,26 +166,26 @@ static int begin_put(size_t length, char letter)
 START_TEST(test_writes_of_large_values_in_one_batch)
 {
     size_t length = HTTPD_BODY_COPY_BYTES_MAX + 1;
-    int first[HTTPD_PROPOSE_CALLS_MAX], large[3];
+    int first[HTTPD_LARGE_CALLS_MAX], large[3];
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.result = &stored;
     fixture.silent = true;
-    for (unsigned i = 0; i < HTTPD_PROPOSE_CALLS_MAX; i++)
+    for (unsigned i = 0; i < HTTPD_LARGE_CALLS_MAX; i++)
         first[i] = begin_put(HTTPD_LARGE_WRITE_BYTES + 1, 'f');
-    while (fixture.calls < HTTPD_PROPOSE_CALLS_MAX)
+    while (fixture.calls < HTTPD_LARGE_CALLS_MAX)
         fixture_turn(&fixture, 1);
     for (unsigned i = 0; i < 3; i++)
         large[i] = begin_put(length, (char)('a' + (int)i));
-    ck_assert_uint_eq(fixture.calls, HTTPD_PROPOSE_CALLS_MAX);
+    ck_assert_uint_eq(fixture.calls, HTTPD_LARGE_CALLS_MAX);
     fixture.silent = false;
     bus_reply(&fixture.last_route, PROTO_RESULT, &fixture.reply);
     for (unsigned i = 0; i < 3; i++)
         await_answer(large[i]);
-    ck_assert_uint_eq(fixture.calls, HTTPD_PROPOSE_CALLS_MAX + 1);
+    ck_assert_uint_eq(fixture.calls, HTTPD_LARGE_CALLS_MAX + 1);
     ck_assert_uint_eq(fixture.last_count, 3);
     struct command command = last_command();
     assert_large_value(&command, length, 'c');
-    for (unsigned i = 0; i < HTTPD_PROPOSE_CALLS_MAX; i++)
+    for (unsigned i = 0; i < HTTPD_LARGE_CALLS_MAX; i++)
         close(first[i]);
     fixture_close(&fixture);
 }
@@ -199,67 +198,67 @@ START_TEST(test_writes_of_large_values_let_small_ones_pass)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.result = &stored;
     fixture.silent = true;
-    int first = fixture_send(&fixture, request);
     for (unsigned i = 0; i < HTTPD_PROPOSE_CALLS_MAX; i++)
-        large[i] = begin_put(HTTPD_LARGE_BATCH_BYTES_SOFT + 1, 'l');
+        large[i] = begin_put(HTTPD_LARGE_WRITE_BYTES + 1, 'l');
+    while (fixture.calls < HTTPD_LARGE_CALLS_MAX)
+        fixture_turn(&fixture, 1);
     fixture.silent = false;
     await_answer(fixture_send(&fixture, request));
-    ck_assert_uint_eq(fixture.calls, 3); /* one of them has a large value */
-    close(first);
+    ck_assert_uint_eq(fixture.calls, HTTPD_LARGE_CALLS_MAX + 1);
     for (unsigned i = 0; i < HTTPD_PROPOSE_CALLS_MAX; i++)
         close(large[i]);
     fixture_close(&fixture);
 }
 END_TEST
 
-/* Beside small requests, each of them is sent alone, the later ones after a pause. */
-START_TEST(test_writes_of_large_values_continue_after_a_pause)
-{
-    int large[3];
-    fixture_open(&fixture, FOLLOWER_REDIRECT);
-    fixture.result = &stored;
-    struct fixture_answer answer = fixture_do(&fixture, "PUT /kv/a", NULL, "v");
-    fixture_answer_free(&answer);
-    fixture.silent = true;
-    for (unsigned i = 0; i < 3; i++)
-        large[i] = begin_put(HTTPD_LARGE_BATCH_BYTES_SOFT + 1, 'l');
-    while (fixture.calls < 2)
-        fixture_turn(&fixture, 1);
-    fixture.silent = false;
-    bus_reply(&fixture.last_route, PROTO_RESULT, &fixture.reply);
-    for (unsigned i = 0; i < 3; i++)
-        await_answer(large[i]);
-    ck_assert_uint_eq(fixture.calls, 1 + 3);
-    fixture_close(&fixture);
-}
-END_TEST
+struct held_call {
+    struct bus_route route;
+    struct buffer reply;
+};
 
-/* The second one waits a millisecond for each small request that came while the first one was being
- * written. */
-START_TEST(test_writes_of_large_values_pause_longer_for_many_others)
+/* Waits for the call with this number. Returns whether it has large values. */
+static bool hold_call(struct held_call *call, unsigned number)
 {
-    const unsigned others = 30;
-    int large[2];
+    while (fixture.calls < number)
+        fixture_turn(&fixture, 1);
+    ck_assert_uint_eq(fixture.calls, number);
+    call->route = fixture.last_route;
+    call->reply.length = 0;
+    buffer_append(&call->reply, fixture.reply.bytes, fixture.reply.length);
+    return fixture.last_command.length > HTTPD_LARGE_WRITE_BYTES;
+}
+
+/* Small writes have all calls at first. Then both queues have a request whenever a call ends. */
+START_TEST(test_writes_of_both_sizes_share_the_calls)
+{
+    enum { CALLS = HTTPD_PROPOSE_CALLS_MAX, ROUNDS = 3 };
+    struct held_call calls[CALLS] = {0};
+    int fds[CALLS + 2 * CALLS * ROUNDS];
+    unsigned count = 0, number = 0;
     fixture_open(&fixture, FOLLOWER_REDIRECT);
-    struct loop *loop = fixture.httpd.loop;
     fixture.result = &stored;
     fixture.silent = true;
-    writes_on_small(fixture.httpd.writes);
-    for (unsigned i = 0; i < 2; i++)
-        large[i] = begin_put(HTTPD_LARGE_BATCH_BYTES_SOFT + 1, 'l');
-    while (fixture.calls < 1)
-        fixture_turn(&fixture, 1);
-    uint64_t sent_ms = loop_now_ms(loop);
-    while (loop_now_ms(loop) < sent_ms + others / HTTPD_LARGE_PAUSE_SHARE_MAX + 1)
-        fixture_turn(&fixture, 1);
-    for (unsigned i = 0; i < others; i++)
-        writes_on_small(fixture.httpd.writes);
+    for (unsigned i = 0; i < CALLS; i++) {
+        fds[count++] = begin_put(1, 's');
+        ck_assert(!hold_call(&calls[i], ++number));
+    }
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        unsigned large = 0;
+        for (unsigned i = 0; i < CALLS; i++) {
+            fds[count++] = begin_put(1, 's');
+            fds[count++] = begin_put(HTTPD_LARGE_WRITE_BYTES + 1, 'l');
+            bus_reply(&calls[i].route, PROTO_RESULT, &calls[i].reply);
+            large += hold_call(&calls[i], ++number);
+        }
+        ck_assert_uint_eq(large, CALLS / 2);
+    }
     fixture.silent = false;
-    uint64_t answered_ms = loop_now_ms(loop);
-    bus_reply(&fixture.last_route, PROTO_RESULT, &fixture.reply);
-    await_answer(large[0]);
-    await_answer(large[1]);
-    ck_assert_uint_ge(loop_now_ms(loop), answered_ms + others);
+    for (unsigned i = 0; i < CALLS; i++) {
+        bus_reply(&calls[i].route, PROTO_RESULT, &calls[i].reply);
+        buffer_free(&calls[i].reply);
+    }
+    for (unsigned i = 0; i < count; i++)
+        await_answer(fds[i]);
     fixture_close(&fixture);
 }
 END_TEST
@@ -410,7 +409,6 @@ END_TEST
 UNIT_MAIN("writes", test_writes_may_be_answered_by_storaged, test_writes_are_encoded_as_commands,
           test_writes_of_large_values, test_writes_of_large_values_in_one_batch,
           test_writes_of_large_values_let_small_ones_pass,
-          test_writes_of_large_values_continue_after_a_pause,
-          test_writes_of_large_values_pause_longer_for_many_others, test_writes_have_a_lease,
+          test_writes_of_both_sizes_share_the_calls, test_writes_have_a_lease,
           test_writes_results_become_answers, test_writes_without_a_result_are_unknown,
           test_writes_of_one_turn_are_one_batch, test_writes_refuse_parts_and_several_revisions)
