@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/config/cluster_key.h"
 #include "common/config/config.h"
+#include "common/config/owners.h"
 #include "common/datadir.h"
 #include "common/logger.h"
 #include "common/loop.h"
@@ -167,19 +168,36 @@ static int open_ports_after_orphans(const struct config *config, int fds[KINDS_C
     return code;
 }
 
+/* A file of another user explains why this fails, or why a daemon will. */
+static int enter_and_lock(const struct config *config, struct error *error)
+{
+    struct error owner = {""};
+    char reason[ERROR_TEXT_BYTES + 8];
+    int lock_fd;
+    bool is_foreign = owners_check(config, config->data_dir, geteuid(), &owner) != 0;
+    int code = datadir_enter(config->data_dir, error);
+    if (!code)
+        code = datadir_lock("launch", LAUNCH_LOCK_WAIT_MS, &lock_fd, error);
+    if (is_foreign && (code == -EACCES || code == -EPERM)) {
+        struct error failure = *error;
+        return error_set(error, code, "%s; %s", failure.text, owner.text);
+    }
+    if (is_foreign)
+        logger_warning("wrong_owner", "reason=%s",
+                       logger_quoted(reason, sizeof(reason), owner.text));
+    return code;
+}
+
 /* Opens the ports before the data directory, so that no directory is created if a port is in
  * use. */
 static int prepare(const struct config *config, int fds[KINDS_COUNT], struct error *error)
 {
     char run_path[LIMIT_PATH_BYTES_MAX + 8];
-    int lock_fd;
     int busy = open_ports(config, fds, error);
     snprintf(run_path, sizeof(run_path), "%s/" DATADIR_RUN_PATH, config->data_dir);
     if (busy && (busy != -EADDRINUSE || access(run_path, F_OK) < 0))
         return busy;
-    int code = datadir_enter(config->data_dir, error);
-    if (!code)
-        code = datadir_lock("launch", LAUNCH_LOCK_WAIT_MS, &lock_fd, error);
+    int code = enter_and_lock(config, error);
     if (!code && busy)
         code = open_ports_after_orphans(config, fds, error);
     return code ? code : staging_repair(error);

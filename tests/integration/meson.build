@@ -84,6 +84,7 @@ whole = [
   'operation/test_installed',
   'operation/test_kill',
   'operation/test_load',
+  'operation/test_owners',
   'operation/test_refusals',
   'operation/test_restored',
   'operation/test_sandbox',
