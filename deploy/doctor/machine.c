@@ -4,6 +4,7 @@
 
 #include "common/clock.h"
 #include "common/config/cluster_key.h"
+#include "common/config/owners.h"
 #include "common/datadir.h"
 #include "common/process/listen.h"
 #include "httpd/http/certificate.h"
@@ -36,6 +37,7 @@ void check_directory(struct doctor *doctor)
 {
     const char *path = doctor->config->data_dir;
     struct stat status;
+    struct error error = {""};
     if (doctor->is_new || stat(".", &status) < 0 ||
         (access(DATADIR_RUN_PATH, F_OK) < 0 && access(DATADIR_STORE_PATH, F_OK) < 0)) {
         doctor->is_new = true;
@@ -48,6 +50,8 @@ void check_directory(struct doctor *doctor)
         finding_problem(doctor, "Install",
                         "%s belongs to %s: run this command as that user or root", path,
                         user_name(status.st_uid));
+    else if (owners_check(doctor->config, ".", status.st_uid, &error))
+        finding_problem(doctor, "Install", "%s", error.text);
     else if (access(DATADIR_TREE_PATH, F_OK) < 0 &&
              access(DATADIR_RAFT_PATH "/hard_state", F_OK) == 0)
         finding_problem(doctor, "Replace a machine or a disk",
@@ -268,10 +272,10 @@ void check_certificate(struct doctor *doctor)
     else if (certificate_expires_s() < (int64_t)(clock_wall_ms() / 1000))
         finding_problem(doctor, "Encryption",
                         "%s has expired: replace it, or correct the clock of this machine",
-                        doctor->config->tls_cert);
+                        certificate_expiring());
     else if (certificate_days_left() >= 0)
         finding_problem(doctor, "Encryption", "%s expires in %d days: replace it",
-                        doctor->config->tls_cert, certificate_days_left());
+                        certificate_expiring(), certificate_days_left());
     else
         finding_ok(doctor, "%s is valid", doctor->config->tls_cert);
 }

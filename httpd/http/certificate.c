@@ -8,18 +8,23 @@
 
 #include <errno.h>
 #include <gnutls/x509.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 
 #define FILE_BYTES_MAX (256u << 10)
+#define SUBJECT_BYTES_MAX 256u
 #define DAY_S 86400
 
 struct certificate {
     unsigned users; /* connections, and `own` */
     gnutls_certificate_credentials_t credentials;
+    /* Of the certificate that expires first, in the chain or among the authorities of clients. */
     int64_t expires_s;
+    const char *file;
+    char subject[SUBJECT_BYTES_MAX];
 };
 
 /* Changes whenever a file is written or replaced. */
@@ -88,16 +93,25 @@ static int fill(struct certificate *certificate, const struct texts *texts, stru
     return code < 0 ? fail(error, own.config->tls_client_ca, code) : 0;
 }
 
-static int64_t expiry_of(const gnutls_datum_t *chain)
+static void note_expiry(struct certificate *into, const gnutls_datum_t *text, const char *file)
 {
-    gnutls_x509_crt_t certificate;
-    if (gnutls_x509_crt_init(&certificate))
-        return 0;
-    int64_t expires_s = gnutls_x509_crt_import(certificate, chain, GNUTLS_X509_FMT_PEM)
-                            ? 0
-                            : (int64_t)gnutls_x509_crt_get_expiration_time(certificate);
-    gnutls_x509_crt_deinit(certificate);
-    return expires_s;
+    gnutls_x509_crt_t *list;
+    unsigned count;
+    if (!text->data ||
+        gnutls_x509_crt_list_import2(&list, &count, text, GNUTLS_X509_FMT_PEM, 0) < 0)
+        return;
+    for (unsigned i = 0; i < count; i++) {
+        int64_t expires_s = (int64_t)gnutls_x509_crt_get_expiration_time(list[i]);
+        size_t length = sizeof(into->subject);
+        if (!into->expires_s || expires_s < into->expires_s) {
+            into->expires_s = expires_s;
+            into->file = file;
+            if (gnutls_x509_crt_get_dn(list[i], into->subject, &length))
+                into->subject[0] = '\0';
+        }
+        gnutls_x509_crt_deinit(list[i]);
+    }
+    gnutls_free((void *)list);
 }
 
 static int check_key_mode(struct error *error)
@@ -150,7 +164,9 @@ static int read_newest(read_fn *read_files, struct error *error)
         certificate_release(certificate);
         return code;
     }
-    certificate->expires_s = expiry_of(&texts.chain);
+    certificate->file = own.config->tls_cert;
+    note_expiry(certificate, &texts.chain, own.config->tls_cert);
+    note_expiry(certificate, &texts.client_authorities, own.config->tls_client_ca);
     free_texts(&own.texts, &texts);
     own.texts = texts;
     certificate_release(own.newest);
@@ -182,6 +198,15 @@ static bool authorities_have_changed(void)
            has_changed(own.config->tls_client_ca, &own.authorities_stamp);
 }
 
+static void warn_of_expiry(void)
+{
+    char subject[SUBJECT_BYTES_MAX + 8];
+    if (certificate_days_left() >= 0)
+        logger_warning("certificate_expires", "days_left=%d file=%s subject=%s",
+                       certificate_days_left(), own.newest->file,
+                       logger_quoted(subject, sizeof(subject), own.newest->subject));
+}
+
 static bool read_again(read_fn *read_files)
 {
     struct error error = {""};
@@ -190,6 +215,8 @@ static bool read_again(read_fn *read_files)
     if (code)
         logger_error("certificate_refused", "reason=%s",
                      logger_quoted(reason, sizeof(reason), error.text));
+    else
+        warn_of_expiry();
     return !code;
 }
 
@@ -248,9 +275,7 @@ int certificate_days_left(void)
 static void on_day(void *context)
 {
     struct loop *loop = context;
-    if (certificate_days_left() >= 0)
-        logger_warning("certificate_expires", "days_left=%d file=%s", certificate_days_left(),
-                       own.config->tls_cert);
+    warn_of_expiry();
     loop_timer_set(loop, &own.timer, loop_now_ms(loop) + DAY_S * 1000u, on_day, loop);
 }
 
@@ -278,4 +303,13 @@ bool certificate_is_used(void)
 int64_t certificate_expires_s(void)
 {
     return own.newest ? own.newest->expires_s : 0;
+}
+
+const char *certificate_expiring(void)
+{
+    static char text[LIMIT_PATH_BYTES_MAX + SUBJECT_BYTES_MAX + 16];
+    char subject[SUBJECT_BYTES_MAX + 8];
+    snprintf(text, sizeof(text), "%s in %s",
+             logger_quoted(subject, sizeof(subject), own.newest->subject), own.newest->file);
+    return text;
 }

@@ -18,8 +18,11 @@ struct certificate; /* with its key */
 int certificate_open(const struct config *config, struct error *error);
 void certificate_close(void); /* all connections must have released theirs */
 bool certificate_is_used(void);
-/* When the certificate expires, in seconds since 1970. 0: HTTPS is not used. */
+/* When the first of all certificates in tls_cert and tls_client_ca expires, in seconds since 1970.
+ * 0: HTTPS is not used. */
 int64_t certificate_expires_s(void);
+/* Its subject and its file, until the next call. HTTPS must be used. */
+const char *certificate_expiring(void);
 /* The days until then, or -1 if there are more than CERTIFICATE_WARNING_DAYS or HTTPS is not used. */
 #define CERTIFICATE_WARNING_DAYS 14
 int certificate_days_left(void);

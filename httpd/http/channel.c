@@ -127,14 +127,17 @@ bool channel_greets_by_sending(const struct channel *channel)
 }
 
 /* A certificate that names its purposes must name that of a client (RFC 5280, 4.2.1.12). */
-bool channel_trusts_client(const struct channel *channel)
+enum distrust channel_check_client(const struct channel *channel)
 {
     unsigned char oid[] = GNUTLS_KP_TLS_WWW_CLIENT;
     gnutls_typed_vdata_st purpose = {.type = GNUTLS_DT_KEY_PURPOSE_OID, .data = oid};
     unsigned status = 0;
-    return !channel->tls || !certificate_clients_need_one() ||
-           (!gnutls_certificate_verify_peers(channel->tls->session, &purpose, 1, &status) &&
-            !status);
+    if (!channel->tls || !certificate_clients_need_one())
+        return DISTRUST_NONE;
+    int code = gnutls_certificate_verify_peers(channel->tls->session, &purpose, 1, &status);
+    if (code)
+        return code == GNUTLS_E_NO_CERTIFICATE_FOUND ? DISTRUST_MISSING : DISTRUST_INVALID;
+    return distrust_of(status);
 }
 
 /* The client's certificate must have exactly one common name, because programs disagree about which of

@@ -4,6 +4,8 @@
  * the socket is not ready, and the call must be repeated. */
 #pragma once
 
+#include "httpd/http/distrust.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/uio.h>
@@ -24,9 +26,9 @@ void channel_offer_http2(struct channel *channel);
 int channel_greet(struct channel *channel);
 /* What channel_greet waits for: whether it wants to send. */
 bool channel_greets_by_sending(const struct channel *channel);
-/* Whether the client has a certificate of the authorities that this node trusts, or needs none. */
-bool channel_trusts_client(const struct channel *channel);
-/* The common name in the certificate of a client that is trusted. "": there is none, or it is longer. */
+/* DISTRUST_NONE if the client has a certificate that this node trusts, or needs none. */
+enum distrust channel_check_client(const struct channel *channel);
+/* The common name in the client's certificate, trusted or not. "": there is none, or it is longer. */
 void channel_name_client(const struct channel *channel, char *ret_name, size_t bytes_max);
 
 /* 0: the client has sent everything. */

@@ -306,6 +306,18 @@ static bool is_short(const struct head *head)
            head->content_length <= HTTPD_SWALLOW_BYTES_MAX;
 }
 
+static int refuse_client(const struct request *request, enum distrust cause,
+                         struct problem *problem)
+{
+    char address[INET6_ADDRSTRLEN], name[128];
+    channel_name_client(&request->connection->channel, name, sizeof(name));
+    distrust_log(cause, request_address(request, address), name,
+                 loop_now_ms(request->server->loop));
+    return problem_set(problem, HTTP_FORBIDDEN,
+                       "this node accepts " CLIENT_NEEDS_CERTIFICATE ": %s",
+                       distrust_reason(cause));
+}
+
 /* Once for each connection. */
 static int check_client(const struct request *request, struct problem *problem)
 {
@@ -313,8 +325,9 @@ static int check_client(const struct request *request, struct problem *problem)
     char *name = connection->credentials.certificate;
     if (connection->is_trusted)
         return 0;
-    if (!channel_trusts_client(&connection->channel))
-        return problem_set(problem, HTTP_FORBIDDEN, "this node accepts " CLIENT_NEEDS_CERTIFICATE);
+    enum distrust cause = channel_check_client(&connection->channel);
+    if (cause)
+        return refuse_client(request, cause, problem);
     channel_name_client(&connection->channel, name, sizeof(connection->credentials.certificate));
     connection->is_trusted = true;
     return 0;

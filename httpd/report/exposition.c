@@ -361,7 +361,7 @@ static void put_clients(struct buffer *into, const struct totals *totals)
     put_figures(into, &totals->kinds[SHARE_HTTPD], own_figures, COUNT(own_figures));
     if (certificate_is_used())
         put_single(into, "conure_certificate_expires_timestamp_seconds",
-                   "When the certificate of this node expires.",
+                   "When the first certificate in tls_cert or tls_client_ca expires.",
                    (unsigned long long)certificate_expires_s());
 }
 

@@ -309,6 +309,9 @@ static void note_refusal(struct seeds *seeds, uint32_t seed, const char *what, c
 /* What the operator of this node can do if a seed answers with 401 or 403. */
 static const char *explain(const struct seeds *seeds, const char *detail)
 {
+    const char *flaw = strstr(detail, CLIENT_CERTIFICATE_FLAW);
+    if (flaw)
+        return flaw;
     if (strstr(detail, CLIENT_NEEDS_CERTIFICATE))
         return seeds_get_certificate(seeds->options.config)
                    ? "the authorities in its tls_client_ca have not signed the tls_cert of this "

@@ -2,6 +2,7 @@
  * connect, and clients may need certificates, too. */
 #include "tests/unit/unit.h"
 
+#include "httpd/http/limits.h"
 #include "tests/integration/lib/certificates.h"
 #include "tests/integration/lib/disk.h"
 #include "tests/integration/lib/node.h"
@@ -9,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 static struct node node;
 static char output[16384];
@@ -266,6 +268,83 @@ START_TEST(test_https_replaces_the_client_ca)
 }
 END_TEST
 
+/* Creates NAME.key and NAME.pem in tls/, which ca.pem has signed and which may sign others. */
+static void make_expiring(const char *name, unsigned days)
+{
+    TYPES(0,
+          "cd %s/tls; n=%s; cp client.key $n.key; openssl req -new -key $n.key -subj /CN=$n "
+          "-addext basicConstraints=critical,CA:TRUE | openssl x509 -req -copy_extensions copy "
+          "-CA ca.pem -CAkey ca.key -days %u -out $n.pem",
+          node.folder, name, days);
+}
+
+START_TEST(test_https_logs_why_a_client_is_refused)
+{
+    static const char *const causes[] = {"missing", "unknown_ca", "wrong_purpose", "expired"};
+    start_with_client_ca();
+    make_certificate("unknown_ca", "", "");
+    make_certificate("wrong_purpose", "ca", "serverAuth");
+    make_expiring("expired", 0);
+    time_t signed_s = time(NULL);
+    NODE_WAIT(&node, time(NULL) > signed_s, 20000);
+    expect_client("client", true);
+    ck_assert_uint_eq(node_log_count(&node, "client_certificate_refused", NULL, NULL), 0);
+    for (unsigned i = 0; i < sizeof(causes) / sizeof(*causes); i++) {
+        const char *name = i ? causes[i] : "";
+        uint64_t began_ms = now_ms();
+        char fields[128];
+        snprintf(fields, sizeof(fields),
+                 "client_certificate_refused cause=%s address=127.0.0.1 name=\"%s\"", causes[i],
+                 name);
+        for (unsigned k = 0; k < 3; k++)
+            expect_client(name, false);
+        NODE_WAIT(&node, node_log_count(&node, "daemon=httpd", fields, NULL), 20000);
+        NODE_WAIT(&node, node_log_count(&node, "daemon=etcdd", fields, NULL), 20000);
+        ck_assert_uint_le(node_log_count(&node, fields, NULL, NULL),
+                          2 * (1 + (now_ms() - began_ms) / HTTPD_OVERRUN_LOG_MS));
+    }
+    node_free(&node);
+}
+END_TEST
+
+/* The metric, /readyz, the log and the doctor report NAME.pem, which is a part of `file`. */
+static void expect_expiry(const char *name, const char *file)
+{
+    char more[256], text[256];
+    snprintf(more, sizeof(more), "--cert %s/tls/client.pem --key %s/tls/client.key", node.folder,
+             node.folder);
+    TYPES(0,
+          "%s/metrics | grep -x \"conure_certificate_expires_timestamp_seconds $(date +%%s -d "
+          "\"$(openssl x509 -in %s/tls/%s.pem -noout -enddate | cut -d= -f2)\")\"",
+          curl(more), node.folder, name);
+    TYPES(0, "%s/readyz?verbose | grep 'certificate: it expires in'", curl(more));
+    snprintf(text, sizeof(text), "%s subject=\"CN=%s\"", file, name);
+    NODE_WAIT(&node, node_log_count(&node, "certificate_expires", text, NULL), 20000);
+    ck_assert_int_eq(node_launch_command(&node, "doctor", output, sizeof(output)), 1);
+    snprintf(text, sizeof(text), "\"CN=%s\" in %s/%s expires", name, node.folder, file);
+    ck_assert_msg(strstr(output, text) != NULL, "%s", output);
+}
+
+START_TEST(test_https_warns_of_every_certificate_that_expires)
+{
+    start_with_client_ca();
+    ck_assert_uint_eq(node_log_count(&node, "certificate_expires", NULL, NULL), 0);
+    make_expiring("middle", 5);
+    TYPES(0,
+          "cd %s/tls; openssl x509 -req -in first.csr -CA middle.pem -CAkey middle.key -extfile "
+          "names "
+          "-out new && cat middle.pem >> new && mv new first.pem",
+          node.folder);
+    expect_expiry("middle", "tls/first.pem");
+    make_expiring("ca2", 2);
+    set_client_ca("ca.pem ca2.pem");
+    expect_expiry("ca2", "clients/ca.pem");
+    set_client_ca("ca.pem");
+    expect_expiry("middle", "tls/first.pem");
+    node_free(&node);
+}
+END_TEST
+
 /* A node with the first one as its seed. */
 struct second {
     const char *certificate, *authority; /* files in tls/, without .pem */
@@ -290,15 +369,14 @@ static void start_second(struct node *other, const struct second *second)
 
 START_TEST(test_https_seeds_get_the_certificate_of_the_node)
 {
-    static const struct second good = {"second", "ca", true, NULL},
-                               refused[] = {
-                                   {"second", "ca", false,
-                                    "set tls_client_ca, tls_cert and tls_key on all nodes"},
-                                   {"stranger", "ca", true,
-                                    "have not signed the tls_cert of this node"},
-                                   {"second", "stranger", true,
-                                    "cannot be asked: SSL peer certificate"},
-                               };
+    static const struct second
+        good = {"second", "ca", true, NULL},
+        refused[] = {
+            {"second", "ca", false, "set tls_client_ca, tls_cert and tls_key on all nodes"},
+            {"stranger", "ca", true, "have not signed the tls_cert of this node"},
+            {"server", "ca", true, "lacks the extended key usage clientAuth"},
+            {"second", "stranger", true, "cannot be asked: SSL peer certificate"},
+        };
     struct node other;
     char more[256];
     start("tls_client_ca: ");
@@ -309,6 +387,7 @@ START_TEST(test_https_seeds_get_the_certificate_of_the_node)
           "cd %s/tls && openssl req -x509 -newkey rsa:2048 -nodes -keyout stranger.key -out "
           "stranger.pem -subj /CN=stranger",
           node.folder);
+    make_certificate("server", "ca", "serverAuth");
     for (unsigned i = 0; i < sizeof(refused) / sizeof(*refused); i++) {
         start_second(&other, &refused[i]);
         NODE_WAIT(&other,
@@ -369,6 +448,7 @@ UNIT_MAIN("https", test_https_serves_curl_and_the_shell, test_https_refuses_read
           test_https_refuses_a_key_that_others_can_read,
           test_https_without_a_certificate_refuses_at_once,
           test_https_seeds_get_the_certificate_of_the_node,
-          test_https_asks_clients_for_certificates,
+          test_https_asks_clients_for_certificates, test_https_logs_why_a_client_is_refused,
+          test_https_warns_of_every_certificate_that_expires,
           test_https_checks_the_purpose_of_client_certificates, test_https_replaces_the_client_ca,
           test_https_replaces_the_ca_of_seeds, test_https_given_ca_replaces_those_of_the_system)

@@ -243,7 +243,7 @@ static void expect_name(const char *subject, bool needs_certificate, const char 
     ck_assert_msg(!certificate_open(&config, &error), "%s", error.text);
     pair_open(&pair, SERVED);
     ck_assert_int_eq(pair_finish_greeting(&pair), 0);
-    ck_assert(channel_trusts_client(&pair.server));
+    ck_assert_int_eq(channel_check_client(&pair.server), DISTRUST_NONE);
     channel_name_client(&pair.server, name, sizeof(name));
     ck_assert_str_eq(name, expected);
     pair_close(&pair);
