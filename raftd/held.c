@@ -6,8 +6,10 @@
 #include "raftd/raftd.h"
 
 #include <stdlib.h>
+#include <sys/queue.h>
 
 struct held_request {
+    STAILQ_ENTRY(held_request) link;
     struct bus_request request; /* its body is `body` */
     struct buffer body;
     uint64_t arrived_us;
@@ -20,7 +22,7 @@ struct held {
     uint64_t lost_ms; /* when the last leader was lost, or this process has started */
     struct loop_timer timer;
     unsigned count;
-    struct held_request requests[HELD_COUNT_MAX];
+    STAILQ_HEAD(, held_request) requests;
 };
 
 struct held *held_new(struct raftd *raftd)
@@ -28,7 +30,28 @@ struct held *held_new(struct raftd *raftd)
     struct held *held = memory_new_zeroed(1, sizeof(*held));
     held->raftd = raftd;
     held->lost_ms = loop_now_ms(raftd->loop);
+    STAILQ_INIT(&held->requests);
     return held;
+}
+
+static void push(struct held *held, struct held_request *kept)
+{
+    STAILQ_INSERT_TAIL(&held->requests, kept, link);
+    held->count++;
+}
+
+static struct held_request *pop(struct held *held)
+{
+    struct held_request *kept = STAILQ_FIRST(&held->requests);
+    STAILQ_REMOVE_HEAD(&held->requests, link);
+    held->count--;
+    return kept;
+}
+
+static void request_free(struct held_request *kept)
+{
+    buffer_free(&kept->body);
+    free(kept);
 }
 
 void held_free(struct held *held)
@@ -36,8 +59,8 @@ void held_free(struct held *held)
     if (!held)
         return;
     loop_timer_cancel(held->raftd->loop, &held->timer);
-    for (unsigned i = 0; i < held->count; i++)
-        buffer_free(&held->requests[i].body);
+    while (held->count)
+        request_free(pop(held));
     free(held);
 }
 
@@ -99,10 +122,11 @@ static void held_check_later(struct held *held)
 static void held_add(struct held *held, const struct bus_request *request, uint64_t arrived_us,
                      uint64_t repeat_ms)
 {
-    struct held_request *kept = &held->requests[held->count++];
+    struct held_request *kept = memory_new(sizeof(*kept));
     *kept = (struct held_request){
         .request = *request, .arrived_us = arrived_us, .repeat_ms = repeat_ms};
     buffer_append(&kept->body, request->body.at, request->body.left);
+    push(held, kept);
     held_check_later(held);
 }
 
@@ -123,21 +147,20 @@ bool held_repeat(struct held *held, const struct bus_request *request, uint64_t 
     return true;
 }
 
+/* A request frees its slot before it is served, because it may be held again. */
 void held_flush(struct held *held)
 {
-    unsigned kept_count = 0;
-    for (unsigned i = 0; i < held->count; i++) {
-        struct held_request *kept = &held->requests[i];
+    for (unsigned left = held->count; left > 0; left--) {
+        struct held_request *kept = pop(held);
         if (loop_now_ms(held->raftd->loop) < kept->repeat_ms ||
             has_to_wait(held, &kept->request, kept->arrived_us)) {
-            held->requests[kept_count++] = *kept;
+            push(held, kept);
             continue;
         }
         kept->request.body = wire_reader_of(kept->body.bytes, kept->body.length);
         raftd_serve(held->raftd, &kept->request, kept->arrived_us);
-        buffer_free(&kept->body);
+        request_free(kept);
     }
-    held->count = kept_count;
-    if (kept_count)
+    if (held->count)
         held_check_later(held);
 }

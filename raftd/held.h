@@ -22,8 +22,8 @@
 #define HELD_POLL_MS 10u /* from one check whether requests still have to wait to the next */
 /* Later, httpd would answer that the outcome of the write is unknown. */
 #define HELD_MS_MAX (LIMIT_WRITE_MS_MAX - 1000u)
-#define HELD_COUNT_MAX                                                                             \
-    LIMIT_BUS_CALLS_MAX /* httpd has no more calls in flight; others are not kept */
+/* All httpds and etcdds together have no more calls in flight. Further ones are not kept. */
+#define HELD_COUNT_MAX (2 * LIMIT_FRONTS_MAX * LIMIT_BUS_CALLS_MAX)
 
 struct raftd;
 struct held;
