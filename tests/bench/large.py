@@ -14,7 +14,6 @@ import shutil
 import statistics
 import subprocess
 import tempfile
-import time
 
 import servers
 

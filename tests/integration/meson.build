@@ -79,6 +79,7 @@ whole = [
   'cluster/test_forged',
   'cluster/test_links',
   'cluster/test_nodes',
+  'cluster/test_seed_limits',
   'operation/test_doctor',
   'operation/test_idle',
   'operation/test_installed',

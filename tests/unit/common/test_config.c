@@ -356,10 +356,21 @@ START_TEST(test_config_seeds_from_environment_lose_to_the_flag)
 }
 END_TEST
 
-UNIT_MAIN("config", test_config_flags_after_operands, test_config_flags_that_take_the_next_argument,
-          test_config_backup_outside_of_the_data, test_config_defaults_are_the_documented_ones,
-          test_config_every_address_is_not_advertised, test_config_other_machines_need_a_key,
-          test_config_flags_win_over_file_wins_over_defaults,
+START_TEST(test_config_number_of_seeds)
+{
+    char seeds[512] = "http://h:1";
+    for (unsigned count = 2; count <= LIMIT_SEEDS_MAX + 1; count++) {
+        snprintf(seeds + strlen(seeds), sizeof(seeds) - strlen(seeds), ",http://h:%u", count);
+        ck_assert_int_eq(LOAD("--seeds", seeds), count <= LIMIT_SEEDS_MAX ? 0 : -EINVAL);
+    }
+    ck_assert_ptr_nonnull(strstr(error.text, "at most 16"));
+}
+END_TEST
+
+UNIT_MAIN("config", test_config_number_of_seeds, test_config_flags_after_operands,
+          test_config_flags_that_take_the_next_argument, test_config_backup_outside_of_the_data,
+          test_config_defaults_are_the_documented_ones, test_config_every_address_is_not_advertised,
+          test_config_other_machines_need_a_key, test_config_flags_win_over_file_wins_over_defaults,
           test_config_bootstrap_value_must_follow_an_equals_sign,
           test_config_bad_yaml_names_line_key_and_what_is_allowed,
           test_config_etcd_addr_is_optional, test_config_as_editors_save_it,

@@ -20,7 +20,9 @@ foreach name, more : {'snapshot_out': ['disk/membership.c'], 'snapshot_in': []}
     sources += meson.project_source_root() / 'raftd' / file
   endforeach
   test('test_' + name, executable('raftd_test_' + name, 'test_' + name + '.c', sources,
+    link_args: name == 'snapshot_out' ? ['-Wl,--wrap=loop_now_ms'] : [],
     dependencies: [raft_core_dep, proto_dep, check], implicit_include_directories: false), suite: ['unit', 'raftd'])
 endforeach
 test('test_core_symbols', find_program('sh'), args: [files('test_core_symbols.sh'), raft_core_lib],
   suite: ['unit', 'raftd'])
+subdir('whole')

@@ -47,6 +47,15 @@ static struct {
 
 /* ---- replaced functions ---- */
 
+static uint64_t now_ms = 1;
+
+uint64_t __wrap_loop_now_ms(const struct loop *of);
+uint64_t __wrap_loop_now_ms(const struct loop *of)
+{
+    (void)of;
+    return now_ms;
+}
+
 struct bus_client *feed_storaged(struct feed *feed)
 {
     return (struct bus_client *)feed;
@@ -381,7 +390,29 @@ START_TEST(test_snapshot_out_sends_nothing_after_it_was_stopped)
 }
 END_TEST
 
-UNIT_MAIN("snapshot_out", test_snapshot_out_sends_everything_in_order,
-          test_snapshot_out_sends_large_chunks_alone,
+START_TEST(test_snapshot_out_pause_and_kept_entries_end)
+{
+    begin(6, 100);
+    world.fault_at = 1;
+    world.fault = NOT_SENT;
+    snapshot_out_begin(out, MEMBER);
+    world.failed = false;
+    now_ms += SNAPSHOT_OUT_PAUSE_MS - 1;
+    for (unsigned sent = 0; sent < 2; sent++) {
+        now_ms += sent;
+        snapshot_out_begin(out, MEMBER);
+        run(false);
+        ck_assert_uint_eq(world.sent_ok, sent);
+    }
+    now_ms += SNAPSHOT_OUT_KEEP_MS - 1;
+    ck_assert_uint_eq(snapshot_out_keep_after(out), INDEX);
+    now_ms++;
+    ck_assert_uint_eq(snapshot_out_keep_after(out), UINT64_MAX);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("snapshot_out", test_snapshot_out_pause_and_kept_entries_end,
+          test_snapshot_out_sends_everything_in_order, test_snapshot_out_sends_large_chunks_alone,
           test_snapshot_out_any_failure_ends_the_transfer_once,
           test_snapshot_out_sends_nothing_after_it_was_stopped)

@@ -1,0 +1,197 @@
+/* Requests that wait for the leader or are forwarded to it. */
+#include "tests/unit/raftd/whole/world.h"
+
+static void start_follower(void)
+{
+    world_start(3);
+    members_lead(core()->hard_state.term + 1);
+}
+
+/* The leader sends an entry of the current term without a commit index. Returns its index. */
+static uint64_t receive_entry(void)
+{
+    uint64_t last = core()->terms.last_index;
+    struct raft_message message = {.type = RAFT_APPEND,
+                                   .from = OTHER,
+                                   .to = core()->self,
+                                   .term = core()->hard_state.term,
+                                   .index = last,
+                                   .log_term = terms_at(&core()->terms, last)};
+    struct buffer entries = {0};
+    struct message_list list;
+    peer_entries_begin(&entries, &message);
+    peer_entries_add(&entries, &(struct apply_entry){.term = message.term,
+                                                     .kind = ENTRY_COMMAND,
+                                                     .data = (const uint8_t *)"x",
+                                                     .data_bytes = 1});
+    struct wire_reader body = wire_reader_of(entries.bytes, entries.length);
+    ck_assert(!peer_entries_decode(&body, &message, &list));
+    events_on_entries(&raftd, &message, list);
+    buffer_free(&entries);
+    ck_assert_uint_eq(core()->terms.last_index, last + 1);
+    return last + 1;
+}
+
+/* Replies to the last FORWARD, and frees the body. */
+static void reply(uint16_t type, struct buffer *body)
+{
+    struct wire_reader reader = wire_reader_of(body->bytes, body->length);
+    members.on_reply(members.context, BUS_REPLIED, type, &reader);
+    buffer_free(body);
+}
+
+static void reply_result(uint16_t status, uint64_t index)
+{
+    struct buffer body = {0};
+    result_begin(&body, NULL);
+    result_add(&body, &(struct result_record){.status = status, .index = index});
+    reply(PROTO_RESULT, &body);
+}
+
+START_TEST(test_leader_appends_forwarded_commands_only_in_their_term)
+{
+    struct buffer commands = {0}, message = {0};
+    world_start(3);
+    uint64_t own = core()->hard_state.term;
+    for (unsigned i = 0; i < 6; i++) {
+        uint64_t term = own - 1 + i / 2, last = core()->terms.last_index;
+        const struct format *format = i % 2 ? &propose_since_format : &propose_format;
+        format_begin(&commands, format, &(struct propose_head){.since = MESSAGES_VERSION});
+        format_add(&commands, format,
+                   &(struct propose_record){.command = (const uint8_t *)"x", .command_bytes = 1});
+        peer_forward_encode(&message,
+                            &(struct peer_forward){i % 2 ? PROTO_PROPOSE_SINCE : PROTO_PROPOSE,
+                                                   term, commands.bytes, commands.length});
+        struct bus_request request = {.type = PROTO_FORWARD,
+                                      .body = wire_reader_of(message.bytes, message.length)};
+        ck_assert(!events_on_call(&raftd, OTHER, &request));
+        world_advance(STEP_MS);
+        ck_assert_uint_eq(core()->terms.last_index > last, term == own);
+        buffer_free(&commands);
+        buffer_free(&message);
+    }
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_follower_repeats_a_refused_write_but_not_a_lost_one)
+{
+    struct buffer refusal = {0};
+    start_follower();
+    struct call *call = call_propose(1, 1);
+    ck_assert_uint_eq(status_of(call), PENDING);
+    wire_put_u16(&refusal, PROTO_STATUS_NOT_LEADER);
+    reply(PROTO_REFUSED, &refusal);
+    world_advance(HELD_POLL_MS);
+    ck_assert_uint_eq(members.forwards, 2);
+    members.on_reply(members.context, BUS_TIMED_OUT, 0, NULL);
+    world_advance(HELD_POLL_MS);
+    ck_assert_uint_eq(members.forwards, 2);
+    ck_assert_uint_eq(call->status, PROTO_STATUS_UNKNOWN);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_follower_learns_the_commit_index_from_a_result)
+{
+    static const struct {
+        uint16_t version, status;
+        bool is_missing, has_other_term, is_committed;
+    } rows[] = {
+        {MESSAGES_VERSION, .is_committed = true},
+        {.version = 6}, /* such a leader may have appended it in another term */
+        {MESSAGES_VERSION, .status = PROTO_STATUS_UNKNOWN},
+        {MESSAGES_VERSION, .is_missing = true},
+        {MESSAGES_VERSION, .has_other_term = true},
+        {MESSAGES_VERSION, .is_committed = true},
+    };
+    start_follower();
+    for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        uint64_t before = core()->commit_index, index = receive_entry();
+        members.version = rows[i].version;
+        members_lead(core()->hard_state.term + rows[i].has_other_term);
+        struct call *call = call_propose(1, 1);
+        ck_assert_uint_eq(status_of(call), PENDING);
+        reply_result(rows[i].status, index + rows[i].is_missing);
+        ck_assert_uint_eq(status_of(call), rows[i].status);
+        ck_assert_uint_eq(core()->commit_index, rows[i].is_committed ? index : before);
+        ck_assert_uint_eq(storaged.applied_index, core()->commit_index);
+    }
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_calls_of_all_front_ends_are_held)
+{
+    const unsigned count = 2 * LIMIT_FRONTS_MAX * LIMIT_BUS_CALLS_MAX;
+    start_follower();
+    members.are_silent = true;
+    for (unsigned i = 0; i < count; i++)
+        call_propose(1, 1);
+    ck_assert_uint_eq(calls_with(PENDING), count);
+    ck_assert_uint_eq(status_of(call_propose(1, 1)), PROTO_STATUS_UNAVAILABLE);
+    ck_assert_uint_eq(members.forwards, 0);
+    members.are_silent = false;
+    ck_assert_uint_eq(calls_with(PENDING), count);
+    ck_assert_uint_eq(members.forwards, count);
+    ck_assert(held_is_empty(raftd.held));
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_held_calls_keep_their_slots_when_they_are_repeated)
+{
+    start_follower();
+    members.is_full = true;
+    for (unsigned i = 0; i < HELD_COUNT_MAX; i++)
+        call_propose(1, 1);
+    world_advance(2 * STEP_MS);
+    ck_assert_uint_eq(calls_with(PENDING), HELD_COUNT_MAX);
+    ck_assert_uint_eq(status_of(call_propose(1, 1)), PROTO_STATUS_BUSY);
+    members.is_full = false;
+    world_advance(HELD_POLL_MS);
+    ck_assert_uint_eq(members.forwards, HELD_COUNT_MAX);
+    world_stop();
+}
+END_TEST
+
+static void expect_held_for(uint64_t ms)
+{
+    start_follower();
+    members.are_silent = true;
+    struct call *call = call_propose(1, 1);
+    world_advance(ms);
+    ck_assert_uint_eq(call->status, PENDING);
+    world_advance(HELD_POLL_MS);
+    ck_assert_uint_eq(call->status, PROTO_STATUS_UNAVAILABLE);
+    members.are_silent = false;
+    members_lead(core()->hard_state.term + 1);
+    call = call_propose(1, 1);
+    world_settle();
+    ck_assert_uint_eq(members.forwards, 1);
+    reply_result(PROTO_STATUS_OK, receive_entry());
+    ck_assert_uint_eq(status_of(call), PROTO_STATUS_OK);
+}
+
+START_TEST(test_calls_are_held_for_two_election_timeouts)
+{
+    expect_held_for(2 * ELECTION_MS);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_calls_are_not_held_until_the_front_end_gives_up)
+{
+    config.election_timeout_ms = LIMIT_WRITE_MS_MAX;
+    expect_held_for(HELD_MS_MAX);
+    world_stop();
+}
+END_TEST
+
+UNIT_MAIN("forwarding", test_leader_appends_forwarded_commands_only_in_their_term,
+          test_follower_repeats_a_refused_write_but_not_a_lost_one,
+          test_follower_learns_the_commit_index_from_a_result,
+          test_calls_of_all_front_ends_are_held,
+          test_held_calls_keep_their_slots_when_they_are_repeated,
+          test_calls_are_held_for_two_election_timeouts,
+          test_calls_are_not_held_until_the_front_end_gives_up)

@@ -1,0 +1,151 @@
+/* How much of the log stays in memory and on the disk. */
+#include "tests/unit/raftd/whole/world.h"
+
+#include "raftd/disk/log_private.h"
+#include "raftd/disk/state_file.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <string.h>
+
+#define ENTRY_BYTES (SEGMENT_BYTES / 4 - 4096)
+
+static struct log *own_log(void)
+{
+    return consensus_log(raftd.consensus);
+}
+
+static void grow_beyond(uint64_t bytes)
+{
+    while (log_bytes(own_log()) <= bytes)
+        ck_assert_uint_eq(status_of(call_propose(1, ENTRY_BYTES)), PROTO_STATUS_OK);
+}
+
+/* As after a checkpoint of storaged, while a snapshot at this index is being sent. */
+static void compact(uint64_t snapshot_index)
+{
+    consensus_keep_after(raftd.consensus, snapshot_index);
+    consensus_on_store_durable(raftd.consensus, storaged.applied_index);
+}
+
+static void expect_bytes(uint64_t limit)
+{
+    ck_assert_uint_le(log_bytes(own_log()), limit);
+    ck_assert_uint_gt(log_bytes(own_log()), limit - SEGMENT_BYTES);
+}
+
+/* The files of removed segments. */
+static size_t count_recycled(void)
+{
+    glob_t files;
+    ck_assert(!glob("raft/0*", 0, NULL, &files));
+    size_t count = files.gl_pathc;
+    globfree(&files);
+    for (const struct segment *segment = own_log()->oldest; segment; segment = segment->next)
+        count--;
+    return count;
+}
+
+START_TEST(test_kept_entries)
+{
+    world_start(1);
+    grow_beyond(SEGMENT_BYTES);
+    uint64_t end = own_log()->oldest->last_index, missing;
+    while ((missing = end + LIMIT_LOG_KEPT_ENTRIES - 1 - storaged.applied_index))
+        ck_assert_uint_eq(
+            status_of(call_propose((unsigned)MIN(missing, LIMIT_BATCH_RECORDS_MAX), 1)),
+            PROTO_STATUS_OK);
+    compact(UINT64_MAX);
+    ck_assert_uint_eq(log_first_index(own_log()), 1);
+    ck_assert_uint_eq(status_of(call_propose(1, 1)), PROTO_STATUS_OK);
+    compact(UINT64_MAX);
+    ck_assert_uint_eq(log_first_index(own_log()), end + 1);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_kept_bytes_and_recycled_segments)
+{
+    world_start(1);
+    grow_beyond(LIMIT_LOG_KEPT_BYTES + SEGMENT_BYTES);
+    compact(1);
+    ck_assert_uint_eq(log_first_index(own_log()), 1);
+    if (getenv("CONURE_NIGHTLY")) {
+        grow_beyond(LIMIT_LOG_HELD_BYTES);
+        compact(1);
+        expect_bytes(LIMIT_LOG_HELD_BYTES);
+    }
+    compact(UINT64_MAX);
+    expect_bytes(LIMIT_LOG_KEPT_BYTES);
+    for (unsigned i = 0; i < 4; i++)
+        ck_assert_uint_eq(status_of(call_propose(LIMIT_LOG_KEPT_ENTRIES / 4, 1)), PROTO_STATUS_OK);
+    compact(UINT64_MAX);
+    expect_bytes(SEGMENT_BYTES);
+    ck_assert_uint_le(count_recycled(), WRITER_RECYCLED_MAX);
+    ck_assert_uint_ge(count_recycled(), WRITER_RECYCLED_MAX - 1); /* one may be the spare now */
+    world_advance(60000);
+    ck_assert_uint_eq(count_recycled(), 0);
+    grow_beyond(SEGMENT_BYTES);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_tight_disk_keeps_no_entries_for_followers)
+{
+    world_start(1);
+    grow_beyond(2 * SEGMENT_BYTES);
+    disk_free_bytes = LIMIT_DISK_TIGHT_BYTES;
+    compact(1);
+    ck_assert_uint_eq(log_first_index(own_log()), 1);
+    disk_free_bytes--;
+    compact(1);
+    expect_bytes(SEGMENT_BYTES);
+    ck_assert_uint_eq(count_recycled(), 0);
+    ck_assert_uint_eq(status_of(call_propose(1, 1)), PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
+/* As on a follower, LIMIT_UNCOMMITTED_BYTES_MAX does not apply to these entries. */
+START_TEST(test_entries_in_memory)
+{
+    static uint8_t command[ENTRY_BYTES];
+    uint64_t index = 0, most = 0;
+    world_start(1);
+    storaged.hangs = true;
+    for (unsigned i = 0; i < LIMIT_LOG_MEMORY_BYTES / ENTRY_BYTES + 2; i++) {
+        ck_assert_uint_eq(consensus_propose(raftd.consensus,
+                                            &(struct bytes){command, sizeof(command)}, 1, &index),
+                          RAFT_DONE);
+        world_settle();
+        most = MAX(most, own_log()->cached_bytes);
+    }
+    ck_assert_uint_le(most, LIMIT_LOG_MEMORY_BYTES);
+    ck_assert_uint_gt(most, LIMIT_LOG_MEMORY_BYTES - ENTRY_BYTES);
+    storaged_resume();
+    ck_assert_uint_eq(storaged.applied_index, index);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_size_of_a_state_file)
+{
+    static uint8_t bytes[STATE_FILE_BYTES_MAX];
+    struct buffer body = {.bytes = bytes, .length = sizeof(bytes) - 16 + 1}, loaded = {0};
+    struct error error = {""};
+    world_start(1);
+    ck_assert(!state_file_save("test", "raft/state", "TESTFILE", &body));
+    ck_assert_int_eq(state_file_load("test", "raft/state", "TESTFILE", &loaded, &error), -EBADMSG);
+    ck_assert_ptr_nonnull(strstr(error.text, "is longer than"));
+    body.length--;
+    ck_assert(!state_file_save("test", "raft/state", "TESTFILE", &body));
+    ck_assert_int_eq(state_file_load("test", "raft/state", "TESTFILE", &loaded, &error), 0);
+    ck_assert_uint_eq(loaded.length, body.length);
+    buffer_free(&loaded);
+    world_stop();
+}
+END_TEST
+
+UNIT_MAIN_WITHIN(240, "log_limits", test_kept_entries, test_kept_bytes_and_recycled_segments,
+                 test_tight_disk_keeps_no_entries_for_followers, test_entries_in_memory,
+                 test_size_of_a_state_file)

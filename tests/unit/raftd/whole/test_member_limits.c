@@ -1,0 +1,112 @@
+/* The limits of the membership and of its changes. */
+#include "tests/unit/raftd/whole/world.h"
+
+#include <string.h>
+
+/* Returns the number of members at which a further one is refused. A removal frees a slot for it. */
+static unsigned fill_cluster(const char *reason)
+{
+    unsigned number = OTHER;
+    struct call *call;
+    world_start(1);
+    while (status_of(call = call_join(number)) == PROTO_STATUS_OK)
+        number++;
+    ck_assert_uint_eq(call->status, PROTO_STATUS_REFUSED);
+    ck_assert_msg(strstr(call->reason, reason), "%s", call->reason);
+    ck_assert_uint_eq(status_of(call_remove(OTHER)), PROTO_STATUS_OK);
+    ck_assert_uint_eq(status_of(call_join(number)), PROTO_STATUS_OK);
+    return consensus_membership(raftd.consensus)->count;
+}
+
+START_TEST(test_number_of_members)
+{
+    ck_assert_uint_eq(fill_cluster("already has the maximum number"), RAFT_MEMBERS_MAX);
+    /* An election has the most messages (RAFT_MESSAGES_MAX). */
+    ck_assert_uint_eq(status_of(call_remove(OTHER + 1)), PROTO_STATUS_OK);
+    ck_assert_uint_eq(status_of(call_join(OTHER)), PROTO_STATUS_OK);
+    members_lead(core()->hard_state.term + 1);
+    world_advance(2 * ELECTION_MS + 2 * STEP_MS);
+    ck_assert_uint_eq(status_of(call_propose(1, 1)), PROTO_STATUS_OK);
+    ck_assert_uint_eq(status_of(call_read()), PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_size_of_the_configuration)
+{
+    members.url_bytes = LIMIT_CONFIGURATION_BYTES_MAX / 8;
+    ck_assert_uint_eq(fill_cluster("addresses are too long"), 8); /* the leader has a short URL */
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_lag_of_a_learner_and_time_of_a_join)
+{
+    world_start(1);
+    ck_assert_uint_eq(status_of(call_propose(CHANGES_LAG_ENTRIES_MAX, 1)), PROTO_STATUS_OK);
+    members.stored_max = 1;
+    struct call *call = call_join(OTHER);
+    world_advance(CHANGES_JOIN_MS_MAX - 1);
+    ck_assert_uint_eq(call->status, PENDING);
+    world_advance(1);
+    ck_assert_uint_eq(call->status, PROTO_STATUS_UNKNOWN);
+    for (unsigned is_near = 0; is_near < 2; is_near++) {
+        members.stored_max = core()->terms.last_index - CHANGES_LAG_ENTRIES_MAX - 1 + is_near;
+        world_advance(2 * STEP_MS);
+        ck_assert_uint_eq(membership_server(consensus_membership(raftd.consensus), OTHER)->voter,
+                          is_near);
+    }
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_time_of_a_change)
+{
+    config.election_timeout_ms = 4 * CHANGES_MS_MAX;
+    world_start(3);
+    members.stored_max = core()->terms.last_index;
+    struct call *first = call_remove(OTHER);
+    world_advance(CHANGES_MS_MAX - 1);
+    ck_assert_uint_eq(first->status, PENDING);
+    world_advance(1);
+    ck_assert_uint_eq(first->status, PROTO_STATUS_UNKNOWN);
+    struct call *second = call_remove(OTHER + 1);
+    world_advance(CHANGES_MS_MAX);
+    ck_assert_uint_eq(second->status, PROTO_STATUS_BUSY);
+    members.stored_max = UINT64_MAX;
+    world_advance(ELECTION_MS);
+    ck_assert_uint_eq(consensus_membership(raftd.consensus)->count, 2);
+    ck_assert_uint_eq(status_of(call_remove(OTHER + 1)), PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_remembered_hashes)
+{
+    world_start(2);
+    for (uint64_t mark = 1; mark <= STATE_CHECK_REMEMBERED + 1; mark++)
+        events_on_applied(&raftd, &(struct peer_state){.mark_index = 256 * mark});
+    for (uint64_t mark = 1; mark <= 2; mark++) {
+        events_on_state(&raftd, OTHER,
+                        &(struct peer_state){.mark_index = 256 * mark, .mark_hash = {1}});
+        ck_assert_uint_eq(state_check_differences(raftd.state_check), mark - 1);
+    }
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_time_of_a_claim_by_another_cluster)
+{
+    world_start(1);
+    events_on_claimed(&raftd, &(struct peer_hello){.hello.node_id = "n2"});
+    world_advance(AVAILABILITY_CLAIM_MS - 1);
+    ck_assert_uint_eq(status_of(call_read()), PROTO_STATUS_UNAVAILABLE);
+    world_advance(1);
+    ck_assert_uint_eq(status_of(call_read()), PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
+UNIT_MAIN("member_limits", test_time_of_a_claim_by_another_cluster, test_number_of_members,
+          test_size_of_the_configuration, test_lag_of_a_learner_and_time_of_a_join,
+          test_time_of_a_change, test_remembered_hashes)
