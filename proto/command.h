@@ -35,6 +35,8 @@ enum command_operation {
     COMMAND_COMPACT = 16,
     COMMAND_WITH_CLIENT = 17,    /* contains another command: lock.h */
     COMMAND_WITH_KEY_CHECK = 18, /* contains another command: token.h */
+    COMMAND_SAVE_DEADLINES = 19, /* these two have other formats: lease.h */
+    COMMAND_CLEAR_DEADLINE = 20,
 };
 
 /* The MESSAGES_VERSION (hello.h) that has added a command, if only PROPOSE_SINCE may contain it
@@ -44,6 +46,7 @@ enum command_operation {
 #define COMMAND_COMPACT_SINCE 6u
 #define COMMAND_WITH_CLIENT_SINCE 6u
 #define COMMAND_WITH_KEY_CHECK_SINCE 7u
+#define COMMAND_DEADLINES_SINCE 7u
 
 enum command_condition {
     COMMAND_ALWAYS = 0,

@@ -20,6 +20,22 @@ const struct format lease_revoke_format = {
     sizeof(struct lease_revoke),
     MEMBERS(TAG(COMMAND_REVOKE_LEASE), MEMBER(lease_revoke, id), MEMBER(lease_revoke, is_expired))};
 
+static bool deadlines_are_whole(const void *value)
+{
+    return ((const struct save_deadlines *)value)->deadlines_bytes % LEASE_DEADLINE_BYTES == 0;
+}
+
+const struct format save_deadlines_format = {
+    sizeof(struct save_deadlines),
+    MEMBERS(TAG(COMMAND_SAVE_DEADLINES), MEMBER(save_deadlines, clock_ms),
+            MEMBER(save_deadlines, applied_index),
+            BLOB(save_deadlines, deadlines, 0, (LEASE_DEADLINES_MAX * LEASE_DEADLINE_BYTES))),
+    .is_valid = deadlines_are_whole};
+
+const struct format clear_deadline_format = {
+    sizeof(struct clear_deadline),
+    MEMBERS(TAG(COMMAND_CLEAR_DEADLINE), MEMBER(clear_deadline, id))};
+
 /* ---- messages ---- */
 
 /* The members of a lease_request in a struct that is one, or contains one. */
@@ -60,12 +76,7 @@ const struct format lease_ok_format = {
 
 const struct format expired_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT64_MAX))};
 
-void expired_ok_add(struct buffer *into, uint64_t id)
-{
-    struct buffer command = {0};
-    lease_revoke_encode(&command, &(struct lease_revoke){id, true});
-    propose_add(into, &(struct propose_record){.may_use_reserve = true,
-                                               .command = command.bytes,
-                                               .command_bytes = command.length});
-    buffer_free(&command);
-}
+const struct format lease_poll_format = {sizeof(struct lease_poll),
+                                         MEMBERS(MEMBER(lease_poll, leadership),
+                                                 MEMBER(lease_poll, index_min),
+                                                 MEMBER(lease_poll, may_save))};

@@ -7,12 +7,15 @@
  * Renewing a lease is not in the log. Only the storaged of the leader knows when a lease expires.
  * LEASE goes from httpd to the leader's raftd, which confirms that it is still the leader and sends
  * LEASE_USE to its storaged. LEASE_OK and LEASE_USED have the same format.
+ * If the deadline of the lease is saved in the log, a renewal gets the status GAP: raftd then
+ * proposes CLEAR_DEADLINE and repeats LEASE_USE.
  *
- * EXPIRED: raftd asks its storaged which leases have expired. storaged answers when there are
- * some, or when stored results are old (once.h). The number in the call is the leadership: the
- * term in which this node is the leader. All leases get their full time when it changes.
- * EXPIRED_OK has the format of PROPOSE (propose.h), with a REVOKE for each expired lease, and a
- * FORGET if there are old results. */
+ * LEASE_POLL: raftd asks its storaged for commands to propose. LEASE_POLLED has the format of
+ * PROPOSE (propose.h): a REVOKE for each expired lease, SAVE_DEADLINES, and a FORGET if stored
+ * results are old (once.h). It may be empty: each call proves that renewals can be served.
+ *
+ * EXPIRED is the same for a daemon of 0.3. It contains only the leadership, and EXPIRED_OK is never
+ * empty. */
 #pragma once
 
 #include "common/buffer.h"
@@ -42,6 +45,22 @@ struct lease_revoke {
 };
 COMMAND_FORMAT(lease_revoke, lease_revoke)
 
+/* Advances the lease clock, and saves when these leases expire on it (storaged/serve/lease_times.h). */
+#define LEASE_DEADLINES_MAX 1024u
+#define LEASE_DEADLINE_BYTES 16u
+struct save_deadlines {
+    uint64_t clock_ms;
+    uint64_t applied_index;   /* a lease that was created later is another one with the same id */
+    const uint8_t *deadlines; /* for each lease: u64 id, u64 deadline in ms */
+    size_t deadlines_bytes;
+};
+COMMAND_FORMAT(save_deadlines, save_deadlines)
+
+struct clear_deadline {
+    uint64_t id;
+};
+COMMAND_FORMAT(clear_deadline, clear_deadline)
+
 enum lease_action {
     LEASE_SHOW = 0,
     LEASE_RENEW = 1,
@@ -60,7 +79,7 @@ struct lease_request {
 MESSAGE_FORMAT(lease, lease_request)
 
 struct lease_use {
-    uint64_t leadership; /* as in EXPIRED */
+    uint64_t leadership; /* the term in which this node is the leader */
     uint64_t index_min;  /* storaged must have applied it */
     struct lease_request request;
 };
@@ -80,6 +99,12 @@ struct lease_key {
 };
 LIST_FORMAT(lease_ok, lease_reply, lease_key)
 
+#define LEASE_POLL_SINCE 7u /* the MESSAGES_VERSION that has added it */
+struct lease_poll {
+    uint64_t leadership;
+    uint64_t index_min; /* the last entry in the log; storaged must have applied it */
+    bool may_save;      /* all members can apply SAVE_DEADLINES */
+};
+MESSAGE_FORMAT(lease_poll, lease_poll)
+
 NUMBER_FORMAT(expired)
-/* Adds the REVOKE of an expired lease to a PROPOSE. */
-void expired_ok_add(struct buffer *into, uint64_t id);

@@ -41,3 +41,9 @@ const struct format read_index_ok_format = {
     sizeof(struct read_index_reply),
     MEMBERS(MEMBER_UP_TO(read_index_reply, status, PROTO_STATUS_NO_SPACE),
             MEMBER(read_index_reply, index), LEADER_HINT(read_index_reply, hint))};
+
+void propose_take(struct buffer *into, struct buffer *command, bool may_use_reserve)
+{
+    propose_add(into, &(struct propose_record){may_use_reserve, command->bytes, command->length});
+    buffer_free(command);
+}

@@ -31,6 +31,8 @@ struct propose_record {
     size_t command_bytes;
 };
 RECORDS_FORMAT(propose, propose_record)
+/* Adds an encoded command to a PROPOSE, and frees its buffer. */
+void propose_take(struct buffer *into, struct buffer *command, bool may_use_reserve);
 
 struct propose_head {
     uint16_t since;   /* the MESSAGES_VERSION of that release; 0 in PROPOSE */

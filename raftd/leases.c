@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/limits.h"
+#include "proto/command.h"
 #include "proto/lease.h"
 #include "proto/lease_list.h"
 #include "proto/message.h"
@@ -17,32 +18,54 @@ _Static_assert(LEASES_PENDING_MAX + FEED_CALLS_MAX < LIMIT_BUS_CALLS_MAX,
 #define READ_CONFIRMED READ_FLAG /* storaged is handling the request */
 
 struct pending_lease {
-    uint64_t read; /* 0: free */
-    struct bus_route route;
-    uint16_t type; /* PROTO_LEASE or PROTO_LEASE_LIST */
+    struct leases *leases;
+    uint64_t read;          /* 0: free */
+    struct bus_route route; /* zeros: the next leader responds */
+    uint16_t type;          /* PROTO_LEASE or PROTO_LEASE_LIST */
     union {
         struct lease_request request;
         struct lease_list list;
     };
 };
 
-/* Calls EXPIRED to storaged that have not ended: one for this leadership, the others for earlier ones. */
-#define EXPIRED_CALLS_MAX 4u
+/* Polls that have not ended: one for this leadership, the others for earlier ones. */
+#define POLLS_MAX 4u
 
-struct expired_call {
+struct poll_call {
     struct leases *leases;
     uint64_t term; /* 0: free */
 };
 
 struct leases {
-    struct expired_call expired[EXPIRED_CALLS_MAX];
+    struct poll_call polls[POLLS_MAX];
     struct raftd *raftd;
     uint64_t read_last;
     struct pending_lease pending[LEASES_PENDING_MAX];
-    uint64_t asked_term; /* of the call EXPIRED that is waiting; 0: there is none */
-    uint64_t ask_ms;     /* no such call is made before */
+    unsigned uses;       /* calls of LEASE_USE and LEASE_LIST_USE in flight */
+    uint64_t probe_ms;   /* one of them should end by then */
+    uint64_t poll_read;  /* confirms the leader for the next poll; 0: none */
+    uint64_t asked_term; /* of the poll that is under way; 0: there is none */
+    uint64_t ask_ms;     /* no poll begins before */
     uint64_t ask_index;  /* nor before storaged has applied this entry */
 };
+
+static const struct bus_route nobody;
+
+/* Returns whether the commands of this PROPOSE were appended to the log. */
+static bool propose(struct raftd *raftd, struct wire_reader body)
+{
+    const struct raft *raft = consensus_raft(raftd->consensus);
+    uint64_t last_index = raft->terms.last_index;
+    raftd_handle(
+        raftd, &(struct bus_request){
+                   .route = nobody, .type = PROTO_PROPOSE, .peer = PROTO_ROLE_HTTPD, .body = body});
+    return raft->terms.last_index > last_index;
+}
+
+static bool may_save(const struct raftd *raftd)
+{
+    return consensus_membership(raftd->consensus)->version_min >= COMMAND_DEADLINES_SINCE;
+}
 
 /* ---- renewing and showing ---- */
 
@@ -83,7 +106,7 @@ int leases_on_request(struct leases *leases, struct bus_request *request, uint64
 {
     struct pending_lease *pending = find(leases, 0);
     enum raft_outcome outcome = RAFT_BUSY;
-    struct pending_lease asked;
+    struct pending_lease asked = {.leases = leases};
     int code = decode(request, &asked);
     if (code)
         return code;
@@ -105,16 +128,54 @@ int leases_on_request(struct leases *leases, struct bus_request *request, uint64
     return 0;
 }
 
+/* The request is repeated, by this leader or the next one. */
+static void give_back(struct pending_lease *pending)
+{
+    struct buffer body = {0};
+    if (pending->type == PROTO_LEASE_LIST)
+        lease_list_encode(&body, &pending->list);
+    else
+        lease_encode(&body, &pending->request);
+    struct bus_request request = {.route = pending->route,
+                                  .type = pending->type,
+                                  .body = wire_reader_of(body.bytes, body.length)};
+    pending->route = nobody;
+    if (request.route.server)
+        forward_return(pending->leases->raftd->forward, &request);
+    buffer_free(&body);
+}
+
+static bool propose_clear(struct raftd *raftd, uint64_t id)
+{
+    struct buffer command = {0}, body = {0};
+    clear_deadline_encode(&command, &(struct clear_deadline){id});
+    propose_begin(&body);
+    propose_take(&body, &command, true);
+    bool is_proposed = may_save(raftd) && propose(raftd, wire_reader_of(body.bytes, body.length));
+    buffer_free(&body);
+    return is_proposed;
+}
+
+static void use(struct pending_lease *pending, uint64_t commit_index);
+
 static void on_used(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
     struct pending_lease *pending = context;
-    if (end == BUS_REPLIED && (type == PROTO_LEASE_USED || type == PROTO_LEASE_LIST_USED)) {
-        struct buffer reply = {.bytes = (uint8_t *)(uintptr_t)body->at, .length = body->left};
-        bus_reply(&pending->route, reply_type(pending->type), &reply);
-    } else {
-        leases_refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
-    }
+    struct raftd *raftd = pending->leases->raftd;
+    pending->leases->uses--;
+    pending->leases->probe_ms = loop_now_ms(raftd->loop) + LEASES_PROBE_MS;
     pending->read = 0;
+    if (end != BUS_REPLIED || (type != PROTO_LEASE_USED && type != PROTO_LEASE_LIST_USED)) {
+        leases_refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
+        return;
+    }
+    struct buffer reply = {.bytes = (uint8_t *)(uintptr_t)body->at, .length = body->left};
+    if (pending->type != PROTO_LEASE || wire_get_u16(body) != PROTO_STATUS_GAP)
+        bus_reply(&pending->route, reply_type(pending->type), &reply);
+    else if (pending->route.server && propose_clear(raftd, pending->request.id))
+        use(pending, consensus_raft(raftd->consensus)->commit_index);
+    else
+        give_back(pending);
 }
 
 /* All actions except LEASE_SHOW wait for the entries that this node has proposed: one of them may
@@ -139,96 +200,130 @@ static uint16_t encode_use(struct buffer *into, const struct pending_lease *pend
     return PROTO_LEASE_USE;
 }
 
-bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index)
+static void use(struct pending_lease *pending, uint64_t commit_index)
 {
-    struct raftd *raftd = leases->raftd;
-    const struct raft *raft = consensus_raft(raftd->consensus);
-    struct pending_lease *pending = read & READ_FLAG ? find(leases, read) : NULL;
-    if (!pending)
-        return read & READ_FLAG;
+    struct leases *leases = pending->leases;
+    const struct raft *raft = consensus_raft(leases->raftd->consensus);
+    uint64_t now_ms = loop_now_ms(leases->raftd->loop);
     struct buffer body = {0};
     uint16_t type =
-        encode_use(&body, pending, raft->hard_state.term, index_for(raft, pending, index));
+        encode_use(&body, pending, raft->hard_state.term, index_for(raft, pending, commit_index));
     pending->read = READ_CONFIRMED;
-    if (bus_call(feed_storaged(raftd->feed), type, &body,
-                 loop_now_ms(raftd->loop) + LIMIT_WRITE_MS_MAX, on_used, pending)) {
+    if (bus_call(feed_storaged(leases->raftd->feed), type, &body, now_ms + LIMIT_WRITE_MS_MAX,
+                 on_used, pending)) {
         leases_refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
         pending->read = 0;
+    } else if (!leases->uses++) {
+        leases->probe_ms = now_ms + LEASES_PROBE_MS;
     }
     buffer_free(&body);
-    return true;
 }
 
-void leases_on_leadership_lost(struct leases *leases)
+/* ---- polling ---- */
+
+static void poll_later(struct leases *leases)
 {
-    leases->ask_index = 0; /* the entry may be truncated */
-    for (unsigned i = 0; i < LEASES_PENDING_MAX; i++) {
-        struct pending_lease *pending = &leases->pending[i];
-        struct buffer body = {0};
-        if (!pending->read || pending->read == READ_CONFIRMED)
-            continue;
-        pending->read = 0;
-        if (pending->type == PROTO_LEASE_LIST)
-            lease_list_encode(&body, &pending->list);
-        else
-            lease_encode(&body, &pending->request);
-        struct bus_request request = {.route = pending->route,
-                                      .type = pending->type,
-                                      .body = wire_reader_of(body.bytes, body.length)};
-        forward_return(leases->raftd->forward, &request);
-        buffer_free(&body);
-    }
+    leases->asked_term = 0;
+    leases->ask_ms = loop_now_ms(leases->raftd->loop) + LEASES_RETRY_MS;
 }
-
-/* ---- expired leases ---- */
 
 /* A call of an earlier leadership may end after this node has become the leader again. Meanwhile,
  * clients may have renewed these leases through another leader. */
-static void on_expired(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
+static void on_polled(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
-    static const struct bus_route nobody;
-    struct expired_call *slot = context, call = *slot;
+    struct poll_call *slot = context, call = *slot;
     struct raftd *raftd = call.leases->raftd;
-    const struct raft *raft = consensus_raft(raftd->consensus);
-    struct bus_request request = {.route = nobody, .type = PROTO_PROPOSE, .peer = PROTO_ROLE_HTTPD};
+    struct message_list commands;
     slot->term = 0;
     if (call.term != call.leases->asked_term)
         return;
-    call.leases->asked_term = 0;
-    if (end != BUS_REPLIED || type != PROTO_EXPIRED_OK) {
-        call.leases->ask_ms = loop_now_ms(raftd->loop) + LEASES_RETRY_MS;
+    if (end != BUS_REPLIED || (type != PROTO_LEASE_POLLED && type != PROTO_EXPIRED_OK)) {
+        poll_later(call.leases);
         return;
     }
-    request.body = *body;
-    if (!consensus_is_leader(raftd->consensus) || raft->hard_state.term != call.term)
-        return;
-    raftd_handle(raftd, &request);
-    call.leases->ask_index = raft->terms.last_index;
+    struct wire_reader report = *body;
+    call.leases->asked_term = 0;
+    if (!propose_decode(body, &commands) && commands.left && propose(raftd, report))
+        call.leases->ask_index = consensus_raft(raftd->consensus)->terms.last_index;
+}
+
+/* Returns the type of the message. */
+static uint16_t encode_poll(const struct raftd *raftd, struct buffer *into)
+{
+    const struct raft *raft = consensus_raft(raftd->consensus);
+    if (feed_storaged_hello(raftd->feed)->version_max < LEASE_POLL_SINCE) {
+        expired_encode(into, raft->hard_state.term);
+        return PROTO_EXPIRED;
+    }
+    lease_poll_encode(into, &(struct lease_poll){.leadership = raft->hard_state.term,
+                                                 .index_min = raft->terms.last_index,
+                                                 .may_save = may_save(raftd)});
+    return PROTO_LEASE_POLL;
+}
+
+static void send_poll(struct leases *leases)
+{
+    struct raftd *raftd = leases->raftd;
+    struct poll_call *call = leases->polls;
+    struct buffer body = {0};
+    uint16_t type = encode_poll(raftd, &body);
+    while (call->term && ++call < leases->polls + POLLS_MAX)
+        ;
+    if (call < leases->polls + POLLS_MAX &&
+        !bus_call(feed_storaged(raftd->feed), type, &body,
+                  loop_now_ms(raftd->loop) + LEASES_POLL_MS_MAX, on_polled, call))
+        *call = (struct poll_call){leases, leases->asked_term};
+    else
+        poll_later(leases);
+    buffer_free(&body);
 }
 
 void leases_flush(struct leases *leases)
 {
     struct raftd *raftd = leases->raftd;
     const struct raft *raft = consensus_raft(raftd->consensus);
-    struct buffer body = {0};
-    struct expired_call *call = leases->expired;
-    if (leases->asked_term == raft->hard_state.term || loop_now_ms(raftd->loop) < leases->ask_ms ||
+    uint64_t now_ms = loop_now_ms(raftd->loop);
+    if (leases->uses && now_ms >= leases->probe_ms) {
+        leases->probe_ms = now_ms + LEASES_PROBE_MS;
+        feed_probe(raftd->feed);
+    }
+    if (leases->asked_term || now_ms < leases->ask_ms ||
         feed_applied_index(raftd->feed) < leases->ask_index ||
         !consensus_is_leader(raftd->consensus) || !raft_has_committed_own_term(raft) ||
         !feed_is_up(raftd->feed))
         return;
-    while (call->term && ++call < leases->expired + EXPIRED_CALLS_MAX)
-        ;
-    if (call == leases->expired + EXPIRED_CALLS_MAX)
-        return;
-    expired_encode(&body, raft->hard_state.term);
-    *call = (struct expired_call){leases, raft->hard_state.term};
-    if (!bus_call(feed_storaged(raftd->feed), PROTO_EXPIRED, &body,
-                  loop_now_ms(raftd->loop) + LEASES_EXPIRED_MS_MAX, on_expired, call))
-        leases->asked_term = raft->hard_state.term;
-    else
-        call->term = 0;
-    buffer_free(&body);
+    leases->asked_term = raft->hard_state.term;
+    leases->poll_read = ++leases->read_last | READ_FLAG;
+    if (consensus_read(raftd->consensus, leases->poll_read, 0, 0) != RAFT_DONE)
+        poll_later(leases);
+}
+
+/* ---- events of the consensus ---- */
+
+bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index)
+{
+    if (!(read & READ_FLAG))
+        return false;
+    struct pending_lease *pending = find(leases, read);
+    if (pending)
+        use(pending, index);
+    else if (read == leases->poll_read)
+        send_poll(leases);
+    return true;
+}
+
+/* Requests do not go on waiting for storaged, which may hang. */
+void leases_on_leadership_lost(struct leases *leases)
+{
+    leases->ask_index = 0; /* the entry may be truncated */
+    leases->asked_term = leases->poll_read = 0;
+    for (unsigned i = 0; i < LEASES_PENDING_MAX; i++) {
+        struct pending_lease *pending = &leases->pending[i];
+        if (pending->read)
+            give_back(pending);
+        if (pending->read != READ_CONFIRMED)
+            pending->read = 0;
+    }
 }
 
 /* ---- life ---- */

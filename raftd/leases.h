@@ -7,11 +7,11 @@
  *
  * Without the confirmation, a former leader could renew a lease that the new leader lets expire.
  *
- * While this node is the leader, one call EXPIRED is always waiting at storaged. Its reply contains
- * commands that delete expired leases. They are proposed like those of httpd, but nobody receives the
- * results: storaged repeats a command that was not applied. The next call follows after these entries
- * have been applied, so that storaged does not repeat commands that are still on their way. Owner:
- * raftd. */
+ * While this node is the leader, one LEASE_POLL is always on the same way, or waiting at storaged. Its
+ * reply contains commands, for example to delete expired leases. They are proposed like those of
+ * httpd, but nobody receives the results: storaged repeats a command that was not applied. The next
+ * call follows after these entries have been applied, so that storaged does not repeat commands that
+ * are still on their way. Owner: raftd. */
 #pragma once
 
 #include "common/bus/bus.h"
@@ -23,8 +23,10 @@
  * connection to storaged always has space for other calls: storaged may need an APPLY before it can
  * answer these. */
 #define LEASES_PENDING_MAX 24u
-#define LEASES_EXPIRED_MS_MAX 20000u /* then the call EXPIRED is repeated */
-#define LEASES_RETRY_MS 100u         /* and after this time if it has failed */
+#define LEASES_POLL_MS_MAX 20000u /* then LEASE_POLL is repeated */
+#define LEASES_RETRY_MS 100u      /* and after this time if it has failed */
+/* If requests get no reply for so long, raftd checks whether storaged hangs. */
+#define LEASES_PROBE_MS 50u
 
 struct raftd;
 struct leases;
@@ -40,5 +42,5 @@ void leases_refuse(const struct bus_route *route, uint16_t type, uint16_t status
 bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index);
 /* This node is not the leader any more: its waiting requests are answered by the next one. */
 void leases_on_leadership_lost(struct leases *leases);
-/* Asks storaged for expired leases. Call at turn end. */
+/* Polls storaged. Call at turn end, before messages to other nodes are sent. */
 void leases_flush(struct leases *leases);

@@ -7,6 +7,8 @@
 
 /* With backup_dir, storaged learns at least so often that its state is the latest. */
 #define IDLE_MS_MIN 5000u
+/* storaged may need so long for a batch of large entries. */
+#define STORAGED_LATE_MS_MIN 1000u
 
 /* ---- starting ---- */
 
@@ -135,15 +137,22 @@ uint16_t raftd_health(const struct raftd *raftd)
     return log && log_is_disk_full(log) ? PROTO_STATUS_NO_SPACE : feed_store_health(raftd->feed);
 }
 
+/* A hung storaged is replaced as soon as a hung raftd would be. */
+static bool is_storaged_late(const struct raftd *raftd)
+{
+    uint64_t silence_ms = feed_silence_ms(raftd->feed);
+    return silence_ms >= STORAGED_LATE_MS_MIN && silence_ms >= raftd->config->election_timeout_ms;
+}
+
 /* Transfers leadership if this node is the leader but cannot store keys, or if its storaged does
- * not answer. If the disk is full, the successor must have reported that it can store keys. So
- * leadership does not move back and forth when all disks are full. */
+ * not answer. If the disk is full or storaged is only late, the successor must have reported that it
+ * is healthy. So leadership does not move back and forth when all nodes have the same problem. */
 static void transfer_if_unable(struct raftd *raftd, uint16_t health)
 {
     uint64_t now_ms = loop_now_ms(raftd->loop);
-    bool is_silent = !feed_is_responsive(raftd->feed);
-    if (!consensus_is_leader(raftd->consensus) || (!is_silent && health == PROTO_STATUS_OK) ||
-        now_ms < raftd->next_transfer_ms)
+    bool is_silent = !feed_is_responsive(raftd->feed), is_late = is_storaged_late(raftd);
+    if (!consensus_is_leader(raftd->consensus) ||
+        (!is_silent && !is_late && health == PROTO_STATUS_OK) || now_ms < raftd->next_transfer_ms)
         return;
     uint64_t successor = changes_successor(raftd->changes);
     if (!successor || (!is_silent && !state_check_is_healthy(raftd->state_check, successor)) ||
@@ -151,7 +160,8 @@ static void transfer_if_unable(struct raftd *raftd, uint16_t health)
         return;
     raftd->next_transfer_ms = now_ms + RAFTD_TRANSFER_PAUSE_MS;
     logger_warning("leadership_transferred", "reason=\"%s\"",
-                   is_silent ? "storaged does not answer" : "this node cannot store keys");
+                   is_silent || is_late ? "storaged does not answer"
+                                        : "this node cannot store keys");
 }
 
 /* If the log needs space itself, it keeps its files. */
@@ -169,9 +179,11 @@ void raftd_flush(struct raftd *raftd)
     if (health == PROTO_STATUS_NO_SPACE)
         give_back_space(raftd);
     disk_space_update(&raftd->disk_space, raftd->loop, health == PROTO_STATUS_NO_SPACE);
-    state_check_flush(raftd->state_check, health);
+    state_check_flush(raftd->state_check,
+                      is_storaged_late(raftd) ? PROTO_STATUS_UNAVAILABLE : health);
     transfer_if_unable(raftd, health);
     changes_flush(raftd->changes);
+    leases_flush(raftd->leases);
     consensus_keep_after(raftd->consensus, snapshot_out_keep_after(raftd->snapshot_out));
     int code = replicate_flush(raftd->replicate);
     if (code)
@@ -179,7 +191,6 @@ void raftd_flush(struct raftd *raftd)
     consensus_flush(raftd->consensus);
     peers_flush(raftd->peers);
     feed_flush(raftd->feed);
-    leases_flush(raftd->leases);
     availability_flush(raftd->availability);
 }
 

@@ -234,6 +234,7 @@ PASS_TO(backups, backups_on_request)
 PASS_TO(backups, backups_on_close)
 PASS_TO(install, install_on_request)
 PASS_TO(expiry, expiry_on_expired)
+PASS_TO(expiry, expiry_on_poll)
 PASS_TO(expiry, expiry_on_use)
 PASS_TO(expiry, expiry_on_list)
 PASS_TO(lock_waits, lock_waits_on_request)
@@ -263,6 +264,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_FOLLOW] = pass_to_watches_on_request,
     [PROTO_EVENTS] = pass_to_watches_on_request,
     [PROTO_EXPIRED] = pass_to_expiry_on_expired,
+    [PROTO_LEASE_POLL] = pass_to_expiry_on_poll,
     [PROTO_LEASE_USE] = pass_to_expiry_on_use,
     [PROTO_LEASE_LIST_USE] = pass_to_expiry_on_list,
     [PROTO_LOCK_WAIT] = pass_to_lock_waits_on_request,

@@ -234,7 +234,8 @@ static int start(struct storaged *storaged, const struct config *config, struct 
     storaged->steps = steps_new(storaged->loop);
     storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
     storaged->reads = reads_new(storaged->wait_queue, storaged->store);
-    storaged->expiry = expiry_new(storaged->loop, storaged->store, storaged->wait_queue);
+    storaged->expiry =
+        expiry_new(storaged->loop, storaged->store, storaged->wait_queue, LEASE_TIMES_STEP_MS);
     storaged->lock_waits = lock_waits_new(storaged->store);
     storaged->token_calls = token_calls_new(storaged->store);
     storaged->scans =

@@ -164,10 +164,14 @@ static void feed_on_status(void *context, enum bus_end end, uint16_t type, struc
 static void feed_ask(void *context)
 {
     struct feed *feed = context;
-    bool poll = feed->state == FEED_FEEDING;
-    if ((feed->state != FEED_ASKING && !poll) || feed->asked || feed->calls_count > 0)
-        return;
-    if (poll && !feed_has_to_poll(feed))
+    if (feed->state == FEED_ASKING || feed->has_bad_status || feed_has_to_poll(feed))
+        feed_probe(feed);
+}
+
+void feed_probe(struct feed *feed)
+{
+    if ((feed->state != FEED_ASKING && feed->state != FEED_FEEDING) || feed->asked ||
+        feed->calls_count > 0)
         return;
     uint64_t deadline_ms = loop_now_ms(feed->options.loop) + ASK_MS_MAX;
     feed->asked =
@@ -518,7 +522,12 @@ bool feed_is_responsive(const struct feed *feed)
     uint64_t now_ms = loop_now_ms(feed->options.loop);
     if (!feed_is_up(feed))
         return now_ms - feed->down_since_ms < FEED_DISCONNECTED_MS_MAX;
-    return !feed->silent_since_ms || now_ms - feed->silent_since_ms < FEED_SILENCE_MS_MAX;
+    return feed_silence_ms(feed) < FEED_SILENCE_MS_MAX;
+}
+
+uint64_t feed_silence_ms(const struct feed *feed)
+{
+    return feed->silent_since_ms ? loop_now_ms(feed->options.loop) - feed->silent_since_ms : 0;
 }
 
 uint16_t feed_store_health(const struct feed *feed)

@@ -69,6 +69,10 @@ bool feed_is_up(const struct feed *feed);
 /* False if storaged has been disconnected for FEED_DISCONNECTED_MS_MAX, or silent for
  * FEED_SILENCE_MS_MAX. */
 bool feed_is_responsive(const struct feed *feed);
+/* For how long a reply of storaged has been due. */
+uint64_t feed_silence_ms(const struct feed *feed);
+/* Calls storaged unless a reply is due already, so that its silence is noticed. */
+void feed_probe(struct feed *feed);
 /* These three are as storaged reported them last. The health is a PROTO_STATUS. */
 uint16_t feed_store_health(const struct feed *feed);
 uint64_t feed_applied_index(const struct feed *feed);

@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 
+#include <stdbool.h>
 #include <stdlib.h>
 
 #define CAPACITY_MIN 64u
@@ -114,16 +115,15 @@ void countdowns_free(struct countdowns *countdowns)
     free(countdowns);
 }
 
-void countdowns_set(struct countdowns *countdowns, uint64_t id, uint64_t due_ms, bool is_expired)
+void countdowns_set(struct countdowns *countdowns, struct countdown countdown)
 {
     if (countdowns->count == countdowns->capacity)
         resize(countdowns, 2 * countdowns->capacity);
-    uint32_t *place = &countdowns->places[place_of(countdowns, id)];
+    uint32_t *place = &countdowns->places[place_of(countdowns, countdown.id)];
     if (!*place)
         *place = ++countdowns->count;
     uint32_t position = *place - 1;
-    countdowns->heap[position] =
-        (struct countdown){.id = id, .due_ms = due_ms & UINT64_MAX >> 1, .is_expired = is_expired};
+    countdowns->heap[position] = countdown;
     sort(countdowns, position);
 }
 

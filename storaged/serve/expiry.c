@@ -5,7 +5,6 @@
 #include "common/limits.h"
 #include "proto/message.h"
 #include "proto/propose.h"
-#include "storaged/serve/countdowns.h"
 #include "storaged/serve/lease_pages.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"
@@ -15,11 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPORT_AGAIN_MS 1000u /* if the REVOKE of a reported lease has not been applied by then */
-/* Leases in one report, and their keys. The next report follows when these leases have been
- * deleted, so other entries do not wait for long. */
-#define REPORT_LEASES_MAX 1024u
-#define REPORT_KEYS_SOFT 4096u
 /* Between two FORGET, so that other entries do not wait for long. Nevertheless, results are deleted
  * faster than storaged can create them. */
 #define FORGET_PAUSE_MS 20u
@@ -35,12 +29,13 @@ struct expiry {
     struct store *store;
     struct wait_queue *wait_queue;
     uint64_t leadership; /* 0: none, nothing is counted */
-    struct countdowns *countdowns;
+    struct lease_times *times;
+    uint64_t report_ms; /* when due_timer is due; UINT64_MAX: it is not set */
     struct loop_timer due_timer;
     uint64_t loaded_id; /* older leases have a countdown */
     struct loop_timer load_timer;
-    bool is_asked;     /* raftd waits for the next report */
-    uint64_t asked_ms; /* when it asked last, or when the leadership began */
+    uint16_t report_type; /* of the reply that raftd waits for; 0: it does not wait */
+    uint64_t asked_ms;    /* when it asked last, or when the leadership began */
     /* The applied index when the last minute began, and in the minutes before; 0: not known. */
     uint64_t noted[EXPIRY_RESULT_MINUTES + 1];
     struct loop_timer minute_timer, forget_timer;
@@ -51,67 +46,55 @@ struct expiry {
 
 /* ---- reporting ---- */
 
-static void forget_add(struct buffer *into, uint64_t index)
-{
-    struct buffer command = {0};
-    forget_encode(&command, &(struct forget){index});
-    propose_add(into, &(struct propose_record){.may_use_reserve = true,
-                                               .command = command.bytes,
-                                               .command_bytes = command.length});
-    buffer_free(&command);
-}
+static void report(void *context);
 
-/* Returns the number of leases. */
-static unsigned add_expired(struct expiry *expiry)
+/* Call this when a lease may be due earlier than before. */
+static void schedule(struct expiry *expiry)
 {
-    uint64_t now_ms = clock_monotonic_ms(), keys = 0;
-    const struct countdown *first = countdowns_first(expiry->countdowns);
-    struct lease_info lease;
-    unsigned count = 0;
-    for (; count < REPORT_LEASES_MAX && keys < REPORT_KEYS_SOFT && first && first->due_ms <= now_ms;
-         count++) {
-        uint64_t id = first->id;
-        keys += leases_find(expiry->store, id, &lease) ? 0 : lease.keys_count;
-        expired_ok_add(&expiry->reply, id);
-        countdowns_set(expiry->countdowns, id, now_ms + REPORT_AGAIN_MS, true);
-        first = countdowns_first(expiry->countdowns);
-    }
-    return count;
-}
-
-static void on_due(void *context);
-
-/* Answers EXPIRED, or waits until the first lease is due. */
-static void report(struct expiry *expiry)
-{
-    if (!expiry->is_asked)
+    if (!expiry->report_type)
         return;
+    uint64_t report_ms = lease_times_schedule(expiry->times, expiry->report_ms);
+    if (report_ms != expiry->report_ms)
+        loop_timer_set(expiry->loop, &expiry->due_timer, report_ms, report, expiry);
+    expiry->report_ms = report_ms;
+}
+
+static void on_poll(struct expiry *expiry, uint16_t report_type, bool may_save)
+{
+    expiry->report_type = report_type;
+    expiry->report_ms = UINT64_MAX;
+    lease_times_on_poll(expiry->times, may_save);
+    schedule(expiry);
+}
+
+static void report(void *context)
+{
+    struct expiry *expiry = context;
+    struct buffer command = {0};
+    uint16_t type = expiry->report_type;
+    if (!type)
+        return;
+    loop_timer_cancel(expiry->loop, &expiry->due_timer);
     propose_begin(&expiry->reply);
-    if (expiry->has_old_results)
-        forget_add(&expiry->reply, expiry->noted[EXPIRY_RESULT_MINUTES]);
-    const struct countdown *first;
-    if (add_expired(expiry) || expiry->has_old_results) {
-        expiry->is_asked = expiry->has_old_results = false;
-        bus_reply(&expiry->route, PROTO_EXPIRED_OK, &expiry->reply);
-    } else if ((first = countdowns_first(expiry->countdowns))) {
-        loop_timer_set(expiry->loop, &expiry->due_timer, first->due_ms, on_due, expiry);
+    if (expiry->has_old_results) {
+        forget_encode(&command, &(struct forget){expiry->noted[EXPIRY_RESULT_MINUTES]});
+        propose_take(&expiry->reply, &command, true);
     }
+    lease_times_report(expiry->times, &expiry->reply);
+    expiry->has_old_results = false;
+    expiry->report_type = 0;
+    if (type == PROTO_EXPIRED_OK && !format_count(&expiry->reply, &propose_format))
+        on_poll(expiry, type, false);
+    else
+        bus_reply(&expiry->route, type, &expiry->reply);
     buffer_clear(&expiry->reply, LIMIT_BATCH_BYTES_SOFT);
 }
 
-static void on_due(void *context)
+static void report_nothing(struct expiry *expiry, const struct bus_route *route)
 {
-    report(context);
-}
-
-/* Gives the lease its full time. The time of the event loop is not used, because it is that of the
- * beginning of the turn. */
-static void begin_countdown(struct expiry *expiry, uint64_t id, uint64_t ttl_ms)
-{
-    uint64_t due_ms = clock_monotonic_ms() + 1 + ttl_ms; /* the clock is rounded down */
-    countdowns_set(expiry->countdowns, id, due_ms, false);
-    if (countdowns_first(expiry->countdowns)->id == id)
-        report(expiry);
+    propose_begin(&expiry->reply);
+    bus_reply(route, PROTO_LEASE_POLLED, &expiry->reply);
+    buffer_clear(&expiry->reply, LIMIT_BATCH_BYTES_SOFT);
 }
 
 /* ---- old results ---- */
@@ -149,17 +132,20 @@ void expiry_on_minute(void *context)
 static void on_lease(void *context, uint64_t id, uint64_t ttl_ms)
 {
     struct expiry *expiry = context;
-    const struct countdown *countdown = countdowns_find(expiry->countdowns, id);
-    if (!ttl_ms)
-        countdowns_remove(expiry->countdowns, id);
-    else if (expiry->leadership && !(countdown && countdown->is_expired))
-        begin_countdown(expiry, id, ttl_ms);
+    if (!ttl_ms) {
+        lease_times_remove(expiry->times, id);
+    } else if (expiry->leadership && !lease_times_is_expired(expiry->times, id)) {
+        lease_times_begin(expiry->times, id, ttl_ms);
+        schedule(expiry);
+    }
 }
 
 void expiry_reset(struct expiry *expiry)
 {
-    countdowns_free(expiry->countdowns);
-    expiry->countdowns = countdowns_new();
+    lease_times_reset(expiry->times);
+    if (expiry->report_type == PROTO_LEASE_POLLED)
+        report_nothing(expiry, &expiry->route);
+    expiry->report_type = 0;
     loop_timer_cancel(expiry->loop, &expiry->due_timer);
     loop_timer_cancel(expiry->loop, &expiry->load_timer);
     loop_timer_cancel(expiry->loop, &expiry->minute_timer);
@@ -177,15 +163,18 @@ static void load_leases(void *context)
     for (unsigned i = 0; i < LOAD_LEASES_MAX; i++) {
         if (leases_find(expiry->store, expiry->loaded_id + 1, &lease))
             return;
-        if (!countdowns_find(expiry->countdowns, lease.id))
-            begin_countdown(expiry, lease.id, lease.ttl_ms);
+        lease_times_load(expiry->times, &lease);
+        schedule(expiry);
         expiry->loaded_id = lease.id;
+        if (lease.id == UINT64_MAX)
+            return;
     }
     loop_timer_set(expiry->loop, &expiry->load_timer, loop_now_ms(expiry->loop), load_leases,
                    expiry);
 }
 
-/* A request of an earlier leadership may have waited for an entry until now. */
+/* The store must have applied what was committed when the request was sent, or it may have deadlines
+ * that were cleared. A request of an earlier leadership may have waited for an entry until now. */
 static void set_leadership(struct expiry *expiry, uint64_t leadership)
 {
     if (leadership <= expiry->leadership)
@@ -200,18 +189,54 @@ static void set_leadership(struct expiry *expiry, uint64_t leadership)
 
 /* ---- messages ---- */
 
+static void await_report(struct expiry *expiry, const struct bus_route *route, uint16_t type,
+                         const struct lease_poll *poll)
+{
+    set_leadership(expiry, poll->leadership);
+    expiry->route = *route;
+    expiry->asked_ms = clock_monotonic_ms();
+    on_poll(expiry, type, poll->may_save);
+    if (expiry->has_old_results)
+        report(expiry);
+}
+
+static void when_applied(struct expiry *expiry, const struct bus_request *request, uint64_t index,
+                         wait_answer_fn *fn)
+{
+    wait_queue_add(
+        expiry->wait_queue, *request,
+        &(struct wait_options){
+            .index_min = index, .wait_ms = LIMIT_WRITE_MS_MAX, .fn = fn, .context = expiry});
+}
+
+static void answer_poll(void *context, struct bus_request *request, bool in_time)
+{
+    struct expiry *expiry = context;
+    struct lease_poll poll;
+    if (lease_poll_decode(&request->body, &poll) || !in_time ||
+        poll.leadership < expiry->leadership)
+        report_nothing(expiry, &request->route);
+    else
+        await_report(expiry, &request->route, PROTO_LEASE_POLLED, &poll);
+}
+
+int expiry_on_poll(struct expiry *expiry, struct bus_request *request)
+{
+    struct wire_reader body = request->body;
+    struct lease_poll poll;
+    int code = lease_poll_decode(&body, &poll);
+    if (!code)
+        when_applied(expiry, request, poll.index_min, answer_poll);
+    return code;
+}
+
 int expiry_on_expired(struct expiry *expiry, struct bus_request *request)
 {
-    uint64_t leadership;
-    int code = expired_decode(&request->body, &leadership);
-    if (code)
-        return code;
-    set_leadership(expiry, leadership);
-    expiry->route = request->route;
-    expiry->is_asked = true;
-    expiry->asked_ms = clock_monotonic_ms();
-    report(expiry);
-    return 0;
+    struct lease_poll poll = {0};
+    int code = expired_decode(&request->body, &poll.leadership);
+    if (!code)
+        await_report(expiry, &request->route, PROTO_EXPIRED_OK, &poll);
+    return code;
 }
 
 static void add_key(void *context, struct bytes key)
@@ -224,16 +249,16 @@ static void add_key(void *context, struct bytes key)
 static bool use_lease(struct expiry *expiry, const struct lease_info *lease,
                       enum lease_action action, struct lease_reply *reply)
 {
-    const struct countdown *countdown = countdowns_find(expiry->countdowns, lease->id);
-    bool is_expired = countdown && countdown->is_expired;
+    bool is_expired = lease_times_is_expired(expiry->times, lease->id);
     (void)locks_fence(expiry->store, lease->id, &reply->fence);
     bool ends = action == LEASE_END || (action == LEASE_LEAVE && !reply->fence);
-    if (!countdown || (!is_expired && (ends || action == LEASE_RENEW)))
-        begin_countdown(expiry, lease->id, ends ? 0 : lease->ttl_ms);
-    uint64_t now_ms = clock_monotonic_ms() + 1,
-             due_ms = countdowns_find(expiry->countdowns, lease->id)->due_ms;
+    if (!is_expired && ends)
+        lease_times_begin(expiry->times, lease->id, 0);
+    if (!is_expired && action == LEASE_RENEW && !lease_times_renew(expiry->times, lease))
+        reply->status = PROTO_STATUS_GAP;
+    schedule(expiry);
     reply->ttl_ms = lease->ttl_ms;
-    reply->remaining_ms = is_expired || due_ms < now_ms ? 0 : due_ms - now_ms;
+    reply->remaining_ms = lease_times_remaining_ms(expiry->times, lease);
     return !is_expired;
 }
 
@@ -279,11 +304,12 @@ static void answer_use(void *context, struct bus_request *request, bool in_time)
     struct lease_use use;
     if (lease_use_decode(&request->body, &use))
         return; /* it was checked when it arrived */
-    set_leadership(expiry, use.leadership);
-    if (!in_time)
-        lease_ok_begin(&expiry->reply, &(struct lease_reply){.status = PROTO_STATUS_UNAVAILABLE});
-    else
+    if (in_time) {
+        set_leadership(expiry, use.leadership);
         (use.request.lock_bytes ? fill_lock : fill_lease)(expiry, &use.request);
+    } else {
+        lease_ok_begin(&expiry->reply, &(struct lease_reply){.status = PROTO_STATUS_UNAVAILABLE});
+    }
     bus_reply(&request->route, PROTO_LEASE_USED, &expiry->reply);
     buffer_clear(&expiry->reply, LIMIT_BATCH_BYTES_SOFT);
 }
@@ -294,11 +320,7 @@ int expiry_on_use(struct expiry *expiry, struct bus_request *request)
     struct lease_use use;
     int code = lease_use_decode(&body, &use);
     if (!code)
-        wait_queue_add(expiry->wait_queue, *request,
-                       &(struct wait_options){.index_min = use.index_min,
-                                              .wait_ms = LIMIT_WRITE_MS_MAX,
-                                              .fn = answer_use,
-                                              .context = expiry});
+        when_applied(expiry, request, use.index_min, answer_use);
     return code;
 }
 
@@ -308,12 +330,13 @@ static void answer_list(void *context, struct bus_request *request, bool in_time
     struct lease_list_use use;
     if (lease_list_use_decode(&request->body, &use))
         return; /* it was checked when it arrived */
-    set_leadership(expiry, use.leadership);
-    if (in_time)
-        lease_pages_fill(expiry->store, expiry->countdowns, &use.list, &expiry->reply);
-    else
+    if (in_time) {
+        set_leadership(expiry, use.leadership);
+        lease_pages_fill(expiry->store, expiry->times, &use.list, &expiry->reply);
+    } else {
         lease_listed_begin(&expiry->reply,
                            &(struct lease_listed_head){.status = PROTO_STATUS_UNAVAILABLE});
+    }
     bus_reply(&request->route, PROTO_LEASE_LIST_USED, &expiry->reply);
     buffer_clear(&expiry->reply, LIMIT_BATCH_BYTES_SOFT);
 }
@@ -324,23 +347,20 @@ int expiry_on_list(struct expiry *expiry, struct bus_request *request)
     struct lease_list_use use;
     int code = lease_list_use_decode(&body, &use);
     if (!code)
-        wait_queue_add(expiry->wait_queue, *request,
-                       &(struct wait_options){.index_min = use.index_min,
-                                              .wait_ms = LIMIT_WRITE_MS_MAX,
-                                              .fn = answer_list,
-                                              .context = expiry});
+        when_applied(expiry, request, use.index_min, answer_list);
     return code;
 }
 
 /* ---- life ---- */
 
-struct expiry *expiry_new(struct loop *loop, struct store *store, struct wait_queue *wait_queue)
+struct expiry *expiry_new(struct loop *loop, struct store *store, struct wait_queue *wait_queue,
+                          uint64_t step_ms)
 {
     struct expiry *expiry = memory_new_zeroed(1, sizeof(*expiry));
     expiry->loop = loop;
     expiry->store = store;
     expiry->wait_queue = wait_queue;
-    expiry->countdowns = countdowns_new();
+    expiry->times = lease_times_new(store, step_ms);
     store_on_lease(store, on_lease, expiry);
     return expiry;
 }
@@ -349,8 +369,9 @@ void expiry_free(struct expiry *expiry)
 {
     if (!expiry)
         return;
+    expiry->report_type = 0; /* the connection may be gone */
     expiry_reset(expiry);
-    countdowns_free(expiry->countdowns);
+    lease_times_free(expiry->times);
     buffer_free(&expiry->reply);
     free(expiry);
 }

@@ -1,11 +1,6 @@
-/* Knows when leases expire, and which stored results (once.h) are old. Only the storaged of the
- * leader uses it, and only in memory.
- *
- *   NONE --EXPIRED or LEASE_USE with a new leadership--> counting down --its time is over--> expired
- *
- * With each new leadership, and after a restart of this process, every lease gets its full time
- * again. So a lease never expires early, and each failure extends it by at most one time to live. The
- * only exception is a lease that gets a lock, but is not renewed then (locks.h).
+/* Serves the leader's calls about leases, and reports which leases have expired and which stored
+ * results (once.h) are old. The first call of a leadership loads the times of all leases
+ * (lease_times.h).
  *
  * An expired lease is reported to raftd, which proposes its REVOKE. From then on it cannot be renewed,
  * even if the REVOKE is still on its way.
@@ -17,6 +12,7 @@
 #pragma once
 
 #include "common/bus/bus.h"
+#include "storaged/serve/lease_times.h"
 #include "storaged/serve/wait_queue.h"
 #include "storaged/store/store.h"
 
@@ -25,11 +21,14 @@
 
 struct expiry;
 
-struct expiry *expiry_new(struct loop *loop, struct store *store, struct wait_queue *wait_queue);
+/* `step_ms`: as for lease_times_new. */
+struct expiry *expiry_new(struct loop *loop, struct store *store, struct wait_queue *wait_queue,
+                          uint64_t step_ms);
 void expiry_free(struct expiry *expiry);
 /* Another store has replaced the one that is known. */
 void expiry_reset(struct expiry *expiry);
-/* Answer EXPIRED, LEASE_USE (proto/lease.h) and LEASE_LIST_USE. Return 0 or -EPROTO. */
+/* Answer LEASE_POLL, EXPIRED, LEASE_USE (proto/lease.h) and LEASE_LIST_USE. Return 0 or -EPROTO. */
+int expiry_on_poll(struct expiry *expiry, struct bus_request *request);
 int expiry_on_expired(struct expiry *expiry, struct bus_request *request);
 int expiry_on_use(struct expiry *expiry, struct bus_request *request);
 int expiry_on_list(struct expiry *expiry, struct bus_request *request);

@@ -1,6 +1,5 @@
 #include "storaged/serve/lease_pages.h"
 
-#include "common/clock.h"
 #include "proto/lease.h"
 #include "proto/message.h"
 #include "storaged/store/leases.h"
@@ -8,28 +7,18 @@
 
 struct page {
     struct store *store;
-    const struct countdowns *countdowns;
+    const struct lease_times *times;
     const struct lease_list *list;
     struct buffer *into;
     unsigned leases;
 };
-
-/* A lease whose countdown has not begun yet has its full time. */
-static uint64_t remaining_ms(const struct page *page, const struct lease_info *lease)
-{
-    const struct countdown *countdown = countdowns_find(page->countdowns, lease->id);
-    uint64_t now_ms = clock_monotonic_ms() + 1;
-    if (!countdown)
-        return lease->ttl_ms;
-    return countdown->is_expired || countdown->due_ms < now_ms ? 0 : countdown->due_ms - now_ms;
-}
 
 /* Fills in the members that are not those of a lock. */
 static void add(struct page *page, const struct lease_info *lease, struct listed_lease *listed)
 {
     listed->id = lease->id;
     listed->ttl_ms = lease->ttl_ms;
-    listed->remaining_ms = remaining_ms(page, lease);
+    listed->remaining_ms = lease_times_remaining_ms(page->times, lease);
     listed->keys_count = lease->keys_count;
     lease_listed_add(page->into, listed);
     page->leases++;
@@ -98,10 +87,10 @@ static int add_locks(struct page *page)
     }
 }
 
-void lease_pages_fill(struct store *store, const struct countdowns *countdowns,
+void lease_pages_fill(struct store *store, const struct lease_times *times,
                       const struct lease_list *list, struct buffer *into)
 {
-    struct page page = {store, countdowns, list, into, 0};
+    struct page page = {store, times, list, into, 0};
     lease_listed_begin(into, NULL);
     int code = list->is_of_locks ? add_locks(&page) : add_leases(&page);
     lease_listed_finish(into, &(struct lease_listed_head){.status = code < 0 ? PROTO_STATUS_DAMAGED

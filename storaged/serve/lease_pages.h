@@ -4,9 +4,9 @@
 
 #include "common/buffer.h"
 #include "proto/lease_list.h"
-#include "storaged/serve/countdowns.h"
+#include "storaged/serve/lease_times.h"
 #include "storaged/store/store.h"
 
 /* Replaces the content of the buffer by a LEASE_LIST_USED. */
-void lease_pages_fill(struct store *store, const struct countdowns *countdowns,
+void lease_pages_fill(struct store *store, const struct lease_times *times,
                       const struct lease_list *list, struct buffer *into);

@@ -169,6 +169,8 @@ int store_apply_bytes(struct store *store, struct bytes bytes, uint32_t result_b
     struct lease_grant_as grant_as;
     struct forget forget;
     struct forget_before compact;
+    struct save_deadlines save;
+    struct clear_deadline clear;
     if (command_is_txn(bytes.bytes, bytes.length))
         return transaction_apply(store, index, bytes, result_bytes_max, ret_answer);
     if (!command_decode(bytes.bytes, bytes.length, &command))
@@ -195,6 +197,10 @@ int store_apply_bytes(struct store *store, struct bytes bytes, uint32_t result_b
         return lineage_begin(store, index, result);
     if (!compact_decode(bytes.bytes, bytes.length, &compact))
         return lineage_compact(store, compact.revision, index, result);
+    if (!save_deadlines_decode(bytes.bytes, bytes.length, &save))
+        return leases_save_deadlines(store, &save, index);
+    if (!clear_deadline_decode(bytes.bytes, bytes.length, &clear))
+        return leases_clear_deadline(store, clear.id);
     /* Every node must treat invalid bytes in the same way (invariant 4), so the entry is applied
      * without effect. */
     result->status = PROTO_STATUS_BAD_REQUEST;

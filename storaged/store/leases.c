@@ -15,6 +15,7 @@
 
 struct lease {
     struct lease_info info;
+    uint64_t created_index;           /* 0: before the last SAVE_DEADLINES was made */
     uint8_t key[LIMIT_KEY_BYTES_CAP]; /* of a lease that belongs to one key */
     size_t key_bytes;                 /* 0: any keys can be attached */
 };
@@ -24,6 +25,9 @@ static void lease_of_record(const struct tree_record *record, struct lease *leas
     lease->info = (struct lease_info){.id = system_id_in(record->key),
                                       .ttl_ms = wire_load_u64(record->value.bytes),
                                       .keys_count = wire_load_u32(record->value.bytes + 8)};
+    uint64_t above_id = record->revision - lease->info.id;
+    lease->info.deadline_ms = above_id <= INT64_MAX ? above_id : 0;
+    lease->created_index = lease->info.deadline_ms - above_id;
     lease->key_bytes = record->value.length - LEASE_HEAD_BYTES;
     memcpy(lease->key, record->value.bytes + LEASE_HEAD_BYTES, lease->key_bytes);
 }
@@ -45,7 +49,8 @@ static int lease_put(struct store *store, const struct lease *lease)
     wire_store_u64(value, lease->info.ttl_ms);
     wire_store_u32(value + 8, lease->info.keys_count);
     memcpy(value + LEASE_HEAD_BYTES, lease->key, lease->key_bytes);
-    return system_put(store, system_bytes(&key), lease->info.id,
+    return system_put(store, system_bytes(&key),
+                      lease->info.id + lease->info.deadline_ms - lease->created_index,
                       (struct bytes){value, LEASE_HEAD_BYTES + lease->key_bytes});
 }
 
@@ -71,9 +76,10 @@ static int count_set(struct store *store, uint64_t count)
 
 /* ---- creating and deleting ---- */
 
-static int lease_create(struct store *store, const struct lease *lease)
+static int lease_create(struct store *store, struct lease *lease)
 {
     uint64_t count;
+    lease->created_index = store->has_lease_clock ? store->applied_index + 1 : 0;
     int code = leases_count(store, &count);
     if (!code)
         code = count_set(store, count + 1);
@@ -368,6 +374,50 @@ int leases_detach(struct store *store, struct bytes key, uint64_t id)
     int code = system_remove(store, system_bytes(&owner));
     store->has_leased_keys = system_has(store, 'A');
     return code ? code : leave(store, key, id);
+}
+
+/* ---- deadlines ---- */
+
+int leases_clock(struct store *store, struct lease_clock *ret_clock)
+{
+    struct system_key key = system_key_of('E', NULL, NULL);
+    struct tree_record record;
+    int code = system_get(store, system_bytes(&key), &record);
+    *ret_clock = code ? (struct lease_clock){0}
+                      : (struct lease_clock){wire_load_u64(record.value.bytes), record.revision};
+    return code < 0 ? code : 0;
+}
+
+static int set_deadline(struct store *store, uint64_t id, uint64_t deadline_ms,
+                        uint64_t created_index_max)
+{
+    struct lease lease;
+    int code = lease_get(store, id, &lease);
+    if (code || lease.created_index > created_index_max)
+        return code < 0 ? code : 0;
+    lease.created_index = 0;
+    lease.info.deadline_ms = deadline_ms;
+    return lease_put(store, &lease);
+}
+
+int leases_save_deadlines(struct store *store, const struct save_deadlines *save, uint64_t index)
+{
+    struct system_key key = system_key_of('E', NULL, NULL);
+    uint8_t time[8];
+    int code = store_reserve_leaves(store, 1 + save->deadlines_bytes / LEASE_DEADLINE_BYTES);
+    for (size_t at = 0; !code && at < save->deadlines_bytes; at += LEASE_DEADLINE_BYTES)
+        code = set_deadline(store, wire_load_u64(save->deadlines + at),
+                            wire_load_u64(save->deadlines + at + 8), save->applied_index);
+    if (code)
+        return code;
+    store->has_lease_clock = true;
+    wire_store_u64(time, save->clock_ms);
+    return system_put(store, system_bytes(&key), index, (struct bytes){time, sizeof(time)});
+}
+
+int leases_clear_deadline(struct store *store, uint64_t id)
+{
+    return set_deadline(store, id, 0, 0);
 }
 
 /* ---- for expiry.c ---- */

@@ -7,6 +7,10 @@
  *   'K' id key    -> nothing                                           a key of the lease
  *   'A' key       -> u64 id                                            the lease of a key
  *   'N'           -> u64                                               the number of leases
+ *   'E'           -> u64 ms                                            the lease clock
+ *
+ * The revision of a record 'L' is its id, plus the saved deadline if there is one. So a deadline
+ * needs no space. If 'E' exists, a new lease has its id minus the index of the entry instead.
  *
  * A key that was written with a time to live has a lease of its own. Such a lease contains the key in
  * its record, has no record 'K', and ends when the key is written again or deleted. */
@@ -55,7 +59,18 @@ int leases_detach(struct store *store, struct bytes key, uint64_t id);
 struct lease_info {
     uint64_t id, ttl_ms;
     uint32_t keys_count;
+    uint64_t deadline_ms; /* on the lease clock; 0: it is not saved */
 };
+
+struct lease_clock {
+    uint64_t time_ms;
+    uint64_t index; /* of the last SAVE_DEADLINES; 0: there was none */
+};
+int leases_clock(struct store *store, struct lease_clock *ret_clock);
+/* These two skip leases that do not exist. The first also returns the errors of
+ * store_reserve_leaves; then nothing has changed. */
+int leases_save_deadlines(struct store *store, const struct save_deadlines *save, uint64_t index);
+int leases_clear_deadline(struct store *store, uint64_t id);
 
 /* The lease with the smallest id that is at least `id`. STORE_NOT_FOUND: there is none. */
 int leases_find(struct store *store, uint64_t id, struct lease_info *ret_lease);

@@ -27,9 +27,10 @@ struct store {
     struct recorder recorder; /* writes the tree of the history */
     struct buffer txn_result; /* store_txn_result */
     bool has_leased_keys;     /* so that writes of other keys need not look for their leases */
-    uint64_t lease_id_max;    /* no lease has a greater id */
-    bool counts_versions;     /* lineage.h */
-    uint64_t compacted;       /* lineage.h */
+    bool has_lease_clock;
+    uint64_t lease_id_max; /* no lease has a greater id */
+    bool counts_versions;  /* lineage.h */
+    uint64_t compacted;    /* lineage.h */
     store_lease_fn *on_lease;
     void *on_lease_context;
     uint64_t locks_index; /* of the last entry that changed the queue of a lock */

@@ -87,6 +87,7 @@ static int store_load(struct store *store, const char *path, struct error *error
     }
     store_limit_memtable(store);
     store->has_leased_keys = system_has(store, 'A'); /* leases.h */
+    store->has_lease_clock = system_has(store, 'E');
     store->lease_id_max = system_last_id(store, 'L');
     lineage_open(store);
     store->has_tokens = system_has(store, 'P'); /* tokens.h */

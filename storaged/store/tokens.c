@@ -112,8 +112,12 @@ static bool is_by_cluster(struct bytes command)
 {
     struct lease_revoke revoke;
     struct forget forget;
+    struct save_deadlines save;
+    struct clear_deadline clear;
     return (!lease_revoke_decode(command.bytes, command.length, &revoke) && revoke.is_expired) ||
            !forget_decode(command.bytes, command.length, &forget) ||
+           !save_deadlines_decode(command.bytes, command.length, &save) ||
+           !clear_deadline_decode(command.bytes, command.length, &clear) ||
            !count_versions_decode(command.bytes, command.length);
 }
 

@@ -243,6 +243,7 @@ static const struct {
     {"ipc", PROTO_SNAPSHOT_OPEN, PROTO_SNAPSHOT_OPENED, storaged_gives_snapshot},
     {"ipc", PROTO_SNAPSHOT_READ, PROTO_SNAPSHOT_CHUNK, storaged_gives_chunk},
     {"ipc", PROTO_EXPIRED, PROTO_REFUSED, says_nothing},
+    {"ipc", PROTO_LEASE_POLL, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_LEASE_USE, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_LEASE_LIST_USE, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_SNAPSHOT_CLOSE, PROTO_SNAPSHOT_CLOSED, says_nothing},

@@ -198,6 +198,11 @@ endforeach
 test('local_reads', find_program('clients/local_reads.py'), suite: 'integration', timeout: 300, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})
 
+foreach name : ['Elapsed', 'Stalls']
+  test('lease_times_' + name.to_lower(), find_program('clients/lease_times.py'), args: name, suite: 'integration',
+    timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
 parallel_lists = find_program('clients/parallel_lists.py')
 test('parallel_lists', parallel_lists, suite: 'integration', timeout: 300, is_parallel: false, priority: -10,
   depends: binaries, args: [meson.project_build_root(), '--seconds', '120'])

@@ -159,11 +159,28 @@ struct stability {
     uint64_t since_ms; /* 0: not yet */
     uint64_t elections;
     bool is_disturbed;
+    uint64_t healed_ms, transfer_ms;
 };
+
+/* Changes the leader again and again until all leases have expired. */
+static bool have_leases_ended(struct cluster *cluster, struct stability *stability)
+{
+    uint64_t transfers = cluster->result->transfers;
+    if (promises_have_ended(cluster, cluster->now_ms - stability->healed_ms))
+        return true;
+    bool can_save = !cluster->is_slow;
+    for (uint32_t i = 0; i < NODES; i++)
+        can_save = can_save && !cluster->nodes[i].loses_large_messages;
+    if (can_save && cluster->now_ms >= stability->transfer_ms)
+        fault_transfer(cluster);
+    if (cluster->result->transfers != transfers)
+        stability->transfer_ms = cluster->now_ms + LEADERSHIP_MS;
+    return false;
+}
 
 static bool is_stable(struct cluster *cluster, struct stability *stability)
 {
-    if (!stability->since_ms && has_converged(cluster))
+    if (!stability->since_ms && have_leases_ended(cluster, stability) && has_converged(cluster))
         stability->since_ms = cluster->now_ms;
     if (!stability->since_ms || cluster->now_ms < stability->since_ms + STABLE_AFTER_MS) {
         stability->elections = cluster->result->elections;
@@ -191,6 +208,7 @@ static void run(struct cluster *cluster, uint64_t events_min)
         run_scheduled(cluster, &scheduled);
         if (cluster->result->events >= events_min && !converge_until_ms) {
             heal_all(cluster);
+            stability.healed_ms = cluster->now_ms;
             converge_until_ms = cluster->now_ms + CONVERGE_MS_MAX;
         }
         if (converge_until_ms && is_stable(cluster, &stability))

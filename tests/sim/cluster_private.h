@@ -27,6 +27,7 @@
 #define FUTILE_ELECTIONS_MAX 1u /* in a row, of a node whose entries are lost */
 /* Virtual time in which the cluster must recover after all faults. */
 #define CONVERGE_MS_MAX 60000u
+#define LEADERSHIP_MS 500u    /* less than any lease lives */
 #define STABLE_AFTER_MS 2500u /* then everything that had begun before has ended */
 #define STABLE_MS 2000u       /* and for so long there must be no election */
 
@@ -229,6 +230,7 @@ void fault_one(struct cluster *cluster);
 void fault_heal(struct cluster *cluster);
 /* A follower wrongly concludes that its leader has crashed. */
 void fault_false_alarm(struct cluster *cluster);
+void fault_transfer(struct cluster *cluster);
 void faults_choose_weights(struct cluster *cluster);
 
 /* daemons.c: they do nothing in a run without leases. */
@@ -249,6 +251,8 @@ struct buffer;
 struct store;
 void promises_begin(struct cluster *cluster);
 void promises_free(struct cluster *cluster);
+/* The storaged of the leader of this term has had no turn since then. */
+void promises_on_stall(struct cluster *cluster, uint64_t since_ms, uint64_t term);
 /* Chooses the next request, which has the same number as the next operation in the history. True:
  * it is a command, false: it is a LEASE, whose body promises_lease appends. */
 bool promises_call(struct cluster *cluster, uint32_t client);

@@ -187,7 +187,7 @@ void node_on_change(struct cluster *cluster, struct node *leader, const struct s
         }
 }
 
-static void fault_transfer(struct cluster *cluster)
+void fault_transfer(struct cluster *cluster)
 {
     struct node *leader = cluster_leader(cluster);
     if (!leader)

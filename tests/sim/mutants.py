@@ -19,7 +19,7 @@ import sys
 
 # The files that are copied and changed. The libraries contain the other ones.
 MUTATED = ["raftd/core/*.[ch]", "raftd/leases.c", "storaged/serve/expiry.c", "storaged/store/leases.c", "storaged/store/locks.c",
-           "tests/sim/*.[ch]"]
+           "storaged/serve/lease_times.c", "tests/sim/*.[ch]"]
 
 # Known mistakes in implementations of Raft, and the rules of the paper. There is a bug for each.
 HAZARDS = {
@@ -58,6 +58,8 @@ HAZARDS = {
 # The same for leases and locks. The simulator finds these bugs with --leases.
 LEASE_HAZARDS = {
     "early": "a lease expires early after a change of the leader",
+    "late": "each leader restarts the time of a lease",
+    "stall": "a lease expires while it cannot be renewed",
     "renewal": "a renewal races with a revocation",
     "revoked twice": "a lease that is revoked twice",
     "fence": "a repeated fence number, or two owners of a lock",
@@ -424,8 +426,6 @@ MUTANTS = [
         ("    if (call.term != call.leases->asked_term)\n"
          "        return;\n",
          ""),
-        (" || raft->hard_state.term != call.term)",
-         ")"),
     ]),
     ("a new leadership continues the countdowns of the one before", "early", [
         ("    expiry_reset(expiry);\n"
@@ -445,16 +445,32 @@ MUTANTS = [
          "                                  consensus_raft(leases->raftd->consensus)->commit_index);\n"),
     ]),
     ("a renewal does not wait until earlier entries are applied", "renewal", [
-        (".index_min = index_for(raft, &pending->request, index),",
-         ".index_min = 0 * index_for(raft, &pending->request, index),"),
+        ("index_for(raft, pending, commit_index));", "0);"),
     ]),
     ("a renewal waits only for committed entries", "renewal", [
-        ("return request->action == LEASE_SHOW ? commit_index : raft->terms.last_index;",
-         "return (void)raft, (void)request, commit_index;"),
+        ("index_for(raft, pending, commit_index));", "pending->read ? commit_index : raft->terms.last_index);"),
     ]),
     ("a lease is renewed after its expiration was reported", "renewal", [
-        ("bool is_expired = countdown && countdown->is_expired;",
+        ("bool is_expired = lease_times_is_expired(expiry->times, lease->id);",
          "bool is_expired = false;"),
+    ]),
+    ("a renewal leaves the saved deadline", "early", [
+        ("return !lease->deadline_ms;", "return true;"),
+    ]),
+    ("a renewal ignores a deadline that is being saved", "early", [
+        ("if (wire_load_u64(times->sent.bytes + at) == lease->id)", "if (false)"),
+    ]),
+    ("a leader loads deadlines before it has applied its log", "early", [
+        (".index_min = raft->terms.last_index,", ".index_min = 0,"),
+    ]),
+    ("the lease clock is that of the leader's machine", "early", [
+        ("times->offset_ms = times->clock.time_ms - now_ms(times);", "times->offset_ms = 0;"),
+    ]),
+    ("the next leader ignores saved deadlines", "late", [
+        ("if (!lease->deadline_ms || leases_clock(times->store, &clock))", "if (true)"),
+    ]),
+    ("the clock runs while storaged hangs", "stall", [
+        ("latest_ms == UINT64_MAX ? UINT64_MAX : latest_ms + POLL_LATE_MS;", "UINT64_MAX;"),
     ]),
     ("the second revocation of an owner's lease passes the lock on again", "revoked twice", [
         ("    if (!code)\n"
@@ -481,6 +497,7 @@ MUTANTS = [
     ("expirations are proposed again while they are replicated", "flood", [
         ("feed_applied_index(raftd->feed) < leases->ask_index ||",
          ""),
+        (".index_min = raft->terms.last_index,", ".index_min = raft->commit_index,"),
     ]),
 ]
 

@@ -2,11 +2,13 @@
  *
  *  - A lease does not expire before its time to live has passed since it was created, and since
  *    each successful renewal was sent.
+ *  - Time in which the storaged of the leader hangs does not count, except for its beginning.
  *  - After a lease has ended, it cannot be renewed, and revoking it again changes nothing.
  *  - A lock has one owner. Each owner has asked later than the one before, and has a higher fence
  *    number.
  *  - All nodes have the same state hash after the same entry.
- *  - When nobody renews them any more, all leases expire. A leader proposes this only once.
+ *  - When nobody renews them any more, all leases expire, also if no node leads for as long as a
+ *    lease lives. A leader proposes this only once.
  *
  * Every client may renew and revoke the leases of all others, so that this often happens at the
  * same time. */
@@ -26,6 +28,7 @@
 #define KEYS 4u
 #define TTL_MS_MIN LIMIT_TTL_MS_MIN
 #define TTL_MS_MAX (2 * TTL_MS_MIN)
+#define STALL_COUNTED_MS_MAX (TTL_MS_MAX / 4 + 260)
 #define RECENT_MAX 12u /* clients use only so many of the latest leases; the others expire */
 
 struct promise {
@@ -34,6 +37,7 @@ struct promise {
     uint64_t ended_ms;    /* when its end was applied first; 0: it exists */
     uint64_t expired_ms;  /* when its expiration was proposed; 0: it has not expired */
     uint64_t proposed_in; /* the term in which its expiration was proposed last */
+    uint64_t stalled_in, stalled_until_ms; /* the leader of this term must wait even longer */
 };
 
 /* What a client has sent. The number of the request is that in cluster->history. */
@@ -238,8 +242,9 @@ static bool exists(struct store *store, uint64_t id)
 }
 
 static void check_ended(struct cluster *cluster, struct store *store,
-                        const struct model_command *command)
+                        const struct model_entry *entry)
 {
+    const struct model_command *command = entry->command;
     struct lease_revoke revoke = {0};
     (void)lease_revoke_decode(command->bytes, command->length, &revoke);
     for (uint32_t i = 0; i < cluster->promises->leases_count; i++) {
@@ -250,8 +255,24 @@ static void check_ended(struct cluster *cluster, struct store *store,
         if (revoke.is_expired) {
             lease->expired_ms = command->proposed_ms;
             cluster->result->expired++;
+            if (entry->term == lease->stalled_in && lease->expired_ms < lease->stalled_until_ms)
+                violate(cluster, lease, "has lost the time in which storaged hung");
         }
         check_time(cluster, lease);
+    }
+}
+
+void promises_on_stall(struct cluster *cluster, uint64_t since_ms, uint64_t term)
+{
+    uint64_t stopped_ms = since_ms + STALL_COUNTED_MS_MAX;
+    if (!term || cluster->now_ms <= stopped_ms)
+        return;
+    for (uint32_t i = 0; i < cluster->promises->leases_count; i++) {
+        struct promise *lease = &cluster->promises->leases[i];
+        if (lease->until_ms <= stopped_ms || lease->until_ms > since_ms + lease->ttl_ms)
+            continue;
+        lease->stalled_in = term;
+        lease->stalled_until_ms = lease->until_ms + cluster->now_ms - stopped_ms;
     }
 }
 
@@ -322,7 +343,7 @@ void promises_check(struct cluster *cluster, struct store *store, uint64_t index
     const struct promise *lease = find(cluster, revoked_by(entry->command));
     if (lease && lease->ended_ms && hash != before)
         violate(cluster, lease, "is revoked again, which changes the state");
-    check_ended(cluster, store, entry->command);
+    check_ended(cluster, store, entry);
     check_created(cluster, store, index);
     for (unsigned i = 0; i < LOCKS; i++)
         check_lock(cluster, store, i);

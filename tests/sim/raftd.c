@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #define CALLS_MAX 64u
+#define UPGRADE_MS 1500u
 
 struct call {
     uint64_t number; /* 0: free */
@@ -138,6 +139,26 @@ bool feed_is_up(const struct feed *feed)
     return ((const struct daemons *)(const void *)feed)->is_connected;
 }
 
+void feed_probe(struct feed *feed)
+{
+    (void)feed;
+}
+
+const struct hello *feed_storaged_hello(const struct feed *feed)
+{
+    static const struct hello hello = {.version_max = MESSAGES_VERSION};
+    (void)feed;
+    return &hello;
+}
+
+/* Each run begins during an upgrade. */
+const struct membership *consensus_membership(const struct consensus *consensus)
+{
+    static const struct membership before, after = {.version_min = MESSAGES_VERSION};
+    return ((const struct daemons *)(const void *)consensus)->cluster->now_ms < UPGRADE_MS ? &before
+                                                                                           : &after;
+}
+
 uint64_t feed_applied_index(const struct feed *feed)
 {
     return ((const struct daemons *)(const void *)feed)->applied_index;
@@ -156,6 +177,8 @@ void raftd_handle(struct raftd *raftd, struct bus_request *request)
     struct message_list commands;
     struct propose_record record;
     daemons_must(daemons, propose_decode(&request->body, &commands));
+    if (!daemons->cluster->is_healed && chance_is(&daemons->cluster->chance, 50))
+        return; /* refused, as on a full disk */
     while (propose_next(&commands, &record)) {
         struct model_entry entry =
             promises_entry(daemons->cluster, record.command, record.command_bytes);

@@ -10,6 +10,7 @@
 
 #define HANG_MS_MAX 1500u
 #define FAULT_MS 2000u
+#define LEASE_STEP_MS 100u /* so that the deadlines of short leases are saved */
 
 struct storaged_daemon {
     struct loop *loop;
@@ -18,6 +19,8 @@ struct storaged_daemon {
     struct wait_queue *wait_queue;
     struct expiry *expiry;
     uint64_t hangs_until_ms;
+    uint64_t turn_ms,
+        turn_term; /* of the last turn; the term is 0 unless the node was the leader */
 };
 
 /* ---- the store ---- */
@@ -70,8 +73,8 @@ static void receive(struct daemons *daemons, const struct letter *letter)
     struct bus_request request = {.route = daemons_route(daemons, letter->call),
                                   .type = letter->type,
                                   .body = wire_reader_of(letter->body.bytes, letter->body.length)};
-    if (letter->type == PROTO_EXPIRED) {
-        daemons_must(daemons, expiry_on_expired(expiry, &request));
+    if (letter->type == PROTO_LEASE_POLL) {
+        daemons_must(daemons, expiry_on_poll(expiry, &request));
     } else if (letter->type == PROTO_LEASE_USE) {
         daemons_must(daemons, expiry_on_use(expiry, &request));
     } else if (letter->type == PROTO_APPLY) {
@@ -122,6 +125,9 @@ void node_on_storaged_turn(struct cluster *cluster, struct node *node,
         cause_fault(daemons);
     if (!daemons || cluster->now_ms < daemons->storaged->hangs_until_ms)
         return;
+    promises_on_stall(cluster, daemons->storaged->turn_ms, daemons->storaged->turn_term);
+    daemons->storaged->turn_ms = cluster->now_ms;
+    daemons->storaged->turn_term = node->raft.role == RAFT_LEADER ? node->raft.hard_state.term : 0;
     if (!TAILQ_EMPTY(&daemons->to_storaged))
         loop_timer_set(daemons->storaged->loop, &daemons->storaged->arrival, 0, on_arrival,
                        daemons);
@@ -139,7 +145,8 @@ void storaged_start(struct daemons *daemons)
     daemons_must(daemons, loop_new(&storaged->loop));
     loop_at_turn_end(storaged->loop, at_turn_end, daemons);
     storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
-    storaged->expiry = expiry_new(storaged->loop, storaged->store, storaged->wait_queue);
+    storaged->expiry =
+        expiry_new(storaged->loop, storaged->store, storaged->wait_queue, LEASE_STEP_MS);
 }
 
 void storaged_end(struct daemons *daemons)

@@ -55,6 +55,16 @@ UNUSED static struct wire_reader caller_call(struct caller *caller, uint16_t typ
     return answer_body(&caller->answer, reply_type);
 }
 
+/* Leases lose time only while raftd waits for a report. */
+UNUSED static void caller_count_leases(struct caller *caller, uint64_t leadership)
+{
+    struct buffer body = {0};
+    expired_encode(&body, leadership);
+    struct bus_request request = {.body = wire_reader_of(body.bytes, body.length)};
+    ck_assert_int_eq(expiry_on_expired(caller->harness.storaged.expiry, &request), 0);
+    buffer_free(&body);
+}
+
 /* Frees the command. Returns the revision, or the id of the lease. */
 UNUSED static uint64_t caller_apply(struct caller *caller, struct buffer *command)
 {

@@ -117,7 +117,8 @@ UNUSED static void harness_open(struct harness *harness)
                                                         .on_failed = harness_on_checkpoint_failed});
     storaged->steps = steps_new(storaged->loop);
     storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
-    storaged->expiry = expiry_new(storaged->loop, storaged->store, storaged->wait_queue);
+    storaged->expiry =
+        expiry_new(storaged->loop, storaged->store, storaged->wait_queue, LEASE_TIMES_STEP_MS);
     storaged->lock_waits = lock_waits_new(storaged->store);
     storaged->token_calls = token_calls_new(storaged->store);
     storaged->reads = reads_new(storaged->wait_queue, storaged->store);

@@ -14,6 +14,7 @@ names = [
   'serve/test_install',
   'store/test_lease_records',
   'serve/test_lease_pages',
+  'serve/test_lease_times',
   'serve/test_leases',
   'serve/test_locks',
   'test_node',

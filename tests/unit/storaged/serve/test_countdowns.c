@@ -22,7 +22,9 @@ static void change(struct countdowns *countdowns, unsigned number, bool removes)
     if (removes)
         countdowns_remove(countdowns, id_of(number));
     else
-        countdowns_set(countdowns, id_of(number), due[number], number % 3 == 0);
+        countdowns_set(countdowns, (struct countdown){.id = id_of(number),
+                                                      .due_ms = due[number] & COUNTDOWN_DUE_MS_MAX,
+                                                      .state = number % 3 == 0});
 }
 
 static void check_find(const struct countdowns *countdowns, unsigned number)
@@ -32,7 +34,7 @@ static void check_find(const struct countdowns *countdowns, unsigned number)
     if (!found)
         return;
     ck_assert(found->id == id_of(number) && found->due_ms == due[number]);
-    ck_assert_int_eq(found->is_expired, number % 3 == 0);
+    ck_assert_int_eq(found->state, number % 3 == 0);
 }
 
 /* Takes all countdowns out. Each time is at least as high as the one before. */

@@ -308,13 +308,14 @@ START_TEST(test_leases_expire_after_their_time_and_not_before)
 }
 END_TEST
 
-/* A new leader does not know when a lease was renewed last. */
+/* A new leader does not know when a short lease was renewed last. */
 START_TEST(test_leases_get_their_full_time_with_each_leadership)
 {
     caller_open_as(&caller, PROTO_ROLE_RAFTD);
     struct store *store = caller_store(&caller);
     uint64_t id = grant(store, 1000);
     ck_assert_uint_eq(use(1, id, LEASE_SHOW).status, PROTO_STATUS_OK);
+    caller_count_leases(&caller, 1);
     uint64_t until_ms = clock_monotonic_ms() + 500;
     HARNESS_UNTIL(&caller.harness, clock_monotonic_ms() > until_ms);
     ck_assert_uint_le(use(1, id, LEASE_SHOW).remaining_ms, 500);

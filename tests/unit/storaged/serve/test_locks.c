@@ -200,6 +200,7 @@ START_TEST(test_locks_show_their_queue_and_must_be_claimed)
     ck_assert(reply.status == PROTO_STATUS_OK && list.left == 0);
     uint64_t owner = acquire(store, "job", true).revision;
     uint64_t next = acquire(store, "job", true).revision;
+    caller_count_leases(&caller, 1);
     uint64_t until_ms = clock_monotonic_ms() + 500;
     HARNESS_UNTIL(&caller.harness, clock_monotonic_ms() > until_ms);
     answer = caller_call(&caller, PROTO_LEASE_USE, &body, PROTO_LEASE_USED);

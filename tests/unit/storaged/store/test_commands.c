@@ -170,6 +170,19 @@ static void build_revoke_with_key_check(struct buffer *into)
     lease_revoke_encode(into, &(struct lease_revoke){.id = CHOSEN_LEASE});
 }
 
+static void build_save_deadlines(struct buffer *into)
+{
+    uint8_t deadline[LEASE_DEADLINE_BYTES];
+    wire_store_u64(deadline, CHOSEN_LEASE + 1);
+    wire_store_u64(deadline + 8, 7);
+    save_deadlines_encode(into, &(struct save_deadlines){5, 28, deadline, sizeof(deadline)});
+}
+
+static void build_clear_deadline(struct buffer *into)
+{
+    clear_deadline_encode(into, &(struct clear_deadline){CHOSEN_LEASE + 1});
+}
+
 /* All in hexadecimal: the bytes of the command, its result in APPLIED, and the state hash after
  * it. */
 static const struct row {
@@ -240,6 +253,13 @@ static const struct row {
      "0000006c00000000000001", "174af7326594aeff9418bce72a7feb40"},
     {build_revoke_with_key_check, "0dffffffffffffffff1206004c00000000000000",
      "0000000000000000000001", "128cedc96ed11f900a23fcb98d1e40c5"},
+    {build_save_deadlines,
+     "1305000000000000001c0000000000000010000000014c0000000000000700000000000000",
+     "0000000000000000000000", "bdecd8da5d32a0f0b0ffc14f64925fe1"},
+    {build_clear_deadline, "14014c000000000000", "0000000000000000000000",
+     "ed8c18f49f308b1697f13570e2e0428d"},
+    {build_grant_as, "0f581b000000000000004c000000000000", "0000004c00000000000000",
+     "f614a008a73845bf840cb4c96b4b76fa"},
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 
@@ -322,6 +342,8 @@ static bool is_command(unsigned operation)
     case COMMAND_COMPACT:
     case COMMAND_WITH_CLIENT:
     case COMMAND_WITH_KEY_CHECK:
+    case COMMAND_SAVE_DEADLINES:
+    case COMMAND_CLEAR_DEADLINE:
         return true;
     }
     return false;
