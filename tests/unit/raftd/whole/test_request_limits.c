@@ -166,11 +166,11 @@ START_TEST(test_calls_for_expired_leases)
         world_advance(2 * ELECTION_MS + 2 * STEP_MS);
         ck_assert(consensus_is_leader(raftd.consensus));
     }
-    ck_assert_uint_eq(storaged.calls[PROTO_EXPIRED], calls_max);
-    world_advance(LEASES_EXPIRED_MS_MAX);
-    ck_assert_uint_eq(storaged.calls[PROTO_EXPIRED], calls_max + 1);
-    world_advance(LEASES_EXPIRED_MS_MAX);
-    ck_assert_uint_eq(storaged.calls[PROTO_EXPIRED], calls_max + 2);
+    ck_assert_uint_eq(storaged.calls[PROTO_LEASE_POLL], calls_max);
+    world_advance(LEASES_POLL_MS_MAX);
+    ck_assert_uint_eq(storaged.calls[PROTO_LEASE_POLL], calls_max + 1);
+    world_advance(LEASES_POLL_MS_MAX);
+    ck_assert_uint_eq(storaged.calls[PROTO_LEASE_POLL], calls_max + 2);
     world_stop();
 }
 END_TEST
