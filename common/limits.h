@@ -149,8 +149,9 @@
 #define LIMIT_VIEWS_MAX (LIMIT_SCAN_VIEWS_MAX + 128u)
 #define LIMIT_SCAN_VIEWS_MAX (2 * LIMIT_FRONTS_MAX * LIMIT_SCANS_MIN)
 /* Old pages that views keep from being reused: 64 MiB, or half of the pages in use if that is more.
- * Then the oldest view expires, and its reader gets an error. A backup may hold as many pages again as
- * the tree has, while the disk has space (view_allow_all). */
+ * Then the view of the oldest scan expires, and its reader gets an error. A backup or a snapshot may
+ * hold as many pages again as the tree has, while the disk has space (view_allow_all). In memory,
+ * all views together may hold one memtable and 64 MiB. */
 #define LIMIT_VIEWS_HELD_PAGES_MIN 16384u
 #define LIMIT_VIEWS_HELD_SHARE 2u
 

@@ -168,6 +168,7 @@ static void begin_base(struct archive *archive)
         abandon_base(archive, ARCHIVE_RETRY_MS); /* too many views are open */
         return;
     }
+    view_allow_all(archive->view, VIEW_OF_CLUSTER);
     const struct view_state *state = view_state(archive->view);
     archive->chunks = view_chunks_of(archive->view);
     archive->base_began_ms = now_ms;

@@ -70,8 +70,7 @@ int snapshots_open(struct snapshots *snapshots, uint32_t live_ms, uint64_t link,
     if (code)
         return code;
     const struct view_state *state = view_state(snapshot->view);
-    if (link)
-        view_allow_all(snapshot->view);
+    view_allow_all(snapshot->view, link ? VIEW_OF_BACKUP : VIEW_OF_CLUSTER);
     snapshot->number = ++snapshots->number_last;
     snapshot->link = link;
     snapshot->next = view_chunks_of(snapshot->view);

@@ -27,8 +27,8 @@ void snapshots_free(struct snapshots *snapshots);
 int snapshots_on_open(struct snapshots *snapshots, struct bus_request *request);
 int snapshots_on_read(struct snapshots *snapshots, struct bus_request *request);
 int snapshots_on_close(struct snapshots *snapshots, struct bus_request *request);
-/* The same without messages. `link` is the connection of the client that reads the view; 0: raftd. For a
- * client, the view may hold all its pages (view_allow_all), but none is closed to make space for it.
+/* The same without messages. `link` is the connection of the client that reads the view; 0: raftd. The
+ * view may hold all its pages (view_allow_all). For a client, no other one is closed to make space.
  * Returns 0 or -EBUSY. */
 int snapshots_open(struct snapshots *snapshots, uint32_t live_ms, uint64_t link,
                    struct snapshot_opened *ret_opened);

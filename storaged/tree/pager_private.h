@@ -9,6 +9,7 @@
 #pragma once
 
 #include "storaged/tree/pager.h"
+#include "storaged/tree/view.h"
 
 #define PAGER_FILE_BYTES_MAX (1ull << 40) /* address space, not memory; a larger file is refused */
 #define PAGER_FILE_PAGES_MAX (PAGER_FILE_BYTES_MAX / PAGE_BYTES)
@@ -100,6 +101,7 @@ struct pager {
     unsigned views_count;
     uint64_t view_id_last;
     uint64_t held_pages, allowed_pages; /* the latter by view_allow_all */
+    uint64_t viewed_pages;              /* the most that one view has reached since none was open */
     struct held_list *closed_lists;     /* of closed views, not yet processed */
     char damage[512];
     struct pager *memory; /* pager_memory */
@@ -139,6 +141,4 @@ void frame_release(struct pager *pager, struct frame *frame);
 
 /* view.c: if an open view can reach the dropped page, holds it until the view is closed. */
 bool views_hold(struct pager *pager, struct page_ref ref, uint32_t pages);
-/* Processes up to `count` held runs of closed views. Returns true if none is left. */
-bool views_release(struct pager *pager, size_t count);
 void views_free(struct pager *pager);

@@ -2,7 +2,9 @@
  * is passed to the next older view that can reach it, or becomes free. So a page is in one list
  * only, and the cost does not depend on the number of open views. (The dead lists of ZFS work in
  * the same way.) The list of a closed view is processed in small steps, because it can be as long
- * as the tree. */
+ * as the tree.
+ *
+ * The memtable has its own pager, so a view has a twin there. Both begin and expire together. */
 #include "storaged/tree/view.h"
 
 #include "common/buffer.h"
@@ -21,15 +23,18 @@ struct view {
     bool is_retained;       /* see view_retain; before that, no pages are held for the view */
     bool expired;           /* removed from the pager's list */
     uint64_t allowed_pages; /* see view_allow_all */
+    enum view_priority priority;
     struct view_state state;
     struct held_list *held;
-    struct view *recent; /* the same for the pages in memory (pager_memory) */
+    struct view *twin; /* NULL: the memtable was empty */
 };
 
 /* ---- holding pages ---- */
 
 static uint64_t views_held_pages_max(const struct pager *pager)
 {
+    if (pager_is_in_memory(pager))
+        return pager->viewed_pages + LIMIT_VIEWS_HELD_PAGES_MIN;
     uint64_t used = freemap_used(&pager->freemap);
     uint64_t share = used / LIMIT_VIEWS_HELD_SHARE;
     uint64_t allowed = pager_is_short_of_space(pager) ? 0 : pager->allowed_pages;
@@ -53,7 +58,7 @@ static void view_hold(struct view *view, struct held run)
 }
 
 /* Removes the view from the pager's list. Its held pages are processed later. */
-static void view_expire(struct view *view)
+static void view_unlink(struct view *view)
 {
     struct pager *pager = view->pager;
     struct view **link = &pager->views;
@@ -70,18 +75,27 @@ static void view_expire(struct view *view)
     view->expired = true;
 }
 
-static struct view *views_oldest(const struct pager *pager)
+static void view_expire(struct view *view)
 {
-    struct view *view = pager->views;
-    while (view && view->older)
-        view = view->older;
-    return view;
+    view_unlink(view);
+    if (view->twin)
+        view_unlink(view->twin);
+}
+
+/* The oldest of the views with the lowest priority. */
+static struct view *views_first_to_expire(const struct pager *pager)
+{
+    struct view *first = pager->views;
+    for (struct view *view = first; view; view = view->older)
+        if (view->priority <= first->priority)
+            first = view;
+    return first;
 }
 
 static void views_enforce_limit(struct pager *pager)
 {
     while (pager->views && pager->held_pages > views_held_pages_max(pager))
-        view_expire(views_oldest(pager));
+        view_expire(views_first_to_expire(pager));
 }
 
 bool views_hold(struct pager *pager, struct page_ref ref, uint32_t pages)
@@ -151,23 +165,33 @@ struct view *view_borrow(struct pager *pager, const struct view_state *state)
     return view;
 }
 
-int view_retain(struct view *view, uint64_t deadline_ms)
+static void view_link(struct view *view)
 {
     struct pager *pager = view->pager;
-    if (pager->views_count == LIMIT_VIEWS_MAX)
-        return -EBUSY;
+    uint64_t used = freemap_used(&pager->freemap);
+    if (!pager->views || used > pager->viewed_pages)
+        pager->viewed_pages = used;
     view->id = ++pager->view_id_last;
     view->transaction = pager_seal_transaction(pager);
-    view->deadline_ms = deadline_ms;
     view->held = memory_new_zeroed(1, sizeof(*view->held));
     view->is_retained = true;
     view->older = pager->views;
     pager->views = view;
     pager->views_count++;
-    if (!view->state.recent.root.number)
-        return 0;
-    view->recent = view_borrow(pager->memory, &(struct view_state){0});
-    return view_retain(view->recent, deadline_ms);
+}
+
+int view_retain(struct view *view, uint64_t deadline_ms)
+{
+    if (view->pager->views_count == LIMIT_VIEWS_MAX)
+        return -EBUSY;
+    view->deadline_ms = deadline_ms;
+    view_link(view);
+    if (view->state.recent.root.number) {
+        view->twin = view_borrow(view->pager->memory, &(struct view_state){0});
+        view->twin->twin = view;
+        view_link(view->twin);
+    }
+    return 0;
 }
 
 int view_open(struct view **ret_view, struct pager *pager, const struct view_state *state,
@@ -185,19 +209,18 @@ int view_open(struct view **ret_view, struct pager *pager, const struct view_sta
 void view_set_deadline(struct view *view, uint64_t deadline_ms)
 {
     view->deadline_ms = deadline_ms;
-    if (view->recent)
-        view->recent->deadline_ms = deadline_ms;
 }
 
-void view_allow_all(struct view *view)
+void view_allow_all(struct view *view, enum view_priority priority)
 {
     uint64_t pages = freemap_used(&view->pager->freemap);
     if (!view->is_retained || view->expired || view->allowed_pages)
         return;
     view->allowed_pages = pages;
     view->pager->allowed_pages += pages;
-    if (view->recent)
-        view_allow_all(view->recent);
+    view->priority = priority;
+    if (view->twin)
+        view->twin->priority = priority;
 }
 
 void view_close(struct view *view)
@@ -206,7 +229,7 @@ void view_close(struct view *view)
         return;
     if (view->is_retained && !view->expired)
         view_expire(view);
-    view_close(view->recent);
+    free(view->twin);
     free(view);
 }
 
@@ -217,16 +240,12 @@ void views_expire(struct pager *pager, uint64_t now_ms)
         if (view->deadline_ms < now_ms)
             view_expire(view);
     }
-    if (pager->memory)
-        views_expire(pager->memory, now_ms);
 }
 
 void views_expire_all(struct pager *pager)
 {
     while (pager->views)
         view_expire(pager->views);
-    if (pager->memory)
-        views_expire_all(pager->memory);
 }
 
 void views_free(struct pager *pager)
@@ -244,7 +263,7 @@ void views_free(struct pager *pager)
 
 bool view_is_expired(const struct view *view)
 {
-    return view->expired || (view->recent && view->recent->expired);
+    return view->expired;
 }
 
 const struct view_state *view_state(const struct view *view)

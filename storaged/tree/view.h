@@ -20,6 +20,13 @@ struct view_state {
 
 struct view;
 
+/* If views hold too many pages, those with the lowest priority expire first. */
+enum view_priority {
+    VIEW_OF_SCAN,
+    VIEW_OF_BACKUP,  /* that a client downloads */
+    VIEW_OF_CLUSTER, /* a snapshot for another node, or the continuous backup */
+};
+
 /* Opens a view of the current tree, which `state` describes. -EBUSY: LIMIT_VIEWS_MAX views are
  * open. */
 int view_open(struct view **ret_view, struct pager *pager, const struct view_state *state,
@@ -31,7 +38,7 @@ int view_retain(struct view *view, uint64_t deadline_ms);
 void view_set_deadline(struct view *view, uint64_t deadline_ms);
 /* The view may hold all pages that are in use now, in addition to the limit, as long as the disk has
  * space: for a reader that needs the complete state, and has to begin again if the view expires. */
-void view_allow_all(struct view *view);
+void view_allow_all(struct view *view, enum view_priority priority);
 void view_close(struct view *view);
 bool view_is_expired(const struct view *view);
 const struct view_state *view_state(const struct view *view);
@@ -41,6 +48,8 @@ struct pager *view_pager(const struct view *view);
 void views_expire(struct pager *pager, uint64_t now_ms);
 /* Expires all views before the pager is closed. They can still be closed later. */
 void views_expire_all(struct pager *pager);
+/* Processes up to `count` held runs of closed views. Returns true if none is left. */
+bool views_release(struct pager *pager, size_t count);
 unsigned views_open(const struct pager *pager);
 /* Pages that are in use only because of views. */
 uint64_t views_held_pages(const struct pager *pager);
