@@ -253,11 +253,12 @@ int store_apply(struct store *store, const struct apply_entry *entry,
     struct command_result result = {0};
     buffer_clear(&store->txn_result, TXN_RESULT_KEEP_BYTES_MAX);
     store->new_leases = 0;
+    uint64_t changes = store->memtable.changes;
     int code = apply_entry(store, entry, index, &result);
     store->is_half_applied = store->is_half_applied || code == -EBADMSG;
     if (code)
         return code;
-    if (memtable_settle(&store->memtable)) {
+    if (store_settle_entry(store, store->memtable.changes - changes)) {
         store->is_half_applied = true;
         return -EBADMSG;
     }

@@ -221,6 +221,25 @@ bool store_is_as_found(const struct store *store)
     return !store->durable_index && !store->moved && store->applied_index == store->found_index;
 }
 
+/* store_reserve has provided for one step. Further ones must not take the last space on the disk,
+ * which was promised to the next entries. */
+static bool may_settle_more(struct store *store)
+{
+    return memtable_has_records(&store->memtable) && !memtable_is_settled(&store->memtable) &&
+           !store_is_full(store) && !pager_is_short_of_space(store->pager) &&
+           store->disk_free_bytes >= STORE_FULL_BYTES_MAX &&
+           !pager_reserve(store->pager, MEMTABLE_MOVED_RECORDS + pages_of_commit(store), false);
+}
+
+int store_settle_entry(struct store *store, uint64_t keys)
+{
+    uint64_t steps = keys < LIMIT_TXN_OPERATIONS_MAX ? keys : LIMIT_TXN_OPERATIONS_MAX;
+    int code = memtable_settle(&store->memtable);
+    for (; steps > 1 && !code && may_settle_more(store); steps--)
+        code = memtable_settle(&store->memtable);
+    return code;
+}
+
 /* Each entry does some of this. But after many deletes, there may be none. Returns 1 if there is
  * nothing to do, or no space on the disk. */
 static int settle_memtable(struct store *store, unsigned leaves_max)
@@ -244,7 +263,8 @@ bool store_compact_step(struct store *store, unsigned leaves_max)
         code = recorder_trim(&store->recorder, store->clock_ms, leaves_max * PAGE_BYTES);
     if (code == 1)
         code = compact_step(&store->compact, store->trees, leaves_max);
-    store->moved = store->moved || pager_dirty_bytes(store->pager) != before;
+    /* A round must also continue through leaves that can stay where they are. */
+    store->moved = store->moved || code == 0 || pager_dirty_bytes(store->pager) != before;
     return code == 0;
 }
 
@@ -255,8 +275,10 @@ void store_limit_memtable(struct store *store)
     struct memtable *memtable = &store->memtable;
     uint64_t used = freemap_used(pager_freemap(store->pager)) * PAGE_BYTES;
     bool is_large = used >= STORE_MEMTABLE_FROM_BYTES || store->must_use_memtable;
-    memtable->bytes_max =
-        is_large ? share_within(used, STORE_MEMTABLE_SHARE, 0, STORE_MEMTABLE_BYTES_MAX) : 0;
+    memtable->bytes_max = is_large
+                              ? share_within(used, STORE_MEMTABLE_SHARE, STORE_MEMTABLE_BYTES_MIN,
+                                             STORE_MEMTABLE_BYTES_MAX)
+                              : 0;
     memtable->is_open =
         is_large && pager_has_plain_runs(store->pager) && !pager_is_short_of_space(store->pager);
 }
@@ -292,9 +314,10 @@ bool store_checkpoint_begin(struct store *store)
         meta.trees[kind] = tree_root(&store->trees[kind]);
     memcpy(meta.state_hash, store->state_hash, sizeof(meta.state_hash));
     memcpy(meta.configuration, store->configuration, store->configuration_bytes);
+    bool has_work = store->compact.active || !memtable_is_settled(&store->memtable);
     if (store->applied_index > store->durable_index)
         store->shrink_commits = SHRINK_COMMITS;
-    else if (store->shrink_commits > 0 && !(store->compact.active && store->moved)) {
+    else if (store->shrink_commits > 0 && !(has_work && store->moved)) {
         /* The writes that made earlier rounds useless have stopped. */
         if (store->shrink_commits == SHRINK_COMMITS)
             compact_retry(&store->compact);

@@ -49,7 +49,7 @@ struct store {
     uint64_t disk_free_bytes; /* when it was determined last, which is not done for each entry */
     bool is_half_applied;     /* the last entry failed, so the state in memory is invalid */
     struct compact compact;
-    bool moved;              /* pages were moved since the last checkpoint began */
+    bool moved;              /* compaction has advanced since the last checkpoint began */
     unsigned shrink_commits; /* remaining checkpoints that only make the file shorter */
 };
 
@@ -74,6 +74,8 @@ uint64_t store_leaves_of_key(const struct store *store, bool has_lease);
 /* An entry is about to change so many leaves, more than store_reserve expects. Returns 0 if a
  * checkpoint will fit the disk, or an error of store_apply. */
 int store_reserve_leaves(struct store *store, uint64_t leaves);
+/* Makes space in the memtable after an entry that has changed so many keys. -EBADMSG. */
+int store_settle_entry(struct store *store, uint64_t keys);
 /* Determines how much memory the latest changes may use. */
 void store_limit_memtable(struct store *store);
 /* Determines how much space the disk has left. */

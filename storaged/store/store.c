@@ -127,6 +127,7 @@ int store_reopen(struct store *store, const char *path, struct pager **ret_old, 
 {
     struct store fresh = {.replacements = store->replacements + 1,
                           .checkpoints = store->checkpoints,
+                          .must_use_memtable = store->must_use_memtable,
                           .history = store->history,
                           .recorder = store->recorder,
                           .txn_result = store->txn_result,

@@ -38,6 +38,7 @@ uint64_t store_full_bytes(uint64_t pages_used);
  * smaller store, each leaf changes often before a checkpoint anyway. */
 #define STORE_MEMTABLE_FROM_BYTES (128u << 20)
 #define STORE_MEMTABLE_SHARE 8u
+#define STORE_MEMTABLE_BYTES_MIN (64u << 10) /* reached only with store_use_memtable */
 #define STORE_MEMTABLE_BYTES_MAX (256u << 20)
 /* The store remembers its state hash at the last applied index that is a multiple of this. So nodes
  * can compare their hashes although they are never at the same index at the same time. */

@@ -2,6 +2,7 @@
 
 #include "storaged/tree/pager.h"
 #include "storaged/tree/position.h"
+#include "storaged/tree/view.h"
 
 #include <assert.h>
 #include <endian.h>
@@ -12,6 +13,9 @@
 #define DELETED_BLOCKS 16u /* in one step */
 /* The log contains records that have moved to the tree since, and several versions of a record. */
 #define LOG_SHARE 3u
+/* Records move until this part of the memory is free for the next entry. */
+#define SPARE_SHARE 32u
+#define RELEASED_PAGES 64u /* of closed views, in one step */
 
 enum operation {
     OPERATION_PUT = 1, /* key, revision, value: the record is in the table */
@@ -114,6 +118,11 @@ static int log_trim(struct memtable *memtable)
 }
 
 /* ---- the table ---- */
+
+static uint64_t table_bytes(const struct memtable *memtable)
+{
+    return memtable->table.pager ? pager_dirty_bytes(memtable->table.pager) : 0;
+}
 
 /* `path` is the result of a search in the table, unless that is empty. */
 static int table_put(struct memtable *memtable, struct tree_path *path,
@@ -262,7 +271,9 @@ static int leave_table(struct memtable *memtable, struct memtable_path *path, st
 int memtable_put(struct memtable *memtable, struct memtable_path *path,
                  const struct tree_record *record)
 {
-    if (memtable->is_open && !record->is_overflow && !path->has_run) {
+    bool has_space = table_bytes(memtable) < memtable->bytes_max;
+    memtable->changes++;
+    if (memtable->is_open && has_space && !record->is_overflow && !path->has_run) {
         int code = log_put(memtable, record);
         return code ? code : table_put(memtable, &path->recent, record);
     }
@@ -272,6 +283,7 @@ int memtable_put(struct memtable *memtable, struct memtable_path *path,
 
 int memtable_remove(struct memtable *memtable, struct memtable_path *path, struct bytes key)
 {
+    memtable->changes++;
     int code = leave_table(memtable, path, key);
     return code || !path->tree.found ? code : tree_remove(memtable->keys, &path->tree);
 }
@@ -323,16 +335,20 @@ static int move_some(struct memtable *memtable)
     return code;
 }
 
+/* After many deletes, a long log for a small table would keep the file from shrinking. */
 static bool is_too_large(const struct memtable *memtable)
 {
     uint64_t log_bytes = (memtable->next_block - memtable->first_block) * BLOCK_BYTES;
-    return pager_dirty_bytes(memtable->table.pager) > memtable->bytes_max ||
-           log_bytes > LOG_SHARE * memtable->bytes_max;
+    return table_bytes(memtable) > memtable->bytes_max - memtable->bytes_max / SPARE_SHARE ||
+           log_bytes > LOG_SHARE * memtable->bytes_max ||
+           (log_bytes > memtable->bytes_max + LOG_SHARE * (BLOCK_BYTES + table_bytes(memtable)));
 }
 
 int memtable_settle(struct memtable *memtable)
 {
     int code = 0;
+    if (memtable->table.pager)
+        (void)views_release(memtable->table.pager, RELEASED_PAGES);
     if (!memtable_has_records(memtable))
         memtable->needed_block = memtable->round_block = memtable->next_block;
     else if (is_too_large(memtable))

@@ -8,7 +8,8 @@
  * side by side. LSM trees work in the same way.
  *
  * A record in the table hides that of the same key in the tree. Deletes and large values go to the
- * tree at once.
+ * tree at once. So does every change while the table has no memory left. Old pages that views hold
+ * count as its memory.
  *
  * The blocks of the log are records of the system tree, after all others: their key is '~' and a
  * number. They are no part of the replicated state, because each node has others. A block is
@@ -29,6 +30,7 @@ struct memtable {
     struct tree *keys, *log;
     bool is_open;        /* new changes go into the table; otherwise to the tree at once */
     uint64_t bytes_max;  /* of memory */
+    uint64_t changes;    /* puts and removes so far */
     struct buffer block; /* the end of the log, which is not in the file yet */
     uint64_t first_block, next_block;
     uint64_t needed_block; /* the blocks before it can be deleted */
@@ -82,7 +84,7 @@ int memtable_put(struct memtable *memtable, struct memtable_path *path,
                  const struct tree_record *record);
 int memtable_remove(struct memtable *memtable, struct memtable_path *path, struct bytes key);
 
-/* If the table is too large, moves up to MEMTABLE_MOVED_RECORDS records to the tree. */
+/* If the table is nearly full, moves up to MEMTABLE_MOVED_RECORDS records to the tree. */
 #define MEMTABLE_MOVED_RECORDS 16u
 int memtable_settle(struct memtable *memtable);
 /* Whether memtable_settle has nothing to do. */
