@@ -5,8 +5,9 @@
 #include "common/loop.h"
 #include "storaged/store/store.h"
 
-/* Further requests are answered at once, as if their time were over. */
-#define WAIT_QUEUE_REQUESTS_MAX (4 * LIMIT_BUS_CALLS_MAX)
+/* All calls of all processes of both front ends.
+ * Further requests are answered at once, as if their time were over. */
+#define WAIT_QUEUE_REQUESTS_MAX (2 * LIMIT_FRONTS_MAX * LIMIT_BUS_CALLS_MAX)
 #define WAIT_QUEUE_MS_MAX 600000u /* the maximum of barrier_timeout */
 
 struct wait_queue;
