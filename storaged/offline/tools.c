@@ -239,8 +239,6 @@ static int count_page(struct tree *tree, struct page_ref ref, unsigned level, st
         path.refs[level] = ref;
         path.slots[level] = slot;
         code = tree_peek(tree, &path, &record);
-        counts->key_bytes += record.key.length;
-        counts->value_bytes += record.value.length;
         counts->overflow_values += record.is_overflow;
         counts->overflow_pages += record.is_overflow ? record_run_pages(&record) : 0;
     }
@@ -252,6 +250,19 @@ static int count_tree(struct tree *tree, struct counts *counts)
     if (!tree->root.number)
         return 0;
     return tree->depth > TREE_DEPTH_MAX ? -EBADMSG : count_page(tree, tree->root, 0, counts);
+}
+
+/* A cursor also sees the records in the memtable. */
+static int count_bytes(const struct view *view, struct counts *counts)
+{
+    struct cursor cursor = cursor_of(view);
+    struct tree_record record;
+    int code = cursor_first(&cursor);
+    for (; !code && !(code = cursor_peek(&cursor, &record)); code = cursor_next(&cursor)) {
+        counts->key_bytes += record.key.length;
+        counts->value_bytes += record.value.length;
+    }
+    return code == CURSOR_END ? 0 : code;
 }
 
 static uint64_t pages_of(const struct counts *counts)
@@ -278,6 +289,8 @@ int tools_stat(const char *path, FILE *out, struct error *error)
         if (count_tree(&state.trees[kind], &all[kind]))
             code = error_set(error, TOOLS_FAILED, "%s", pager_damage(pager));
     counts = all[TREE_KEYS];
+    if (count_bytes(view, &counts))
+        code = error_set(error, TOOLS_FAILED, "%s", pager_damage(pager));
     print_number(out, "format_version", meta.version);
     print_number(out, "transaction", meta.transaction);
     print_number(out, "applied_index", meta.applied_index);
