@@ -182,6 +182,8 @@ foreach part, paths : long_cases
   endforeach
 endforeach
 
+test('memory_cap', find_program('operation/memory_cap.py'), suite: 'nightly', timeout: 1800, is_parallel: false,
+  depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 test('large_store', find_program('operation/large_store.py'), suite: 'nightly', timeout: 1200, is_parallel: false,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 

@@ -59,6 +59,12 @@ UNUSED static struct store *open_store(void)
     return store;
 }
 
+/* For a test that depends on the format of the file, or on the page that contains a key. */
+UNUSED static void without_memtable(void)
+{
+    ck_assert_int_eq(unsetenv("CONURE_MEMTABLE"), 0);
+}
+
 /* For tests of the file and its size: it contains only what they write. */
 UNUSED static struct store *open_store_without_history(void)
 {

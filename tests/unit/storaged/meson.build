@@ -17,6 +17,8 @@ names = [
   'serve/test_lease_times',
   'serve/test_leases',
   'serve/test_locks',
+  'test_limits',
+  'store/test_memory',
   'test_node',
   'store/test_once',
   'tree/test_key_filter',
@@ -26,6 +28,7 @@ names = [
   'serve/test_records',
   'serve/test_scans',
   'serve/test_seek',
+  'serve/test_slow_clients',
   'serve/test_snapshots',
   'tree/test_space',
   'serve/test_text_search',
@@ -47,7 +50,7 @@ programs = {}
 foreach path : names
   name = fs.name(path)
   programs += {name: executable('storaged_' + name, path + '.c', dependencies: [storaged_dep, check],
-    implicit_include_directories: false)}
+    link_args: name == 'test_limits' ? ['-Wl,--wrap=clock_gettime'] : [], implicit_include_directories: false)}
   test(name, programs[name], suite: ['unit', 'storaged'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files'})
 endforeach
@@ -56,9 +59,15 @@ foreach name : ['test_compact', 'test_pager', 'test_space', 'test_store', 'test_
   test(name + '_plain_runs', programs[name], suite: ['unit', 'storaged'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_PLAIN_RUNS': '1'})
 endforeach
-# The same in a store with a memtable (storaged/tree/memtable.h).
-foreach name : ['test_compact', 'test_seek', 'test_space', 'test_store', 'test_view']
-  test(name + '_memtable', programs[name], suite: ['unit', 'storaged'], timeout: 120,
+# The same in a store with a memtable (storaged/tree/memtable.h), except tests without a store and
+# those that choose the format themselves.
+foreach name : programs.keys()
+  if name in ['test_countdowns', 'test_freemap', 'test_history', 'test_key_filter', 'test_memtable', 'test_node',
+              'test_memory', 'test_pager', 'test_slow_clients', 'test_text_search', 'test_tree']
+    continue
+  endif
+  is_long = name in ['test_archive_faults', 'test_folders', 'test_install', 'test_install_faults', 'test_past']
+  test(name + '_memtable', programs[name], suite: is_long ? ['nightly', 'models'] : ['unit', 'storaged'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_MEMTABLE': '1'})
 endforeach
 test('test_main', executable('storaged_test_main', 'test_main.c', dependencies: [storaged_dep, check],
@@ -71,3 +80,5 @@ test('test_model_plain_runs', model, suite: ['unit', 'storaged'], timeout: 120, 
 test('test_model_memtable', model, suite: ['unit', 'storaged'], timeout: 120, env: {'CONURE_MEMTABLE': '1'})
 test('test_model_nightly', model, suite: ['nightly', 'models'], timeout: 7200,
   env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_SEED': '0', 'CONURE_MODEL_ENTRIES': '150000'})
+test('test_model_memtable_nightly', model, suite: ['nightly', 'models'], timeout: 7200,
+  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_SEED': '0', 'CONURE_MODEL_ENTRIES': '50000', 'CONURE_MEMTABLE': '1'})

@@ -112,6 +112,7 @@ END_TEST
  * that leaves its cluster does not, because the next one may have older members. */
 START_TEST(test_install_keeps_the_format_until_the_node_changes_its_cluster)
 {
+    without_memtable();
     struct capture *capture = make_capture(100, 5);
     struct install_end empty = {0};
     for (unsigned is_plain = 0; is_plain < 2; is_plain++) {

@@ -184,6 +184,7 @@ END_TEST
 
 START_TEST(test_snapshots_report_a_damaged_page)
 {
+    without_memtable();
     struct buffer chunk = {0};
     bool is_last;
     size_t length;

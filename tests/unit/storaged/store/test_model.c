@@ -30,6 +30,7 @@ struct expected_view {
 static struct row rows[KEYS]; /* in the order of the keys */
 static struct expected_view expected_view[VIEWS];
 static uint64_t entries_wanted;
+static uint64_t states, states_with_memtable; /* that were verified */
 
 static int compare_rows(const void *a, const void *b)
 {
@@ -122,6 +123,8 @@ static void verify_now(struct store *store)
     memcpy(meta.state_hash, status.state_hash, sizeof(meta.state_hash));
     struct view *view = store_borrow_view(store);
     ck_assert_int_eq(verify_view(view, &meta, report, NULL, NULL), 0);
+    states++;
+    states_with_memtable += view_state(view)->recent.root.number != 0;
     view_close(view);
 }
 
@@ -311,6 +314,8 @@ START_TEST(test_model_matches_the_store_after_a_long_run)
     struct store *store = open_model_store();
     for (; entries_wanted > 0; entries_wanted--)
         store = model_turn(store);
+    if (getenv("CONURE_MEMTABLE"))
+        ck_assert_uint_gt(states_with_memtable, states / 2);
     store = reopen(store);
     compare_gets(store);
     store_close(store);

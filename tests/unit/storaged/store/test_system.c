@@ -85,6 +85,7 @@ static struct store *reopen(struct store *store)
 
 START_TEST(test_system_records_survive_a_restart)
 {
+    without_memtable();
     struct store_status without, before, after;
     enter_folder();
     struct store *store = open_store();

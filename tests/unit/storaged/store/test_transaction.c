@@ -454,6 +454,7 @@ static void fill(struct store *store)
 /* If a transaction finds a damaged page, its first changes must never reach the disk. */
 START_TEST(test_transaction_on_a_damaged_page_is_not_checkpointed)
 {
+    without_memtable();
     const struct txn_operation thens[] = {PUT("key00001", "changed"), PUT("key01500", "changed")};
     struct txn_lists lists = {.thens = thens, .thens_count = 2};
     struct tree_record record;
