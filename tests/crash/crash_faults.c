@@ -112,8 +112,6 @@ static int run_checkpoint(struct round *round, struct store *store, struct disk 
     return 0;
 }
 
-static bool has_memtable;
-
 static int run(struct round *round, struct disk *disk)
 {
     struct store *store = NULL;
@@ -121,7 +119,7 @@ static int run(struct round *round, struct disk *disk)
     int code = store_open(&store, TREE_FILE, &error);
     if (code)
         return error.text[0] ? code : -ENOTRECOVERABLE; /* the error has no text */
-    if (has_memtable)
+    if (getenv("CONURE_MEMTABLE"))
         store_use_memtable(store);
     for (unsigned i = 0; i < CHECKPOINTS && !code; i++) {
         for (unsigned entries = 1 + i * 7 % 30; entries > 0 && !code; entries--)
@@ -309,12 +307,7 @@ static bool allocation_faults(uint64_t round_seed)
 static bool round_new(struct random *random)
 {
     uint64_t round_seed = random_next(random);
-    bool good = true;
-    for (unsigned i = 0; i < 2 && good; i++) {
-        has_memtable = i;
-        good = disk_faults(round_seed) && allocation_faults(round_seed);
-    }
-    return good;
+    return disk_faults(round_seed) && allocation_faults(round_seed);
 }
 
 int main(int argc, char **argv)

@@ -74,16 +74,12 @@ class Node(servers.Conure):
 
 
 def check_list(node, prefix, keys):
-    """A list that takes too long says where to continue."""
-    lines, end = 0, {"more": True, "next": None}
+    """In pages, because a single list expires after two minutes."""
+    lines, end = 0, {"more": True, "next": prefix}
     while end["more"]:
-        tail = b""
-        with node.get(f"/kv?prefix={prefix}" + (f"&after={end['next']}" if end["next"] else "")) as response:
-            while part := response.read(1 << 20):
-                lines += part.count(b"\n")
-                tail = tail[-1000:] + part
-        lines -= 1
-        end = json.loads(tail.splitlines()[-1])
+        page = node.get(f"/kv?prefix={prefix}&limit=100000&after={end['next']}").read()
+        lines += page.count(b"\n") - 1
+        end = json.loads(page[-1000:].splitlines()[-1])
     assert lines == keys, (lines, end)
 
 
