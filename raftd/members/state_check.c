@@ -109,8 +109,9 @@ static uint64_t *healthy_slot(struct state_check *check, uint64_t number)
 static void note_health(struct state_check *check, uint64_t member, bool is_healthy)
 {
     uint64_t *slot = healthy_slot(check, member);
-    if (!slot && is_healthy)
-        slot = healthy_slot(check, 0);
+    for (unsigned i = 0; !slot && is_healthy && i < RAFT_MEMBERS_MAX; i++)
+        if (!membership_server(consensus_membership(check->consensus), check->healthy[i]))
+            slot = &check->healthy[i];
     if (slot)
         *slot = is_healthy ? member : 0;
 }

@@ -107,6 +107,20 @@ START_TEST(test_time_of_a_claim_by_another_cluster)
 }
 END_TEST
 
-UNIT_MAIN("member_limits", test_time_of_a_claim_by_another_cluster, test_number_of_members,
+START_TEST(test_health_of_more_members_than_fit_at_once)
+{
+    world_start(1);
+    for (unsigned number = OTHER; number <= OTHER + RAFT_MEMBERS_MAX; number++) {
+        ck_assert_uint_eq(status_of(call_join(number)), PROTO_STATUS_OK);
+        events_on_state(&raftd, number, &(struct peer_state){.health = PROTO_STATUS_OK});
+        ck_assert(state_check_is_healthy(raftd.state_check, number));
+        ck_assert_uint_eq(status_of(call_remove(number)), PROTO_STATUS_OK);
+    }
+    world_stop();
+}
+END_TEST
+
+UNIT_MAIN("member_limits", test_health_of_more_members_than_fit_at_once,
+          test_time_of_a_claim_by_another_cluster, test_number_of_members,
           test_size_of_the_configuration, test_lag_of_a_learner_and_time_of_a_join,
           test_time_of_a_change, test_remembered_hashes)
