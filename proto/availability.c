@@ -2,6 +2,8 @@
 
 #include "proto/format_table.h"
 
+#include <string.h>
+
 const struct format availability_format = {
     sizeof(struct availability_call),
     MEMBERS(MEMBER(availability_call, known_version), MEMBER(availability_call, must_forward))};
@@ -22,6 +24,11 @@ const struct format availability_ok_format = {
 const struct format standing_format = {
     sizeof(struct standing), MEMBERS(MEMBER(standing, cluster), MEMBER(standing, term),
                                      MEMBER(standing, applied_index), MEMBER(standing, is_full))};
+
+bool availability_is_behind(const struct availability_state *state)
+{
+    return !strncmp(state->reason, AVAILABILITY_BEHIND, strlen(AVAILABILITY_BEHIND));
+}
 
 const char *availability_name(unsigned kind)
 {

@@ -62,5 +62,10 @@ struct standing {
 };
 MESSAGE_FORMAT(standing, standing)
 
+/* Only in the status of raftd: the reason of a MEMBER begins with this until it has caught up. It
+ * serves requests meanwhile, but is not ready. */
+#define AVAILABILITY_BEHIND "this node is catching up: "
+bool availability_is_behind(const struct availability_state *state);
+
 /* Returns the name for /status, for example "waiting". */
 const char *availability_name(unsigned kind);

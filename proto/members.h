@@ -10,6 +10,8 @@
 
 /* One line for the user with its NUL. Longer texts are truncated. */
 #define MEMBERS_REASON_BYTES_MAX 512u
+/* The reason of REFUSED begins with this if the reachable voters would not be a quorum. */
+#define MEMBERS_UNHEALTHY "unhealthy cluster: "
 
 struct join {
     char id[LIMIT_NODE_ID_BYTES_MAX + 1];

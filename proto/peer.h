@@ -15,6 +15,8 @@
 #include "raftd/core/message.h"
 
 #define PEER_REASON_BYTES_MAX 400u
+/* The refusal of a HELLO begins with this if its sender must never run again (raftd/peers/peers.h). */
+#define PEER_KNOWN_COPY "known copy: "
 
 /* Two members have one connection for each of the channels CONTROL and BULK; a new connection
  * replaces an old one. For an invitation, HELLO and WELCOME contain only `hello` and the channel;

@@ -7,6 +7,7 @@
 
 #include "common/logger.h"
 #include "proto/message.h"
+#include "raftd/members/copy_mark.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -114,6 +115,12 @@ void events_on_message(struct raftd *raftd, const struct raft_message *message)
 void events_on_removed(struct raftd *raftd, const struct peer_removed *removed)
 {
     consensus_on_removed(raftd->consensus, removed);
+}
+
+void events_on_copy(struct raftd *raftd)
+{
+    struct error error = {""};
+    events_on_failed(raftd, copy_mark_set(&error), &error);
 }
 
 void events_on_claimed(struct raftd *raftd, const struct peer_hello *claimant)

@@ -1,6 +1,7 @@
 subdir('core')
 
 raftd_lib = static_library('raftd',
+  'catch_up.c',
   'dispatch.c',
   'events.c',
   'forward.c',
@@ -36,7 +37,9 @@ raftd_lib = static_library('raftd',
   'members/addresses.c',
   'members/availability.c',
   'members/changes.c',
+  'members/copy_mark.c',
   'members/formation.c',
+  'members/quorum_check.c',
   'members/samples.c',
   'members/seeds.c',
   'members/state_check.c',

@@ -4,6 +4,7 @@
 #include "common/datadir.h"
 #include "common/entropy.h"
 #include "common/logger.h"
+#include "raftd/members/copy_mark.h"
 
 /* With backup_dir, storaged learns at least so often that its state is the latest. */
 #define IDLE_MS_MIN 5000u
@@ -16,7 +17,8 @@ static int open_consensus(struct raftd *raftd, struct error *error)
 {
     struct consensus_options options = {
         .loop = raftd->loop, .config = raftd->config, .raftd = raftd};
-    return consensus_open(&raftd->consensus, &options, error);
+    int code = copy_mark_check(error);
+    return code ? code : consensus_open(&raftd->consensus, &options, error);
 }
 
 static void open_availability(struct raftd *raftd)
@@ -125,6 +127,12 @@ int raftd_open(struct raftd *raftd, struct error *error)
     if (code)
         return code;
     open_replication(raftd);
+    raftd->catch_up = (struct catch_up){.loop = raftd->loop,
+                                        .consensus = raftd->consensus,
+                                        .peers = raftd->peers,
+                                        .feed = raftd->feed,
+                                        .state_check = raftd->state_check,
+                                        .availability = raftd->availability};
     events_on_members(raftd);
     return raftd_listen(raftd, error);
 }
@@ -192,6 +200,7 @@ void raftd_flush(struct raftd *raftd)
     peers_flush(raftd->peers);
     feed_flush(raftd->feed);
     availability_flush(raftd->availability);
+    catch_up_flush(&raftd->catch_up, health);
 }
 
 /* ---- stopping ---- */

@@ -12,6 +12,7 @@
  *   changes        adds and removes members                     (changes.h)
  *   seeds          finds the cluster of a new node, and members that have moved (seeds.h)
  *   availability   whether this node may answer for keys        (availability.h)
+ *   catch_up       whether this node is ready                   (catch_up.h)
  *   held, forward  requests that wait for the leader, or are sent to it
  *   nodes          how all nodes are doing                      (nodes.h)
  *   dispatch       receives the messages of httpd               (dispatch.c)
@@ -25,6 +26,7 @@
 #include "common/config/config.h"
 #include "common/loop.h"
 #include "proto/hello.h"
+#include "raftd/catch_up.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/disk/disk_space.h"
 #include "raftd/forward.h"
@@ -67,6 +69,7 @@ struct raftd {
     struct seeds *seeds; /* NULL: the configuration has none */
     struct standing_sender standing;
     struct availability *availability;
+    struct catch_up catch_up;
     struct disk_space disk_space;
     struct snapshot_out *snapshot_out;
     struct snapshot_in *snapshot_in;

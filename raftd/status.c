@@ -61,6 +61,7 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
     status->configuration_index = membership->index;
     status->instance = raftd->instance;
     status->availability = *availability_state(raftd->availability);
+    catch_up_explain(&raftd->catch_up, &status->availability);
     status->is_empty = consensus_is_empty(raftd->consensus);
     status->servers_count = membership->count;
     memcpy(status->servers, membership->servers, sizeof(status->servers));

@@ -3,6 +3,12 @@
  * (sd_listen_fds(3)). */
 #pragma once
 
+/* With these lines, raftd tells the launcher that the node has caught up with its cluster, is doing
+ * so, or cannot do so now, for example because there is no leader. */
+#define INHERIT_CAUGHT_UP "X_CATCH_UP=done"
+#define INHERIT_BEHIND "X_CATCH_UP=running"
+#define INHERIT_BLOCKED "X_CATCH_UP=blocked"
+
 /* Sends "READY=1" or other lines to $NOTIFY_SOCKET, which may be relative to the data directory.
  * Does nothing without the variable, never blocks, and ignores errors, because the daemon also
  * works without the launcher. */

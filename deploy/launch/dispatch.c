@@ -79,8 +79,17 @@ static void answer_if_finished(void *context, struct control_call *call)
 {
     const struct service *about;
     enum call_result result = result_of(context, call, &about);
-    if (about && result != CALL_PENDING)
-        answer_about(call, about, result == CALL_SUCCEEDED);
+    if (!about || result == CALL_PENDING)
+        return;
+    bool must_catch_up =
+        result == CALL_SUCCEEDED && call->goal == GOAL_READY && !about->kind->protocol;
+    if (must_catch_up && readiness_is_pending(context))
+        return;
+    if (must_catch_up && readiness_is_behind(context))
+        snprintf(call->note, sizeof(call->note),
+                 "%s is ready, but the node cannot catch up now: /readyz has the reason",
+                 about->name);
+    answer_about(call, about, result == CALL_SUCCEEDED);
 }
 
 void dispatch_on_change(struct node *node)
@@ -91,8 +100,10 @@ void dispatch_on_change(struct node *node)
 void dispatch_on_late(void *context, struct control_call *call)
 {
     const struct service *about;
-    (void)result_of(context, call, &about);
-    answer_about(call, about, false);
+    if (result_of(context, call, &about) == CALL_SUCCEEDED)
+        answer(call, false, "the node is still catching up: /readyz shows its progress");
+    else
+        answer_about(call, about, false);
 }
 
 /* ---- the commands ---- */

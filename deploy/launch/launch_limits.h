@@ -19,6 +19,13 @@
  * daemons are ready, so that clients get an answer. Shorter starts are not noticed by them. */
 #define LAUNCH_ANSWER_MS 3000u
 
+/* A node that cannot catch up for this long is reported as ready anyway (readiness.h). This is enough
+ * to connect to the other members, and for an election with the default timeout. */
+#define LAUNCH_BLOCKED_MS 3000u
+/* A command that has started raftd or storaged waits at least so long, until httpd and etcdd have
+ * connected to it: twice LIMIT_RECONNECT_MS_MAX. */
+#define LAUNCH_RECONNECT_MS 200u
+
 /* The time between SIGTERM and SIGKILL. storaged gets more, because it writes a checkpoint. */
 #define LAUNCH_STOP_MS 10000u
 #define LAUNCH_STOP_STORAGED_MS 60000u

@@ -9,7 +9,6 @@
 #include "common/datadir.h"
 #include "common/logger.h"
 #include "common/process/inherit.h"
-#include "common/process/watchdog.h"
 #include "deploy/launch/dispatch.h"
 #include "deploy/launch/reload.h"
 
@@ -23,16 +22,6 @@
 #include <unistd.h>
 
 /* ---- phases ---- */
-
-static void node_report_ready(struct node *node)
-{
-    char address[LIMIT_ADDRESS_BYTES_MAX + 8];
-    config_address_format(&node->config.http_address, address, sizeof(address));
-    logger_info("ready", "node_id=%s http_addr=%s start_ms=%llu", node->config.node_id, address,
-                (unsigned long long)(loop_now_ms(node->loop) - node->begun_ms));
-    inherit_notify("READY=1"); /* for systemd, if it has started the launcher */
-    watchdog_start(node->loop);
-}
 
 /* While a daemon cannot start, or is slow, clients learn the reason from httpd. Otherwise they would
  * wait in the backlog of its socket. */
@@ -109,7 +98,6 @@ static void node_start_next(struct node *node)
         if (node->started_count == node->services_count) {
             node->phase = NODE_RUNNING;
             node->running_ms = loop_now_ms(node->loop);
-            node_report_ready(node);
             return;
         }
         const struct service *first = &node->services[node->started_count];
@@ -184,7 +172,7 @@ static void node_on_change(void *context, struct service *service)
         node_stop_next(node);
     }
     node_refuse_clients(node);
-    dispatch_on_change(node);
+    readiness_update(node);
 }
 
 /* ---- callbacks of the loop ---- */
@@ -231,6 +219,7 @@ static void node_on_notified(void *context, pid_t pid, enum event event)
     struct service *service = node_service_of(context, pid);
     if (service)
         service_event(service, event);
+    readiness_on_event(context, pid, event);
 }
 
 /* ---- opening and closing ---- */
@@ -351,6 +340,7 @@ void node_close(struct node *node)
     if (node->shared_fd >= 0)
         (void)close(node->shared_fd);
     loop_timer_cancel(node->loop, &node->answer_timer);
+    loop_timer_cancel(node->loop, &node->readiness.timer);
     for (unsigned kind = KIND_HTTPD; kind < KINDS_COUNT; kind++)
         refusals_close(&node->refusals[kind]);
     control_close(&node->control);

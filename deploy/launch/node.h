@@ -6,6 +6,7 @@
 #include "deploy/launch/kinds.h"
 #include "deploy/launch/notify.h"
 #include "deploy/launch/output.h"
+#include "deploy/launch/readiness.h"
 #include "deploy/launch/refusals.h"
 #include "deploy/launch/service.h"
 
@@ -29,6 +30,7 @@ struct node {
     unsigned services_count;
     int shared_fd; /* memory for all daemons that serve clients */
     enum node_phase phase;
+    struct readiness readiness;
     struct loop_timer answer_timer; /* LAUNCH_ANSWER_MS */
     unsigned started_count;         /* in NODE_STARTING: number of services that were started */
     unsigned left_count;  /* in NODE_STOPPING: number of services that have not stopped yet */

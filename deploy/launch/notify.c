@@ -1,6 +1,7 @@
 #include "deploy/launch/notify.h"
 
 #include "common/datadir.h"
+#include "common/process/inherit.h"
 #include "deploy/launch/launch_limits.h"
 
 #include <errno.h>
@@ -16,8 +17,9 @@ static void notify_pass_on(struct notify *notify, pid_t pid, char *lines)
     static const struct {
         const char *line;
         enum event event;
-    } meanings[] = {
-        {"READY=1", EVENT_READY}, {"WATCHDOG=1", EVENT_ALIVE}, {"STOPPING=1", EVENT_ENDING}};
+    } meanings[] = {{"READY=1", EVENT_READY},       {"WATCHDOG=1", EVENT_ALIVE},
+                    {"STOPPING=1", EVENT_ENDING},   {INHERIT_CAUGHT_UP, EVENT_CAUGHT_UP},
+                    {INHERIT_BEHIND, EVENT_BEHIND}, {INHERIT_BLOCKED, EVENT_BLOCKED}};
     for (char *rest = lines, *line; (line = strsep(&rest, "\n"));)
         for (unsigned i = 0; i < sizeof(meanings) / sizeof(*meanings); i++)
             if (!strcmp(line, meanings[i].line))

@@ -65,7 +65,10 @@ char *report_of(const struct node *node)
         cJSON_AddStringToObject(root, kinds[i].address_key, address);
     }
     cJSON *launch = cJSON_AddObjectToObject(root, "launch");
-    cJSON_AddStringToObject(launch, "state", phases[node->phase]);
+    cJSON_AddStringToObject(
+        launch, "state",
+        phases[node->phase == NODE_RUNNING && !node->readiness.is_announced ? NODE_STARTING
+                                                                            : node->phase]);
     report_process(launch, getpid(), now_ms - node->begun_ms);
     cJSON *daemons = cJSON_AddArrayToObject(root, "daemons");
     for (unsigned i = 0; i < node->services_count; i++)

@@ -25,6 +25,10 @@ enum event {
     EVENT_EXITED,       /* the process has exited or could not be started */
     EVENT_EXITED_FATAL, /* the process has exited with EXIT_CODE_USAGE or EXIT_CODE_PERMANENT */
     EVENT_TIMEOUT, /* the state's timer has expired, or the user does not want to wait for it */
+    /* These change no state (readiness.h). */
+    EVENT_CAUGHT_UP,
+    EVENT_BEHIND,
+    EVENT_BLOCKED,
     EVENT_COUNT,
 };
 

@@ -49,7 +49,9 @@ static void on_changed(void *context, unsigned status, struct wire_reader *body)
     struct change *change = request->data;
     if (!status)
         status = members_ok_decode(body, &reply) ? PROTO_STATUS_UNKNOWN : reply.status;
-    const struct etcd_error refused = {ETCD_FAILED_PRECONDITION, reply.reason};
+    struct etcd_error refused = {ETCD_FAILED_PRECONDITION, reply.reason};
+    if (!strncmp(reply.reason, MEMBERS_UNHEALTHY, strlen(MEMBERS_UNHEALTHY)))
+        refused = etcd_unhealthy; /* clients compare the whole text */
     finish(change, !status                              ? NULL
                    : status == PROTO_STATUS_NOT_FOUND   ? &etcd_no_member
                    : status == PROTO_STATUS_REFUSED     ? &refused

@@ -47,12 +47,31 @@ static bool has_leader(const struct httpd *httpd)
            !httpd->availability.state.reason[0];
 }
 
-void version_serve_health(struct request *request)
+static void check_store(struct request *request)
 {
-    bool is_local = has_parameter(request, "serializable", "true");
-    if (edge_is_up(request->httpd, EDGE_STORAGED) && (is_local || has_leader(request->httpd)))
+    if (edge_is_up(request->httpd, EDGE_STORAGED))
         question_ask_for(request, (struct question_options){.type = PROTO_STORE_STATUS,
                                                             .on_end = on_store_status});
+    else
+        answer_health(request, false);
+}
+
+static void on_raft_status(void *context, unsigned status, struct wire_reader *body)
+{
+    static struct raft_status raft;
+    if (status || raft_status_decode(body, &raft) || availability_is_behind(&raft.availability))
+        answer_health(context, false);
+    else
+        check_store(context);
+}
+
+void version_serve_health(struct request *request)
+{
+    if (has_parameter(request, "serializable", "true"))
+        check_store(request);
+    else if (has_leader(request->httpd))
+        question_ask_for(request, (struct question_options){.type = PROTO_RAFT_STATUS,
+                                                            .on_end = on_raft_status});
     else
         answer_health(request, false);
 }

@@ -323,8 +323,11 @@ static void make_checks(const struct status_findings *findings, const struct htt
     bool healthy = findings->storaged_up && findings->store.health == PROTO_STATUS_OK;
     const char *health =
         findings->storaged_up ? findings->store.health_text : "storaged does not answer";
+    /* If the node cannot catch up, a later check has the cause. */
+    bool is_behind = findings->raftd_up && healthy && !findings->raft.diverged_index &&
+                     availability_is_behind(state);
     checks[0] = (struct check){"raftd", findings->raftd_up ? NULL : "does not answer"};
-    checks[1] = (struct check){"membership", is_member ? NULL : state->reason};
+    checks[1] = (struct check){"membership", is_member && !is_behind ? NULL : state->reason};
     checks[2] = (struct check){"leader", has_leader ? NULL : reason};
     checks[3] = (struct check){"storaged", healthy ? NULL : health};
     checks[4] = (struct check){"state_hash", findings->raftd_up && findings->raft.diverged_index

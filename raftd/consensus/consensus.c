@@ -505,6 +505,11 @@ void consensus_flush(struct consensus *consensus)
     events_on_members(consensus->options.raftd);
 }
 
+uint64_t consensus_store_reports(const struct consensus *consensus)
+{
+    return consensus->store_reports;
+}
+
 bool consensus_is_running(const struct consensus *consensus)
 {
     return consensus->phase == PHASE_RUNNING;

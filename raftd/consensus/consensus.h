@@ -90,6 +90,8 @@ enum consensus_next {
 int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index,
                               uint64_t stored_term, enum consensus_next *ret_next,
                               struct error *error);
+/* How often that function was called. */
+uint64_t consensus_store_reports(const struct consensus *consensus);
 bool consensus_is_running(const struct consensus *consensus);
 bool consensus_is_installing(const struct consensus *consensus);
 /* Writes the appended entries to disk, and reports changed members. Call at turn end. */

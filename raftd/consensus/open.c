@@ -257,6 +257,7 @@ int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index
                               uint64_t stored_term, enum consensus_next *ret_next,
                               struct error *error)
 {
+    consensus->store_reports++;
     const struct install *install = &consensus->hard_state.install;
     int code = 0;
     *ret_next = CONSENSUS_FEED;

@@ -29,6 +29,7 @@ struct consensus {
     struct log *log;
     uint64_t random_state; /* of consensus_random */
     uint64_t store_durable_index, keep_after_index;
+    uint64_t store_reports;
     struct loop_timer tick_timer;
     uint64_t tick_ms;          /* when the core last received RAFT_ON_TICK */
     uint64_t clock_ms;         /* the time in the last ENTRY_CLOCK that this node wrote as leader */

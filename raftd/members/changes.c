@@ -4,6 +4,7 @@
 #include "common/logger.h"
 #include "proto/message.h"
 #include "raftd/members/addresses.h"
+#include "raftd/members/quorum_check.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -25,6 +26,7 @@ struct changes {
     struct raft_server server;
     struct loop_timer deadline;
     struct addresses addresses;
+    struct quorum_check request_check, promotion_check, address_check;
     uint64_t replace_ms;   /* the time of the next search for members to replace */
     uint32_t replace_next; /* the position where it begins */
     char replace_reason[MEMBERS_REASON_BYTES_MAX]; /* why the last one was not replaced */
@@ -136,6 +138,7 @@ static bool changes_begin(struct changes *changes, const struct bus_route *route
         return false;
     }
     changes->kind = kind;
+    changes->request_check.since_us = 0;
     changes->has_caller = route != NULL;
     if (route)
         changes->route = *route;
@@ -151,6 +154,21 @@ static uint32_t position_of_id(const struct membership *membership, const char *
     while (position < membership->count && strcmp(membership->servers[position].id, id))
         position++;
     return position;
+}
+
+/* Proposes the configuration of the current change. RAFT_NOT_READY: the quorum check is pending, or
+ * it has failed and the change has ended. */
+static enum raft_outcome propose_checked(struct changes *changes, const struct membership *changed)
+{
+    enum quorum_verdict verdict = quorum_check_run(&changes->request_check, changed);
+    if (verdict == QUORUM_KEPT)
+        return consensus_propose_members(changes->options.consensus, changed);
+    if (verdict == QUORUM_LOST) {
+        logger_warning("change_refused", "node_id=%s reason=\"%s\"", changes->server.id,
+                       changes->request_check.reason);
+        changes_end(changes, PROTO_STATUS_REFUSED, "%s", changes->request_check.reason);
+    }
+    return RAFT_NOT_READY;
 }
 
 /* ---- adding and replacing members ---- */
@@ -188,7 +206,9 @@ static enum raft_outcome propose_joined(struct changes *changes)
         return RAFT_REFUSED;
     if (membership_is_same(&changed, consensus_membership(changes->options.consensus)))
         return RAFT_DONE; /* nothing has changed */
-    return consensus_propose_members(changes->options.consensus, &changed);
+    if (is_same) /* it has just answered at its new address, and the voters stay the same */
+        return consensus_propose_members(changes->options.consensus, &changed);
+    return propose_checked(changes, &changed);
 }
 
 static void changes_on_invited(void *context, const struct invited *invited)
@@ -357,7 +377,7 @@ static enum raft_outcome propose_removed(struct changes *changes)
         changed.numbers[position] = changed.numbers[position + 1];
         changed.servers[position] = changed.servers[position + 1];
     }
-    return consensus_propose_members(changes->options.consensus, &changed);
+    return propose_checked(changes, &changed);
 }
 
 static bool is_removed(const struct changes *changes)
@@ -486,13 +506,35 @@ void changes_on_addresses(struct changes *changes, uint64_t number, const char *
     addresses_set(&changes->addresses, number, raft_address, http_url);
 }
 
+/* A member may advertise an address at which nobody can reach it. So a new address that the leader
+ * is not connected to waits until there is a quorum without this member. Returns whether `changed`
+ * still contains a change. */
+static bool postpone_unproven(struct changes *changes, struct membership *changed)
+{
+    const struct membership *current = consensus_membership(changes->options.consensus);
+    struct membership proven = *changed;
+    for (uint32_t i = 0; i < proven.count; i++)
+        if (proven.numbers[i] != consensus_raft(changes->options.consensus)->self &&
+            !peers_is_connected_at(changes->options.peers, proven.numbers[i],
+                                   proven.servers[i].raft_address))
+            memcpy(proven.servers[i].raft_address, current->servers[i].raft_address,
+                   LIMIT_ADDRESS_BYTES_MAX);
+    if (membership_is_same(&proven, changed) ||
+        quorum_check_run(&changes->address_check, changed) == QUORUM_KEPT)
+        return true;
+    addresses_retry(&changes->addresses);
+    *changed = proven;
+    return !membership_is_same(changed, current) && membership_fits(changed);
+}
+
 /* Returns true if it has proposed a change. A new cluster never had members of an earlier release, so
  * it begins with everything that this one has. */
 static bool announce_addresses(struct changes *changes)
 {
     struct consensus *consensus = changes->options.consensus;
     struct membership changed;
-    if (!addresses_differ(&changes->addresses, consensus_membership(consensus), &changed))
+    if (!addresses_differ(&changes->addresses, consensus_membership(consensus), &changed) ||
+        !postpone_unproven(changes, &changed))
         return false;
     if (!changed.index && all_have(changes, MESSAGES_VERSION))
         changed.version_min = MESSAGES_VERSION;
@@ -530,6 +572,8 @@ static bool promote_learner(struct changes *changes)
             continue;
         struct membership changed = *membership;
         changed.servers[i].voter = true;
+        if (quorum_check_run(&changes->promotion_check, &changed) != QUORUM_KEPT)
+            continue;
         logger_info("promoted", "node_id=%s", changed.servers[i].id);
         (void)consensus_propose_members(consensus, &changed);
         return true;
@@ -589,6 +633,8 @@ struct changes *changes_new(const struct changes_options *options)
 {
     struct changes *changes = memory_new_zeroed(1, sizeof(*changes));
     changes->options = *options;
+    changes->request_check = changes->promotion_check = changes->address_check =
+        (struct quorum_check){.consensus = options->consensus, .peers = options->peers};
     return changes;
 }
 

@@ -9,6 +9,9 @@
  *   REMOVE                WANTED -> PROPOSED; answered when the change is committed
  *   TRANSFER                        PROPOSED; answered when the other node is the leader
  *
+ * If the reachable voters would not be a quorum afterwards (quorum_check.h), a request is refused,
+ * and a promotion or a new address waits.
+ *
  * If leadership is lost, or the deadline passes, after a change was proposed, its outcome is
  * unknown. Before that, nothing was done. A JOIN that waits for its learner ends with an unknown
  * outcome when a REMOVE or TRANSFER is requested, because the learner may never answer. The leader

@@ -16,6 +16,7 @@
 
 #define REFUSAL_LOG_MS 60000u /* until the same reason is logged again */
 #define REFUSALS_LOG_MS 1000u /* until another reason is logged */
+#define SUSPECT_MS_MAX 5000u  /* then another suspected copy of the same member is examined */
 
 /* The limit for connections of members that this node does not know. Together with all known
  * members, they never use all slots of the bus. Only strangers can use the rest, and the bus closes
@@ -103,6 +104,24 @@ static bool is_stranger(void *context, uint32_t slot)
     return peers->callers[slot].channel == PEER_INVITATION;
 }
 
+/* Two processes run at the same time if the connected one has sent something well after the first
+ * greeting of the other. The one at the address in the membership is never declared the copy: the
+ * other one may only have connected first. */
+static void examine_suspect(struct peer *peer, const struct peer_hello *hello, uint64_t received_ms)
+{
+    uint64_t now_ms = loop_now_ms(peer->peers->options.loop), epoch = hello->hello.boot_epoch;
+    if (!peer->is_member || !strcmp(hello->raft_address, peer->configured) ||
+        epoch == peer->copy_epoch)
+        return;
+    if (epoch == peer->suspect_epoch && received_ms > peer->suspect_ms + PEERS_PING_MS) {
+        peer->copy_epoch = epoch;
+        peer->suspect_epoch = 0;
+    } else if (!peer->suspect_epoch || now_ms - peer->suspect_ms > SUSPECT_MS_MAX) {
+        peer->suspect_epoch = epoch;
+        peer->suspect_ms = now_ms;
+    }
+}
+
 /* Refuses a second process with the member number of a connected one. A restarted member has a new
  * epoch too, but its old connections have ended, and it usually has the same address. */
 static int check_copy(const struct peers *peers, const struct caller *caller,
@@ -112,9 +131,18 @@ static int check_copy(const struct peers *peers, const struct caller *caller,
         caller->links_count
             ? bus_server_received_ms(peers->server, (uint32_t)(caller - peers->callers))
             : 0;
-    if (!received_ms || loop_now_ms(peers->options.loop) - received_ms > PEERS_COPY_MS ||
-        hello->hello.boot_epoch == caller->boot_epoch ||
-        !strcmp(hello->raft_address, caller->raft_address))
+    struct peer *peer = peers_find(peers, hello->number);
+    bool is_second = received_ms &&
+                     loop_now_ms(peers->options.loop) - received_ms <= PEERS_COPY_MS &&
+                     hello->hello.boot_epoch != caller->boot_epoch &&
+                     strcmp(hello->raft_address, caller->raft_address) != 0;
+    if (peer && is_second)
+        examine_suspect(peer, hello, received_ms);
+    if (peer && peer->copy_epoch && peer->copy_epoch == hello->hello.boot_epoch)
+        return error_set(error, -EPROTO,
+                         PEER_KNOWN_COPY "%s is at %s: stop the one at %s, its disk is a copy",
+                         peer->id, peer->address, hello->raft_address);
+    if (!is_second)
         return 0;
     return error_set(error, -EPROTO,
                      "%s runs at %s already: stop the one at %s, its disk is a copy",

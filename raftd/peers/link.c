@@ -57,6 +57,8 @@ static void on_refused(void *context, const char *text)
     memcpy(peer->refusal, shown, sizeof(shown));
     logger_warning("member_refuses", "node_id=%s address=%s reason=%s", peer->id, peer->address,
                    logger_quoted(reason, sizeof(reason), shown));
+    if (!strncmp(text, PEER_KNOWN_COPY, strlen(PEER_KNOWN_COPY)))
+        events_on_copy(peer->peers->options.raftd);
 }
 
 static int on_welcome(void *context, struct wire_reader *body, uint64_t *ret_epoch)

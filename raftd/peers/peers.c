@@ -295,6 +295,13 @@ uint16_t peers_version(const struct peers *peers, uint64_t number)
     return peer_is_up(peer, CONTROL) ? peer->version_max : 0;
 }
 
+bool peers_is_connected_at(const struct peers *peers, uint64_t number, const char *raft_address)
+{
+    const struct peer *peer = peers_find(peers, number);
+    return peer_is_up(peer, CONTROL) && peer_is_up(peer, BULK) &&
+           !strcmp(peer->address, raft_address);
+}
+
 bool peers_may_send(const struct peers *peers, uint64_t number)
 {
     const struct peer *peer = peers_find(peers, number);

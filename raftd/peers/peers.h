@@ -10,7 +10,8 @@
  * comes from another cluster or version, or was meant for another member, for example because a
  * disk was replaced. A second process that claims to be a member at another address is also refused
  * while the first one is connected. It runs on a copy of the member's disk, and its votes would
- * count as those of the member.
+ * count as those of the member. If the first one goes on sending, the second one is not a member that
+ * has just moved. Then the refusal is final, and tells the copy so (events_on_copy).
  *
  * The member number protects a member: it is random, only the members of the cluster know it, and
  * every greeting of a member must contain it. Anybody can connect to invite this node, but learns
@@ -113,6 +114,8 @@ void events_on_clock(struct raftd *raftd, uint64_t from, uint64_t time_ms);
 void events_on_samples(struct raftd *raftd, uint64_t from, struct message_list samples);
 /* A leader reports that this node is not a member any more. */
 void events_on_removed(struct raftd *raftd, const struct peer_removed *removed);
+/* A member has proof that this node runs on a copy of another node's disk. */
+void events_on_copy(struct raftd *raftd);
 /* A member of another cluster considers this node a member of that cluster. */
 void events_on_claimed(struct raftd *raftd, const struct peer_hello *claimant);
 
@@ -138,6 +141,8 @@ void peers_send(struct peers *peers, const struct raft_message *message);
 /* The version_max in the last greeting of this member, or of this node itself; 0: it is not
  * connected. */
 uint16_t peers_version(const struct peers *peers, uint64_t number);
+/* Whether both connections to this member are open, and lead to this address. */
+bool peers_is_connected_at(const struct peers *peers, uint64_t number, const char *raft_address);
 /* Whether `bulk` is connected and has less than LIMIT_PEER_UNSENT_BYTES_MAX queued. */
 bool peers_may_send(const struct peers *peers, uint64_t number);
 /* Sends an APPEND that was encoded with peer_entries_begin, and may be empty afterwards (bus_call).

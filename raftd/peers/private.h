@@ -43,6 +43,9 @@ struct peer {
     uint64_t up_ms;
     uint64_t broken_ms; /* when `control` was lost; 0: it is connected, or the process has ended */
     uint64_t called_ms; /* when it was last connected to this node */
+    /* A second process with this number, and when it first greeted while the member was connected. */
+    uint64_t suspect_epoch, suspect_ms;
+    uint64_t copy_epoch; /* of the last process that was proved to be a copy */
     struct peer_link links[LINKS];
     struct buffer queued; /* the RAFT message of this turn */
     struct peers_counters counters;

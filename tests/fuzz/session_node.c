@@ -252,6 +252,7 @@ static const struct {
     {"ipc", PROTO_INSTALL_END, PROTO_INSTALL_OK, storaged_ends_install},
     {"tcp", FRAME_TYPE_HELLO, FRAME_TYPE_WELCOME, member_greets},
     {"tcp", PROTO_INVITE, PROTO_INVITED, member_is_invited},
+    {"tcp", PROTO_FORWARD, PROTO_REFUSED, says_nothing},
     {"tcp", PROTO_PING, PROTO_PONG, says_nothing},
     {"tcp", PROTO_SNAPSHOT_BEGIN_TO, PROTO_SNAPSHOT_TAKEN, takes},
     {"tcp", PROTO_SNAPSHOT_CHUNK_TO, PROTO_SNAPSHOT_TAKEN, takes},

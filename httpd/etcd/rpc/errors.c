@@ -25,6 +25,7 @@ const struct etcd_error
     etcd_key_not_found = {ETCD_INVALID_ARGUMENT, PREFIX "key not found"},
     etcd_invalid_sort = {ETCD_INVALID_ARGUMENT, PREFIX "invalid sort option"},
     etcd_no_leader = {ETCD_UNAVAILABLE, PREFIX "no leader"},
+    etcd_unhealthy = {ETCD_UNAVAILABLE, PREFIX "unhealthy cluster"},
     etcd_no_member = {ETCD_NOT_FOUND, PREFIX "member not found"},
     etcd_bad_peer_url = {ETCD_INVALID_ARGUMENT, PREFIX "given member URLs are invalid"},
     etcd_peer_url_exists = {ETCD_FAILED_PRECONDITION, PREFIX "Peer URLs already exists"},

@@ -152,6 +152,11 @@ void events_on_removed(struct raftd *raftd, const struct peer_removed *removed)
     node->removed_index = removed->configuration_index;
 }
 
+void events_on_copy(struct raftd *raftd)
+{
+    node_of(raftd)->copy_reports++;
+}
+
 void events_on_claimed(struct raftd *raftd, const struct peer_hello *claimant)
 {
     struct node *node = node_of(raftd);

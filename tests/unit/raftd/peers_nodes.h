@@ -25,7 +25,7 @@ struct node {
     /* What it received. */
     struct raft_message last;
     uint64_t messages, order_errors, entries, entry_bytes, invites, calls, lost, states, diverged;
-    uint64_t claims, removed_index, samples;
+    uint64_t copy_reports, claims, removed_index, samples;
     uint64_t gone; /* the member whose process has ended */
     uint64_t movements;
     uint64_t seen; /* the member that connected last */

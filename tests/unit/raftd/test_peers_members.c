@@ -110,12 +110,18 @@ START_TEST(test_peers_copied_disk_is_refused_while_the_member_is_connected)
     snprintf(nodes[2].members.servers[1].raft_address, LIMIT_ADDRESS_BYTES_MAX, "127.0.0.1:%u",
              nodes[2].port);
     node_open(&nodes[2]);
-    turn_for(3000);
+    WAIT_FOR(nodes[2].copy_reports);
+    ck_assert_uint_eq(nodes[1].copy_reports, 0);
     ck_assert(!node_is_connected(2, 0));
     ck_assert(nodes_are_connected(0, 1));
     ck_assert_uint_eq(nodes[0].lost + nodes[1].lost, 0);
     ck_assert_uint_ge(output_count("its disk is a copy"), 1);
     node_close(&nodes[1]);
+    turn_for(3000);
+    ck_assert(
+        !node_is_connected(2, 0)); /* an earlier release ignores the report, as this node does */
+    node_close(&nodes[2]);
+    node_open(&nodes[2]);
     WAIT_FOR(nodes_are_connected(0, 2)); /* the member is gone: its disk has moved */
     nodes_stop();
 }

@@ -105,6 +105,8 @@ START_TEST(test_etcd_members_remove)
     fixture.members_status = PROTO_STATUS_REFUSED;
     fixture.reason = "it is the last member";
     expect_for("cluster/member/remove", "node3", "", 400, "it is the last member");
+    fixture.reason = "unhealthy cluster: node2 is down";
+    expect_for("cluster/member/remove", "node3", "", 503, "\"etcdserver: unhealthy cluster\"");
     fixture.members_status = PROTO_STATUS_NOT_FOUND;
     expect_for("cluster/member/remove", "node3", "", 404, "member not found");
     fixture.members_status = PROTO_STATUS_OK;

@@ -1,0 +1,107 @@
+#include "raftd/catch_up.h"
+
+#include "common/process/inherit.h"
+#include "proto/message.h"
+
+#include <stdio.h>
+
+static void on_index(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
+{
+    struct catch_up *catch_up = context;
+    struct read_index_reply reply;
+    catch_up->is_asking = false;
+    if (!catch_up->is_outdated && end == BUS_REPLIED && type == PROTO_READ_INDEX_OK &&
+        !read_index_ok_decode(body, &reply) && reply.status == PROTO_STATUS_OK)
+        catch_up->target_index = reply.index;
+}
+
+static void begin_round(struct catch_up *catch_up)
+{
+    const struct raft *raft = consensus_raft(catch_up->consensus);
+    uint64_t now_ms = loop_now_ms(catch_up->loop);
+    if (raft->leader == raft->self) {
+        catch_up->round_ms = now_ms;
+        catch_up->target_index = raft_has_committed_own_term(raft) ? raft->commit_index : 0;
+    } else if (!catch_up->is_asking && now_ms - catch_up->round_ms >= CATCH_UP_RETRY_MS) {
+        struct peer_forward call = {.type = PROTO_READ_INDEX, .term = raft->hard_state.term};
+        catch_up->round_ms = now_ms;
+        catch_up->is_outdated = false;
+        catch_up->is_asking = !peers_call_small(catch_up->peers, raft->leader, PROTO_FORWARD,
+                                                peer_forward_message(&call),
+                                                now_ms + LIMIT_WRITE_MS_MAX, on_index, catch_up);
+    }
+}
+
+static void advance(struct catch_up *catch_up)
+{
+    while (!catch_up->is_done) {
+        if (!catch_up->target_index)
+            begin_round(catch_up);
+        if (!catch_up->target_index || feed_applied_index(catch_up->feed) < catch_up->target_index)
+            return;
+        uint64_t took_ms = loop_now_ms(catch_up->loop) - catch_up->round_ms;
+        catch_up->is_done = took_ms < CATCH_UP_ROUND_MS ||
+                            (catch_up->previous_ms && took_ms >= catch_up->previous_ms);
+        catch_up->previous_ms = took_ms;
+        catch_up->target_index = 0;
+    }
+}
+
+/* Whether entries can get from a leader to storaged. Until a restarted storaged has reported its
+ * status, the applied index is that of the previous process. */
+static bool is_connected(const struct catch_up *catch_up)
+{
+    const struct raft *raft = consensus_raft(catch_up->consensus);
+    return consensus_store_reports(catch_up->consensus) != catch_up->store_reports &&
+           raft->leader &&
+           (raft->leader == raft->self ||
+            peers_counters(catch_up->peers, raft->leader).is_connected);
+}
+
+static void notify(struct catch_up *catch_up, bool has_connections, uint16_t health)
+{
+    uint64_t now_ms = loop_now_ms(catch_up->loop);
+    bool can_advance = has_connections && health == PROTO_STATUS_OK &&
+                       !state_check_diverged_index(catch_up->state_check) &&
+                       availability_may_serve(catch_up->availability);
+    const char *line = catch_up->is_done ? INHERIT_CAUGHT_UP
+                       : can_advance     ? INHERIT_BEHIND
+                                         : INHERIT_BLOCKED;
+    if (line == catch_up->notified && now_ms - catch_up->notified_ms < CATCH_UP_NOTIFY_MS)
+        return;
+    catch_up->notified = line;
+    catch_up->notified_ms = now_ms;
+    inherit_notify(line);
+}
+
+void catch_up_flush(struct catch_up *catch_up, uint16_t health)
+{
+    if (!feed_is_up(catch_up->feed))
+        catch_up->store_reports = consensus_store_reports(catch_up->consensus);
+    bool has_connections = is_connected(catch_up);
+    if (has_connections && consensus_is_running(catch_up->consensus) &&
+        availability_state(catch_up->availability)->kind == AVAILABILITY_MEMBER) {
+        advance(catch_up);
+    } else {
+        catch_up->is_done = false;
+        catch_up->is_outdated = true;
+        catch_up->target_index = catch_up->previous_ms = 0;
+    }
+    notify(catch_up, has_connections, health);
+}
+
+void catch_up_explain(const struct catch_up *catch_up, struct availability_state *state)
+{
+    if (catch_up->is_done || state->kind != AVAILABILITY_MEMBER ||
+        !consensus_raft(catch_up->consensus)->leader)
+        return;
+    if (catch_up->target_index)
+        snprintf(state->reason, sizeof(state->reason),
+                 AVAILABILITY_BEHIND "it has applied entry %llu of %llu",
+                 (unsigned long long)feed_applied_index(catch_up->feed),
+                 (unsigned long long)catch_up->target_index);
+    else
+        snprintf(state->reason, sizeof(state->reason), AVAILABILITY_BEHIND "%s",
+                 feed_is_up(catch_up->feed) ? "it is waiting for the leader"
+                                            : "storaged does not answer on this node");
+}

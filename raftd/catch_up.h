@@ -1,0 +1,36 @@
+/* Decides whether this node has caught up with its cluster, for /readyz and for the launcher.
+ *
+ * The node requests the commit index from the leader, as for a linearizable read, and has caught up
+ * when storaged has applied it. If this took long, more was written meanwhile. So it is repeated for
+ * as long as the rounds get shorter. The result holds until the node loses its leader or its storaged,
+ * or installs a snapshot. Lag alone does not change it, so readiness does not flap under load. */
+#pragma once
+
+#include "raftd/members/availability.h"
+#include "raftd/members/state_check.h"
+
+#define CATCH_UP_ROUND_MS 1000u  /* no round follows one that was shorter */
+#define CATCH_UP_RETRY_MS 50u    /* between two requests to the leader */
+#define CATCH_UP_NOTIFY_MS 2000u /* the launcher is told again, because datagrams can be dropped */
+
+struct catch_up {
+    struct loop *loop;
+    const struct consensus *consensus;
+    struct peers *peers;
+    const struct feed *feed;
+    const struct state_check *state_check;
+    const struct availability *availability;
+    /* The rest begins as zeros. */
+    bool is_done;
+    bool is_asking, is_outdated;    /* a request is in flight; its response must be ignored */
+    uint64_t target_index;          /* 0: not known yet */
+    uint64_t round_ms, previous_ms; /* when this round began; how long the one before took, or 0 */
+    uint64_t store_reports; /* consensus_store_reports when storaged was last disconnected */
+    const char *notified;
+    uint64_t notified_ms;
+};
+
+/* Call before READY=1, and at turn end, with the result of raftd_health. */
+void catch_up_flush(struct catch_up *catch_up, uint16_t health);
+/* Sets the reason if this node is a voter that knows its leader, but has not caught up. */
+void catch_up_explain(const struct catch_up *catch_up, struct availability_state *state);

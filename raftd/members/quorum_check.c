@@ -1,0 +1,58 @@
+#include "raftd/members/quorum_check.h"
+
+#include "common/buffer.h"
+#include "common/clock.h"
+#include "raftd/core/quorum.h"
+
+#include <stdio.h>
+
+static bool is_reachable(const struct quorum_check *check, uint64_t number, const char *address)
+{
+    const struct raft *raft = consensus_raft(check->consensus);
+    const struct progress *progress = raft_progress(raft, number);
+    if (number == raft->self)
+        return true;
+    return peers_is_connected_at(check->peers, number, address) &&
+           !peers_may_have_ended(check->peers, number, check->since_us) && progress &&
+           progress->state == PROGRESS_REPLICATE && !progress->has_lost_entries &&
+           progress->silence_ms < raft->timing.election_ms;
+}
+
+static void explain(struct quorum_check *check, const char *const *missing, uint32_t count,
+                    uint32_t voters)
+{
+    struct buffer names = {0};
+    for (uint32_t i = 0; i < count; i++)
+        buffer_printf(&names, "%s%s", i ? ", " : "", missing[i]);
+    snprintf(check->reason, sizeof(check->reason),
+             MEMBERS_UNHEALTHY "%.*s %s down or not replicating, so this change would leave %u of "
+                               "%u voters, and a quorum is %u; bring back or remove %s first",
+             (int)names.length, (const char *)names.bytes, count == 1 ? "is" : "are",
+             voters - count, voters, quorum_of(voters),
+             count == 1 ? "that member" : "those members");
+    buffer_free(&names);
+}
+
+enum quorum_verdict quorum_check_run(struct quorum_check *check, const struct membership *changed)
+{
+    const char *missing[RAFT_MEMBERS_MAX];
+    uint32_t voters = 0, count = 0;
+    uint64_t now_us = clock_monotonic_us(), limit_us = QUORUM_CHECK_MS_MAX * 1000ull;
+    /* The responses are out of date if the check was interrupted, or this process was paused. */
+    if (!check->since_us || now_us - check->since_us > 2 * limit_us)
+        check->since_us = now_us;
+    for (uint32_t i = 0; i < changed->count; i++) {
+        const struct raft_server *server = &changed->servers[i];
+        voters += server->voter;
+        if (server->voter && !is_reachable(check, changed->numbers[i], server->raft_address))
+            missing[count++] = server->id;
+    }
+    bool is_kept = !count || voters - count >= quorum_of(voters);
+    if (!is_kept && now_us - check->since_us < limit_us)
+        return QUORUM_PENDING;
+    check->since_us = 0;
+    if (is_kept)
+        return QUORUM_KEPT;
+    explain(check, missing, count, voters);
+    return QUORUM_LOST;
+}
