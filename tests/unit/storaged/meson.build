@@ -46,11 +46,12 @@ if get_option('fault_points')
   names += ['store/test_checkpointer', 'serve/test_install_faults']
 endif
 fs = import('fs')
+wraps = {'test_limits': '-Wl,--wrap=clock_gettime', 'test_space': '-Wl,--wrap=statvfs64'}
 programs = {}
 foreach path : names
   name = fs.name(path)
   programs += {name: executable('storaged_' + name, path + '.c', dependencies: [storaged_dep, check],
-    link_args: name == 'test_limits' ? ['-Wl,--wrap=clock_gettime'] : [], implicit_include_directories: false)}
+    link_args: wraps.get(name, []), implicit_include_directories: false)}
   test(name, programs[name], suite: ['unit', 'storaged'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files'})
 endforeach

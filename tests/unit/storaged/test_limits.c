@@ -25,7 +25,8 @@ int __wrap_clock_gettime(clockid_t id, struct timespec *time) /* NOLINT */
 {
     if (id != CLOCK_MONOTONIC)
         return __real_clock_gettime(id, time);
-    uint64_t us = now_us += tick_us;
+    now_us += tick_us;
+    uint64_t us = now_us;
     *time = (struct timespec){(time_t)(us / 1000000), (long)(us % 1000000 * 1000)};
     return 0;
 }

@@ -14,8 +14,8 @@ static struct buffer body;
 static void overwrite(void)
 {
     static uint8_t large[VALUE_BYTES];
-    for (uint8_t i = 0; i < VALUES; i++)
-        (void)put(node.store, &i, 1, large, sizeof(large));
+    for (unsigned i = 0; i < VALUES; i++)
+        (void)put(node.store, &i, sizeof(i), large, sizeof(large));
     (void)put(node.store, "small", 5, "1", 1);
 }
 

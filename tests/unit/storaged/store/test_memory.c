@@ -129,16 +129,18 @@ static void check_with_views(void (*change)(uint8_t step))
         leases[i] = apply_and_measure(&command);
         put_batch(i, 100, leases[i]);
     }
-    for (uint8_t i = 0; i < BATCHES; i++) {
+    for (unsigned i = 0; i < BATCHES; i++) {
         ck_assert_int_eq(store_view(store, UINT64_MAX, &views[i]), 0);
-        change(BATCHES - 1 - i);
+        change((uint8_t)(BATCHES - 1 - i));
         ck_assert(memcmp(view_state(views[i])->state_hash, store->state_hash, 16) != 0);
     }
     ck_assert_uint_le(peak_bytes, 2 * TABLE_BYTES);
     for (unsigned i = 0; i < BATCHES; i++)
         view_close(views[i]);
     for (unsigned i = 0; i < BATCHES; i++)
-        (void)put(store, "a", 1, "", 0);
+        (void)del(store, "none", 4);
+    ck_assert_uint_lt(memory_bytes(), TABLE_BYTES / 2);
+    (void)put(store, "a", 1, "", 0);
     ck_assert(memtable_has_records(&store->memtable));
     end();
 }

@@ -5,6 +5,7 @@
 #include "proto/lease.h"
 
 #include <errno.h>
+#include <sys/statvfs.h>
 
 static uint64_t disk_bytes;
 static struct file_layer full_layer;
@@ -252,7 +253,46 @@ START_TEST(test_space_large_leases_wait_until_their_changes_fit)
 }
 END_TEST
 
-UNIT_MAIN("space", test_space_large_leases_wait_until_their_changes_fit,
+static uint64_t reported_bytes; /* as the free space of the disk; 0: the real one */
+
+int __real_statvfs64(const char *path, struct statvfs *disk); /* NOLINT */
+int __wrap_statvfs64(const char *path, struct statvfs *disk); /* NOLINT */
+
+int __wrap_statvfs64(const char *path, struct statvfs *disk) /* NOLINT */
+{
+    int code = __real_statvfs64(path, disk);
+    if (!code && reported_bytes)
+        disk->f_bavail = reported_bytes / disk->f_frsize;
+    return code;
+}
+
+/* Returns the size of the history after 1 MB of changes. */
+static uint64_t history_on_disk_of(uint64_t bytes)
+{
+    struct store_status status;
+    enter_folder();
+    reported_bytes = bytes;
+    struct store *store = open_store();
+    for (unsigned i = 0; i < 1000; i++) {
+        fill_value(value, 1000, i);
+        (void)put(store, "key", 3, value, 1000);
+    }
+    store_fill_status(store, &status);
+    store_close(store);
+    leave_folder();
+    reported_bytes = 0;
+    return status.history_bytes;
+}
+
+START_TEST(test_space_history_leaves_the_last_space_to_writes)
+{
+    ck_assert_uint_gt(history_on_disk_of(2 * LIMIT_DISK_HISTORY_BYTES), 990000);
+    ck_assert_uint_lt(history_on_disk_of(LIMIT_DISK_HISTORY_BYTES), 100000);
+}
+END_TEST
+
+UNIT_MAIN("space", test_space_history_leaves_the_last_space_to_writes,
+          test_space_large_leases_wait_until_their_changes_fit,
           test_space_truncated_pages_are_not_promised,
           test_space_deletes_do_not_wait_for_an_open_checkpoint,
           test_space_reserve_allows_deletes_on_a_full_disk,
