@@ -88,8 +88,8 @@ int error_explain(struct error *error, int code, const char *path)
     for (size_t i = 0; i < sizeof(closed) / sizeof(*closed); i++)
         if (is_closed(&closed[i], real, code))
             snprintf(end, space,
-                     "; systemd protects %s from this service (%s): see \"Use another directory\" "
-                     "in OPERATING.md",
+                     "; systemd protects %s from this service (%s): see "
+                     "deploy/docs/install.md#data-directory",
                      closed[i].path, closed[i].setting);
     if (is_hidden_file(path, code))
         snprintf(end, space, "; the sandbox hides this file until the daemon is restarted");

@@ -16,10 +16,10 @@
 static const char *position, *is_survey, *after_index, *is_end;
 static const struct config_flag flags[] = {
     {"begin-cluster", "INDEX:TERM",
-     "let a new cluster, of which this node is the only member, begin after this entry; used by "
+     "bootstrap a new single-member cluster after this entry; used by "
      "conure-launch restore and recover",
      &position},
-    {"survey", NULL, "print which entries the log has; used by conure-launch recover", &is_survey},
+    {"survey", NULL, "print a summary of the log; used by conure-launch recover", &is_survey},
     {"entries-after", "INDEX",
      "write the entries after this one to standard output; used by conure-launch recover",
      &after_index},

@@ -37,7 +37,7 @@ static const struct config_flag flags[] = {
      "written",
      &load_path},
     {"stat", "FILE",
-     "print the number of keys and pages of FILE and other figures; exits with 1 if FILE is "
+     "print the number of keys and pages of FILE and other statistics; exits with 1 if FILE is "
      "damaged, 2 if it cannot be opened or is in use",
      &stat_path},
     {"restore", "FILE",
@@ -46,11 +46,11 @@ static const struct config_flag flags[] = {
      "complete node",
      &restore_path},
     {"at", "MOMENT", "with --restore: the revision or time that is restored", &moment},
-    {"moments", "DIR", "print which moments the continuous backup in DIR contains", &moments_path},
+    {"moments", "DIR", "list the recovery points of the continuous backup in DIR", &moments_path},
     {"begin-cluster", "INDEX:TERM",
-     "let the state of the store begin a new cluster; used by conure-launch restore and recover",
+     "bootstrap a new cluster from the store; used by conure-launch restore and recover",
      &position},
-    {"survey", NULL, "print which state the store has; used by conure-launch recover", &is_survey},
+    {"survey", NULL, "print a summary of the store; used by conure-launch recover", &is_survey},
     {NULL},
 };
 static const struct config_program program = {

@@ -78,15 +78,15 @@ static const char *section_of(const struct fetched *answer)
     static const struct {
         long status;
         const char *section;
-    } sections[] = {{401, "Access"},
-                    {403, "Access"},
-                    {421, "Configuration"},
-                    {503, "If requests fail or are slow"},
-                    {504, "If requests fail or are slow"}};
+    } sections[] = {{401, "security.md#authentication"},
+                    {403, "security.md#authentication"},
+                    {421, "configuration.md"},
+                    {503, "troubleshooting.md#errors-or-high-latency"},
+                    {504, "troubleshooting.md#errors-or-high-latency"}};
     for (size_t i = 0; i < sizeof(sections) / sizeof(*sections); i++)
         if (sections[i].status == answer->status)
             return sections[i].section;
-    return "Log";
+    return "monitoring.md#log-events";
 }
 
 /* ---- store and read ---- */
@@ -195,7 +195,7 @@ static bool connect_as(struct doctor *doctor, struct way *way, const char *host)
         way->needed = "certificate";
     fetched_describe(&answer, reason, sizeof(reason));
     if (!is_good && host && answer.status == 421)
-        finding_problem(doctor, "Configuration",
+        finding_problem(doctor, "configuration.md",
                         "clients cannot use the name %s of http_hosts: apply the changed "
                         "configuration with conure-launch reload",
                         host);
@@ -219,7 +219,7 @@ static bool check_etcd(struct doctor *doctor)
     bool is_good = answer.status == 200 || fetched_wants_certificate(&answer);
     fetched_describe(&answer, reason, sizeof(reason));
     if (!is_good)
-        finding_problem(doctor, "If a daemon does not run",
+        finding_problem(doctor, "troubleshooting.md#daemon-down",
                         "programs written for etcd cannot use %s: %s", url, reason);
     fetched_free(&answer);
     return is_good;

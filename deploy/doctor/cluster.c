@@ -26,14 +26,14 @@ static const char *text_of(const cJSON *object, const char *name)
 static const struct advice {
     const char *name, *section, *text;
 } advice[] = {
-    {"raftd", "Log", "look at its last lines in the log"},
-    {"membership", "Replace a machine or a disk", ""},
-    {"leader", "Most nodes are lost", ""},
-    {"storaged", "Log", "look at its last lines in the log"},
-    {"state_hash", "Replace a machine or a disk",
+    {"raftd", "monitoring.md#log-events", "look at its last lines in the log"},
+    {"membership", "clustering.md#replace-a-node", ""},
+    {"leader", "clustering.md#quorum-loss", ""},
+    {"storaged", "monitoring.md#log-events", "look at its last lines in the log"},
+    {"state_hash", "clustering.md#replace-a-node",
      "move the data directory of this node away, and keep it"},
-    {"accepting_requests", "Log", "wait until the node has stopped"},
-    {"certificate", "Encryption", "replace the certificate"},
+    {"accepting_requests", "monitoring.md#log-events", "wait until the node has stopped"},
+    {"certificate", "security.md#tls", "replace the certificate"},
     /* Former names: they only repeat state_hash and accepting_requests. */
     {"state", NULL, NULL},
     {"accepting", NULL, NULL},
@@ -68,14 +68,14 @@ void check_node(struct doctor *doctor)
     }
     if (!doctor->is_running) {
         finding_problem(
-            doctor, "If a daemon does not run",
+            doctor, "troubleshooting.md#daemon-down",
             "it does not run: start it. If it ends again, its log says why (start_failed)");
         return;
     }
     fetch(doctor, NULL, "/readyz?verbose", &ready);
     char *rest = (char *)ready.body.bytes;
     if (!ready.status)
-        finding_problem(doctor, "Log",
+        finding_problem(doctor, "monitoring.md#log-events",
                         "httpd does not answer (%s): conure-launch status shows the daemons",
                         ready.error);
     for (char *line; ready.status && (line = strsep(&rest, "\n"));)
@@ -83,8 +83,8 @@ void check_node(struct doctor *doctor)
             take_line(doctor, line, doctor->problems == before);
     fetched_describe(&ready, reason, sizeof(reason));
     if (doctor->problems == before && ready.status != 200)
-        finding_problem(doctor, "Log", "httpd refuses the question whether the node is ready: %s",
-                        reason);
+        finding_problem(doctor, "monitoring.md#log-events",
+                        "httpd refuses the question whether the node is ready: %s", reason);
     else if (doctor->problems == before)
         finding_ok(doctor, "it is ready");
     fetched_free(&ready);
@@ -97,7 +97,7 @@ static void check_clock(struct doctor *doctor, const char *url, const struct fet
     long long ahead_s = (long long)time(NULL) - answer->date;
     if (answer->date && llabs(ahead_s) > CLOCK_S_MAX + (long long)answer->took_s)
         finding_problem(
-            doctor, "If a clock is wrong",
+            doctor, "troubleshooting.md#clock-skew",
             "the clock of this machine is %lld s %s that of %s: run timedatectl on both, "
             "and correct the wrong one",
             llabs(ahead_s), ahead_s > 0 ? "ahead of" : "later than", url);
@@ -146,7 +146,7 @@ static bool is_number(const char *text)
 /* Clients use http_addr, and the nodes themselves raft_addr. One line says what is wrong. */
 static void check_server(struct doctor *doctor, const cJSON *server)
 {
-    static const char section[] = "If a member cannot be reached";
+    static const char section[] = "troubleshooting.md#unreachable-member";
     const cJSON *connected = cJSON_GetObjectItemCaseSensitive(server, "connected");
     const char *id = text_of(server, "id"), *address = text_of(server, "address"),
                *url = text_of(server, "http_url");
@@ -198,7 +198,7 @@ static void check_seed(struct doctor *doctor, const char *url)
     if (fetched_is_node(&answer))
         finding_ok(doctor, "the seed %s answers", url);
     else
-        finding_problem(doctor, "If a member cannot be reached", "the seed %s: %s", url,
+        finding_problem(doctor, "troubleshooting.md#unreachable-member", "the seed %s: %s", url,
                         answer.status ? "another program answers there" : answer.error);
     check_clock(doctor, url, &answer);
     fetched_free(&answer);

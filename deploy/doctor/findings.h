@@ -15,7 +15,7 @@ struct doctor {
 /* Prints that this is in order. */
 void finding_ok(const struct doctor *doctor, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Prints a problem. `section` is the title of a section in deploy/OPERATING.md that explains it. */
+/* Prints a problem. `section` is the page in deploy/docs, with an anchor, that explains it. */
 void finding_problem(struct doctor *doctor, const char *section, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

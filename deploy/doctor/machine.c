@@ -20,7 +20,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SPACE_MIN (2ull << 30) /* the same as in the alerts of OPERATING.md */
+#define SPACE_MIN (2ull << 30) /* the same as in deploy/monitoring/alerts.yml */
 #define STORE_BYTES_MAX (4ll << 30)
 #define SYNCS 20u
 #define SYNC_MS_MAX 25u /* for one write; each PUT waits for one */
@@ -47,21 +47,21 @@ void check_directory(struct doctor *doctor)
     pid_t pid = datadir_lock_owner("launch");
     doctor->is_running = pid != 0;
     if (status.st_uid != geteuid() && geteuid() != 0)
-        finding_problem(doctor, "Install",
+        finding_problem(doctor, "install.md",
                         "%s belongs to %s: run this command as that user or root", path,
                         user_name(status.st_uid));
     else if (owners_check(doctor->config, ".", status.st_uid, &error))
-        finding_problem(doctor, "Install", "%s", error.text);
+        finding_problem(doctor, "install.md", "%s", error.text);
     else if (access(DATADIR_TREE_PATH, F_OK) < 0 &&
              access(DATADIR_RAFT_PATH "/hard_state", F_OK) == 0)
-        finding_problem(doctor, "Replace a machine or a disk",
+        finding_problem(doctor, "clustering.md#replace-a-node",
                         "%s has a log but no " DATADIR_TREE_PATH
                         ": files were deleted. If the other members work, move the directory away "
                         "and start the node",
                         path);
     else if (access(DATADIR_RESTORING_PATH, F_OK) == 0 && access(DATADIR_STORE_PATH, F_OK) < 0 &&
              !pid)
-        finding_problem(doctor, "Backup and restore",
+        finding_problem(doctor, "backup-restore.md",
                         "a restore into %s was interrupted: run it again", path);
     else if (doctor->is_running)
         finding_ok(doctor, "%s, used by the running node (pid %d)", path, (int)pid);
@@ -85,7 +85,7 @@ void check_store(struct doctor *doctor)
         return;
     }
     if (program_run(command, output, sizeof(output)))
-        finding_problem(doctor, "Replace a machine or a disk",
+        finding_problem(doctor, "clustering.md#replace-a-node",
                         "%s: if the other members work, move the data directory away and start the "
                         "node; otherwise restore a backup",
                         output);
@@ -121,7 +121,7 @@ void check_disk(struct doctor *doctor)
 {
     struct statvfs disk;
     if (statvfs(".", &disk) < 0) {
-        finding_problem(doctor, "If the disk is full", "%s", strerror(errno));
+        finding_problem(doctor, "troubleshooting.md#disk-full", "%s", strerror(errno));
         return;
     }
     double free_gib = (double)disk.f_bavail * (double)disk.f_frsize / (1 << 30),
@@ -129,17 +129,18 @@ void check_disk(struct doctor *doctor)
     int sync_ms = measure_sync();
     if (disk.f_flag & ST_RDONLY)
         finding_problem(
-            doctor, "Replace a machine or a disk",
+            doctor, "clustering.md#replace-a-node",
             "the file system is read-only, often after an error of the disk: see dmesg");
     else if (free_gib * (1 << 30) < (double)SPACE_MIN)
-        finding_problem(doctor, "If the disk is full", "only %.0f of %.0f MiB are free: free space",
-                        free_gib * 1024, all_gib * 1024);
+        finding_problem(doctor, "troubleshooting.md#disk-full",
+                        "only %.0f of %.0f MiB are free: free space", free_gib * 1024,
+                        all_gib * 1024);
     else if (sync_ms < 0)
-        finding_problem(doctor, "Replace a machine or a disk", "cannot write: %s",
+        finding_problem(doctor, "clustering.md#replace-a-node", "cannot write: %s",
                         strerror(-sync_ms));
     else if (sync_ms > (int)SYNC_MS_MAX)
         finding_problem(
-            doctor, "Log",
+            doctor, "monitoring.md#log-events",
             "a durable write takes %d ms, and each PUT waits for one: use a faster disk", sync_ms);
     else
         finding_ok(doctor, "%.1f of %.0f GiB are free, a durable write takes %d ms", free_gib,
@@ -191,17 +192,17 @@ void check_ports(struct doctor *doctor)
         int code = try_to_listen(ports[i].address);
         config_address_format(ports[i].address, text, sizeof(text));
         if (code == EADDRINUSE && is_used_by_node(doctor))
-            finding_problem(doctor, "If a port is in use",
+            finding_problem(doctor, "troubleshooting.md#port-in-use",
                             "another program uses %s (%s), probably a node with another data "
                             "directory. To check that node, use its --config or --data-dir",
                             ports[i].key, text);
         else if (code == EADDRINUSE)
-            finding_problem(doctor, "If a port is in use",
+            finding_problem(doctor, "troubleshooting.md#port-in-use",
                             "another program uses %s (%s). This shows which one: ss -ltnp 'sport = "
                             ":%u'",
                             ports[i].key, text, ports[i].address->port);
         else if (code)
-            finding_problem(doctor, "Configuration", "%s: this machine cannot use %s: %s",
+            finding_problem(doctor, "configuration.md", "%s: this machine cannot use %s: %s",
                             ports[i].key, text, strerror(code));
         else
             finding_ok(doctor, "%s %s is free", ports[i].key, text);
@@ -231,12 +232,12 @@ void check_machine(struct doctor *doctor)
     (void)getrlimit(RLIMIT_NOFILE, &files);
     if (kib < MEMORY_KIB_MIN)
         finding_problem(
-            doctor, "If memory runs out",
+            doctor, "troubleshooting.md#out-of-memory",
             "only %llu MiB of memory are available: stop other programs, or use a larger "
             "machine",
             kib >> 10);
     else if (files.rlim_max < FILES_MIN)
-        finding_problem(doctor, "Limits",
+        finding_problem(doctor, "limits.md",
                         "a process may open only %llu files: increase LimitNOFILE, or ulimit -n",
                         (unsigned long long)files.rlim_max);
     else
@@ -254,7 +255,7 @@ void check_keys(struct doctor *doctor)
         finding_ok(doctor, config->insecure ? "there is none, and insecure is true"
                                             : "there is none; only this machine can connect");
     } else if (cluster_keys_open(&keys, config->cluster_key_file, &error)) {
-        finding_problem(doctor, "Encrypt the connections between nodes", "%s", error.text);
+        finding_problem(doctor, "security.md#peer-encryption", "%s", error.text);
     } else {
         finding_ok(doctor, "%s has %u key%s", config->cluster_key_file, keys.count,
                    keys.count == 1 ? "" : "s");
@@ -268,13 +269,13 @@ void check_certificate(struct doctor *doctor)
     if (!doctor->config->tls_cert[0])
         finding_ok(doctor, "not used; clients use http");
     else if (certificate_open(doctor->config, &error))
-        finding_problem(doctor, "Encryption", "%s", error.text);
+        finding_problem(doctor, "security.md#tls", "%s", error.text);
     else if (certificate_expires_s() < (int64_t)(clock_wall_ms() / 1000))
-        finding_problem(doctor, "Encryption",
+        finding_problem(doctor, "security.md#tls",
                         "%s has expired: replace it, or correct the clock of this machine",
                         certificate_expiring());
     else if (certificate_days_left() >= 0)
-        finding_problem(doctor, "Encryption", "%s expires in %d days: replace it",
+        finding_problem(doctor, "security.md#tls", "%s expires in %d days: replace it",
                         certificate_expiring(), certificate_days_left());
     else
         finding_ok(doctor, "%s is valid", doctor->config->tls_cert);

@@ -40,7 +40,7 @@ void finding_problem(struct doctor *doctor, const char *section, const char *for
     va_start(arguments, format);
     print(doctor, '-', format, arguments);
     va_end(arguments);
-    printf("\n                 See \"%s\" in OPERATING.md.\n", section);
+    printf("\n                 See deploy/docs/%s in the manual.\n", section);
     doctor->problems++;
 }
 

@@ -60,7 +60,7 @@ void check_names(struct doctor *doctor)
     for (const char *const *path = sandbox_network_files; *path; path++) {
         int code = try_to_read(*path) ? 0 : try_as_node(*path);
         if (code)
-            finding_problem(doctor, "If a member cannot be reached",
+            finding_problem(doctor, "troubleshooting.md#unreachable-member",
                             "the node cannot read %s (%s), so it may not reach machines that this "
                             "command reaches: correct the permissions of the file, or of the one "
                             "to which it is a link",

@@ -31,9 +31,8 @@ static const struct config_flag flags[] = {
 };
 const struct config_program recover_program = {
     .name = "conure-launch recover",
-    .purpose =
-        "Creates a new cluster with the data of this node, if most members of the old one are "
-        "lost forever.\nFirst shows which data the node has, and asks. The node must not run.",
+    .purpose = "Recovers from permanent quorum loss: creates a new cluster from the data of this "
+               "node, which\nmust be stopped. Shows that data first, and asks for confirmation.",
     .operands = "",
     .flags = flags,
     .has_late_flags = true,

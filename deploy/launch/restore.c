@@ -18,11 +18,10 @@
 static const char *moment, *is_list;
 static const struct config_flag flags[] = {
     {"at", "MOMENT",
-     "restore the state of a revision, or of a time such as '2026-12-01 14:03:20', from the "
+     "point-in-time recovery to a revision, or a time such as '2026-12-01 14:03:20', from the "
      "directory of a continuous backup (default: the latest state)",
      &moment},
-    {"list", NULL, "only show which moments the directory of a continuous backup contains",
-     &is_list},
+    {"list", NULL, "only list the recovery points of a continuous backup", &is_list},
     {NULL},
 };
 const struct config_program restore_program = {

@@ -1,5 +1,6 @@
 # Alert rules for Prometheus. The job that reads /metrics of all nodes of a cluster is named `conuredb`, or begins with it if
-# there are several clusters. The annotation `section` is the section of deploy/OPERATING.md that says what to do.
+# there are several clusters. The annotation `runbook` names a page of the manual, which is installed in
+# /usr/share/doc/conuredb. `section` is its former heading in deploy/OPERATING.md.
 groups:
   - name: conuredb
     rules:
@@ -13,6 +14,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} knows no leader: writes fail there'
           section: Most nodes are lost
+          runbook: deploy/docs/clustering.md#quorum-loss
 
       - alert: ConureDiskFull
         expr: conure_store_healthy == 0
@@ -21,6 +23,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} stores nothing: its disk is full, or its data is damaged'
           section: If the disk is full
+          runbook: deploy/docs/troubleshooting.md#disk-full
 
       - alert: ConureRequestsFail
         expr: >
@@ -31,6 +34,7 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of all requests fail'
           section: If requests fail or are slow
+          runbook: deploy/docs/troubleshooting.md#errors-or-high-latency
 
       - alert: ConureRequestsSlow
         expr: >
@@ -39,8 +43,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'one of 100 requests takes longer than {{ $value | humanizeDuration }}'
+          summary: 'p99 latency is {{ $value | humanizeDuration }}'
           section: If requests fail or are slow
+          runbook: deploy/docs/troubleshooting.md#errors-or-high-latency
 
       # ---- the next failure may affect clients ----
 
@@ -49,8 +54,9 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} does not answer'
+          summary: '{{ $labels.instance }} does not respond'
           section: If a member cannot be reached
+          runbook: deploy/docs/troubleshooting.md#unreachable-member
 
       # If a node is down, ConureNodeDown says so.
       - alert: ConureMemberUnreachable
@@ -60,6 +66,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot reach {{ $labels.peer }}'
           section: If a member cannot be reached
+          runbook: deploy/docs/troubleshooting.md#unreachable-member
 
       - alert: ConureNodeBehind
         expr: >
@@ -70,21 +77,24 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has yet to apply {{ $value }} changes'
           section: If requests fail or are slow
+          runbook: deploy/docs/troubleshooting.md#errors-or-high-latency
 
       - alert: ConureDaemonDown
         expr: conure_daemon_up == 0
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.daemon }} of {{ $labels.instance }} does not answer'
+          summary: '{{ $labels.daemon }} of {{ $labels.instance }} does not respond'
           section: If a daemon does not run
+          runbook: deploy/docs/troubleshooting.md#daemon-down
 
       - alert: ConureDaemonRestarts
         expr: increase(conure_daemon_restarts_total[10m]) > 2
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.daemon }} of {{ $labels.instance }} ends again and again'
+          summary: '{{ $labels.daemon }} of {{ $labels.instance }} is in a crash loop'
           section: If a daemon does not run
+          runbook: deploy/docs/troubleshooting.md#daemon-down
 
       - alert: ConureDiskAlmostFull
         expr: conure_disk_free_bytes < 2 * 1024 ^ 3 or conure_disk_free_bytes / conure_disk_bytes < 0.1
@@ -93,6 +103,7 @@ groups:
         annotations:
           summary: 'the disk of {{ $labels.instance }} is almost full'
           section: If the disk is full
+          runbook: deploy/docs/troubleshooting.md#disk-full
 
       - alert: ConureDataDiffers
         expr: conure_raft_state_hash_mismatch_index > 0
@@ -100,6 +111,7 @@ groups:
         annotations:
           summary: 'the data of {{ $labels.instance }} differs from that of the leader'
           section: Replace a machine or a disk
+          runbook: deploy/docs/clustering.md#replace-a-node
 
       - alert: ConureBackupIncomplete
         expr: conure_backup_healthy == 0 or time() - conure_backup_timestamp_seconds > 300
@@ -108,6 +120,7 @@ groups:
         annotations:
           summary: 'the continuous backup of {{ $labels.instance }} lacks the latest changes'
           section: Restore an earlier moment
+          runbook: deploy/docs/backup-restore.md#point-in-time-recovery
 
       - alert: ConureCertificateExpires
         expr: conure_certificate_expires_timestamp_seconds - time() < 14 * 86400
@@ -115,3 +128,4 @@ groups:
         annotations:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
           section: Encryption
+          runbook: deploy/docs/security.md#tls

@@ -12,7 +12,7 @@ int main(int argc, char **argv)
     static const struct program program = {
         .name = "etcdd",
         .config = {.name = "conure-etcdd",
-                   .purpose = "Serves programs that were written for etcd. Started by "
+                   .purpose = "Serves the etcd v3 API of a ConureDB node. Started by "
                               "conure-launch if etcd_addr is set."},
         .kind = SHARE_ETCDD,
         .protocol = "etcd",

@@ -124,26 +124,26 @@ static int set_limit(struct options *options, const char *value, struct error *e
 
 static const struct option table[] = {
     {"--server", NULL, "URL[,URL]",
-     "nodes to use; if one is not available, the next is tried\n"
+     "endpoints; the shell fails over to the next one\n"
      "                       (default " DEFAULT_SERVER ")",
      set_server},
     {"--data-dir", NULL, "DIR",
      "use the node with this data directory, with all rights; only for root and\n"
      "                       the user of the node",
      set_data_dir},
-    {"--token-file", NULL, "FILE", "file with the token to send (default: that in CONURE_TOKEN)",
+    {"--token-file", NULL, "FILE", "token for authentication (default: CONURE_TOKEN)",
      set_token_file},
     {"--timeout", NULL, "DURATION",
-     "time limit of a command\n"
+     "timeout of a command\n"
      "                       (default 10s; for join, remove and transfer 75s)",
      set_timeout},
     {"--cacert", NULL, "FILE",
-     "https: authorities that sign the certificates of the nodes\n"
-     "                       (default: those of the system)",
+     "TLS: CAs that verify the nodes\n"
+     "                       (default: system CAs)",
      SET(tls.authorities)},
-    {"--cert", NULL, "FILE", "https: certificate of this client", SET(tls.certificate)},
-    {"--key", NULL, "FILE", "https: private key of --cert", SET(tls.key)},
-    {"--stale", NULL, NULL, "get, scan, log: read from any node; the result may be outdated",
+    {"--cert", NULL, "FILE", "mTLS: client certificate", SET(tls.certificate)},
+    {"--key", NULL, "FILE", "mTLS: private key of --cert", SET(tls.key)},
+    {"--stale", NULL, NULL, "get, scan, log: serializable read from any node; may be stale",
      SET(stale)},
     {"--at", NULL, "MOMENT",
      "get, scan, diff, revert: read what was stored at this revision or time,\n"
@@ -160,7 +160,7 @@ static const struct option table[] = {
      "                       and lower case are the same",
      SET(search)},
     {"--wait", NULL, "DURATION",
-     "lock: wait so long if another client has the lock (default: do not\n"
+     "lock: how long to wait for a lock that is held (default: do not\n"
      "                       wait)",
      set_wait},
     {"--json", NULL, NULL, "print results as JSON, one line each", SET(json)},
@@ -178,7 +178,7 @@ static const struct option table[] = {
      "lock, elect: name this client for others who look at the lock\n"
      "                       (default: user, host and process; \"\": no text)",
      SET(client)},
-    {"--lease", NULL, "ID", "put: delete the key together with this lease", SET(lease)},
+    {"--lease", NULL, "ID", "put: attach the key to this lease", SET(lease)},
     {"--prefix", NULL, NULL, "delete, revert: all keys that begin with KEY", SET(prefix)},
     {"--if-absent", NULL, NULL, "import: do not change keys that exist", SET(if_absent)},
     {"--dry-run", NULL, NULL, "import, revert: only show what would change", SET(dry_run)},
@@ -187,7 +187,7 @@ static const struct option table[] = {
     {"--read", NULL, "PREFIX", "token create: allow reading the keys that begin with PREFIX",
      add_read},
     {"--write", NULL, "PREFIX", "token create: the same for writing", add_write},
-    {"--cluster", NULL, NULL, "token create: allow changes of members and of the leader",
+    {"--cluster", NULL, NULL, "token create: allow membership changes and leadership transfer",
      SET(rights.cluster)},
     {"--tokens", NULL, NULL, "token create: allow listing, creating and deleting tokens",
      SET(rights.tokens)},

@@ -2,10 +2,19 @@
 foreach name, document : {
   'readme': 'README.md',
   'api': 'httpd/API.md',
-  'operating': 'deploy/OPERATING.md',
+  'api_cluster': 'httpd/docs/cluster.md',
+  'api_leases': 'httpd/docs/leases.md',
+  'api_watches': 'httpd/docs/watches.md',
+  'backup_restore': 'deploy/docs/backup-restore.md',
+  'clustering': 'deploy/docs/clustering.md',
+  'etcd': 'deploy/docs/etcd.md',
+  'monitoring': 'deploy/docs/monitoring.md',
+  'security': 'deploy/docs/security.md',
+  'upgrade': 'deploy/docs/upgrade.md',
 }
   test('docs_' + name, find_program('examples.py'), suite: 'integration', timeout: 120, depends: binaries,
     args: [meson.project_build_root(), meson.project_source_root() / document])
 endforeach
 test('docs_reference', find_program('reference.py'), suite: 'unit', timeout: 60, depends: binaries,
   args: [meson.project_source_root(), meson.project_build_root()])
+test('docs_links', find_program('links.py'), suite: 'unit', timeout: 60, args: [meson.project_source_root()])

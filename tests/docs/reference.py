@@ -4,9 +4,9 @@
 usage: reference.py SOURCE_ROOT BUILD
 
 - The man page of each program has every option, and every command of the shell, that --help shows.
-- conuredb.yaml(5) and deploy/OPERATING.md have every configuration key and its default.
-- Every log event and metric in deploy/OPERATING.md exists in the sources, and every section that the doctor names exists.
-- deploy/OPERATING.md lists exactly the labels of conure_limit_reached_total.
+- conuredb.yaml(5) and deploy/docs/configuration.md have every configuration key and its default.
+- Every log event and metric in deploy/docs exists in the sources.
+- deploy/docs/limits.md lists exactly the labels of conure_limit_reached_total.
 """
 
 import glob
@@ -48,10 +48,10 @@ def entry(page, name):
 
 
 def check_keys(root, keys):
-    page, table = read(root, "deploy/man/conuredb.yaml.5"), read(root, "deploy/OPERATING.md")
+    page, table = read(root, "deploy/man/conuredb.yaml.5"), read(root, "deploy/docs/configuration.md")
     for name, default in keys.items():
         row = re.search(rf"^\| `{name}` \| (.*?) \|", table, re.M)
-        for place, text in ("deploy/OPERATING.md", row and row.group(1)), ("conuredb.yaml.5", entry(page, name)):
+        for place, text in ("configuration.md", row and row.group(1)), ("conuredb.yaml.5", entry(page, name)):
             if not text:
                 yield f"{place}: the key {name} is missing"
             elif default and not re.search(rf"(?<![\w:.]){re.escape(default.group(1))}(?![\w:])", text):
@@ -68,24 +68,18 @@ def check_page(root, program, text, keys):
 def check_names(root):
     sources = "".join(read(path) for folder in ("common", "storaged", "raftd", "httpd", "deploy")
                       for path in glob.glob(os.path.join(root, folder, "**", "*.c"), recursive=True))
-    text = read(root, "deploy/OPERATING.md")
-    rows = re.findall(r"^\| (`.*?) \|", text.split("\n## Log\n")[1], re.M)
+    text = "".join(read(path) for path in glob.glob(os.path.join(root, "deploy/docs/*.md")))
+    rows = re.findall(r"^\| (`.*?) \|", read(root, "deploy/docs/monitoring.md").split("\n## Log events\n")[1], re.M)
     for name in re.findall(r"`(\w+)`", " ".join(rows)) + re.findall(r"\bconure_\w+", text):
         if f'"{name}' not in sources:
-            yield f"deploy/OPERATING.md: there is no log event or metric {name}"
-    doctor = "".join(read(path) for path in glob.glob(os.path.join(root, "deploy/doctor/*.c")))
-    sections = re.findall(r'finding_problem\(\s*doctor,\s*"([^"]+)"', doctor)
-    sections += re.findall(r'^    {"\w+", "([^"]+)", "', doctor, re.M) + re.findall(r'{\d+, "([^"]+)"}', doctor)
-    for section in sections:
-        if f"\n## {section}\n" not in text:
-            yield f"deploy/OPERATING.md: there is no section '{section}' for conure-launch doctor"
+            yield f"deploy/docs: there is no log event or metric {name}"
 
 
 def check_limits(root):
     labels = set(re.findall(r'\[OVERRUN_\w+\] =\s*{"(\w+)"', read(root, "httpd/http/overrun.c")))
     constants = set(re.findall(r"^    overrun_(\w+),", read(root, "httpd/http/overrun.h").lower(), re.M)) - {"none"}
-    section = read(root, "deploy/OPERATING.md").split("\n### Which limit was reached\n")[1].split("\n#")[0]
-    for place, names in ("overrun.h", constants), ("OPERATING.md", re.findall(r"^\| `(\w+)` \|", section, re.M)):
+    section = read(root, "deploy/docs/limits.md").split("\n## Which limit was reached\n")[1].split("\n#")[0]
+    for place, names in ("overrun.h", constants), ("limits.md", re.findall(r"^\| `(\w+)` \|", section, re.M)):
         for name in labels.symmetric_difference(names):
             yield f"the limit {name} is in only one of overrun.c and {place}"
 

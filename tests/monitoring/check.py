@@ -97,6 +97,9 @@ def check_names(rules, dashboard, operating, metrics):
         section = re.search(r"^ +section: (.*)", body, re.M)
         if not section or section[1] not in headings:
             findings.append(f"{alert} names no section of OPERATING.md")
+        runbook = re.search(r"^ +runbook: deploy/(.*)", body, re.M)
+        if not runbook or f"]({runbook[1]})" not in operating:
+            findings.append(f"{alert} names no runbook to which OPERATING.md links")
         if alert not in INVENTED and not any(alert in firing for _, _, firing in RECORDED):
             findings.append(f"{alert} is not tested")
     return findings

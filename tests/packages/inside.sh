@@ -113,6 +113,7 @@ check() {
     apt-get install -y -qq --no-install-recommends /work/old/conuredb-client_*.deb > /dev/null 2>&1
     [ "$(conure-repl get color)" = blue ] || fail "the shell does not work"
     conure-launch status 2>&1 | grep -q 'this is the installed node' || fail "conure-launch does not find the installed node"
+    dpkg -L conuredb | grep -q 'doc/conuredb/deploy/docs/troubleshooting.md$' || fail "the package lacks the manual"
     conure-launch doctor > /work/doctor 2>&1 || true # the container may have little memory or space
     grep -q 'it serves clients' /work/doctor || fail "$(cat /work/doctor)"
     systemd-analyze security --no-pager --threshold=20 conuredb > /work/security || fail "$(tail -n 1 /work/security)"
@@ -125,7 +126,7 @@ check() {
     await accepts_name
 
     step "a data directory in /home"
-    check_home /work/source/deploy/OPERATING.md
+    check_home /work/source/deploy/docs/install.md
 
     step "upgrade the leader of three nodes while clients write"
     start_node 2

@@ -1,4 +1,4 @@
-/* The command that starts a node on a new machine, as deploy/OPERATING.md describes it. */
+/* The command that starts a node on a new machine, as deploy/docs/clustering.md describes it. */
 
 const portOf = address => Number(address.match(/\d+$/)[0]);
 

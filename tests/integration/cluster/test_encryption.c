@@ -196,7 +196,7 @@ static void restart_with_key_file(unsigned i)
     CLUSTER_WAIT(&cluster, cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
 }
 
-/* A cluster begins to encrypt, and then replaces its key, as deploy/OPERATING.md describes it. All
+/* A cluster begins to encrypt, and then replaces its key, as deploy/docs/security.md says. All
  * nodes are restarted once, because their configuration changes. */
 START_TEST(test_encryption_begins_and_changes_its_key_without_a_failed_write)
 {

@@ -50,6 +50,7 @@ START_TEST(test_doctor_checks_a_stopped_node)
     snprintf(more, sizeof(more), "cluster_key_file: %s\n", node.config);
     node_configure(&node, more);
     expect(&node, 1, "[-] key");
+    ck_assert_ptr_nonnull(strstr(output, "See deploy/docs/security.md#peer-encryption"));
     node_configure(&node, "tls_cert: /none\ntls_key: /none\n");
     expect(&node, 1, "[-] certificate  cannot read /none");
     node_configure(&node, "http_addr_: x\n");
