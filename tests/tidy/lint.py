@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy and flake8 on the files that were added after commit OLD. Older files are left alone.
+"""Runs each linter on the files that were added after its introduction. Older files are left alone.
 
 usage: lint.py SOURCE_ROOT BUILD_ROOT
 
-.clang-tidy lists the checks for C, .flake8 the settings for Python. Git knows which files are new, so this fails in a
-folder that is not a complete clone.
+README.md lists the linters and their settings. Git knows which files are new, so this fails in a folder that is not a
+complete clone.
 """
 
 import concurrent.futures
@@ -14,7 +14,15 @@ import subprocess
 import sys
 
 OLD = "6449ce30a9fcec96f5567ea52c5dae8b349c4acc"
+UNTYPED = "40f8bf67e8fc4e6cacb51743bd7c2e939ce4919a"  # as OLD, for ESLint, tsc and mypy
 MOVED = "7630172c51dd6ee179f401e43be4229b93d40c6a"  # moved many files and changed nothing else
+
+ESLINT = ["eslint", "--format=unix", "--no-eslintrc", "--config=.eslintrc.json"]
+DEBIAN_MODULES = {"NODE_PATH": "/usr/share/nodejs:/usr/lib/nodejs"}  # for a Node.js that is not Debian's
+TSC = ["tsc", "--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022",
+       "--module", "es2022", "--moduleResolution", "node", "--pretty", "false"]
+MYPY = ["mypy", "--strict", "--allow-untyped-calls", "--no-warn-return-any", "--follow-imports=silent",
+        "--ignore-missing-imports", f"--cache-dir={os.devnull}"]
 
 
 def git(root, *arguments):
@@ -32,19 +40,40 @@ def moved_files(root):
     return dict(zip(names[1::3], names[2::3]))
 
 
-def new_files(root):
+def new_files(root, commit=OLD):
     moved = moved_files(root)
-    old = {moved.get(path, path) for path in git(root, "ls-tree", "-r", "--name-only", "--full-tree", OLD)}
+    old = {moved.get(path, path) for path in git(root, "ls-tree", "-r", "--name-only", "--full-tree", commit)}
     present = git(root, "ls-files", "--cached", "--others", "--exclude-standard")
     return sorted(path for path in set(present) - old if os.path.isfile(os.path.join(root, path)))
+
+
+def script_commands(files):
+    """ESLint for JavaScript, and type checks for JavaScript and Python outside tests/."""
+    scripts = [path for path in files if path.endswith((".js", ".mjs"))]
+    sources = [path for path in files if not path.startswith("tests/")]
+    checks = [(ESLINT, scripts), (TSC, [path for path in sources if path in scripts])]
+    # One run for each file, because mypy refuses two scripts with the same name.
+    checks += [(MYPY, [path]) for path in sources if path.endswith(".py")]
+    return [[*command, *paths] for command, paths in checks if paths]
+
+
+def without_imported(output, command):
+    """tsc also checks imported files. This removes their errors, each with its indented lines."""
+    return re.sub(r"^(\S.*?)\(\d+,\d+\): error TS.*\n(?: .*\n)*",
+                  lambda error: error[0] if error[1] in command else "", output, flags=re.MULTILINE)
 
 
 def run(root, command):
     """Returns what the command prints, or None if it has found nothing."""
     try:
-        result = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        result = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                env=os.environ | DEBIAN_MODULES)
     except FileNotFoundError:
         return f"{command[0]} is not installed: sh deploy/packages.sh lint installs it"
+    if command[0] == "tsc" and result.stdout:
+        result.stdout = without_imported(result.stdout, command)
+        if not result.stdout:
+            return None
     return f"{' '.join(command)}\n{result.stdout}" if result.returncode else None
 
 
@@ -57,6 +86,7 @@ def main():
     python = [path for path in files if path.endswith(".py")]
     if python:
         commands.append(["flake8", *python])
+    commands += script_commands(new_files(root, UNTYPED))
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = [output for output in pool.map(lambda command: run(root, command), commands) if output]
     print(*found, sep="\n")
@@ -64,4 +94,5 @@ def main():
     sys.exit(1 if found else 0)
 
 
-main()
+if __name__ == "__main__":
+    main()
