@@ -1,6 +1,10 @@
-"""For tests that run on one node of ConureDB or of etcd. `address` is that of etcd's API."""
+"""For tests that run on ConureDB or on etcd, with one node or three. `address` is that of etcd's API."""
 import contextlib
+import json
+import os
 import pathlib
+import signal
+import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "bench"))
@@ -24,14 +28,86 @@ class Etcd(servers.Etcd):
         super().__init__(folder, 1, None)
 
 
+class Cluster(servers.Server):
+    """Three nodes, with etcd's API at `addresses`. As in production, they have different hosts and the same ports."""
+    HOSTS = [f"127.{1 + os.getpid() // 256 % 254}.{os.getpid() % 256}.{i}" for i in (1, 2, 3)]  # of this test alone
+
+    def __init__(self, folder, build):
+        self.addresses, self.peers, self.http = ([f"{host}:{port}" for host in self.HOSTS]
+                                                 for port in servers.free_ports(3))
+        self.urls = [f"http://{address}" for address in self.addresses]
+        try:
+            super().__init__(folder, len(self.HOSTS), build)
+            self.wait_until_healthy()
+        except BaseException:
+            with running(self):
+                raise
+
+    def post(self, node, path):
+        return json.loads(servers.fetch(f"{self.urls[node]}/v3/{path}", b"{}"))
+
+    def wait_until_healthy(self):
+        def is_healthy(node):
+            voters = [each for each in self.post(node, "cluster/member/list")["members"] if not each.get("isLearner")]
+            return len(voters) == self.nodes and servers.fetch(f"{self.urls[node]}/health")
+        servers.wait_for("all nodes are healthy voters", lambda: all(map(is_healthy, range(self.nodes))))
+
+    def leader(self):
+        """The index of the node."""
+        def leads(node):
+            status = self.post(node, "maintenance/status")
+            return status["leader"] == status["header"]["member_id"]
+        return servers.wait_for("a leader", lambda: list(filter(leads, range(self.nodes))))[0]
+
+    def restart(self, node):
+        """Kills its processes, and starts it again when the other nodes have a leader."""
+        for pid in self.pids_of(self.children[node]):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        self.children[node].wait()
+        servers.wait_for("two nodes serve reads",
+                         lambda: servers.fetch(f"{self.urls[node - 1]}/v3/kv/range", b'{"key": "AA=="}'))
+        with open(f"{self.folder}/log{node}", "a") as log:
+            self.children[node] = subprocess.Popen(self.commands[node], stdout=log, stderr=log, start_new_session=True)
+        self.wait_until_healthy()
+
+    def restart_all(self):
+        """One node at a time, so every client loses its connection, and the leader changes."""
+        for node in range(self.nodes):
+            self.restart(node)
+
+
+class ConureCluster(Cluster):
+    name = "conure"
+
+    def start(self):
+        for i, http in enumerate(self.http):
+            self.spawn(f"{self.build}/conure-launch", f"--node-id=n{i}", f"--data-dir={self.folder}/n{i}",
+                       f"--raft-addr={self.peers[i]}", f"--http-addr={http}", f"--etcd-addr={self.addresses[i]}",
+                       *([f"--seeds=http://{self.http[0]}"] if i else []))
+            servers.wait_for("the node is ready", lambda: servers.fetch(f"http://{http}/readyz"))
+
+
+class EtcdCluster(Cluster):
+    name = "etcd-cluster"
+
+    def start(self):
+        members = ",".join(f"n{i}=http://{peer}" for i, peer in enumerate(self.peers))
+        for i, (url, peer) in enumerate(zip(self.urls, self.peers)):
+            self.spawn("etcd", f"--name=n{i}", f"--data-dir={self.folder}/n{i}", f"--initial-cluster={members}",
+                       f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
+                       f"--listen-peer-urls=http://{peer}", f"--initial-advertise-peer-urls=http://{peer}")
+
+
 @contextlib.contextmanager
 def running(server):
-    """Stops the server at the end, and prints the end of its log after a failure."""
+    """Stops the server at the end, and prints the end of its logs after a failure."""
     try:
         yield server
     except BaseException:
-        lines = pathlib.Path(server.folder, "log0").read_text(errors="replace").splitlines()
-        print(f"---- the log of {server.name}:", *lines[-LOG_LINES:], sep="\n", flush=True)
+        for log in sorted(pathlib.Path(server.folder).glob("log*")):
+            lines = log.read_text(errors="replace").splitlines()
+            print(f"---- {log.name} of {server.name}:", *lines[-LOG_LINES:], sep="\n", flush=True)
         raise
     finally:
         server.stop()

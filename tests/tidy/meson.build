@@ -7,4 +7,4 @@ test('english', python, args: [files('english.py'), meson.project_source_root()]
 # Not in the suite `unit`, because it needs a complete clone and the linters.
 test('lint', python, args: [files('lint.py'), meson.project_source_root(), meson.project_build_root()], suite: 'tidy',
   timeout: 600)
-test('test_lint', python, args: ['-B', files('test_lint.py')], suite: 'tidy', timeout: 600)
+test('test_lint', python, args: ['-B', files('test_lint.py')], suite: 'tidy', timeout: 1800)

@@ -4,39 +4,27 @@ import http.client
 import json
 import pathlib
 import secrets
-import shutil
 import ssl
 import subprocess
-import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "bench"))
-import servers  # noqa: E402
+from harness import servers
 
-PACKAGE = "kubernetes-server>=1.34"
-SKIPPED = 77  # the exit code for meson
+PACKAGE = "kubernetes-server=1.34"
 TIMEOUT_S = 90
 
 
-def find_program(build):
-    """The one on the PATH, or else that of conda-forge, which is installed in the build folder."""
-    prefix = pathlib.Path(build).resolve() / "kubernetes-server"
-    found = shutil.which("kube-apiserver") or shutil.which(prefix / "bin/kube-apiserver")
-    if found:
-        return found
-    if not shutil.which("micromamba"):
-        print("skipped: the PATH has neither kube-apiserver, nor micromamba to install it", file=sys.stderr)
-        sys.exit(SKIPPED)
-    subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", prefix, "--override-channels",
-                    "--channel", "conda-forge", PACKAGE], check=True)
-    return prefix / "bin/kube-apiserver"
+class Refused(OSError):
+    def __init__(self, status, text):
+        super().__init__(f"{status} {text}")
+        self.status = status
 
 
 class ApiServer(servers.Server):
     name = "kube-apiserver"
 
-    def __init__(self, folder, program, store_address):
-        self.program, self.store_address = program, store_address
+    def __init__(self, folder, store, *flags):
+        self.flags = [f"--etcd-servers={','.join(store.urls)}", *flags]
         self.token, self.local = secrets.token_hex(), threading.local()
         self.port, = servers.free_ports(1)
         super().__init__(folder, 1, None)
@@ -48,7 +36,7 @@ class ApiServer(servers.Server):
         tokens.write_text(f"{self.token},admin,admin,system:masters\n")
         self.tls = ssl.create_default_context(cafile=cert)
         # The endpoint reconciler refuses a loopback address.
-        self.spawn(self.program, f"--etcd-servers=http://{self.store_address}", "--bind-address=127.0.0.1",
+        self.spawn("kube-apiserver", *self.flags, "--bind-address=127.0.0.1",
                    f"--secure-port={self.port}", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
                    "--authorization-mode=AlwaysAllow", f"--token-auth-file={tokens}", f"--tls-cert-file={cert}",
                    f"--tls-private-key-file={key}", "--service-account-issuer=https://localhost",
@@ -72,7 +60,7 @@ class ApiServer(servers.Server):
                                {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"})
             response = connection.getresponse()
             if response.status not in (200, 201):
-                raise OSError(f"{method} {target}: {response.status} {response.read(1000).decode()}")
+                raise Refused(response.status, f"{method} {target}: {response.read(1000).decode()}")
             return response
         except OSError:
             connection.close()
@@ -86,6 +74,14 @@ class ApiServer(servers.Server):
 
     def request(self, method, target, body=None):
         return json.loads(self.text(method, target, body))
+
+    def status(self, method, target, body=None):
+        """200 for any success."""
+        try:
+            self.text(method, target, body)
+            return 200
+        except Refused as error:
+            return error.status
 
     @contextlib.contextmanager
     def watch(self, path, version):

@@ -1,25 +1,19 @@
 #!/usr/bin/python3
 """A real kube-apiserver with many ConfigMaps of 5 to 10 KB is restarted. It must load its watch cache, which it reads
-in ranges of 10,000 objects, and serve lists and watches. The node has default settings, except for etcd_addr.
+in ranges of 10,000 objects, and serve lists and watches. The nodes have default settings, except for etcd_addr.
 """
-import argparse
 import concurrent.futures
 import itertools
-import pathlib
 import random
-import subprocess
-import sys
-import tempfile
-import time
 
 import apiserver
-
-sys.path[:0] = [str(pathlib.Path(__file__).parents[1] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
+import harness
+import install
+from harness import servers, stores
 
 MAPS = "/api/v1/namespaces/test/configmaps"
 OF_MAPS = 'resource="configmaps"'
+OBJECTS = 20_000
 WRITERS = 8
 PAGE = 500  # as kubectl
 
@@ -105,28 +99,11 @@ def steps(api, count):
     assert cache_loads(api) == 1, "kube-apiserver lost its watch, and loaded the cache again"
 
 
-def run(store, folder, program, count):
-    with stores.running(store), stores.running(apiserver.ApiServer(folder, program, store.address)) as api:
-        pids, began = store.pids(), time.monotonic()
-        for step in steps(api, count):
-            print(f"{store.name:6} {time.monotonic() - began:6.1f} s  {step}", flush=True)
-            began = time.monotonic()
+def test(store, folder):
+    with stores.running(apiserver.ApiServer(folder, store)) as api:
+        pids = store.pids()
+        yield from steps(api, OBJECTS)
         assert store.pids() == pids, "a daemon was restarted"
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("build", help="the folder with the programs")
-    parser.add_argument("--objects", type=int, default=20_000, help="the number of ConfigMaps (%(default)s)")
-    parser.add_argument("--etcd", action="store_true", help="first run the same on etcd, to compare the times")
-    options = parser.parse_args()
-    program = apiserver.find_program(options.build)
-    subprocess.run([program, "--version"], check=True)
-    with tempfile.TemporaryDirectory(prefix="conure-kubernetes-") as folder:
-        if options.etcd:
-            run(stores.Etcd(folder), folder, program, options.objects)
-        run(stores.Conure(folder, options.build), folder, program, options.objects)
-
-
-if __name__ == "__main__":
-    main()
+harness.main(test, install.conda(apiserver.PACKAGE, "kube-apiserver"))

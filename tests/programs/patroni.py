@@ -1,0 +1,118 @@
+#!/usr/bin/python3
+"""Patroni with three PostgreSQL servers: a restart of the store's leader, switchover and failover. No row is lost."""
+import contextlib
+import glob
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import time
+
+import harness
+import install
+from harness import equal, servers, stores
+
+TTL_S = 20  # the minimum of Patroni 4
+# PostgreSQL refuses to run as root.
+USER = {"user": "postgres", "group": "postgres", "extra_groups": []} if os.geteuid() == 0 else {}
+REPLICAS = "select sync_state from pg_stat_replication where state = 'streaming' and application_name like 'pg_'"
+
+
+class Member(servers.Server):
+    """Patroni and its PostgreSQL."""
+
+    def __init__(self, folder, name, host, store):
+        self.name, self.store = name, store
+        self.address, self.api = f"{host}:15432", f"{host}:18008"
+        self.bin = os.path.dirname(max(glob.glob("/usr/lib/postgresql/*/bin/postgres")))
+        self.config = pathlib.Path(folder, name, "patroni.json")
+        super().__init__(folder, 1, None)
+
+    def settings(self):
+        return {
+            "scope": "test", "name": self.name, "etcd3": {"hosts": self.store.addresses},
+            "restapi": {"listen": self.api, "connect_address": self.api}, "watchdog": {"mode": "off"},
+            "bootstrap": {"initdb": ["no-sync"], "dcs": {
+                "ttl": TTL_S, "loop_wait": 1, "retry_timeout": 9, "synchronous_mode": True,
+                "postgresql": {"use_pg_rewind": True}}},
+            "postgresql": {
+                "listen": self.address, "connect_address": self.address, "bin_dir": self.bin,
+                "data_dir": f"{self.folder}/data", "pgpass": f"{self.folder}/pgpass",
+                "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "postgres"}},
+                "basebackup": [{"checkpoint": "fast"}, "no-sync"],
+                "pg_hba": ["host all,replication all 127.0.0.0/8 trust"],
+                "parameters": {"shared_buffers": "16MB", "fsync": "off", "unix_socket_directories": self.folder}}}
+
+    def start(self):
+        self.config.write_text(json.dumps(self.settings()))
+        if USER:
+            shutil.chown(self.folder, USER["user"])
+        with open(f"{self.folder}/log0", "a") as log:
+            self.children = [subprocess.Popen(["patroni", self.config], cwd=self.folder, stdout=log, stderr=log,
+                                              env={"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8"}, **USER)]
+
+    def stop(self):
+        """A crash: Patroni does not release its lease, and the files remain."""
+        self.children[0].kill()
+        self.children[0].wait()
+        subprocess.run([f"{self.bin}/pg_ctl", "stop", "--mode=immediate", "--pgdata=data"], cwd=self.folder,
+                       capture_output=True, **USER)
+
+    def sql(self, command):
+        return harness.call(f"{self.bin}/psql", "-XqtA", f"postgresql://postgres@{self.address}", "-c", command).split()
+
+    def get(self, path):
+        return json.loads(servers.fetch(f"http://{self.api}{path}"))
+
+
+def roles(members):
+    """The primary and its synchronous standby, as soon as all other members replicate it."""
+    def look():
+        time.sleep(0.5)  # the request is expensive
+        names = {each["role"]: each["name"] for each in members[0].get("/cluster")["members"]}
+        primary, standby = ({each.name: each for each in members}[names[role]] for role in ("leader", "sync_standby"))
+        replicas = primary.sql(REPLICAS)
+        return len(replicas) == len(members) - 1 and "sync" in replicas and (primary, standby)
+    return servers.wait_for("a primary with streaming replicas", look)
+
+
+def steps(store, members):
+    servers.wait_for("the first server", lambda: members[0].get("/health"))
+    primary, _ = roles(members)
+    primary.sql("create table rows as select 1 as number")
+    yield "a primary and two replicas"
+    started = primary.sql("select pg_postmaster_start_time()")  # a demotion restarts it
+    store.restart(store.leader())
+    expiry = time.time() + TTL_S  # of a lease that is no longer renewed
+    servers.wait_for("all still use the store",
+                     lambda: all(each.get("/health")["dcs_last_seen"] > expiry for each in members))
+    equal(primary.sql("select pg_postmaster_start_time()"), started)
+    primary.sql("insert into rows values (2)")
+    yield "a restart of the store's leader causes no failover"
+    _, standby = roles(members)
+    harness.call("patronictl", "-c", primary.config, "switchover", "test", "--leader", primary.name,
+                 "--candidate", standby.name, "--force")
+    servers.wait_for("the candidate is the primary", lambda: standby.get("/primary"))
+    primary, standby = roles(members)
+    primary.sql("insert into rows values (3)")
+    yield "switchover"
+    primary.stop()
+    servers.wait_for("the standby is the primary", lambda: standby.get("/primary"))
+    primary.start()
+    equal(roles(members)[0].name, standby.name)
+    standby.sql("insert into rows values (4)")
+    for member in members:
+        servers.wait_for(f"{member.name} has all rows", lambda: sorted(member.sql("table rows")) == list("1234"))
+    yield "failover, and the old primary becomes a replica"
+
+
+def test(store, folder):
+    os.chmod(folder, 0o711)
+    with contextlib.ExitStack() as stack:
+        members = [stack.enter_context(stores.running(Member(folder, f"pg{i}", host, store)))
+                   for i, host in enumerate(store.HOSTS)]
+        yield from steps(store, members)
+
+
+harness.main(test, install.debian)
