@@ -14,6 +14,7 @@
 #include "storaged/new_cluster.h"
 #include "storaged/offline/restore.h"
 #include "storaged/offline/tools.h"
+#include "storaged/parts.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -221,36 +222,10 @@ static int start_archive(struct storaged *storaged, const struct config *config)
 static int start(struct storaged *storaged, const struct config *config, struct error *error)
 {
     storaged->hello = hello_of(PROTO_ROLE_STORAGED, entropy_number(), config->node_id);
-    int code = worker_new(&storaged->worker, storaged->loop);
+    int code = storaged_create_parts(storaged, on_checkpoint_failed, on_install_failed);
     if (code)
         return error_set_errno(error, code, "cannot start the worker thread");
-    storaged->checkpointer =
-        checkpointer_new(&(struct checkpointer_options){.loop = storaged->loop,
-                                                        .worker = storaged->worker,
-                                                        .store = storaged->store,
-                                                        .on_failed = on_checkpoint_failed,
-                                                        .context = storaged->loop});
     catch_up_open(&storaged->catch_up, storaged->store);
-    storaged->steps = steps_new(storaged->loop);
-    storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
-    storaged->reads = reads_new(storaged->wait_queue, storaged->store);
-    storaged->expiry =
-        expiry_new(storaged->loop, storaged->store, storaged->wait_queue, LEASE_TIMES_STEP_MS);
-    storaged->lock_waits = lock_waits_new(storaged->store);
-    storaged->token_calls = token_calls_new(storaged->store);
-    storaged->scans =
-        scans_new(storaged->loop, storaged->wait_queue, storaged->steps, storaged->store);
-    storaged->watches = watches_new(storaged->wait_queue, storaged->steps, storaged->store);
-    storaged->snapshots = snapshots_new(storaged->loop, storaged->store);
-    storaged->backups = backups_new(storaged->loop, storaged->store);
-    storaged->install =
-        install_new(&(struct install_options){.loop = storaged->loop,
-                                              .worker = storaged->worker,
-                                              .store = storaged->store,
-                                              .checkpointer = storaged->checkpointer,
-                                              .on_ended = storaged_on_install_ended,
-                                              .on_failed = on_install_failed,
-                                              .context = storaged});
     code = start_archive(storaged, config);
     return code ? error_set_errno(error, code, "cannot start the thread of the backup")
                 : storaged_listen(storaged, error);
@@ -276,20 +251,7 @@ static int run(struct storaged *storaged)
                 (unsigned long long)store_durable_index(storaged->store));
     catch_up_close(&storaged->catch_up);
     archive_free(storaged->archive);
-    worker_free(storaged->worker);
-    snapshots_free(storaged->snapshots);
-    backups_free(storaged->backups);
-    wait_queue_free(storaged->wait_queue);
-    expiry_free(storaged->expiry);
-    lock_waits_free(storaged->lock_waits);
-    token_calls_free(storaged->token_calls);
-    scans_free(storaged->scans);
-    watches_free(storaged->watches);
-    reads_free(storaged->reads);
-    steps_free(storaged->steps);
-    store_close(storaged->store);
-    buffer_free(&storaged->reply);
-    loop_free(storaged->loop);
+    storaged_free_parts(storaged);
     return EXIT_CODE_OK;
 }
 

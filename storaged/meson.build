@@ -1,6 +1,7 @@
 storaged_lib = static_library('storaged',
   'dispatch.c',
   'new_cluster.c',
+  'parts.c',
   'archive/archive.c',
   'archive/disk.c',
   'archive/folder.c',

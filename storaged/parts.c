@@ -1,0 +1,55 @@
+#include "storaged/parts.h"
+
+int storaged_create_parts(struct storaged *storaged,
+                          void (*on_checkpoint_failed)(void *loop, int code),
+                          void (*on_install_failed)(void *storaged, int code, const char *reason))
+{
+    int code = worker_new(&storaged->worker, storaged->loop);
+    if (code)
+        return code;
+    storaged->checkpointer =
+        checkpointer_new(&(struct checkpointer_options){.loop = storaged->loop,
+                                                        .worker = storaged->worker,
+                                                        .store = storaged->store,
+                                                        .on_failed = on_checkpoint_failed,
+                                                        .context = storaged->loop});
+    storaged->steps = steps_new(storaged->loop);
+    storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
+    storaged->reads = reads_new(storaged->wait_queue, storaged->store);
+    storaged->expiry =
+        expiry_new(storaged->loop, storaged->store, storaged->wait_queue, LEASE_TIMES_STEP_MS);
+    storaged->lock_waits = lock_waits_new(storaged->store);
+    storaged->token_calls = token_calls_new(storaged->store);
+    storaged->scans =
+        scans_new(storaged->loop, storaged->wait_queue, storaged->steps, storaged->store);
+    storaged->watches = watches_new(storaged->wait_queue, storaged->steps, storaged->store);
+    storaged->snapshots = snapshots_new(storaged->loop, storaged->store);
+    storaged->backups = backups_new(storaged->loop, storaged->store);
+    storaged->install =
+        install_new(&(struct install_options){.loop = storaged->loop,
+                                              .worker = storaged->worker,
+                                              .store = storaged->store,
+                                              .checkpointer = storaged->checkpointer,
+                                              .on_ended = storaged_on_install_ended,
+                                              .on_failed = on_install_failed,
+                                              .context = storaged});
+    return 0;
+}
+
+void storaged_free_parts(struct storaged *storaged)
+{
+    worker_free(storaged->worker);
+    snapshots_free(storaged->snapshots);
+    backups_free(storaged->backups);
+    wait_queue_free(storaged->wait_queue);
+    expiry_free(storaged->expiry);
+    lock_waits_free(storaged->lock_waits);
+    token_calls_free(storaged->token_calls);
+    scans_free(storaged->scans);
+    watches_free(storaged->watches);
+    reads_free(storaged->reads);
+    steps_free(storaged->steps);
+    store_close(storaged->store);
+    buffer_free(&storaged->reply);
+    loop_free(storaged->loop);
+}
