@@ -1,3 +1,4 @@
+unit_programs = {} # by source file, for tests/bench/bounds
 foreach folder : ['common', 'proto', 'storaged', 'raftd', 'httpd', 'launch', 'repl']
   subdir(folder)
 endforeach

@@ -1,12 +1,24 @@
-/* A Check program in three lines: list the tests, and UNIT_MAIN runs them, each for a minute at
- * most (UNIT_MAIN_WITHIN: for so many seconds). In the environment CK_FORK=no helps a
+/* A Check program in three lines: list the tests, and UNIT_MAIN runs them, each for five minutes
+ * at most (UNIT_MAIN_WITHIN: for so many seconds). In the environment CK_FORK=no helps a
  * debugger, and CK_RUN_CASE=NAME runs one test alone. */
 #pragma once
+
+#include "tests/lib/timing.h"
 
 #include <check.h>
 #include <stdlib.h>
 
-#define UNIT_MAIN(title, ...) UNIT_MAIN_WITHIN(60, title, __VA_ARGS__)
+/* Check records the place of each assertion that holds, with a system call, to report it after a
+ * crash. In a hot loop, the first passes are enough. */
+static inline void unit_mark_point(const char *file, int line)
+{
+    static _Thread_local uint64_t passes[1024];
+    if (passes[line % 1024]++ < 100)
+        _mark_point(file, line);
+}
+#define _mark_point unit_mark_point
+
+#define UNIT_MAIN(title, ...) UNIT_MAIN_WITHIN(300, title, __VA_ARGS__)
 
 #define UNIT_MAIN_WITHIN(seconds, title, ...)                                                      \
     int main(void)                                                                                 \

@@ -31,14 +31,7 @@ extern char last_refusal[BUS_REFUSAL_BYTES_MAX];
 extern char last_reply[16];
 
 /* Evaluates the condition no more once it was true, because it may have side effects. */
-#define WAIT_FOR(condition)                                                                        \
-    do {                                                                                           \
-        uint64_t until_ms = clock_monotonic_ms() + 30000;                                          \
-        bool is_met = false;                                                                       \
-        while (!(is_met = (condition)) && clock_monotonic_ms() < until_ms)                         \
-            loop_turn(loop, 50);                                                                   \
-        ck_assert_msg(is_met, "waited 30 s for " #condition);                                      \
-    } while (0)
+#define WAIT_FOR(condition) WAIT_UNTIL(condition, loop_turn(loop, 50))
 
 /* ---- the bus ---- */
 

@@ -13,7 +13,7 @@ START_TEST(test_bus_calls_fail_until_the_server_is_up)
     ck_assert_int_eq(call(TYPE_ECHO, "early", 1000), BUS_DOWN);
     start_server(11);
     WAIT_FOR(ups == 1);
-    ck_assert_int_eq(call(TYPE_ECHO, "hello", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "hello", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     ck_assert_str_eq(last_reply, "hello");
     finish();
@@ -50,7 +50,7 @@ START_TEST(test_bus_restarted_server_ends_calls_and_is_connected_again)
         WAIT_FOR(gone == round);
         WAIT_FOR(ups == round + 1);
         ck_assert_uint_eq(downs, round);
-        ck_assert_int_eq(call(TYPE_ECHO, "again", 5000), 0);
+        ck_assert_int_eq(call(TYPE_ECHO, "again", TIMING_PATIENCE_MS), 0);
         WAIT_FOR(replied == round);
     }
     ck_assert_uint_eq(requests, 40); /* no call was repeated by the bus */
@@ -167,7 +167,7 @@ START_TEST(test_bus_casts_arrive_in_order_with_calls_and_are_not_answered)
     WAIT_FOR(ups == 1);
     for (unsigned i = 0; i < 100; i++)
         ck_assert_int_eq(bus_cast(client, TYPE_ECHO, &body), 0); /* replies to casts are ignored */
-    ck_assert_int_eq(call(TYPE_ECHO, "last", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "last", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     ck_assert_uint_eq(requests, 101);
     finish();
@@ -210,7 +210,7 @@ START_TEST(test_bus_reset_ends_calls_and_reconnects)
     WAIT_FOR(gone == 1 && downs == 1);
     WAIT_FOR(ups == 2);
     WAIT_FOR(parted == 1);
-    ck_assert_int_eq(call(TYPE_ECHO, "again", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "again", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     finish();
 }
@@ -361,7 +361,7 @@ static void check_wakes_no_thread(void)
     WAIT_FOR(ups == 1);
     unsigned long long before = switches_of_others();
     for (unsigned i = 1; i <= 500; i++) {
-        ck_assert_int_eq(call(TYPE_ECHO, "hello", 5000), 0);
+        ck_assert_int_eq(call(TYPE_ECHO, "hello", TIMING_PATIENCE_MS), 0);
         loop_turn(loop, 0); /* sends the call */
         WAIT_FOR(replied == i);
     }

@@ -14,7 +14,7 @@ START_TEST(test_bus_calls_in_flight_are_bounded)
         ck_assert_int_eq(call(TYPE_SILENCE, "", 300), 0);
     ck_assert_int_eq(call(TYPE_ECHO, "", 300), BUS_FULL);
     WAIT_FOR(timed_out == LIMIT_BUS_CALLS_MAX);
-    ck_assert_int_eq(call(TYPE_ECHO, "", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     finish();
 }
@@ -32,7 +32,7 @@ START_TEST(test_bus_strangers_cannot_displace_greeted_callers)
         loop_turn(loop, 0);
     }
     WAIT_FOR(raw_is_closed(strangers[0])); /* replaced by a later connection */
-    ck_assert_int_eq(call(TYPE_ECHO, "here", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "here", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     WAIT_FOR(raw_is_closed(
         strangers[2 * LIMIT_BUS_PEERS_MAX - 1])); /* closed because it has not sent HELLO */

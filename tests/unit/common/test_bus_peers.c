@@ -1,4 +1,5 @@
 #include "tests/unit/common/bus_fixture.h"
+#include "tests/unit/injected_clock.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -47,7 +48,7 @@ START_TEST(test_bus_ungreeted_and_stale_frames_are_refused)
     ck_assert_uint_eq(requests, 0);
     start_client(); /* the server still works */
     WAIT_FOR(ups == 1);
-    ck_assert_int_eq(call(TYPE_ECHO, "fine", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "fine", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     close(fd);
     finish();
@@ -69,7 +70,7 @@ START_TEST(test_bus_server_accepts_callers_after_others_vanished)
     }
     start_client();
     WAIT_FOR(ups == 1);
-    ck_assert_int_eq(call(TYPE_ECHO, "heard", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "heard", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     finish();
 }
@@ -95,7 +96,7 @@ START_TEST(test_bus_client_connects_after_servers_vanished)
     unlink(url + strlen("ipc://"));
     start_server(11);
     WAIT_FOR(ups == 1);
-    ck_assert_int_eq(call(TYPE_ECHO, "found", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "found", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     finish();
 }
@@ -206,7 +207,7 @@ START_TEST(test_bus_small_frames_arrive_after_the_socket_was_full)
         ck_assert_int_eq(bus_cast(client, TYPE_SILENCE, &body), 0); /* queued during a write */
         sent += FRAME_HEADER_BYTES + body.length;
         loop_turn(loop, 0);
-        for (uint64_t until_ms = clock_monotonic_ms() + 10000; received < sent;) {
+        for (uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS; received < sent;) {
             ssize_t got = recv(fd, bytes, sizeof(bytes), MSG_DONTWAIT);
             received += got > 0 ? (size_t)got : 0;
             ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
@@ -229,6 +230,7 @@ START_TEST(test_bus_silent_callers_are_disconnected_after_silence_ms_max)
     start_server(11);
     start_client();
     WAIT_FOR(ups == 1);
+    clock_stop_after_ms(0);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     ck_assert_int_eq(connect(fd, (struct sockaddr *)&tcp_address, sizeof(tcp_address)), 0);
     raw_send(fd, FRAME_TYPE_HELLO, 1, 0, "h");
@@ -236,16 +238,17 @@ START_TEST(test_bus_silent_callers_are_disconnected_after_silence_ms_max)
     uint64_t last_ms = clock_monotonic_ms() + 2000;
     unsigned calls = 0;
     while (clock_monotonic_ms() < last_ms) {
-        ck_assert_int_eq(call(TYPE_ECHO, "here", 5000), 0);
-        loop_turn(loop, 50);
-        while (replied < calls + 1)
-            loop_turn(loop, 10);
+        ck_assert_int_eq(call(TYPE_ECHO, "here", TIMING_PATIENCE_MS), 0);
         calls++;
+        WAIT_FOR(replied == calls || downs);
+        clock_advance_us(50000);
     }
+    WAIT_FOR(parted);
     ck_assert_uint_eq(downs, 0);
     ck_assert_uint_eq(parted, 1);
     WAIT_FOR(raw_is_closed(fd));
     close(fd);
+    clock_resume();
     finish();
 }
 END_TEST

@@ -1,4 +1,5 @@
 #include "tests/unit/common/bus_fixture.h"
+#include "tests/unit/injected_clock.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -15,7 +16,7 @@ START_TEST(test_bus_tcp_restarted_server_is_reached_at_once)
     start_server(11);
     WAIT_FOR(ups == 1);
     for (unsigned round = 1; round <= 20; round++) {
-        ck_assert_int_eq(call(TYPE_ECHO, "hello", 5000), 0);
+        ck_assert_int_eq(call(TYPE_ECHO, "hello", TIMING_PATIENCE_MS), 0);
         WAIT_FOR(replied == round);
         bus_server_free(server); /* the server closes first, so its port is in TIME_WAIT */
         start_server(11 + round);
@@ -105,17 +106,26 @@ START_TEST(test_bus_tcp_client_may_be_freed_at_any_time)
         for (unsigned turns = i % 7; turns > 0; turns--)
             loop_turn(loop, 1);
         bus_client_free(client);
-        ck_assert_uint_lt(clock_monotonic_ms() - before_ms, 2000);
+        TIMING_BOUND(clock_monotonic_ms() - before_ms, <, 2000);
     }
-    snprintf(url, sizeof(url), "tcp://192.0.2.1:9"); /* an address that never answers (RFC 5737) */
+    /* A listener with a full backlog never responds. */
+    struct sockaddr_in full = {.sin_family = AF_INET, .sin_addr = tcp_address.sin_addr};
+    socklen_t length = sizeof(full);
+    int listener = socket(AF_INET, SOCK_STREAM, 0), queued = socket(AF_INET, SOCK_STREAM, 0);
+    ck_assert(!bind(listener, (struct sockaddr *)&full, length) && !listen(listener, 0));
+    ck_assert_int_eq(getsockname(listener, (struct sockaddr *)&full, &length), 0);
+    ck_assert_int_eq(connect(queued, (struct sockaddr *)&full, length), 0);
+    snprintf(url, sizeof(url), "tcp://127.0.0.1:%u", ntohs(full.sin_port));
     for (unsigned i = 0; i < 20; i++) {
         uint64_t before_ms = clock_monotonic_ms();
         start_client();
         for (unsigned turns = i % 4; turns > 0; turns--)
             loop_turn(loop, 1);
         bus_client_free(client);
-        ck_assert_uint_lt(clock_monotonic_ms() - before_ms, 2000);
+        TIMING_BOUND(clock_monotonic_ms() - before_ms, <, 2000);
     }
+    close(queued);
+    close(listener);
     client = NULL;
     finish();
 }
@@ -127,11 +137,11 @@ START_TEST(test_bus_tcp_client_reconnects_if_its_greeting_is_not_answered)
     int fds[3];
     start_tcp_loop();
     int listener = tcp_listen();
+    uint64_t before_ms = clock_monotonic_ms();
     start_client();
     for (unsigned i = 0; i < 3; i++) {
-        uint64_t before_ms = clock_monotonic_ms();
         WAIT_FOR((fds[i] = accept4(listener, NULL, NULL, SOCK_CLOEXEC)) >= 0);
-        ck_assert(i == 0 || clock_monotonic_ms() - before_ms >= 500);
+        ck_assert_uint_ge(clock_monotonic_ms() - before_ms, 500ull * i);
     }
     for (unsigned i = 0; i < 3; i++)
         close(fds[i]);
@@ -147,13 +157,13 @@ START_TEST(test_bus_tcp_connection_that_echoes_is_dropped)
     uint8_t bytes[FRAME_HEADER_BYTES + 1];
     start_tcp_loop();
     int listener = tcp_listen(), fd = -1;
+    clock_stop_after_ms(900); /* before the timeout for HELLO */
     start_client();
     WAIT_FOR((fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC)) >= 0);
-    uint64_t before_ms = clock_monotonic_ms();
     WAIT_FOR(raw_receive(fd, bytes, sizeof(bytes)));
     ck_assert_int_eq(send(fd, bytes, sizeof(bytes), MSG_NOSIGNAL), sizeof(bytes));
     WAIT_FOR(raw_is_closed(fd));
-    ck_assert_uint_lt(clock_monotonic_ms() - before_ms, 900); /* before the timeout for HELLO */
+    clock_resume();
     close(fd);
     close(listener);
     finish();

@@ -53,7 +53,7 @@ START_TEST(test_bus_tls_carries_calls)
     start_encrypted(keys_of(1, 0), keys_of(1, 0));
     WAIT_FOR(ups == 1);
     ck_assert(bus_client_is_encrypted(client));
-    ck_assert_int_eq(call(TYPE_ECHO, "hello", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "hello", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     ck_assert_str_eq(last_reply, "hello");
     finish();
@@ -289,8 +289,9 @@ START_TEST(test_bus_tls_strangers_are_disconnected)
     int slow = stranger_says(too_long, 100), silent = stranger_connect();
     WAIT_FOR(raw_is_closed(slow) && raw_is_closed(silent));
     uint64_t took_ms = clock_monotonic_ms() - before_ms;
-    ck_assert(took_ms > LIMIT_GREETING_MS_MAX / 2 && took_ms < 2 * LIMIT_GREETING_MS_MAX);
-    ck_assert_int_eq(call(TYPE_ECHO, "hello", 5000), 0);
+    ck_assert_uint_gt(took_ms, LIMIT_GREETING_MS_MAX / 2);
+    TIMING_BOUND(took_ms, <, 2 * LIMIT_GREETING_MS_MAX);
+    ck_assert_int_eq(call(TYPE_ECHO, "hello", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 1);
     ck_assert_uint_eq(downs, 0);
     gnutls_deinit(session);
@@ -311,16 +312,16 @@ START_TEST(test_bus_tls_key_changes_without_losing_calls)
     start_encrypted(keys_of(1, 2), keys_of(1, 2));
     WAIT_FOR(ups == 1);
     bus_client_change_key(client); /* the first key is the same */
-    ck_assert_int_eq(call(TYPE_ECHO, "1", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "1", TIMING_PATIENCE_MS), 0);
     client_keys = keys_of(2, 1);
     bus_client_change_key(client);
-    ck_assert_int_eq(call(TYPE_ECHO, "2", 5000), BUS_DOWN);
+    ck_assert_int_eq(call(TYPE_ECHO, "2", TIMING_PATIENCE_MS), BUS_DOWN);
     ck_assert(bus_client_is_up(client));
     WAIT_FOR(ups == 2);
     ck_assert_uint_eq(replied, 1);
     server_keys = keys_of(2, 0);
     bus_server_change_keys(server);
-    ck_assert_int_eq(call(TYPE_ECHO, "3", 5000), 0);
+    ck_assert_int_eq(call(TYPE_ECHO, "3", TIMING_PATIENCE_MS), 0);
     WAIT_FOR(replied == 2);
     ck_assert_uint_eq(gone, 0);
     ck_assert_int_eq(call(TYPE_SILENCE, "", 60000), 0); /* does not keep the old key */

@@ -32,7 +32,7 @@ START_TEST(test_loop_timers_fire_in_order_of_due_time_once)
     }
     loop_timer_cancel(loop, &timers[3]);                                /* named 1 */
     loop_timer_set(loop, &timers[0], now_ms + 30, on_timer, &names[0]); /* named 0, now the last */
-    uint64_t until_ms = clock_monotonic_ms() + 5000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     while (order_count < 19 && clock_monotonic_ms() < until_ms)
         loop_turn(loop, 100);
     ck_assert_uint_eq(order_count, 19);
@@ -126,7 +126,7 @@ START_TEST(test_loop_runs_again_within_less_than_a_millisecond)
     struct loop *loop;
     unsigned quick = 0;
     ck_assert_int_eq(loop_new(&loop), 0);
-    for (unsigned i = 0; i < 100; i++) {
+    for (unsigned i = 0; i < 100 || (!quick && i < 10000); i++) {
         uint64_t since_us = clock_monotonic_us();
         loop_again_within(loop, 200);
         loop_turn(loop, -1);

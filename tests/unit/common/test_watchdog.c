@@ -61,8 +61,8 @@ END_TEST
 
 START_TEST(test_watchdog_is_notified_during_long_work)
 {
-    setup(NULL);
     uint64_t began_ms = clock_monotonic_ms();
+    setup(NULL);
     for (unsigned i = 0; i < 5; i++)
         while (!is_notified(0))
             watchdog_pulse();

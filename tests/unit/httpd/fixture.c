@@ -8,6 +8,7 @@
 #include "httpd/http/listener.h"
 #include "httpd/lifecycle.h"
 #include "proto/availability.h"
+#include "tests/lib/timing.h"
 
 #include <arpa/inet.h>
 #include <check.h>
@@ -21,7 +22,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define ANSWER_MS_MAX 20000u
+#define ANSWER_MS_MAX TIMING_PATIENCE_MS
 #define READ_BYTES (64u << 10)
 
 /* ---- sockets ---- */
@@ -381,10 +382,10 @@ void fixture_follow(struct fixture *fixture, const char *leader_url)
 
 void fixture_turn(struct fixture *fixture, unsigned ms)
 {
-    uint64_t until_ms = clock_monotonic_ms() + ms;
+    uint64_t until_ms = timing_now_us(CLOCK_MONOTONIC) / 1000 + ms;
     do {
         loop_turn(fixture->httpd.loop, 1);
-    } while (clock_monotonic_ms() < until_ms);
+    } while (timing_now_us(CLOCK_MONOTONIC) / 1000 < until_ms);
 }
 
 struct fixture_answer fixture_ask(struct fixture *fixture, const char *request, size_t length)

@@ -53,11 +53,4 @@ void http2_call_cancel(struct http2_call *call);
 bool http2_has_line(const struct buffer *lines, const char *line);
 void http2_call_free(struct http2_call *call);
 
-#define HTTP2_WAIT_FOR(client, condition)                                                          \
-    do {                                                                                           \
-        uint64_t until_ms_ = clock_monotonic_ms() + 30000;                                         \
-        while (!(condition)) {                                                                     \
-            ck_assert_msg(clock_monotonic_ms() < until_ms_, "timed out: %s", #condition);          \
-            http2_client_turn(client);                                                             \
-        }                                                                                          \
-    } while (0)
+#define HTTP2_WAIT_FOR(client, condition) WAIT_UNTIL(condition, http2_client_turn(client))

@@ -48,9 +48,11 @@ foreach path : [
   test(name, executable(name, path + '.c', 'fixture.c', dependencies: [httpd_dep, check],
     implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
 endforeach
-test('test_http2', executable('test_http2', 'http/test_http2.c', 'http/http2_routes.c', 'fixture.c',
+binary = executable('test_http2', 'http/test_http2.c', 'http/http2_routes.c', 'fixture.c',
   'http2_client.c',
-  dependencies: [httpd_dep, http2_dep, check], implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
+  dependencies: [httpd_dep, http2_dep, check], implicit_include_directories: false)
+unit_programs += {'unit/httpd/http/test_http2': binary}
+test('test_http2', binary, suite: ['unit', 'httpd'], timeout: 120)
 subdir('etcd')
 
 # The whole library, so that the linker finds every function that it would need from api/ or report/.

@@ -52,7 +52,7 @@ static void open_fixture(bool hangs)
 
 static void wait_until(const unsigned *counter, unsigned count)
 {
-    for (uint64_t until_ms = clock_monotonic_ms() + 5000; *counter < count;
+    for (uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS; *counter < count;
          fixture_turn(&fixture, 1))
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
 }
@@ -81,7 +81,7 @@ START_TEST(test_backups_end_when_the_client_may_not_read_any_more)
     wait_until(&store.parts, 2);
     fixture_set_tokens(&fixture, &token, 1);
     size_t length = 0;
-    uint64_t until_ms = clock_monotonic_ms() + 5000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     for (ssize_t got = -1; got; length += got > 0 ? (size_t)got : 0) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
         fixture_turn(&fixture, 1);

@@ -6,6 +6,7 @@
 
 #include "common/clock.h"
 #include "httpd/backend/changes.h"
+#include "tests/unit/injected_clock.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -43,7 +44,7 @@ static void on_storaged(struct fixture *which, struct bus_request *request)
 
 static void expect_question(uint8_t filter, const char *key, const char *end)
 {
-    uint64_t until_ms = clock_monotonic_ms() + 20000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     while (!questions && clock_monotonic_ms() < until_ms)
         fixture_turn(&fixture, 1);
     ck_assert_uint_eq(questions, 1);
@@ -118,7 +119,7 @@ static void begin_key(struct watcher *watcher, uint64_t from, const char *key)
 static void expect_change(struct watcher *watcher, uint64_t revision, const char *key)
 {
     struct feed_event event;
-    uint64_t until_ms = clock_monotonic_ms() + 20000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     while (watcher->state != WATCHER_TOLD && clock_monotonic_ms() < until_ms)
         fixture_turn(&fixture, 1);
     ck_assert(watcher_peek(watcher, &event));
@@ -215,12 +216,12 @@ START_TEST(test_changes_after_a_quiet_time_are_asked_for_at_once)
     answer(2, (const char *const[]){"a", "b", "c", "c", "c", NULL});
     expect_change(&late, 2, "a");
     asked = shared;
-    uint64_t begin_ms = clock_monotonic_ms();
+    clock_stop_after_ms(QUIET_MS * 3 / 4);
     answer(7, (const char *const[]){"b", NULL});
     expect_change(&live, 7, "b");
     expect_no_more(&live);
     expect_question(WATCH_PREFIX, "", "");
-    ck_assert_uint_lt(clock_monotonic_ms(), begin_ms + QUIET_MS * 3 / 4);
+    clock_resume();
     watcher_end(&live);
     watcher_end(&late);
     fixture_close(&fixture);
@@ -241,10 +242,10 @@ START_TEST(test_changes_between_two_parts_are_not_left_out)
     expect_question(WATCH_PREFIX, "k", "");
     begin(&third, 21, "c", "d");
     expect_question(WATCH_PREFIX, "", "");
-    uint64_t begin_ms = clock_monotonic_ms();
+    clock_stop_after_ms(HTTPD_WATCH_BEAT_MS / 2);
     expect_no_more(&slow);
     expect_question(WATCH_RANGE, "ka", "kb");
-    ck_assert_uint_lt(clock_monotonic_ms(), begin_ms + HTTPD_WATCH_BEAT_MS / 2);
+    clock_resume();
     ck_assert_uint_eq(question.from, 7);
     answer(7, (const char *const[]){"ka", NULL});
     expect_change(&slow, 7, "ka");

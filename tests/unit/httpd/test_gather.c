@@ -3,9 +3,9 @@
 
 #include "common/clock.h"
 #include "httpd/backend/gather.h"
+#include "tests/unit/injected_clock.h"
 
 #include <string.h>
-#include <unistd.h>
 
 #define CLIENTS (GATHER_COUNT_MAX + 10u)
 #define ROUNDS 100u
@@ -39,6 +39,7 @@ static bool is_sent(void)
 /* The first `count` clients always return at once, so the others wait for them. */
 static void open_gather(unsigned count)
 {
+    clock_stop_after_ms(0);
     ck_assert_int_eq(loop_new(&loop), 0);
     gather = gather_new(loop);
     memset(clients, 0, sizeof(clients));
@@ -54,9 +55,9 @@ static void close_gather(void)
 {
     gather_free(gather);
     loop_free(loop);
+    clock_resume();
 }
 
-/* On a busy machine, the test itself may be interrupted for GATHER_GAP_US. */
 START_TEST(test_gather_waits_for_quick_clients)
 {
     unsigned complete = 0;
@@ -72,7 +73,7 @@ START_TEST(test_gather_waits_for_quick_clients)
         ck_assert(is_sent());
         answer(3);
     }
-    ck_assert_uint_gt(complete, 0);
+    ck_assert_uint_eq(complete, ROUNDS);
     close_gather();
 }
 END_TEST
@@ -122,10 +123,12 @@ START_TEST(test_gather_waits_once_for_a_client_that_has_left)
 {
     open_gather(2);
     arrive(&clients[0]);
-    uint64_t since_us = clock_monotonic_us();
-    while (!is_sent())
-        loop_turn(loop, -1); /* gather_must_wait ends it */
-    ck_assert_uint_lt(clock_monotonic_us() - since_us, 1000000);
+    ck_assert(!is_sent());
+    clock_advance_us(GATHER_GAP_US - 1);
+    loop_turn(loop, -1); /* gather_must_wait ends it */
+    ck_assert(!is_sent());
+    clock_advance_us(1);
+    ck_assert(is_sent());
     for (unsigned round = 0; round < ROUNDS; round++) {
         answer(1);
         arrive(&clients[0]);
@@ -140,7 +143,7 @@ START_TEST(test_gather_does_not_wait_for_slow_clients)
 {
     open_gather(2);
     for (unsigned round = 0; round < 10; round++) {
-        usleep(GATHER_MS_MAX * 1000);
+        clock_advance_us(GATHER_MS_MAX * 1000ull);
         loop_turn(loop, 0);
         arrive(&clients[round % 2]);
         ck_assert(is_sent());

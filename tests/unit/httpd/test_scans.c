@@ -314,7 +314,8 @@ START_TEST(test_scans_end_when_the_client_may_not_read_any_more)
     play(3, 1);
     store.hangs = true;
     int fd = fixture_begin(&fixture, "GET /kv?prefix=k HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    for (uint64_t until_ms = clock_monotonic_ms() + 5000; !store.nexts; fixture_turn(&fixture, 1))
+    for (uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS; !store.nexts;
+         fixture_turn(&fixture, 1))
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
     fixture_set_tokens(&fixture, &token, 1);
     fixture_turn(&fixture, 50);
@@ -393,7 +394,7 @@ START_TEST(test_scans_continue_after_the_requests_of_others)
     play(1, 1000);
     store.value_bytes = 100;
     int fd = fixture_begin(&fixture, request);
-    uint64_t until_ms = clock_monotonic_ms() + 20000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     for (; TAILQ_EMPTY(&server->streaming); server_run(server)) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
         loop_turn(fixture.httpd.loop, 1);
@@ -438,7 +439,7 @@ START_TEST(test_scans_need_no_other_event_to_disconnect_the_slowest_client)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     play(2, 130);
     store.value_bytes = 90000;
-    uint64_t until_ms = clock_monotonic_ms() + 20000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     for (unsigned i = 0; i < SLOW; i++)
         slow[i] = fixture_begin(&fixture, "GET /kv?prefix=k HTTP/1.1\r\nHost: localhost\r\n\r\n");
     while (!share_own()->figures.now.response_waits) {

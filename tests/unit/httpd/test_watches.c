@@ -111,7 +111,7 @@ static void open_with(uint64_t applied, uint64_t oldest)
 /* Receives until the text has arrived. `into` has everything that was received. */
 static void expect_text(int fd, char *into, size_t bytes, const char *expected)
 {
-    uint64_t until_ms = clock_monotonic_ms() + 20000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     while (!strstr(into, expected)) {
         size_t length = strlen(into);
         ck_assert_msg(clock_monotonic_ms() < until_ms, "no %s in %s", expected, into);

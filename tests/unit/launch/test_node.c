@@ -21,7 +21,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DEADLINE_MS 20000
+#define DEADLINE_MS TIMING_PATIENCE_MS
 
 static struct config config = {
     .node_id = "n", .http_address.port = 1, .http_processes = 1, .etcd_processes = 1};
@@ -92,14 +92,7 @@ static void open_node(void)
     ck_assert_msg(node_open(&node, loop, &plan, &error) == 0, "%s", error.text);
 }
 
-#define TURN_UNTIL(condition)                                                                      \
-    do {                                                                                           \
-        uint64_t until_ms = clock_monotonic_ms() + DEADLINE_MS;                                    \
-        while (!(condition)) {                                                                     \
-            ck_assert_msg(clock_monotonic_ms() < until_ms, "never: " #condition);                  \
-            loop_turn(loop, 100);                                                                  \
-        }                                                                                          \
-    } while (0)
+#define TURN_UNTIL(condition) WAIT_UNTIL(condition, loop_turn(loop, 100))
 
 static int all_stopped(void)
 {

@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define WAIT_MS 10000u
+#define WAIT_MS TIMING_PATIENCE_MS
 
 /* The consensus of one node with real files. Messages are recorded instead of sent. */
 

@@ -7,9 +7,10 @@ endforeach
 peers_nodes = static_library('peers_nodes', 'output.c', 'peers_nodes.c', 'proxy.c', dependencies: [raftd_dep, check],
   implicit_include_directories: false)
 foreach name, priority : {'invite': 0, 'limits': 100, 'members': 40, 'messages': 0, 'reconnect': 60, 'strangers': 80}
-  test('test_peers_' + name, executable('raftd_test_peers_' + name, 'test_peers_' + name + '.c', link_with: peers_nodes,
-    dependencies: [raftd_dep, check], implicit_include_directories: false),
-    suite: ['unit', 'raftd'], timeout: 300, priority: priority)
+  binary = executable('raftd_test_peers_' + name, 'test_peers_' + name + '.c', link_with: peers_nodes,
+    dependencies: [raftd_dep, check], implicit_include_directories: false)
+  unit_programs += {'unit/raftd/test_peers_' + name: binary}
+  test('test_peers_' + name, binary, suite: ['unit', 'raftd'], timeout: 300, priority: priority)
 endforeach
 test('test_feed', executable('raftd_test_feed', 'test_feed.c', 'output.c', dependencies: [raftd_dep, check],
   implicit_include_directories: false), suite: ['unit', 'raftd'])

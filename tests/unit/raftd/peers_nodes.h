@@ -38,14 +38,7 @@ struct node {
 extern struct node nodes[NODES_MAX];
 
 /* Runs the event loop until the condition is true, and does not evaluate it again after that. */
-#define WAIT_FOR(condition)                                                                        \
-    do {                                                                                           \
-        uint64_t until_ms = clock_monotonic_ms() + 60000;                                          \
-        bool is_met = false;                                                                       \
-        while (!(is_met = (condition)) && clock_monotonic_ms() < until_ms)                         \
-            loop_turn(loop, 20);                                                                   \
-        ck_assert_msg(is_met, "waited 60 s for " #condition);                                      \
-    } while (0)
+#define WAIT_FOR(condition) WAIT_UNTIL(condition, loop_turn(loop, 20))
 
 /* ---- nodes ---- */
 

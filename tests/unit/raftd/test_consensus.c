@@ -298,8 +298,8 @@ START_TEST(test_consensus_time_is_that_of_most_clocks)
     consensus_on_clock(consensus, LEADER + 2, clock_wall_ms() - minutes_ms);
     ck_assert_uint_lt(time_of_next_command(), clock_wall_ms() + 1);
     consensus_on_clock(consensus, LEADER + 2, clock_wall_ms() + minutes_ms + 10);
-    uint64_t time_ms = time_of_next_command();
-    ck_assert_uint_ge(time_ms, clock_wall_ms() + minutes_ms - 1000);
+    uint64_t before_ms = clock_wall_ms(), time_ms = time_of_next_command();
+    ck_assert_uint_ge(time_ms, before_ms + minutes_ms - 1000);
     ck_assert_uint_le(time_ms, clock_wall_ms() + minutes_ms + 10);
     wait_persisted(log_last_index(consensus_log(consensus)));
     teardown();

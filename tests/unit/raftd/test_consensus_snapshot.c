@@ -1,4 +1,5 @@
 /* Snapshots, pauses, and what is wrong on the disk. */
+#include "tests/unit/injected_clock.h"
 #include "tests/unit/raftd/consensus_node.h"
 
 static void put_membership(struct buffer *into, struct membership *membership)
@@ -37,7 +38,7 @@ static void begin_install(uint64_t index, uint64_t term)
 static void pause_process(void)
 {
     loop_turn(loop, 0);
-    usleep(3000 * (useconds_t)config.election_timeout_ms);
+    clock_advance_us(3000ull * config.election_timeout_ms);
     loop_turn(loop, 0);
 }
 
@@ -52,6 +53,7 @@ START_TEST(test_consensus_roles_do_not_end_because_of_a_pause)
     ck_assert_int_eq(place(0, 0), CONSENSUS_FEED);
     wait_persisted(1);
     put_membership(&unused, &membership);
+    clock_stop_after_ms(0);
     ck_assert_int_eq(consensus_propose_members(consensus, &membership), RAFT_DONE);
     pause_process();
     ck_assert(consensus_is_leader(consensus));
@@ -59,6 +61,7 @@ START_TEST(test_consensus_roles_do_not_end_because_of_a_pause)
     consensus_message(consensus, &heartbeat);
     pause_process();
     ck_assert_uint_eq(consensus_raft(consensus)->leader, LEADER);
+    clock_resume();
     wait_for_role(RAFT_PRE_CANDIDATE);
     buffer_free(&unused);
     teardown();

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define WAIT_MS 20000u
+#define WAIT_MS TIMING_PATIENCE_MS
 
 static char folder[] = "/tmp/conure-test-feed-XXXXXX";
 static const struct config config = {.node_id = "node1",
@@ -192,9 +192,8 @@ START_TEST(test_feed_refused_status_is_requested_again_after_a_pause_and_logged_
 {
     refuses_status = true;
     output_capture();
-    start();
-    wait_for_requests(1);
     uint64_t before_ms = clock_monotonic_ms();
+    start();
     wait_for_requests(3);
     ck_assert_uint_ge(clock_monotonic_ms() - before_ms, 1900);
     ck_assert_uint_eq(output_count("event=storaged_status_missing"), 1);
@@ -217,14 +216,7 @@ static void turn(void)
     loop_turn(loop, 10);
 }
 
-#define TURN_UNTIL(condition)                                                                      \
-    do {                                                                                           \
-        uint64_t until_ms_ = clock_monotonic_ms() + WAIT_MS;                                       \
-        while (!(condition)) {                                                                     \
-            ck_assert_uint_lt(clock_monotonic_ms(), until_ms_);                                    \
-            turn();                                                                                \
-        }                                                                                          \
-    } while (0)
+#define TURN_UNTIL(condition) WAIT_UNTIL(condition, turn())
 
 /* It begins to send entries once, however often they have to wait. */
 START_TEST(test_feed_is_logged_once_while_storaged_is_busy)

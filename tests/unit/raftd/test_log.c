@@ -84,7 +84,7 @@ static void append(uint64_t term, size_t bytes)
 
 static void sync_all(void)
 {
-    uint64_t until_ms = clock_monotonic_ms() + 20000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     log_flush(log_open_now);
     while (durable < log_last_index(log_open_now) && clock_monotonic_ms() < until_ms) {
         loop_turn(loop, 100);
@@ -482,7 +482,7 @@ START_TEST(test_log_entries_after_a_failed_sync_are_written_again)
     failure_wanted = -EIO;
     append(1, 300);
     log_flush(log_open_now);
-    uint64_t until_ms = clock_monotonic_ms() + 10000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     while (!failure && clock_monotonic_ms() < until_ms)
         loop_turn(loop, 50);
     ck_assert_int_eq(failure, -EIO);
@@ -516,7 +516,7 @@ START_TEST(test_log_waits_while_the_disk_is_full)
     ck_assert_int_eq(open_log(0, 0), 0);
     append(1, 100);
     log_flush(log_open_now);
-    uint64_t until_ms = clock_monotonic_ms() + 10000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     while (!log_is_waiting_for_space(log_open_now) && clock_monotonic_ms() < until_ms)
         loop_turn(loop, 50);
     ck_assert(log_is_waiting_for_space(log_open_now));
@@ -544,7 +544,7 @@ START_TEST(test_log_waits_if_a_write_needs_space)
     sync_all();
     append(1, 200);
     log_flush(log_open_now);
-    uint64_t until_ms = clock_monotonic_ms() + 10000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     while (!log_is_waiting_for_space(log_open_now) && clock_monotonic_ms() < until_ms)
         loop_turn(loop, 50);
     ck_assert(log_is_disk_full(log_open_now));
@@ -568,7 +568,7 @@ START_TEST(test_log_failed_sync_is_not_retried)
     ck_assert_int_eq(open_log(0, 0), 0);
     append(1, 100);
     log_flush(log_open_now);
-    uint64_t until_ms = clock_monotonic_ms() + 3000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     while (!failure && !durable && clock_monotonic_ms() < until_ms)
         loop_turn(loop, 50);
     ck_assert_int_eq(failure, -EIO);

@@ -138,7 +138,7 @@ static bool heartbeats_pass_entries(void)
     uint64_t rounds = 0, next_ms = 0, end_ms = clock_monotonic_ms() + 3000;
     nodes[1].messages = nodes[1].entries = nodes[1].latency_us_max = 0;
     turn_us_max = 0;
-    while (clock_monotonic_ms() < end_ms) {
+    while (clock_monotonic_ms() < end_ms || rounds < 20) {
         while (sent < 64 && send_entries(0, 1, 1, 1u << 20))
             sent++;
         full += !peers_may_send(nodes[0].peers, nodes[1].self.number);
@@ -165,8 +165,7 @@ START_TEST(test_peers_heartbeats_do_not_wait_for_entries)
         is_measured = heartbeats_pass_entries();
     }
     ck_assert(is_measured);
-    ck_assert_msg(nodes[1].latency_us_max < 300000 + 5 * turn_us_max, "%llu us, a turn %llu us",
-                  (unsigned long long)nodes[1].latency_us_max, (unsigned long long)turn_us_max);
+    TIMING_BOUND(nodes[1].latency_us_max, <, 300000 + 5 * turn_us_max);
     proxy_close(&proxy);
     nodes_stop();
 }

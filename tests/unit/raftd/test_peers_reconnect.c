@@ -40,7 +40,7 @@ START_TEST(test_peers_end_of_a_process_is_noticed_at_once)
         WAIT_FOR(nodes_are_connected(0, 1) && nodes_are_connected(2, 1));
     }
     printf("noticed after %llu ms at most\n", (unsigned long long)slowest_ms);
-    ck_assert_uint_lt(slowest_ms, 200); /* some 12 ms on an idle machine */
+    TIMING_BOUND(slowest_ms, <, 200); /* some 12 ms on an idle machine */
     nodes_stop();
 }
 END_TEST
@@ -74,7 +74,7 @@ START_TEST(test_peers_members_that_start_late_are_found)
     uint64_t before_ms = clock_monotonic_ms();
     WAIT_FOR(nodes_are_connected(0, 1));
     /* Half a second on an idle machine. */
-    ck_assert_uint_lt(clock_monotonic_ms() - before_ms, 3000);
+    TIMING_BOUND(clock_monotonic_ms() - before_ms, <, 3000);
     nodes_stop();
 }
 END_TEST
@@ -101,14 +101,14 @@ START_TEST(test_peers_partition_is_noticed_and_heals)
         WAIT_FOR(!node_is_connected(0, 1) && !node_is_connected(1, 0));
         uint64_t noticed_ms = clock_monotonic_ms() - before_ms;
         ck_assert_uint_ge(noticed_ms, PEERS_SILENCE_MS_MAX / 4); /* short delays are tolerated */
-        ck_assert_uint_lt(noticed_ms, PEERS_SILENCE_MS_MAX + PEERS_PING_MS + 1500);
+        TIMING_BOUND(noticed_ms, <, PEERS_SILENCE_MS_MAX + PEERS_PING_MS + 1500);
         turn_for(round * 400);
         before_ms = clock_monotonic_ms();
         for (unsigned i = 0; i < 2; i++)
             proxy_set_mode(&proxies[i], PROXY_PASS);
         WAIT_FOR(nodes_are_connected(0, 1));
         uint64_t healed_ms = clock_monotonic_ms() - before_ms;
-        ck_assert_msg(healed_ms < 3000, "%llu ms", (unsigned long long)healed_ms);
+        TIMING_BOUND(healed_ms, <, 3000);
         printf("noticed after %llu ms, healed after %llu ms\n", (unsigned long long)noticed_ms,
                (unsigned long long)healed_ms);
     }

@@ -126,7 +126,8 @@ static void expect_member_comes_back(enum stranger kind)
     uint64_t before_ms = clock_monotonic_ms();
     node_open(&nodes[1]);
     while (!nodes_are_connected(0, 1)) {
-        ck_assert_uint_lt(clock_monotonic_ms() - before_ms, PEERS_BULK_SILENCE_MS_MAX / 2);
+        ck_assert_uint_lt(clock_monotonic_ms() - before_ms,
+                          timing_wait_ms(PEERS_BULK_SILENCE_MS_MAX / 2));
         close(stranger_connects(kind));
     }
     for (unsigned i = 0; i < STRANGERS; i++)

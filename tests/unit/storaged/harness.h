@@ -9,12 +9,14 @@
 #include "proto/snapshot.h"
 #include "storaged/dispatch.h"
 #include "storaged/history/change_log.h"
+#include "storaged/parts.h"
 #include "storaged/store/checkpointer.h"
 #include "storaged/tree/cursor.h"
+#include "tests/lib/timing.h"
 
 #include <errno.h>
 
-#define HARNESS_WAIT_MS 20000u
+#define HARNESS_WAIT_MS TIMING_PATIENCE_MS
 
 struct harness {
     struct storaged storaged;
@@ -61,12 +63,7 @@ UNUSED static void harness_ignore(void *context)
 }
 
 #define HARNESS_UNTIL(harness, condition)                                                          \
-    do {                                                                                           \
-        uint64_t until_ms_ = clock_monotonic_ms() + HARNESS_WAIT_MS;                               \
-        while (!(condition) && clock_monotonic_ms() < until_ms_)                                   \
-            loop_turn((harness)->storaged.loop, 20);                                               \
-        ck_assert_msg(condition, "waited for " #condition);                                        \
-    } while (0)
+    WAIT_UNTIL(condition, loop_turn((harness)->storaged.loop, 20))
 
 typedef void harness_cast_fn(void *context, uint16_t type, struct wire_reader *body);
 
@@ -109,32 +106,9 @@ UNUSED static void harness_open(struct harness *harness)
     ck_assert_int_eq(loop_new(&storaged->loop), 0);
     storaged->store = open_store();
     storaged->hello = hello_of(PROTO_ROLE_STORAGED, 7, "node1");
-    ck_assert_int_eq(worker_new(&storaged->worker, storaged->loop), 0);
-    storaged->checkpointer =
-        checkpointer_new(&(struct checkpointer_options){.loop = storaged->loop,
-                                                        .worker = storaged->worker,
-                                                        .store = storaged->store,
-                                                        .on_failed = harness_on_checkpoint_failed});
-    storaged->steps = steps_new(storaged->loop);
-    storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
-    storaged->expiry =
-        expiry_new(storaged->loop, storaged->store, storaged->wait_queue, LEASE_TIMES_STEP_MS);
-    storaged->lock_waits = lock_waits_new(storaged->store);
-    storaged->token_calls = token_calls_new(storaged->store);
-    storaged->reads = reads_new(storaged->wait_queue, storaged->store);
-    storaged->scans =
-        scans_new(storaged->loop, storaged->wait_queue, storaged->steps, storaged->store);
-    storaged->watches = watches_new(storaged->wait_queue, storaged->steps, storaged->store);
-    storaged->snapshots = snapshots_new(storaged->loop, storaged->store);
-    storaged->backups = backups_new(storaged->loop, storaged->store);
-    storaged->install =
-        install_new(&(struct install_options){.loop = storaged->loop,
-                                              .worker = storaged->worker,
-                                              .store = storaged->store,
-                                              .checkpointer = storaged->checkpointer,
-                                              .on_ended = storaged_on_install_ended,
-                                              .on_failed = harness_on_install_failed,
-                                              .context = storaged});
+    ck_assert_int_eq(
+        storaged_create_parts(storaged, harness_on_checkpoint_failed, harness_on_install_failed),
+        0);
     ck_assert_msg(storaged_listen(storaged, &error) == 0, "%s", error.text);
     harness->client = harness_dial(harness, PROTO_ROLE_RAFTD);
 }
@@ -147,20 +121,7 @@ UNUSED static void harness_close(struct harness *harness)
     bus_server_free(storaged->server);
     install_free(storaged->install);
     ck_assert_int_eq(checkpointer_finish(storaged->checkpointer), 0);
-    worker_free(storaged->worker);
-    snapshots_free(storaged->snapshots);
-    backups_free(storaged->backups);
-    wait_queue_free(storaged->wait_queue);
-    expiry_free(storaged->expiry);
-    lock_waits_free(storaged->lock_waits);
-    token_calls_free(storaged->token_calls);
-    scans_free(storaged->scans);
-    watches_free(storaged->watches);
-    reads_free(storaged->reads);
-    steps_free(storaged->steps);
-    store_close(storaged->store);
-    buffer_free(&storaged->reply);
-    loop_free(storaged->loop);
+    storaged_free_parts(storaged);
 }
 
 /* ---- calls ---- */

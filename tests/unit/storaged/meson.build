@@ -52,6 +52,7 @@ foreach path : names
   name = fs.name(path)
   programs += {name: executable('storaged_' + name, path + '.c', dependencies: [storaged_dep, check],
     link_args: wraps.get(name, []), implicit_include_directories: false)}
+  unit_programs += {'unit/storaged' / path: programs[name]}
   test(name, programs[name], suite: ['unit', 'storaged'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files'})
 endforeach

@@ -142,14 +142,7 @@ static void close_fixture(void)
     buffer_free(&txn_result);
 }
 
-#define WAIT_FOR(condition)                                                                        \
-    do {                                                                                           \
-        uint64_t until_ms_ = clock_monotonic_ms() + 20000;                                         \
-        while (!(condition)) {                                                                     \
-            ck_assert_msg(clock_monotonic_ms() < until_ms_, "timed out: %s", #condition);          \
-            fixture_turn(&fixture, 1);                                                             \
-        }                                                                                          \
-    } while (0)
+#define WAIT_FOR(condition) WAIT_UNTIL(condition, fixture_turn(&fixture, 1))
 
 /* ---- requests ---- */
 

@@ -6,6 +6,7 @@
 #include "httpd/http/share.h"
 #include "proto/scan.h"
 #include "proto/txn.h"
+#include "tests/unit/injected_clock.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -92,6 +93,12 @@ static void expect_trailer(const char *text)
     HTTP2_WAIT_FOR(&client, call.has_ended);
     const struct buffer *lines = call.trailers.length ? &call.trailers : &call.head;
     ck_assert_msg(has_text(lines, text), "no %s in %.*s", text, (int)lines->length, lines->bytes);
+}
+
+/* For timeouts of several seconds. */
+static void hurry_until_ended(void)
+{
+    WAIT_UNTIL(call.has_ended, (clock_advance_us(20000), http2_client_turn(&client)));
 }
 
 static void expect_status(int code)
@@ -285,8 +292,8 @@ static void expect_drained(unsigned kind)
 {
     expect_status(14);
     HTTP2_WAIT_FOR(&client, !fixture.httpd.server.sockets_count); /* the client does not close */
-    ck_assert_uint_lt(clock_monotonic_ms() - fixture.httpd.server.drain_started_ms,
-                      HTTPD_DRAIN_MS_MAX);
+    TIMING_BOUND(clock_monotonic_ms() - fixture.httpd.server.drain_started_ms, <,
+                 HTTPD_DRAIN_MS_MAX);
     if (kind < STREAMS)
         expect_trailer("etcdserver: server stopped");
     else
@@ -387,6 +394,7 @@ START_TEST(test_streams_end_if_nothing_is_applied)
     begin_wait(0, "");
     fixture.raft_status = &ahead;
     fixture.on_storaged = play_stuck_storaged;
+    hurry_until_ended();
     expect_trailer("etcdserver: server stopped");
     end();
 }
@@ -475,6 +483,8 @@ START_TEST(test_grpc_names_the_limits_of_the_backend)
         fixture.result = &(struct command_result){.status = rows[i].status};
         fixture.silent = !rows[i].status;
         send_call("/etcdserverpb.Lease/LeaseGrant", "", LEASE, true);
+        if (fixture.silent)
+            hurry_until_ended();
         expect_trailer(rows[i].text);
         expect_trailer(overrun_name(rows[i].limit));
         ck_assert_uint_eq(share_own()->figures.overruns[rows[i].limit], 1);

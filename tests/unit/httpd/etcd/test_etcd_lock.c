@@ -100,14 +100,7 @@ static int begin_lock(void)
     return fixture_begin(&fixture, request);
 }
 
-#define WAIT_FOR(condition)                                                                        \
-    do {                                                                                           \
-        uint64_t until_ms_ = clock_monotonic_ms() + 20000;                                         \
-        while (!(condition)) {                                                                     \
-            ck_assert_msg(clock_monotonic_ms() < until_ms_, "timed out: %s", #condition);          \
-            fixture_turn(&fixture, 1);                                                             \
-        }                                                                                          \
-    } while (0)
+#define WAIT_FOR(condition) WAIT_UNTIL(condition, fixture_turn(&fixture, 1))
 
 static void set_queue(const char *first, const char *second)
 {

@@ -48,7 +48,7 @@ static ssize_t receive(struct asker *asker)
 
 static void expect_lease(struct asker *asker)
 {
-    uint64_t until_ms = clock_monotonic_ms() + 20000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     while (!strstr(asker->text, "TTL\":\"5\"")) {
         ck_assert_int_ne(receive(asker), 0);
         ck_assert_msg(clock_monotonic_ms() < until_ms, "%s", asker->text);
@@ -100,7 +100,7 @@ START_TEST(test_etcd_connections_with_json_are_closed_without_a_leader)
     fixture.status = PROTO_STATUS_UNAVAILABLE;
     for (unsigned i = 0; i < 2; i++) {
         struct asker asker;
-        uint64_t until_ms = clock_monotonic_ms() + 20000;
+        uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
         begin(&asker, methods[i]);
         while (receive(&asker))
             ck_assert_uint_lt(clock_monotonic_ms(), until_ms);

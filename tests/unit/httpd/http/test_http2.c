@@ -389,7 +389,7 @@ START_TEST(test_http2_server_confirms_a_part_of_a_request_of_http_1_1)
             loop_turn(fixture.httpd.loop, 1);
         slow_count += clock_monotonic_us() - began_us >= 35000;
     }
-    ck_assert_uint_lt(slow_count, 25);
+    TIMING_BOUND(slow_count, <, 25);
     close(fd);
     end();
 }
@@ -572,7 +572,7 @@ static void flood(unsigned row, bool reads)
 {
     static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
     static uint8_t frames[16384], answer[65536];
-    uint64_t until_ms = clock_monotonic_ms() + 30000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     uint32_t id = 1;
     size_t length = 0, sent = 0;
     int fd = fixture_begin(&fixture, "");

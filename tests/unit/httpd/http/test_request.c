@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define WAIT_MS_MAX 20000u
+#define WAIT_MS_MAX TIMING_PATIENCE_MS
 
 static struct fixture fixture;
 

@@ -48,7 +48,7 @@ static struct fixture fixture;
 /* Turns the loop until something arrives, or the server closes the connection (0). */
 static ssize_t receive(int fd, char *into, size_t bytes)
 {
-    uint64_t until_ms = clock_monotonic_ms() + 20000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     for (;;) {
         ssize_t got = recv(fd, into, bytes, 0);
         if (got >= 0 || errno != EAGAIN)
@@ -94,7 +94,7 @@ START_TEST(test_server_counts_connections)
     }
     for (unsigned i = 0; i < 3; i++)
         close(fds[i]);
-    uint64_t until_ms = clock_monotonic_ms() + 20000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     while (fixture.httpd.server.connections_count > 0) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
         loop_turn(fixture.httpd.loop, 5);

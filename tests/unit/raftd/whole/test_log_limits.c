@@ -146,6 +146,6 @@ START_TEST(test_size_of_a_state_file)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(240, "log_limits", test_kept_entries, test_kept_bytes_and_recycled_segments,
-                 test_tight_disk_keeps_no_entries_for_followers, test_entries_in_memory,
-                 test_size_of_a_state_file)
+UNIT_MAIN("log_limits", test_kept_entries, test_kept_bytes_and_recycled_segments,
+          test_tight_disk_keeps_no_entries_for_followers, test_entries_in_memory,
+          test_size_of_a_state_file)

@@ -18,7 +18,7 @@
 #define ENTRIES_MAX 20000u
 #define BACKUP "backup"
 #define RESTORED "restored.db"
-#define WAIT_MS 20000u
+#define WAIT_MS TIMING_PATIENCE_MS
 #define STEP_MS 10u /* between two entries with a time */
 
 struct node {

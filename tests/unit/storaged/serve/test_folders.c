@@ -344,8 +344,7 @@ START_TEST(test_folders_are_skipped_however_large_they_are)
     put_folder(2, 200000);
     checkpoint(caller_store(&caller));
     uint64_t small_us = list_us("00001"), large_us = list_us("00002");
-    ck_assert_msg(large_us < 2 * small_us + 500, "%llu and %llu us", (unsigned long long)small_us,
-                  (unsigned long long)large_us);
+    TIMING_BOUND(large_us, <, 2 * small_us + 500);
     caller_close(&caller);
 }
 END_TEST

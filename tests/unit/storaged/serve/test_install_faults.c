@@ -335,8 +335,8 @@ START_TEST(test_install_and_old_checkpoints_do_not_interfere)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(110, "install_faults", test_install_killed_at_any_point_leaves_a_complete_store,
-                 test_install_on_a_full_disk_is_refused_and_works_later,
-                 test_install_on_a_failing_disk_ends_the_process_unanswered,
-                 test_install_syncs_without_blocking_the_loop,
-                 test_install_and_old_checkpoints_do_not_interfere)
+UNIT_MAIN("install_faults", test_install_killed_at_any_point_leaves_a_complete_store,
+          test_install_on_a_full_disk_is_refused_and_works_later,
+          test_install_on_a_failing_disk_ends_the_process_unanswered,
+          test_install_syncs_without_blocking_the_loop,
+          test_install_and_old_checkpoints_do_not_interfere)

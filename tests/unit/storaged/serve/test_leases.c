@@ -8,6 +8,7 @@
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"
 #include "storaged/store/system.h"
+#include "tests/unit/injected_clock.h"
 
 static struct command_result apply_bytes(struct store *store, const struct buffer *bytes)
 {
@@ -312,18 +313,18 @@ END_TEST
 START_TEST(test_leases_get_their_full_time_with_each_leadership)
 {
     caller_open_as(&caller, PROTO_ROLE_RAFTD);
+    clock_stop_after_ms(0);
     struct store *store = caller_store(&caller);
     uint64_t id = grant(store, 1000);
     ck_assert_uint_eq(use(1, id, LEASE_SHOW).status, PROTO_STATUS_OK);
     caller_count_leases(&caller, 1);
-    uint64_t until_ms = clock_monotonic_ms() + 500;
-    HARNESS_UNTIL(&caller.harness, clock_monotonic_ms() > until_ms);
+    clock_advance_us(501000);
     ck_assert_uint_le(use(1, id, LEASE_SHOW).remaining_ms, 500);
     ck_assert_uint_gt(use(2, id, LEASE_SHOW).remaining_ms, 900);
-    until_ms = clock_monotonic_ms() + 200;
-    HARNESS_UNTIL(&caller.harness, clock_monotonic_ms() > until_ms);
+    clock_advance_us(201000);
     ck_assert_uint_le(use(1, id, LEASE_SHOW).remaining_ms,
                       800); /* a late request changes nothing */
+    clock_resume();
     caller_close(&caller);
 }
 END_TEST
@@ -359,11 +360,13 @@ END_TEST
 START_TEST(test_leases_get_their_time_from_the_moment_of_the_request)
 {
     caller_open_as(&caller, PROTO_ROLE_RAFTD);
+    clock_stop_after_ms(0);
     struct store *store = caller_store(&caller);
     (void)use(1, 1, LEASE_SHOW); /* begins the leadership */
-    usleep(400000);
+    clock_advance_us(400000);
     uint64_t id = grant(store, 1000);
     ck_assert_uint_gt(use(1, id, LEASE_SHOW).remaining_ms, 800);
+    clock_resume();
     caller_close(&caller);
 }
 END_TEST

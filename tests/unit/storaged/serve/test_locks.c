@@ -5,6 +5,7 @@
 #include "proto/lock.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"
+#include "tests/unit/injected_clock.h"
 
 static struct command_result apply_bytes(struct store *store, struct buffer *bytes)
 {
@@ -193,6 +194,7 @@ START_TEST(test_locks_show_their_queue_and_must_be_claimed)
     struct message_list list;
     struct buffer body = {0};
     caller_open_as(&caller, PROTO_ROLE_RAFTD);
+    clock_stop_after_ms(0);
     struct store *store = caller_store(&caller);
     lease_use_encode(&body, &show);
     struct wire_reader answer = caller_call(&caller, PROTO_LEASE_USE, &body, PROTO_LEASE_USED);
@@ -201,8 +203,7 @@ START_TEST(test_locks_show_their_queue_and_must_be_claimed)
     uint64_t owner = acquire(store, "job", true).revision;
     uint64_t next = acquire(store, "job", true).revision;
     caller_count_leases(&caller, 1);
-    uint64_t until_ms = clock_monotonic_ms() + 500;
-    HARNESS_UNTIL(&caller.harness, clock_monotonic_ms() > until_ms);
+    clock_advance_us(501000);
     answer = caller_call(&caller, PROTO_LEASE_USE, &body, PROTO_LEASE_USED);
     ck_assert_int_eq(lease_ok_decode(&answer, &reply, &list), 0);
     ck_assert_uint_eq(list.left, 2);
@@ -216,6 +217,7 @@ START_TEST(test_locks_show_their_queue_and_must_be_claimed)
     ck_assert_uint_le(reply.remaining_ms, LOCK_CLAIM_MS_MAX);
     ck_assert_uint_gt(use(LEASE_RENEW, next).remaining_ms, 4900);
     buffer_free(&body);
+    clock_resume();
     caller_close(&caller);
 }
 END_TEST

@@ -370,7 +370,7 @@ START_TEST(test_scans_chunks_are_short)
         ck_assert_uint_eq(head.keys, 60000);
         ck_assert_uint_ge(chunk, flags & SCAN_COUNT_ONLY ? 1 : 20);
     }
-    ck_assert_uint_lt(longest_us, 200000); /* a hundred times the usual duration */
+    TIMING_BOUND(longest_us, <, 200000); /* a hundred times the usual duration */
     caller_close(&caller);
 }
 END_TEST

@@ -28,7 +28,7 @@ START_TEST(test_checkpointer_stop_while_a_full_disk_is_waited_for_loses_nothing)
         (void)put(store, &i, sizeof(i), value, 3000);
     checkpointer_check(checkpointer);
     ck_assert(store_checkpoint_is_open(store));
-    uint64_t until_ms = clock_monotonic_ms() + 10000;
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     do {
         loop_turn(loop, 50);
         store_fill_status(store, &status);
