@@ -1,6 +1,7 @@
 # The suite `nightly` has the tests that take long: meson test --setup nightly --suite nightly
 # A second suite assigns such a test to a part of the nightly run; see README.md.
-add_test_setup('default', exclude_suites: ['nightly'], is_default: true)
+# The timeouts only end tests that hang; the multiplier is for busy machines.
+add_test_setup('default', exclude_suites: ['nightly', 'bench'], timeout_multiplier: 5, is_default: true)
 add_test_setup('nightly')
 subdir('lib')
 subdir('unit')
@@ -8,6 +9,7 @@ subdir('integration')
 subdir('sim')
 subdir('scenarios')
 subdir('bench')
+subdir('bench/bounds')
 subdir('crash')
 subdir('fuzz')
 subdir('console')

@@ -13,7 +13,7 @@ import urllib.parse
 import urllib.request
 
 BUILD = os.environ.get("CONURE_BIN", "build")
-WAIT_S = 30
+WAIT_S = 120
 
 
 def wait_for(condition, what):
@@ -70,7 +70,7 @@ class Node:
                                          data=body.encode() if isinstance(body, str) else body)
         if token:
             request.add_header("Authorization", f"Bearer {token}")
-        with urllib.request.urlopen(request, timeout=20) as answer:
+        with urllib.request.urlopen(request, timeout=WAIT_S) as answer:
             return answer.read().decode(errors="surrogateescape")
 
     def put(self, key, value):

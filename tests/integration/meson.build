@@ -95,17 +95,6 @@ whole = [
 if not get_option('sanitize') and not get_option('fuzz') # AddressSanitizer copies with functions of its own
   whole += 'clients/test_copies'
 endif
-# Tests that limit how long something may take run alone, after all others.
-alone = [
-  'test_chaos_one_node_under_kills_stays_linearizable',
-  'test_chaos_three_nodes_that_forward_stay_linearizable',
-  'test_failover_does_not_wait_for_an_election_timeout',
-  'test_hung_or_killed_raftd_is_504_with_the_outcome_unknown',
-  'test_scan_of_all_keys_delays_no_write',
-  'test_snapshot_join_idle_and_busy',
-  'test_transfer_before_a_stopping_leader_exits',
-  'test_transfer_moves_leadership_without_an_election_timeout',
-]
 # The longest tests start first.
 priorities = {
   'test_slow': 50,
@@ -134,7 +123,7 @@ foreach path : split + whole
   endforeach
   foreach name : names
     test(name, integration[program], suite: ['integration', program], timeout: 300, depends: binaries,
-      is_parallel: name not in alone, priority: name in alone ? -10 : priorities.get(name, 0),
+      priority: priorities.get(name, 0),
       env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_REFUSING_HTTPD': refusing_httpd} + (path in split ? {'CK_RUN_CASE': name} : {}))
   endforeach
 endforeach
@@ -179,7 +168,8 @@ foreach part, paths : long_cases
       assert(cases == [] or fs.read(path + '.c').contains('START_TEST(' + name + ')'), path + ' has no case ' + name)
       test(name + '_nightly', integration[program], suite: ['nightly', part], timeout: 1800, depends: binaries,
         is_parallel: part == 'faults',
-        env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'} + (cases == [] ? {} : {'CK_RUN_CASE': name}))
+        env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1', 'CONURE_BENCH': part == 'load' ? '1' : '0'}
+          + (cases == [] ? {} : {'CK_RUN_CASE': name}))
     endforeach
   endforeach
 endforeach
@@ -208,10 +198,10 @@ foreach name : ['Elapsed', 'Stalls']
 endforeach
 
 parallel_lists = find_program('clients/parallel_lists.py')
-test('parallel_lists', parallel_lists, suite: 'integration', timeout: 300, is_parallel: false, priority: -10,
-  depends: binaries, args: [meson.project_build_root(), '--seconds', '120'])
+test('parallel_lists', parallel_lists, suite: 'integration', timeout: 300,
+  depends: binaries, args: [meson.project_build_root()])
 test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, is_parallel: false, depends: binaries,
-  args: [meson.project_build_root(), '--megabytes', '500'])
+  args: [meson.project_build_root(), '--megabytes', '500'], env: {'CONURE_BENCH': '1'})
 
 # It builds the previous release first.
 upgrade = executable('integration_test_upgrade', 'cluster/test_upgrade.c', link_with: integration_lib,

@@ -49,7 +49,7 @@ class Elapsed(Cluster):
         idle, renewed, short = grant(node, "300s"), grant(node, "300s"), grant(node, "13s")
         servers.wait_for("two saves of the clock", lambda: remaining(node, idle) <= 288)
         renewed_at = time.monotonic()
-        self.assertGreaterEqual(lease(node, renewed, "POST")["remaining_s"], 299)
+        self.assertGreaterEqual(lease(node, renewed, "POST")["remaining_s"], 299 - (time.monotonic() - renewed_at))
 
         def check():
             self.assertLessEqual(remaining(node, idle), 292)

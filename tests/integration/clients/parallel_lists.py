@@ -25,11 +25,12 @@ import time
 sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
 import servers  # noqa: E402
 import stores  # noqa: E402
+import timing  # noqa: E402
 
 LARGE, SMALL = "listed-keys/", "small/"  # a multiple of 3 bytes, so that all keys also begin alike in base64
 SMALL_KEYS = 10
 SMALL_PAUSE_S = 0.02
-SMALL_TIMEOUT_S = 30
+SMALL_TIMEOUT_S = timing.PATIENCE_S
 TXN_PUTS_MAX, TXN_BYTES_MAX = 128, 1_000_000  # etcd's limits
 REVISION_BYTES_MAX = 8  # lists differ only in the revision of the store
 ABORT_MIB = 4096  # protects the machine
@@ -235,7 +236,7 @@ def problems_of_small_requests(results, options):
         print(f"{name}: {len(latencies)} requests, p99 {p99:.0f} ms, max {latencies[-1]:.0f} ms")
         if errors:
             yield f"{name}: {len(errors)} requests failed, the first with {errors[0]}"
-        if p99 > options.p99_ms and not options.etcd:
+        if timing.exceeds(p99, options.p99_ms) and not options.etcd:
             yield f"{name}: p99 is over {options.p99_ms} ms"
 
 
@@ -272,7 +273,7 @@ def parse_options():
     parser.add_argument("--readers", type=int, default=30, help="clients that read their list")
     parser.add_argument("--stalled", type=int, default=100, help="clients that never read")
     parser.add_argument("--memory-mib", type=int, default=400, help="the bound for all front ends together")
-    parser.add_argument("--p99-ms", type=int, default=1000, help="the bound for each kind of small request")
+    parser.add_argument("--p99-ms", type=int, default=1000, help="the bound for small requests, with CONURE_BENCH=1")
     parser.add_argument("--seconds", type=int, default=900, help="the timeout of a list")
     parser.add_argument("--processes", type=int, help="sets http_processes and etcd_processes")
     parser.add_argument("--etcd", action="store_true", help="run etcd instead, without the bounds; use a small store")

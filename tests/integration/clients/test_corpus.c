@@ -563,6 +563,6 @@ START_TEST(test_corpus_half_closed_are_answered)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "corpus", test_corpus_half_closed_are_answered, test_corpus_where_a_body_ends,
-                 test_corpus_chunks, test_corpus_heads, test_corpus_limits,
-                 test_corpus_valid_requests_and_the_next_one_are_answered)
+UNIT_MAIN("corpus", test_corpus_half_closed_are_answered, test_corpus_where_a_body_ends,
+          test_corpus_chunks, test_corpus_heads, test_corpus_limits,
+          test_corpus_valid_requests_and_the_next_one_are_answered)

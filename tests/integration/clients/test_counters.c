@@ -171,6 +171,7 @@ static void end(struct client *client)
 {
     struct counter counter;
     unsigned acknowledged = 0, resolved = 0, lost = 0;
+    NODE_WAIT(&node, counted_by_all() > 100, TIMING_PATIENCE_MS);
     atomic_store(&stop, true);
     for (unsigned i = 0; i < CLIENTS; i++) {
         ck_assert_int_eq(pthread_join(clients[i].thread, NULL), 0);
@@ -209,4 +210,4 @@ START_TEST(test_counters_hold_what_was_acknowledged)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(280, "counters", test_counters_hold_what_was_acknowledged)
+UNIT_MAIN("counters", test_counters_hold_what_was_acknowledged)

@@ -678,8 +678,8 @@ START_TEST(test_etcd_has_the_keys_of_the_other_api)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(60, "etcd", test_etcd_ranges_answer_as_etcd, test_etcd_transactions_answer_as_etcd,
-                 test_etcd_transactions_compare_everything, test_etcd_limits_answer_as_etcd,
-                 test_etcd_leases_answer_as_etcd, test_etcd_full_lease_is_no_missing_lease,
-                 test_etcd_watches_answer_as_etcd, test_etcd_serves_etcdctl,
-                 test_etcd_has_the_keys_of_the_other_api)
+UNIT_MAIN("etcd", test_etcd_ranges_answer_as_etcd, test_etcd_transactions_answer_as_etcd,
+          test_etcd_transactions_compare_everything, test_etcd_limits_answer_as_etcd,
+          test_etcd_leases_answer_as_etcd, test_etcd_full_lease_is_no_missing_lease,
+          test_etcd_watches_answer_as_etcd, test_etcd_serves_etcdctl,
+          test_etcd_has_the_keys_of_the_other_api)

@@ -173,5 +173,5 @@ START_TEST(test_etcd_access_with_a_certificate)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(60, "etcd_access", test_etcd_access_with_a_password,
-                 test_etcd_access_ends_with_the_token, test_etcd_access_with_a_certificate)
+UNIT_MAIN("etcd_access", test_etcd_access_with_a_password, test_etcd_access_ends_with_the_token,
+          test_etcd_access_with_a_certificate)

@@ -296,11 +296,10 @@ START_TEST(test_etcdd_does_not_exist_without_etcd_addr)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(60, "etcdd", test_etcdd_says_its_version_and_health, test_etcdd_also_serves_http2,
-                 test_etcdd_without_a_leader_is_not_healthy,
-                 test_etcdd_restart_and_reload_fail_no_request,
-                 test_etcdd_returns_after_it_was_killed, test_etcdd_outlives_the_other_daemons,
-                 test_etcdd_reads_while_the_other_daemons_restart,
-                 test_etcdd_is_in_the_metrics_of_the_node, test_etcdd_is_checked_by_the_doctor,
-                 test_etcdd_does_not_change_the_redirects_of_httpd,
-                 test_etcdd_does_not_exist_without_etcd_addr)
+UNIT_MAIN("etcdd", test_etcdd_says_its_version_and_health, test_etcdd_also_serves_http2,
+          test_etcdd_without_a_leader_is_not_healthy, test_etcdd_restart_and_reload_fail_no_request,
+          test_etcdd_returns_after_it_was_killed, test_etcdd_outlives_the_other_daemons,
+          test_etcdd_reads_while_the_other_daemons_restart,
+          test_etcdd_is_in_the_metrics_of_the_node, test_etcdd_is_checked_by_the_doctor,
+          test_etcdd_does_not_change_the_redirects_of_httpd,
+          test_etcdd_does_not_exist_without_etcd_addr)

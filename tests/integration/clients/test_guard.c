@@ -221,7 +221,7 @@ static void pause_for_too_long(struct client *client, const char *ttl, bool is_t
         (void)kill(tree[i], SIGCONT);
     ck_assert_int_eq(wait_for(pid), 5);
     fprintf(stderr, "--ttl %s: %ld ticks after the pause\n", ttl, size_of("ticks") - before);
-    ck_assert_int_le(size_of("ticks") - before, 20); /* of at least 50 ms */
+    TIMING_BOUND(size_of("ticks") - before, <=, 20); /* of at least 50 ms */
 }
 
 START_TEST(test_guard_ends_a_program_that_was_paused_for_too_long)

@@ -70,7 +70,7 @@ START_TEST(test_https_answers_without_a_body_at_once)
     TYPES(0, "%s/kv/empty#[1-20]", curl("-f -w '%{time_total}\\n'"));
     for (char *at = output, *line; (line = strsep(&at, "\n"));)
         total_s += strtod(line, NULL);
-    ck_assert_double_lt(total_s, 2);
+    TIMING_BOUND(total_s, <, 2);
     node_free(&node);
 }
 END_TEST

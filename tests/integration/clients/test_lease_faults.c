@@ -211,7 +211,7 @@ static void stop_owners(void)
             atomic_load(&faults_ended), sum.renewals, sum.abandoned, sum.expired, sum.early,
             sum.late, (long long)sum.longest_ms, TTL_MS);
     ck_assert_uint_eq(sum.early, 0);
-    ck_assert_uint_eq(sum.late, 0);
+    TIMING_BOUND(sum.late, <, 1);
     ck_assert_uint_gt(sum.renewals, CLIENTS * leases_count());
 }
 

@@ -109,4 +109,4 @@ START_TEST(test_lease_rights_end_at_the_prefix)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(60, "lease_rights", test_lease_rights_end_at_the_prefix)
+UNIT_MAIN("lease_rights", test_lease_rights_end_at_the_prefix)

@@ -197,5 +197,5 @@ START_TEST(test_leases_in_the_shell)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(150, "leases", test_leases_of_one_node, test_leases_with_redirects,
-                 test_leases_with_forwarding, test_leases_in_the_shell)
+UNIT_MAIN("leases", test_leases_of_one_node, test_leases_with_redirects,
+          test_leases_with_forwarding, test_leases_in_the_shell)

@@ -257,8 +257,8 @@ START_TEST(test_locks_move_quickly_to_the_next_client)
     fprintf(stderr, "released: median %llu ms, slowest %llu ms; dead owner: %llu ms\n",
             (unsigned long long)ms[HANDOVERS / 2], (unsigned long long)ms[HANDOVERS - 1],
             (unsigned long long)dead_ms);
-    ck_assert_uint_lt(ms[HANDOVERS / 2], 50);
-    ck_assert_uint_lt(dead_ms, 3000);
+    TIMING_BOUND(ms[HANDOVERS / 2], <, 50);
+    TIMING_BOUND(dead_ms, <, 3000);
     session_close(&waiter.session);
     cluster_free(&cluster);
 }

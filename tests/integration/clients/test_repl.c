@@ -237,7 +237,7 @@ static void expect_watch(struct node *node, int terminal)
 {
     char output[256], seen[4096];
     size_t length = 0;
-    uint64_t until_ms = now_ms() + 10000;
+    uint64_t until_ms = now_ms() + TIMING_PATIENCE_MS;
     do {
         struct pollfd ready = {.fd = terminal, .events = POLLIN};
         ck_assert_int_eq(run_command(output, sizeof(output), "%s --server %s put t2 seen",
@@ -343,7 +343,7 @@ START_TEST(test_repl_top_on_a_terminal)
         expect(&node, terminal, i == 1 ? "\033[H\033[Kl\033[J" : "\033[H\033[Kleader node1, term ");
         type(terminal, ends[i]);
         expect(&node, terminal, "\033[?25h\033[?1049l");
-        uint64_t until_ms = now_ms() + 5000;
+        uint64_t until_ms = now_ms() + TIMING_PATIENCE_MS;
         do { /* until the prompt is there */
             ck_assert_int_eq(tcgetattr(terminal, &after), 0);
             ck_assert_msg(now_ms() < until_ms, "%x, not %x", after.c_lflag, before.c_lflag);

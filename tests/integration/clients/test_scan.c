@@ -380,7 +380,7 @@ static struct figures figures_of(struct clients *clients, const struct round *ro
         unsigned count;
         p99_ms[i] = clients_write_ms(clients, from_ns, to_ns, 0.99, &count);
         gap_ms[i] = clients_longest_gap_ms(clients, from_ns, to_ns);
-        ck_assert_uint_gt(count, 0);
+        TIMING_BOUND(count, >, 0);
     }
     return (struct figures){median(p99_ms), median(gap_ms)};
 }
@@ -411,8 +411,8 @@ START_TEST(test_scan_of_all_keys_delays_no_write)
             "scans of %u keys, %u KiB more memory; writes without and meanwhile: p99 %.1f and %.1f "
             "ms, longest gap %.0f and %.0f ms\n",
             fill.count, more_kib, before.p99_ms, during.p99_ms, before.gap_ms, during.gap_ms);
-    CLUSTER_CHECK(&cluster, during.p99_ms <= P99_FACTOR_MAX * before.p99_ms);
-    CLUSTER_CHECK(&cluster, during.gap_ms <= before.gap_ms + GAP_MS_MORE);
+    TIMING_BOUND(during.p99_ms, <=, P99_FACTOR_MAX * before.p99_ms);
+    TIMING_BOUND(during.gap_ms, <=, before.gap_ms + GAP_MS_MORE);
 #ifndef __SANITIZE_ADDRESS__
     ck_assert_uint_le(more_kib, RSS_KIB_MAX);
 #endif
@@ -423,7 +423,7 @@ START_TEST(test_scan_of_all_keys_delays_no_write)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(240, "scan", test_scan_has_every_key_at_once_and_page_by_page,
-                 test_scan_is_of_one_moment_while_others_write,
-                 test_scan_of_all_keys_delays_no_write, test_scan_slow_readers_do_not_delay_others,
-                 test_scan_ends_with_an_error_when_storaged_is_killed)
+UNIT_MAIN("scan", test_scan_has_every_key_at_once_and_page_by_page,
+          test_scan_is_of_one_moment_while_others_write, test_scan_of_all_keys_delays_no_write,
+          test_scan_slow_readers_do_not_delay_others,
+          test_scan_ends_with_an_error_when_storaged_is_killed)

@@ -96,8 +96,8 @@ static unsigned slow_step(void)
             slow[i] = -1;
             continue;
         }
-        ck_assert_msg(lasted_ms < kinds[kind].gone_ms, "kind %u is there after %llu ms", kind,
-                      (unsigned long long)lasted_ms);
+        ck_assert_msg(lasted_ms < timing_wait_ms(kinds[kind].gone_ms),
+                      "kind %u is there after %llu ms", kind, (unsigned long long)lasted_ms);
         left++;
     }
     return left;
@@ -181,14 +181,12 @@ START_TEST(test_slow_connections_are_closed_and_do_not_delay_others)
     fprintf(stderr, "p99 of reads: %.2f ms, %.2f ms beside %u slow connections; httpd: %u KiB\n",
             before_ms, with_ms, SLOW_COUNT, kib);
     ck_assert_uint_lt(kib, RSS_KIB_MAX);
-    if (getenv("CONURE_NIGHTLY")) /* in the nightly run, no other test runs at the same time */
-        ck_assert_msg(with_ms <= P99_FACTOR_MAX * before_ms + P99_NOISE_MS,
-                      "p99 %.2f ms, before %.2f", with_ms, before_ms);
+    TIMING_BOUND(with_ms, <=, P99_FACTOR_MAX * before_ms + P99_NOISE_MS);
     while (slow_step() > 0)
         slow_pause();
     fprintf(stderr, "all were dropped after %llu ms\n", (unsigned long long)(now_ms() - opened_ms));
     char told[64] = "";
-    ck_assert_int_gt(recv(quiet, told, sizeof(told) - 1, MSG_DONTWAIT), 12);
+    NODE_WAIT(&node, recv(quiet, told, sizeof(told) - 1, MSG_DONTWAIT) > 12, 0);
     ck_assert_msg(!strncmp(told, "HTTP/1.1 408", 12), "%s", told);
     close(quiet);
     for (unsigned i = 0; i < SLOW_COUNT; i++)
@@ -256,7 +254,7 @@ START_TEST(test_slow_connections_over_a_limit_get_the_reason)
     close(open[0]);
     int again = -1;
     char first[16] = "";
-    for (uint64_t until_ms = now_ms() + 5000; strncmp(first, "HTTP/1.1 200", 12);) {
+    for (uint64_t until_ms = now_ms() + TIMING_PATIENCE_MS; strncmp(first, "HTTP/1.1 200", 12);) {
         ck_assert(now_ms() < until_ms);
         if (again >= 0)
             close(again);
@@ -379,8 +377,7 @@ START_TEST(test_slow_bodies_take_space_only_when_they_arrive)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(200, "slow", test_slow_endless_chunk_line_uses_no_cpu,
-                 test_slow_bodies_take_space_only_when_they_arrive,
-                 test_slow_connections_over_a_limit_get_the_reason,
-                 test_slow_ipv6_network_has_one_limit,
-                 test_slow_connections_are_closed_and_do_not_delay_others)
+UNIT_MAIN("slow", test_slow_endless_chunk_line_uses_no_cpu,
+          test_slow_bodies_take_space_only_when_they_arrive,
+          test_slow_connections_over_a_limit_get_the_reason, test_slow_ipv6_network_has_one_limit,
+          test_slow_connections_are_closed_and_do_not_delay_others)

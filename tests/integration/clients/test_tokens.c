@@ -392,13 +392,13 @@ START_TEST(test_tokens_wrong_ones_do_not_slow_down_other_clients)
     (void)pthread_join(thread, NULL);
     fprintf(stderr, "%u wrong tokens: 99 %% of reads within %u us, before %u us\n", count,
             during_us, before_us);
-    ck_assert_uint_lt(during_us, 10 * before_us + 50000); /* the machine may be busy */
+    TIMING_BOUND(during_us, <, 10 * before_us + 50000);
     client_free(client);
     node_free(&guessed);
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "tokens", test_tokens_deleted_ones_write_nothing,
-                 test_tokens_lost_ones_are_replaced, test_tokens_end_watches,
-                 test_tokens_protect_a_node_that_is_behind, test_tokens_other_machines_need_one,
-                 test_tokens_wrong_ones_do_not_slow_down_other_clients)
+UNIT_MAIN("tokens", test_tokens_deleted_ones_write_nothing, test_tokens_lost_ones_are_replaced,
+          test_tokens_end_watches, test_tokens_protect_a_node_that_is_behind,
+          test_tokens_other_machines_need_one,
+          test_tokens_wrong_ones_do_not_slow_down_other_clients)

@@ -210,7 +210,7 @@ START_TEST(test_txn_sum_of_accounts_is_constant_while_daemons_are_killed)
         ck_assert_int_eq(pthread_create(&threads[i], NULL, transfer_on, (void *)(i + 1)), 0);
     for (unsigned fault = 0; fault < 9; fault++) {
         uint64_t until_ms = now_ms() + 500;
-        while (now_ms() < until_ms)
+        while (now_ms() < until_ms || seen < 6 * (fault + 1))
             seen += check_sum(client, seen % 2);
         pid_t pid = node_daemon_pid(&node, daemons[fault % 3]);
         if (pid > 0)
@@ -272,7 +272,6 @@ START_TEST(test_txn_large_results_are_complete)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(200, "txn", test_txn_statuses_and_results, test_txn_of_1024_operations,
-                 test_txn_deletes_a_range,
-                 test_txn_sum_of_accounts_is_constant_while_daemons_are_killed,
-                 test_txn_large_results_are_complete)
+UNIT_MAIN("txn", test_txn_statuses_and_results, test_txn_of_1024_operations,
+          test_txn_deletes_a_range, test_txn_sum_of_accounts_is_constant_while_daemons_are_killed,
+          test_txn_large_results_are_complete)

@@ -199,6 +199,6 @@ START_TEST(test_idle_shell_reports_nothing)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "watch_liveness", test_removed_node_delivers_its_backlog_and_ends,
-                 test_watch_outlasts_an_election_but_not_the_quorum,
-                 test_watch_ends_without_a_daemon, test_idle_shell_reports_nothing)
+UNIT_MAIN("watch_liveness", test_removed_node_delivers_its_backlog_and_ends,
+          test_watch_outlasts_an_election_but_not_the_quorum, test_watch_ends_without_a_daemon,
+          test_idle_shell_reports_nothing)

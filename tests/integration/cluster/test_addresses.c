@@ -89,5 +89,5 @@ START_TEST(test_addresses_of_a_name_are_all_tried)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(200, "addresses", test_addresses_that_the_machine_has_can_be_used,
-                 test_addresses_of_a_name_are_all_tried)
+UNIT_MAIN("addresses", test_addresses_that_the_machine_has_can_be_used,
+          test_addresses_of_a_name_are_all_tried)

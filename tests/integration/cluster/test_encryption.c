@@ -392,6 +392,5 @@ START_TEST(test_encryption_key_is_enough_to_join)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "encryption",
-                 test_encryption_begins_and_changes_its_key_without_a_failed_write,
-                 test_encryption_keeps_strangers_out, test_encryption_key_is_enough_to_join)
+UNIT_MAIN("encryption", test_encryption_begins_and_changes_its_key_without_a_failed_write,
+          test_encryption_keeps_strangers_out, test_encryption_key_is_enough_to_join)

@@ -12,9 +12,8 @@
 
 #define RUNS 3u /* for each way to kill */
 #define RUNS_NIGHTLY 20u
-#define MEDIAN_MS_MAX 300u
+#define MEDIAN_MS_MAX 200u
 #define FAILOVER_MS_MAX (2u * CLUSTER_ELECTION_MS)
-#define SLACK_MS 500u /* in the short test: three nodes and other tests share two cores */
 #define RESUMPTION_MS_MAX 12000u
 #define TRY_MS_MAX 500u /* a client that waits this long sends the request again */
 
@@ -64,7 +63,7 @@ static unsigned fail_over(struct cluster *cluster, struct session *session, cons
         if (answer.status == 200)
             return (unsigned)(now_ms() - began_ms);
         CLUSTER_CHECK(cluster, !is_refused_early(session, answer, began_ms));
-        if (now_ms() > began_ms + 10 * FAILOVER_MS_MAX)
+        if (now_ms() > began_ms + TIMING_PATIENCE_MS)
             cluster_fail(cluster, __FILE__, __LINE__, "no write succeeds after the leader's end");
         node_pause();
     }
@@ -78,14 +77,13 @@ static int compare(const void *a, const void *b)
 
 static void check_distribution(const struct way *way, unsigned *ms, unsigned count)
 {
-    unsigned slack_ms = is_nightly() ? 0 : SLACK_MS;
     qsort(ms, count, sizeof(*ms), compare);
     fprintf(stderr, "failover of %u, %s killed:", count, way->name);
     for (unsigned i = 0; i < count; i++)
         fprintf(stderr, " %u", ms[i]);
     fprintf(stderr, " ms; median %u\n", ms[count / 2]);
-    ck_assert_uint_le(ms[count / 2], MEDIAN_MS_MAX + slack_ms);
-    ck_assert_uint_le(ms[count - 1], FAILOVER_MS_MAX + slack_ms);
+    TIMING_BOUND(ms[count / 2], <=, MEDIAN_MS_MAX);
+    TIMING_BOUND(ms[count - 1], <=, FAILOVER_MS_MAX);
 }
 
 static void measure(struct cluster *cluster, struct session *session, const struct way *way)
@@ -169,6 +167,6 @@ START_TEST(test_failover_is_not_caused_by_a_large_entry_on_a_slow_network)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(280, "failover", test_failover_does_not_wait_for_an_election_timeout,
-                 test_failover_of_a_leader_whose_large_packets_are_lost,
-                 test_failover_is_not_caused_by_a_large_entry_on_a_slow_network)
+UNIT_MAIN("failover", test_failover_does_not_wait_for_an_election_timeout,
+          test_failover_of_a_leader_whose_large_packets_are_lost,
+          test_failover_is_not_caused_by_a_large_entry_on_a_slow_network)

@@ -107,4 +107,4 @@ START_TEST(test_five_nodes_work_without_two_and_stop_without_three)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "five", test_five_nodes_work_without_two_and_stop_without_three)
+UNIT_MAIN("five", test_five_nodes_work_without_two_and_stop_without_three)

@@ -356,7 +356,7 @@ START_TEST(test_forward_hides_an_election)
         hidden += !ask_while_leader_hangs("PUT", "v");
         hidden += !ask_while_leader_hangs("GET", NULL);
     }
-    ck_assert_uint_ge(hidden, 2 * ELECTIONS - 1); /* one may take long on a busy machine */
+    TIMING_BOUND(hidden, >=, 2 * ELECTIONS - 1); /* one may take long on a busy machine */
     end_cluster();
 }
 END_TEST
@@ -373,7 +373,7 @@ START_TEST(test_forward_repeats_reads_after_a_quick_election)
     ck_assert_int_eq(ask(0, "PUT", "/kv/k", "v", NULL).status, 200);
     for (unsigned i = 0; i < ELECTIONS; i++)
         refused += ask_while_leader_hangs("GET", NULL);
-    ck_assert_uint_le(refused, 1); /* one may take long on a busy machine */
+    TIMING_BOUND(refused, <=, 1); /* one may take long on a busy machine */
     end_cluster();
 }
 END_TEST
@@ -391,13 +391,12 @@ START_TEST(test_forward_refuses_slowly_before_a_late_election)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "forward", test_forward_answers_at_every_node,
-                 test_forward_every_node_knows_the_time_of_an_entry,
-                 test_forward_followers_apply_the_last_write_soon,
-                 test_forward_errors_are_the_same_at_every_node,
-                 test_forward_carries_the_largest_values,
-                 test_forward_reads_see_what_was_written_through_another_node,
-                 test_forward_reads_take_one_round_trip,
-                 test_forward_changes_members_through_a_follower, test_forward_hides_a_transfer,
-                 test_forward_hides_an_election, test_forward_repeats_reads_after_a_quick_election,
-                 test_forward_refuses_slowly_before_a_late_election)
+UNIT_MAIN("forward", test_forward_answers_at_every_node,
+          test_forward_every_node_knows_the_time_of_an_entry,
+          test_forward_followers_apply_the_last_write_soon,
+          test_forward_errors_are_the_same_at_every_node, test_forward_carries_the_largest_values,
+          test_forward_reads_see_what_was_written_through_another_node,
+          test_forward_reads_take_one_round_trip, test_forward_changes_members_through_a_follower,
+          test_forward_hides_a_transfer, test_forward_hides_an_election,
+          test_forward_repeats_reads_after_a_quick_election,
+          test_forward_refuses_slowly_before_a_late_election)

@@ -170,5 +170,5 @@ START_TEST(test_leader_after_a_pause)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "leader", test_leader_with_a_full_disk_hands_over,
-                 test_leader_whose_raftd_hangs_refuses_at_once, test_leader_after_a_pause)
+UNIT_MAIN("leader", test_leader_with_a_full_disk_hands_over,
+          test_leader_whose_raftd_hangs_refuses_at_once, test_leader_after_a_pause)

@@ -195,8 +195,7 @@ START_TEST(test_members_all_are_replaced_under_load)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "members", test_members_the_leader_is_removed,
-                 test_members_shows_who_can_be_reached,
-                 test_members_removed_while_isolated_does_not_disrupt,
-                 test_members_node_that_is_killed_while_it_joins_can_be_removed,
-                 test_members_all_are_replaced_under_load)
+UNIT_MAIN("members", test_members_the_leader_is_removed, test_members_shows_who_can_be_reached,
+          test_members_removed_while_isolated_does_not_disrupt,
+          test_members_node_that_is_killed_while_it_joins_can_be_removed,
+          test_members_all_are_replaced_under_load)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #define MOVES_NIGHTLY 5u
-#define RESUME_MS_MAX 5000u /* in the nightly version, from the start of the last node to a write */
+#define RESUME_MS_MAX 5000u /* from the start of the last node to a write */
 
 /* ---- moving ---- */
 
@@ -121,7 +121,7 @@ START_TEST(test_moved_members_find_each_other)
         fprintf(stderr, "%s: a write after %llu ms on average, %llu ms at most, %u times\n",
                 moves[i].name, (unsigned long long)(sum_ms / count), (unsigned long long)max_ms,
                 count);
-        CLUSTER_CHECK(&cluster, !is_long || max_ms < RESUME_MS_MAX);
+        TIMING_BOUND(max_ms, <, RESUME_MS_MAX);
     }
     cluster_free(&cluster);
 }

@@ -116,4 +116,4 @@ START_TEST(test_nodes_through_restarts_and_a_change_of_leader)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(280, "nodes", test_nodes_through_restarts_and_a_change_of_leader)
+UNIT_MAIN("nodes", test_nodes_through_restarts_and_a_change_of_leader)

@@ -237,7 +237,7 @@ START_TEST(test_older_node_is_refused_by_a_restored_cluster)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(280, "older", test_older_member_applies_the_commands_that_it_has,
-                 test_older_member_delays_new_commands, test_operator_finishes_an_upgrade,
-                 test_older_node_is_refused_by_a_new_cluster,
-                 test_older_node_is_refused_by_a_restored_cluster)
+UNIT_MAIN("older", test_older_member_applies_the_commands_that_it_has,
+          test_older_member_delays_new_commands, test_operator_finishes_an_upgrade,
+          test_older_node_is_refused_by_a_new_cluster,
+          test_older_node_is_refused_by_a_restored_cluster)

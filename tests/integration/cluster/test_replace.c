@@ -74,7 +74,7 @@ static void expect_replaced(struct cluster *cluster, uint64_t since_ms)
     cluster_wait_same(cluster, BACK_MS_MAX);
     fprintf(stderr, "a voter with an equal state after %llu ms\n",
             (unsigned long long)(now_ms() - since_ms));
-    CLUSTER_CHECK(cluster, now_ms() - since_ms < BACK_MS_MAX);
+    TIMING_BOUND(now_ms() - since_ms, <, BACK_MS_MAX);
 }
 
 /* Of three members, the leader is replaced in one round, a follower in the other. */
@@ -123,7 +123,7 @@ START_TEST(test_replace_a_wiped_member_without_seeds_answers_for_itself_for_a_se
     node_launch(node);
     expect_replaced(&cluster, since_ms);
     asker_stop(&asker);
-    ck_assert_uint_le(asker.last_wrong_ms - asker.first_wrong_ms, OWN_MS_MAX);
+    TIMING_BOUND(asker.last_wrong_ms - asker.first_wrong_ms, <=, OWN_MS_MAX);
     cluster_free(&cluster);
 }
 END_TEST
@@ -220,8 +220,8 @@ START_TEST(test_replace_a_removed_member_reports_it)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "replace", test_replace_a_wiped_member_with_seeds_rejoins_by_itself,
-                 test_replace_a_wiped_member_without_seeds_answers_for_itself_for_a_second_at_most,
-                 test_replace_a_node_with_other_data_serves_nothing_and_keeps_it,
-                 test_replace_the_old_disk_is_refused_and_says_why,
-                 test_replace_a_removed_member_reports_it)
+UNIT_MAIN("replace", test_replace_a_wiped_member_with_seeds_rejoins_by_itself,
+          test_replace_a_wiped_member_without_seeds_answers_for_itself_for_a_second_at_most,
+          test_replace_a_node_with_other_data_serves_nothing_and_keeps_it,
+          test_replace_the_old_disk_is_refused_and_says_why,
+          test_replace_a_removed_member_reports_it)

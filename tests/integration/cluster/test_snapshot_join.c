@@ -164,7 +164,8 @@ static void join_under_load(struct cluster *cluster)
             "busy: joined in %u ms; p99 of writes %.1f ms of %u before, %.1f ms of %u meanwhile\n",
             ms, before, before_count, during, during_count);
     CLUSTER_CHECK(cluster, during_count > 0);
-    CLUSTER_CHECK(cluster, during <= P99_FACTOR_MAX * before || during <= P99_NOISE_MS);
+    if (during > P99_NOISE_MS)
+        TIMING_BOUND(during, <=, P99_FACTOR_MAX * before);
     clients_read_all(clients);
     clients_check(clients);
     clients_free(clients);

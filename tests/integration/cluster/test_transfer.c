@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define SERVES_MS_MAX 5000u
-#define GAP_MS_MAX CLUSTER_ELECTION_MS /* an election cannot begin earlier than that */
+#define GAP_MS_MAX CLUSTER_ELECTION_MS
 
 static void pass_ms(unsigned ms)
 {
@@ -34,14 +34,14 @@ static void expect_no_gap(struct cluster *cluster, struct clients *clients, uint
     CLUSTER_WAIT(cluster, clients_writes_since(clients, to_ns) > 0, SERVES_MS_MAX);
     unsigned ms = clients_longest_gap_ms(clients, from_ns, clients_now_ns());
     fprintf(stderr, "%s: longest time without a write %u ms\n", what, ms);
-    if (ms >= GAP_MS_MAX)
-        cluster_fail(cluster, __FILE__, __LINE__, "writes paused as long as for an election");
+    CLUSTER_CHECK(cluster, ms < CLUSTER_PATIENT_MS / 2); /* no election timeout has passed */
+    TIMING_BOUND(ms, <, GAP_MS_MAX);
 }
 
 START_TEST(test_transfer_moves_leadership_without_an_election_timeout)
 {
     static struct cluster cluster;
-    cluster_make(&cluster, &(struct cluster_options){.count = 3});
+    cluster_make(&cluster, &(struct cluster_options){.count = 3, .more = CLUSTER_PATIENT});
     struct clients *clients =
         clients_start(&cluster, &(struct clients_options){.only_leader = true, .seed = 7});
     pass_ms(500);
@@ -81,7 +81,7 @@ END_TEST
 START_TEST(test_transfer_before_a_stopping_leader_exits)
 {
     static struct cluster cluster;
-    cluster_make(&cluster, &(struct cluster_options){.count = 3});
+    cluster_make(&cluster, &(struct cluster_options){.count = 3, .more = CLUSTER_PATIENT});
     struct clients *clients =
         clients_start(&cluster, &(struct clients_options){.only_leader = true, .seed = 8});
     pass_ms(500);
@@ -139,7 +139,7 @@ START_TEST(test_transfer_away_from_a_leader_whose_storaged_hangs)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "transfer", test_transfer_moves_leadership_without_an_election_timeout,
-                 test_transfer_before_a_stopping_leader_exits,
-                 test_transfer_away_from_a_leader_without_storaged,
-                 test_transfer_away_from_a_leader_whose_storaged_hangs)
+UNIT_MAIN("transfer", test_transfer_moves_leadership_without_an_election_timeout,
+          test_transfer_before_a_stopping_leader_exits,
+          test_transfer_away_from_a_leader_without_storaged,
+          test_transfer_away_from_a_leader_whose_storaged_hangs)

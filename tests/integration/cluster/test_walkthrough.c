@@ -326,6 +326,6 @@ START_TEST(test_walkthrough_malformed_changes_are_400)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "walkthrough", test_walkthrough_three_nodes_word_for_word,
-                 test_walkthrough_follower_modes, test_walkthrough_refused_joins_change_nothing,
-                 test_walkthrough_malformed_changes_are_400)
+UNIT_MAIN("walkthrough", test_walkthrough_three_nodes_word_for_word,
+          test_walkthrough_follower_modes, test_walkthrough_refused_joins_change_nothing,
+          test_walkthrough_malformed_changes_are_400)

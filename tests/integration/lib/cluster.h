@@ -10,6 +10,7 @@
 #include "tests/integration/lib/node.h"
 #include "tests/integration/lib/session.h"
 #include "tests/integration/lib/status.h"
+#include "tests/lib/timing.h"
 
 #include <stdbool.h>
 
@@ -43,14 +44,8 @@ struct cluster_options {
 };
 
 #define CLUSTER_WAIT(cluster, condition, wait_ms)                                                  \
-    do {                                                                                           \
-        uint64_t until_ms_ = now_ms() + (wait_ms);                                                 \
-        bool holds_ = condition;                                                                   \
-        for (; !holds_ && now_ms() < until_ms_; holds_ = condition)                                \
-            node_pause();                                                                          \
-        if (!holds_)                                                                               \
-            cluster_fail(cluster, __FILE__, __LINE__, "waited " #wait_ms " ms for " #condition);   \
-    } while (0)
+    WAIT_OR_FAIL(condition, node_pause(), wait_ms,                                                 \
+                 cluster_fail(cluster, __FILE__, __LINE__, "timed out: " #condition))
 
 #define CLUSTER_CHECK(cluster, condition)                                                          \
     do {                                                                                           \

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "tests/lib/chance.h"
+#include "tests/lib/timing.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -51,17 +52,11 @@ uint64_t now_ms(void);
 /* The path of a program of this build, from $CONURE_BIN. */
 const char *binary(const char *name);
 
-/* Waits until the condition holds, for at most `wait_ms`. Otherwise fails the test and prints the
- * end of the log. */
+/* Waits until the condition holds, for at most timing_wait_ms(wait_ms). Otherwise fails the test
+ * and prints the end of the log. */
 #define NODE_WAIT(node, condition, wait_ms)                                                        \
-    do {                                                                                           \
-        uint64_t until_ms_ = now_ms() + (wait_ms);                                                 \
-        bool holds_ = condition; /* once, because it may change */                                 \
-        for (; !holds_ && now_ms() < until_ms_; holds_ = condition)                                \
-            node_pause();                                                                          \
-        if (!holds_)                                                                               \
-            node_fail(node, __FILE__, __LINE__, "waited " #wait_ms " ms for " #condition);         \
-    } while (0)
+    WAIT_OR_FAIL(condition, node_pause(), wait_ms,                                                 \
+                 node_fail(node, __FILE__, __LINE__, "timed out: " #condition))
 
 void node_pause(void); /* Sleeps 5 ms, between two evaluations of a condition. */
 void node_fail(const struct node *node, const char *file, int line, const char *what)

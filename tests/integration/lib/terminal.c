@@ -10,7 +10,7 @@ void expect(const struct node *node, int terminal, const char *part)
 {
     static char seen[65536];
     size_t length = 0;
-    uint64_t until_ms = now_ms() + 15000;
+    uint64_t until_ms = now_ms() + TIMING_PATIENCE_MS;
     seen[0] = '\0';
     while (!strstr(seen, part) && now_ms() < until_ms && length + 1 < sizeof(seen)) {
         struct pollfd ready = {.fd = terminal, .events = POLLIN};

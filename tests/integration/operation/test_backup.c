@@ -323,7 +323,7 @@ static void check_start_after_kill(struct cluster *cluster, const struct node *n
     snprintf(path, sizeof(path), "%s/restoring", node->data);
     if (access(path, F_OK) < 0)
         return;
-    int code = run_command(output, sizeof(output), "cd '%s' && timeout 5 %s --config %s",
+    int code = run_command(output, sizeof(output), "cd '%s' && timeout 120 %s --config %s",
                            node->folder, binary("conure-launch"), node->config);
     CLUSTER_CHECK(cluster, code == 125 && strstr(output, "was interrupted") != NULL);
 }
@@ -510,12 +510,11 @@ START_TEST(test_backup_damaged_or_truncated_is_refused_with_one_line)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(280, "backup", test_backup_clients_notice_that_changes_were_undone,
-                 test_backup_file_of_a_stopped_node_becomes_a_cluster,
-                 test_backup_file_of_a_crashed_node_needs_its_log,
-                 test_backup_of_a_follower_under_load_is_one_state,
-                 test_backup_is_complete_although_all_keys_change,
-                 test_backup_killed_restore_leaves_nothing_or_everything,
-                 test_backup_killed_backup_keeps_the_earlier_file,
-                 test_backup_replaces_only_regular_files,
-                 test_backup_damaged_or_truncated_is_refused_with_one_line)
+UNIT_MAIN("backup", test_backup_clients_notice_that_changes_were_undone,
+          test_backup_file_of_a_stopped_node_becomes_a_cluster,
+          test_backup_file_of_a_crashed_node_needs_its_log,
+          test_backup_of_a_follower_under_load_is_one_state,
+          test_backup_is_complete_although_all_keys_change,
+          test_backup_killed_restore_leaves_nothing_or_everything,
+          test_backup_killed_backup_keeps_the_earlier_file, test_backup_replaces_only_regular_files,
+          test_backup_damaged_or_truncated_is_refused_with_one_line)

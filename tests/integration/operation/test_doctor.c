@@ -248,9 +248,7 @@ START_TEST(test_doctor_refuses_a_mistyped_directory)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(60, "doctor", test_doctor_checks_a_stopped_node, test_doctor_checks_the_members,
-                 test_doctor_stores_and_reads_without_traces, test_doctor_uses_https,
-                 test_doctor_reports_a_full_disk,
-                 test_doctor_reports_an_httpd_that_refuses_everything,
-                 test_doctor_follows_the_node_to_the_leader,
-                 test_doctor_refuses_a_mistyped_directory)
+UNIT_MAIN("doctor", test_doctor_checks_a_stopped_node, test_doctor_checks_the_members,
+          test_doctor_stores_and_reads_without_traces, test_doctor_uses_https,
+          test_doctor_reports_a_full_disk, test_doctor_reports_an_httpd_that_refuses_everything,
+          test_doctor_follows_the_node_to_the_leader, test_doctor_refuses_a_mistyped_directory)

@@ -166,7 +166,7 @@ START_TEST(test_full_disk_refuses_only_puts)
     make_value(keys_count);
     struct answer answer = ask("PUT", keys_count, value_bytes);
     ck_assert_int_eq(answer.status, 503);
-    ck_assert_uint_lt(answer.ms, 2000);
+    TIMING_BOUND(answer.ms, <, 2000);
     ck_assert_str_ne(answer.retry_after, "");
     check_all();
     uint64_t since_ms = now_ms();
@@ -215,7 +215,8 @@ static unsigned delete_missing_keys(unsigned count)
         snprintf(target, sizeof(target), "/kv?key=%01000u", i);
         snprintf(header, sizeof(header), "Idempotency-Key: %u", i);
         struct answer answer = client_do(client, "DELETE", target, NULL, 0, i % 2 ? header : NULL);
-        for (uint64_t until_ms = now_ms() + 15000; answer.status == 503 && now_ms() < until_ms;) {
+        for (uint64_t until_ms = now_ms() + TIMING_PATIENCE_MS;
+             answer.status == 503 && now_ms() < until_ms;) {
             refused++;
             usleep(50000);
             answer = client_do(client, "DELETE", target, NULL, 0, i % 2 ? header : NULL);
@@ -386,10 +387,9 @@ START_TEST(test_full_btrfs_overwrites_any_range)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(280, "full", test_full_disk_refuses_only_puts, test_full_disk_survives_kills,
-                 test_full_disk_accepts_any_number_of_deletes,
-                 test_full_disk_works_again_when_others_free_space,
-                 test_full_btrfs_works_again_when_others_free_space,
-                 test_full_btrfs_prepares_log_files, test_full_btrfs_overwrites_any_range,
-                 test_full_btrfs_with_a_snapshot, test_full_xfs_with_a_copy,
-                 test_full_disk_with_fragmented_space)
+UNIT_MAIN("full", test_full_disk_refuses_only_puts, test_full_disk_survives_kills,
+          test_full_disk_accepts_any_number_of_deletes,
+          test_full_disk_works_again_when_others_free_space,
+          test_full_btrfs_works_again_when_others_free_space, test_full_btrfs_prepares_log_files,
+          test_full_btrfs_overwrites_any_range, test_full_btrfs_with_a_snapshot,
+          test_full_xfs_with_a_copy, test_full_disk_with_fragmented_space)

@@ -27,7 +27,7 @@ static void hang(const char *daemon)
     CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, (leader + 1) % 3), RESUMES_MS_MAX);
     fprintf(stderr, "%s of the leader hangs: a write after %llu ms\n", daemon,
             (unsigned long long)(now_ms() - began_ms));
-    CLUSTER_CHECK(&cluster, now_ms() - began_ms < RESUMES_MS_MAX);
+    TIMING_BOUND(now_ms() - began_ms, <, RESUMES_MS_MAX);
     CLUSTER_WAIT(&cluster, runs_again(node, daemon, pid), CLUSTER_SETTLE_MS);
     snprintf(child, sizeof(child), "child=%s", daemon);
     CLUSTER_CHECK(&cluster, node_log_count(node, "event=child_killed", child, "hung") == 1);
@@ -55,4 +55,4 @@ START_TEST(test_hung_storaged)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "hung", test_hung_httpd, test_hung_raftd, test_hung_storaged)
+UNIT_MAIN("hung", test_hung_httpd, test_hung_raftd, test_hung_storaged)

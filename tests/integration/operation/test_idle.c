@@ -53,7 +53,7 @@ START_TEST(test_idle_node_uses_little_cpu_and_memory)
     double percent =
         100.0 * (double)(ticks - ticks_before) / (double)sysconf(_SC_CLK_TCK) / IDLE_SECONDS;
     fprintf(stderr, "idle: %.2f %% of a core, %.1f MiB RSS\n", percent, (double)rss_kib / 1024);
-    ck_assert_msg(percent < CPU_PERCENT_MAX, "%.2f %% of a core", percent);
+    TIMING_BOUND(percent, <, CPU_PERCENT_MAX);
 #ifdef __SANITIZE_ADDRESS__
     fprintf(stderr, "built with AddressSanitizer: its memory is not measured\n");
 #else

@@ -91,4 +91,4 @@ START_TEST(test_owners_of_unusable_files_are_named)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(120, "owners", test_owners_of_unusable_files_are_named)
+UNIT_MAIN("owners", test_owners_of_unusable_files_are_named)

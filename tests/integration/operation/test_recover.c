@@ -239,7 +239,7 @@ START_TEST(test_recover_killed_leaves_the_old_or_the_new_cluster)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(280, "recover", test_recover_three_of_five_nodes_are_destroyed,
-                 test_recover_one_of_two_nodes_loses_no_write,
-                 test_recover_a_removed_node_does_not_promise_all_writes,
-                 test_recover_killed_leaves_the_old_or_the_new_cluster)
+UNIT_MAIN("recover", test_recover_three_of_five_nodes_are_destroyed,
+          test_recover_one_of_two_nodes_loses_no_write,
+          test_recover_a_removed_node_does_not_promise_all_writes,
+          test_recover_killed_leaves_the_old_or_the_new_cluster)

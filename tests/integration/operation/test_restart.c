@@ -156,13 +156,13 @@ START_TEST(test_hung_or_killed_raftd_is_504_with_the_outcome_unknown)
     ck_assert_int_eq(answer.status, 504);
     ck_assert_ptr_nonnull(strstr(answer.body, "\"outcome\":\"unknown\""));
     ck_assert_uint_ge(answer.ms, 4900);
-    ck_assert_uint_lt(answer.ms, 7000);
+    TIMING_BOUND(answer.ms, <, 7000);
     ck_assert_int_eq(kill(raftd, SIGCONT), 0); /* before the launcher's watchdog kills it */
     NODE_WAIT(&node, node_is_ready(&node), 10000);
     ck_assert_int_eq(kill(raftd, SIGSTOP), 0);
     answer = client_do(client, "GET", "/kv/a", NULL, 0, NULL);
     ck_assert_int_eq(answer.status, 503); /* a read changes nothing */
-    ck_assert_uint_lt(answer.ms, 5000);
+    TIMING_BOUND(answer.ms, <, 5000);
     ck_assert_int_eq(kill(raftd, SIGKILL), 0);
     NODE_WAIT(&node, node_is_ready(&node), 10000);
     ck_assert_int_eq(client_do(client, "PUT", "/kv/a", "2", 1, NULL).status, 200);

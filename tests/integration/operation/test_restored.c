@@ -58,4 +58,4 @@ START_TEST(test_restored_member_rejoins_as_a_new_one)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(280, "restored", test_restored_member_rejoins_as_a_new_one)
+UNIT_MAIN("restored", test_restored_member_rejoins_as_a_new_one)

@@ -66,14 +66,16 @@ START_TEST(test_sandbox_attacker_in_httpd_cannot_change_the_store)
                            binary("conure-storaged"), binary("conure-raftd"), node.folder,
                            binary("tests/integration/integration_intruder"), node.folder);
     ck_assert_msg(code == 0, "%s", output);
-    code = run_command(output, sizeof(output), "timeout 3 %s/bin/conure-launch --config %s",
-                       node.folder, node.config);
-    ck_assert_msg(strstr(output, "name=as_raftd result=\"process ") != NULL, "%s", output);
-    ck_assert_msg(strstr(output, "claims to be raftd, but has not locked run/raftd.lock") != NULL,
-                  "%s", output);
-    ck_assert_msg(strstr(output, "name=as_httpd result=\"refused the message\"") != NULL, "%s",
-                  output);
-    ck_assert_msg(strstr(output, "daemons may not send commands") != NULL, "%s", output);
+    snprintf(node.programs, sizeof(node.programs), "%s/bin", node.folder);
+    node_launch(&node);
+    static const char *const lines[] = {
+        "name=as_raftd result=\"process ",
+        "claims to be raftd, but has not locked run/raftd.lock",
+        "name=as_httpd result=\"refused the message\"",
+        "daemons may not send commands",
+    };
+    for (unsigned i = 0; i < sizeof(lines) / sizeof(*lines); i++)
+        NODE_WAIT(&node, node_log_count(&node, lines[i], NULL, NULL), TIMING_PATIENCE_MS);
     node_free(&node);
 }
 END_TEST
