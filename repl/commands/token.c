@@ -26,11 +26,13 @@ static void append_prefixes(const struct options_rights *rights, const char *nam
 /* Only the token, so that a script can store it. */
 static int print_token(const struct invocation *invocation)
 {
+    if (invocation->options->json)
+        return print_object(invocation);
     struct buffer text = {0};
     cJSON *object = client_json(&invocation->session->client.answer);
     buffer_printf(&text, "%s\n", client_text(object, "token"));
     cJSON_Delete(object);
-    return invocation->options->json ? print_object(invocation) : print_result(invocation, &text);
+    return print_result(invocation, &text);
 }
 
 /* The request is not repeated: a second one would fail because the token exists, and its secret would

@@ -117,7 +117,8 @@ static bool prompt_open(struct prompt *prompt)
     (void)el_set(editor, EL_SIGNAL, 1); /* handles resizing and Ctrl-Z */
     if (prompt->history.history)
         (void)el_wset(editor, EL_HIST, history_event, prompt->history.history);
-    (void)el_set(editor, EL_ADDFN, "complete", "complete a command or a key", prompt_complete);
+    /* el_set() would leak its copies of the two strings. */
+    (void)el_wset(editor, EL_ADDFN, L"complete", L"complete a command or a key", prompt_complete);
     (void)el_set(editor, EL_BIND, "^I", "complete", NULL);
     (void)el_source(editor, NULL); /* ~/.editrc */
     return true;
