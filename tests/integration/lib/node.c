@@ -441,6 +441,12 @@ void node_free(struct node *node)
     node_thaw(node);
     if (node->pid)
         node_stop(node);
+    /* The launcher restarts a daemon that a sanitizer has ended, so clients may not notice it. */
+    if (node_log_count(node, "SUMMARY: ", "Sanitizer", NULL) ||
+        node_log_count(node, ": runtime error: ", NULL, NULL)) {
+        node_print_log(node, 60);
+        ck_abort_msg("%s contains the report of a sanitizer", node->log);
+    }
     if (getenv("CONURE_KEEP"))
         fprintf(stderr, "%s: %s\n", node->id, node->folder);
     else
