@@ -54,7 +54,10 @@ part_faults() { run_long --num-processes 6 --suite faults; }
 part_load() { run_long --suite nightly --no-suite faults --no-suite models --no-suite mutants --no-suite packages; }
 part_models() { run_long --suite models; }
 part_mutants() { run_long --suite mutants; }
-part_sanitizers() { run_tests -C "$san" --num-processes 4 --suite integration --timeout-multiplier 4; }
+part_sanitizers() (
+    export CK_TIMEOUT_MULTIPLIER=4 # Check has timeouts of its own
+    run_tests -C "$san" --num-processes 4 --suite integration --timeout-multiplier 4
+)
 part_packages() { run_long --suite packages; }
 
 summary="" code=0

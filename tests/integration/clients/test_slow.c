@@ -367,7 +367,9 @@ START_TEST(test_slow_bodies_take_space_only_when_they_arrive)
     ck_assert_int_eq(over.status, 503);
     ck_assert_str_eq(over.retry_after, "1");
     ck_assert_int_eq(client_do(client, "PUT", "/kv/b", "small", 5, NULL).status, 200);
+#ifndef __SANITIZE_ADDRESS__ /* it keeps freed memory in quarantine */
     ck_assert_uint_lt(usage_figure(httpd_pid(), "VmHWM"), 2 * BODIES_HELD << 10);
+#endif
     for (unsigned i = 0; i < BODIES; i++)
         close(fds[i]);
     NODE_WAIT(&node, client_do(client, "PUT", "/kv/b", body, sizeof(body), NULL).status == 200,

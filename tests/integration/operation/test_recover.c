@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #define WRITERS 4u
+#define FOUND_MIN 100u
 #define WRITES_MAX 20000u
 
 /* Acknowledged writes: key `writer-N` has this revision. */
@@ -47,13 +48,17 @@ static void *write_keys(void *context)
     return NULL;
 }
 
-static void start_writers(const struct cluster *cluster)
+/* Returns when every node has enough acknowledged writes for check_writes(). */
+static void start_writers(struct cluster *cluster)
 {
     atomic_store(&must_stop, false);
     for (unsigned i = 0; i < WRITERS; i++) {
         writers[i] = (struct writer){.cluster = cluster, .number = i};
         ck_assert_int_eq(pthread_create(&writers[i].thread, NULL, write_keys, &writers[i]), 0);
     }
+    for (unsigned i = 0; i < cluster->count; i++)
+        CLUSTER_WAIT(cluster, status_of(&cluster->pages, i).keys > FOUND_MIN + WRITERS,
+                     CLUSTER_SETTLE_MS);
 }
 
 static void stop_writers(void)
@@ -80,7 +85,7 @@ static void check_writes(struct cluster *cluster, unsigned node, unsigned long l
     }
     fprintf(stderr, "%u acknowledged writes, %u of them missing as announced\n", found + missing,
             missing);
-    CLUSTER_CHECK(cluster, found > 100);
+    CLUSTER_CHECK(cluster, found > FOUND_MIN);
 }
 
 /* Shows what the node has, without changing anything. */

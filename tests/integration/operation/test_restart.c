@@ -183,6 +183,10 @@ static void limit_memory(const struct node *node, const char *daemon, size_t val
 
 START_TEST(test_daemon_without_memory_says_so_and_is_started_again)
 {
+#ifdef __SANITIZE_ADDRESS__
+    fprintf(stderr, "skipped: at RLIMIT_AS, AddressSanitizer ends the process itself\n");
+    return;
+#endif
     static const char *const daemons[] = {"storaged", "raftd", "httpd"};
     static char value[1 << 20];
     char name[32];
