@@ -134,7 +134,6 @@ long_cases = {
     'cluster/test_snapshot_join': ['test_snapshot_join_interrupted_anywhere_succeeds_later'],
     'clients/test_counters': [],
     'clients/test_guard': ['test_guard_lets_only_one_job_run_under_random_faults'],
-    'clients/test_lease_faults': [],
     'clients/test_locks': ['test_locks_have_one_owner_while_nodes_are_killed', 'test_locks_have_one_owner_with_forwarding'],
     'clients/test_repeats': [],
     'clients/test_watch': ['test_watch_sees_every_change_once'],
@@ -152,6 +151,7 @@ long_cases = {
   },
   'load': {
     'clients/test_history': ['test_history_is_the_same_on_every_node'],
+    'clients/test_lease_faults': [],
     'clients/test_scan': ['test_scan_of_all_keys_delays_no_write'],
     'clients/test_slow': ['test_slow_connections_are_closed_and_do_not_delay_others'],
     'clients/test_tokens': ['test_tokens_deleted_ones_write_nothing', 'test_tokens_wrong_ones_do_not_slow_down_other_clients'],
