@@ -384,7 +384,9 @@ START_TEST(test_repl_interactive_accepts_any_bytes_in_any_locale)
     snprintf(path, sizeof(path), "LOCPATH=%s", node.folder);
     for (unsigned i = 0; i < sizeof(locales) / sizeof(*locales); i++) {
         bool is_latin_1 = i == 5;
-        char *environment[] = {locales[i], is_latin_1 ? path : NULL, NULL};
+        /* With LOCPATH, newlocale() of glibc leaks. For other locales, the list ends before. */
+        char *environment[] = {locales[i], is_latin_1 ? path : NULL, "LSAN_OPTIONS=detect_leaks=0",
+                               NULL};
         if (is_latin_1 && !has_latin_1(&node)) {
             fprintf(stderr, "localedef cannot make a Latin-1 locale here: it is not tested\n");
             continue;

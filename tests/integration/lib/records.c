@@ -43,8 +43,10 @@ static void load_available(struct records *records)
     size_t length = read_all(pipe, &records->text);
     (void)pclose(pipe);
     for (char *at = records->text, *text_end = at + length; at < text_end;) {
-        /* sanitizers call strlen on such arguments */
-        char *end = memmem(at, (size_t)(text_end - at), "\n\n", 2);
+        /* With strstr() or memmem(), AddressSanitizer would check all the rest each time. */
+        char *end = at;
+        while ((end = memchr(end, '\n', (size_t)(text_end - end))) && end[1] != '\n')
+            end++;
         size_t bytes = (size_t)((end ? end : text_end) - at);
         if (bytes > 9)
             add_pair(records, at, bytes);
