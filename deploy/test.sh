@@ -7,7 +7,7 @@ set -eu
 here=$(cd "$(dirname "$0")/.." && pwd)
 plain="$here/build" san="$here/build-sanitize"
 ordinary="unit plain other_release"
-nightly="faults load models mutants sanitizers packages"
+nightly="faults load models mutants sanitizers programs packages"
 
 refuse() {
     echo "test.sh: $1" >&2
@@ -51,13 +51,16 @@ part_other_release() {
 }
 part_faults() { run_long --num-processes 6 --suite faults; }
 # This part takes every long test that is in no other one.
-part_load() { run_long --suite nightly --no-suite faults --no-suite models --no-suite mutants --no-suite packages; }
+part_load() {
+    run_long --suite nightly --no-suite faults --no-suite models --no-suite mutants --no-suite programs --no-suite packages
+}
 part_models() { run_long --suite models; }
 part_mutants() { run_long --suite mutants; }
 part_sanitizers() (
     export CK_TIMEOUT_MULTIPLIER=4 # Check has timeouts of its own
     run_tests -C "$san" --num-processes 4 --suite integration --timeout-multiplier 4
 )
+part_programs() { run_long --suite programs; }
 part_packages() { run_long --suite packages; }
 
 summary="" code=0
