@@ -174,7 +174,9 @@ static void join_under_load(struct cluster *cluster)
 START_TEST(test_snapshot_join_idle_and_busy)
 {
     static struct cluster cluster;
-    const struct fill fill = {.count = is_nightly() ? 1000000 : 50000, .value_bytes = 500};
+    const struct fill fill = {.count = is_nightly() ? 1000000 : 50000,
+                              .value_bytes = 500,
+                              .batch = is_nightly() ? 10 : 0};
     char revision[32];
     prepare(&cluster, &fill);
     put_newest(&cluster, revision);
