@@ -423,7 +423,8 @@ START_TEST(test_scan_of_all_keys_delays_no_write)
 }
 END_TEST
 
-UNIT_MAIN("scan", test_scan_has_every_key_at_once_and_page_by_page,
-          test_scan_is_of_one_moment_while_others_write, test_scan_of_all_keys_delays_no_write,
-          test_scan_slow_readers_do_not_delay_others,
-          test_scan_ends_with_an_error_when_storaged_is_killed)
+UNIT_MAIN_WITHIN(getenv("CONURE_NIGHTLY") ? 1200 : 300, "scan",
+                 test_scan_has_every_key_at_once_and_page_by_page,
+                 test_scan_is_of_one_moment_while_others_write,
+                 test_scan_of_all_keys_delays_no_write, test_scan_slow_readers_do_not_delay_others,
+                 test_scan_ends_with_an_error_when_storaged_is_killed)
