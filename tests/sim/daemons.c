@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#define STUCK_MS_MAX 1500u /* a report may arrive after several changes of the leader */
+
 void daemons_must(const struct daemons *daemons, int code)
 {
     if (code)
@@ -41,7 +43,13 @@ void daemons_post(struct daemons *daemons, struct letters *to, uint16_t type, ui
     letter->call = call;
     buffer_append(&letter->body, body->bytes, body->length);
     TAILQ_INSERT_TAIL(to, letter, others);
-    timeline_add(daemons->cluster, chance_below(&daemons->cluster->chance, 5),
+    struct cluster *cluster = daemons->cluster;
+    uint64_t delay_ms = chance_below(&cluster->chance, 5);
+    if (type == PROTO_LEASE_POLLED && !cluster->is_healed && chance_is(&cluster->chance, 20)) {
+        delay_ms = chance_below(&cluster->chance, STUCK_MS_MAX);
+        daemons->stuck_until_ms = cluster->now_ms + delay_ms;
+    }
+    timeline_add(cluster, delay_ms,
                  (struct scheduled){.kind = to == &daemons->to_raftd ? RAFTD_TURN : STORAGED_TURN,
                                     .node = (uint32_t)(daemons->node - daemons->cluster->nodes)});
 }

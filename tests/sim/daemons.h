@@ -31,7 +31,8 @@ struct daemons {
     uint64_t connection; /* another one after each crash */
     bool is_connected;   /* false until raftd notices that storaged has restarted */
     struct letters to_raftd, to_storaged;
-    uint64_t applied_index; /* by storaged */
+    uint64_t stuck_until_ms; /* raftd receives no messages before */
+    uint64_t applied_index;  /* by storaged */
     struct raftd_daemon *raftd;
     struct storaged_daemon *storaged;
 };

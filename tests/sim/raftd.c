@@ -93,8 +93,9 @@ void node_on_raftd_turn(struct cluster *cluster, struct node *node,
                         const struct scheduled *scheduled)
 {
     struct daemons *daemons = node->daemons;
-    (void)cluster;
     (void)scheduled;
+    if (cluster->now_ms < daemons->stuck_until_ms)
+        return;
     for (; !TAILQ_EMPTY(&daemons->to_raftd); letters_remove_first(&daemons->to_raftd))
         receive(daemons, TAILQ_FIRST(&daemons->to_raftd));
 }
