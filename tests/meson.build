@@ -1,8 +1,11 @@
-# The suite `nightly` has the tests that take long: meson test --setup nightly --suite nightly
-# A second suite assigns such a test to a part of the nightly run; see README.md.
+# run/run.py groups the suites into the parts of deploy/test.sh; see README.md.
+clean = find_program('run/clean.sh')
+downloads = {'CONURE_DOWNLOADS': '1'}
 # The timeouts only end tests that hang; the multiplier is for busy machines.
-add_test_setup('default', exclude_suites: ['nightly', 'bench'], timeout_multiplier: 5, is_default: true)
-add_test_setup('nightly')
+add_test_setup('default', exe_wrapper: clean, exclude_suites: ['nightly', 'bench', 'other_release'], timeout_multiplier: 5,
+  is_default: true)
+add_test_setup('nightly', exe_wrapper: clean)
+test('test_run', find_program('run/test_run.py'), suite: 'tidy', timeout: 120)
 subdir('lib')
 subdir('unit')
 subdir('integration')

@@ -49,6 +49,6 @@ crash_faults = executable('crash_faults', 'crash_faults.c', 'mapping.c', 'store_
   link_args: ['-Wl,--wrap=mmap64,--wrap=munmap,--wrap=malloc,--wrap=calloc,--wrap=realloc'],
   link_with: [crash_lib, crash_model_lib], dependencies: [storaged_dep], implicit_include_directories: false)
 test('crash_faults', crash_faults, args: ['--seed', '1', '--states', get_option('sanitize') ? '1' : '30000'],
-  suite: 'crash', timeout: 300)
+  suite: ['crash', 'quick'], timeout: 300)
 test('crash_faults_memtable', crash_faults, args: ['--seed', '1', '--states', '1'], env: {'CONURE_MEMTABLE': '1'},
   suite: ['nightly', 'models'], timeout: 1200)

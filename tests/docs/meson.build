@@ -12,8 +12,8 @@ foreach name, document : {
   'security': 'deploy/docs/security.md',
   'upgrade': 'deploy/docs/upgrade.md',
 }
-  test('docs_' + name, find_program('examples.py'), suite: 'integration', timeout: 120, depends: binaries,
-    args: [meson.project_build_root(), meson.project_source_root() / document])
+  test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
+    timeout: 120, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])
 endforeach
 test('docs_reference', find_program('reference.py'), suite: 'unit', timeout: 60, depends: binaries,
   args: [meson.project_source_root(), meson.project_build_root()])

@@ -95,9 +95,32 @@ whole = [
 if not get_option('sanitize') and not get_option('fuzz') # AddressSanitizer copies with functions of its own
   whole += 'clients/test_copies'
 endif
+# The cross-section that deploy/test.sh runs without options: a short test of each feature.
+quick = [
+  'test_node', 'test_corpus', 'test_txn', 'test_import', 'test_repeats', 'test_repl', 'test_history',
+  'test_tokens', 'test_https', 'test_etcd', 'test_etcd_access', 'test_etcdd', 'test_nodes', 'test_doctor', 'test_sandbox',
+  'test_scan_has_every_key_at_once_and_page_by_page',
+  'test_watch_sees_every_change_once',
+  'test_leases_with_forwarding',
+  'test_locks_are_held_while_a_program_runs',
+  'test_encryption_key_is_enough_to_join',
+  'test_failover_does_not_wait_for_an_election_timeout',
+  'test_forward_hides_a_transfer',
+  'test_members_the_leader_is_removed',
+  'test_replace_a_wiped_member_with_seeds_rejoins_by_itself',
+  'test_snapshot_join_idle_and_busy',
+  'test_backup_of_a_follower_under_load_is_one_state',
+  'test_moments_are_restored_as_clients_were_told',
+  'test_recover_one_of_two_nodes_loses_no_write',
+  'test_chaos_one_node_under_kills_stays_linearizable',
+  'test_full_disk_works_again_when_others_free_space',
+  'test_restart_httpd_under_load_fails_no_request',
+]
 # The longest tests start first.
 priorities = {
   'test_slow': 50,
+  'test_history': 50,
+  'test_repl': 50,
   'test_load': 40,
   'test_kill': 40,
 }
@@ -113,6 +136,7 @@ binaries += executable('integration_older_storaged', '../../storaged/main.c', '.
 refusing_httpd = meson.current_source_dir() / 'lib/refusing_httpd.py' # the same in test_doctor
 fs = import('fs')
 integration = {}
+all_names = []
 foreach path : split + whole
   program = fs.name(path)
   integration += {program: executable('integration_' + program, path + '.c', link_with: integration_lib,
@@ -121,11 +145,15 @@ foreach path : split + whole
   foreach part : path in split ? fs.read(path + '.c').split('\nSTART_TEST(') : []
     names += part.startswith('test_') ? [part.split(')')[0]] : []
   endforeach
+  all_names += names
   foreach name : names
-    test(name, integration[program], suite: ['integration', program], timeout: 300, depends: binaries,
-      priority: priorities.get(name, 0),
+    test(name, integration[program], suite: ['integration', program] + (name in quick ? ['quick'] : []),
+      timeout: 300, depends: binaries, priority: priorities.get(name, 0),
       env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_REFUSING_HTTPD': refusing_httpd} + (path in split ? {'CK_RUN_CASE': name} : {}))
   endforeach
+endforeach
+foreach name : quick
+  assert(name in all_names, 'there is no test ' + name)
 endforeach
 
 # The cases that CONURE_NIGHTLY makes longer, by the part of the nightly run. An empty list means the whole program.

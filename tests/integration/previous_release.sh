@@ -11,7 +11,7 @@ version=${release% *} commit=${release#* }
 folder=$1/previous-release/$version-$commit
 
 if ! git -C "$source" cat-file -e "$commit^{commit}" 2> /dev/null; then
-    echo "$version cannot be built: this folder is not a clone that contains its commit $commit" >&2
+    echo "skipped: $version cannot be built: this folder is not a clone that contains its commit $commit" >&2
     exit 77
 fi
 if [ ! -f "$folder/done" ]; then

@@ -147,7 +147,7 @@ def main():
     if findings:
         sys.exit(1)
     if not shutil.which("promtool"):
-        print("promtool is not installed: the rules are not evaluated")
+        print("skipped: promtool is not installed: the rules are not evaluated")
         return
     tests = [recorded_test(recorded.splitlines(), dashboard)]
     tests += [{"interval": f"{INTERVAL_S}s", "input_series": [{"series": name, "values": values} for name, values in series],

@@ -1,6 +1,6 @@
 # Every name that a release had still exists. See names.py.
-test('names', find_program('names.py'), suite: 'integration', timeout: 120, depends: binaries,
+test('names', find_program('names.py'), suite: ['integration', 'quick'], timeout: 120, depends: binaries,
   args: [meson.project_build_root()])
 # The data directories and backups of the releases can still be used.
-test('released_files', find_program('files.py'), suite: 'integration', timeout: 120, depends: binaries,
+test('released_files', find_program('files.py'), suite: ['integration', 'quick'], timeout: 120, depends: binaries,
   args: [meson.project_build_root()])

@@ -29,7 +29,7 @@ inside() {
     rm -rf /build
     meson setup /build . -Dwerror=true
     # The name of the project selects no tests, but with it, meson builds only what these need.
-    meson test -C /build --print-errorlogs --num-processes 4 --suite unit $integration conuredb:
+    meson test -C /build --print-errorlogs --num-processes 6 --suite unit $integration conuredb:
     step "done"
 }
 
@@ -37,5 +37,8 @@ if [ "${1:-}" = inside ]; then
     inside
 else
     case $system in *trixie*) other=bookworm ;; *) other=trixie ;; esac
-    exec sh "$(dirname "$0")/../../deploy/system.sh" $other sh /source/tests/packages/other_release.sh inside
+    code=0
+    sh "$(dirname "$0")/../../deploy/system.sh" $other sh /source/tests/packages/other_release.sh inside || code=$?
+    [ $code -ne 77 ] || echo "skipped: another Debian needs root, and the right to mount file systems"
+    exit $code
 fi

@@ -2,5 +2,5 @@
 foreach name : ['patroni', 'openstack_tooz', 'etcdctl', 'kubernetes', 'traefik', 'coredns', 'python_etcd3', 'node_etcd3',
                 'kubernetes_restart']
   test(name, find_program(name + '.py'), suite: ['nightly', 'programs'], timeout: 1800, depends: binaries,
-    is_parallel: name != 'kubernetes_restart', args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+    is_parallel: name != 'kubernetes_restart', args: [meson.project_build_root()], env: downloads + {'PYTHONDONTWRITEBYTECODE': '1'})
 endforeach

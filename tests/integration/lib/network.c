@@ -73,11 +73,11 @@ bool network_enter(void)
 {
     char output[64];
     if (run_command(output, sizeof(output), "PATH=$PATH:/usr/sbin:/sbin ip -V")) {
-        fprintf(stderr, "no network of its own for this test: there is no `ip`\n");
+        fprintf(stderr, "skipped: no network of its own for this test: there is no `ip`\n");
         return false;
     }
     if (!leave_network()) {
-        fprintf(stderr, "no network of its own for this test: %s\n", strerror(errno));
+        fprintf(stderr, "skipped: no network of its own for this test: %s\n", strerror(errno));
         return false;
     }
     ck_assert(network_ip(0, "link set lo up"));
@@ -98,7 +98,7 @@ bool network_name(const char *hosts)
     is_mounted = !unshare(CLONE_NEWNS) && !mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) &&
                  !mount(path, "/etc/hosts", NULL, MS_BIND, NULL);
     if (!is_mounted)
-        fprintf(stderr, "no names of its own for this test: %s\n", strerror(errno));
+        fprintf(stderr, "skipped: no names of its own for this test: %s\n", strerror(errno));
     ck_assert_int_eq(unlink(path), 0); /* the mount keeps the file */
     return is_mounted;
 }

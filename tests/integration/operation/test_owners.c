@@ -69,8 +69,10 @@ START_TEST(test_owners_of_unusable_files_are_named)
         {"chown 0 backup/*/*", "", "backup"},
         {"chown -R 0:4242 data; chmod -R g+rwX data", "/data/run", "data"}, /* fsGroup */
     };
-    if (geteuid() != 0)
+    if (geteuid() != 0) {
+        printf("skipped: only root can change the owner of a file\n");
         return;
+    }
     run_as_root();
     for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
         shell("chown -R 4242 data backup");

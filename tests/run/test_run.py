@@ -1,0 +1,43 @@
+#!/usr/bin/env python3
+"""Runs deploy/test.sh in a small project of its own, from an unusual environment."""
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+UNUSUAL = "umask 077; exec env --ignore-signal=INT,QUIT --block-signal=TERM TZ=JST-9 http_proxy=x sh deploy/test.sh"
+
+
+class Run(unittest.TestCase):
+    def summary(self, code, more="", **tests):
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(ROOT / "tests/run", root / "tests/run")
+        (root / "deploy").mkdir()
+        (root / "deploy/packages.sh").touch()
+        shutil.copy(ROOT / "deploy/test.sh", root / "deploy")
+        (root / "meson.build").write_text(
+            "project('conuredb')\nadd_test_setup('default', exe_wrapper: find_program('tests/run/clean.sh'))\n"
+            + "".join(f"test('{name}', find_program('sh'), args: ['-c', '{text}'], suite: 'unit')\n"
+                      for name, text in tests.items()) + more)
+        done = subprocess.run(UNUSUAL, shell=True, cwd=root, capture_output=True, text=True)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout.split("\nquick: ")[-1].rsplit(" in ", 1)[0].splitlines()[1:]
+
+    def test_environment_is_reset(self):
+        lines = self.summary(0, variables='[ "$(umask) $(date +%Z) $http_proxy" = "0022 UTC " ]',
+                             signals="env --list-signal-handling true 2>&1 | cmp - /dev/null")
+        self.assertEqual(lines, ["2 passed, 0 failed, 0 skipped"])
+
+    def test_failures_and_skips_are_listed(self):
+        lines = self.summary(1, a="exit 1", b="echo skipped: no disk; exit 77", c="echo skipped: no root >&2")
+        self.assertEqual(lines, ["    failed: a: FAIL", "    passed with skips: c: no root", "    skipped: b: no disk",
+                                 "0 passed, 1 failed, 1 skipped, 1 passed with skips"])
+
+    def test_failed_build_is_a_failure(self):
+        self.assertEqual(self.summary(1, "error('broken')", a="true")[-1], "0 passed, 1 failed, 0 skipped")
+
+
+if __name__ == "__main__":
+    unittest.main()
