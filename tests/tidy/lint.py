@@ -15,7 +15,6 @@ import sys
 
 OLD = "6449ce30a9fcec96f5567ea52c5dae8b349c4acc"
 UNTYPED = "40f8bf67e8fc4e6cacb51743bd7c2e939ce4919a"  # as OLD, for ESLint, tsc and mypy
-MOVED = "7630172c51dd6ee179f401e43be4229b93d40c6a"  # moved many files and changed nothing else
 
 ESLINT = ["eslint", "--format=unix", "--no-eslintrc", "--config=.eslintrc.json"]
 DEBIAN_MODULES = {"NODE_PATH": "/usr/share/nodejs:/usr/lib/nodejs"}  # for a Node.js that is not Debian's
@@ -34,15 +33,19 @@ def git(root, *arguments):
     return result.stdout.split("\0")[:-1]
 
 
-def moved_files(root):
-    """The new path of each file by its old one."""
-    names = git(root, "diff", "--name-status", "--find-renames", "--diff-filter=R", f"{MOVED}^", MOVED)
-    return dict(zip(names[1::3], names[2::3]))
+def renames(root):
+    """The old and the new path of each rename since OLD, oldest first, including staged ones."""
+    options = ["--name-status", "--find-renames", "--diff-filter=R"]
+    names = git(root, "log", "--reverse", "--topo-order", "--format=", *options, f"{OLD}..HEAD")
+    names += git(root, "diff", *options, "HEAD")
+    return zip(names[1::3], names[2::3])
 
 
-def new_files(root, commit=OLD):
-    moved = moved_files(root)
-    old = {moved.get(path, path) for path in git(root, "ls-tree", "-r", "--name-only", "--full-tree", commit)}
+def new_files(root):
+    old = set(git(root, "ls-tree", "-r", "--name-only", "--full-tree", OLD))
+    for before, after in renames(root):
+        if before in old:
+            old.add(after)
     present = git(root, "ls-files", "--cached", "--others", "--exclude-standard")
     return sorted(path for path in set(present) - old if os.path.isfile(os.path.join(root, path)))
 
