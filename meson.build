@@ -60,12 +60,11 @@ daemons = {
   'conure-httpd': ['httpd/main.c', httpd_dep],
   'conure-etcdd': ['httpd/etcd/main.c', etcd_dep],
   'conure-launch': ['deploy/launch/main.c', launch_dep],
+  'conure-admin': ['deploy/admin/main.c', admin_dep],
+  'conure-doctor': ['deploy/admin/doctor_alias.c', launch_dep],
   'conure-repl': ['repl/main.c', repl_dep],
 }
-doctor = ['deploy/doctor/main.c', 'deploy/doctor/client.c', 'deploy/doctor/cluster.c', 'deploy/doctor/fetch.c',
-  'deploy/doctor/machine.c', 'deploy/doctor/names.c', 'deploy/doctor/program.c']
-binaries = [executable('conure-doctor', doctor, dependencies: [httpd_dep, common_dep, cjson, curl],
-  implicit_include_directories: false, install: true)]
+binaries = []
 foreach name, parts : daemons
   binaries += executable(name, parts[0], dependencies: parts[1], implicit_include_directories: false, install: true)
 endforeach

@@ -15,7 +15,7 @@
 #define DATADIR_TREE_PATH DATADIR_STORE_PATH "/" DATADIR_TREE_NAME
 #define DATADIR_RAFT_PATH "raft"
 #define DATADIR_RUN_PATH "run"
-#define DATADIR_RESTORING_PATH "restoring" /* see deploy/launch/files/staging.h */
+#define DATADIR_RESTORING_PATH "restoring" /* see deploy/launch/staging.h */
 #define DATADIR_STORAGED_URL "ipc://run/storaged.sock"
 #define DATADIR_RAFTD_URL "ipc://run/raftd.sock"
 #define DATADIR_NOTIFY_PATH "run/notify.sock"

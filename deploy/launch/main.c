@@ -1,4 +1,4 @@
-/* conure-launch either sends a command to a running launcher (client.h), or starts a node: it opens
+/* conure-launch either passes a command to conure-admin (command.h), or starts a node: it opens
  * the sockets for clients, enters and locks the data directory, and runs the event loop. */
 #include "common/clock.h"
 #include "common/config/cluster_key.h"
@@ -9,90 +9,19 @@
 #include "common/loop.h"
 #include "common/process/daemon.h"
 #include "common/process/listen.h"
-#include "deploy/launch/client.h"
-#include "deploy/launch/files/new_key.h"
-#include "deploy/launch/files/staging.h"
+#include "deploy/launch/command.h"
 #include "deploy/launch/kinds.h"
 #include "deploy/launch/launch_limits.h"
 #include "deploy/launch/listener.h"
 #include "deploy/launch/node.h"
-#include "deploy/launch/recover.h"
-#include "deploy/launch/restore.h"
-#include "deploy/launch/self_test.h"
+#include "deploy/launch/staging.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/limits.h>
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
-
-static const struct config_program program = {
-    .name = "conure-launch",
-    .purpose =
-        "Starts the daemons of a ConureDB node and keeps them running. A command is sent to the "
-        "launcher in the\ndata directory; D is " KINDS_NAMES ". new-key creates a "
-        "cluster_key_file.\nself-test shows whether the sandboxes of the daemons work on this "
-        "machine.",
-    .operands =
-        "[status [--json] | start D | stop D | restart D | reload | new-key [FILE] | self-test | "
-        "restore FILE | recover | doctor]",
-    .has_late_flags = true,
-};
-
-/* The commands that do not need a running launcher. All others are sent to it. Returns the exit code;
- * words[0] is the name of the command. */
-typedef int command_fn(const struct config *config, int words_count, char **words);
-
-static const struct command {
-    const char *name;
-    command_fn *run;
-    const struct config_program *program; /* its flags and --help */
-    const char *file;                     /* another program carries it out and reads its flags */
-} commands[] = {
-    {"new-key", new_key_run, &program},         {"self-test", self_test_run, &program},
-    {"restore", restore_run, &restore_program}, {"recover", recover_run, &recover_program},
-    {"doctor", .file = "conure-doctor"},        {NULL, client_run, &client_program},
-};
-
-static const struct command *find_command(const char *name)
-{
-    const struct command *command = commands;
-    while (command->name && strcmp(name, command->name) != 0)
-        command++;
-    return command;
-}
-
-/* Flags may precede the command, so it must be found before they are read. Returns argc if there is
- * none. */
-static int find_word(int argc, char **argv)
-{
-    int at = 1;
-    while (at < argc && argv[at][0] == '-' && strcmp(argv[at], "--") != 0) {
-        bool takes_next =
-            config_takes_next(&program, argv[at]) || config_takes_next(&restore_program, argv[at]);
-        at += takes_next ? 2 : 1;
-    }
-    at += at < argc && !strcmp(argv[at], "--");
-    return at < argc ? at : argc;
-}
-
-/* Replaces this process. The other program receives everything but the command. */
-static int run_file(const char *file, char **argv, int word)
-{
-    char directory[PATH_MAX], path[PATH_MAX + 32];
-    struct error error = {""};
-    if (!kinds_find_programs(directory, NULL, &error)) {
-        snprintf(path, sizeof(path), "%s/%s", directory, file);
-        for (char **at = argv + word; *at; at++)
-            at[0] = at[1];
-        execv(path, argv);
-        (void)error_set_errno(&error, -errno, "cannot run %s", path);
-    }
-    fprintf(stderr, "conure-launch: %s\n", error.text);
-    return EXIT_CODE_USAGE;
-}
 
 /* raftd reads the file, too, but then the other daemons would already have started. */
 static void check_keys(const struct config *config)
@@ -102,7 +31,7 @@ static void check_keys(const struct config *config)
     if (!config->cluster_key_file[0])
         return;
     if (cluster_keys_open(&keys, config->cluster_key_file, &error))
-        config_exit(&program, &error);
+        config_exit(&launch_program, &error);
     cluster_keys_close(&keys);
 }
 
@@ -228,13 +157,9 @@ int main(int argc, char **argv)
     static char program_directory[PATH_MAX];
     struct error error = {""};
     struct node_plan plan = {.config = &config, .program_directory = program_directory};
-    int word = find_word(argc, argv);
-    const struct command *command = word < argc ? find_command(argv[word]) : NULL;
-    if (command && command->file)
-        return run_file(command->file, argv, word);
-    int operands = config_load_or_exit(&config, command ? command->program : &program, argc, argv);
-    if (command)
-        return command->run(&config, argc - operands, argv + operands);
+    if (command_find(&launch_program, argc, argv) < argc)
+        return command_execute(argv);
+    (void)config_load_or_exit(&config, &launch_program, argc, argv);
     check_keys(&config);
     daemon_begin("launch");
     /* Inherited by the daemons, so that they survive closing the terminal. The launcher itself reads

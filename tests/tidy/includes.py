@@ -50,9 +50,9 @@ ALLOWED = {
     "httpd/console": ["httpd/http", "httpd/api"],
     "httpd/report": ["httpd/http", "httpd/backend", "httpd/api", *MESSAGES],
     "httpd": ["httpd/http", "httpd/backend", "httpd/api", "httpd/console", "httpd/report", *MESSAGES],
-    "deploy/launch/files": ["common", "common/config"],
-    "deploy/launch": ["deploy/launch/files", *COMMON],
-    "deploy/doctor": ["httpd/http", *COMMON],  # to check the certificate like httpd
+    "deploy/launch": COMMON,
+    "deploy/admin": ["deploy/admin/doctor", "deploy/launch", *COMMON],
+    "deploy/admin/doctor": ["httpd/http", *COMMON],  # to check the certificate like httpd
     "repl/client": ["common", "common/config"],
     "repl/commands": ["repl/client", "common", "common/config"],
     "repl/shell": ["repl/client", "repl/commands", "common"],

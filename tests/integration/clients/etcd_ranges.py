@@ -193,7 +193,7 @@ class Results(Case):
 @not_on_etcd
 class OlderStoraged(Case):
     def start(self, folder):
-        for name in ("launch", "raftd", "httpd", "etcdd"):
+        for name in ("launch", "admin", "raftd", "httpd", "etcdd"):
             shutil.copy(f"{BUILD}/conure-{name}", folder)
         shutil.copy(f"{BUILD}/tests/integration/integration_older_storaged", f"{folder}/conure-storaged")
         return super().start(folder, folder)

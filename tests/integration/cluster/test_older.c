@@ -22,10 +22,11 @@ static void install(struct node *node, const char *storaged)
     snprintf(node->programs, sizeof(node->programs), "%s/programs", node->folder);
     int code = run_command(
         output, sizeof(output),
-        "mkdir -p %s && cp --remove-destination %s %s %s %s %s && cp --remove-destination %s "
+        "mkdir -p %s && cp --remove-destination %s %s %s %s %s %s && cp --remove-destination %s "
         "%s/conure-storaged",
-        node->programs, binary("conure-launch"), binary("conure-raftd"), binary("conure-httpd"),
-        binary("conure-etcdd"), node->programs, binary(storaged), node->programs);
+        node->programs, binary("conure-launch"), binary("conure-admin"), binary("conure-raftd"),
+        binary("conure-httpd"), binary("conure-etcdd"), node->programs, binary(storaged),
+        node->programs);
     ck_assert_msg(code == 0, "%s", output);
 }
 

@@ -64,6 +64,7 @@ static void install_first(struct node *node, const char *release)
     ck_assert_int_eq(run_command(output, sizeof(output), "mkdir -p %s", node->programs), 0);
     for (unsigned i = 0; i < PROGRAMS; i++)
         install(node, programs[i], release);
+    install(node, "conure-admin", this_release()); /* the previous release has none */
 }
 
 static void replace_node(struct cluster *cluster, unsigned node, const char *release)

@@ -193,7 +193,7 @@ START_TEST(test_doctor_reports_an_httpd_that_refuses_everything)
     int code = run_command(output, sizeof(output),
                            "mkdir %s && cp %s %s %s && ln -s $(realpath %s %s) %s && "
                            "install -m 755 %s %s/conure-httpd",
-                           node.programs, binary("conure-launch"), binary("conure-doctor"),
+                           node.programs, binary("conure-launch"), binary("conure-admin"),
                            node.programs, binary("conure-storaged"), binary("conure-raftd"),
                            node.programs, getenv("CONURE_REFUSING_HTTPD"), node.programs);
     ck_assert_msg(code == 0, "%s", output);

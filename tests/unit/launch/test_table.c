@@ -1,6 +1,6 @@
 #include "tests/unit/unit.h"
 
-#include "deploy/launch/table.h"
+#include "deploy/admin/table.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "deploy/launch/table.h"
+#include "deploy/admin/table.h"
 
 #include "common/text.h"
 #include "deploy/launch/kinds.h"

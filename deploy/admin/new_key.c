@@ -1,4 +1,4 @@
-#include "deploy/launch/files/new_key.h"
+#include "deploy/admin/new_key.h"
 
 #include "common/config/cluster_key.h"
 #include "common/error.h"

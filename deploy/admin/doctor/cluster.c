@@ -1,5 +1,5 @@
 /* Checks of the running node and of the other members. */
-#include "deploy/doctor/fetch.h"
+#include "deploy/admin/doctor/fetch.h"
 
 #include <arpa/inet.h>
 #include <cjson/cJSON.h>

@@ -6,16 +6,16 @@
  *
  * At its next start, raftd finds this state and enters the new cluster. After a crash before the end of
  * step 3, it finds the old state, and the node is a member of the old cluster as before. */
-#include "deploy/launch/recover.h"
+#include "deploy/admin/recover.h"
 
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/revisions.h"
 #include "common/text.h"
-#include "deploy/launch/files/staging.h"
+#include "deploy/admin/offline.h"
 #include "deploy/launch/kinds.h"
 #include "deploy/launch/launch_limits.h"
-#include "deploy/launch/offline.h"
+#include "deploy/launch/staging.h"
 
 #include <errno.h>
 #include <stdio.h>

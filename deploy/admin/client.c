@@ -1,11 +1,11 @@
-#include "deploy/launch/client.h"
+#include "deploy/admin/client.h"
 
 #include "common/buffer.h"
 #include "common/datadir.h"
+#include "deploy/admin/table.h"
 #include "deploy/launch/kinds.h"
 #include "deploy/launch/launch_limits.h"
 #include "deploy/launch/request.h"
-#include "deploy/launch/table.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "deploy/doctor/program.h"
+#include "deploy/admin/doctor/program.h"
 
 #include <linux/limits.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "deploy/launch/self_test.h"
+#include "deploy/admin/self_test.h"
 
 #include "common/datadir.h"
 #include "common/process/sandbox.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "common/buffer.h"
-#include "deploy/doctor/findings.h"
+#include "deploy/admin/doctor/findings.h"
 
 #include <time.h>
 

@@ -1,6 +1,6 @@
 /* Checks whether the node can resolve the same names as this command. It often runs as another user, and
  * systemd may hide directories from it, so a process with its rights tries to read the files. */
-#include "deploy/doctor/findings.h"
+#include "deploy/admin/doctor/findings.h"
 
 #include "common/datadir.h"
 #include "common/process/sandbox.h"

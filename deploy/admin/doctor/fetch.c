@@ -1,4 +1,4 @@
-#include "deploy/doctor/fetch.h"
+#include "deploy/admin/doctor/fetch.h"
 
 #include "common/client_header.h"
 #include "common/curl_ca.h"

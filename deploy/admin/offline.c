@@ -1,4 +1,4 @@
-#include "deploy/launch/offline.h"
+#include "deploy/admin/offline.h"
 
 #include "deploy/launch/kinds.h"
 

@@ -1,4 +1,4 @@
-#include "deploy/launch/files/staging.h"
+#include "deploy/launch/staging.h"
 
 #include "common/datadir.h"
 #include "common/file.h"

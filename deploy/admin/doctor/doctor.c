@@ -1,7 +1,7 @@
-/* `conure-launch doctor`, which is a program of its own so that the launcher stays small. It changes
- * nothing, whether the node runs or not. */
+#include "deploy/admin/doctor/doctor.h"
+
 #include "common/datadir.h"
-#include "deploy/doctor/findings.h"
+#include "deploy/admin/doctor/findings.h"
 
 #include <curl/curl.h>
 #include <dirent.h>
@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-static const struct config_program program = {
+const struct config_program doctor_program = {
     .name = "conure-launch doctor",
     .purpose = "Checks the configuration, this machine, the node and the other members, and says "
                "how to solve each\nproblem. Exits with 1 if there is one.",
@@ -96,7 +96,7 @@ static int enter(struct doctor *doctor, struct error *error)
     return code;
 }
 
-int main(int argc, char **argv)
+int doctor_run(const struct config *config, int words_count, char **words)
 {
     static const struct {
         const char *name;
@@ -114,13 +114,12 @@ int main(int argc, char **argv)
         {"clients", check_clients},
         {"members", check_members},
     };
-    static struct config config;
-    struct doctor doctor = {.config = &config};
+    struct doctor doctor = {.config = config};
     struct error error = {""};
-    (void)config_load_or_exit(&config, &program, argc, argv);
+    (void)words_count, (void)words;
     (void)curl_global_init(CURL_GLOBAL_DEFAULT);
     if (enter(&doctor, &error)) {
-        fprintf(stderr, "%s: %s\n", program.name, error.text);
+        fprintf(stderr, "%s: %s\n", doctor_program.name, error.text);
         return EXIT_CODE_FAILURE;
     }
     for (size_t i = 0; i < sizeof(checks) / sizeof(*checks); i++) {

@@ -1,13 +1,13 @@
-#include "deploy/launch/restore.h"
+#include "deploy/admin/restore.h"
 
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/moment.h"
 #include "common/revisions.h"
-#include "deploy/launch/files/staging.h"
+#include "deploy/admin/offline.h"
 #include "deploy/launch/kinds.h"
 #include "deploy/launch/launch_limits.h"
-#include "deploy/launch/offline.h"
+#include "deploy/launch/staging.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Checks of this machine: the data directory, its disk, the ports, the memory and the key files. */
-#include "deploy/doctor/fetch.h"
-#include "deploy/doctor/program.h"
+#include "deploy/admin/doctor/fetch.h"
+#include "deploy/admin/doctor/program.h"
 
 #include "common/clock.h"
 #include "common/config/cluster_key.h"

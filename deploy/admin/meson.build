@@ -1,0 +1,17 @@
+admin_lib = static_library('admin',
+  'client.c',
+  'new_key.c',
+  'offline.c',
+  'recover.c',
+  'restore.c',
+  'self_test.c',
+  'table.c',
+  'doctor/client.c',
+  'doctor/cluster.c',
+  'doctor/doctor.c',
+  'doctor/fetch.c',
+  'doctor/machine.c',
+  'doctor/names.c',
+  'doctor/program.c',
+  dependencies: [launch_dep, front_dep, curl], implicit_include_directories: false)
+admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, curl])
