@@ -1,6 +1,7 @@
 /* conure-httpd serves the HTTP API of a node. */
 #include "common/datadir.h"
 #include "common/process/daemon.h"
+#include "httpd/api/httpd.h"
 #include "httpd/backend/program.h"
 #include "httpd/lifecycle.h"
 #include "httpd/report/sampling.h"
@@ -10,16 +11,17 @@ static const struct config_address *address_of(const struct config *config)
     return &config->http_address;
 }
 
-static int start(struct httpd *httpd, int listen_fd, int admin_fd, struct error *error)
+static int start(struct front *front, int listen_fd, int admin_fd, struct error *error)
 {
-    int code = lifecycle_start(httpd, listen_fd, admin_fd, error);
+    int code = lifecycle_start(front, listen_fd, admin_fd, error);
     if (!code && daemon_number() == 1)
-        httpd->sampling = sampling_new(httpd);
+        httpd_of(front)->sampling = sampling_new(front);
     return code;
 }
 
 int main(int argc, char **argv)
 {
+    static struct httpd httpd;
     static const struct program program = {
         .name = "httpd",
         .config = {.name = "conure-httpd",
@@ -32,5 +34,5 @@ int main(int argc, char **argv)
         .start = start,
         .end = lifecycle_end,
     };
-    return program_run(&program, argc, argv);
+    return program_run(&program, &httpd.front, argc, argv);
 }

@@ -38,7 +38,7 @@ static const char *const ready_parameters[] = {"verbose", NULL};
 /* The function before has made the write. */
 static void serve_write(struct request *request)
 {
-    writes_add(request->httpd->writes, request);
+    writes_add(request->front->writes, request);
 }
 
 #define CHUNK .response_bytes = HTTPD_RESPONSE_CHUNK_BYTES

@@ -54,7 +54,7 @@ static void set_leader(struct problem *problem, const struct leader_hint *hint)
     problem->leader_url = hint ? hint->http_url : "";
 }
 
-void answer_set_problem(const struct httpd *httpd, unsigned status, const struct leader_hint *hint,
+void answer_set_problem(const struct front *front, unsigned status, const struct leader_hint *hint,
                         struct problem *problem)
 {
     problem_set(problem, HTTP_INTERNAL_SERVER_ERROR, "unexpected status %s",
@@ -69,14 +69,14 @@ void answer_set_problem(const struct httpd *httpd, unsigned status, const struct
     if (status != PROTO_STATUS_UNAVAILABLE)
         return;
     set_leader(problem, hint);
-    availability_explain(httpd, problem);
+    availability_explain(front, problem);
 }
 
 /* httpd has checked the rights before, but the token was deleted in the meantime, or it may not use
  * the lease. */
 static void set_refusal(const struct request *request, unsigned status, struct problem *problem)
 {
-    answer_set_problem(request->httpd, status, NULL, problem);
+    answer_set_problem(request->front, status, NULL, problem);
     if (status == PROTO_STATUS_FORBIDDEN) {
         problem_set(problem, HTTP_FORBIDDEN,
                     "the token '%s' lacks the right 'write' for all keys that this lease may have; "
@@ -95,7 +95,7 @@ void answer_unavailable(struct request *request, const char *detail)
     struct problem problem;
     problem_set(&problem, HTTP_SERVICE_UNAVAILABLE, "%s", detail);
     set_leader(&problem, NULL);
-    availability_explain(request->httpd, &problem);
+    availability_explain(request->front, &problem);
     request_answer_problem(request, &problem);
 }
 
@@ -103,9 +103,9 @@ void answer_unavailable(struct request *request, const char *detail)
  * leader only if the leader has changed in the meantime. */
 static void answer_not_leader(struct request *request, const struct leader_hint *hint)
 {
-    const struct httpd *httpd = request->httpd;
+    const struct front *front = request->front;
     enum config_follower_mode mode =
-        httpd->forwards ? FOLLOWER_FORWARD : httpd->config->follower_mode;
+        front->forwards ? FOLLOWER_FORWARD : front->config->follower_mode;
     char location[LIMIT_URL_BYTES_MAX + LIMIT_HTTP_URI_BYTES_MAX + 1];
     struct problem problem;
     if (!hint || !hint->raft_address[0] || !hint->http_url[0]) {
@@ -139,7 +139,7 @@ void answer_status(struct request *request, unsigned status, const struct leader
                     "a member still runs an earlier release, or cannot be reached; nothing was "
                     "changed");
     else
-        answer_set_problem(request->httpd, status, hint, &problem);
+        answer_set_problem(request->front, status, hint, &problem);
     request_answer_problem(request, &problem);
 }
 

@@ -1,13 +1,13 @@
 /* Answers a request with the error that a status of raftd or storaged stands for. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 #include "proto/propose.h"
 
 /* Sets the problem for a PROTO_STATUS other than OK and NOT_LEADER. The problem points into `hint`,
  * which may be NULL. */
-void answer_set_problem(const struct httpd *httpd, unsigned status, const struct leader_hint *hint,
+void answer_set_problem(const struct front *front, unsigned status, const struct leader_hint *hint,
                         struct problem *problem);
 /* For httpd.answer_status: answers with any PROTO_STATUS other than OK. NOT_LEADER is answered
  * according to follower_mode. `hint` may be NULL, or empty if no leader is known. */

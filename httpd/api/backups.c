@@ -38,7 +38,7 @@ static void begin(struct parts *parts)
         return;
     }
     parts_answer(parts, reply_stream(&parts->out, "application/octet-stream"));
-    audit_change(request, "backup", request->httpd->config->node_id, HTTP_OK);
+    audit_change(request, "backup", request->front->config->node_id, HTTP_OK);
 }
 
 static bool render(struct parts *parts)
@@ -78,9 +78,9 @@ static void on_timeout(struct request *request)
 /* The question for part 0 of no view opens one. */
 void backups_serve(struct request *request)
 {
-    if (!availability_allows_local_reads(request->httpd)) {
+    if (!availability_allows_local_reads(request->front)) {
         answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
-    } else if (parts_views(request->httpd, &backup_kind) == HTTPD_BACKUPS_MAX) {
+    } else if (parts_views(request->front, &backup_kind) == HTTPD_BACKUPS_MAX) {
         request_overrun(request, OVERRUN_BACKUPS);
         answer_status(request, PROTO_STATUS_BUSY, NULL);
     } else {

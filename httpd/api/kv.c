@@ -50,7 +50,7 @@ static int find_key(struct request *request, const uint8_t **ret_key, size_t *re
 static int read_key(struct request *request, uint8_t right, const uint8_t **ret_key,
                     size_t *ret_key_bytes, struct problem *problem)
 {
-    size_t bytes_max = request->httpd->config->key_bytes_max;
+    size_t bytes_max = request->front->config->key_bytes_max;
     int status = find_key(request, ret_key, ret_key_bytes, problem);
     if (status)
         return status;
@@ -69,7 +69,7 @@ static void free_read(void *data)
 {
     struct kv_read *read = data;
     if (read->view.request)
-        views_close(read->view.request->httpd, &read->view);
+        views_close(read->view.request->front, &read->view);
     free(read->range);
     free(read);
 }
@@ -119,7 +119,7 @@ int kv_prepare_read(struct request *request, struct problem *problem)
 
 void kv_serve_read(struct request *request)
 {
-    reads_add(request->httpd->reads, request);
+    reads_add(request->front->reads, request);
 }
 
 /* ---- writes ---- */
@@ -144,7 +144,7 @@ static void answer_write(struct request *request, const struct result_record *re
         request_answer(request, HTTP_OK, reply_written(revision, result.revision != 0));
         return;
     }
-    answer_set_problem(request->httpd, result.status, NULL, &problem);
+    answer_set_problem(request->front, result.status, NULL, &problem);
     problem.has_revision = result.status == PROTO_STATUS_CONDITION_FAILED;
     problem.revision = result.revision;
     request_answer_problem(request, &problem);
@@ -181,7 +181,7 @@ static int read_value(struct request *request, struct command *command, struct p
 {
     const struct head *head = &request->head;
     const struct uri_parameter *value = uri_find(&request->uri, "value");
-    size_t bytes_max = request->httpd->config->value_bytes_max;
+    size_t bytes_max = request->front->config->value_bytes_max;
     if (!value && !head->is_chunked && !head->has_length)
         return problem_set(problem, HTTP_BAD_REQUEST,
                            "missing value: send it as the body or as value=V in the query. In a "
@@ -239,5 +239,5 @@ void kv_serve_put(struct request *request)
         command->value = request->body.bytes + request->body_start;
         command->value_bytes = request->body.length - request->body_start;
     }
-    writes_add(request->httpd->writes, request);
+    writes_add(request->front->writes, request);
 }

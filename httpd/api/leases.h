@@ -4,7 +4,7 @@
  * Invariant 8: a renewal that was sent and not answered is reported as unknown (504). */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/backend/writes.h"
 #include "httpd/http/request.h"
 #include "proto/command.h"

@@ -2,6 +2,7 @@
 
 #include "common/logger.h"
 #include "httpd/api/answer.h"
+#include "httpd/api/httpd.h"
 #include "httpd/api/leases.h"
 #include "httpd/backend/access.h"
 #include "httpd/backend/edges.h"
@@ -30,7 +31,7 @@ struct lock_wait {
 };
 
 struct lock_waits {
-    struct httpd *httpd;
+    struct front *front;
     TAILQ_HEAD(, lock_wait) list;
     bool needs_wait_call; /* LOCK_WAIT must be sent (again) */
     unsigned wait_calls;  /* LOCK_WAIT in flight */
@@ -48,7 +49,7 @@ static void on_due(void *context);
 
 static void set_timer(struct lock_wait *wait, uint64_t ms)
 {
-    struct loop *loop = wait->waits->httpd->loop;
+    struct loop *loop = wait->waits->front->loop;
     loop_timer_set(loop, &wait->timer, loop_now_ms(loop) + ms, on_due, wait);
 }
 
@@ -58,7 +59,7 @@ static void ask(struct lock_wait *wait)
 {
     struct lock_waits *waits = wait->waits;
     struct lease_request use = {.action = wait->action, .id = wait->lease, .token = wait->token};
-    question_ask(waits->httpd, &(struct question_options){.type = PROTO_LEASE,
+    question_ask(waits->front, &(struct question_options){.type = PROTO_LEASE,
                                                           .body = lease_message(&use),
                                                           .on_end = on_used,
                                                           .context = wait,
@@ -79,7 +80,7 @@ static void on_due(void *context)
 
 static void wait_free(struct lock_wait *wait)
 {
-    loop_timer_cancel(wait->waits->httpd->loop, &wait->timer);
+    loop_timer_cancel(wait->waits->front->loop, &wait->timer);
     if (wait->question)
         question_leave(wait->question);
     TAILQ_REMOVE(&wait->waits->list, wait, others);
@@ -206,7 +207,7 @@ static void on_wait_reply(void *context, unsigned status, struct wire_reader *bo
     struct lock_lease lease;
     waits->wait_calls--;
     /* An earlier release of storaged refuses the message. */
-    bool is_refused = status == PROTO_STATUS_UNAVAILABLE && edge_is_up(waits->httpd, EDGE_STORAGED);
+    bool is_refused = status == PROTO_STATUS_UNAVAILABLE && edge_is_up(waits->front, EDGE_STORAGED);
     waits->needs_wait_call = waits->needs_wait_call || (!waits->wait_calls && !is_refused);
     if (status)
         return;
@@ -236,10 +237,10 @@ static bool encode_wait(struct lock_waits *waits)
 
 void lock_waits_at_turn_end(struct lock_waits *waits)
 {
-    if (!waits->needs_wait_call || !question_is_possible(waits->httpd, PROTO_LOCK_WAIT) ||
+    if (!waits->needs_wait_call || !question_is_possible(waits->front, PROTO_LOCK_WAIT) ||
         !encode_wait(waits))
         return;
-    question_ask(waits->httpd, &(struct question_options){.type = PROTO_LOCK_WAIT,
+    question_ask(waits->front, &(struct question_options){.type = PROTO_LOCK_WAIT,
                                                           .body = &waits->message,
                                                           .on_end = on_wait_reply,
                                                           .context = waits});
@@ -257,7 +258,7 @@ static void end_for_drain(struct request *request)
 
 void lock_waits_add(struct request *request, const struct lock_wait_options *options)
 {
-    struct lock_waits *waits = request->httpd->lock_waits;
+    struct lock_waits *waits = httpd_of(request->front)->lock_waits;
     struct lock_wait *wait = memory_new_zeroed(1, sizeof(*wait));
     *wait = (struct lock_wait){.waits = waits,
                                .request = request,
@@ -276,7 +277,7 @@ void lock_waits_add(struct request *request, const struct lock_wait_options *opt
     request_set_timeout(request, options->wait_ms ? options->wait_ms : LIMIT_WRITE_MS_MAX,
                         on_timeout);
     set_timer(wait, options->is_repeated ? 0 : options->ttl_ms / 3);
-    if (request->httpd->server.is_draining && !wait->only_confirms)
+    if (request->front->server.is_draining && !wait->only_confirms)
         end_for_drain(request);
 }
 
@@ -294,10 +295,10 @@ void lock_waits_drain(struct lock_waits *waits)
 
 /* ---- life ---- */
 
-struct lock_waits *lock_waits_new(struct httpd *httpd)
+struct lock_waits *lock_waits_new(struct front *front)
 {
     struct lock_waits *waits = memory_new_zeroed(1, sizeof(*waits));
-    waits->httpd = httpd;
+    waits->front = front;
     TAILQ_INIT(&waits->list);
     return waits;
 }

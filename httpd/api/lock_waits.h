@@ -15,13 +15,13 @@
  * nobody renews it (storaged/store/locks.h). Owner: httpd. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 
 struct lock_waits;
 struct lock_wait;
 
-struct lock_waits *lock_waits_new(struct httpd *httpd);
+struct lock_waits *lock_waits_new(struct front *front);
 void lock_waits_free(struct lock_waits *waits);
 void lock_waits_at_turn_end(struct lock_waits *waits);
 /* The node is shutting down: nobody waits any more. */

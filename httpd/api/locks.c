@@ -120,7 +120,7 @@ void locks_serve_acquire(struct request *request)
         request_overrun(request, OVERRUN_LOCK_WAITS);
         answer_status(request, PROTO_STATUS_BUSY, NULL);
     } else {
-        writes_add(request->httpd->writes, request);
+        writes_add(request->front->writes, request);
     }
 }
 

@@ -29,7 +29,7 @@ struct change {
 static void answer_with_reason(struct request *request, unsigned status, const char *reason)
 {
     struct problem problem;
-    answer_set_problem(request->httpd, status, NULL, &problem);
+    answer_set_problem(request->front, status, NULL, &problem);
     if (reason[0])
         snprintf(problem.detail, sizeof(problem.detail), "%s", reason);
     else if (status == PROTO_STATUS_NOT_FOUND)
@@ -174,5 +174,5 @@ void members_serve_finish_upgrade(struct request *request)
 {
     static const struct write_kind kind = {.encode_command = confirm_encode, .answer = on_finished};
     set_data(request, 0)->write = (struct write){.kind = &kind, .since = MESSAGES_VERSION};
-    writes_add(request->httpd->writes, request);
+    writes_add(request->front->writes, request);
 }

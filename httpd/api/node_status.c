@@ -1,6 +1,7 @@
 #include "httpd/api/node_status.h"
 
 #include "common/logger.h"
+#include "httpd/api/httpd.h"
 #include "httpd/backend/question.h"
 #include "proto/message.h"
 
@@ -17,7 +18,7 @@ struct part {
 };
 
 struct node_status {
-    struct httpd *httpd;
+    struct front *front;
     struct request_list waiting; /* for the next questions */
     struct request_list asked;   /* for the questions in flight */
     struct part parts[5];
@@ -34,7 +35,7 @@ struct page {
 static void answer(struct request *request)
 {
     const struct page *page = request->data;
-    page->answer(request, &request->httpd->node_status->findings);
+    page->answer(request, &httpd_of(request->front)->node_status->findings);
 }
 
 static void ask_all(struct node_status *status);
@@ -64,7 +65,7 @@ static void ask(struct node_status *status, struct part part)
     struct part *asked = &status->parts[status->questions++];
     *asked = part;
     asked->status = status;
-    question_ask(status->httpd, &(struct question_options){
+    question_ask(status->front, &(struct question_options){
                                     .type = part.type, .on_end = on_reply, .context = asked});
 }
 
@@ -84,7 +85,7 @@ static void ask_all(struct node_status *status)
     ask(status, (struct part){PROTO_RAFT_STATUS, NULL, &found->raft, &found->raftd_up});
     ask(status, (struct part){PROTO_STORE_STATUS, &store_status_format, &found->store,
                               &found->storaged_up});
-    if (status->httpd->config->backup_dir[0])
+    if (status->front->config->backup_dir[0])
         ask(status, (struct part){PROTO_ARCHIVE_STATUS, &archive_status_format, &found->archive,
                                   &found->has_archive});
     if (!needs_processes)
@@ -101,15 +102,15 @@ void node_status_ask(struct request *request, status_page_fn *page_fn, bool need
     struct page *page = memory_new(sizeof(*page));
     *page = (struct page){page_fn, needs_processes};
     request_set_data(request, page, free);
-    request_move(request, &request->httpd->node_status->waiting);
+    request_move(request, &httpd_of(request->front)->node_status->waiting);
     request_set_timeout(request, 2 * HTTPD_NODE_STATUS_MS_MAX + HTTPD_CALL_SLACK_MS, answer);
-    ask_all(request->httpd->node_status);
+    ask_all(httpd_of(request->front)->node_status);
 }
 
-struct node_status *node_status_new(struct httpd *httpd)
+struct node_status *node_status_new(struct front *front)
 {
     struct node_status *status = memory_new_zeroed(1, sizeof(*status));
-    status->httpd = httpd;
+    status->front = front;
     TAILQ_INIT(&status->waiting);
     TAILQ_INIT(&status->asked);
     return status;

@@ -2,7 +2,7 @@
  * while raftd and storaged are being asked share the next answers. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 #include "proto/backup.h"
 #include "proto/process.h"
@@ -25,7 +25,7 @@ typedef void status_page_fn(struct request *request, const struct status_finding
 
 struct node_status;
 
-struct node_status *node_status_new(struct httpd *httpd);
+struct node_status *node_status_new(struct front *front);
 void node_status_free(struct node_status *status);
 /* Calls `page` when raftd and storaged have answered, or their time is over. */
 void node_status_ask(struct request *request, status_page_fn *page, bool needs_processes);

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
+#include "httpd/api/httpd.h"
 #include "httpd/api/range.h"
 #include "httpd/backend/changes.h"
 #include "httpd/backend/edges.h"
@@ -15,7 +16,7 @@
 #include <string.h>
 
 struct scans {
-    struct httpd *httpd;
+    struct front *front;
     struct request_list future; /* read a revision that storaged has not applied yet */
     struct watcher watcher;     /* waits for the first revision of `future` */
 };
@@ -101,7 +102,7 @@ static void add_failure(struct scan *scan)
     if (status == PROTO_STATUS_GAP)
         answer_set_gone(&problem, scan->head.oldest);
     else
-        answer_set_problem(scan->parts.httpd, status, NULL, &problem);
+        answer_set_problem(scan->parts.front, status, NULL, &problem);
     if (status == PROTO_STATUS_TIMEOUT || status == PROTO_STATUS_NOT_FOUND)
         problem_set(&problem, HTTP_SERVICE_UNAVAILABLE,
                     "the client read too slowly and the scan was aborted; continue with "
@@ -186,7 +187,7 @@ static void watch_future(struct scans *scans)
                                       .on_news = on_applied,
                                       .context = scans};
     if (lowest != UINT64_MAX)
-        watcher_begin(scans->httpd->feed, &scans->watcher);
+        watcher_begin(scans->front->feed, &scans->watcher);
 }
 
 static void on_applied(void *context)
@@ -243,7 +244,7 @@ static void on_view(void *context)
 
 static void answer_failure(struct request *request, const struct scan *scan)
 {
-    struct scans *scans = request->httpd->scans;
+    struct scans *scans = httpd_of(request->front)->scans;
     unsigned status = scan->parts.status;
     if (status == PROTO_STATUS_BUSY && scan->parts.is_single) {
         request_move(request, NULL);
@@ -271,7 +272,7 @@ static void begin(struct parts *parts)
     const char *type = "application/x-ndjson";
     bool has_memory = parts->status || budget_reserve(&request->claim, parts->bytes.length, add);
     if (!parts->view || !has_memory)
-        views_close(request->httpd, &read_of(request)->view);
+        views_close(request->front, &read_of(request)->view);
     if (parts->status)
         answer_failure(request, scan);
     else if (!has_memory)
@@ -323,7 +324,7 @@ static void add(struct request *request)
     struct scan_open open = read->range->open;
     struct scan *scan = memory_new_zeroed(1, sizeof(*scan));
     uint64_t wait_ms =
-        open.at ? HTTPD_PAST_READ_MS_MAX : request->httpd->config->barrier_timeout_ms;
+        open.at ? HTTPD_PAST_READ_MS_MAX : request->front->config->barrier_timeout_ms;
     open.wait_ms = read->at ? 0 : (uint32_t)wait_ms;
     open.is_time = read->at_ms;
     if (is_for_value(request) || !views_take(&read->view, request)) /* a single value always fits */
@@ -344,7 +345,7 @@ static void add(struct request *request)
 static void on_timeout(struct request *request)
 {
     struct problem problem;
-    if (request->list != &request->httpd->scans->future) {
+    if (request->list != &httpd_of(request->front)->scans->future) {
         answer_status(request, request->slot ? PROTO_STATUS_TIMEOUT : PROTO_STATUS_BUSY, NULL);
         return;
     }
@@ -368,10 +369,10 @@ void scans_add(struct request *request, uint64_t index_min)
 
 /* ---- life ---- */
 
-struct scans *scans_new(struct httpd *httpd)
+struct scans *scans_new(struct front *front)
 {
     struct scans *scans = memory_new_zeroed(1, sizeof(*scans));
-    scans->httpd = httpd;
+    scans->front = front;
     TAILQ_INIT(&scans->future);
     return scans;
 }

@@ -19,12 +19,12 @@
  * scans together request one chunk every HTTPD_SCAN_PACE_MS. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 
 struct scans;
 
-struct scans *scans_new(struct httpd *httpd);
+struct scans *scans_new(struct front *front);
 /* No answer may be in progress. */
 void scans_free(struct scans *scans);
 /* For read.on_index: reads the range at `index_min` or later. The data of the request is a `struct

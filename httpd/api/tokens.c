@@ -58,7 +58,7 @@ void tokens_serve_list(struct request *request)
     const struct token *token;
     struct buffer body = {0};
     buffer_printf(&body, "{\"tokens\":[");
-    for (unsigned i = 0; (token = access_token_at(request->httpd, i)); i++) {
+    for (unsigned i = 0; (token = access_token_at(request->front, i)); i++) {
         buffer_printf(&body, "%s", i ? "," : "");
         append_token(&body, token);
         buffer_printf(&body, "}");
@@ -215,7 +215,7 @@ static void answer(struct request *request, const struct result_record *record)
     struct token_write *write = write_of(request);
     struct command_result result = write_result(record);
     struct problem problem;
-    answer_set_problem(request->httpd, result.status, NULL, &problem);
+    answer_set_problem(request->front, result.status, NULL, &problem);
     for (unsigned i = 0; i < sizeof(failures) / sizeof(*failures); i++)
         if (failures[i].status == result.status)
             problem_set(&problem, failures[i].http_status, "%s", failures[i].detail);
@@ -278,7 +278,7 @@ void tokens_serve_create(struct request *request)
     }
     make_secret(write->secret);
     access_hash_secret(write->secret, TOKEN_SECRET_BYTES, write->token.hash);
-    writes_add(request->httpd->writes, request);
+    writes_add(request->front->writes, request);
 }
 
 int tokens_prepare_id(struct request *request, struct problem *problem)

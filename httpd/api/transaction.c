@@ -141,13 +141,13 @@ static int check_access(const struct request *request, const struct txn_lists *l
 
 static void send_write(struct request *request)
 {
-    writes_add(request->httpd->writes, request);
+    writes_add(request->front->writes, request);
 }
 
 /* The memory for the results is reserved first, because a write cannot be repeated. */
 void transaction_serve(struct request *request)
 {
-    const struct config *config = request->httpd->config;
+    const struct config *config = request->front->config;
     struct transaction_write *write = memory_new_zeroed(1, sizeof(*write));
     struct problem problem;
     request_set_data(request, write, free_data);

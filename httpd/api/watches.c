@@ -3,6 +3,7 @@
 #include "common/text.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/former_names.h"
+#include "httpd/api/httpd.h"
 #include "httpd/api/range.h"
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
@@ -24,7 +25,7 @@ enum watch_step { WATCH_STEP_EVENT, WATCH_STEP_VALUE, WATCH_STEP_PREVIOUS, WATCH
  * it (render) and frees it. */
 struct watch_stream {
     struct stream out; /* first */
-    struct httpd *httpd;
+    struct front *front;
     TAILQ_ENTRY(watch_stream) link;
     /* What the client asks for. The key is in the target of the request. */
     struct watcher watcher; /* from 0: changes that are made from now on */
@@ -277,7 +278,7 @@ static void add_unavailable(struct buffer *text, const char *reason)
 /* Whether the client has all changes that this node can still deliver. */
 static bool is_exhausted(const struct watch_stream *stream)
 {
-    const struct liveness *liveness = stream->httpd->liveness;
+    const struct liveness *liveness = stream->front->liveness;
     enum watcher_state state = stream->watcher.state;
     uint64_t reached = watcher_progress(&stream->watcher);
     if (liveness_has(liveness, LIVENESS_NO_STORAGED))
@@ -288,7 +289,7 @@ static bool is_exhausted(const struct watch_stream *stream)
 
 static void end_unavailable(struct watch_stream *stream)
 {
-    add_unavailable(&stream->out.text, liveness_reason(stream->httpd->liveness));
+    add_unavailable(&stream->out.text, liveness_reason(stream->front->liveness));
     stream->step = WATCH_STEP_END;
 }
 
@@ -299,7 +300,7 @@ static enum stream_outcome render_rest(struct watch_stream *stream)
         add_gone(stream);
     else if (watcher_has_all(&stream->watcher))
         add_end(stream);
-    else if (liveness_reason(stream->httpd->liveness) && is_exhausted(stream))
+    else if (liveness_reason(stream->front->liveness) && is_exhausted(stream))
         end_unavailable(stream);
     else if (stream->needs_beat)
         add_beat(stream);
@@ -380,12 +381,12 @@ static void set_beat_timer(struct watch_stream *stream)
 static void stream_free(struct stream *out)
 {
     struct watch_stream *stream = (struct watch_stream *)out;
-    struct httpd *httpd = stream->httpd;
+    struct front *front = stream->front;
     watcher_end(&stream->watcher);
     chunk_release(stream->chunk);
-    loop_timer_cancel(httpd->loop, &stream->beat_timer);
-    liveness_remove_stream(httpd->liveness);
-    TAILQ_REMOVE(&httpd->watches, stream, link);
+    loop_timer_cancel(front->loop, &stream->beat_timer);
+    liveness_remove_stream(front->liveness);
+    TAILQ_REMOVE(&httpd_of(front)->watches, stream, link);
     share_own()->figures.now.watches--;
     buffer_free(&stream->out.text);
     free(stream);
@@ -412,13 +413,13 @@ static uint64_t last_revision(const struct watch_stream *stream, uint64_t applie
  * before the first event. */
 static void begin_answer(struct request *request, uint64_t applied, const struct wire_reader *reply)
 {
-    struct httpd *httpd = request->httpd;
+    struct front *front = request->front;
     struct watch_stream *stream = request->data;
     struct watcher *watcher = &stream->watcher;
     uint64_t from = watcher->watch.from;
     request->data = NULL;
     stream->out = (struct stream){.request = request, .render = render, .free = stream_free};
-    stream->httpd = httpd;
+    stream->front = front;
     watcher->until = last_revision(stream, applied);
     watcher->on_news = on_news;
     watcher->context = stream;
@@ -427,11 +428,11 @@ static void begin_answer(struct request *request, uint64_t applied, const struct
     if (!from && !stream->until_now)
         buffer_printf(&stream->out.text, "id: %llu\n\n", (unsigned long long)applied);
     stream->first_applied = applied;
-    liveness_add_stream(httpd->liveness);
-    TAILQ_INSERT_TAIL(&httpd->watches, stream, link);
+    liveness_add_stream(front->liveness);
+    TAILQ_INSERT_TAIL(&httpd_of(front)->watches, stream, link);
     share_own()->figures.now.watches++;
     set_beat_timer(stream);
-    watcher_begin_with(httpd->feed, watcher, reply, changes_epoch(httpd));
+    watcher_begin_with(front->feed, watcher, reply, changes_epoch(front));
     request->waits_long = true;
     request_answer(request, HTTP_OK, reply_events(&stream->out, applied));
 }
@@ -439,15 +440,15 @@ static void begin_answer(struct request *request, uint64_t applied, const struct
 /* If the network of a client has failed, this is noticed only when something is sent to it. */
 static void answer_too_many(struct request *request)
 {
-    struct httpd *httpd = request->httpd;
+    struct front *front = request->front;
     struct watch_stream *stream;
-    uint64_t now_ms = loop_now_ms(httpd->loop);
+    uint64_t now_ms = loop_now_ms(front->loop);
     request_overrun(request, OVERRUN_WATCHES);
     answer_unavailable(request, "there are too many watches on this node; try another one");
-    if (now_ms < httpd->watches_probed_ms + HTTPD_WATCH_PROBE_MS)
+    if (now_ms < httpd_of(front)->watches_probed_ms + HTTPD_WATCH_PROBE_MS)
         return;
-    httpd->watches_probed_ms = now_ms;
-    TAILQ_FOREACH(stream, &httpd->watches, link)
+    httpd_of(front)->watches_probed_ms = now_ms;
+    TAILQ_FOREACH(stream, &httpd_of(front)->watches, link)
     {
         send_beat(stream);
     }
@@ -478,12 +479,12 @@ static void refuse_event_source(struct request *request, const char *reason)
     struct stream *out = memory_new_zeroed(1, sizeof(*out));
     *out = (struct stream){.request = request, .render = render_refusal, .free = free_refusal};
     add_unavailable(&out->text, reason ? reason : "this node cannot serve watches now");
-    request_answer(request, HTTP_OK, reply_events(out, liveness_applied(request->httpd->liveness)));
+    request_answer(request, HTTP_OK, reply_events(out, liveness_applied(request->front->liveness)));
 }
 
 static void refuse(struct request *request, unsigned status)
 {
-    const char *reason = liveness_reason(request->httpd->liveness), *accept = request->head.accept;
+    const char *reason = liveness_reason(request->front->liveness), *accept = request->head.accept;
     if (is_endless(request->data) && accept && !strcmp(accept, "text/event-stream"))
         refuse_event_source(request, reason);
     else if (reason)
@@ -538,9 +539,9 @@ void watches_serve(struct request *request)
 {
     struct watch_stream *stream = request->data;
     if (!stream->watcher.watch.from || stream->until_now)
-        stream->revision_min = writes_acknowledged(request->httpd);
-    if (!availability_allows_local_reads(request->httpd) ||
-        (is_endless(stream) && liveness_reason(request->httpd->liveness)))
+        stream->revision_min = writes_acknowledged(request->front);
+    if (!availability_allows_local_reads(request->front) ||
+        (is_endless(stream) && liveness_reason(request->front->liveness)))
         refuse(request, PROTO_STATUS_UNAVAILABLE);
     else if (share_now().watches >= HTTPD_WATCHES_MAX)
         answer_too_many(request);
@@ -552,10 +553,10 @@ void watches_serve(struct request *request)
         ask(request, &stream->watcher.watch, on_reply);
 }
 
-void watches_check(struct httpd *httpd)
+void watches_check(struct front *front)
 {
     struct watch_stream *stream;
-    TAILQ_FOREACH(stream, &httpd->watches, link)
+    TAILQ_FOREACH(stream, &httpd_of(front)->watches, link)
     {
         stream_wake(&stream->out);
     }

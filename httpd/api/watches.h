@@ -20,7 +20,7 @@
  * `: unavailable: REASON`. It is not an event, because released clients fail at unknown events. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 
 int watches_prepare(struct request *request, struct problem *problem);
@@ -28,4 +28,4 @@ void watches_serve(struct request *request);
 
 /* Ends the answers of clients that may not watch any more, and all if the process ends
  * (server.is_draining): those after a complete event. */
-void watches_check(struct httpd *httpd);
+void watches_check(struct front *front);

@@ -23,7 +23,7 @@ struct access_token {
 };
 
 struct access {
-    struct httpd *httpd;
+    struct front *front;
     struct question *question; /* waits in storaged until tokens change */
     uint64_t version;          /* 0: storaged has not sent the tokens yet */
     bool is_new;               /* storaged was connected, and must send them in any case */
@@ -67,7 +67,7 @@ static void take_tokens(struct access *access, const struct wire_reader *body)
     access->version = share_own()->tokens_version = head.version;
     access->is_new = false;
     access->generation++;
-    access->httpd->on_tokens(access->httpd);
+    access->front->on_tokens(access->front);
 }
 
 /* If the connection was lost, access_on_up asks again. */
@@ -82,7 +82,7 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
 static void ask(struct access *access)
 {
     uint64_t known = access->is_new ? 0 : access->version;
-    question_ask(access->httpd, &(struct question_options){.type = PROTO_TOKENS,
+    question_ask(access->front, &(struct question_options){.type = PROTO_TOKENS,
                                                            .body = tokens_message(known),
                                                            .on_end = on_reply,
                                                            .context = access,
@@ -95,14 +95,14 @@ void access_on_up(struct access *access)
     ask(access);
 }
 
-uint64_t access_version(const struct httpd *httpd)
+uint64_t access_version(const struct front *front)
 {
-    return httpd->access->version;
+    return front->access->version;
 }
 
-const struct token *access_token_at(const struct httpd *httpd, unsigned index)
+const struct token *access_token_at(const struct front *front, unsigned index)
 {
-    return index < httpd->access->count ? &httpd->access->tokens[index].token : NULL;
+    return index < front->access->count ? &front->access->tokens[index].token : NULL;
 }
 
 static const struct token *token_of_number(const struct access *access, uint64_t number)
@@ -116,7 +116,7 @@ static const struct token *token_of_number(const struct access *access, uint64_t
 /* NULL: it does not exist any more. */
 static const struct token *token_of(const struct request *request)
 {
-    const struct access *access = request->httpd->access;
+    const struct access *access = request->front->access;
     const struct request_credentials *cached = request->credentials;
     return cached->generation == access->generation && cached->token == request->token
                ? &access->tokens[cached->index].token
@@ -127,7 +127,7 @@ bool access_is_still_valid(const struct request *request)
 {
     if (request->token == TOKEN_ADMIN)
         return true;
-    return request->token ? token_of(request) != NULL : !request->httpd->access->count;
+    return request->token ? token_of(request) != NULL : !request->front->access->count;
 }
 
 const char *access_client_name(const struct request *request)
@@ -203,13 +203,13 @@ static const char *field_of(const struct request *request)
 static const char *credentials_of(const struct request *request)
 {
     static const char scheme[] = "Bearer ";
-    const struct httpd *httpd = request->httpd;
+    const struct front *front = request->front;
     const char *text = field_of(request);
     bool has_scheme = begins_with(text, scheme);
     if (has_scheme)
         text += strlen(scheme);
-    if (httpd->has_etcd_tokens)
-        return *text && httpd->access->count ? text : NULL;
+    if (front->has_etcd_tokens)
+        return *text && front->access->count ? text : NULL;
     return has_scheme && begins_with(text, TOKEN_TEXT_PREFIX) ? text : NULL;
 }
 
@@ -236,14 +236,14 @@ static bool is_cached(const struct request *request)
     const struct request_credentials *cached = request->credentials;
     const char *field = field_of(request);
     return cached->length && cached->length == strlen(field) &&
-           cached->generation == request->httpd->access->generation &&
+           cached->generation == request->front->access->generation &&
            is_equal(cached->text, field, cached->length);
 }
 
 /* Remembers whose request it is, and the complete field that says so. NULL: no client's. */
 static bool identify(struct request *request, const struct access_token *found, const char *field)
 {
-    const struct access *access = request->httpd->access;
+    const struct access *access = request->front->access;
     struct request_credentials *cached = request->credentials;
     size_t length = strlen(field);
     if (!found)
@@ -259,10 +259,10 @@ static bool identify(struct request *request, const struct access_token *found, 
 /* Finds the token whose id is the common name in the client's certificate. */
 static bool identify_certificate(struct request *request)
 {
-    const struct httpd *httpd = request->httpd;
+    const struct front *front = request->front;
     const char *name = request->credentials->certificate;
     struct bytes id = {(const uint8_t *)name, strlen(name)};
-    return httpd->has_etcd_tokens && identify(request, find_id(httpd->access, id), "");
+    return front->has_etcd_tokens && identify(request, find_id(front->access, id), "");
 }
 
 /* ---- refusals ---- */
@@ -278,7 +278,7 @@ static const char *proof_of(const struct request *request)
 static int refuse(const struct request *request, struct problem *problem)
 {
     bool is_node = proof_of(request) != NULL;
-    if (is_node && !request->httpd->availability.version)
+    if (is_node && !request->front->availability.version)
         return problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
                            "raftd has not said yet which key the cluster has");
     if (is_node)
@@ -292,7 +292,7 @@ static int refuse(const struct request *request, struct problem *problem)
 
 static int refuse_wrong(struct request *request, struct problem *problem)
 {
-    uint64_t now_ms = loop_now_ms(request->httpd->loop);
+    uint64_t now_ms = loop_now_ms(request->front->loop);
     bool is_first;
     if (share_add_attempt(&request->address, now_ms, &is_first)) {
         problem_set(problem, HTTP_UNAUTHORIZED, "the token is not valid; it may have been deleted");
@@ -309,7 +309,7 @@ static int refuse_wrong(struct request *request, struct problem *problem)
 /* Whether the client has the cluster key, which lets it find and join the cluster. */
 static bool is_node(const struct request *request)
 {
-    const struct availability_proofs *proofs = &request->httpd->availability.proofs;
+    const struct availability_proofs *proofs = &request->front->availability.proofs;
     const char *proof = proof_of(request);
     enum route_access needed = request->route->access;
     uint8_t hash[TOKEN_HASH_BYTES];
@@ -340,18 +340,18 @@ static int check_origin(const struct request *request, struct problem *problem)
                      route_method_name(request->method), problem))
         return refuse(request, problem);
     if (request->head.origin)
-        request->httpd->page_until_ms = loop_now_ms(request->httpd->loop) + HTTPD_PAGE_MS;
+        request->front->page_until_ms = loop_now_ms(request->front->loop) + HTTPD_PAGE_MS;
     return 0;
 }
 
 /* For a client without a token. */
 static int check_anonymous(const struct request *request, struct problem *problem)
 {
-    const struct httpd *httpd = request->httpd;
+    const struct front *front = request->front;
     bool is_local = request->is_local && !request->head.is_proxied;
     if (is_node(request))
         return 0;
-    if (request->route->access != ACCESS_EVERYONE && httpd->access->count) {
+    if (request->route->access != ACCESS_EVERYONE && front->access->count) {
         problem_set(problem, HTTP_UNAUTHORIZED,
                     "this cluster requires a token: send the header 'Authorization: Bearer "
                     "conure_...'");
@@ -359,7 +359,7 @@ static int check_anonymous(const struct request *request, struct problem *proble
     }
     if (check_origin(request, problem))
         return (int)problem->status;
-    if (request->route->access == ACCESS_EVERYONE || is_local || httpd->config->insecure)
+    if (request->route->access == ACCESS_EVERYONE || is_local || front->config->insecure)
         return 0;
     problem_set(problem, HTTP_FORBIDDEN,
                 "only clients on the same machine may use this node without a token. To allow "
@@ -390,7 +390,7 @@ static int check_route(const struct request *request, struct problem *problem)
 /* Whether the token can only have been read by this node. */
 static int check_protection(const struct request *request, struct problem *problem)
 {
-    if (request->is_local || request->httpd->config->insecure || request_is_encrypted(request))
+    if (request->is_local || request->front->config->insecure || request_is_encrypted(request))
         return 0;
     problem_set(problem, HTTP_FORBIDDEN,
                 "a token must not be sent over a connection without encryption: use https. "
@@ -403,7 +403,7 @@ static int check_token(struct request *request, const char *text, struct problem
     int status = check_protection(request, problem);
     if (status)
         return status;
-    return identify(request, find_text(request->httpd->access, text), field_of(request))
+    return identify(request, find_text(request->front->access, text), field_of(request))
                ? check_route(request, problem)
                : refuse_wrong(request, problem);
 }
@@ -418,7 +418,7 @@ static int check_certificate(const struct request *request, struct problem *prob
 /* Whether storaged has sent the tokens. */
 static int check_tokens_are_known(const struct request *request, struct problem *problem)
 {
-    if (request->httpd->access->version)
+    if (request->front->access->version)
         return 0;
     return problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
                        "storaged is not available, so this node does not know who may use it");
@@ -431,7 +431,7 @@ int access_log_in(struct request *request, struct bytes id, struct bytes secret,
     if (!status)
         status = check_protection(request, problem);
     return status                                     ? status
-           : find(request->httpd->access, id, secret) ? 0
+           : find(request->front->access, id, secret) ? 0
                                                       : refuse_wrong(request, problem);
 }
 
@@ -513,9 +513,9 @@ static int refuse_keys(const struct request *request, uint8_t right, const char 
 static void count(const struct request *request, uint8_t right, const uint8_t *key,
                   size_t key_bytes)
 {
-    struct httpd *httpd = request->httpd;
+    struct front *front = request->front;
     busy_prefixes_count(&share_own()->busy_prefixes, key, key_bytes, right == TOKEN_WRITE,
-                        loop_now_ms(httpd->loop));
+                        loop_now_ms(front->loop));
 }
 
 int access_check_key(const struct request *request, uint8_t right, const uint8_t *key,
@@ -603,10 +603,10 @@ void access_encode_key_check(const struct request *request, struct buffer *into)
 
 /* ---- life ---- */
 
-struct access *access_new(struct httpd *httpd)
+struct access *access_new(struct front *front)
 {
     struct access *access = memory_new_zeroed(1, sizeof(*access));
-    access->httpd = httpd;
+    access->front = front;
     return access;
 }
 

@@ -16,14 +16,14 @@
  * meantime. Until storaged has sent the tokens for the first time, requests fail with 503. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 #include "proto/scan.h"
 #include "proto/token.h"
 
 struct access;
 
-struct access *access_new(struct httpd *httpd);
+struct access *access_new(struct front *front);
 void access_free(struct access *access);
 /* storaged was connected. */
 void access_on_up(struct access *access);
@@ -75,9 +75,9 @@ bool access_is_certain(const struct request *request);
 const char *access_client_name(const struct request *request);
 /* Greater than the index of each entry that created or deleted a token and is known here; 0: no
  * tokens are known yet. */
-uint64_t access_version(const struct httpd *httpd);
+uint64_t access_version(const struct front *front);
 /* The tokens in the order of their ids. NULL: there are no more. */
-const struct token *access_token_at(const struct httpd *httpd, unsigned index);
+const struct token *access_token_at(const struct front *front, unsigned index);
 /* The text of which the state contains the hash. */
 void access_hash_secret(const char *secret, size_t secret_bytes,
                         uint8_t ret_hash[TOKEN_HASH_BYTES]);

@@ -4,7 +4,7 @@
 #include "common/logger.h"
 #include "common/text.h"
 #include "httpd/backend/access.h"
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/route.h"
 
 #include <stdio.h>
@@ -45,7 +45,7 @@ static bool has_space(struct audit *audit, uint64_t now_ms)
 void audit_refusal(const struct request *request, const struct problem *problem)
 {
     char client[CLIENT_BYTES];
-    if (has_space(&request->httpd->audit, loop_now_ms(request->httpd->loop)))
+    if (has_space(&request->front->audit, loop_now_ms(request->front->loop)))
         logger_audit("action=refuse method=%s path=%s status=%u %s",
                      route_method_name(request->method), request->route->path, problem->status,
                      describe_client(request, client));
@@ -55,7 +55,7 @@ void audit_write(const struct request *request, const uint8_t *key, size_t key_b
 {
     char client[CLIENT_BYTES];
     struct buffer text = {0};
-    if (!request->httpd->config->audits_writes)
+    if (!request->front->config->audits_writes)
         return;
     json_append_bytes(&text, "key", key, key_bytes);
     buffer_append(&text, "", 1);

@@ -3,7 +3,7 @@
  * secrets. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 
 /* A member or token `id` was changed, or not: `status` is that of the answer. */

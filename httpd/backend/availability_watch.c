@@ -11,61 +11,61 @@
 
 #include <stdio.h>
 
-static void tell(struct httpd *httpd, uint64_t version, question_fn *on_end, struct question **slot)
+static void tell(struct front *front, uint64_t version, question_fn *on_end, struct question **slot)
 {
-    struct availability_call call = {version, httpd->forwards};
-    question_ask(httpd, &(struct question_options){.type = PROTO_AVAILABILITY,
+    struct availability_call call = {version, front->forwards};
+    question_ask(front, &(struct question_options){.type = PROTO_AVAILABILITY,
                                                    .body = availability_message(&call),
                                                    .on_end = on_end,
-                                                   .context = httpd,
+                                                   .context = front,
                                                    .slot = slot});
 }
 
 /* If the connection was lost, availability_watch_on_up asks again. */
 static void on_reply(void *context, unsigned status, struct wire_reader *body)
 {
-    struct httpd *httpd = context;
-    if (body && availability_ok_decode(body, &httpd->availability))
+    struct front *front = context;
+    if (body && availability_ok_decode(body, &front->availability))
         logger_error("message_damaged", "type=AVAILABILITY_OK");
-    if (body && httpd->check_streams)
-        httpd->check_streams(httpd);
+    if (body && front->check_streams)
+        front->check_streams(front);
     if (status != PROTO_STATUS_UNAVAILABLE)
-        tell(httpd, httpd->availability.version, on_reply, &httpd->availability_question);
+        tell(front, front->availability.version, on_reply, &front->availability_question);
 }
 
 /* raftd answers immediately, because its version is never UINT64_MAX. If the connection is lost, the
  * next question tells it. */
-void availability_tell_forwarding(struct httpd *httpd)
+void availability_tell_forwarding(struct front *front)
 {
-    bool forwards = httpd->always_forwards || httpd->config->follower_mode == FOLLOWER_FORWARD ||
-                    access_token_at(httpd, 0) || httpd->admin_server.connections_count ||
-                    loop_now_ms(httpd->loop) < httpd->page_until_ms;
-    if (forwards == httpd->forwards)
+    bool forwards = front->always_forwards || front->config->follower_mode == FOLLOWER_FORWARD ||
+                    access_token_at(front, 0) || front->admin_server.connections_count ||
+                    loop_now_ms(front->loop) < front->page_until_ms;
+    if (forwards == front->forwards)
         return;
-    httpd->forwards = forwards;
-    tell(httpd, UINT64_MAX, NULL, NULL);
+    front->forwards = forwards;
+    tell(front, UINT64_MAX, NULL, NULL);
 }
 
 /* A new process of raftd counts its versions from the beginning. */
-void availability_watch_on_up(struct httpd *httpd)
+void availability_watch_on_up(struct front *front)
 {
-    httpd->availability.version = 0;
-    tell(httpd, 0, on_reply, &httpd->availability_question);
+    front->availability.version = 0;
+    tell(front, 0, on_reply, &front->availability_question);
 }
 
-bool availability_allows_local_reads(const struct httpd *httpd)
+bool availability_allows_local_reads(const struct front *front)
 {
-    return httpd->availability.state.kind == AVAILABILITY_MEMBER;
+    return front->availability.state.kind == AVAILABILITY_MEMBER;
 }
 
-void availability_explain(const struct httpd *httpd, struct problem *problem)
+void availability_explain(const struct front *front, struct problem *problem)
 {
-    const char *reason = httpd->availability.state.reason;
-    if (httpd->pulse.is_lost)
+    const char *reason = front->availability.state.reason;
+    if (front->pulse.is_lost)
         reason = "raftd does not answer on this node, perhaps because its disk is hanging";
-    else if (!edge_is_up(httpd, EDGE_RAFTD))
+    else if (!edge_is_up(front, EDGE_RAFTD))
         reason = "raftd is not running on this node";
-    else if (!edge_is_up(httpd, EDGE_STORAGED))
+    else if (!edge_is_up(front, EDGE_STORAGED))
         reason = "storaged is not running on this node";
     if (reason[0])
         snprintf(problem->detail, sizeof(problem->detail), "%s; nothing was done", reason);

@@ -7,11 +7,11 @@
 #include "httpd/http/problem.h"
 
 /* raftd was connected. */
-void availability_watch_on_up(struct httpd *httpd);
+void availability_watch_on_up(struct front *front);
 /* To be called at turn end, before requests are sent to raftd: tells it whether it must forward them
  * to the leader (httpd.forwards). */
-void availability_tell_forwarding(struct httpd *httpd);
+void availability_tell_forwarding(struct front *front);
 /* Whether this node may answer from its own data. */
-bool availability_allows_local_reads(const struct httpd *httpd);
+bool availability_allows_local_reads(const struct front *front);
 /* Replaces the text of a problem by the reason why this node cannot serve, if it is known. */
-void availability_explain(const struct httpd *httpd, struct problem *problem);
+void availability_explain(const struct front *front, struct problem *problem);

@@ -7,16 +7,16 @@
 #include <stdlib.h>
 
 struct changes {
-    struct httpd *httpd;
+    struct front *front;
     const struct watch_call *call;
     uint64_t
         news_ms; /* since when the watchers of the tail's last changes are told; 0: they were */
     struct loop_timer pause; /* before the tail is read again */
 };
 
-uint64_t changes_epoch(const struct httpd *httpd)
+uint64_t changes_epoch(const struct front *front)
 {
-    return edge_connections(httpd, EDGE_STORAGED);
+    return edge_connections(front, EDGE_STORAGED);
 }
 
 static void on_reply(void *context, unsigned status, struct wire_reader *reply)
@@ -25,18 +25,18 @@ static void on_reply(void *context, unsigned status, struct wire_reader *reply)
     struct changes *changes = feed_context(read->feed);
     (void)status;
     if (read->is_tail)
-        changes->news_ms = loop_now_ms(changes->httpd->loop);
-    feed_on_reply(read, reply, changes_epoch(changes->httpd));
+        changes->news_ms = loop_now_ms(changes->front->loop);
+    feed_on_reply(read, reply, changes_epoch(changes->front));
 }
 
 /* A compaction must not cancel watches that have begun. */
 static void ask(struct changes *changes, struct feed_read *read)
 {
-    struct httpd *httpd = changes->httpd;
+    struct front *front = changes->front;
     bool follows = changes->call->type == PROTO_EVENTS && read->follows &&
-                   httpd->edges[EDGE_STORAGED].version_max >= WATCH_FOLLOW_SINCE;
+                   front->edges[EDGE_STORAGED].version_max >= WATCH_FOLLOW_SINCE;
     read->watch.wait_ms = read->waits ? HTTPD_WATCH_BEAT_MS : 0;
-    question_ask(httpd, &(struct question_options){
+    question_ask(front, &(struct question_options){
                             .type = follows ? PROTO_FOLLOW : changes->call->type,
                             .body = format_message(changes->call->format, &read->watch),
                             .on_end = on_reply,
@@ -49,39 +49,39 @@ static void ask(struct changes *changes, struct feed_read *read)
  * further changes are collected. */
 void changes_tell(struct changes *changes)
 {
-    struct httpd *httpd = changes->httpd;
-    uint64_t now_ms = loop_now_ms(httpd->loop);
+    struct front *front = changes->front;
+    uint64_t now_ms = loop_now_ms(front->loop);
     struct watcher *watcher;
-    for (unsigned i = 0; i < HTTPD_WATCH_NEWS_MAX && (watcher = feed_next_news(httpd->feed)); i++)
+    for (unsigned i = 0; i < HTTPD_WATCH_NEWS_MAX && (watcher = feed_next_news(front->feed)); i++)
         watcher->on_news(watcher->context);
     if (!changes->news_ms ||
-        (feed_has_news(httpd->feed) && now_ms < changes->news_ms + HTTPD_WATCH_PAUSE_MS_MAX))
+        (feed_has_news(front->feed) && now_ms < changes->news_ms + HTTPD_WATCH_PAUSE_MS_MAX))
         return;
     if (now_ms > changes->news_ms && now_ms < changes->news_ms + HTTPD_WATCH_PAUSE_MS_MAX)
-        loop_again_at(httpd->loop, &changes->pause, 2 * now_ms - changes->news_ms);
+        loop_again_at(front->loop, &changes->pause, 2 * now_ms - changes->news_ms);
     changes->news_ms = 0;
 }
 
 void changes_ask(struct changes *changes)
 {
-    struct httpd *httpd = changes->httpd;
+    struct front *front = changes->front;
     struct feed_read *read;
-    bool is_up = edge_is_up(httpd, EDGE_STORAGED);
+    bool is_up = edge_is_up(front, EDGE_STORAGED);
     if (is_up && !changes->news_ms && !loop_timer_is_set(&changes->pause) &&
-        (read = feed_next_tail(httpd->feed, changes_epoch(httpd))))
+        (read = feed_next_tail(front->feed, changes_epoch(front))))
         ask(changes, read);
-    while (is_up && (read = feed_next_read(httpd->feed)))
+    while (is_up && (read = feed_next_read(front->feed)))
         ask(changes, read);
-    if (feed_has_news(httpd->feed) || changes->news_ms)
-        loop_again(httpd->loop);
+    if (feed_has_news(front->feed) || changes->news_ms)
+        loop_again(front->loop);
 }
 
-struct changes *changes_new(struct httpd *httpd, const struct watch_call *call)
+struct changes *changes_new(struct front *front, const struct watch_call *call)
 {
     struct changes *changes = memory_new_zeroed(1, sizeof(*changes));
-    changes->httpd = httpd;
+    changes->front = front;
     changes->call = call;
-    httpd->feed = feed_new(&(struct feed_options){.reply = call->reply,
+    front->feed = feed_new(&(struct feed_options){.reply = call->reply,
                                                   .tail_bytes_soft = HTTPD_WATCH_CHUNK_BYTES_SOFT,
                                                   .read_bytes_soft = HTTPD_WATCH_CHUNK_BYTES_SOFT,
                                                   .cache_bytes_max = HTTPD_WATCH_CACHE_BYTES_MAX,
@@ -92,7 +92,7 @@ struct changes *changes_new(struct httpd *httpd, const struct watch_call *call)
 
 void changes_free(struct changes *changes)
 {
-    loop_timer_cancel(changes->httpd->loop, &changes->pause);
-    feed_free(changes->httpd->feed);
+    loop_timer_cancel(changes->front->loop, &changes->pause);
+    feed_free(changes->front->feed);
     free(changes);
 }

@@ -12,12 +12,12 @@ void confirm_encode(const struct request *request, struct buffer *into)
 
 void confirm_client(struct request *request, const struct write_kind *kind)
 {
-    struct httpd *httpd = request->httpd;
-    if (!httpd->forwards || access_is_certain(request)) {
+    struct front *front = request->front;
+    if (!front->forwards || access_is_certain(request)) {
         kind->answer(request, NULL);
         return;
     }
     *request->write = (struct write){.kind = kind, .may_use_reserve = true};
     request->head.idempotency_key = NULL; /* it has no meaning for these requests */
-    writes_add(httpd->writes, request);
+    writes_add(front->writes, request);
 }

@@ -18,25 +18,25 @@ const char *edge_name(enum edge_peer peer)
     return proto_role_name(peers[peer].role);
 }
 
-bool edge_is_connected(const struct httpd *httpd, enum edge_peer peer)
+bool edge_is_connected(const struct front *front, enum edge_peer peer)
 {
-    const struct bus_client *client = httpd->edges[peer].client;
+    const struct bus_client *client = front->edges[peer].client;
     return client && bus_client_is_up(client);
 }
 
-bool edge_is_up(const struct httpd *httpd, enum edge_peer peer)
+bool edge_is_up(const struct front *front, enum edge_peer peer)
 {
-    return edge_is_connected(httpd, peer) && (peer != EDGE_RAFTD || !httpd->pulse.is_lost);
+    return edge_is_connected(front, peer) && (peer != EDGE_RAFTD || !front->pulse.is_lost);
 }
 
-uint64_t edge_connections(const struct httpd *httpd, enum edge_peer peer)
+uint64_t edge_connections(const struct front *front, enum edge_peer peer)
 {
-    return httpd->edges[peer].connections;
+    return front->edges[peer].connections;
 }
 
-void edge_flush(struct httpd *httpd, enum edge_peer peer)
+void edge_flush(struct front *front, enum edge_peer peer)
 {
-    bus_client_flush(httpd->edges[peer].client);
+    bus_client_flush(front->edges[peer].client);
 }
 
 static int on_welcome(void *context, struct wire_reader *body, uint64_t *ret_epoch)
@@ -48,7 +48,7 @@ static int on_welcome(void *context, struct wire_reader *body, uint64_t *ret_epo
     if (code)
         code = error_set(&error, code, "invalid WELCOME message");
     else
-        code = hello_check(&edge->httpd->hello, &peer, peers[edge->peer].role, &error);
+        code = hello_check(&edge->front->hello, &peer, peers[edge->peer].role, &error);
     if (code) {
         char reason[ERROR_TEXT_BYTES + 8];
         logger_warning("peer_rejected", "peer=%s reason=%s", edge_name(edge->peer),
@@ -58,7 +58,7 @@ static int on_welcome(void *context, struct wire_reader *body, uint64_t *ret_epo
     *ret_epoch = peer.boot_epoch;
     edge->version_max = peer.version_max;
     if (edge->peer == EDGE_RAFTD && peer.version_max < STANDING_SINCE)
-        edge->httpd->standing = (struct standing){0};
+        edge->front->standing = (struct standing){0};
     return 0;
 }
 
@@ -68,14 +68,14 @@ static void on_up(void *context)
     edge->connections++;
     logger_info("peer_connected", "peer=%s", edge_name(edge->peer));
     if (edge->peer == EDGE_RAFTD)
-        edge->httpd->pulse.is_lost = false;
-    edge->httpd->on_edge_up(edge->httpd, edge->peer);
+        edge->front->pulse.is_lost = false;
+    edge->front->on_edge_up(edge->front, edge->peer);
 }
 
 static void on_down(void *context)
 {
     struct edge *edge = context;
-    if (!edge->httpd->server.is_draining) /* at the end, this is expected */
+    if (!edge->front->server.is_draining) /* at the end, this is expected */
         logger_warning("peer_disconnected", "peer=%s", edge_name(edge->peer));
 }
 
@@ -86,7 +86,7 @@ static void on_cast(void *context, uint16_t type, struct wire_reader *body)
     struct call_result call;
     struct standing standing;
     if (edge->peer == EDGE_RAFTD && type == PROTO_STANDING && !standing_decode(body, &standing)) {
-        edge->httpd->standing = standing;
+        edge->front->standing = standing;
         return;
     }
     if (edge->peer != EDGE_STORAGED || type != PROTO_CALL_RESULT ||
@@ -95,21 +95,21 @@ static void on_cast(void *context, uint16_t type, struct wire_reader *body)
         return;
     }
     struct wire_reader result = wire_reader_of(call.result, call.result_bytes);
-    bus_client_take_reply(edge->httpd->edges[EDGE_RAFTD].client, call.correlation, PROTO_RESULT,
+    bus_client_take_reply(edge->front->edges[EDGE_RAFTD].client, call.correlation, PROTO_RESULT,
                           &result);
 }
 
-int edges_open(struct httpd *httpd, struct error *error)
+int edges_open(struct front *front, struct error *error)
 {
     struct buffer hello = {0};
-    hello_encode(&hello, &httpd->hello);
+    hello_encode(&hello, &front->hello);
     int code = 0;
     for (unsigned peer = 0; !code && peer < EDGES_COUNT; peer++) {
-        struct edge *edge = &httpd->edges[peer];
-        edge->httpd = httpd;
+        struct edge *edge = &front->edges[peer];
+        edge->front = front;
         edge->peer = (enum edge_peer)peer;
         struct bus_client_options options = {
-            .loop = httpd->loop,
+            .loop = front->loop,
             .url = peers[peer].url,
             .hello = hello.bytes,
             .hello_bytes = hello.length,
@@ -125,10 +125,10 @@ int edges_open(struct httpd *httpd, struct error *error)
     return code;
 }
 
-void edges_close(struct httpd *httpd)
+void edges_close(struct front *front)
 {
     for (unsigned peer = 0; peer < EDGES_COUNT; peer++) {
-        bus_client_retire(httpd->edges[peer].client);
-        httpd->edges[peer].client = NULL;
+        bus_client_retire(front->edges[peer].client);
+        front->edges[peer].client = NULL;
     }
 }

@@ -2,22 +2,22 @@
 #pragma once
 
 #include "common/bus/bus.h"
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 
 /* Begins to connect to raftd and storaged. Errors: as bus_client_new. */
-int edges_open(struct httpd *httpd, struct error *error);
+int edges_open(struct front *front, struct error *error);
 /* Questions in flight end without a reply. */
-void edges_close(struct httpd *httpd);
+void edges_close(struct front *front);
 
 /* The connection exists, and the process answers. */
-bool edge_is_up(const struct httpd *httpd, enum edge_peer peer);
+bool edge_is_up(const struct front *front, enum edge_peer peer);
 /* The connection exists. */
-bool edge_is_connected(const struct httpd *httpd, enum edge_peer peer);
+bool edge_is_connected(const struct front *front, enum edge_peer peer);
 /* How often the process was connected. What it has said about views and indexes is valid only for one
  * connection, because another process may answer on the next one. */
-uint64_t edge_connections(const struct httpd *httpd, enum edge_peer peer);
+uint64_t edge_connections(const struct front *front, enum edge_peer peer);
 /* "raftd" or "storaged". */
 const char *edge_name(enum edge_peer peer);
 
 /* Sends the messages now and not at the end of the turn. */
-void edge_flush(struct httpd *httpd, enum edge_peer peer);
+void edge_flush(struct front *front, enum edge_peer peer);

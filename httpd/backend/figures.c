@@ -19,15 +19,15 @@ void figures_publish_process(void)
     own->now.memory_bytes = process.memory_bytes;
 }
 
-void figures_publish(const struct httpd *httpd)
+void figures_publish(const struct front *front)
 {
     static uint64_t published_ms;
     struct share_figures *own = &share_own()->figures;
-    own->now.body_bytes = httpd->server.bodies_bytes;
-    own->now.watch_unsent_bytes = feed_bytes(httpd->feed);
-    if (loop_now_ms(httpd->loop) < published_ms + PROCESS_PERIOD_MS)
+    own->now.body_bytes = front->server.bodies_bytes;
+    own->now.watch_unsent_bytes = feed_bytes(front->feed);
+    if (loop_now_ms(front->loop) < published_ms + PROCESS_PERIOD_MS)
         return;
-    published_ms = loop_now_ms(httpd->loop);
+    published_ms = loop_now_ms(front->loop);
     figures_publish_process();
     share_forget_ended();
 }

@@ -2,9 +2,9 @@
  * have to answer for all (http/share.h). */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 
 /* To be called at the end of each turn. */
-void figures_publish(const struct httpd *httpd);
+void figures_publish(const struct front *front);
 /* Publishes the memory and CPU time of the process now, and not only once a second. */
 void figures_publish_process(void);

@@ -19,161 +19,161 @@
 #include <unistd.h>
 
 /* Not every front end has a server for administrators. */
-static void each_server(struct httpd *httpd, void (*fn)(struct server *server))
+static void each_server(struct front *front, void (*fn)(struct server *server))
 {
-    fn(&httpd->server);
-    if (httpd->admin_server.connections_max)
-        fn(&httpd->admin_server);
+    fn(&front->server);
+    if (front->admin_server.connections_max)
+        fn(&front->admin_server);
 }
 
 /* The requests of this turn must not wait for the long answers of others, so their messages leave
  * first. */
-static void run_streams(struct httpd *httpd, unsigned us_max)
+static void run_streams(struct front *front, unsigned us_max)
 {
-    if (TAILQ_EMPTY(&httpd->server.streaming) && TAILQ_EMPTY(&httpd->admin_server.streaming))
+    if (TAILQ_EMPTY(&front->server.streaming) && TAILQ_EMPTY(&front->admin_server.streaming))
         return;
-    edge_flush(httpd, EDGE_RAFTD);
-    edge_flush(httpd, EDGE_STORAGED);
-    server_run_streams(&httpd->server, us_max);
-    server_run_streams(&httpd->admin_server, us_max);
+    edge_flush(front, EDGE_RAFTD);
+    edge_flush(front, EDGE_STORAGED);
+    server_run_streams(&front->server, us_max);
+    server_run_streams(&front->admin_server, us_max);
 }
 
 /* The requests of the turn have been passed to their routes. Now the modules send what they need to
  * raftd and storaged, so each message carries the requests of a whole turn. */
 static void at_turn_end(void *context)
 {
-    struct httpd *httpd = context;
-    each_server(httpd, server_run);
-    if (server_expects_more(&httpd->server)) {
-        loop_again(httpd->loop);
+    struct front *front = context;
+    each_server(front, server_run);
+    if (server_expects_more(&front->server)) {
+        loop_again(front->loop);
         return;
     }
-    availability_tell_forwarding(httpd);
-    writes_at_turn_end(httpd->writes);
-    reads_at_turn_end(httpd->reads);
-    liveness_at_turn_end(httpd->liveness);
-    changes_tell(httpd->changes);
-    run_streams(httpd, HTTPD_STREAMS_US);
-    changes_ask(httpd->changes);
-    parts_at_turn_end(httpd);
-    views_at_turn_end(httpd);
-    if (httpd->at_turn_end)
-        httpd->at_turn_end(httpd);
-    questions_at_turn_end(httpd);
-    each_server(httpd, server_finish_turn);
-    figures_publish(httpd);
+    availability_tell_forwarding(front);
+    writes_at_turn_end(front->writes);
+    reads_at_turn_end(front->reads);
+    liveness_at_turn_end(front->liveness);
+    changes_tell(front->changes);
+    run_streams(front, HTTPD_STREAMS_US);
+    changes_ask(front->changes);
+    parts_at_turn_end(front);
+    views_at_turn_end(front);
+    if (front->at_turn_end)
+        front->at_turn_end(front);
+    questions_at_turn_end(front);
+    each_server(front, server_finish_turn);
+    figures_publish(front);
 }
 
 /* Earlier requests wait: they would be refused until the tokens are known. */
-static void release_if_ready(struct httpd *httpd)
+static void release_if_ready(struct front *front)
 {
-    if (edge_is_up(httpd, EDGE_RAFTD) && access_version(httpd))
-        each_server(httpd, server_release);
+    if (edge_is_up(front, EDGE_RAFTD) && access_version(front))
+        each_server(front, server_release);
 }
 
-static void check_streams(struct httpd *httpd)
+static void check_streams(struct front *front)
 {
-    if (httpd->check_streams)
-        httpd->check_streams(httpd);
+    if (front->check_streams)
+        front->check_streams(front);
 }
 
 /* Tokens were created or deleted, or storaged has just been connected. */
-static void on_tokens(struct httpd *httpd)
+static void on_tokens(struct front *front)
 {
-    release_if_ready(httpd);
-    parts_check(httpd, false);
-    check_streams(httpd);
+    release_if_ready(front);
+    parts_check(front, false);
+    check_streams(front);
 }
 
-static void on_edge_up(struct httpd *httpd, enum edge_peer peer)
+static void on_edge_up(struct front *front, enum edge_peer peer)
 {
     if (peer == EDGE_RAFTD)
-        availability_watch_on_up(httpd);
+        availability_watch_on_up(front);
     else
-        access_on_up(httpd->access);
-    release_if_ready(httpd);
-    reconnect_serve(httpd);
+        access_on_up(front->access);
+    release_if_ready(front);
+    reconnect_serve(front);
 }
 
-static int open_server(struct httpd *httpd, struct server *server, int listen_fd,
+static int open_server(struct front *front, struct server *server, int listen_fd,
                        struct error *error)
 {
-    server->loop = httpd->loop;
-    server->config = httpd->config;
-    server->routes = httpd->routes;
-    server->httpd = httpd;
+    server->loop = front->loop;
+    server->config = front->config;
+    server->routes = front->routes;
+    server->front = front;
     server->authorize = access_authorize;
     server->is_still_authorized = access_is_still_valid;
     server->leave_question = question_leave;
     server->expire_question = question_expire;
-    server->is_admin = server == &httpd->admin_server;
+    server->is_admin = server == &front->admin_server;
     server->share = server->is_admin ? NULL : share_own();
     (void)gethostname(server->machine_name, sizeof(server->machine_name) - 1);
     return server_open(server, listen_fd, error);
 }
 
-int front_open(struct httpd *httpd, int listen_fd, int admin_fd, struct error *error)
+int front_open(struct front *front, int listen_fd, int admin_fd, struct error *error)
 {
-    httpd->on_edge_up = on_edge_up;
-    httpd->on_tokens = on_tokens;
-    TAILQ_INIT(&httpd->disconnected);
-    TAILQ_INIT(&httpd->parts);
-    httpd->questions = questions_new();
-    httpd->views = views_new();
-    httpd->writes = writes_new(httpd);
-    httpd->reads = reads_new(httpd, httpd->read_call);
-    httpd->gather = gather_new(httpd->loop);
-    httpd->changes = changes_new(httpd, httpd->watch_call);
-    httpd->liveness = liveness_new(httpd);
-    httpd->access = access_new(httpd);
-    httpd->forwards = httpd->always_forwards || httpd->config->follower_mode == FOLLOWER_FORWARD;
-    int code = open_server(httpd, &httpd->server, listen_fd, error);
+    front->on_edge_up = on_edge_up;
+    front->on_tokens = on_tokens;
+    TAILQ_INIT(&front->disconnected);
+    TAILQ_INIT(&front->parts);
+    front->questions = questions_new();
+    front->views = views_new();
+    front->writes = writes_new(front);
+    front->reads = reads_new(front, front->read_call);
+    front->gather = gather_new(front->loop);
+    front->changes = changes_new(front, front->watch_call);
+    front->liveness = liveness_new(front);
+    front->access = access_new(front);
+    front->forwards = front->always_forwards || front->config->follower_mode == FOLLOWER_FORWARD;
+    int code = open_server(front, &front->server, listen_fd, error);
     if (!code && admin_fd >= 0)
-        code = open_server(httpd, &httpd->admin_server, admin_fd, error);
+        code = open_server(front, &front->admin_server, admin_fd, error);
     if (!code)
-        code = edges_open(httpd, error);
+        code = edges_open(front, error);
     if (!code)
-        loop_at_turn_end(httpd->loop, at_turn_end, httpd);
+        loop_at_turn_end(front->loop, at_turn_end, front);
     return code;
 }
 
 /* Requests that still wait are answered with 503, or with 504 if they are writes in flight. */
 static void on_drained(void *context)
 {
-    struct httpd *httpd = context;
-    each_server(httpd, server_expire_requests);
-    parts_check(httpd, true);
-    check_streams(httpd);
-    each_server(httpd, server_run);
-    run_streams(httpd, HTTPD_DRAIN_STREAMS_US);
-    loop_stop(httpd->loop, EXIT_CODE_OK);
+    struct front *front = context;
+    each_server(front, server_expire_requests);
+    parts_check(front, true);
+    check_streams(front);
+    each_server(front, server_run);
+    run_streams(front, HTTPD_DRAIN_STREAMS_US);
+    loop_stop(front->loop, EXIT_CODE_OK);
 }
 
-void front_drain(struct httpd *httpd)
+void front_drain(struct front *front)
 {
-    if (httpd->admin_server.connections_max)
-        server_drain(&httpd->admin_server, NULL, NULL); /* the end does not wait for it */
-    server_drain(&httpd->server, on_drained, httpd);
-    check_streams(httpd);
+    if (front->admin_server.connections_max)
+        server_drain(&front->admin_server, NULL, NULL); /* the end does not wait for it */
+    server_drain(&front->server, on_drained, front);
+    check_streams(front);
 }
 
-void front_close(struct httpd *httpd)
+void front_close(struct front *front)
 {
-    edges_close(httpd);
-    questions_free(httpd);
-    pulse_end(httpd);
-    server_close(&httpd->server);
-    server_close(&httpd->admin_server);
-    parts_free(httpd);
+    edges_close(front);
+    questions_free(front);
+    pulse_end(front);
+    server_close(&front->server);
+    server_close(&front->admin_server);
+    parts_free(front);
 }
 
-void front_free(struct httpd *httpd)
+void front_free(struct front *front)
 {
-    views_end(httpd);
-    writes_free(httpd->writes);
-    reads_free(httpd->reads);
-    gather_free(httpd->gather);
-    changes_free(httpd->changes);
-    liveness_free(httpd->liveness);
-    access_free(httpd->access);
+    views_end(front);
+    writes_free(front->writes);
+    reads_free(front->reads);
+    gather_free(front->gather);
+    changes_free(front->changes);
+    liveness_free(front->liveness);
+    access_free(front->access);
 }

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 struct liveness {
-    struct httpd *httpd;
+    struct front *front;
     unsigned streams;
     uint64_t due_ms[LIVENESS_FAULTS_COUNT]; /* when the fault counts; 0: it is absent */
     unsigned faults;                        /* a bit for each one that counts */
@@ -61,15 +61,15 @@ static void ask(struct liveness *liveness, uint16_t type, question_fn *on_end,
                 struct question **slot)
 {
     if (!*slot)
-        question_ask(liveness->httpd,
+        question_ask(liveness->front,
                      &(struct question_options){
                          .type = type, .on_end = on_end, .context = liveness, .slot = slot});
 }
 
-static void check_streams(struct httpd *httpd)
+static void check_streams(struct front *front)
 {
-    if (httpd->check_streams)
-        httpd->check_streams(httpd);
+    if (front->check_streams)
+        front->check_streams(front);
 }
 
 static void probe(void *context)
@@ -79,22 +79,22 @@ static void probe(void *context)
     ask(liveness, PROTO_RAFT_STATUS, on_raft_status, &liveness->raft_probe);
     ask(liveness, PROTO_STORE_STATUS, on_store_status, &liveness->store_probe);
     if (liveness->faults)
-        check_streams(liveness->httpd);
+        check_streams(liveness->front);
 }
 
 /* ---- faults ---- */
 
 /* After a restart, raftd must be connected before an election can begin. */
-static uint64_t grace_ms(const struct httpd *httpd, unsigned fault)
+static uint64_t grace_ms(const struct front *front, unsigned fault)
 {
-    bool restarts = fault == LIVENESS_NO_LEADER && !edge_is_up(httpd, EDGE_RAFTD);
+    bool restarts = fault == LIVENESS_NO_LEADER && !edge_is_up(front, EDGE_RAFTD);
     return (restarts ? HTTPD_RECONNECT_MS_MAX : rows[fault].ms) +
-           rows[fault].elections * (uint64_t)httpd->config->election_timeout_ms;
+           rows[fault].elections * (uint64_t)front->config->election_timeout_ms;
 }
 
 static bool counts(struct liveness *liveness, unsigned fault, bool is_present)
 {
-    struct loop *loop = liveness->httpd->loop;
+    struct loop *loop = liveness->front->loop;
     struct loop_timer *timer = &liveness->due_timer;
     uint64_t *due_ms = &liveness->due_ms[fault];
     if (!is_present) {
@@ -102,7 +102,7 @@ static bool counts(struct liveness *liveness, unsigned fault, bool is_present)
         return false;
     }
     if (!*due_ms)
-        *due_ms = loop_now_ms(loop) + grace_ms(liveness->httpd, fault);
+        *due_ms = loop_now_ms(loop) + grace_ms(liveness->front, fault);
     if (loop_now_ms(loop) >= *due_ms)
         return true;
     if (!loop_timer_is_set(timer) || *due_ms < timer->due_ms)
@@ -112,12 +112,12 @@ static bool counts(struct liveness *liveness, unsigned fault, bool is_present)
 
 void liveness_at_turn_end(struct liveness *liveness)
 {
-    struct httpd *httpd = liveness->httpd;
-    const struct availability_state *state = &httpd->availability.state;
-    bool has_raftd = edge_is_up(httpd, EDGE_RAFTD), has_leader = has_raftd && !state->reason[0];
+    struct front *front = liveness->front;
+    const struct availability_state *state = &front->availability.state;
+    bool has_raftd = edge_is_up(front, EDGE_RAFTD), has_leader = has_raftd && !state->reason[0];
     const bool is_present[LIVENESS_FAULTS_COUNT] = {
         [LIVENESS_REMOVED] = state->kind == AVAILABILITY_REMOVED,
-        [LIVENESS_NO_STORAGED] = !edge_is_up(httpd, EDGE_STORAGED) || liveness->is_store_silent,
+        [LIVENESS_NO_STORAGED] = !edge_is_up(front, EDGE_STORAGED) || liveness->is_store_silent,
         [LIVENESS_NO_RAFTD] = !has_raftd,
         [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,
         [LIVENESS_CUT_OFF] = !has_leader,
@@ -129,11 +129,11 @@ void liveness_at_turn_end(struct liveness *liveness)
         if (counts(liveness, fault, is_present[fault]))
             liveness->faults |= 1u << fault;
     if (liveness->faults & ~before)
-        check_streams(httpd);
+        check_streams(front);
     if ((liveness->streams || liveness->is_store_silent || liveness->is_store_stuck) &&
         !loop_timer_is_set(&liveness->probe_timer))
-        loop_timer_set(httpd->loop, &liveness->probe_timer,
-                       loop_now_ms(httpd->loop) + LIVENESS_PROBE_MS, probe, liveness);
+        loop_timer_set(front->loop, &liveness->probe_timer,
+                       loop_now_ms(front->loop) + LIVENESS_PROBE_MS, probe, liveness);
 }
 
 bool liveness_has(const struct liveness *liveness, enum liveness_fault fault)
@@ -160,7 +160,7 @@ uint64_t liveness_applied(const struct liveness *liveness)
 void liveness_add_stream(struct liveness *liveness)
 {
     if (!liveness->streams++)
-        loop_again(liveness->httpd->loop);
+        loop_again(liveness->front->loop);
 }
 
 void liveness_remove_stream(struct liveness *liveness)
@@ -168,16 +168,16 @@ void liveness_remove_stream(struct liveness *liveness)
     liveness->streams--;
 }
 
-struct liveness *liveness_new(struct httpd *httpd)
+struct liveness *liveness_new(struct front *front)
 {
     struct liveness *liveness = memory_new_zeroed(1, sizeof(*liveness));
-    liveness->httpd = httpd;
+    liveness->front = front;
     return liveness;
 }
 
 void liveness_free(struct liveness *liveness)
 {
-    loop_timer_cancel(liveness->httpd->loop, &liveness->due_timer);
-    loop_timer_cancel(liveness->httpd->loop, &liveness->probe_timer);
+    loop_timer_cancel(liveness->front->loop, &liveness->due_timer);
+    loop_timer_cancel(liveness->front->loop, &liveness->probe_timer);
     free(liveness);
 }

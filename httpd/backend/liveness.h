@@ -5,7 +5,7 @@
  * each probe from then on. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 
 #define LIVENESS_PROBE_MS 1000u
 #define LIVENESS_RESTART_MS 5000u
@@ -21,7 +21,7 @@ enum liveness_fault {
     LIVENESS_FAULTS_COUNT,
 };
 
-struct liveness *liveness_new(struct httpd *httpd);
+struct liveness *liveness_new(struct front *front);
 void liveness_free(struct liveness *liveness);
 void liveness_at_turn_end(struct liveness *liveness);
 void liveness_add_stream(struct liveness *liveness);

@@ -20,14 +20,14 @@ static void ask(struct parts *parts, struct question_options options)
 {
     options.context = parts;
     parts->is_asked = true;
-    question_ask(parts->httpd, &options);
+    question_ask(parts->front, &options);
 }
 
 static void free_if_unused(struct parts *parts)
 {
     if (parts->out.request || parts->is_asked)
         return;
-    TAILQ_REMOVE(&parts->httpd->parts, parts, link);
+    TAILQ_REMOVE(&parts->front->parts, parts, link);
     free(parts);
 }
 
@@ -42,8 +42,8 @@ static void on_closed(void *context, unsigned status, struct wire_reader *body)
 /* A view ends with the connection on which it was opened. */
 static bool has_view(const struct parts *parts)
 {
-    return parts->view && edge_is_connected(parts->httpd, EDGE_STORAGED) &&
-           parts->connection == edge_connections(parts->httpd, EDGE_STORAGED);
+    return parts->view && edge_is_connected(parts->front, EDGE_STORAGED) &&
+           parts->connection == edge_connections(parts->front, EDGE_STORAGED);
 }
 
 /* While the next part is on its way, storaged cannot close the view; on_part does it then. */
@@ -85,7 +85,7 @@ static void take_bytes(struct parts *parts, const struct wire_reader *body)
 {
     buffer_append(&parts->bytes, body->at, body->left);
     parts->expected = parts->bytes.length;
-    parts->connection = edge_connections(parts->httpd, EDGE_STORAGED);
+    parts->connection = edge_connections(parts->front, EDGE_STORAGED);
     parts->number++;
 }
 
@@ -117,7 +117,7 @@ static void on_part(void *context, unsigned status, struct wire_reader *body)
 
 static void on_memory(struct request *request)
 {
-    request->httpd->parts_wait = true;
+    request->front->parts_wait = true;
 }
 
 static void ask_next(struct parts *parts)
@@ -136,13 +136,13 @@ static void ask_next(struct parts *parts)
 static enum stream_outcome render(struct stream *out)
 {
     struct parts *parts = (struct parts *)out;
-    if (loop_now_ms(parts->httpd->loop) >= parts->deadline_ms)
+    if (loop_now_ms(parts->front->loop) >= parts->deadline_ms)
         abort_answer(parts, PROTO_STATUS_TIMEOUT);
     if (parts->bytes.length && !parts->status && parts->kind->render(parts))
         return STREAM_TEXT;
     drop_bytes(parts);
     if (parts->view && !parts->status && !parts->is_asked)
-        parts->httpd->parts_wait = true;
+        parts->front->parts_wait = true;
     if ((parts->status || !parts->view) && !parts->has_ended) {
         parts->kind->end(parts);
         parts->has_ended = true;
@@ -155,9 +155,9 @@ static enum stream_outcome render(struct stream *out)
 void parts_open(struct parts *parts, struct request *request, uint16_t type, struct buffer *message,
                 uint64_t ms_max)
 {
-    parts->httpd = request->httpd;
+    parts->front = request->front;
     parts->out = (struct stream){.render = render, .free = leave};
-    TAILQ_INSERT_TAIL(&parts->httpd->parts, parts, link);
+    TAILQ_INSERT_TAIL(&parts->front->parts, parts, link);
     request_take_slot(request, &parts->out.request);
     ask(parts, (struct question_options){
                    .type = type, .body = message, .on_end = on_part, .ms_max = ms_max});
@@ -170,28 +170,28 @@ void parts_answer(struct parts *parts, struct reply reply)
     request_move(request, NULL);
     parts->out.request = request;
     parts->has_begun = true;
-    parts->deadline_ms = ms_max ? loop_now_ms(parts->httpd->loop) + ms_max : UINT64_MAX;
+    parts->deadline_ms = ms_max ? loop_now_ms(parts->front->loop) + ms_max : UINT64_MAX;
     request_answer(request, HTTP_OK, reply);
 }
 
 /* ---- all answers ---- */
 
-unsigned parts_views(const struct httpd *httpd, const struct parts_kind *kind)
+unsigned parts_views(const struct front *front, const struct parts_kind *kind)
 {
     const struct parts *parts;
     unsigned count = 0;
-    TAILQ_FOREACH(parts, &httpd->parts, link)
+    TAILQ_FOREACH(parts, &front->parts, link)
     {
         count += parts->kind == kind && !parts->is_single && (parts->view || parts->is_asked);
     }
     return count;
 }
 
-unsigned parts_abandoned(const struct httpd *httpd)
+unsigned parts_abandoned(const struct front *front)
 {
     const struct parts *parts;
     unsigned count = 0;
-    TAILQ_FOREACH(parts, &httpd->parts, link)
+    TAILQ_FOREACH(parts, &front->parts, link)
     {
         count += !parts->out.request && !parts->is_single;
     }
@@ -200,39 +200,39 @@ unsigned parts_abandoned(const struct httpd *httpd)
 
 /* An answer that gets a part becomes the last one in the list. The others return what they were granted,
  * because the parts that arrive in the meantime may be larger than expected. */
-void parts_at_turn_end(struct httpd *httpd)
+void parts_at_turn_end(struct front *front)
 {
     struct parts *parts, *next;
     unsigned asked = 0;
-    if (!httpd->parts_wait)
+    if (!front->parts_wait)
         return;
-    httpd->parts_wait = false;
-    TAILQ_FOREACH(parts, &httpd->parts, link)
+    front->parts_wait = false;
+    TAILQ_FOREACH(parts, &front->parts, link)
     {
         asked += parts->view && parts->is_asked;
     }
-    for (parts = TAILQ_FIRST(&httpd->parts); parts; parts = next) {
+    for (parts = TAILQ_FIRST(&front->parts); parts; parts = next) {
         next = TAILQ_NEXT(parts, link);
         if (!parts->view || parts->is_asked || parts->bytes.length)
             continue;
         if (asked >= HTTPD_PARTS_ASKED_MAX) {
             budget_release(&parts->out.request->claim);
-            httpd->parts_wait = true;
+            front->parts_wait = true;
             continue;
         }
         ask_next(parts);
         if (!parts->is_asked)
             continue;
         asked++;
-        TAILQ_REMOVE(&httpd->parts, parts, link);
-        TAILQ_INSERT_TAIL(&httpd->parts, parts, link);
+        TAILQ_REMOVE(&front->parts, parts, link);
+        TAILQ_INSERT_TAIL(&front->parts, parts, link);
     }
 }
 
-void parts_check(struct httpd *httpd, bool is_end)
+void parts_check(struct front *front, bool is_end)
 {
     struct parts *parts;
-    TAILQ_FOREACH(parts, &httpd->parts, link)
+    TAILQ_FOREACH(parts, &front->parts, link)
     {
         const struct request *request = parts->out.request;
         if (is_end)
@@ -242,11 +242,11 @@ void parts_check(struct httpd *httpd, bool is_end)
     }
 }
 
-void parts_free(struct httpd *httpd)
+void parts_free(struct front *front)
 {
     struct parts *parts;
-    while ((parts = TAILQ_FIRST(&httpd->parts))) {
-        TAILQ_REMOVE(&httpd->parts, parts, link);
+    while ((parts = TAILQ_FIRST(&front->parts))) {
+        TAILQ_REMOVE(&front->parts, parts, link);
         free(parts);
     }
 }

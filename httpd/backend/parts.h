@@ -7,7 +7,7 @@
  * no view for it any more, even if the client has left. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/stream.h"
 
 struct parts;
@@ -36,7 +36,7 @@ struct parts {
     const struct parts_kind *kind;
     bool is_single; /* storaged answers with one part or an error, and keeps no view */
     /* Set here, except `view`. */
-    struct httpd *httpd;
+    struct front *front;
     TAILQ_ENTRY(parts) link;
     uint64_t view;       /* in storaged; 0: none, because this is the last part */
     uint64_t connection; /* on which the view is valid */
@@ -57,12 +57,12 @@ void parts_open(struct parts *parts, struct request *request, uint16_t type, str
 void parts_answer(struct parts *parts, struct reply reply);
 
 /* How many views storaged may have for answers of this kind. */
-unsigned parts_views(const struct httpd *httpd, const struct parts_kind *kind);
+unsigned parts_views(const struct front *front, const struct parts_kind *kind);
 /* How many views storaged may still have for clients that have left. */
-unsigned parts_abandoned(const struct httpd *httpd);
+unsigned parts_abandoned(const struct front *front);
 /* Requests the next parts, as far as there is memory for them. */
-void parts_at_turn_end(struct httpd *httpd);
+void parts_at_turn_end(struct front *front);
 /* Aborts the answers of clients that may not read any more, or all if the process ends. */
-void parts_check(struct httpd *httpd, bool is_end);
+void parts_check(struct front *front, bool is_end);
 /* To be called when there are no connections any more. */
-void parts_free(struct httpd *httpd);
+void parts_free(struct front *front);

@@ -49,20 +49,20 @@ static int open_admin_socket(int *ret_fd, struct error *error)
     return listener_open_local(path, ret_fd, error);
 }
 
-static int serve(struct httpd *httpd, int listen_fd, int admin_fd)
+static int serve(struct front *front, int listen_fd, int admin_fd)
 {
     char address[LIMIT_ADDRESS_BYTES_MAX + 8];
-    config_address_format(program->address_of(httpd->config), address, sizeof(address));
+    config_address_format(program->address_of(front->config), address, sizeof(address));
     logger_info("ready", "%s=%s", program->address_key, address);
-    certificate_watch(httpd->loop);
-    if (httpd->config->insecure)
+    certificate_watch(front->loop);
+    if (front->config->insecure)
         logger_warning("insecure", "reason=\"insecure is true: clients on other machines need no "
                                    "token as long as there is none, and no encryption\"");
-    daemon_ready(httpd->loop);
-    int exit_code = loop_run(httpd->loop);
-    program->end(httpd);
+    daemon_ready(front->loop);
+    int exit_code = loop_run(front->loop);
+    program->end(front);
     certificate_close();
-    loop_free(httpd->loop);
+    loop_free(front->loop);
     (void)close(listen_fd);
     if (admin_fd >= 0)
         (void)close(admin_fd);
@@ -80,20 +80,20 @@ static void load(struct config *config, int argc, char **argv)
     config_exit(&program->config, &error);
 }
 
-int program_run(const struct program *which, int argc, char **argv)
+int program_run(const struct program *which, struct front *front, int argc, char **argv)
 {
     static struct config config;
-    static struct httpd httpd = {.config = &config};
     struct error error = {""};
     const char *const certificates[] = {config.tls_cert, config.tls_key, config.tls_client_ca,
                                         NULL};
     program = which;
+    front->config = &config;
     share_open(program->kind);
     load(&config, argc, argv);
     daemon_begin(program->name);
     int listen_fd = inherit_listen_fd(), admin_fd = -1;
     int code =
-        daemon_open(program->name, config.data_dir, on_stop_signal, &httpd, &httpd.loop, &error);
+        daemon_open(program->name, config.data_dir, on_stop_signal, front, &front->loop, &error);
     if (!code && listen_fd < 0)
         code = listen_open(program->address_of(&config), program->protocol, &listen_fd, &error);
     if (!code)
@@ -105,6 +105,6 @@ int program_run(const struct program *which, int argc, char **argv)
     if (!code)
         warn_if_key_is_readable(&config);
     if (!code)
-        code = program->start(&httpd, listen_fd, admin_fd, &error);
-    return code ? daemon_fail(code, &error) : serve(&httpd, listen_fd, admin_fd);
+        code = program->start(front, listen_fd, admin_fd, &error);
+    return code ? daemon_fail(code, &error) : serve(front, listen_fd, admin_fd);
 }

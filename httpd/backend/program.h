@@ -1,7 +1,7 @@
 /* The process of a front end: its configuration, sockets, sandbox and event loop. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 
 struct program {
     const char *name; /* "httpd" */
@@ -12,9 +12,9 @@ struct program {
     const struct config_address *(*address_of)(const struct config *config);
     const char *admin_path; /* of the socket for administrators; NULL: there is none */
     /* lifecycle.c */
-    int (*start)(struct httpd *httpd, int listen_fd, int admin_fd, struct error *error);
-    void (*end)(struct httpd *httpd);
+    int (*start)(struct front *front, int listen_fd, int admin_fd, struct error *error);
+    void (*end)(struct front *front);
 };
 
 /* Returns the exit code. SIGTERM ends the process after the requests in progress. */
-int program_run(const struct program *program, int argc, char **argv);
+int program_run(const struct program *program, struct front *front, int argc, char **argv);

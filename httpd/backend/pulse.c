@@ -8,17 +8,17 @@
 
 static void ask(void *context);
 
-static void schedule(struct httpd *httpd)
+static void schedule(struct front *front)
 {
-    struct loop *loop = httpd->loop;
-    if (!loop_timer_is_set(&httpd->pulse.timer))
-        loop_timer_set(loop, &httpd->pulse.timer, loop_now_ms(loop) + PULSE_MS, ask, httpd);
+    struct loop *loop = front->loop;
+    if (!loop_timer_is_set(&front->pulse.timer))
+        loop_timer_set(loop, &front->pulse.timer, loop_now_ms(loop) + PULSE_MS, ask, front);
 }
 
 static void on_answer(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
-    struct httpd *httpd = context;
-    struct pulse *pulse = &httpd->pulse;
+    struct front *front = context;
+    struct pulse *pulse = &front->pulse;
     bool was_lost = pulse->is_lost;
     (void)type, (void)body;
     pulse->is_asked = false;
@@ -31,29 +31,29 @@ static void on_answer(void *context, enum bus_end end, uint16_t type, struct wir
     else if (was_lost && !pulse->is_lost)
         logger_info("raftd_responding", "%s", "");
     if (pulse->is_lost || pulse->calls_in_flight)
-        schedule(httpd);
+        schedule(front);
 }
 
 /* raftd answers immediately, because its version is never UINT64_MAX. */
 static void ask(void *context)
 {
-    struct httpd *httpd = context;
-    struct pulse *pulse = &httpd->pulse;
-    struct availability_call call = {UINT64_MAX, httpd->forwards};
+    struct front *front = context;
+    struct pulse *pulse = &front->pulse;
+    struct availability_call call = {UINT64_MAX, front->forwards};
     if (pulse->is_asked || (!pulse->calls_in_flight && !pulse->is_lost))
         return;
     pulse->is_asked =
-        !bus_call(httpd->edges[EDGE_RAFTD].client, PROTO_AVAILABILITY, availability_message(&call),
-                  loop_now_ms(httpd->loop) + PULSE_SILENCE_MS_MAX, on_answer, httpd);
+        !bus_call(front->edges[EDGE_RAFTD].client, PROTO_AVAILABILITY, availability_message(&call),
+                  loop_now_ms(front->loop) + PULSE_SILENCE_MS_MAX, on_answer, front);
 }
 
-void pulse_on_call(struct httpd *httpd)
+void pulse_on_call(struct front *front)
 {
-    httpd->pulse.calls_in_flight++;
-    schedule(httpd);
+    front->pulse.calls_in_flight++;
+    schedule(front);
 }
 
-void pulse_end(struct httpd *httpd)
+void pulse_end(struct front *front)
 {
-    loop_timer_cancel(httpd->loop, &httpd->pulse.timer);
+    loop_timer_cancel(front->loop, &front->pulse.timer);
 }

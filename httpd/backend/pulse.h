@@ -4,11 +4,11 @@
  * PULSE_MS. If there is no answer, new requests are refused until raftd answers again. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 
 #define PULSE_MS 500u
 #define PULSE_SILENCE_MS_MAX 1000u
 
 /* A question was sent to raftd. */
-void pulse_on_call(struct httpd *httpd);
-void pulse_end(struct httpd *httpd);
+void pulse_on_call(struct front *front);
+void pulse_end(struct front *front);

@@ -75,7 +75,7 @@ struct questions {
 };
 
 struct question {
-    struct httpd *httpd;
+    struct front *front;
     struct question_options options; /* without the body */
     const struct question_row *row;
     uint64_t deadline_ms;
@@ -99,9 +99,9 @@ static const struct question_row *row_of(uint16_t type)
     return NULL;
 }
 
-static struct queue *queue_of(const struct httpd *httpd, const struct question_row *row)
+static struct queue *queue_of(const struct front *front, const struct question_row *row)
 {
-    return &httpd->questions->queues[row - rows];
+    return &front->questions->queues[row - rows];
 }
 
 /* ---- the end ---- */
@@ -120,8 +120,8 @@ static void end(struct question *question, unsigned status, struct wire_reader *
 
 static void stop_waiting(struct question *question)
 {
-    TAILQ_REMOVE(&queue_of(question->httpd, question->row)->waiting, question, link);
-    loop_timer_cancel(question->httpd->loop, &question->timer);
+    TAILQ_REMOVE(&queue_of(question->front, question->row)->waiting, question, link);
+    loop_timer_cancel(question->front->loop, &question->timer);
     question->is_waiting = false;
 }
 
@@ -159,23 +159,23 @@ static bool needs_pulse(const struct question_row *row)
     return row->peer == EDGE_RAFTD && row->call != PROTO_AVAILABILITY;
 }
 
-static bool is_up(const struct httpd *httpd, const struct question_row *row)
+static bool is_up(const struct front *front, const struct question_row *row)
 {
-    return needs_pulse(row) ? edge_is_up(httpd, row->peer) : edge_is_connected(httpd, row->peer);
+    return needs_pulse(row) ? edge_is_up(front, row->peer) : edge_is_connected(front, row->peer);
 }
 
 static void on_timer(void *context)
 {
     struct question *question = context;
-    bool was_possible = is_up(question->httpd, question->row);
+    bool was_possible = is_up(question->front, question->row);
     stop_waiting(question);
     end(question, was_possible ? PROTO_STATUS_BUSY : PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
 static void wait(struct question *question)
 {
-    TAILQ_INSERT_TAIL(&queue_of(question->httpd, question->row)->waiting, question, link);
-    loop_timer_set(question->httpd->loop, &question->timer, question->deadline_ms, on_timer,
+    TAILQ_INSERT_TAIL(&queue_of(question->front, question->row)->waiting, question, link);
+    loop_timer_set(question->front->loop, &question->timer, question->deadline_ms, on_timer,
                    question);
     question->is_waiting = true;
 }
@@ -198,10 +198,10 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
 {
     struct question *question = context;
     const struct question_row *row = question->row;
-    struct httpd *httpd = question->httpd;
-    queue_of(httpd, row)->in_flight--;
+    struct front *front = question->front;
+    queue_of(front, row)->in_flight--;
     if (needs_pulse(row))
-        httpd->pulse.calls_in_flight--;
+        front->pulse.calls_in_flight--;
     if (bus_end == BUS_REPLIED && type == PROTO_REFUSED) {
         uint16_t status = wire_get_u16(body);
         logger_warning("call_refused", "message=%s peer=%s status=%s",
@@ -211,7 +211,7 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
     } else if (bus_end != BUS_REPLIED || type != row->reply) {
         end(question, lost_status(question, bus_end == BUS_TIMED_OUT), NULL);
     } else if (is_repeated(question, body)) {
-        queue_of(httpd, row)->pause_end_ms = loop_now_ms(httpd->loop) + row->busy_ms;
+        queue_of(front, row)->pause_end_ms = loop_now_ms(front->loop) + row->busy_ms;
         wait(question);
     } else {
         end(question, PROTO_STATUS_OK, body);
@@ -221,48 +221,48 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
 /* ---- sending ---- */
 
 /* Until when no question of the row may be sent. */
-static uint64_t pause_end_ms(const struct httpd *httpd, const struct question_row *row)
+static uint64_t pause_end_ms(const struct front *front, const struct question_row *row)
 {
-    const struct queue *queue = queue_of(httpd, row);
-    bool is_paced = row->pace_ms && queue_of(httpd, row_of(PROTO_PROPOSE))->in_flight;
+    const struct queue *queue = queue_of(front, row);
+    bool is_paced = row->pace_ms && queue_of(front, row_of(PROTO_PROPOSE))->in_flight;
     uint64_t pace_end_ms = is_paced ? queue->sent_ms + row->pace_ms : 0;
     return pace_end_ms > queue->pause_end_ms ? pace_end_ms : queue->pause_end_ms;
 }
 
-static bool is_possible(const struct httpd *httpd, const struct question_row *row)
+static bool is_possible(const struct front *front, const struct question_row *row)
 {
-    return queue_of(httpd, row)->in_flight < row->calls_max && is_up(httpd, row) &&
-           loop_now_ms(httpd->loop) >= pause_end_ms(httpd, row);
+    return queue_of(front, row)->in_flight < row->calls_max && is_up(front, row) &&
+           loop_now_ms(front->loop) >= pause_end_ms(front, row);
 }
 
 /* `body` is that of the question, or was not copied yet. false: not possible now. */
 static bool send_now(struct question *question, struct buffer *body)
 {
-    struct httpd *httpd = question->httpd;
+    struct front *front = question->front;
     const struct question_row *row = question->row;
-    struct queue *queue = queue_of(httpd, row);
-    if (!is_possible(httpd, row) || bus_call(httpd->edges[row->peer].client, row->call, body,
+    struct queue *queue = queue_of(front, row);
+    if (!is_possible(front, row) || bus_call(front->edges[row->peer].client, row->call, body,
                                              question->deadline_ms, on_reply, question))
         return false;
     queue->in_flight++;
     share_own()->figures.backend_calls[row - rows]++;
-    queue->sent_ms = loop_now_ms(httpd->loop);
+    queue->sent_ms = loop_now_ms(front->loop);
     if (needs_pulse(row))
-        pulse_on_call(httpd);
+        pulse_on_call(front);
     return true;
 }
 
 /* Questions with a pace are sent at the end of the turn, because writes of this turn come first. */
-void question_ask(struct httpd *httpd, const struct question_options *options)
+void question_ask(struct front *front, const struct question_options *options)
 {
     const struct question_row *row = row_of(options->type);
-    struct queue *queue = queue_of(httpd, row);
+    struct queue *queue = queue_of(front, row);
     struct question *question = memory_new_zeroed(1, sizeof(*question));
-    question->httpd = httpd;
+    question->front = front;
     question->options = *options;
     question->row = row;
     question->deadline_ms =
-        loop_now_ms(httpd->loop) + (options->ms_max ? options->ms_max : row->ms_max);
+        loop_now_ms(front->loop) + (options->ms_max ? options->ms_max : row->ms_max);
     if (options->slot && *options->slot)
         question_leave(*options->slot);
     if (options->slot)
@@ -281,42 +281,42 @@ void question_ask_for(struct request *request, struct question_options options)
     request_stop_waiting(request); /* the question has a time limit of its own */
     options.context = request;
     options.slot = &request->question;
-    question_ask(request->httpd, &options);
+    question_ask(request->front, &options);
 }
 
-static void send_waiting(struct httpd *httpd, const struct question_row *row)
+static void send_waiting(struct front *front, const struct question_row *row)
 {
-    struct queue *queue = queue_of(httpd, row);
-    struct loop_timer *timer = &httpd->questions->timer;
-    uint64_t now_ms = loop_now_ms(httpd->loop), until_ms = pause_end_ms(httpd, row);
+    struct queue *queue = queue_of(front, row);
+    struct loop_timer *timer = &front->questions->timer;
+    uint64_t now_ms = loop_now_ms(front->loop), until_ms = pause_end_ms(front, row);
     struct question *question;
     while ((question = TAILQ_FIRST(&queue->waiting)) && send_now(question, &question->body))
         stop_waiting(question);
     if (question && until_ms > now_ms && (!loop_timer_is_set(timer) || until_ms < timer->due_ms))
-        loop_again_at(httpd->loop, timer, until_ms);
-    if (is_up(httpd, row))
+        loop_again_at(front->loop, timer, until_ms);
+    if (is_up(front, row))
         return;
     TAILQ_FOREACH(question, &queue->waiting, link)
     {
-        loop_timer_set(httpd->loop, &question->timer, now_ms, on_timer, question);
+        loop_timer_set(front->loop, &question->timer, now_ms, on_timer, question);
     }
 }
 
-void questions_at_turn_end(struct httpd *httpd)
+void questions_at_turn_end(struct front *front)
 {
     for (unsigned i = 0; i < ROWS_COUNT; i++)
-        if (!TAILQ_EMPTY(&httpd->questions->queues[i].waiting))
-            send_waiting(httpd, &rows[i]);
+        if (!TAILQ_EMPTY(&front->questions->queues[i].waiting))
+            send_waiting(front, &rows[i]);
 }
 
-bool question_is_possible(const struct httpd *httpd, uint16_t type)
+bool question_is_possible(const struct front *front, uint16_t type)
 {
-    return is_possible(httpd, row_of(type));
+    return is_possible(front, row_of(type));
 }
 
-unsigned question_count(const struct httpd *httpd, uint16_t type)
+unsigned question_count(const struct front *front, uint16_t type)
 {
-    return queue_of(httpd, row_of(type))->in_flight;
+    return queue_of(front, row_of(type))->in_flight;
 }
 
 /* ---- life ---- */
@@ -329,15 +329,15 @@ struct questions *questions_new(void)
     return questions;
 }
 
-void questions_free(struct httpd *httpd)
+void questions_free(struct front *front)
 {
     struct question *question, *next;
     for (unsigned i = 0; i < ROWS_COUNT; i++)
-        for (question = TAILQ_FIRST(&httpd->questions->queues[i].waiting); question;
+        for (question = TAILQ_FIRST(&front->questions->queues[i].waiting); question;
              question = next) {
             next = TAILQ_NEXT(question, link);
             question_leave(question);
         }
-    loop_timer_cancel(httpd->loop, &httpd->questions->timer);
-    free(httpd->questions);
+    loop_timer_cancel(front->loop, &front->questions->timer);
+    free(front->questions);
 }

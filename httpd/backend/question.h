@@ -8,7 +8,7 @@
 
 #include "common/buffer.h"
 #include "common/wire.h"
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 
 struct question;
 
@@ -31,7 +31,7 @@ struct question_options {
 };
 
 /* If the slot contains an earlier question, that one is left. */
-void question_ask(struct httpd *httpd, const struct question_options *options);
+void question_ask(struct front *front, const struct question_options *options);
 /* Asks for this request alone. `on_end` gets the request as its context, and must answer it. It is
  * not called if the client leaves. */
 void question_ask_for(struct request *request, struct question_options options);
@@ -41,15 +41,15 @@ void question_leave(struct question *question);
 void question_expire(struct question *question);
 /* Whether a question of this type would be sent at once. Otherwise callers that combine requests in
  * one message collect more of them. */
-bool question_is_possible(const struct httpd *httpd, uint16_t type);
+bool question_is_possible(const struct front *front, uint16_t type);
 /* How many questions of this type are in flight. */
-unsigned question_count(const struct httpd *httpd, uint16_t type);
+unsigned question_count(const struct front *front, uint16_t type);
 
 struct questions *questions_new(void);
 /* To be called after edges_close. */
-void questions_free(struct httpd *httpd);
+void questions_free(struct front *front);
 /* Sends the questions that wait, as far as the table allows. */
-void questions_at_turn_end(struct httpd *httpd);
+void questions_at_turn_end(struct front *front);
 
 /* A row of the table. */
 struct question_row {

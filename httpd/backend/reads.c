@@ -35,7 +35,7 @@ struct read_queue {
 };
 
 struct reads {
-    struct httpd *httpd;
+    struct front *front;
     const struct read_call *call;
     struct request_list new;
     uint64_t last_index; /* that a READ_INDEX returned; 0: the last one failed */
@@ -70,17 +70,17 @@ static void answer_all(struct reads *reads, struct request_list *list, unsigned 
                        const struct leader_hint *hint)
 {
     while (!TAILQ_EMPTY(list))
-        reads->httpd->answer_status(TAILQ_FIRST(list), status, hint);
+        reads->front->answer_status(TAILQ_FIRST(list), status, hint);
 }
 
 static void on_timeout(struct request *request)
 {
-    request->httpd->answer_status(request, PROTO_STATUS_TIMEOUT, NULL);
+    request->front->answer_status(request, PROTO_STATUS_TIMEOUT, NULL);
 }
 
 static void read_again(struct request *request)
 {
-    reads_add(request->httpd->reads, request);
+    reads_add(request->front->reads, request);
 }
 
 /* The size of a value is known only now. If there is no memory for it, it is read again later. */
@@ -97,11 +97,11 @@ static void read_answer(struct request *request, const struct read_record *recor
         return;
     }
     if (!request->read->is_local)
-        gather_on_answer(request->httpd->gather, request);
+        gather_on_answer(request->front->gather, request);
     if (!access_is_still_valid(request))
-        request->httpd->answer_status(request, PROTO_STATUS_NO_TOKEN, NULL);
+        request->front->answer_status(request, PROTO_STATUS_NO_TOKEN, NULL);
     else if (record->status != PROTO_STATUS_OK && record->status != PROTO_STATUS_NOT_FOUND)
-        request->httpd->answer_status(request, record->status, NULL);
+        request->front->answer_status(request, record->status, NULL);
     else
         request->read->answer(request, record, applied_index);
 }
@@ -273,7 +273,7 @@ static struct read_batch *reads_send(struct reads *reads, struct request_list *l
         free(batch);
         return NULL;
     }
-    question_ask(reads->httpd,
+    question_ask(reads->front,
                  &(struct question_options){.type = reads->call->type,
                                             .body = &reads->message,
                                             .on_end = on_read,
@@ -290,7 +290,7 @@ static void round_read_ahead(struct read_round *round)
 {
     struct reads *reads = round->reads;
     struct read_queue *queue = &reads->confirmed;
-    if (!reads->may_read_ahead || writes_are_pending(reads->httpd->writes) ||
+    if (!reads->may_read_ahead || writes_are_pending(reads->front->writes) ||
         !TAILQ_EMPTY(&queue->requests) || queue->calls_in_flight >= HTTPD_READ_CALLS_MAX)
         return;
     round->ahead = reads_send(reads, &round->requests, queue, 0);
@@ -304,13 +304,13 @@ static void reads_send_round(struct reads *reads)
     struct request *request;
     round->reads = reads;
     TAILQ_INIT(&round->requests);
-    question_ask(reads->httpd, &(struct question_options){.type = PROTO_READ_INDEX,
+    question_ask(reads->front, &(struct question_options){.type = PROTO_READ_INDEX,
                                                           .on_end = on_read_index,
                                                           .context = round,
                                                           .ms_max = reads->confirmed.wait_ms +
                                                                     HTTPD_CALL_SLACK_MS});
-    edge_flush(reads->httpd, EDGE_RAFTD); /* before READ, because it may go to another node */
-    gather_on_sent(reads->httpd->gather);
+    edge_flush(reads->front, EDGE_RAFTD); /* before READ, because it may go to another node */
+    gather_on_sent(reads->front->gather);
     while ((request = TAILQ_FIRST(&reads->new)))
         request_move(request, &round->requests);
     round_read_ahead(round);
@@ -328,23 +328,23 @@ static void leave_lost_edges(struct reads *reads)
 {
     struct request_list *const lists[] = {&reads->new, &reads->confirmed.requests,
                                           &reads->local.requests};
-    if (!edge_is_connected(reads->httpd, EDGE_STORAGED))
+    if (!edge_is_connected(reads->front, EDGE_STORAGED))
         for (unsigned i = 0; i < 3; i++)
             while (!TAILQ_EMPTY(lists[i]))
                 reconnect_await(TAILQ_FIRST(lists[i]));
-    else if (!edge_is_connected(reads->httpd, EDGE_RAFTD))
+    else if (!edge_is_connected(reads->front, EDGE_RAFTD))
         answer_all(reads, &reads->new, PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
 void reads_at_turn_end(struct reads *reads)
 {
     leave_lost_edges(reads);
-    if (!TAILQ_EMPTY(&reads->new) && question_is_possible(reads->httpd, PROTO_READ_INDEX) &&
-        !gather_must_wait(reads->httpd->gather))
+    if (!TAILQ_EMPTY(&reads->new) && question_is_possible(reads->front, PROTO_READ_INDEX) &&
+        !gather_must_wait(reads->front->gather))
         reads_send_round(reads);
     reads_send_queue(reads, &reads->confirmed);
     if (!TAILQ_EMPTY(&reads->local.requests))
-        reads->local.index_min = writes_acknowledged(reads->httpd);
+        reads->local.index_min = writes_acknowledged(reads->front);
     reads_send_queue(reads, &reads->local);
     buffer_clear(&reads->message, KEPT_BYTES_MAX);
 }
@@ -353,40 +353,40 @@ void reads_at_turn_end(struct reads *reads)
 
 void reads_add(struct reads *reads, struct request *request)
 {
-    const struct httpd *httpd = reads->httpd;
+    const struct front *front = reads->front;
     const struct read *read = request->read;
     bool may_ask =
-        read->is_local ? availability_allows_local_reads(httpd) : edge_is_up(httpd, EDGE_RAFTD);
-    if (!edge_is_up(httpd, EDGE_STORAGED)) {
+        read->is_local ? availability_allows_local_reads(front) : edge_is_up(front, EDGE_RAFTD);
+    if (!edge_is_up(front, EDGE_STORAGED)) {
         reconnect_await(request);
         return;
     }
     if (!may_ask) {
-        httpd->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
+        front->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
     if (read->is_local && read->on_index) {
-        read->on_index(request, writes_acknowledged(httpd));
+        read->on_index(request, writes_acknowledged(front));
         return;
     }
     if (read->is_local)
-        gather_stop_expecting(httpd->gather, request);
+        gather_stop_expecting(front->gather, request);
     else
-        gather_on_arrival(httpd->gather, request);
+        gather_on_arrival(front->gather, request);
     request_move(request, read->is_local ? &reads->local.requests : &reads->new);
     request_set_timeout(request, read->is_local ? reads->local.wait_ms : reads->confirmed.wait_ms,
                         on_timeout);
 }
 
-struct reads *reads_new(struct httpd *httpd, const struct read_call *call)
+struct reads *reads_new(struct front *front, const struct read_call *call)
 {
     struct reads *reads = memory_new_zeroed(1, sizeof(*reads));
-    reads->httpd = httpd;
+    reads->front = front;
     reads->call = call;
     TAILQ_INIT(&reads->new);
     TAILQ_INIT(&reads->confirmed.requests);
     TAILQ_INIT(&reads->local.requests);
-    reads->confirmed.wait_ms = httpd->config->barrier_timeout_ms;
+    reads->confirmed.wait_ms = front->config->barrier_timeout_ms;
     reads->local.wait_ms = HTTPD_STALE_READ_MS_MAX;
     return reads;
 }

@@ -7,7 +7,7 @@
  * answered with an error (httpd.answer_status); it can be repeated without risk. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 #include "proto/read.h"
 
@@ -35,7 +35,7 @@ struct read_call {
 
 struct reads;
 
-struct reads *reads_new(struct httpd *httpd, const struct read_call *call);
+struct reads *reads_new(struct front *front, const struct read_call *call);
 void reads_free(struct reads *reads);
 /* The request has its `read`. */
 void reads_add(struct reads *reads, struct request *request);

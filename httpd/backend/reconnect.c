@@ -7,7 +7,7 @@
 
 static void on_timeout(struct request *request)
 {
-    request->httpd->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
+    request->front->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
 static uint64_t waited_ms(const struct request *request)
@@ -17,8 +17,8 @@ static uint64_t waited_ms(const struct request *request)
 
 bool reconnect_is_possible(const struct request *request)
 {
-    const struct httpd *httpd = request->httpd;
-    return !(edge_is_up(httpd, EDGE_STORAGED) && edge_is_up(httpd, EDGE_RAFTD)) &&
+    const struct front *front = request->front;
+    return !(edge_is_up(front, EDGE_STORAGED) && edge_is_up(front, EDGE_RAFTD)) &&
            waited_ms(request) < HTTPD_RECONNECT_MS_MAX;
 }
 
@@ -28,13 +28,13 @@ void reconnect_await(struct request *request)
         on_timeout(request);
         return;
     }
-    request_move(request, &request->httpd->disconnected);
+    request_move(request, &request->front->disconnected);
     request_set_timeout(request, HTTPD_RECONNECT_MS_MAX - waited_ms(request), on_timeout);
 }
 
-void reconnect_serve(struct httpd *httpd)
+void reconnect_serve(struct front *front)
 {
     struct request *request;
-    while ((request = TAILQ_FIRST(&httpd->disconnected)))
+    while ((request = TAILQ_FIRST(&front->disconnected)))
         request_serve_again(request);
 }

@@ -2,7 +2,7 @@
  * restarted. They have changed nothing, so they can be served from the beginning. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 
 /* Whether a process is not connected, and the request has not waited for too long. */
@@ -11,4 +11,4 @@ bool reconnect_is_possible(const struct request *request);
  * with UNAVAILABLE if this is not possible or takes too long. */
 void reconnect_await(struct request *request);
 /* raftd or storaged was connected. */
-void reconnect_serve(struct httpd *httpd);
+void reconnect_serve(struct front *front);

@@ -16,15 +16,15 @@ struct views {
     struct loop_timer timer;
 };
 
-unsigned views_count(const struct httpd *httpd)
+unsigned views_count(const struct front *front)
 {
-    return httpd->views->count + parts_abandoned(httpd);
+    return front->views->count + parts_abandoned(front);
 }
 
-static bool is_full(const struct httpd *httpd)
+static bool is_full(const struct front *front)
 {
-    unsigned count = views_count(httpd);
-    return count >= LIMIT_SCANS_MIN && (httpd->edges[EDGE_STORAGED].version_max < SCAN_SEEK_SINCE ||
+    unsigned count = views_count(front);
+    return count >= LIMIT_SCANS_MIN && (front->edges[EDGE_STORAGED].version_max < SCAN_SEEK_SINCE ||
                                         (count + 1) * share_count_processes() > LIMIT_SCANS_MAX);
 }
 
@@ -37,7 +37,7 @@ static bool has_its_share(const struct request *request)
 
 static void take(struct view_slot *slot, struct request *request)
 {
-    struct views *views = request->httpd->views;
+    struct views *views = request->front->views;
     slot->request = request;
     slot->is_taken = true;
     views->count++;
@@ -47,7 +47,7 @@ static void take(struct view_slot *slot, struct request *request)
 
 bool views_take(struct view_slot *slot, struct request *request)
 {
-    if (!slot->is_taken && !request->httpd->views->has_freed && !is_full(request->httpd) &&
+    if (!slot->is_taken && !request->front->views->has_freed && !is_full(request->front) &&
         !has_its_share(request))
         take(slot, request);
     return slot->is_taken;
@@ -57,27 +57,27 @@ void views_wait(struct view_slot *slot, struct request *request, void (*on_taken
                 void *context)
 {
     *slot = (struct view_slot){.request = request, .on_taken = on_taken, .context = context};
-    TAILQ_INSERT_TAIL(&request->httpd->views->waiting, slot, link);
+    TAILQ_INSERT_TAIL(&request->front->views->waiting, slot, link);
     request_pause_timeout(request);
     budget_release(&request->claim);
 }
 
 static void stop_waiting(struct view_slot *slot)
 {
-    TAILQ_REMOVE(&slot->request->httpd->views->waiting, slot, link);
+    TAILQ_REMOVE(&slot->request->front->views->waiting, slot, link);
     slot->on_taken = NULL;
 }
 
-void views_set_scan(struct httpd *httpd, struct view_slot *slot, uint64_t scan)
+void views_set_scan(struct front *front, struct view_slot *slot, uint64_t scan)
 {
     slot->scan = scan;
-    slot->connection = edge_connections(httpd, EDGE_STORAGED);
+    slot->connection = edge_connections(front, EDGE_STORAGED);
 }
 
-bool views_has_scan(const struct httpd *httpd, const struct view_slot *slot)
+bool views_has_scan(const struct front *front, const struct view_slot *slot)
 {
-    return slot->scan && edge_is_connected(httpd, EDGE_STORAGED) &&
-           slot->connection == edge_connections(httpd, EDGE_STORAGED);
+    return slot->scan && edge_is_connected(front, EDGE_STORAGED) &&
+           slot->connection == edge_connections(front, EDGE_STORAGED);
 }
 
 /* ---- returning ---- */
@@ -88,7 +88,7 @@ void views_leave(struct view_slot *slot)
     if (slot->on_taken) {
         stop_waiting(slot);
     } else if (request) {
-        TAILQ_REMOVE(&request->httpd->views->taken, slot, link);
+        TAILQ_REMOVE(&request->front->views->taken, slot, link);
         request->connection->views_count--;
     }
     slot->request = NULL;
@@ -102,16 +102,16 @@ static void on_closed(void *context, unsigned status, struct wire_reader *body)
     views->has_freed = !TAILQ_EMPTY(&views->waiting);
 }
 
-void views_close(struct httpd *httpd, struct view_slot *slot)
+void views_close(struct front *front, struct view_slot *slot)
 {
     views_leave(slot);
-    if (slot->is_taken && views_has_scan(httpd, slot))
-        question_ask(httpd, &(struct question_options){.type = PROTO_SCAN_CLOSE,
+    if (slot->is_taken && views_has_scan(front, slot))
+        question_ask(front, &(struct question_options){.type = PROTO_SCAN_CLOSE,
                                                        .body = scan_close_message(slot->scan),
                                                        .on_end = on_closed,
-                                                       .context = httpd->views});
+                                                       .context = front->views});
     else if (slot->is_taken)
-        on_closed(httpd->views, PROTO_STATUS_OK, NULL);
+        on_closed(front->views, PROTO_STATUS_OK, NULL);
     *slot = (struct view_slot){0};
 }
 
@@ -131,25 +131,25 @@ static struct request *find_stalled(const struct views *views)
 /* Frees a view for each range that waits for those of other connections. */
 static void on_timer(void *context)
 {
-    struct httpd *httpd = context;
+    struct front *front = context;
     const struct view_slot *slot;
     struct request *stalled;
     unsigned wanted = 0;
-    TAILQ_FOREACH(slot, &httpd->views->waiting, link)
+    TAILQ_FOREACH(slot, &front->views->waiting, link)
     {
         wanted += !has_its_share(slot->request);
     }
-    for (; wanted && is_full(httpd) && (stalled = find_stalled(httpd->views)); wanted--)
+    for (; wanted && is_full(front) && (stalled = find_stalled(front->views)); wanted--)
         request_abort(stalled, OVERRUN_VIEWS);
-    httpd->views->has_freed = true;
+    front->views->has_freed = true;
 }
 
-void views_at_turn_end(struct httpd *httpd)
+void views_at_turn_end(struct front *front)
 {
-    struct views *views = httpd->views;
+    struct views *views = front->views;
     struct view_slot *slot = views->has_freed ? TAILQ_FIRST(&views->waiting) : NULL, *next;
     views->has_freed = false;
-    for (; slot && !is_full(httpd); slot = next) {
+    for (; slot && !is_full(front); slot = next) {
         void (*on_taken)(void *context) = slot->on_taken;
         next = TAILQ_NEXT(slot, link);
         if (has_its_share(slot->request))
@@ -160,8 +160,8 @@ void views_at_turn_end(struct httpd *httpd)
         on_taken(slot->context);
     }
     if (!TAILQ_EMPTY(&views->waiting) && !loop_timer_is_set(&views->timer))
-        loop_timer_set(httpd->loop, &views->timer, loop_now_ms(httpd->loop) + HTTPD_BUDGET_CHECK_MS,
-                       on_timer, httpd);
+        loop_timer_set(front->loop, &views->timer, loop_now_ms(front->loop) + HTTPD_BUDGET_CHECK_MS,
+                       on_timer, front);
 }
 
 /* ---- life ---- */
@@ -174,8 +174,8 @@ struct views *views_new(void)
     return views;
 }
 
-void views_end(struct httpd *httpd)
+void views_end(struct front *front)
 {
-    loop_timer_cancel(httpd->loop, &httpd->views->timer);
-    free(httpd->views);
+    loop_timer_cancel(front->loop, &front->views->timer);
+    free(front->views);
 }

@@ -4,7 +4,7 @@
  *   views_take --> (storaged has the view) --views_close--> SCAN_CLOSE --> free for the next range */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 
 /* The right of one request to a view. Zeroed: it has none. */
 struct view_slot {
@@ -24,17 +24,17 @@ bool views_take(struct view_slot *slot, struct request *request);
 void views_wait(struct view_slot *slot, struct request *request, void (*on_taken)(void *context),
                 void *context);
 /* Notes the scan that a reply has named, or 0 if it has ended. */
-void views_set_scan(struct httpd *httpd, struct view_slot *slot, uint64_t scan);
+void views_set_scan(struct front *front, struct view_slot *slot, uint64_t scan);
 /* A scan ends with the connection on which it was opened. */
-bool views_has_scan(const struct httpd *httpd, const struct view_slot *slot);
+bool views_has_scan(const struct front *front, const struct view_slot *slot);
 /* The request ends, but storaged has yet to name the scan. */
 void views_leave(struct view_slot *slot);
 /* Ends the scan or the wait, if there is one, and zeroes the slot. */
-void views_close(struct httpd *httpd, struct view_slot *slot);
+void views_close(struct front *front, struct view_slot *slot);
 
 /* How many are in use, also those that are being closed. */
-unsigned views_count(const struct httpd *httpd);
+unsigned views_count(const struct front *front);
 
 struct views *views_new(void);
-void views_at_turn_end(struct httpd *httpd);
-void views_end(struct httpd *httpd);
+void views_at_turn_end(struct front *front);
+void views_end(struct front *front);

@@ -21,7 +21,7 @@ struct queue {
 };
 
 struct writes {
-    struct httpd *httpd;
+    struct front *front;
     struct queue small, large;
     unsigned added_count; /* in this turn, since something was sent */
     struct buffer message;
@@ -60,7 +60,7 @@ static bool send_unstored(struct request *request)
         write->kind->on_sent) /* the command cannot be encoded again */
         return false;
     write->is_unstored = true;
-    request_move(request, &request->httpd->writes->small.unsent);
+    request_move(request, &request->front->writes->small.unsent);
     return true;
 }
 
@@ -71,7 +71,7 @@ static bool send_without_addition(struct request *request)
     if (!write->kind->encode_addition || !write->since)
         return false;
     write->since = 0;
-    request_move(request, &request->httpd->writes->small.unsent);
+    request_move(request, &request->front->writes->small.unsent);
     return true;
 }
 
@@ -80,7 +80,7 @@ static void answer_result(struct request *request, const struct result_record *r
 {
     unsigned status = record->result_bytes < 2 ? PROTO_STATUS_OK : wire_load_u16(record->result);
     if (access_is_refusal(status))
-        request->httpd->answer_status(request, status, NULL);
+        request->front->answer_status(request, status, NULL);
     else
         request->write->kind->answer(request, record);
 }
@@ -92,7 +92,7 @@ static void answer_once(struct request *request, const struct result_record *rec
         once.status = PROTO_STATUS_UNKNOWN;
     request->write->is_repeated = once.index != record->index;
     if (once.status != PROTO_STATUS_OK)
-        request->httpd->answer_status(request, once.status, NULL);
+        request->front->answer_status(request, once.status, NULL);
     else
         answer_result(request, &(struct result_record){.index = once.index,
                                                        .result = once.result,
@@ -109,7 +109,7 @@ static void write_answer(struct request *request, const struct result_record *re
         (is_refused && send_without_addition(request)))
         return;
     if (record->status != PROTO_STATUS_OK)
-        request->httpd->answer_status(request, record->status, hint);
+        request->front->answer_status(request, record->status, hint);
     else if (request->head.idempotency_key)
         answer_once(request, record);
     else
@@ -120,7 +120,7 @@ static void on_timeout(struct request *request)
 {
     if (request->slot && !request->server->is_draining)
         request_overrun(request, OVERRUN_WRITE_TIME);
-    request->httpd->answer_status(request, request->slot ? PROTO_STATUS_UNKNOWN : PROTO_STATUS_BUSY,
+    request->front->answer_status(request, request->slot ? PROTO_STATUS_UNKNOWN : PROTO_STATUS_BUSY,
                                   NULL);
 }
 
@@ -139,7 +139,7 @@ static unsigned batch_answer(struct write_batch *batch, struct wire_reader *body
         if (!batch->slots[answered])
             continue;
         if (record.status == PROTO_STATUS_OK &&
-            batch->cluster == batch->writes->httpd->standing.cluster)
+            batch->cluster == batch->writes->front->standing.cluster)
             share_raise_mark(SHARE_ACKNOWLEDGED, batch->cluster, record.index);
         write_answer(batch->slots[answered], &record, &head.leader);
     }
@@ -155,7 +155,7 @@ static void on_result(void *context, unsigned status, struct wire_reader *body)
     for (unsigned i = body ? batch_answer(batch, body) : 0; i < batch->count; i++)
         if ((request = batch->slots[i]) &&
             (status != PROTO_STATUS_BAD_REQUEST || !send_without_addition(request)))
-            request->httpd->answer_status(request, status ? status : PROTO_STATUS_UNKNOWN, NULL);
+            request->front->answer_status(request, status ? status : PROTO_STATUS_UNKNOWN, NULL);
     batch->queue->in_flight--;
     free(batch);
 }
@@ -285,10 +285,10 @@ static void writes_send(struct writes *writes, struct queue *queue)
     struct write_batch *batch = memory_new(sizeof(*batch) + count * sizeof(*batch->slots));
     batch->writes = writes;
     batch->queue = queue;
-    batch->cluster = writes->httpd->standing.cluster;
+    batch->cluster = writes->front->standing.cluster;
     batch->count = count;
     queue->in_flight++;
-    question_ask(writes->httpd, &(struct question_options){.type = type,
+    question_ask(writes->front, &(struct question_options){.type = type,
                                                            .body = &writes->message,
                                                            .on_end = on_result,
                                                            .context = batch});
@@ -298,7 +298,7 @@ static void writes_send(struct writes *writes, struct queue *queue)
 
 static bool can_send(const struct writes *writes, const struct queue *queue)
 {
-    return !TAILQ_EMPTY(&queue->unsent) && question_is_possible(writes->httpd, next_type(queue));
+    return !TAILQ_EMPTY(&queue->unsent) && question_is_possible(writes->front, next_type(queue));
 }
 
 /* Of the queues that can send, the one with fewer messages in flight, or NULL. */
@@ -322,12 +322,12 @@ static void writes_send_all(struct writes *writes)
 static void refuse_all(struct writes *writes, struct queue *queue)
 {
     while (!TAILQ_EMPTY(&queue->unsent))
-        writes->httpd->answer_status(TAILQ_FIRST(&queue->unsent), PROTO_STATUS_UNAVAILABLE, NULL);
+        writes->front->answer_status(TAILQ_FIRST(&queue->unsent), PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
 void writes_at_turn_end(struct writes *writes)
 {
-    if (!edge_is_connected(writes->httpd, EDGE_RAFTD)) {
+    if (!edge_is_connected(writes->front, EDGE_RAFTD)) {
         refuse_all(writes, &writes->large);
         refuse_all(writes, &writes->small);
     }
@@ -337,9 +337,9 @@ void writes_at_turn_end(struct writes *writes)
 
 /* ---- requests ---- */
 
-uint64_t writes_acknowledged(const struct httpd *httpd)
+uint64_t writes_acknowledged(const struct front *front)
 {
-    const struct standing *standing = &httpd->standing;
+    const struct standing *standing = &front->standing;
     return standing->cluster && !standing->is_full
                ? share_mark(SHARE_ACKNOWLEDGED, standing->cluster)
                : 0;
@@ -368,24 +368,24 @@ void writes_add(struct writes *writes, struct request *request)
         request_answer_problem(request, &problem);
         return;
     }
-    if (!edge_is_up(writes->httpd, EDGE_RAFTD)) {
-        writes->httpd->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
+    if (!edge_is_up(writes->front, EDGE_RAFTD)) {
+        writes->front->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
-    gather_stop_expecting(writes->httpd->gather, request);
+    gather_stop_expecting(writes->front->gather, request);
     bool is_large = request->body.length > HTTPD_LARGE_WRITE_BYTES;
     request_move(request, is_large ? &writes->large.unsent : &writes->small.unsent);
     request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_timeout);
     if (++writes->added_count == HTTPD_PROPOSE_EARLY_COUNT) {
         writes_send_all(writes);
-        edge_flush(writes->httpd, EDGE_RAFTD);
+        edge_flush(writes->front, EDGE_RAFTD);
     }
 }
 
-struct writes *writes_new(struct httpd *httpd)
+struct writes *writes_new(struct front *front)
 {
     struct writes *writes = memory_new_zeroed(1, sizeof(*writes));
-    writes->httpd = httpd;
+    writes->front = front;
     TAILQ_INIT(&writes->small.unsent);
     TAILQ_INIT(&writes->large.unsent);
     return writes;

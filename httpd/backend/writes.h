@@ -9,7 +9,7 @@
 #pragma once
 
 #include "common/buffer.h"
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 #include "proto/command.h"
 #include "proto/propose.h"
@@ -48,7 +48,7 @@ bool write_is_too_new(const struct request *request, unsigned status);
 
 struct writes;
 
-struct writes *writes_new(struct httpd *httpd);
+struct writes *writes_new(struct front *front);
 void writes_free(struct writes *writes);
 /* The request has its `write`. */
 void writes_add(struct writes *writes, struct request *request);
@@ -62,4 +62,4 @@ bool writes_are_pending(const struct writes *writes);
 void writes_at_turn_end(struct writes *writes);
 /* The index that local reads and new watches wait for: that of the last write which any front end of the
  * node has acknowledged (invariant 21). 0 with a full disk, where they would time out. */
-uint64_t writes_acknowledged(const struct httpd *httpd);
+uint64_t writes_acknowledged(const struct front *front);

@@ -51,7 +51,7 @@ static void on_tried(void *context, unsigned status, struct wire_reader *body)
     static struct result_head head;
     struct request *request = context;
     struct alarm_call *call = request->data;
-    struct loop *loop = request->httpd->loop;
+    struct loop *loop = request->front->loop;
     struct message_list results;
     struct result_record result;
     if (!status)
@@ -89,7 +89,7 @@ static void try_write(void *context)
 static void add_alarm(struct alarm_call *call, bool is_on, enum etcd_alarm_type type)
 {
     const struct etcd_alarm_request *request = call->call.message;
-    uint64_t id = identity_of_member(call->call.request->httpd->config->node_id);
+    uint64_t id = identity_of_member(call->call.request->front->config->node_id);
     bool is_wanted = (!request->memberID || request->memberID == id) &&
                      (!request->alarm || request->alarm == type);
     if (is_on && is_wanted)
@@ -121,7 +121,7 @@ static void on_store_status(void *context, unsigned status, struct wire_reader *
 static void free_call(struct call *base)
 {
     struct alarm_call *call = (struct alarm_call *)base;
-    loop_timer_cancel(base->request->httpd->loop, &call->timer);
+    loop_timer_cancel(base->request->front->loop, &call->timer);
 }
 
 void alarm_serve(struct request *request)
@@ -132,7 +132,7 @@ void alarm_serve(struct request *request)
         return;
     const struct etcd_alarm_request *message = call->call.message;
     call->call.free = free_call;
-    call->until_ms = loop_now_ms(request->httpd->loop) + SPACE_WAIT_MS;
+    call->until_ms = loop_now_ms(request->front->loop) + SPACE_WAIT_MS;
     struct problem problem;
     if (message->action != ETCD_ALARM_GET && access_check_maintenance(request, &problem))
         call_fail(&call->call, &etcd_no_permission);

@@ -7,7 +7,7 @@
 
 static bool is_enabled(const struct request *request)
 {
-    return access_token_at(request->httpd, 0) != NULL;
+    return access_token_at(request->front, 0) != NULL;
 }
 
 /* Returns "conure_ID_SECRET". */
@@ -37,7 +37,7 @@ void auth_serve_authenticate(struct request *request)
     if (!call)
         return;
     const struct etcd_authenticate_request *login = call->message;
-    if (access_version(request->httpd) && !is_enabled(request))
+    if (access_version(request->front) && !is_enabled(request))
         call_fail(call, &etcd_auth_not_enabled);
     else if (access_log_in(request, login->name, login->password, &problem))
         refuse(call, &problem);
@@ -55,7 +55,7 @@ void auth_serve_status(struct request *request)
             call, &etcd_auth_status_response_schema,
             &(struct etcd_auth_status_response){.header = call_header(call, 0),
                                                 .enabled = is_enabled(request),
-                                                .authRevision = access_version(request->httpd)});
+                                                .authRevision = access_version(request->front)});
 }
 
 void auth_serve_others(struct request *request)

@@ -9,7 +9,7 @@
 /* "http://10.0.0.1:8081" becomes "http://10.0.0.1:2379". */
 static struct bytes client_url_of(struct call *call, const struct raft_server *server)
 {
-    const struct config *config = call->request->httpd->config;
+    const struct config *config = call->request->front->config;
     const char *scheme_end = strstr(server->http_url, "://");
     const char *port = scheme_end ? strrchr(scheme_end + 3, ':') : NULL;
     char *text = arena_new(&call->arena, LIMIT_URL_BYTES_MAX + 8);

@@ -5,15 +5,15 @@
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/etcd.h"
 
-static bool is_serving(const struct httpd *httpd)
+static bool is_serving(const struct front *front)
 {
-    return !httpd->server.is_draining && edge_is_up(httpd, EDGE_RAFTD) &&
-           edge_is_up(httpd, EDGE_STORAGED);
+    return !front->server.is_draining && edge_is_up(front, EDGE_RAFTD) &&
+           edge_is_up(front, EDGE_STORAGED);
 }
 
-static enum etcd_serving_status status_of(const struct httpd *httpd)
+static enum etcd_serving_status status_of(const struct front *front)
 {
-    return is_serving(httpd) ? ETCD_HEALTH_SERVING : ETCD_HEALTH_NOT_SERVING;
+    return is_serving(front) ? ETCD_HEALTH_SERVING : ETCD_HEALTH_NOT_SERVING;
 }
 
 void health_serve_check(struct request *request)
@@ -27,7 +27,7 @@ void health_serve_check(struct request *request)
         call_fail(call, &unknown);
     else
         call_answer(call, &etcd_health_response_schema,
-                    &(struct etcd_health_response){status_of(request->httpd)});
+                    &(struct etcd_health_response){status_of(request->front)});
 }
 
 /* ---- Watch ---- */
@@ -50,14 +50,14 @@ static void on_message(struct duplex *duplex, const void *message)
     const struct etcd_health_request *check = message;
     if (watch->sent == ETCD_HEALTH_UNKNOWN)
         send_status(watch,
-                    check->service.length ? ETCD_HEALTH_SERVICE_UNKNOWN : status_of(duplex->httpd));
+                    check->service.length ? ETCD_HEALTH_SERVICE_UNKNOWN : status_of(duplex->front));
 }
 
 static void on_space(struct duplex *duplex)
 {
     struct health_watch *watch = (struct health_watch *)duplex;
     if (watch->sent == ETCD_HEALTH_SERVING || watch->sent == ETCD_HEALTH_NOT_SERVING)
-        send_status(watch, status_of(duplex->httpd));
+        send_status(watch, status_of(duplex->front));
 }
 
 void health_serve_watch(struct request *request)
@@ -71,10 +71,10 @@ void health_serve_watch(struct request *request)
     duplex_answer(duplex_new(request, &kind, sizeof(struct health_watch)));
 }
 
-void health_at_turn_end(struct httpd *httpd)
+void health_at_turn_end(struct front *front)
 {
-    bool was_serving = httpd->etcd->is_serving;
-    httpd->etcd->is_serving = is_serving(httpd);
-    if (httpd->etcd->is_serving != was_serving)
-        duplex_check_all(httpd);
+    bool was_serving = etcd_of(front)->is_serving;
+    etcd_of(front)->is_serving = is_serving(front);
+    if (etcd_of(front)->is_serving != was_serving)
+        duplex_check_all(front);
 }

@@ -8,4 +8,4 @@
 void health_serve_check(struct request *request);
 void health_serve_watch(struct request *request);
 /* Tells the clients of Watch if the status has changed. */
-void health_at_turn_end(struct httpd *httpd);
+void health_at_turn_end(struct front *front);

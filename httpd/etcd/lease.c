@@ -220,7 +220,7 @@ void lease_serve_leases(struct request *request)
     if (access_check_all(request, TOKEN_READ, &problem))
         call_fail(call, &etcd_no_permission);
     else
-        reads_add(request->httpd->reads, request);
+        reads_add(request->front->reads, request);
 }
 
 /* ---- keeping leases alive ---- */
@@ -241,7 +241,7 @@ static void renew(void *context);
 
 static void repeat(struct keep_alive *stream, unsigned status)
 {
-    struct loop *loop = stream->duplex.httpd->loop;
+    struct loop *loop = stream->duplex.front->loop;
     uint64_t now_ms = loop_now_ms(loop);
     bool is_lost = status == PROTO_STATUS_UNAVAILABLE || status == PROTO_STATUS_UNKNOWN;
     if (is_lost && now_ms < stream->since_ms + HTTPD_RECONNECT_MS_MAX)
@@ -262,7 +262,7 @@ static void on_renewed(void *context, unsigned status, struct wire_reader *body)
         repeat(stream, status);
         return;
     }
-    struct etcd_response_header header = identity_header(stream->duplex.httpd, 0);
+    struct etcd_response_header header = identity_header(stream->duplex.front, 0);
     duplex_send(&stream->duplex,
                 &(struct etcd_lease_response){.header = &header,
                                               .ID = stream->id,
@@ -274,7 +274,7 @@ static void renew(void *context)
     struct keep_alive *stream = context;
     const struct request *request = stream->duplex.out.request;
     struct buffer *message = use_message(request, LEASE_RENEW, stream->id);
-    question_ask(stream->duplex.httpd, &(struct question_options){.type = PROTO_LEASE,
+    question_ask(stream->duplex.front, &(struct question_options){.type = PROTO_LEASE,
                                                                   .body = message,
                                                                   .on_end = on_renewed,
                                                                   .context = stream,
@@ -285,7 +285,7 @@ static void on_keep_alive(struct duplex *duplex, const void *message)
 {
     struct keep_alive *stream = (struct keep_alive *)duplex;
     stream->id = ((const struct etcd_lease *)message)->ID;
-    stream->since_ms = loop_now_ms(duplex->httpd->loop);
+    stream->since_ms = loop_now_ms(duplex->front->loop);
     renew(stream);
 }
 
@@ -300,7 +300,7 @@ static void free_keep_alive(struct duplex *duplex)
     struct keep_alive *stream = (struct keep_alive *)duplex;
     if (stream->question)
         question_leave(stream->question);
-    loop_timer_cancel(duplex->httpd->loop, &stream->pause);
+    loop_timer_cancel(duplex->front->loop, &stream->pause);
 }
 
 void lease_serve_keep_alive(struct request *request)

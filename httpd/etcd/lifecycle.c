@@ -16,49 +16,48 @@
 #include "proto/read.h"
 
 /* Asks for the ids in the header of each answer early, so that the first one has them. */
-static void check_streams(struct httpd *httpd)
+static void check_streams(struct front *front)
 {
-    (void)identity_header(httpd, 0);
-    duplex_check_all(httpd);
-    call_check_waiting(httpd);
+    (void)identity_header(front, 0);
+    duplex_check_all(front);
+    call_check_waiting(front);
 }
 
 /* Calls may begin to wait after the drain has begun. */
-static void at_turn_end(struct httpd *httpd)
+static void at_turn_end(struct front *front)
 {
-    health_at_turn_end(httpd);
-    if (httpd->server.is_draining)
-        call_check_waiting(httpd);
+    health_at_turn_end(front);
+    if (front->server.is_draining)
+        call_check_waiting(front);
 }
 
-int etcd_start(struct httpd *httpd, int listen_fd, int admin_fd, struct error *error)
+int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *error)
 {
     static const struct read_call lookup = {.type = PROTO_LOOKUP, .reply = &lookup_ok_format};
     static const struct watch_call events = {PROTO_EVENTS, &events_format, &events_ok_format};
-    static struct etcd etcd;
-    httpd->hello = hello_of(PROTO_ROLE_HTTPD, entropy_number(), httpd->config->node_id);
-    httpd->routes = etcd_routes;
-    httpd->server.http2 = &http2_functions;
-    httpd->read_call = &lookup;
-    httpd->watch_call = &events;
-    httpd->answer_status = etcd_answer_status;
-    httpd->server.answer_problem = etcd_answer_problem;
-    httpd->check_streams = check_streams;
-    httpd->at_turn_end = at_turn_end;
-    httpd->always_forwards = true;
-    httpd->has_etcd_tokens = true;
-    httpd->etcd = &etcd;
-    etcd.identity = identity_new(httpd);
-    etcd.counted = counted_new(httpd);
-    TAILQ_INIT(&etcd.calls);
-    TAILQ_INIT(&etcd.streams);
-    return front_open(httpd, listen_fd, admin_fd, error);
+    struct etcd *etcd = etcd_of(front);
+    front->hello = hello_of(PROTO_ROLE_HTTPD, entropy_number(), front->config->node_id);
+    front->routes = etcd_routes;
+    front->server.http2 = &http2_functions;
+    front->read_call = &lookup;
+    front->watch_call = &events;
+    front->answer_status = etcd_answer_status;
+    front->server.answer_problem = etcd_answer_problem;
+    front->check_streams = check_streams;
+    front->at_turn_end = at_turn_end;
+    front->always_forwards = true;
+    front->has_etcd_tokens = true;
+    etcd->identity = identity_new(front);
+    etcd->counted = counted_new(front);
+    TAILQ_INIT(&etcd->calls);
+    TAILQ_INIT(&etcd->streams);
+    return front_open(front, listen_fd, admin_fd, error);
 }
 
-void etcd_end(struct httpd *httpd)
+void etcd_end(struct front *front)
 {
-    front_close(httpd);
-    counted_free(httpd->etcd->counted);
-    identity_free(httpd->etcd->identity);
-    front_free(httpd);
+    front_close(front);
+    counted_free(etcd_of(front)->counted);
+    identity_free(etcd_of(front)->identity);
+    front_free(front);
 }

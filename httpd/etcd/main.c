@@ -1,6 +1,7 @@
 /* conure-etcdd serves programs that were written for etcd. */
 #include "httpd/backend/program.h"
 #include "httpd/etcd/lifecycle.h"
+#include "httpd/etcd/rpc/etcd.h"
 
 static const struct config_address *address_of(const struct config *config)
 {
@@ -9,6 +10,7 @@ static const struct config_address *address_of(const struct config *config)
 
 int main(int argc, char **argv)
 {
+    static struct etcd etcd;
     static const struct program program = {
         .name = "etcdd",
         .config = {.name = "conure-etcdd",
@@ -21,5 +23,5 @@ int main(int argc, char **argv)
         .start = etcd_start,
         .end = etcd_end,
     };
-    return program_run(&program, argc, argv);
+    return program_run(&program, &etcd.front, argc, argv);
 }

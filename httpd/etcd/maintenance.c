@@ -44,7 +44,7 @@ static void on_store_status(void *context, unsigned code, struct wire_reader *bo
     struct store_status store;
     if (!read_store(&call->call, code, body, &store))
         return;
-    uint64_t acknowledged = writes_acknowledged(call->call.request->httpd);
+    uint64_t acknowledged = writes_acknowledged(call->call.request->front);
     call->response.header = call_header(
         &call->call, acknowledged > store.applied_index ? acknowledged : store.applied_index);
     call->response.raftAppliedIndex = store.applied_index;

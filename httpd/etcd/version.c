@@ -41,15 +41,15 @@ static void on_store_status(void *context, unsigned status, struct wire_reader *
                                    : is_known && store.health == PROTO_STATUS_OK);
 }
 
-static bool has_leader(const struct httpd *httpd)
+static bool has_leader(const struct front *front)
 {
-    return edge_is_up(httpd, EDGE_RAFTD) && availability_allows_local_reads(httpd) &&
-           !httpd->availability.state.reason[0];
+    return edge_is_up(front, EDGE_RAFTD) && availability_allows_local_reads(front) &&
+           !front->availability.state.reason[0];
 }
 
 static void check_store(struct request *request)
 {
-    if (edge_is_up(request->httpd, EDGE_STORAGED))
+    if (edge_is_up(request->front, EDGE_STORAGED))
         question_ask_for(request, (struct question_options){.type = PROTO_STORE_STATUS,
                                                             .on_end = on_store_status});
     else
@@ -69,7 +69,7 @@ void version_serve_health(struct request *request)
 {
     if (has_parameter(request, "serializable", "true"))
         check_store(request);
-    else if (has_leader(request->httpd))
+    else if (has_leader(request->front))
         question_ask_for(request, (struct question_options){.type = PROTO_RAFT_STATUS,
                                                             .on_end = on_raft_status});
     else

@@ -615,7 +615,7 @@ struct connection *connection_new(struct server *server, int fd, const struct so
     connection->idle_since_ms = loop_now_ms(server->loop);
     connection->request.connection = connection;
     connection->request.server = server;
-    connection->request.httpd = server->httpd;
+    connection->request.front = server->front;
     connection->request.credentials = &connection->credentials;
     budget_open_share(&connection->share);
     read_client(address, &connection->request);

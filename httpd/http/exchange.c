@@ -35,7 +35,7 @@ static struct exchange *exchange_new(const struct request *first)
     }
     exchange->request.connection = first->connection;
     exchange->request.server = first->server;
-    exchange->request.httpd = first->httpd;
+    exchange->request.front = first->front;
     exchange->request.credentials = first->credentials;
     exchange->request.address = first->address;
     exchange->request.is_local = first->is_local;

@@ -37,7 +37,7 @@ struct request_credentials {
 };
 
 struct connection;
-struct httpd;
+struct front;
 struct question;
 struct read;
 struct request;
@@ -60,7 +60,7 @@ enum request_state {
 struct request {
     struct connection *connection;
     struct server *server;
-    struct httpd *httpd; /* for the functions of the route; not used in this folder */
+    struct front *front; /* for the functions of the route; not used in this folder */
     enum request_state state;
     bool closes;         /* the connection ends after the answer */
     uint64_t started_us; /* clock_monotonic_us() */

@@ -59,7 +59,7 @@ struct server {
     const struct config *config;
     const struct route *routes;              /* ends with a NULL path */
     char machine_name[LIMIT_HOST_BYTES_MAX]; /* the host name when the process started (origin.c) */
-    struct httpd *httpd;                     /* for the functions of the routes; not used here */
+    struct front *front;                     /* for the functions of the routes; not used here */
     /* Finds out who the client is and whether it may use the route. Returns 0, or the status in
      * `problem`. */
     int (*authorize)(struct request *request, struct problem *problem);

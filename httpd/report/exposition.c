@@ -203,13 +203,13 @@ static void put_figures(struct buffer *into, const void *from, const struct figu
 
 /* ---- the node ---- */
 
-static void put_node(struct buffer *into, const struct httpd *httpd,
+static void put_node(struct buffer *into, const struct front *front,
                      const struct status_findings *findings)
 {
     char id[160], cluster[160];
     put_head(into, "conure_node_info", "The id and version of the node; always 1.");
     buffer_printf(into, "conure_node_info{node_id=\"%s\",cluster_id=\"%s\",version=\"%s\"} 1\n",
-                  label(httpd->config->node_id, id),
+                  label(front->config->node_id, id),
                   label(findings->raftd_up ? findings->raft.cluster_id : "", cluster),
                   CONURE_VERSION);
     put_head(into, "conure_daemon_up", "1 if the daemon answers.");
@@ -217,7 +217,7 @@ static void put_node(struct buffer *into, const struct httpd *httpd,
                   "conure_daemon_up{daemon=\"httpd\"} 1\nconure_daemon_up{daemon=\"raftd\"} %d\n",
                   findings->raftd_up);
     buffer_printf(into, "conure_daemon_up{daemon=\"storaged\"} %d\n", findings->storaged_up);
-    if (httpd->config->etcd_address.port)
+    if (front->config->etcd_address.port)
         buffer_printf(into, "conure_daemon_up{daemon=\"etcdd\"} %d\n", share_is_up(SHARE_ETCDD));
 }
 
@@ -388,7 +388,7 @@ static struct process process_of(const struct share_figures *figures)
                             .cpu_us = figures->cpu_us};
 }
 
-static void put_processes(struct buffer *into, const struct httpd *httpd,
+static void put_processes(struct buffer *into, const struct front *front,
                           const struct status_findings *findings, const struct totals *totals)
 {
     const struct process *raftd = &findings->processes[EDGE_RAFTD];
@@ -398,7 +398,7 @@ static void put_processes(struct buffer *into, const struct httpd *httpd,
     const struct process *const daemons[DAEMONS_COUNT] = {
         &own, findings->has_process[EDGE_RAFTD] ? raftd : NULL,
         findings->has_process[EDGE_STORAGED] ? storaged : NULL,
-        httpd->config->etcd_address.port ? &etcdd : NULL};
+        front->config->etcd_address.port ? &etcdd : NULL};
     for (size_t i = 0; i < COUNT(process_figures); i++)
         put_per_daemon(into, &process_figures[i], daemons);
     if (findings->has_process[EDGE_STORAGED])
@@ -427,7 +427,7 @@ static void put_former_names(struct buffer *into)
     buffer_free(&repeated);
 }
 
-char *exposition_render(const struct httpd *httpd, const struct status_findings *findings)
+char *exposition_render(const struct front *front, const struct status_findings *findings)
 {
     struct buffer text = {0};
     static struct totals totals;
@@ -435,7 +435,7 @@ char *exposition_render(const struct httpd *httpd, const struct status_findings 
     share_total(SHARE_ALL, &totals.all);
     for (unsigned kind = 0; kind < SHARE_KINDS; kind++)
         share_total((enum share_kind)kind, &totals.kinds[kind]);
-    put_node(&text, httpd, findings);
+    put_node(&text, front, findings);
     if (findings->raftd_up)
         put_raft(&text, &findings->raft);
     if (findings->storaged_up) {
@@ -446,7 +446,7 @@ char *exposition_render(const struct httpd *httpd, const struct status_findings 
     if (findings->has_archive)
         put_figures(&text, &findings->archive, archive_figures, COUNT(archive_figures));
     put_clients(&text, &totals);
-    put_processes(&text, httpd, findings, &totals);
+    put_processes(&text, front, findings, &totals);
     put_former_names(&text);
     buffer_append(&text, "", 1);
     return (char *)text.bytes;
@@ -454,7 +454,7 @@ char *exposition_render(const struct httpd *httpd, const struct status_findings 
 
 static void answer(struct request *request, const struct status_findings *findings)
 {
-    char *text = exposition_render(request->httpd, findings);
+    char *text = exposition_render(request->front, findings);
     request_answer(request, HTTP_OK, reply_typed(text, "text/plain; version=0.0.4; charset=utf-8"));
 }
 

@@ -8,4 +8,4 @@
 void exposition_serve(struct request *request);
 
 /* The text, which the caller frees. */
-char *exposition_render(const struct httpd *httpd, const struct status_findings *findings);
+char *exposition_render(const struct front *front, const struct status_findings *findings);

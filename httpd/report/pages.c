@@ -155,11 +155,11 @@ char *pages_render_status(const struct status_findings *findings, const struct c
 
 static void answer_status_page(struct request *request, const struct status_findings *findings)
 {
-    struct httpd *httpd = request->httpd;
+    struct front *front = request->front;
     const struct busy_list *busy = NULL;
     if (access_may_read_all(request))
-        busy = share_busy_prefixes(loop_now_ms(httpd->loop));
-    char *text = pages_render_status(findings, httpd->config, busy);
+        busy = share_busy_prefixes(loop_now_ms(front->loop));
+    char *text = pages_render_status(findings, front->config, busy);
     request_answer(request, HTTP_OK, reply_typed(text, "application/json"));
 }
 
@@ -313,7 +313,7 @@ struct check {
 
 #define CHECKS_COUNT 6u
 
-static void make_checks(const struct status_findings *findings, const struct httpd *httpd,
+static void make_checks(const struct status_findings *findings, const struct front *front,
                         struct check checks[CHECKS_COUNT])
 {
     bool has_leader = findings->raftd_up && findings->raft.leader.raft_address[0];
@@ -334,7 +334,7 @@ static void make_checks(const struct status_findings *findings, const struct htt
                                                  ? "differs from the leader's state (other hash)"
                                                  : NULL};
     checks[5] =
-        (struct check){"accepting_requests", httpd->server.is_draining ? "shutting down" : NULL};
+        (struct check){"accepting_requests", front->server.is_draining ? "shutting down" : NULL};
 }
 
 static void render_check(struct buffer *into, const char *name, const char *failure)
@@ -364,7 +364,7 @@ static void answer_ready(struct request *request, const struct status_findings *
     struct check checks[CHECKS_COUNT];
     const struct check *failed = NULL;
     struct problem problem;
-    make_checks(findings, request->httpd, checks);
+    make_checks(findings, request->front, checks);
     for (unsigned i = 0; i < CHECKS_COUNT && !failed; i++)
         if (checks[i].failure)
             failed = &checks[i];

@@ -16,7 +16,7 @@
 _Static_assert(NODE_BUCKETS == METRICS_BUCKETS_COUNT, "the buckets are those of the metrics");
 
 struct sampling {
-    struct httpd *httpd;
+    struct front *front;
     struct loop_timer timer;
     struct node_sample sample;
     unsigned questions; /* to storaged, in flight */
@@ -93,7 +93,7 @@ void sampling_add_clients(struct node_sample *sample)
 /* An earlier raftd does not know the message, and would log a warning. */
 static void send_sample(struct sampling *sampling)
 {
-    const struct edge *raftd = &sampling->httpd->edges[EDGE_RAFTD];
+    const struct edge *raftd = &sampling->front->edges[EDGE_RAFTD];
     if (raftd->client && raftd->version_max >= NODE_SAMPLE_SINCE) /* else there is a gap */
         (void)bus_cast(raftd->client, PROTO_SAMPLE, node_sample_message(&sampling->sample));
 }
@@ -127,7 +127,7 @@ static void on_process(void *context, unsigned status, struct wire_reader *body)
 static void ask(struct sampling *sampling, uint16_t type, question_fn *on_end)
 {
     sampling->questions++;
-    question_ask(sampling->httpd,
+    question_ask(sampling->front,
                  &(struct question_options){.type = type, .on_end = on_end, .context = sampling});
 }
 
@@ -138,7 +138,7 @@ static void on_timer(void *context);
 /* All nodes take their samples at the same time of the clock, so that they can be added up. */
 static void wait(struct sampling *sampling)
 {
-    struct loop *loop = sampling->httpd->loop;
+    struct loop *loop = sampling->front->loop;
     loop_timer_set(loop, &sampling->timer,
                    loop_now_ms(loop) + NODE_SAMPLE_MS - clock_wall_ms() % NODE_SAMPLE_MS, on_timer,
                    sampling);
@@ -161,10 +161,10 @@ static void on_timer(void *context)
     ask(sampling, PROTO_STORAGED_PROCESS, on_process);
 }
 
-struct sampling *sampling_new(struct httpd *httpd)
+struct sampling *sampling_new(struct front *front)
 {
     struct sampling *sampling = memory_new_zeroed(1, sizeof(*sampling));
-    sampling->httpd = httpd;
+    sampling->front = front;
     wait(sampling);
     return sampling;
 }
@@ -172,6 +172,6 @@ struct sampling *sampling_new(struct httpd *httpd)
 void sampling_free(struct sampling *sampling)
 {
     if (sampling)
-        loop_timer_cancel(sampling->httpd->loop, &sampling->timer);
+        loop_timer_cancel(sampling->front->loop, &sampling->timer);
     free(sampling);
 }

@@ -2,12 +2,12 @@
  * all front ends of the node. Its counters are those of http/share.h, so they continue after a restart. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "proto/nodes.h"
 
 struct sampling;
 
-struct sampling *sampling_new(struct httpd *httpd);
+struct sampling *sampling_new(struct front *front);
 void sampling_free(struct sampling *sampling);
 
 /* Adds what clients have done, and the processes of httpd and etcdd. */

@@ -58,6 +58,9 @@ ALLOWED = {
     "repl/shell": ["repl/client", "repl/commands", "common"],
     "repl": ["repl/client", "repl/commands", "repl/shell"],
 }
+# Whose code a folder of httpd/ is; the first match counts. Each part may use only itself and SHARED.
+SHARED = "the shared front end"
+FRONT_PARTS = [(("httpd/http/", "httpd/feed/", "httpd/backend/"), SHARED), ("httpd/etcd/", "etcdd"), ("httpd/", "httpd")]
 # Files of one folder that include each other in a cycle can only be understood together.
 LARGEST_CYCLE = 5
 
@@ -119,10 +122,32 @@ def module(file):
     return file.rsplit(".", 1)[0]
 
 
+def part_of(path):
+    return next((part for prefixes, part in FRONT_PARTS if path.startswith(prefixes)), None)
+
+
+def private_uses(texts):
+    """Where code uses what belongs to httpd or etcdd alone. A pointer to a struct needs no include, so names count."""
+    codes = {file: re.sub(r"/\*.*?\*/", "", text, flags=re.S) for file, text in texts.items()
+             if part_of(file) or file.startswith(("common/", "proto/"))}
+    owners = {}
+    for file, code in codes.items():
+        for name in re.findall(r"\bstruct (\w+) {", code):
+            owners.setdefault(name, set()).add(part_of(file) or SHARED)
+    for file in filter(part_of, codes):
+        names = re.findall(r"(?:\bstruct |_HEAD\(\w*, |_ENTRY\()(\w+)", codes[file])
+        uses = {f"struct {name}": owners[name] for name in names if name in owners}
+        uses.update({header: {part_of(header) or SHARED} for header in includes_of(codes[file])})
+        for used, parts in uses.items():
+            if not parts & {SHARED, part_of(file)}:
+                yield f"{file} belongs to {part_of(file)}, but uses {used} of {' or '.join(sorted(parts))}"
+
+
 def main():
     root = sys.argv[1]
     texts = sources(root)
     errors = [f"ALLOWED does not say what {folder}/ may include" for folder in missing(root)]
+    errors += private_uses(texts)
     graph = {module(file): set() for file in texts}
     for file, text in texts.items():
         folder = os.path.dirname(file)

@@ -48,7 +48,7 @@ static bool meets_any(const struct etcd_request_op *op, const struct etcd_reques
 
 const struct etcd_error *txn_check_put(const struct call *call, const struct etcd_put_request *put)
 {
-    const struct config *config = call->request->httpd->config;
+    const struct config *config = call->request->front->config;
     const struct bytes none = {0};
     if (put->ignore_value && put->value.length)
         return &etcd_value_provided;

@@ -50,7 +50,7 @@ static void ask_next(struct lease_error *error)
     struct lease_request show = {
         .action = LEASE_SHOW, .id = (uint64_t)lease, .token = request->token};
     request_stop_waiting(request); /* the question has a time limit of its own */
-    question_ask(request->httpd, &(struct question_options){.type = PROTO_LEASE,
+    question_ask(request->front, &(struct question_options){.type = PROTO_LEASE,
                                                             .body = lease_message(&show),
                                                             .on_end = on_shown,
                                                             .context = error,

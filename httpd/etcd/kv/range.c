@@ -142,7 +142,7 @@ static void serve(struct request *request, bool is_stream)
     if (error)
         call_fail(&call->call, error);
     else
-        reads_add(request->httpd->reads, request);
+        reads_add(request->front->reads, request);
 }
 
 void range_serve(struct request *request)

@@ -277,7 +277,7 @@ static void on_known(void *context, unsigned status, struct wire_reader *body)
 static void on_index(struct request *request, uint64_t index)
 {
     struct txn_call *call = request->data;
-    uint64_t wait_ms = request->httpd->config->barrier_timeout_ms;
+    uint64_t wait_ms = request->front->config->barrier_timeout_ms;
     struct buffer message = {0};
     read_begin(&message, &(struct read_head){index, (uint32_t)wait_ms});
     for (size_t i = 0; i < call->known_count; i++)
@@ -292,7 +292,7 @@ static void on_index(struct request *request, uint64_t index)
 static void begin_compare(struct txn_call *call)
 {
     call->call.read = (struct read){.on_index = on_index};
-    reads_add(call->call.request->httpd->reads, call->call.request);
+    reads_add(call->call.request->front->reads, call->call.request);
 }
 
 static void compare_again(struct txn_call *call)

@@ -32,7 +32,7 @@ static void delete_key(const struct campaign *campaign)
                                                .key = campaign->key.bytes,
                                                .key_bytes = campaign->key.length});
     wire_end_blob(&message, start);
-    question_ask(request->httpd,
+    question_ask(request->front,
                  &(struct question_options){.type = PROTO_PROPOSE, .body = &message});
     buffer_free(&message);
 }
@@ -40,7 +40,7 @@ static void delete_key(const struct campaign *campaign)
 static void free_campaign(struct call *call)
 {
     struct campaign *campaign = (struct campaign *)call;
-    if (campaign->has_key && edge_is_up(call->request->httpd, EDGE_RAFTD))
+    if (campaign->has_key && edge_is_up(call->request->front, EDGE_RAFTD))
         delete_key(campaign);
     queue_end(&campaign->queue);
     buffer_free(&campaign->key_text);

@@ -138,7 +138,7 @@ void election_serve_leader(struct request *request)
     if (error)
         call_fail(&who->call, error);
     else
-        reads_add(request->httpd->reads, request);
+        reads_add(request->front->reads, request);
 }
 
 /* ---- who will be the leader? ---- */
@@ -161,7 +161,7 @@ static void on_change(struct queue *queue, unsigned status, const struct etcd_ke
 {
     struct observer *observer =
         (struct observer *)((char *)queue - offsetof(struct observer, queue));
-    struct etcd_response_header header = identity_header(observer->duplex.httpd, queue->index);
+    struct etcd_response_header header = identity_header(observer->duplex.front, queue->index);
     if (status) {
         duplex_end(&observer->duplex, etcd_error_of_status(status));
         return;

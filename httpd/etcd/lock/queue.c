@@ -83,7 +83,7 @@ void queue_wait(struct queue *queue, struct bytes key)
                                                 .key_bytes = queue->watched.length},
                                       .on_news = on_news,
                                       .context = queue};
-    watcher_begin(queue->request->httpd->feed, &queue->watcher);
+    watcher_begin(queue->request->front->feed, &queue->watcher);
 }
 
 void queue_end(struct queue *queue)

@@ -135,7 +135,7 @@ static void free_call(void *data)
     struct call *call = data;
     free_method(call);
     loop_timer_cancel(call->request->server->loop, &call->deadline);
-    TAILQ_REMOVE(&call->request->httpd->etcd->calls, call, link);
+    TAILQ_REMOVE(&etcd_of(call->request->front)->calls, call, link);
     arena_free(&call->arena);
     buffer_free(&call->body);
     free(call);
@@ -220,7 +220,7 @@ void *call_begin(struct request *request, const struct schema *schema, size_t by
     call->body = request->body;
     request->body = (struct buffer){0};
     request_set_data(request, call, free_call);
-    TAILQ_INSERT_TAIL(&request->httpd->etcd->calls, call, link);
+    TAILQ_INSERT_TAIL(&etcd_of(request->front)->calls, call, link);
     return set_deadline(call) && read_message(call, schema) ? call : NULL;
 }
 
@@ -228,8 +228,8 @@ void *call_begin(struct request *request, const struct schema *schema, size_t by
 
 const struct etcd_response_header *call_header(struct call *call, uint64_t revision)
 {
-    identity_on_applied(call->request->httpd, revision);
-    call->header = identity_header(call->request->httpd, revision);
+    identity_on_applied(call->request->front, revision);
+    call->header = identity_header(call->request->front, revision);
     return &call->header;
 }
 
@@ -300,10 +300,10 @@ static bool delays_drain(const struct request *request)
            (clock_monotonic_us() - request->started_us) / 1000 >= HTTPD_DRAIN_IDLE_MS_MAX;
 }
 
-void call_check_waiting(struct httpd *httpd)
+void call_check_waiting(struct front *front)
 {
     struct call *call;
-    TAILQ_FOREACH(call, &httpd->etcd->calls, link)
+    TAILQ_FOREACH(call, &etcd_of(front)->calls, link)
     {
         if (!is_waiting(call))
             continue;

@@ -57,7 +57,7 @@ void call_fail_status(struct call *call, unsigned status);
 void call_give_up(struct call *call, unsigned status);
 /* Ends the calls that wait for other clients (request.waits_long) if their token was deleted or the
  * process ends. */
-void call_check_waiting(struct httpd *httpd);
+void call_check_waiting(struct front *front);
 
 /* Answers any request with an error. For httpd.answer_status, server.answer_problem, and requests that
  * have no call yet. */

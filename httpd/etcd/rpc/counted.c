@@ -18,7 +18,7 @@
 #define BUSY_PAUSE_MS 10u
 
 struct counted {
-    struct httpd *httpd;
+    struct front *front;
     bool is_on;
     bool is_asking;
     struct question *question;
@@ -43,7 +43,7 @@ static void ask(void *context);
 static void on_result(void *context, unsigned status, struct wire_reader *body)
 {
     struct counted *counted = context;
-    struct loop *loop = counted->httpd->loop;
+    struct loop *loop = counted->front->loop;
     struct request *request;
     if (!status)
         status = read_result(body);
@@ -55,7 +55,7 @@ static void on_result(void *context, unsigned status, struct wire_reader *body)
     counted->is_asking = false;
     counted->next_ms = loop_now_ms(loop) + PAUSE_MS;
     while ((request = TAILQ_FIRST(&counted->waiting)))
-        writes_add(counted->httpd->writes, request);
+        writes_add(counted->front->writes, request);
 }
 
 static void ask(void *context)
@@ -67,7 +67,7 @@ static void ask(void *context)
     size_t begin = message.length;
     count_versions_encode(&message);
     wire_end_blob(&message, begin);
-    question_ask(counted->httpd, &(struct question_options){.type = PROTO_PROPOSE_SINCE,
+    question_ask(counted->front, &(struct question_options){.type = PROTO_PROPOSE_SINCE,
                                                             .body = &message,
                                                             .on_end = on_result,
                                                             .context = counted,
@@ -77,31 +77,31 @@ static void ask(void *context)
 
 void counted_add(struct request *request)
 {
-    struct httpd *httpd = request->httpd;
-    struct counted *counted = httpd->etcd->counted;
-    bool must_ask = !counted->is_on && loop_now_ms(httpd->loop) >= counted->next_ms;
+    struct front *front = request->front;
+    struct counted *counted = etcd_of(front)->counted;
+    bool must_ask = !counted->is_on && loop_now_ms(front->loop) >= counted->next_ms;
     if (!must_ask && !counted->is_asking) {
-        writes_add(httpd->writes, request);
+        writes_add(front->writes, request);
         return;
     }
     request_move(request, &counted->waiting);
     if (counted->is_asking)
         return;
     counted->is_asking = true;
-    counted->busy_end_ms = loop_now_ms(httpd->loop) + BUSY_MS_MAX;
+    counted->busy_end_ms = loop_now_ms(front->loop) + BUSY_MS_MAX;
     ask(counted);
 }
 
-struct counted *counted_new(struct httpd *httpd)
+struct counted *counted_new(struct front *front)
 {
     struct counted *counted = memory_new_zeroed(1, sizeof(*counted));
-    counted->httpd = httpd;
+    counted->front = front;
     TAILQ_INIT(&counted->waiting);
     return counted;
 }
 
 void counted_free(struct counted *counted)
 {
-    loop_timer_cancel(counted->httpd->loop, &counted->timer);
+    loop_timer_cancel(counted->front->loop, &counted->timer);
     free(counted);
 }

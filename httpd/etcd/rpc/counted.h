@@ -5,11 +5,11 @@
  * a new node that has stored anything can no longer join another cluster. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 
 struct counted;
 
-struct counted *counted_new(struct httpd *httpd);
+struct counted *counted_new(struct front *front);
 void counted_free(struct counted *counted);
 /* As writes_add. */
 void counted_add(struct request *request);

@@ -173,7 +173,7 @@ static void on_deadline(void *context)
 static void check_leader(struct duplex *duplex)
 {
     if (duplex->out.request->head.has_leader &&
-        liveness_has(duplex->httpd->liveness, LIVENESS_NO_LEADER))
+        liveness_has(duplex->front->liveness, LIVENESS_NO_LEADER))
         duplex_end(duplex, &etcd_no_leader);
 }
 
@@ -181,7 +181,7 @@ static void check_leader(struct duplex *duplex)
  * without a pause, so a new stream ends only with the next probe. */
 static void check_member(struct duplex *duplex)
 {
-    const struct liveness *liveness = duplex->httpd->liveness;
+    const struct liveness *liveness = duplex->front->liveness;
     if (!duplex->kind->outlives_faults &&
         (liveness_has(liveness, LIVENESS_REMOVED) || liveness_has(liveness, LIVENESS_NO_STORAGED) ||
          liveness_has(liveness, LIVENESS_NOT_APPLYING)))
@@ -205,10 +205,10 @@ static void check_drain(struct duplex *duplex)
         duplex_end(duplex, &etcd_stopped);
 }
 
-void duplex_check_all(struct httpd *httpd)
+void duplex_check_all(struct front *front)
 {
     struct duplex *duplex;
-    TAILQ_FOREACH(duplex, &httpd->etcd->streams, link)
+    TAILQ_FOREACH(duplex, &etcd_of(front)->streams, link)
     {
         check_member(duplex);
         check(duplex);
@@ -247,9 +247,9 @@ static void free_stream(struct stream *out)
     struct duplex *duplex = (struct duplex *)out;
     if (duplex->kind->free)
         duplex->kind->free(duplex);
-    TAILQ_REMOVE(&duplex->httpd->etcd->streams, duplex, link);
-    loop_timer_cancel(duplex->httpd->loop, &duplex->deadline);
-    liveness_remove_stream(duplex->httpd->liveness);
+    TAILQ_REMOVE(&etcd_of(duplex->front)->streams, duplex, link);
+    loop_timer_cancel(duplex->front->loop, &duplex->deadline);
+    liveness_remove_stream(duplex->front->liveness);
     arena_free(&duplex->arena);
     buffer_free(&duplex->unsent);
     count_unsent(duplex);
@@ -262,11 +262,11 @@ struct duplex *duplex_new(struct request *request, const struct duplex_kind *kin
     struct duplex *duplex = memory_new_zeroed(1, bytes);
     duplex->out = (struct stream){.request = request, .render = render, .free = free_stream};
     duplex->kind = kind;
-    duplex->httpd = request->httpd;
+    duplex->front = request->front;
     duplex->encoding = call_encoding(request);
     duplex->out.has_lines = duplex->encoding == ENCODING_JSON; /* clients parse each chunk alone */
-    TAILQ_INSERT_TAIL(&duplex->httpd->etcd->streams, duplex, link);
-    liveness_add_stream(duplex->httpd->liveness);
+    TAILQ_INSERT_TAIL(&etcd_of(duplex->front)->streams, duplex, link);
+    liveness_add_stream(duplex->front->liveness);
     return duplex;
 }
 

@@ -29,7 +29,7 @@ struct duplex_kind {
 struct duplex {
     struct stream out; /* first */
     const struct duplex_kind *kind;
-    struct httpd *httpd;
+    struct front *front;
     enum encoding encoding;
     struct arena arena;   /* of the message that is being read */
     struct buffer unsent; /* messages with their frames */
@@ -58,4 +58,4 @@ void duplex_end(struct duplex *duplex, const struct etcd_error *error);
 /* Calls on_space soon. */
 void duplex_wake(struct duplex *duplex);
 /* Tokens, the leader or the health have changed, or the process ends (httpd.check_streams). */
-void duplex_check_all(struct httpd *httpd);
+void duplex_check_all(struct front *front);

@@ -1,7 +1,7 @@
 /* The errors of etcd's API. Programs recognise them by their texts, so these are exactly etcd's. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "proto/propose.h"
 
 /* The codes of gRPC. */

@@ -1,12 +1,19 @@
-/* What the modules of etcdd share, in addition to struct httpd. lifecycle.c creates it. */
+/* The state of etcdd. httpd/etcd/lifecycle.c creates and frees its modules. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 
 struct etcd {
+    struct front front;           /* must be first */
     struct identity *identity;    /* identity.h */
     struct counted *counted;      /* counted.h */
     TAILQ_HEAD(, call) calls;     /* call.h */
     TAILQ_HEAD(, duplex) streams; /* duplex.h */
     bool is_serving;              /* health.h: at the end of the last turn */
 };
+
+/* `front` must be that of etcdd. */
+static inline struct etcd *etcd_of(struct front *front)
+{
+    return (struct etcd *)front;
+}

@@ -15,7 +15,7 @@ struct fetch_range {
 };
 
 struct fetch {
-    struct httpd *httpd;
+    struct front *front;
     struct request
         *request; /* NULL: fetch_free was called, but storaged has yet to name the scan */
     struct fetch_options options;
@@ -53,7 +53,7 @@ static void forget(struct fetch_range *range)
 static bool can_measure(const struct fetch_range *range)
 {
     return range->selection.field &&
-           range->fetch->httpd->edges[EDGE_STORAGED].version_max >= SCAN_SEEK_SINCE;
+           range->fetch->front->edges[EDGE_STORAGED].version_max >= SCAN_SEEK_SINCE;
 }
 
 /* Whether the chunk that has just arrived may stay. That of a single range is sent first, whereas
@@ -116,7 +116,7 @@ static void report(struct fetch *fetch, unsigned status)
 {
     fetch->status = status;
     if (!needs_view(fetch))
-        views_close(fetch->httpd, &fetch->view);
+        views_close(fetch->front, &fetch->view);
     if (fetch->is_sending) {
         stream_wake(fetch->request->answer.stream);
         return;
@@ -129,7 +129,7 @@ static void release(struct fetch *fetch)
 {
     if (fetch->question)
         question_leave(fetch->question);
-    views_close(fetch->httpd, &fetch->view);
+    views_close(fetch->front, &fetch->view);
     free(fetch);
 }
 
@@ -181,11 +181,11 @@ static void ask_pass(struct fetch_range *range, uint8_t flags, struct question_o
     open.flags |= flags;
     open.scan = fetch->view.scan;
     open.index_min = fetch->options.index_min;
-    open.wait_ms = (uint32_t)fetch->httpd->config->barrier_timeout_ms;
+    open.wait_ms = (uint32_t)fetch->front->config->barrier_timeout_ms;
     options.type = fetch->is_pinned ? PROTO_RECORDS_SEEK : PROTO_RECORDS_OPEN;
     options.body = fetch->is_pinned ? records_seek_message(&open) : records_open_message(&open);
     options.ms_max = open.wait_ms + HTTPD_SCAN_CHUNK_MS_MAX;
-    question_ask(fetch->httpd, &options);
+    question_ask(fetch->front, &options);
 }
 
 static void ask_chunk(struct fetch *fetch);
@@ -218,7 +218,7 @@ static void on_chunk(void *context, unsigned status, struct wire_reader *body)
     bool has_expired = body && fetch->view.scan &&
                        (status == PROTO_STATUS_TIMEOUT || status == PROTO_STATUS_NOT_FOUND);
     if (body && (chunk.head.scan || !fetch->is_pinned))
-        views_set_scan(fetch->httpd, &fetch->view, chunk.head.scan);
+        views_set_scan(fetch->front, &fetch->view, chunk.head.scan);
     if (!fetch->request) {
         release(fetch);
     } else if (has_expired) {
@@ -236,12 +236,12 @@ static void ask_chunk(struct fetch *fetch)
 {
     struct question_options options = {
         .on_end = on_chunk, .context = fetch, .slot = &fetch->question};
-    if (fetch->view.scan && !views_has_scan(fetch->httpd, &fetch->view)) {
+    if (fetch->view.scan && !views_has_scan(fetch->front, &fetch->view)) {
         report(fetch, PROTO_STATUS_UNAVAILABLE);
     } else if (fetch->chunk) {
         options.type = PROTO_RECORDS_NEXT;
         options.body = scan_next_message(&(struct scan_next){fetch->view.scan, fetch->chunk});
-        question_ask(fetch->httpd, &options);
+        question_ask(fetch->front, &options);
     } else {
         fetch->is_pinned = fetch->is_pinned || fetch->current->selection.state != SELECTION_KEEPING;
         ask_pass(fetch->current, 0, options);
@@ -355,7 +355,7 @@ struct fetch *fetch_new(struct request *request, size_t ranges_max)
 {
     struct fetch *fetch =
         memory_new_zeroed(1, sizeof(*fetch) + ranges_max * sizeof(*fetch->ranges));
-    fetch->httpd = request->httpd;
+    fetch->front = request->front;
     fetch->request = request;
     return fetch;
 }

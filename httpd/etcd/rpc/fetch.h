@@ -7,7 +7,7 @@
  * as fast as the client takes it. All ranges of a request share the view. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "httpd/etcd/rpc/selection.h"
 
 struct fetch;

@@ -43,12 +43,12 @@ static uint64_t cluster_id_of(const char *text)
     return digits[0] ? strtoull(digits, NULL, 16) | FIRST_DIGIT_BIT : 0;
 }
 
-static void take_status(struct httpd *httpd, const struct raft_status *status)
+static void take_status(struct front *front, const struct raft_status *status)
 {
-    struct identity *identity = httpd->etcd->identity;
+    struct identity *identity = etcd_of(front)->identity;
     identity->header.cluster_id = cluster_id_of(status->cluster_id);
     identity->header.raft_term = status->term;
-    identity_on_applied(httpd, status->applied_index);
+    identity_on_applied(front, status->applied_index);
 }
 
 /* ---- the header ---- */
@@ -60,17 +60,17 @@ static void on_background_status(void *context, unsigned code, struct wire_reade
         take_status(context, &status);
 }
 
-static void refresh(struct httpd *httpd)
+static void refresh(struct front *front)
 {
-    struct identity *identity = httpd->etcd->identity;
-    uint64_t now_ms = loop_now_ms(httpd->loop);
+    struct identity *identity = etcd_of(front)->identity;
+    uint64_t now_ms = loop_now_ms(front->loop);
     if (identity->question ||
         (identity->header.cluster_id && now_ms < identity->asked_ms + STATUS_AGE_MS_MAX))
         return;
     identity->asked_ms = now_ms;
-    question_ask(httpd, &(struct question_options){.type = PROTO_RAFT_STATUS,
+    question_ask(front, &(struct question_options){.type = PROTO_RAFT_STATUS,
                                                    .on_end = on_background_status,
-                                                   .context = httpd,
+                                                   .context = front,
                                                    .slot = &identity->question});
 }
 
@@ -79,28 +79,28 @@ static uint64_t higher(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-void identity_on_applied(struct httpd *httpd, uint64_t revision)
+void identity_on_applied(struct front *front, uint64_t revision)
 {
-    share_raise_mark(SHARE_APPLIED, httpd->standing.cluster, revision);
+    share_raise_mark(SHARE_APPLIED, front->standing.cluster, revision);
 }
 
 /* An empty etcd has the revision 1, too. */
-static uint64_t current_revision(struct httpd *httpd)
+static uint64_t current_revision(struct front *front)
 {
-    identity_on_applied(httpd, higher(httpd->standing.applied_index, 1));
-    return higher(share_mark(SHARE_APPLIED, httpd->standing.cluster), writes_acknowledged(httpd));
+    identity_on_applied(front, higher(front->standing.applied_index, 1));
+    return higher(share_mark(SHARE_APPLIED, front->standing.cluster), writes_acknowledged(front));
 }
 
 /* The status advances the revision while no client reads, and has the ids if raftd sends no STANDING. */
-struct etcd_response_header identity_header(struct httpd *httpd, uint64_t revision)
+struct etcd_response_header identity_header(struct front *front, uint64_t revision)
 {
-    refresh(httpd);
-    struct etcd_response_header header = httpd->etcd->identity->header;
-    if (httpd->standing.cluster) {
-        header.cluster_id = httpd->standing.cluster | FIRST_DIGIT_BIT;
-        header.raft_term = httpd->standing.term;
+    refresh(front);
+    struct etcd_response_header header = etcd_of(front)->identity->header;
+    if (front->standing.cluster) {
+        header.cluster_id = front->standing.cluster | FIRST_DIGIT_BIT;
+        header.raft_term = front->standing.term;
     }
-    header.revision = (int64_t)(revision ? revision : current_revision(httpd));
+    header.revision = (int64_t)(revision ? revision : current_revision(front));
     return header;
 }
 
@@ -117,7 +117,7 @@ static void on_status(void *context, unsigned code, struct wire_reader *body)
         call_fail_status(call, code);
         return;
     }
-    take_status(request->httpd, &status);
+    take_status(request->front, &status);
     call->on_status(call, &status);
 }
 
@@ -131,10 +131,10 @@ void identity_ask(struct call *call,
 
 /* ---- life ---- */
 
-struct identity *identity_new(struct httpd *httpd)
+struct identity *identity_new(struct front *front)
 {
     struct identity *identity = memory_new_zeroed(1, sizeof(*identity));
-    identity->header.member_id = identity_of_member(httpd->config->node_id);
+    identity->header.member_id = identity_of_member(front->config->node_id);
     return identity;
 }
 

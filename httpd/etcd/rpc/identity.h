@@ -13,14 +13,14 @@
 
 struct identity;
 
-struct identity *identity_new(struct httpd *httpd);
+struct identity *identity_new(struct front *front);
 void identity_free(struct identity *identity);
 
 /* The header of an answer (invariant 22). The revision 0 means the highest one that the node is known to
  * show. */
-struct etcd_response_header identity_header(struct httpd *httpd, uint64_t revision);
+struct etcd_response_header identity_header(struct front *front, uint64_t revision);
 /* The node shows this revision. */
-void identity_on_applied(struct httpd *httpd, uint64_t revision);
+void identity_on_applied(struct front *front, uint64_t revision);
 uint64_t identity_of_member(const char *node_id);
 /* Asks raftd for its status. If it does not answer, the call fails. */
 void identity_ask(struct call *call,

@@ -56,8 +56,8 @@ static void begin_message(struct etcd_watch *watch, uint64_t revision, uint64_t 
 {
     struct watch_stream *stream = watch->stream;
     struct buffer *into = &stream->duplex.unsent;
-    identity_on_applied(stream->duplex.httpd, revision);
-    struct etcd_response_header header = identity_header(stream->duplex.httpd, revision);
+    identity_on_applied(stream->duplex.front, revision);
+    struct etcd_response_header header = identity_header(stream->duplex.front, revision);
     struct etcd_watch_response response = {
         .header = &header, .watch_id = watch->id, .fragment = is_fragment};
     struct gap gap = {&response.events, bytes};

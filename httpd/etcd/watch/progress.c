@@ -13,7 +13,7 @@ static void wake_at(struct watch_stream *stream, uint64_t revision)
 {
     watcher_end(&stream->marker);
     stream->marker = (struct watcher){.until = revision, .on_news = on_marker, .context = stream};
-    watcher_begin_at_tail(stream->duplex.httpd->feed, &stream->marker);
+    watcher_begin_at_tail(stream->duplex.front->feed, &stream->marker);
 }
 
 /* Clients resume all watches of the stream after this revision, so it must not be below an event that one of
@@ -99,15 +99,15 @@ void progress_send(struct watch_stream *stream)
 
 void progress_begin(struct watch_stream *stream)
 {
-    const struct httpd *httpd = stream->duplex.httpd;
+    const struct front *front = stream->duplex.front;
     if (!loop_timer_is_set(&stream->notify_timer))
-        loop_timer_set(httpd->loop, &stream->notify_timer,
-                       loop_now_ms(httpd->loop) + httpd->config->etcd_progress_interval_ms,
+        loop_timer_set(front->loop, &stream->notify_timer,
+                       loop_now_ms(front->loop) + front->config->etcd_progress_interval_ms,
                        on_notify_timer, stream);
 }
 
 void progress_end(struct watch_stream *stream)
 {
     watcher_end(&stream->marker);
-    loop_timer_cancel(stream->duplex.httpd->loop, &stream->notify_timer);
+    loop_timer_cancel(stream->duplex.front->loop, &stream->notify_timer);
 }

@@ -7,7 +7,7 @@
 
 uint64_t watch_stream_at_least(const struct watch_stream *stream, uint64_t revision)
 {
-    uint64_t newest = feed_newest(stream->duplex.httpd->feed);
+    uint64_t newest = feed_newest(stream->duplex.front->feed);
     uint64_t highest = revision > stream->delivered ? revision : stream->delivered;
     return highest < newest ? highest : newest;
 }
@@ -15,7 +15,7 @@ uint64_t watch_stream_at_least(const struct watch_stream *stream, uint64_t revis
 void watch_stream_send(struct watch_stream *stream, uint64_t revision,
                        struct etcd_watch_response response)
 {
-    struct etcd_response_header header = identity_header(stream->duplex.httpd, revision);
+    struct etcd_response_header header = identity_header(stream->duplex.front, revision);
     response.header = &header;
     duplex_send(&stream->duplex, &response);
 }
@@ -66,7 +66,7 @@ void watch_stream_add(struct watch_stream *stream, struct etcd_watch *watch)
         memory_fail(0);
     TAILQ_INSERT_TAIL(&stream->watches, watch, link);
     share_own()->figures.now.watches++;
-    watcher_begin(stream->duplex.httpd->feed, &watch->watcher);
+    watcher_begin(stream->duplex.front->feed, &watch->watcher);
 }
 
 struct etcd_watch *watch_stream_find(const struct watch_stream *stream, int64_t id)

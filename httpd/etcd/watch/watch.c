@@ -30,18 +30,18 @@ static void wake(void *context)
 static void on_revision(void *context, unsigned status, struct wire_reader *body)
 {
     struct watch_stream *stream = context;
-    struct httpd *httpd = stream->duplex.httpd;
+    struct front *front = stream->duplex.front;
     struct watch_head head;
     struct message_list list;
     if (status || events_ok_decode(body, &head, &list) || head.applied < stream->revision_min) {
-        loop_timer_set(httpd->loop, &stream->retry_timer,
-                       loop_now_ms(httpd->loop) + REVISION_PAUSE_MS, wake, stream);
+        loop_timer_set(front->loop, &stream->retry_timer,
+                       loop_now_ms(front->loop) + REVISION_PAUSE_MS, wake, stream);
         return;
     }
     stream->revision = head.applied;
-    feed_on_applied(httpd->feed, head.applied, changes_epoch(httpd));
+    feed_on_applied(front->feed, head.applied, changes_epoch(front));
     duplex_allow(&stream->duplex, stream->asked_bytes);
-    feed_on_applied(httpd->feed, head.applied, changes_epoch(httpd));
+    feed_on_applied(front->feed, head.applied, changes_epoch(front));
 }
 
 static void ask_revision(struct duplex *duplex, size_t bytes)
@@ -50,11 +50,11 @@ static void ask_revision(struct duplex *duplex, size_t bytes)
     if (stream->question || loop_timer_is_set(&stream->retry_timer))
         return;
     stream->asked_bytes = bytes;
-    stream->revision_min = writes_acknowledged(duplex->httpd);
+    stream->revision_min = writes_acknowledged(duplex->front);
     const struct watch nothing = {.from = stream->revision_min,
                                   .filter = WATCH_NOTHING,
                                   .wait_ms = stream->revision_min ? HTTPD_STALE_READ_MS_MAX : 0};
-    question_ask(stream->duplex.httpd,
+    question_ask(stream->duplex.front,
                  &(struct question_options){.type = PROTO_EVENTS,
                                             .body = events_message(&nothing),
                                             .on_end = on_revision,
@@ -190,7 +190,7 @@ static void free_stream(struct duplex *duplex)
     progress_end(stream);
     if (stream->question)
         question_leave(stream->question);
-    loop_timer_cancel(duplex->httpd->loop, &stream->retry_timer);
+    loop_timer_cancel(duplex->front->loop, &stream->retry_timer);
     buffer_free(&stream->suffix);
 }
 

@@ -1,7 +1,7 @@
 /* One request of a client, and what its response must be. */
 #pragma once
 
-#include "httpd/backend/httpd.h"
+#include "httpd/backend/front_state.h"
 #include "tests/fuzz/front/model.h"
 
 enum call_kind { CALL_UNARY, CALL_WATCH, CALL_OBSERVE };
@@ -45,8 +45,9 @@ struct fuzz_call {
 struct fuzz_front {
     bool has_http2;
     const char *token_scheme;
-    int (*start)(struct httpd *httpd, int listen_fd, int admin_fd, struct error *error);
-    void (*end)(struct httpd *httpd);
+    struct front *front;
+    int (*start)(struct front *front, int listen_fd, int admin_fd, struct error *error);
+    void (*end)(struct front *front);
     void (*make)(struct fuzz_call *call);
     /* Moves complete messages from `received` to `text`. */
     void (*decode)(struct fuzz_call *call, bool is_end);

@@ -2,6 +2,7 @@
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/codec/messages.h"
 #include "httpd/etcd/lifecycle.h"
+#include "httpd/etcd/rpc/etcd.h"
 #include "tests/fuzz/front/backend.h"
 #include "tests/fuzz/front/call.h"
 #include "tests/fuzz/front/world.h"
@@ -186,8 +187,10 @@ static enum outcome outcome(const struct fuzz_call *call)
     return call->status == HTTP_OK && !call->is_grpc ? OUTCOME_OK : OUTCOME_UNKNOWN;
 }
 
+static struct etcd etcd;
 const struct fuzz_front fuzz_front = {.has_http2 = true,
                                       .token_scheme = "",
+                                      .front = &etcd.front,
                                       .start = etcd_start,
                                       .end = etcd_end,
                                       .make = make,

@@ -1,4 +1,5 @@
 /* The requests for httpd. */
+#include "httpd/api/httpd.h"
 #include "httpd/lifecycle.h"
 #include "tests/fuzz/front/backend.h"
 #include "tests/fuzz/front/call.h"
@@ -85,7 +86,9 @@ static enum outcome outcome(const struct fuzz_call *call)
     return call->status == HTTP_SERVICE_UNAVAILABLE ? OUTCOME_NOT_DONE : OUTCOME_UNKNOWN;
 }
 
+static struct httpd httpd;
 const struct fuzz_front fuzz_front = {.token_scheme = "Bearer ",
+                                      .front = &httpd.front,
                                       .start = lifecycle_start,
                                       .end = lifecycle_end,
                                       .make = make,

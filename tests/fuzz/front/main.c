@@ -49,7 +49,7 @@ static const char *const goal_names[GOALS_COUNT] = {
     [GOAL_DEADLINE] = "missed deadlines",
 };
 
-static struct httpd httpd;
+static struct front *front;
 static bool has_faults;
 static uint64_t phase_end_ms;
 
@@ -106,7 +106,7 @@ int simulate_briefly(int fd, struct epoll_event *events, int count_max)
 static void show_holders(void)
 {
     const struct budget_claim *claim;
-    TAILQ_FOREACH(claim, &httpd.server.budget.holders, holder_link)
+    TAILQ_FOREACH(claim, &front->server.budget.holders, holder_link)
     {
         const struct route *route = claim->request->route;
         (void)fprintf(stderr, "fd %d %s holds %zu (%zu reserved, %zu sending), wants %zu\n",
@@ -120,7 +120,7 @@ static void check_account(size_t bytes)
 {
     const struct budget_claim *claim;
     size_t of_watches = 0;
-    TAILQ_FOREACH(claim, &httpd.server.budget.holders, holder_link)
+    TAILQ_FOREACH(claim, &front->server.budget.holders, holder_link)
     {
         const struct route *route = claim->request->route;
         of_watches += route && strcasestr(route->path, "/watch") ? claim->bytes : 0;
@@ -135,10 +135,10 @@ static void check_account(size_t bytes)
 static void check_parts(void)
 {
     const struct parts *parts;
-    TAILQ_FOREACH(parts, &httpd.parts, link)
+    TAILQ_FOREACH(parts, &front->parts, link)
     {
         bool is_granted = parts->view && !parts->is_asked && parts->out.request->claim.reserved;
-        REQUIRE(!is_granted || httpd.parts_wait, "a scan has its memory, but does not go on");
+        REQUIRE(!is_granted || front->parts_wait, "a scan has its memory, but does not go on");
     }
 }
 
@@ -147,7 +147,7 @@ static void check_turn(void)
     const struct share_gauges *now = &share_own()->figures.now;
     const struct connection *connection;
     size_t bytes = 0, waits = 0;
-    TAILQ_FOREACH(connection, &httpd.server.connections, link)
+    TAILQ_FOREACH(connection, &front->server.connections, link)
     {
         bytes += connection->share.bytes;
         waits += connection->share.waiting_count;
@@ -160,10 +160,10 @@ static void check_turn(void)
             "the account is not the sum of the connections");
     check_account(bytes);
     check_parts();
-    REQUIRE(httpd.server.bodies_bytes <= HTTPD_BODIES_BYTES_MAX, "bodies have too many bytes");
-    REQUIRE(views_count(&httpd) <= LIMIT_SCANS_MAX, "too many views");
+    REQUIRE(front->server.bodies_bytes <= HTTPD_BODIES_BYTES_MAX, "bodies have too many bytes");
+    REQUIRE(views_count(front) <= LIMIT_SCANS_MAX, "too many views");
     world.reached[GOAL_MEMORY_WAIT] += waits > 0;
-    world.reached[GOAL_VIEWS] += views_count(&httpd) == LIMIT_SCANS_MAX;
+    world.reached[GOAL_VIEWS] += views_count(front) == LIMIT_SCANS_MAX;
 }
 
 #define REQUIRE_ZERO(counter) REQUIRE(!(counter), #counter " has not returned to zero")
@@ -171,13 +171,13 @@ static void check_turn(void)
 static void check_idle(void)
 {
     const struct share_figures *figures = &share_own()->figures;
-    REQUIRE_ZERO(httpd.server.sockets_count);
-    REQUIRE_ZERO(httpd.server.streams_count);
-    REQUIRE_ZERO(httpd.server.bodies_bytes);
+    REQUIRE_ZERO(front->server.sockets_count);
+    REQUIRE_ZERO(front->server.streams_count);
+    REQUIRE_ZERO(front->server.bodies_bytes);
     REQUIRE_ZERO(figures->now.response_bytes);
     REQUIRE_ZERO(figures->now.response_waits);
     REQUIRE_ZERO(figures->now.watches);
-    REQUIRE_ZERO(views_count(&httpd));
+    REQUIRE_ZERO(views_count(front));
     backend_check_idle();
     world.reached[GOAL_MEMORY_ABORT] += figures->overruns[OVERRUN_RESPONSE_MEMORY];
     world.reached[GOAL_VIEW_ABORT] += figures->overruns[OVERRUN_VIEWS];
@@ -190,7 +190,7 @@ static void run_for(unsigned ms, bool (*goes_on)(void))
 {
     phase_end_ms = clock_monotonic_ms() + ms;
     while (clock_monotonic_ms() < phase_end_ms && (!goes_on || goes_on())) {
-        loop_turn(httpd.loop, -1);
+        loop_turn(front->loop, -1);
         check_turn();
     }
 }
@@ -212,9 +212,10 @@ static void start(void)
     model_open();
     call_create_tokens();
     share_open(fuzz_front.has_http2 ? SHARE_ETCDD : SHARE_HTTPD);
-    httpd.config = &config;
-    REQUIRE(!pipe(silent) && !loop_new(&httpd.loop) &&
-                !fuzz_front.start(&httpd, silent[0], -1, &error),
+    front = fuzz_front.front;
+    front->config = &config;
+    REQUIRE(!pipe(silent) && !loop_new(&front->loop) &&
+                !fuzz_front.start(front, silent[0], -1, &error),
             "cannot start: %s", error.text);
     run_for(SETTLE_MS, NULL);
 }
@@ -225,7 +226,7 @@ static void run(uint64_t seed)
     world.chance.state = seed;
     start();
     has_faults = world_one_in(2);
-    clients_open(&httpd.server);
+    clients_open(&front->server);
     run_for(BUSY_MS, NULL);
     world.is_ending = true;
     run_for(PATIENCE_MS, is_unfinished);
@@ -238,7 +239,7 @@ static void run(uint64_t seed)
     clients_close();
     run_for(SETTLE_MS, NULL);
     check_idle();
-    fuzz_front.end(&httpd);
+    fuzz_front.end(front);
 }
 
 /* ---- all seeds ---- */

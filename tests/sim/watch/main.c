@@ -58,7 +58,7 @@ static void settle_all(void)
     owners_resume();
     streams_resume();
     settle();
-    CHECK(!feed_bytes(sim.httpd.feed), "the cache is kept although all watchers are idle");
+    CHECK(!feed_bytes(sim.etcd.front.feed), "the cache is kept although all watchers are idle");
 }
 
 static void write_and_trim(void)
@@ -107,7 +107,7 @@ static void replace(void)
     if (store.applied < 2)
         return;
     if (owners_are_paused())
-        feed_on_applied(sim.httpd.feed, store.applied, store.epoch);
+        feed_on_applied(sim.etcd.front.feed, store.applied, store.epoch);
     store_replace();
     owners_on_replaced();
     streams_on_rewind(true);
@@ -115,7 +115,7 @@ static void replace(void)
     while (process_answer() || process_deliver())
         continue;
     if (owners_are_paused())
-        feed_on_applied(sim.httpd.feed, store.applied, store.epoch);
+        feed_on_applied(sim.etcd.front.feed, store.applied, store.epoch);
     settle();
 }
 

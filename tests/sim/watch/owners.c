@@ -42,7 +42,7 @@ static void on_first_reply(void *context, unsigned status, struct wire_reader *b
     if (!owner->expected.watch.from)
         owner->expected.watch.from = head.applied + 1;
     owner->has_news = true;
-    watcher_begin_with(sim.httpd.feed, &owner->watcher, body, store.epoch);
+    watcher_begin_with(sim.etcd.front.feed, &owner->watcher, body, store.epoch);
 }
 
 static void set_watch(struct owner *owner, struct watch watch, uint64_t until)
@@ -69,13 +69,13 @@ static void begin(struct owner *owner)
           watch.key ? (const char *)watch.key : "", watch.with_replaced);
     set_watch(owner, watch, until);
     if (watch.from && one_in(2))
-        watcher_begin(sim.httpd.feed, &owner->watcher);
+        watcher_begin(sim.etcd.front.feed, &owner->watcher);
     else
-        question_ask(&sim.httpd, &(struct question_options){.type = PROTO_EVENTS,
-                                                            .body = events_message(&watch),
-                                                            .on_end = on_first_reply,
-                                                            .context = owner,
-                                                            .slot = &owner->question});
+        question_ask(&sim.etcd.front, &(struct question_options){.type = PROTO_EVENTS,
+                                                                 .body = events_message(&watch),
+                                                                 .on_end = on_first_reply,
+                                                                 .context = owner,
+                                                                 .slot = &owner->question});
 }
 
 void owners_act(void)
@@ -98,7 +98,7 @@ void owners_add_crowd(void)
         if (owner->watcher.context)
             continue;
         set_watch(owner, watch, watch.from + 2);
-        watcher_begin(sim.httpd.feed, &owner->watcher);
+        watcher_begin(sim.etcd.front.feed, &owner->watcher);
     }
 }
 

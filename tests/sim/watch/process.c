@@ -73,10 +73,10 @@ bool process_pass_time(uint64_t ms)
 bool process_turn(void)
 {
     needs_turn = false;
-    changes_tell(sim.httpd.changes);
+    changes_tell(sim.etcd.front.changes);
     needs_turn |= owners_run();
     needs_turn |= streams_run();
-    changes_ask(sim.httpd.changes);
+    changes_ask(sim.etcd.front.changes);
     return needs_turn;
 }
 
@@ -92,17 +92,17 @@ struct question {
 static struct question *questions[256]; /* first those that have a reply */
 static unsigned questions_count, replies_count;
 
-bool edge_is_up(const struct httpd *httpd, enum edge_peer peer)
+bool edge_is_up(const struct front *front, enum edge_peer peer)
 {
     return store.is_up;
 }
 
-uint64_t edge_connections(const struct httpd *httpd, enum edge_peer peer)
+uint64_t edge_connections(const struct front *front, enum edge_peer peer)
 {
     return store.epoch;
 }
 
-void question_ask(struct httpd *httpd, const struct question_options *options)
+void question_ask(struct front *front, const struct question_options *options)
 {
     struct question *question = memory_new_zeroed(1, sizeof(*question));
     question->options = *options;
@@ -293,16 +293,16 @@ const struct etcd_error *deadline_set(const struct request *request, struct loop
     return NULL;
 }
 
-uint64_t writes_acknowledged(const struct httpd *httpd)
+uint64_t writes_acknowledged(const struct front *front)
 {
     return one_in(2) ? store.applied : 0;
 }
 
-void identity_on_applied(struct httpd *httpd, uint64_t revision)
+void identity_on_applied(struct front *front, uint64_t revision)
 {
 }
 
-struct etcd_response_header identity_header(struct httpd *httpd, uint64_t revision)
+struct etcd_response_header identity_header(struct front *front, uint64_t revision)
 {
     return (struct etcd_response_header){.revision =
                                              (int64_t)(revision ? revision : store.applied)};
@@ -325,19 +325,17 @@ void process_open(void)
 {
     static const struct watch_call call = {PROTO_EVENTS, &events_format, &events_ok_format};
     static const struct config config = {.etcd_progress_interval_ms = NOTIFY_MS};
-    static struct etcd etcd;
-    struct httpd *httpd = &sim.httpd;
-    TAILQ_INIT(&etcd.streams);
-    TAILQ_INIT(&httpd->server.streaming);
-    httpd->config = &config;
-    httpd->etcd = &etcd;
-    httpd->edges[EDGE_STORAGED].version_max = WATCH_FOLLOW_SINCE;
-    httpd->changes = changes_new(httpd, &call);
-    struct feed_options tiny = {.reply = call.reply, .context = httpd->changes};
+    struct front *front = &sim.etcd.front;
+    TAILQ_INIT(&sim.etcd.streams);
+    TAILQ_INIT(&front->server.streaming);
+    front->config = &config;
+    front->edges[EDGE_STORAGED].version_max = WATCH_FOLLOW_SINCE;
+    front->changes = changes_new(front, &call);
+    struct feed_options tiny = {.reply = call.reply, .context = front->changes};
     tiny.cache_bytes_max = (size_t)256 << below(8);
     tiny.cache_chunks_max = 1 + below(8);
-    feed_free(httpd->feed);
-    httpd->feed = feed_new(&tiny);
+    feed_free(front->feed);
+    front->feed = feed_new(&tiny);
 }
 
 void process_close(void)
@@ -346,7 +344,7 @@ void process_close(void)
     (void)process_pass_time(HTTPD_WATCH_PAUSE_MS_MAX);
     (void)process_turn();
     CHECK(!questions_count, "storaged is called although nobody watches");
-    CHECK(!feed_bytes(sim.httpd.feed) && !share_now().watches, "memory is left");
-    changes_free(sim.httpd.changes);
+    CHECK(!feed_bytes(sim.etcd.front.feed) && !share_now().watches, "memory is left");
+    changes_free(sim.etcd.front.changes);
     CHECK(!timers_count, "a timer is left");
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "httpd/backend/changes.h"
+#include "httpd/etcd/rpc/etcd.h"
 #include "tests/lib/chance.h"
 
 #include <stdio.h>
@@ -16,7 +17,7 @@
 
 struct sim {
     struct chance chance;
-    struct httpd httpd;
+    struct etcd etcd;
     uint64_t now_ms;
     unsigned reply_changes_max, value_bytes_max, keys_count;
     unsigned shortage_per_mille; /* of memory for responses */

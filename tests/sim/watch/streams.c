@@ -41,7 +41,7 @@ static struct client {
 
 #define EACH_CLIENT                                                                                \
     for (struct client *client = clients; client < clients + COUNT_OF(clients); client++)          \
-        if (client->request.httpd)
+        if (client->request.front)
 #define EACH_WATCH                                                                                 \
     for (struct client_watch *watch = client->watches; watch < client->watches + IDS_MAX; watch++) \
         if (watch->is_active)
@@ -55,8 +55,8 @@ static void open_client(struct client *client, enum encoding encoding)
 {
     static const struct route route = {.is_stream = true};
     *client = (struct client){.encoding = encoding,
-                              .request = {.httpd = &sim.httpd,
-                                          .server = &sim.httpd.server,
+                              .request = {.front = &sim.etcd.front,
+                                          .server = &sim.etcd.front.server,
                                           .route = &route,
                                           .claim.request = &client->request}};
     (void)buffer_reserve(&client->request.body, 1);
@@ -76,7 +76,7 @@ static void close_client(struct client *client)
     buffer_free(&request->trailers);
     buffer_free(&client->unsent);
     buffer_free(&client->received);
-    request->httpd = NULL;
+    request->front = NULL;
 }
 
 /* ---- requests ---- */
@@ -140,7 +140,7 @@ static void send_progress(struct client *client)
 void streams_act(void)
 {
     struct client *client = &clients[below(1 + below(COUNT_OF(clients)))];
-    if (!client->request.httpd)
+    if (!client->request.front)
         open_client(client, one_in(5) ? ENCODING_JSON : ENCODING_PROTOBUF);
     if (one_in(30) || client->orders_count == ORDERS_MAX || client->created_count == IDS_MAX / 2) {
         close_client(client);

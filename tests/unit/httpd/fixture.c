@@ -214,7 +214,7 @@ static void raftd_request(void *context, struct bus_request *request)
     }
     fixture->calls++;
     if (fixture->then)
-        loop_before_wait(fixture->httpd.loop, &fixture->then_task, fixture_then, fixture);
+        loop_before_wait(fixture->front.loop, &fixture->then_task, fixture_then, fixture);
     fixture->last_type = request->type;
     fixture->last_route = request->route;
     if (request->type == PROTO_PROPOSE || request->type == PROTO_PROPOSE_SINCE)
@@ -263,7 +263,7 @@ static void storaged_request(void *context, struct bus_request *request)
 void fixture_start_raftd(struct fixture *fixture)
 {
     struct error error = {""};
-    struct bus_server_options raftd = {.loop = fixture->httpd.loop,
+    struct bus_server_options raftd = {.loop = fixture->front.loop,
                                        .url = DATADIR_RAFTD_URL,
                                        .epoch = 7,
                                        .on_hello = raftd_hello,
@@ -275,7 +275,7 @@ void fixture_start_raftd(struct fixture *fixture)
 static void start_storaged(struct fixture *fixture)
 {
     struct error error = {""};
-    struct bus_server_options storaged = {.loop = fixture->httpd.loop,
+    struct bus_server_options storaged = {.loop = fixture->front.loop,
                                           .url = DATADIR_STORAGED_URL,
                                           .epoch = 8,
                                           .on_hello = storaged_hello,
@@ -289,7 +289,7 @@ static void start_storaged(struct fixture *fixture)
 void fixture_open(struct fixture *fixture, enum config_follower_mode mode)
 {
     struct error error = {""};
-    struct httpd *httpd = &fixture->httpd;
+    struct front *front = &fixture->front;
     *fixture = (struct fixture){.folder = "/tmp/conure-fixture-XXXXXX",
                                 .availability = {.version = 1, .state.kind = AVAILABILITY_MEMBER}};
     (void)signal(SIGPIPE, SIG_IGN);
@@ -300,34 +300,34 @@ void fixture_open(struct fixture *fixture, enum config_follower_mode mode)
     fixture->config.barrier_timeout_ms = ANSWER_MS_MAX; /* a busy machine needs more than usual */
     fixture->config.key_bytes_max = LIMIT_KEY_BYTES_CAP;
     fixture->config.value_bytes_max = LIMIT_VALUE_BYTES_DEFAULT;
-    httpd->config = &fixture->config;
-    ck_assert_int_eq(loop_new(&httpd->loop), 0);
+    front->config = &fixture->config;
+    ck_assert_int_eq(loop_new(&front->loop), 0);
     tokens_ok_begin(&fixture->tokens, &(struct tokens_head){1});
     fixture_start_raftd(fixture);
     start_storaged(fixture);
     fixture->listen_fd = open_listener(&fixture->port);
     ck_assert_msg(!listener_open_local(DATADIR_ADMIN_PATH, &fixture->admin_fd, &error), "%s",
                   error.text);
-    ck_assert_msg(!lifecycle_start(httpd, fixture->listen_fd, fixture->admin_fd, &error), "%s",
+    ck_assert_msg(!lifecycle_start(front, fixture->listen_fd, fixture->admin_fd, &error), "%s",
                   error.text);
     uint64_t until_ms = clock_monotonic_ms() + ANSWER_MS_MAX;
-    while (!edge_is_up(httpd, EDGE_RAFTD) || !edge_is_up(httpd, EDGE_STORAGED) ||
-           !availability_allows_local_reads(httpd) || !access_version(httpd)) {
+    while (!edge_is_up(front, EDGE_RAFTD) || !edge_is_up(front, EDGE_STORAGED) ||
+           !availability_allows_local_reads(front) || !access_version(front)) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
-        loop_turn(httpd->loop, 10);
+        loop_turn(front->loop, 10);
     }
 }
 
 void fixture_close(struct fixture *fixture)
 {
-    struct httpd *httpd = &fixture->httpd;
+    struct front *front = &fixture->front;
     char command[128];
-    httpd->check_streams(httpd);
+    front->check_streams(front);
     fixture_turn(fixture, 20); /* closed connections are noticed */
-    lifecycle_end(httpd);
+    lifecycle_end(front);
     bus_server_free(fixture->raftd);
     bus_server_free(fixture->storaged);
-    loop_free(httpd->loop);
+    loop_free(front->loop);
     close(fixture->listen_fd);
     close(fixture->admin_fd);
     buffer_free(&fixture->tokens);
@@ -354,9 +354,9 @@ void fixture_set_tokens(struct fixture *fixture, const struct token *tokens, uns
         buffer_free(&encoded);
     }
     answer_tokens(fixture);
-    while (access_version(&fixture->httpd) != version) {
+    while (access_version(&fixture->front) != version) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
-        loop_turn(fixture->httpd.loop, 10);
+        loop_turn(fixture->front.loop, 10);
     }
 }
 
@@ -384,7 +384,7 @@ void fixture_turn(struct fixture *fixture, unsigned ms)
 {
     uint64_t until_ms = timing_now_us(CLOCK_MONOTONIC) / 1000 + ms;
     do {
-        loop_turn(fixture->httpd.loop, 1);
+        loop_turn(fixture->front.loop, 1);
     } while (timing_now_us(CLOCK_MONOTONIC) / 1000 < until_ms);
 }
 
@@ -401,7 +401,7 @@ struct fixture_answer fixture_ask(struct fixture *fixture, const char *request, 
             ssize_t written = send(fd, request + sent, length - sent, MSG_NOSIGNAL);
             sent += written > 0 ? (size_t)written : 0;
         }
-        loop_turn(fixture->httpd.loop, 1);
+        loop_turn(fixture->front.loop, 1);
         ssize_t got = recv(fd, buffer_reserve(&text, READ_BYTES), READ_BYTES, 0);
         if (got == 0 || (got < 0 && errno != EAGAIN))
             break;
@@ -441,7 +441,7 @@ int fixture_send(struct fixture *fixture, const char *request)
     while (fixture->calls == calls) {
         ck_assert_msg(clock_monotonic_ms() < until_ms, "raftd received no message for %.60s",
                       request);
-        loop_turn(fixture->httpd.loop, 1);
+        loop_turn(fixture->front.loop, 1);
     }
     return fd;
 }

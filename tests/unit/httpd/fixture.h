@@ -4,7 +4,8 @@
 
 #include "common/bus/bus.h"
 #include "common/config/config.h"
-#include "httpd/backend/httpd.h"
+#include "httpd/api/httpd.h"
+#include "httpd/etcd/rpc/etcd.h"
 #include "proto/command.h"
 #include "proto/lease.h"
 #include "proto/lease_list.h"
@@ -17,7 +18,11 @@
 struct fixture {
     char folder[64];
     struct config config;
-    struct httpd httpd;
+    union { /* the test is linked with one of the daemons */
+        struct front front;
+        struct httpd httpd;
+        struct etcd etcd;
+    };
     struct bus_server *raftd, *storaged;
     int listen_fd, admin_fd;
     uint16_t port;

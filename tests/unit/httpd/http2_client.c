@@ -130,7 +130,7 @@ static void receive_frames(struct http2_client *client)
 void http2_client_turn(struct http2_client *client)
 {
     send_frames(client);
-    loop_turn(client->fixture->httpd.loop, 1);
+    loop_turn(client->fixture->front.loop, 1);
     receive_frames(client);
 }
 

@@ -259,7 +259,7 @@ START_TEST(test_access_clients_of_etcd)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     for (unsigned i = 0; i < 3 * sizeof(cases) / sizeof(*cases); i++) {
         unsigned row = i / 3, way = i % 3; /* httpd, etcdd, and etcdd without tokens */
-        fixture.httpd.has_etcd_tokens = way > 0;
+        fixture.front.has_etcd_tokens = way > 0;
         fixture_set_tokens(&fixture, tokens, way < 2 ? 1 : 0);
         struct fixture_answer answer =
             fixture_do(&fixture, "GET /openapi.json", cases[row].header, NULL);
@@ -278,7 +278,7 @@ START_TEST(test_access_nodes_wait_for_the_cluster_key)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture_set_tokens(&fixture, tokens, TOKENS_COUNT);
     for (unsigned is_known = 0; is_known < 2; is_known++) {
-        fixture.httpd.availability.version = is_known;
+        fixture.front.availability.version = is_known;
         struct fixture_answer answer = fixture_do(&fixture, "GET /status", header, NULL);
         ck_assert_int_eq(answer.status, is_known ? 401 : 503);
         ck_assert_int_eq(strstr(answer.body, "cluster_key_file") != NULL, is_known);

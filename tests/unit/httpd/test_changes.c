@@ -90,8 +90,8 @@ static void start(struct watcher *watcher)
 {
     watcher->context = watcher;
     watcher->watch.with_replaced = with_replaced;
-    watcher_begin(fixture.httpd.feed, watcher);
-    feed_on_applied(fixture.httpd.feed, last_applied, changes_epoch(&fixture.httpd));
+    watcher_begin(fixture.front.feed, watcher);
+    feed_on_applied(fixture.front.feed, last_applied, changes_epoch(&fixture.front));
 }
 
 static void begin(struct watcher *watcher, uint64_t from, const char *key, const char *end)
@@ -142,8 +142,8 @@ static void open_fixture(void)
 {
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.on_storaged = on_storaged;
-    changes_free(fixture.httpd.changes);
-    fixture.httpd.changes = changes_new(&fixture.httpd, &watch_call);
+    changes_free(fixture.front.changes);
+    fixture.front.changes = changes_new(&fixture.front, &watch_call);
     last_applied = 5;
     with_replaced = false;
     questions = 0;

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static struct httpd httpd;
+static struct front front;
 static struct config config = {.node_id = "node1"};
 static struct status_findings findings;
 static char *text;
@@ -17,9 +17,9 @@ static char *text;
 static void render(void)
 {
     struct raft_status *raft = &findings.raft;
-    httpd.config = &config;
+    front.config = &config;
     share_name_routes(routes);
-    httpd.questions = questions_new();
+    front.questions = questions_new();
     findings.raftd_up = findings.storaged_up = true;
     strcpy(raft->node_id, "node1");
     strcpy(raft->cluster_id, "00ff");
@@ -39,7 +39,7 @@ static void render(void)
     findings.archive = (struct archive_status){.is_healthy = true, .index = 5, .time_ms = 1500};
     findings.has_process[EDGE_STORAGED] = true;
     findings.processes[EDGE_STORAGED] = (struct process){.restarts = 4, .disk_free_bytes = 5};
-    text = exposition_render(&httpd, &findings);
+    text = exposition_render(&front, &findings);
 }
 
 static bool has(const char *line)
@@ -95,7 +95,7 @@ START_TEST(test_exposition_without_daemons_leaves_their_figures_out)
     render();
     free(text);
     findings.raftd_up = findings.storaged_up = findings.has_archive = false;
-    text = exposition_render(&httpd, &findings);
+    text = exposition_render(&front, &findings);
     ck_assert(has("conure_daemon_up{daemon=\"raftd\"} 0"));
     ck_assert_ptr_null(strstr(text, "conure_raft_"));
     ck_assert_ptr_null(strstr(text, "conure_store_"));

@@ -87,26 +87,26 @@ static void serve_read(struct request *request)
 {
     struct read *read = &new_call(request)->read;
     *read = (struct read){.key = (const uint8_t *)"k", .key_bytes = 1, .answer = answer_record};
-    reads_add(request->httpd->reads, request);
+    reads_add(request->front->reads, request);
 }
 
 static void serve_index(struct request *request)
 {
     new_call(request)->read.on_index = answer_index;
-    reads_add(request->httpd->reads, request);
+    reads_add(request->front->reads, request);
 }
 
 static void serve_local_index(struct request *request)
 {
     struct read *read = &new_call(request)->read;
     *read = (struct read){.is_local = true, .on_index = answer_index};
-    reads_add(request->httpd->reads, request);
+    reads_add(request->front->reads, request);
 }
 
 static void serve_write(struct request *request)
 {
     (void)new_call(request);
-    writes_add(request->httpd->writes, request);
+    writes_add(request->front->writes, request);
 }
 
 /* Stores the letter after the one that was read. */
@@ -115,14 +115,14 @@ static void write_next(struct request *request, const struct read_record *record
 {
     (void)applied_index;
     request->body.bytes[0] = (uint8_t)(record->value[0] + 1);
-    writes_add(request->httpd->writes, request);
+    writes_add(request->front->writes, request);
 }
 
 static void serve_update(struct request *request)
 {
     struct read *read = &new_call(request)->read;
     *read = (struct read){.key = (const uint8_t *)"k", .key_bytes = 1, .answer = write_next};
-    reads_add(request->httpd->reads, request);
+    reads_add(request->front->reads, request);
 }
 
 static const char *const no_parameters[] = {NULL};
@@ -137,26 +137,26 @@ static const struct route routes[] = {
 static const struct read_call read_call = {.type = PROTO_LOOKUP, .reply = &lookup_ok_format};
 static const struct watch_call watch_call = {PROTO_EVENTS, &events_format, &events_ok_format};
 
-static void do_nothing(struct httpd *httpd)
+static void do_nothing(struct front *front)
 {
-    (void)httpd;
+    (void)front;
 }
 
-int lifecycle_start(struct httpd *httpd, int listen_fd, int admin_fd, struct error *error)
+int lifecycle_start(struct front *front, int listen_fd, int admin_fd, struct error *error)
 {
-    httpd->hello = hello_of(PROTO_ROLE_HTTPD, 1, httpd->config->node_id);
-    httpd->routes = routes;
-    httpd->read_call = &read_call;
-    httpd->watch_call = &watch_call;
-    httpd->answer_status = answer_failure;
-    httpd->at_turn_end = httpd->check_streams = do_nothing;
-    return front_open(httpd, listen_fd, admin_fd, error);
+    front->hello = hello_of(PROTO_ROLE_HTTPD, 1, front->config->node_id);
+    front->routes = routes;
+    front->read_call = &read_call;
+    front->watch_call = &watch_call;
+    front->answer_status = answer_failure;
+    front->at_turn_end = front->check_streams = do_nothing;
+    return front_open(front, listen_fd, admin_fd, error);
 }
 
-void lifecycle_end(struct httpd *httpd)
+void lifecycle_end(struct front *front)
 {
-    front_close(httpd);
-    front_free(httpd);
+    front_close(front);
+    front_free(front);
 }
 
 /* ---- the tests ---- */

@@ -338,7 +338,7 @@ END_TEST
 START_TEST(test_locks_end_with_the_node)
 {
     int fd = begin_waiting("ttl=1s&wait=30s");
-    front_drain(&fixture.httpd);
+    front_drain(&fixture.front);
     answer_wait(); /* too late */
     expect_answer(fd, "503", "the node is shutting down");
     expect_use(LEASE_END);
@@ -408,7 +408,7 @@ START_TEST(test_locks_do_not_begin_to_wait_while_the_node_ends)
         &(struct command_result){.status = PROTO_STATUS_OK, .revision = 5, .existed = true};
     int fd = fixture_send(&fixture,
                           "POST /locks/job?ttl=1s&wait=30s HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    front_drain(&fixture.httpd); /* before the result arrives */
+    front_drain(&fixture.front); /* before the result arrives */
     expect_answer(fd, "503", "the node is shutting down");
     expect_use(LEASE_END);
     fixture_close(&fixture);

@@ -136,7 +136,7 @@ END_TEST
 
 static void finish(struct fixture *which)
 {
-    server_expire_requests(&which->httpd.server);
+    server_expire_requests(&which->front.server);
 }
 
 /* Invariant 8: the outcome is unknown only if raftd received the message and did not answer. */

@@ -291,7 +291,7 @@ START_TEST(test_reads_of_large_values_wait_for_memory_without_a_timeout)
         ck_assert_uint_lt(ms, TURNS_MS_MAX);
         fixture_turn(&fixture, 1);
     }
-    const struct budget_share *share = TAILQ_FIRST(&fixture.httpd.server.budget.waiting);
+    const struct budget_share *share = TAILQ_FIRST(&fixture.front.server.budget.waiting);
     ck_assert_uint_eq(TAILQ_FIRST(&share->waiting[BUDGET_CHUNK])->request->timeout.due_ms,
                       UINT64_MAX);
     is_large = false;

@@ -389,7 +389,7 @@ static int unread_bytes(int fd)
 START_TEST(test_scans_continue_after_the_requests_of_others)
 {
     static const char request[] = "GET /kv?prefix=k&stale=true HTTP/1.0\r\nHost: localhost\r\n\r\n";
-    struct server *server = &fixture.httpd.server;
+    struct server *server = &fixture.front.server;
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     play(1, 1000);
     store.value_bytes = 100;
@@ -397,7 +397,7 @@ START_TEST(test_scans_continue_after_the_requests_of_others)
     uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     for (; TAILQ_EMPTY(&server->streaming); server_run(server)) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
-        loop_turn(fixture.httpd.loop, 1);
+        loop_turn(fixture.front.loop, 1);
     }
     int before = unread_bytes(fd);
     server_run(server);
@@ -419,7 +419,7 @@ START_TEST(test_scans_wait_until_storaged_is_connected_again)
     for (unsigned i = 0; i < 3; i++) {
         play(1, 1);
         bus_server_drop(fixture.storaged, PROTO_ROLE_HTTPD);
-        while (edge_is_up(&fixture.httpd, EDGE_STORAGED))
+        while (edge_is_up(&fixture.front, EDGE_STORAGED))
             fixture_turn(&fixture, 1);
         struct fixture_answer answer = fixture_do(&fixture, targets[i], NULL, NULL);
         ck_assert_msg(answer.status == 200, "%s: %s", targets[i], answer.text);
@@ -451,7 +451,7 @@ START_TEST(test_scans_need_no_other_event_to_disconnect_the_slowest_client)
     int fd = fixture_begin(&fixture, "GET /kv?prefix=k&at=5 HTTP/1.1\r\nHost: localhost\r\n\r\n");
     while (recv(fd, answer, sizeof(answer) - 1, MSG_DONTWAIT) < 0) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
-        loop_turn(fixture.httpd.loop, 10000);
+        loop_turn(fixture.front.loop, 10000);
     }
     ck_assert_msg(!strncmp(answer, "HTTP/1.1 200", 12), "%s", answer);
     ck_assert_uint_gt(share_own()->figures.overruns[OVERRUN_RESPONSE_MEMORY], 0);

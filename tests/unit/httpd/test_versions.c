@@ -177,7 +177,7 @@ START_TEST(test_versions_wait_until_their_revision_is_applied)
     apply(41);
     for (unsigned i = 0; i < 10; i++)
         expect_on(fds[i], "200 OK", "value");
-    server_expire_requests(&fixture.httpd.server);
+    server_expire_requests(&fixture.front.server);
     for (unsigned i = 10; i < READS; i++)
         expect_on(fds[i], "503 ", "this node has not reached revision 1041 yet");
     fixture_close(&fixture);

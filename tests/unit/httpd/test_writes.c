@@ -126,7 +126,7 @@ static void answer_as_storaged(struct fixture *node)
                                                        .result = node->reply.bytes,
                                                        .result_bytes = node->reply.length});
     ck_assert(
-        bus_server_cast(node->storaged, node->httpd.hello.boot_epoch, PROTO_CALL_RESULT, &message));
+        bus_server_cast(node->storaged, node->front.hello.boot_epoch, PROTO_CALL_RESULT, &message));
     buffer_free(&message);
 }
 
@@ -151,12 +151,12 @@ END_TEST
 static int begin_put(size_t length, char letter)
 {
     char *request = memory_new_zeroed(1, length + 1024);
-    size_t before = fixture.httpd.server.bodies_bytes;
+    size_t before = fixture.front.server.bodies_bytes;
     int head = sprintf(
         request, "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: %zu\r\n\r\n", length);
     memset(request + head, letter, length);
     int fd = fixture_begin(&fixture, request);
-    while (fixture.httpd.server.bodies_bytes < before + length)
+    while (fixture.front.server.bodies_bytes < before + length)
         fixture_turn(&fixture, 1);
     free(request);
     return fd;

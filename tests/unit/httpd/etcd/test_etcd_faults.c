@@ -230,7 +230,7 @@ START_TEST(test_etcd_clients_may_leave_at_each_step)
         open_fixture();
         begin_step(i);
         http2_call_cancel(&call);
-        HTTP2_WAIT_FOR(&client, !fixture.httpd.server.streams_count);
+        HTTP2_WAIT_FOR(&client, !fixture.front.server.streams_count);
         if (held_type == PROTO_RECORDS_OPEN || held_type == PROTO_RECORDS_NEXT) {
             answer_part(&held, "a", false);
             HTTP2_WAIT_FOR(&client, closed); /* storaged need not keep the view */

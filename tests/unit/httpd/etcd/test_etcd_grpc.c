@@ -238,7 +238,7 @@ START_TEST(test_grpc_deadline_is_counted_from_the_head)
 {
     begin();
     send_call(UNARY, "grpc-timeout: 20m\n", LEASE, false);
-    HTTP2_WAIT_FOR(&client, fixture.httpd.server.streams_count);
+    HTTP2_WAIT_FOR(&client, fixture.front.server.streams_count);
     fixture_turn(&fixture, 30);
     http2_call_send(&call, "", 0, true);
     expect_status(4);
@@ -265,7 +265,7 @@ static void begin_wait(unsigned kind, const char *fields)
     begin();
     send_wait(kind, fields);
     HTTP2_WAIT_FOR(&client, (is_watching || call.answer.length) &&
-                                TAILQ_EMPTY(&fixture.httpd.server.streaming));
+                                TAILQ_EMPTY(&fixture.front.server.streaming));
 }
 
 static bool has_deleted_key(void)
@@ -291,8 +291,8 @@ END_TEST
 static void expect_drained(unsigned kind)
 {
     expect_status(14);
-    HTTP2_WAIT_FOR(&client, !fixture.httpd.server.sockets_count); /* the client does not close */
-    TIMING_BOUND(clock_monotonic_ms() - fixture.httpd.server.drain_started_ms, <,
+    HTTP2_WAIT_FOR(&client, !fixture.front.server.sockets_count); /* the client does not close */
+    TIMING_BOUND(clock_monotonic_ms() - fixture.front.server.drain_started_ms, <,
                  HTTPD_DRAIN_MS_MAX);
     if (kind < STREAMS)
         expect_trailer("etcdserver: server stopped");
@@ -305,14 +305,14 @@ START_TEST(test_waits_end_at_a_restart)
 {
     for (unsigned kind = 0; kind < WAITS; kind++) {
         begin_wait(kind, "");
-        front_drain(&fixture.httpd);
+        front_drain(&fixture.front);
         expect_drained(kind);
 
         begin(); /* The call is on its way when the drain begins. */
         send_call(UNARY, "", LEASE, true);
         expect_status(0);
         send_wait(kind, "");
-        front_drain(&fixture.httpd);
+        front_drain(&fixture.front);
         expect_drained(kind);
     }
 }
@@ -324,7 +324,7 @@ START_TEST(test_single_renewal_is_completed_at_a_restart)
     send_call(UNARY, "", LEASE, true);
     expect_status(0);
     send_call(STREAM, "", LEASE, true);
-    front_drain(&fixture.httpd);
+    front_drain(&fixture.front);
     expect_status(0);
     ck_assert_uint_gt(call.answer.length, 0);
     end();
@@ -416,7 +416,7 @@ START_TEST(test_health_check_needs_no_token_and_no_leader)
     expect_status(12);
     send_call(HEALTH "Watch", "", NAME, true);
     expect_messages(BYTES(SERVICE_UNKNOWN));
-    front_drain(&fixture.httpd);
+    front_drain(&fixture.front);
     expect_status(14);
     ck_assert_uint_eq(call.answer.length, 0);
     end();
@@ -433,7 +433,7 @@ START_TEST(test_health_watch_sends_each_change)
     expect_messages(BYTES(NOT_SERVING));
     fixture_start_raftd(&fixture);
     expect_messages(BYTES(SERVING));
-    front_drain(&fixture.httpd);
+    front_drain(&fixture.front);
     expect_status(14);
     expect_messages(BYTES(NOT_SERVING));
     end();
@@ -448,7 +448,7 @@ START_TEST(test_grpc_oversized_message_is_refused_at_its_prefix)
     for (unsigned i = 0; i < COUNT(both); i++) {
         uint64_t before = share_own()->figures.overruns[OVERRUN_REQUEST_SIZE];
         send_call(both[i], "", BYTES("\0\2\0"), false);
-        HTTP2_WAIT_FOR(&client, fixture.httpd.server.bodies_bytes >= 3);
+        HTTP2_WAIT_FOR(&client, fixture.front.server.bodies_bytes >= 3);
         http2_call_send(&call, "\0\0", 2, false);
         const struct buffer *lines = i ? &call.trailers : &call.head;
         HTTP2_WAIT_FOR(&client, has_text(lines, "grpc-status: 8\n"));

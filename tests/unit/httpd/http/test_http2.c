@@ -21,7 +21,7 @@ static const struct command_result stored = {.revision = 77};
 
 static struct server *begin(uint32_t window)
 {
-    struct server *server = &fixture.httpd.server;
+    struct server *server = &fixture.front.server;
     unsigned count = ROUTES_COUNT;
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.result = &stored;
@@ -44,7 +44,7 @@ static void end(void)
 
 static struct http2 *connection_of_client(void)
 {
-    struct connection *connection = TAILQ_FIRST(&fixture.httpd.server.connections);
+    struct connection *connection = TAILQ_FIRST(&fixture.front.server.connections);
     ck_assert_ptr_nonnull(connection);
     return connection->http2;
 }
@@ -57,8 +57,8 @@ static uint64_t response_bytes(void)
 /* Runs the check of all time limits now. */
 static void check_times(void)
 {
-    struct loop_timer *timer = &fixture.httpd.server.http2_timer;
-    loop_timer_set(fixture.httpd.loop, timer, loop_now_ms(fixture.httpd.loop), timer->fn,
+    struct loop_timer *timer = &fixture.front.server.http2_timer;
+    loop_timer_set(fixture.front.loop, timer, loop_now_ms(fixture.front.loop), timer->fn,
                    timer->context);
 }
 
@@ -274,7 +274,7 @@ START_TEST(test_http2_reset_or_lost_connection_ends_requests)
     ck_assert_int_eq(shutdown(client.fd, SHUT_RDWR), 0);
     ck_assert(request_is_disconnected(TAILQ_FIRST(&held)));
     while (ended_count < 3)
-        loop_turn(fixture.httpd.loop, 1);
+        loop_turn(fixture.front.loop, 1);
     ck_assert(TAILQ_EMPTY(&server->connections));
     for (unsigned i = 0; i < 3; i++)
         http2_call_free(&calls[i]);
@@ -316,7 +316,7 @@ START_TEST(test_http2_long_answer_confirms_ping_early)
     http2_call_free(&call);
     struct loop_timer *timer = &connection_of_client()->ping_timer;
     HTTP2_WAIT_FOR(&client, loop_timer_is_set(timer));
-    loop_timer_set(fixture.httpd.loop, timer, UINT64_MAX, timer->fn, timer->context);
+    loop_timer_set(fixture.front.loop, timer, UINT64_MAX, timer->fn, timer->context);
     http2_call_begin(&call, &client, "GET", "/livez", NULL, NULL);
     HTTP2_WAIT_FOR(&client, call.has_ended);
     http2_call_free(&call);
@@ -334,7 +334,7 @@ START_TEST(test_http2_drain_answers_what_has_arrived)
     begin(0);
     http2_call_begin(&held_call, &client, "GET", "/test/hold", NULL, NULL);
     HTTP2_WAIT_FOR(&client, held_count == 1);
-    front_drain(&fixture.httpd);
+    front_drain(&fixture.front);
     HTTP2_WAIT_FOR(&client, client.last_id == INT32_MAX); /* requests may be on their way */
     HTTP2_WAIT_FOR(&client, client.last_id == held_call.id);
     ck_assert_uint_eq(client.goaway, NGHTTP2_NO_ERROR);
@@ -386,7 +386,7 @@ START_TEST(test_http2_server_confirms_a_part_of_a_request_of_http_1_1)
         ck_assert_int_eq(send(fd, "a", 1, 0), 1);
         ck_assert_int_eq(send(fd, "b", 1, 0), 1);
         while (recv(fd, answer, sizeof(answer), 0) <= 0)
-            loop_turn(fixture.httpd.loop, 1);
+            loop_turn(fixture.front.loop, 1);
         slow_count += clock_monotonic_us() - began_us >= 35000;
     }
     TIMING_BOUND(slow_count, <, 25);
@@ -486,7 +486,7 @@ START_TEST(test_http2_client_that_receives_nothing_is_disconnected)
     HTTP2_WAIT_FOR(&client, response_bytes() && connection_of_client()->unsent.length);
     connection_of_client()->sent_ms -= HTTPD_SEND_MS_MAX; /* instead of waiting */
     check_times();
-    HTTP2_WAIT_FOR(&client, TAILQ_EMPTY(&fixture.httpd.server.connections));
+    HTTP2_WAIT_FOR(&client, TAILQ_EMPTY(&fixture.front.server.connections));
     for (unsigned i = 0; i < COUNT; i++)
         http2_call_free(&calls[i]);
     end();
@@ -499,7 +499,7 @@ START_TEST(test_http2_body_that_does_not_arrive_is_408)
     begin(0);
     http2_call_open(&call, &client, "/test/echo", NULL);
     http2_call_send(&call, "a", 1, false);
-    HTTP2_WAIT_FOR(&client, fixture.httpd.server.bodies_bytes == 1);
+    HTTP2_WAIT_FOR(&client, fixture.front.server.bodies_bytes == 1);
     TAILQ_FIRST(&connection_of_client()->open)->started_ms -= 2 * HTTPD_BODY_MS_MAX;
     check_times();
     HTTP2_WAIT_FOR(&client, call.answer.length > 0);
@@ -589,7 +589,7 @@ static void flood(unsigned row, bool reads)
         if (count < 0 && errno != EAGAIN)
             break; /* the server has closed the connection */
         sent += count > 0 ? (size_t)count : 0;
-        loop_turn(fixture.httpd.loop, 1);
+        loop_turn(fixture.front.loop, 1);
         if (reads && !recv(fd, answer, sizeof(answer), 0))
             break;
     }

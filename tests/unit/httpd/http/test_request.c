@@ -16,10 +16,10 @@ static struct fixture fixture;
 static void wait_for_bodies_bytes(size_t bytes)
 {
     uint64_t until_ms = clock_monotonic_ms() + WAIT_MS_MAX;
-    while (fixture.httpd.server.bodies_bytes != bytes) {
+    while (fixture.front.server.bodies_bytes != bytes) {
         ck_assert_msg(clock_monotonic_ms() < until_ms, "%zu bytes of bodies, not %zu",
-                      fixture.httpd.server.bodies_bytes, bytes);
-        loop_turn(fixture.httpd.loop, 1);
+                      fixture.front.server.bodies_bytes, bytes);
+        loop_turn(fixture.front.loop, 1);
     }
 }
 
@@ -90,7 +90,7 @@ START_TEST(test_request_body_over_the_limit_of_all_is_503)
     };
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.status = PROTO_STATUS_CONDITION_FAILED;
-    fixture.httpd.server.bodies_bytes =
+    fixture.front.server.bodies_bytes =
         HTTPD_BODIES_BYTES_MAX - 5; /* as if other requests used them */
     for (unsigned i = 0; i < sizeof(bodies) / sizeof(*bodies); i++) {
         char text[256];
@@ -114,7 +114,7 @@ static void receive_until(int fd, char text[4096], const char *end)
     memset(text, 0, 4096);
     while (!strstr(text, end)) {
         ck_assert_msg(clock_monotonic_ms() < until_ms, "%s", text);
-        loop_turn(fixture.httpd.loop, 1);
+        loop_turn(fixture.front.loop, 1);
         (void)recv(fd, text + strlen(text), 4095 - strlen(text), MSG_DONTWAIT);
     }
 }

@@ -54,7 +54,7 @@ static ssize_t receive(int fd, char *into, size_t bytes)
         if (got >= 0 || errno != EAGAIN)
             return got;
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
-        loop_turn(fixture.httpd.loop, 5);
+        loop_turn(fixture.front.loop, 5);
     }
 }
 
@@ -67,7 +67,7 @@ START_TEST(test_server_drain_answers_what_waits_and_closes_what_is_idle)
     fixture.silent = true;
     int waiting = fixture_send(
         &fixture, "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nv");
-    front_drain(&fixture.httpd);
+    front_drain(&fixture.front);
     ck_assert_int_eq(receive(idle, text, sizeof(text)), 0);
     ssize_t length = receive(waiting, text, sizeof(text) - 1);
     ck_assert_int_gt(length, 0);
@@ -90,14 +90,14 @@ START_TEST(test_server_counts_connections)
     for (unsigned i = 0; i < 3; i++) {
         fds[i] = fixture_begin(&fixture, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n");
         ck_assert_int_gt(receive(fds[i], text, sizeof(text)), 0);
-        ck_assert_uint_eq(fixture.httpd.server.connections_count, i + 1);
+        ck_assert_uint_eq(fixture.front.server.connections_count, i + 1);
     }
     for (unsigned i = 0; i < 3; i++)
         close(fds[i]);
     uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
-    while (fixture.httpd.server.connections_count > 0) {
+    while (fixture.front.server.connections_count > 0) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
-        loop_turn(fixture.httpd.loop, 5);
+        loop_turn(fixture.front.loop, 5);
     }
     fixture_close(&fixture);
 }
@@ -117,10 +117,10 @@ START_TEST(test_server_gives_the_place_of_an_idle_connection_to_a_new_one)
 {
     char text[16];
     fixture_open(&fixture, FOLLOWER_REDIRECT);
-    fixture.httpd.server.connections_max = 4; /* three of them for one client */
+    fixture.front.server.connections_max = 4; /* three of them for one client */
     int first = ask_livez(), second = ask_livez(), third = ask_livez();
     ck_assert_int_eq(ask_livez(), -1);
-    struct connection *idle = TAILQ_FIRST(&fixture.httpd.server.connections);
+    struct connection *idle = TAILQ_FIRST(&fixture.front.server.connections);
     idle->idle_since_ms -= HTTPD_IDLE_MS_MIN; /* instead of waiting */
     int fourth = ask_livez();
     ck_assert_int_ge(fourth, 0);

@@ -1,5 +1,5 @@
-/* The data that all modules of a front end share. httpd/lifecycle.c creates and frees those of
- * httpd, and backend/front.c those of this folder. */
+/* The state that httpd and etcdd have in common. Each embeds it in a struct of its own, which this
+ * folder does not know. front.c creates and frees the modules. */
 #pragma once
 
 #include "common/config/config.h"
@@ -15,7 +15,7 @@ enum edge_peer { EDGE_RAFTD, EDGE_STORAGED, EDGES_COUNT };
 
 /* The connection to raftd or storaged. */
 struct edge {
-    struct httpd *httpd;
+    struct front *front;
     enum edge_peer peer;
     struct bus_client *client;
     uint64_t connections; /* how often it was connected */
@@ -36,7 +36,7 @@ struct pulse {
     bool is_asked, is_lost;
 };
 
-struct httpd {
+struct front {
     struct loop *loop;
     const struct config *config;
 
@@ -53,10 +53,10 @@ struct httpd {
     bool has_etcd_tokens;
     /* Sends what the requests of the turn need, if the modules of this folder do not. May be NULL, like
      * the next one. */
-    void (*at_turn_end)(struct httpd *httpd);
+    void (*at_turn_end)(struct front *front);
     /* Ends the streams of clients that may not read any more, and all if the process ends
      * (server.is_draining), except those of parts.h. Also called when the availability has changed. */
-    void (*check_streams)(struct httpd *httpd);
+    void (*check_streams)(struct front *front);
 
     struct server server;
     struct server admin_server; /* the same for run/admin.sock */
@@ -69,7 +69,7 @@ struct httpd {
     bool parts_wait;           /* some need their next part */
     struct views *views;
     /* Called when a connection was established. If one is lost, question.c ends the questions. */
-    void (*on_edge_up)(struct httpd *httpd, enum edge_peer peer);
+    void (*on_edge_up)(struct front *front, enum edge_peer peer);
     struct pulse pulse;
     struct liveness *liveness;
     struct standing standing;               /* the newest of raftd; zeros: it sends none */
@@ -82,20 +82,10 @@ struct httpd {
     uint64_t page_until_ms; /* until then, for a web page */
     struct access *access;
     struct audit audit;
-    void (*on_tokens)(struct httpd *httpd); /* called when tokens were created or deleted */
+    void (*on_tokens)(struct front *front); /* called when tokens were created or deleted */
 
     struct request_list disconnected; /* reconnect.h */
     struct writes *writes;
     struct reads *reads;
     struct gather *gather;
-
-    struct etcd *etcd; /* for httpd/etcd/ */
-
-    /* For httpd/api/. */
-    struct scans *scans;
-    TAILQ_HEAD(, watch_stream) watches; /* answers in progress (api/watches.h) */
-    uint64_t watches_probed_ms;         /* when disconnected clients were searched last */
-    struct lock_waits *lock_waits;
-    struct node_status *node_status;
-    struct sampling *sampling; /* only in the first httpd (report/sampling.h) */
 };

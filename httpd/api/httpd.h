@@ -1,0 +1,20 @@
+/* The state of httpd. httpd/lifecycle.c creates and frees its modules. */
+#pragma once
+
+#include "httpd/backend/front_state.h"
+
+struct httpd {
+    struct front front; /* must be first */
+    struct scans *scans;
+    TAILQ_HEAD(, watch_stream) watches; /* answers in progress (api/watches.h) */
+    uint64_t watches_probed_ms;         /* when disconnected clients were searched last */
+    struct lock_waits *lock_waits;
+    struct node_status *node_status;
+    struct sampling *sampling; /* only in the first httpd (report/sampling.h) */
+};
+
+/* `front` must be that of httpd. */
+static inline struct httpd *httpd_of(struct front *front)
+{
+    return (struct httpd *)front;
+}
