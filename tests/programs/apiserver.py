@@ -7,11 +7,13 @@ import secrets
 import ssl
 import subprocess
 import threading
+import time
 
 from harness import servers
 
 PACKAGE = "kubernetes-server=1.34"
 TIMEOUT_S = 90
+REUSE_S = 30  # the server closes a connection that is idle for 90 s
 
 
 class Refused(OSError):
@@ -67,9 +69,9 @@ class ApiServer(servers.Server):
             raise
 
     def text(self, method, target, body=None):
-        """Each thread keeps its connection."""
-        if not hasattr(self.local, "connection"):
-            self.local.connection = self.connect()
+        """Each thread keeps its connection for a while."""
+        if time.monotonic() > getattr(self.local, "until", 0):
+            self.local.connection, self.local.until = self.connect(), time.monotonic() + REUSE_S
         return self.send(self.local.connection, method, target, body).read().decode()
 
     def request(self, method, target, body=None):
