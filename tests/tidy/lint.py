@@ -41,8 +41,8 @@ def renames(root):
     return zip(names[1::3], names[2::3])
 
 
-def new_files(root):
-    old = set(git(root, "ls-tree", "-r", "--name-only", "--full-tree", OLD))
+def new_files(root, commit=OLD):
+    old = set(git(root, "ls-tree", "-r", "--name-only", "--full-tree", commit))
     for before, after in renames(root):
         if before in old:
             old.add(after)
