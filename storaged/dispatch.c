@@ -345,13 +345,15 @@ static void storaged_at_turn_end(void *context)
         bus_server_greet_deferred(storaged->server);
     }
     views_expire(store_pager(storaged->store), loop_now_ms(storaged->loop));
-    if (!storaged->has_applied || storaged->damaged)
+    if (storaged->damaged)
         return; /* an entry may be half applied and must not get into a checkpoint (invariant 5) */
-    storaged->has_applied = false;
-    wait_queue_on_applied(storaged->wait_queue);
-    lock_waits_on_applied(storaged->lock_waits);
-    checkpointer_check(storaged->checkpointer);
-    if (storaged->archive)
+    if (storaged->has_applied) {
+        storaged->has_applied = false;
+        wait_queue_on_applied(storaged->wait_queue);
+        lock_waits_on_applied(storaged->lock_waits);
+        checkpointer_check(storaged->checkpointer);
+    }
+    if (storaged->archive) /* in every turn, because a timer also begins checkpoints */
         archive_on_turn_end(storaged->archive);
 }
 

@@ -61,7 +61,7 @@ struct archive {
     struct view *view;      /* of the base copy that is being written */
     struct view_chunks chunks;
     uint64_t base_began_ms;
-    bool saw_checkpoint;
+    uint64_t checkpoint; /* the first entry of the one that was open in the last turn; 0: none */
     uint64_t written_index, written_ms; /* of the last block, for the status */
     struct error failure;               /* the last one */
 };
@@ -428,10 +428,11 @@ void archive_flush(struct archive *archive)
  * process is killed afterwards. */
 void archive_on_turn_end(struct archive *archive)
 {
-    bool has_checkpoint = store_checkpoint_is_open(archive->options.store);
-    if ((has_checkpoint && !archive->saw_checkpoint) || archive->pending.length >= BLOCK_BYTES)
+    struct store *store = archive->options.store;
+    uint64_t checkpoint = store_checkpoint_is_open(store) ? store_durable_index(store) + 1 : 0;
+    if ((checkpoint && checkpoint != archive->checkpoint) || archive->pending.length >= BLOCK_BYTES)
         archive_flush(archive);
-    archive->saw_checkpoint = has_checkpoint;
+    archive->checkpoint = checkpoint;
 }
 
 void archive_on_installed(struct archive *archive)

@@ -37,7 +37,7 @@ void archive_free(struct archive *archive);
 
 /* Must be called for each entry, after it was applied. */
 void archive_add(struct archive *archive, const struct apply_entry *entry);
-/* Must be called at the end of a turn in which entries were applied. */
+/* Must be called at the end of every turn. */
 void archive_on_turn_end(struct archive *archive);
 /* raftd reports that there are no entries after the applied one. A second such report proves that the
  * state at the time of the first one was the latest. The log gets this time, so that it can be

@@ -1,6 +1,7 @@
 names = [
   'serve/test_answers',
   'archive/test_archive',
+  'archive/test_archive_checkpoint',
   'archive/test_archive_faults',
   'history/test_change_log',
   'store/test_commands',
