@@ -323,5 +323,7 @@ void availability_free(struct availability *availability)
     if (!availability)
         return;
     loop_timer_cancel(availability->options.loop, &availability->claim_timer);
+    while (!LIST_EMPTY(&availability->fronts))
+        availability_on_gone(availability, LIST_FIRST(&availability->fronts)->route.link);
     free(availability);
 }
