@@ -168,7 +168,7 @@ static bool have_leases_ended(struct cluster *cluster, struct stability *stabili
     uint64_t transfers = cluster->result->transfers;
     if (promises_have_ended(cluster, cluster->now_ms - stability->healed_ms))
         return true;
-    bool can_save = !cluster->is_slow;
+    bool can_save = cluster->saves_deadlines && !cluster->is_slow;
     for (uint32_t i = 0; i < NODES; i++)
         can_save = can_save && !cluster->nodes[i].loses_large_messages;
     if (can_save && cluster->now_ms >= stability->transfer_ms)
@@ -211,6 +211,9 @@ static void run(struct cluster *cluster, uint64_t events_min)
             stability.healed_ms = cluster->now_ms;
             converge_until_ms = cluster->now_ms + CONVERGE_MS_MAX;
         }
+        if (!converge_until_ms && cluster->promises && daemons_are_stuck(cluster) &&
+            chance_is(&cluster->chance, 30))
+            fault_cause(cluster, fault_transfer);
         if (converge_until_ms && is_stable(cluster, &stability))
             break;
         if (converge_until_ms && !stability.since_ms && cluster->now_ms > converge_until_ms)

@@ -138,6 +138,7 @@ struct cluster {
     struct operations history;
     uint64_t values;
     struct raft_update update;
+    bool saves_deadlines;      /* of leases; otherwise, all are too short */
     struct promises *promises; /* NULL: clients put and get keys, and there are no leases */
 
     /* What is known to be committed, for the checks. */
@@ -231,11 +232,15 @@ void fault_heal(struct cluster *cluster);
 /* A follower wrongly concludes that its leader has crashed. */
 void fault_false_alarm(struct cluster *cluster);
 void fault_transfer(struct cluster *cluster);
+/* Causes this fault, during which a node may crash. */
+void fault_cause(struct cluster *cluster, void (*cause)(struct cluster *cluster));
 void faults_choose_weights(struct cluster *cluster);
 
 /* daemons.c: they do nothing in a run without leases. */
 void daemons_start(struct cluster *cluster, struct node *node);
 void daemons_end(struct node *node);
+/* Whether a report about an expired lease is on its way. */
+bool daemons_are_stuck(const struct cluster *cluster);
 /* Further entries are committed, or a snapshot has been installed. */
 void daemons_feed(struct node *node);
 void daemons_install(struct node *node);
@@ -251,6 +256,8 @@ struct buffer;
 struct store;
 void promises_begin(struct cluster *cluster);
 void promises_free(struct cluster *cluster);
+/* A LEASE_POLLED. True: a lease in it has expired, and clients now try to renew this one. */
+bool promises_on_report(struct cluster *cluster, const struct buffer *body);
 /* The storaged of the leader of this term has had no turn since then. */
 void promises_on_stall(struct cluster *cluster, uint64_t since_ms, uint64_t term);
 /* Chooses the next request, which has the same number as the next operation in the history. True:

@@ -45,13 +45,24 @@ void daemons_post(struct daemons *daemons, struct letters *to, uint16_t type, ui
     TAILQ_INSERT_TAIL(to, letter, others);
     struct cluster *cluster = daemons->cluster;
     uint64_t delay_ms = chance_below(&cluster->chance, 5);
-    if (type == PROTO_LEASE_POLLED && !cluster->is_healed && chance_is(&cluster->chance, 20)) {
-        delay_ms = chance_below(&cluster->chance, STUCK_MS_MAX);
+    if (type == PROTO_LEASE_POLLED && !cluster->is_healed && promises_on_report(cluster, body)) {
+        daemons->is_about_to_crash = chance_is(&cluster->chance, 300);
+        if (!daemons->is_about_to_crash && chance_is(&cluster->chance, 500))
+            delay_ms = chance_below(&cluster->chance, STUCK_MS_MAX);
         daemons->stuck_until_ms = cluster->now_ms + delay_ms;
     }
     timeline_add(cluster, delay_ms,
                  (struct scheduled){.kind = to == &daemons->to_raftd ? RAFTD_TURN : STORAGED_TURN,
                                     .node = (uint32_t)(daemons->node - daemons->cluster->nodes)});
+}
+
+bool daemons_are_stuck(const struct cluster *cluster)
+{
+    for (uint32_t i = 0; i < NODES; i++)
+        if (cluster->nodes[i].daemons &&
+            cluster->now_ms < cluster->nodes[i].daemons->stuck_until_ms)
+            return true;
+    return false;
 }
 
 void letters_remove_first(struct letters *letters)

@@ -31,6 +31,7 @@ struct daemons {
     uint64_t connection; /* another one after each crash */
     bool is_connected;   /* false until raftd notices that storaged has restarted */
     struct letters to_raftd, to_storaged;
+    bool is_about_to_crash;  /* storaged, just after it has reported an expired lease */
     uint64_t stuck_until_ms; /* raftd receives no messages before */
     uint64_t applied_index;  /* by storaged */
     struct raftd_daemon *raftd;

@@ -279,6 +279,7 @@ void faults_choose_weights(struct cluster *cluster)
     cluster->fault_pause_ms_max = pauses_ms[chance_below(&cluster->chance, 4)];
     if (cluster->promises) /* leases live long, so a leader must exist most of the time */
         cluster->fault_pause_ms_max *= 10;
+    cluster->saves_deadlines = cluster->promises && chance_is(&cluster->chance, 600);
     cluster->changes_members_early = chance_is(&cluster->chance, 300);
     cluster->entries_of_a_message_max =
         chance_is(&cluster->chance, 500) ? ENTRIES_OF_A_MESSAGE_MAX : 1;
@@ -304,8 +305,13 @@ static void fault(struct cluster *cluster)
 
 void fault_one(struct cluster *cluster)
 {
+    fault_cause(cluster, fault);
+}
+
+void fault_cause(struct cluster *cluster, void (*cause)(struct cluster *cluster))
+{
     if (setjmp(cluster->crash) == 0)
-        fault(cluster);
+        cause(cluster);
     else
         node_crash(cluster, cluster->crashing);
 }

@@ -55,6 +55,8 @@ struct promises {
     uint32_t leases_count;
     struct lease_call *calls;
     uint32_t calls_count;
+    uint32_t reported; /* the lease that was reported last; clients prefer it */
+    uint64_t reported_until_ms;
     struct {
         uint64_t owner, fence;
     } locks[LOCKS];
@@ -77,6 +79,8 @@ struct model_entry promises_entry(struct cluster *cluster, const uint8_t *bytes,
 static uint32_t any_recent(struct cluster *cluster)
 {
     uint32_t count = cluster->promises->leases_count;
+    if (cluster->now_ms < cluster->promises->reported_until_ms && chance_is(&cluster->chance, 500))
+        return cluster->promises->reported;
     return count - 1 -
            (uint32_t)chance_below(&cluster->chance, count < RECENT_MAX ? count : RECENT_MAX);
 }
@@ -260,6 +264,22 @@ static void check_ended(struct cluster *cluster, struct store *store,
         }
         check_time(cluster, lease);
     }
+}
+
+bool promises_on_report(struct cluster *cluster, const struct buffer *body)
+{
+    struct wire_reader reader = wire_reader_of(body->bytes, body->length);
+    struct message_list list;
+    struct propose_record record;
+    struct lease_revoke revoke;
+    if (propose_decode(&reader, &list) || !propose_next(&list, &record) ||
+        lease_revoke_decode(record.command, record.command_bytes, &revoke))
+        return false;
+    if (cluster->now_ms < cluster->promises->reported_until_ms)
+        return false;
+    cluster->promises->reported = (uint32_t)(find(cluster, revoke.id) - cluster->promises->leases);
+    cluster->promises->reported_until_ms = cluster->now_ms + TTL_MS_MIN;
+    return true;
 }
 
 void promises_on_stall(struct cluster *cluster, uint64_t since_ms, uint64_t term)

@@ -6,11 +6,13 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define HANG_MS_MAX 1500u
 #define FAULT_MS 2000u
 #define LEASE_STEP_MS 100u /* so that the deadlines of short leases are saved */
+#define ENTRIES_IN_TURN_MAX 32u
 
 struct storaged_daemon {
     struct loop *loop;
@@ -18,6 +20,7 @@ struct storaged_daemon {
     struct store *store;
     struct wait_queue *wait_queue;
     struct expiry *expiry;
+    uint64_t commit_index; /* as raftd has sent it */
     uint64_t hangs_until_ms;
     uint64_t turn_ms,
         turn_term; /* of the last turn; the term is 0 unless the node was the leader */
@@ -78,7 +81,7 @@ static void receive(struct daemons *daemons, const struct letter *letter)
     } else if (letter->type == PROTO_LEASE_USE) {
         daemons_must(daemons, expiry_on_use(expiry, &request));
     } else if (letter->type == PROTO_APPLY) {
-        apply_until(daemons, wire_load_u64(letter->body.bytes));
+        daemons->storaged->commit_index = wire_load_u64(letter->body.bytes);
     } else { /* INSTALL_END */
         expiry_reset(expiry);
         fill_store(daemons, wire_load_u64(letter->body.bytes));
@@ -95,6 +98,8 @@ static void on_arrival(void *context)
 static void at_turn_end(void *context)
 {
     struct daemons *daemons = context;
+    uint64_t index = store_applied_index(daemons->storaged->store) + ENTRIES_IN_TURN_MAX;
+    apply_until(daemons, MIN(index, daemons->storaged->commit_index));
     wait_queue_on_applied(daemons->storaged->wait_queue);
 }
 
@@ -108,7 +113,8 @@ static void cause_fault(struct daemons *daemons)
     } else if (chance_is(chance, per_mille)) {
         daemons->storaged->hangs_until_ms =
             daemons->cluster->now_ms + chance_below(chance, HANG_MS_MAX);
-    } else if (chance_is(chance, per_mille)) {
+    } else if (daemons->is_about_to_crash || chance_is(chance, per_mille)) {
+        daemons->is_about_to_crash = false;
         storaged_end(daemons);
         storaged_start(daemons);
         daemons->is_connected = false;
@@ -121,7 +127,7 @@ void node_on_storaged_turn(struct cluster *cluster, struct node *node,
                            const struct scheduled *scheduled)
 {
     struct daemons *daemons = node->daemons;
-    if (daemons && scheduled->kind == TICK)
+    if (daemons && (scheduled->kind == TICK || daemons->is_about_to_crash))
         cause_fault(daemons);
     if (!daemons || cluster->now_ms < daemons->storaged->hangs_until_ms)
         return;
@@ -146,7 +152,8 @@ void storaged_start(struct daemons *daemons)
     loop_at_turn_end(storaged->loop, at_turn_end, daemons);
     storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
     storaged->expiry =
-        expiry_new(storaged->loop, storaged->store, storaged->wait_queue, LEASE_STEP_MS);
+        expiry_new(storaged->loop, storaged->store, storaged->wait_queue,
+                   daemons->cluster->saves_deadlines ? LEASE_STEP_MS : LEASE_TIMES_STEP_MS);
 }
 
 void storaged_end(struct daemons *daemons)
