@@ -137,8 +137,7 @@ START_TEST(test_mistakes_known_copy_stays_refused)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(180, "mistakes", test_mistakes_wrong_removal_is_refused_by_every_api,
-                 test_mistakes_quorum_remains_from_five_voters_to_one,
-                 test_mistakes_join_needs_a_quorum,
-                 test_mistakes_wrong_address_of_a_needed_voter_is_not_used,
-                 test_mistakes_known_copy_stays_refused)
+UNIT_MAIN("mistakes", test_mistakes_wrong_removal_is_refused_by_every_api,
+          test_mistakes_quorum_remains_from_five_voters_to_one, test_mistakes_join_needs_a_quorum,
+          test_mistakes_wrong_address_of_a_needed_voter_is_not_used,
+          test_mistakes_known_copy_stays_refused)

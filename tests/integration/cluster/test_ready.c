@@ -109,7 +109,6 @@ START_TEST(test_ready_stopped_cluster_starts_one_node_at_a_time)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(180, "ready", test_ready_returning_node_has_the_data,
-                 test_ready_started_daemon_serves_reads,
-                 test_ready_is_reached_and_kept_under_writes,
-                 test_ready_stopped_cluster_starts_one_node_at_a_time)
+UNIT_MAIN("ready", test_ready_returning_node_has_the_data, test_ready_started_daemon_serves_reads,
+          test_ready_is_reached_and_kept_under_writes,
+          test_ready_stopped_cluster_starts_one_node_at_a_time)
