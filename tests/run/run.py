@@ -24,6 +24,7 @@ class Part:
     packages: str = "test"  # arguments of deploy/packages.sh
     processes: int = 3 * CORES  # most tests wait more than they work
     setup: str = "default"
+    builds_all: bool = False  # also the benchmarks, which no test needs
 
 
 def nightly(suites, **more):
@@ -32,7 +33,7 @@ def nightly(suites, **more):
 
 QUICK = {"quick": Part("unit quick", processes=4 * CORES)}
 ALL = QUICK | {
-    "rest": Part("", without="unit quick", packages="test lint browser"),
+    "rest": Part("", without="unit quick", packages="test lint browser", builds_all=True),
     "unit_sanitized": Part("unit", build="build-sanitize"),
     "other_release": Part("other_release"),
 }
@@ -56,7 +57,8 @@ def run(*command):
 def prepare(part):
     return (all(run("sh", "deploy/packages.sh", packages) for packages in part.packages.split())
             and ((ROOT / part.build / "build.ninja").exists()
-                 or run("meson", "setup", part.build, "-Dwerror=true", *BUILDS[part.build])))
+                 or run("meson", "setup", part.build, "-Dwerror=true", *BUILDS[part.build]))
+            and (not part.builds_all or run("ninja", "-C", part.build)))
 
 
 def outcome_of(test):
