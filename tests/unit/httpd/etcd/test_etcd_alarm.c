@@ -110,7 +110,9 @@ END_TEST
 START_TEST(test_etcd_health_of_a_full_disk)
 {
     static const char good[] = "{\"health\":\"true\"}", bad[] = "{\"health\":\"false\"}";
+    static const struct raft_status raft = {.state = RAFT_STATE_LEADER};
     open_fixture();
+    fixture.raft_status = &raft;
     ck_assert(has("GET /health", NULL, 200, good));
     health = PROTO_STATUS_NO_SPACE;
     ck_assert(has("GET /health", NULL, 503, bad));

@@ -2,6 +2,7 @@
  * lease is decided by storaged: see tests/integration/clients/test_lease_rights.c. */
 #include "proto/watch.h"
 #include "tests/unit/httpd/http2_client.h"
+#include "tests/unit/injected_clock.h"
 
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/routes.h"
@@ -271,8 +272,10 @@ static void try_rows(bool is_allowed)
     fixture_set_tokens(&fixture, tokens, COUNT(tokens));
     fixture.status = PROTO_STATUS_DAMAGED;
     fixture.on_storaged = on_storaged;
+    clock_stop_after_ms(0); /* periodic probes would count as calls */
     for (size_t i = 0; i < COUNT(rows); i++)
         try_row(&rows[i], is_allowed);
+    clock_resume();
     fixture_close(&fixture);
 }
 

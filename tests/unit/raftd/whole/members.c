@@ -115,6 +115,12 @@ REPLACE(bool, peers_may_send, const struct peers *peers, uint64_t number)
     return true;
 }
 
+REPLACE(bool, peers_is_connected_at, const struct peers *peers, uint64_t number,
+        const char *raft_address)
+{
+    return true;
+}
+
 REPLACE(bool, peers_may_have_ended, struct peers *peers, uint64_t number, uint64_t since_us)
 {
     return members.are_silent;
