@@ -54,6 +54,8 @@ static void apply_changes(void *context)
     for (uint32_t i = 0; i < PEERS_MAX; i++)
         if (peers->list[i])
             peer_apply_change(peers, i);
+    if (peers->lacks_slot)
+        peers_set_members(peers, &peers->members);
 }
 
 static void apply_changes_soon(struct peers *peers)
@@ -180,13 +182,31 @@ void peers_on_greeting(struct peers *peers, const struct peer_hello *caller)
     peer_try_address(peer, caller->raft_address);
 }
 
+/* Evicts the unlisted node that has been silent longest. This may run in one of its callbacks, so
+ * apply_changes frees the slot and gives it to the member. */
+static void request_slot(struct peers *peers)
+{
+    struct peer *oldest = NULL;
+    for (uint32_t i = 0; i < PEERS_MAX; i++) {
+        struct peer *peer = peers->list[i];
+        if (!peer->is_member && (!oldest || peer->called_ms < oldest->called_ms))
+            oldest = peer;
+    }
+    if (oldest)
+        oldest->is_forgotten = true;
+    peers->lacks_slot = true;
+    apply_changes_soon(peers);
+}
+
 static void peer_set_member(struct peers *peers, uint64_t number, const struct raft_server *server)
 {
     struct peer *peer = peers_find(peers, number);
     if (!peer)
         peer = peer_new(peers, number);
-    if (!peer)
+    if (!peer) {
+        request_slot(peers);
         return;
+    }
     peer->is_member = true;
     peer->is_forgotten = false;
     snprintf(peer->id, sizeof(peer->id), "%s", server->id);
@@ -250,6 +270,8 @@ void peers_set_members(struct peers *peers, const struct membership *membership)
             apply_changes_soon(peers);
         }
     }
+    peers->members = *membership;
+    peers->lacks_slot = false;
     peers->version_min = membership->version_min;
     for (uint32_t i = 0; i < membership->count; i++)
         if (membership->numbers[i] != peers->self.number)

@@ -112,6 +112,8 @@ struct peers {
     struct loop_timer keys_timer;
     struct bus_server *server;
     struct peer *list[PEERS_MAX]; /* NULL: free */
+    struct membership members;
+    bool lacks_slot; /* for one of `members` */
     struct loop_timer tick_timer, change_timer;
     struct caller callers[LIMIT_BUS_PEERS_MAX];
     char refusal[128]; /* the last reason; each is logged once a minute */

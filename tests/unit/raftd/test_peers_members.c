@@ -295,6 +295,27 @@ START_TEST(test_peers_empty_host_listens_everywhere_and_ipv6_is_understood)
 }
 END_TEST
 
+/* Removed members keep their slots for a while, so many changes in a short time use up all. */
+START_TEST(test_peers_new_member_displaces_a_removed_one)
+{
+    nodes_prepare(2);
+    node_set_members(&nodes[0], 1);
+    node_open(&nodes[0]);
+    node_set_members(&nodes[0], 2);
+    struct membership passing = nodes[0].members;
+    snprintf(passing.servers[1].raft_address, LIMIT_ADDRESS_BYTES_MAX, "127.0.0.1:%u",
+             nodes[2].port);
+    for (unsigned i = 0; i < 4 * RAFT_MEMBERS_MAX; i++) {
+        passing.numbers[1] = 1000 + i;
+        peers_set_members(nodes[0].peers, &passing);
+    }
+    peers_set_members(nodes[0].peers, &nodes[0].members);
+    node_open(&nodes[1]);
+    WAIT_FOR(nodes_are_connected(0, 1));
+    nodes_stop();
+}
+END_TEST
+
 UNIT_MAIN("peers: members", test_peers_other_cluster_is_refused_with_the_reason_once,
           test_peers_member_of_an_earlier_release_is_refused, test_peers_replaced_disk_is_refused,
           test_peers_same_node_id_and_own_address_are_refused,
@@ -305,4 +326,5 @@ UNIT_MAIN("peers: members", test_peers_other_cluster_is_refused_with_the_reason_
           test_peers_member_with_a_wrong_advertised_address_is_found,
           test_peers_reported_addresses_are_tried, test_peers_members_may_be_changed_in_a_callback,
           test_peers_address_in_use_is_named,
-          test_peers_empty_host_listens_everywhere_and_ipv6_is_understood)
+          test_peers_empty_host_listens_everywhere_and_ipv6_is_understood,
+          test_peers_new_member_displaces_a_removed_one)
