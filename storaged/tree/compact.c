@@ -129,8 +129,9 @@ static bool compact_is_due(struct compact *compact, const struct pager *pager)
         compact->wait_commits = ROUND_COMMITS;
         return true;
     }
-    if (compact->wait_commits < WAIT_COMMITS_MAX)
-        compact->wait_commits *= 4;
+    compact->wait_commits *= 4;
+    if (compact->wait_commits > WAIT_COMMITS_MAX)
+        compact->wait_commits = WAIT_COMMITS_MAX;
     compact->next_build = pager_build(pager) + compact->wait_commits;
     return false;
 }

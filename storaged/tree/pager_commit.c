@@ -190,7 +190,7 @@ static int grow_file(int fd, uint64_t *file_pages, uint64_t pages)
     if (pages <= *file_pages)
         return 0;
     if (pages > PAGER_FILE_PAGES_MAX)
-        return -EFBIG;
+        return -ENOSPC; /* the largest file is like a full disk */
     int code = file_allocate("tree.grow", fd, *file_pages * PAGE_BYTES,
                              (pages - *file_pages) * PAGE_BYTES);
     if (!code)

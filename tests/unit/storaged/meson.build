@@ -3,6 +3,7 @@ names = [
   'archive/test_archive',
   'archive/test_archive_checkpoint',
   'archive/test_archive_faults',
+  'archive/test_archive_limits',
   'history/test_change_log',
   'store/test_commands',
   'tree/test_compact',
@@ -47,7 +48,8 @@ if get_option('fault_points')
   names += ['store/test_checkpointer', 'serve/test_install_faults']
 endif
 fs = import('fs')
-wraps = {'test_limits': '-Wl,--wrap=clock_gettime', 'test_space': '-Wl,--wrap=statvfs64'}
+wraps = {'test_limits': '-Wl,--wrap=clock_gettime,--wrap=getrusage', 'test_space': '-Wl,--wrap=statvfs64',
+  'test_archive_limits': '-Wl,--wrap=clock_wall_ms'}
 programs = {}
 foreach path : names
   name = fs.name(path)

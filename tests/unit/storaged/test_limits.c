@@ -1,14 +1,18 @@
 /* Limits of storaged that the tests of its modules do not reach. */
 #include "tests/unit/storaged/caller.h"
 
+#include "common/backup_file.h"
+#include "common/file.h"
 #include "proto/scan.h"
 #include "proto/token.h"
 #include "proto/txn.h"
 #include "proto/watch.h"
 #include "storaged/offline/restore.h"
+#include "storaged/tree/compact.h"
 #include "storaged/tree/pager_private.h"
 
 #include <endian.h>
+#include <sys/resource.h>
 #include <time.h>
 
 static struct caller caller;
@@ -295,7 +299,122 @@ START_TEST(test_limits_of_the_time_for_a_reply)
 }
 END_TEST
 
+/* ---- files ---- */
+
+static int allocate_sparse(int fd, uint64_t offset, uint64_t bytes)
+{
+    return file_layer_system.resize(fd, offset + bytes);
+}
+
+/* The largest file is like a full disk. Any other error would stop storaged on every node. */
+START_TEST(test_limits_of_growth)
+{
+    struct file_layer sparse = file_layer_system;
+    struct store_status status;
+    sparse.allocate = allocate_sparse;
+    file_layer = &sparse;
+    enter_folder();
+    struct store *store = open_store();
+    struct pager *pager = store_pager(store);
+    ck_assert_int_eq(pager_reserve(pager, PAGER_FILE_PAGES_MAX - pager_pages(pager), false), 0);
+    ck_assert_uint_eq(pager->file_pages, PAGER_FILE_PAGES_MAX);
+    freemap_grow(&pager->freemap, PAGER_FILE_PAGES_MAX - 10);
+    ck_assert_int_eq(pager_reserve(pager, 10, true), 0);
+    ck_assert_int_eq(pager_reserve(pager, 100, true), -ENOSPC);
+    store_fill_status(store, &status);
+    ck_assert_uint_eq(status.health, PROTO_STATUS_NO_SPACE);
+    store_close(store);
+    store_close(open_store());
+    file_layer = &file_layer_system;
+    leave_folder();
+}
+END_TEST
+
+START_TEST(test_limits_of_the_pause_between_useless_compactions)
+{
+    struct compact compact = {.wait_commits = 3};
+    enter_folder();
+    struct store *store = open_store();
+    struct pager *pager = store_pager(store);
+    pager->freemap.spare_count = 1000;
+    for (unsigned round = 0; round < 10; round++) {
+        compact.pages_before = pager_pages(pager);
+        compact.next_build = 0;
+        ck_assert_int_eq(compact_step(&compact, store_trees(store), 1), COMPACT_IDLE);
+    }
+    ck_assert_uint_eq(compact.next_build - pager_build(pager), 4096);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+static long major_faults = 1;
+
+int __wrap_getrusage(int who, struct rusage *usage); /* NOLINT */
+
+int __wrap_getrusage(int who, struct rusage *usage) /* NOLINT */
+{
+    (void)who;
+    *usage = (struct rusage){.ru_majflt = major_faults};
+    return 0;
+}
+
+START_TEST(test_limits_of_disk_reads_with_huge_pages)
+{
+    enum { HUGE_PAGES = 16 };
+    enter_folder();
+    store_close(open_store());
+    ck_assert_int_eq(truncate(TREE_FILE, (off_t)HUGE_PAGES * PAGER_HUGE_PAGES * PAGE_BYTES), 0);
+    struct store *store = open_store();
+    struct pager *pager = store_pager(store);
+    for (unsigned reads = 0; reads <= 3 * HUGE_PAGES; reads++, major_faults++) {
+        pager_choose_map(pager, pager->file_pages);
+        ck_assert_int_eq(pager->has_huge_pages, reads <= 2 * HUGE_PAGES);
+    }
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+/* Restores a backup without keys, and returns the error. */
+static const char *restore_at(uint64_t index, uint64_t term)
+{
+    static struct error error;
+    struct restored restored;
+    struct buffer file = {0}, last = {0};
+    uint64_t numbers[] = {htole64(index), htole64(term), 0, 0};
+    backup_put_header(&file);
+    size_t begin = backup_begin_record(&file, BACKUP_BEGIN);
+    buffer_append(&file, numbers, sizeof(numbers));
+    backup_end_record(&file, begin);
+    install_end_encode(&last, &(struct install_end){.index = LIMIT_RAFT_NUMBER_MAX,
+                                                    .term = LIMIT_RAFT_NUMBER_MAX});
+    begin = backup_begin_record(&file, BACKUP_END);
+    buffer_append(&file, last.bytes, last.length);
+    backup_end_record(&file, begin);
+    ck_assert_int_eq(file_replace("test", "./backup", file.bytes, file.length), 0);
+    buffer_free(&file);
+    buffer_free(&last);
+    return restore_file("backup", TREE_FILE, &restored, &error) ? error.text : "";
+}
+
+START_TEST(test_limits_of_the_index_and_term_of_a_backup)
+{
+    const uint64_t max = LIMIT_RAFT_NUMBER_MAX;
+    enter_folder();
+    ck_assert_ptr_nonnull(strstr(restore_at(max + 1, max), "invalid: its beginning"));
+    ck_assert_ptr_nonnull(strstr(restore_at(max, max + 1), "invalid: its beginning"));
+    ck_assert_str_eq(restore_at(max, max), "");
+    struct store *store = open_store();
+    ck_assert_uint_eq(store_applied_index(store), max);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 UNIT_MAIN("limits", test_limits_of_a_chunk, test_limits_of_ranges_with_the_longest_keys,
           test_limits_of_tokens, test_limits_of_held_pages_grow_with_the_store,
           test_limits_of_the_file, test_limits_of_a_dump, test_limits_of_waiting_requests,
-          test_limits_of_the_time_for_a_snapshot, test_limits_of_the_time_for_a_reply)
+          test_limits_of_the_time_for_a_snapshot, test_limits_of_the_time_for_a_reply,
+          test_limits_of_growth, test_limits_of_the_pause_between_useless_compactions,
+          test_limits_of_disk_reads_with_huge_pages, test_limits_of_the_index_and_term_of_a_backup)
