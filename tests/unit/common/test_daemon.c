@@ -1,7 +1,9 @@
 #include "tests/unit/unit.h"
 
 #include "common/datadir.h"
+#include "common/limits.h"
 #include "common/process/daemon.h"
+#include "tests/unit/injected_clock.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -75,6 +77,39 @@ START_TEST(test_daemon_exit_code_tells_whether_to_try_again)
 }
 END_TEST
 
+static int owner_fd;
+static uint64_t release_ms;
+
+/* Replaces that of libc: only the injected clock advances. */
+int nanosleep(const struct timespec *pause, struct timespec *left) /* NOLINT */
+{
+    (void)left;
+    clock_advance_us((uint64_t)pause->tv_nsec / 1000);
+    return clock_monotonic_ms() == release_ms ? close(owner_fd) : 0;
+}
+
+START_TEST(test_daemon_open_waits_for_the_previous_process)
+{
+    struct error error = {""};
+    struct loop *loop;
+    char directory[] = "/tmp/conure-test-daemon-XXXXXX";
+    ck_assert_ptr_nonnull(mkdtemp(directory));
+    ck_assert_int_eq(datadir_enter(directory, &error), 0);
+    ck_assert_int_eq(datadir_lock("test", 0, &owner_fd, &error), 0);
+    clock_stop_after_ms(0);
+    release_ms = clock_monotonic_ms() + 2ull * LIMIT_LOCK_WAIT_MS;
+    for (unsigned i = 0; i < 2; i++) {
+        ck_assert_int_eq(daemon_open("test", directory, on_stop, &loop, &loop, &error),
+                         i ? 0 : -EBUSY);
+        ck_assert_uint_eq(release_ms - clock_monotonic_ms(), i ? 0 : LIMIT_LOCK_WAIT_MS);
+        loop_free(loop);
+    }
+    clock_resume();
+    ck_assert(!unlink("run/test.lock") && !rmdir("run") && !rmdir(directory));
+}
+END_TEST
+
 UNIT_MAIN("daemon", test_daemon_dumps_no_core,
           test_daemon_open_locks_the_data_directory_and_stops_on_signals,
-          test_daemon_exit_code_tells_whether_to_try_again)
+          test_daemon_exit_code_tells_whether_to_try_again,
+          test_daemon_open_waits_for_the_previous_process)

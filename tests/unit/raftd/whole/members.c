@@ -12,6 +12,11 @@ static struct invited invited;
 static peers_invited_fn *on_invited;
 static void *inviter;
 
+static bool is_silent(uint64_t number)
+{
+    return members.are_silent || (members.down >> number & 1);
+}
+
 static void reply(const struct raft_message *to, enum raft_message_type type, uint64_t index)
 {
     struct raft_message message = {.type = type,
@@ -21,7 +26,7 @@ static void reply(const struct raft_message *to, enum raft_message_type type, ui
                                    .index = index,
                                    .round = to->round,
                                    .ok = true};
-    if (!members.are_silent)
+    if (!is_silent(to->to))
         buffer_append(&replies, &message, sizeof(message));
 }
 
@@ -86,6 +91,8 @@ REPLACE(int, peers_invite, struct peers *peers, const char *address, const struc
         uint64_t deadline_ms, peers_invited_fn *fn, void *context)
 {
     invited = (struct invited){.number = strtoull(invite->node_id + 1, NULL, 10)};
+    if (members.new_disk)
+        invited.number = members.new_disk;
     memcpy(invited.node_id, invite->node_id, sizeof(invited.node_id));
     snprintf(invited.http_url, sizeof(invited.http_url), "http://h%0*d:1", (int)members.url_bytes,
              0);
@@ -118,12 +125,12 @@ REPLACE(bool, peers_may_send, const struct peers *peers, uint64_t number)
 REPLACE(bool, peers_is_connected_at, const struct peers *peers, uint64_t number,
         const char *raft_address)
 {
-    return true;
+    return number != members.disconnected;
 }
 
 REPLACE(bool, peers_may_have_ended, struct peers *peers, uint64_t number, uint64_t since_us)
 {
-    return members.are_silent;
+    return is_silent(number);
 }
 
 REPLACE(uint16_t, peers_version, const struct peers *peers, uint64_t number)

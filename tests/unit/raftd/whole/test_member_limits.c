@@ -1,6 +1,8 @@
 /* The limits of the membership and of its changes. */
 #include "tests/unit/raftd/whole/world.h"
 
+#include "raftd/members/quorum_check.h"
+
 #include <string.h>
 
 /* Returns the number of members at which a further one is refused. A removal frees a slot for it. */
@@ -120,7 +122,56 @@ START_TEST(test_health_of_more_members_than_fit_at_once)
 }
 END_TEST
 
+static const struct raft_server *member(uint64_t number)
+{
+    return membership_server(consensus_membership(raftd.consensus), number);
+}
+
+/* With n3 down, a fourth voter that has just failed would cause quorum loss. */
+START_TEST(test_quorum_check_postpones_a_promotion)
+{
+    world_start(3);
+    members.down = 1u << 3;
+    members.disconnected = 4;
+    struct call *call = call_join(4);
+    world_advance(3ull * QUORUM_CHECK_MS_MAX);
+    ck_assert_uint_eq(raft_progress(core(), 4)->match, core()->terms.last_index);
+    ck_assert(!member(4)->voter);
+    ck_assert_uint_eq(call->status, PENDING);
+    ck_assert_uint_eq(status_of(call_propose(1, 1)), PROTO_STATUS_OK);
+    members.disconnected = 0;
+    world_advance(STEP_MS);
+    ck_assert(member(4)->voter);
+    ck_assert_uint_eq(call->status, PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
+/* n3 has a new disk, and n2 fails before the leader notices its silence. */
+START_TEST(test_quorum_check_refuses_a_replacement)
+{
+    config.election_timeout_ms = 4 * QUORUM_CHECK_MS_MAX;
+    world_start(3);
+    members.down = 1u << 3;
+    members.new_disk = 9;
+    world_advance(config.election_timeout_ms + STEP_MS);
+    members.down |= 1u << OTHER;
+    struct call *call = call_join(3);
+    world_advance(QUORUM_CHECK_MS_MAX - 1);
+    ck_assert_uint_eq(call->status, PENDING);
+    world_advance(1);
+    ck_assert_uint_eq(call->status, PROTO_STATUS_REFUSED);
+    ck_assert_msg(strstr(call->reason, "n2 is down"), "%s", call->reason);
+    ck_assert(member(3) && !member(9));
+    members.down = 1u << 3;
+    ck_assert_uint_eq(status_of(call_join(3)), PROTO_STATUS_OK);
+    ck_assert(!member(3) && member(9)->voter);
+    world_stop();
+}
+END_TEST
+
 UNIT_MAIN("member_limits", test_health_of_more_members_than_fit_at_once,
           test_time_of_a_claim_by_another_cluster, test_number_of_members,
           test_size_of_the_configuration, test_lag_of_a_learner_and_time_of_a_join,
-          test_time_of_a_change, test_remembered_hashes)
+          test_time_of_a_change, test_remembered_hashes, test_quorum_check_postpones_a_promotion,
+          test_quorum_check_refuses_a_replacement)

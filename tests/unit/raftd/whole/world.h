@@ -67,9 +67,12 @@ void storaged_resume(void);
 /* ---- members.c ---- */
 
 extern struct members {
-    bool are_silent;     /* they reply to nothing */
-    uint64_t stored_max; /* they acknowledge no later entry */
-    bool is_full;        /* there is no space for a call to them */
+    bool are_silent;       /* they reply to nothing */
+    uint64_t down;         /* a bit for each member number that replies to nothing */
+    uint64_t disconnected; /* the member whose connection has closed after its replies */
+    uint64_t new_disk;     /* if not 0, the member number of invited nodes */
+    uint64_t stored_max;   /* they acknowledge no later entry */
+    bool is_full;          /* there is no space for a call to them */
     uint16_t version;
     size_t url_bytes; /* of invited nodes */
     unsigned appends; /* with entries */

@@ -1,5 +1,7 @@
 #include "tests/unit/storaged/harness.h"
 
+#include "common/file.h"
+
 #include <signal.h>
 #include <sys/wait.h>
 
@@ -28,7 +30,7 @@ static void run_in_child(const char *fault, void (*fn)(void))
 {
     enter_folder();
     int status = in_child(fault, fn);
-    ck_assert_msg(status == 0, "%s: status 0x%x", fault, (unsigned)status);
+    ck_assert_msg(status == 0, "%s: status 0x%x", fault ? fault : "no fault", (unsigned)status);
     leave_folder();
 }
 
@@ -187,13 +189,34 @@ END_TEST
 
 /* ---- slow disks ---- */
 
-#define SLOW_MS 6000u
+static _Atomic bool holds_sync;
+
+static int sync_when_released(int fd)
+{
+    struct stat own, snapshot;
+    if (!fstat(fd, &own) && !stat(INSTALL_TEMPORARY_PATH, &snapshot) &&
+        own.st_ino == snapshot.st_ino)
+        WAIT_UNTIL(!holds_sync, usleep(1000));
+    return file_layer_system.sync(fd);
+}
+
+/* The sync of the received snapshot lasts until the test clears holds_sync. */
+static struct capture *harness_up_with_slow_sync(void)
+{
+    static struct file_layer layer;
+    layer = file_layer_system;
+    layer.sync = sync_when_released;
+    file_layer = &layer;
+    struct capture *capture = harness_up();
+    holds_sync = true;
+    return capture;
+}
 
 /* While the file is being synced, entries and reads use the old store. Only the status request of
  * raftd waits. */
 static void install_slowly(void)
 {
-    struct capture *capture = harness_up();
+    struct capture *capture = harness_up_with_slow_sync();
     struct answer end, waiting, read, status;
     struct buffer body = {0};
     struct store_status old, new;
@@ -203,7 +226,6 @@ static void install_slowly(void)
     struct bus_client *httpd = harness_dial(&harness, PROTO_ROLE_HTTPD);
     harness_send_snapshot(&harness, capture);
     install_end_encode(&body, &capture->end);
-    uint64_t began_ms = clock_monotonic_ms();
     harness_call(&harness, harness.client, PROTO_INSTALL_END, &body, &end);
     harness_call(&harness, harness.client, PROTO_STORE_STATUS, &body, &waiting);
     for (unsigned i = 1; i <= 20; i++) {
@@ -223,7 +245,7 @@ static void install_slowly(void)
         answer_free(&status);
     }
     ck_assert(!end.is_there && !waiting.is_there);
-    ck_assert_uint_lt(clock_monotonic_ms() - began_ms, SLOW_MS);
+    holds_sync = false;
     HARNESS_UNTIL(&harness, end.is_there && waiting.is_there);
     ASSERT_OK(install_reply_of(&end));
     struct wire_reader reader = answer_body(&waiting, PROTO_STORE_STATUS_OK);
@@ -237,7 +259,7 @@ static void install_slowly(void)
 
 START_TEST(test_install_syncs_without_blocking_the_loop)
 {
-    run_in_child("bulk.sync:1=delay:6000", install_slowly);
+    run_in_child(NULL, install_slowly);
 }
 END_TEST
 
@@ -266,7 +288,7 @@ static void install_behind_checkpoint(void)
 /* A checkpoint that becomes due while the file is being synced does not begin. */
 static void install_holds_checkpoints(void)
 {
-    struct capture *capture = harness_up();
+    struct capture *capture = harness_up_with_slow_sync();
     struct storaged *storaged = &harness.storaged;
     struct buffer body = {0};
     struct answer end;
@@ -281,6 +303,7 @@ static void install_holds_checkpoints(void)
     ck_assert(!end.is_there);
     ck_assert(store_wants_checkpoint(storaged->store));
     ck_assert(!store_checkpoint_is_open(storaged->store));
+    holds_sync = false;
     HARNESS_UNTIL(&harness, end.is_there);
     ASSERT_OK(install_reply_of(&end));
     harness_check_is(&harness, capture);
@@ -329,7 +352,7 @@ START_TEST(test_install_and_old_checkpoints_do_not_interfere)
 {
     /* The first pass is the last checkpoint of the store that sends the snapshot. */
     run_in_child("tree.page.sync:2=delay:700", install_behind_checkpoint);
-    run_in_child("bulk.sync:1=delay:6000", install_holds_checkpoints);
+    run_in_child(NULL, install_holds_checkpoints);
     run_in_child("tree.write:2+=ENOSPC", install_over_waiting_checkpoint);
     run_in_child("tree.write:2=ENOSPC", refused_over_waiting_checkpoint);
 }

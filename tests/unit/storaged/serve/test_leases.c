@@ -398,6 +398,23 @@ START_TEST(test_leases_of_a_new_leadership_expire_all)
 }
 END_TEST
 
+/* A former leader frees its countdowns. Only that revives a lease whose time has ended. */
+START_TEST(test_leases_lose_their_countdowns_after_a_minute_without_polls)
+{
+    caller_open_as(&caller, PROTO_ROLE_RAFTD);
+    clock_stop_after_ms(0);
+    uint64_t id = grant(caller_store(&caller), 1000);
+    ck_assert_uint_eq(use(1, id, LEASE_END).status, PROTO_STATUS_OK);
+    for (unsigned is_late = 0; is_late < 2; is_late++) {
+        clock_advance_us(is_late ? 1000 : 60000000);
+        expiry_on_minute(caller.harness.storaged.expiry);
+        ck_assert_uint_eq(use(1, id, LEASE_SHOW).remaining_ms, is_late ? 1000 : 0);
+    }
+    clock_resume();
+    caller_close(&caller);
+}
+END_TEST
+
 UNIT_MAIN("leases", test_leases_delete_their_keys,
           test_leases_lose_keys_that_are_written_again_or_deleted,
           test_leases_of_single_keys_end_with_them, test_leases_have_a_limited_number_of_keys,
@@ -405,4 +422,5 @@ UNIT_MAIN("leases", test_leases_delete_their_keys,
           test_leases_get_their_full_time_with_each_leadership,
           test_leases_that_get_a_lock_must_be_renewed_at_once,
           test_leases_get_their_time_from_the_moment_of_the_request,
-          test_leases_of_a_new_leadership_expire_all)
+          test_leases_of_a_new_leadership_expire_all,
+          test_leases_lose_their_countdowns_after_a_minute_without_polls)
