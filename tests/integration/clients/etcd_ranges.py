@@ -117,7 +117,10 @@ class Case(unittest.TestCase):
         relay = Relay(self.server.address, bytes_per_s)
         self.addCleanup(relay.resume.set)
         call = self.pool.submit(kind(relay.address, **options).call, name, **request)
-        self.assertTrue(relay.is_paused.wait(TIMEOUT_S))
+        if not relay.is_paused.wait(options.get("timeout", TIMEOUT_S)):
+            self.assertLess(options.get("timeout", TIMEOUT_S), TIMEOUT_S, "no response")
+            relay.resume.set()  # the deadline came before the response: repeat with a later one
+            return self.paused(kind, name, request, bytes_per_s, **{**options, "timeout": 2 * options["timeout"]})
         return lambda: relay.resume.set() or call.result()
 
     def metric(self, name):

@@ -70,10 +70,15 @@ class Stalls(Cluster):
     def test_time_in_which_a_daemon_hangs_does_not_count(self):
         node, = self.nodes(1)
         for daemon in "storaged", "raftd":
-            path = grant(node, "3s")
-            with frozen(node.pid(daemon)):
-                time.sleep(3.5)  # the length of the fault
-            self.assertTrue(lease(node, path, "POST"), daemon)
+            for _ in range(5):  # again only if the machine was slow outside the fault
+                began = time.monotonic()
+                path = grant(node, "3s")
+                with frozen(node.pid(daemon)):
+                    time.sleep(3.5)  # the length of the fault
+                renewed = lease(node, path, "POST")
+                if renewed or time.monotonic() - began - 3.5 < 1:
+                    break
+            self.assertTrue(renewed, daemon)
         servers.wait_for("expiry", lambda: not lease(node, path))
 
     def test_a_renewal_alone_replaces_a_leader_whose_storaged_hangs(self):

@@ -125,6 +125,23 @@ static void delete_lease(struct client *client, unsigned long long lease)
     ck_assert_int_eq(client_do(client, "DELETE", target, NULL, 0, NULL).status, 200);
 }
 
+/* Of the lease that owns the lock. `header` may be NULL. */
+static double remaining_s(struct client *client, const char *header)
+{
+    static const char name[] = "\"remaining_s\":";
+    const char *field = strstr(client_do(client, "GET", "/locks", NULL, 0, header).body, name);
+    ck_assert_ptr_nonnull(field);
+    return strtod(field + strlen(name), NULL);
+}
+
+/* Waits for two, because the first may have been sent earlier. */
+static void wait_for_renewals(struct client *client, const char *header)
+{
+    double before, now = remaining_s(client, header);
+    for (unsigned i = 0; i < 2; i++)
+        NODE_WAIT(&node, (before = now, now = remaining_s(client, header)) > before, 10000);
+}
+
 /* ---- the end of a job ---- */
 
 enum victim { FRONT, PARENT, JOB, LOCK };
@@ -151,7 +168,9 @@ START_TEST(test_guard_ends_everything_before_the_next_owner)
     struct client *client = client_new(node.url, 10000);
     for (unsigned i = 0; i < sizeof(ends) / sizeof(*ends); i++) {
         char output[100];
-        pid_t pids[3] = {start_job(node.url, node.folder, "2s", "60")};
+        /* Only the second process releases the lock; without it, the lock has to expire. */
+        const char *ttl = ends[i].victim == PARENT ? "2s" : "600s";
+        pid_t pids[3] = {start_job(node.url, node.folder, ttl, "60")};
         NODE_WAIT(&node, read_owner(node.folder, &pids[JOB], &pids[PARENT]), 10000);
         if (ends[i].victim == LOCK)
             delete_lease(client, owner_of(client));
@@ -239,19 +258,25 @@ END_TEST
 /* Asking, renewing and releasing all need it. */
 START_TEST(test_guard_sends_the_access_token)
 {
-    char token[200], output[2000];
+    char token[200], header[256];
+    pid_t owner, parent;
     node_new(&node, NULL);
     node_start(&node);
     ck_assert_int_eq(run_command(token, sizeof(token), "%s --server %s token create t --all",
                                  binary("conure-repl"), node.url),
                      0);
     token[strcspn(token, "\n")] = '\0';
-    for (unsigned i = 0; i < 2; i++) {
-        int exit_code = run_command(output, sizeof(output),
-                                    "CONURE_TOKEN=%s %s --server %s lock job --ttl 1s -- sleep 1.2",
-                                    token, binary("conure-repl"), node.url);
-        ck_assert_msg(exit_code == 0, "%d: %s", exit_code, output);
-    }
+    snprintf(header, sizeof(header), "Authorization: Bearer %s", token);
+    ck_assert_int_eq(setenv("CONURE_TOKEN", token, 1), 0);
+    write_job(node.folder);
+    struct client *client = client_new(node.url, 10000);
+    pid_t pid = start_job(node.url, node.folder, "600s", "60");
+    NODE_WAIT(&node, read_owner(node.folder, &owner, &parent), 10000);
+    wait_for_renewals(client, header);
+    ck_assert_int_eq(kill(pid, SIGTERM), 0);
+    ck_assert_int_eq(wait_for(pid), 128 + SIGTERM);
+    check_nothing_runs("with a token");
+    client_free(client);
     node_free(&node);
 }
 END_TEST
@@ -344,10 +369,10 @@ static const struct {
     const char *typed, *shown;
 } dialogue[] = {
     {"", "[0]> "},
-    {"$REPL lock job --ttl 1s -- sh -c 'read a; echo 1-$a; read b; echo 2-$b; cat'\r", "cat'\r\n"},
+    {"$REPL lock job --ttl 9m -- sh -c 'read a; echo 1-$a; read b; echo 2-$b; cat'\r", "cat'\r\n"},
     {"one\n", "1-one"},
     {"\032", "[148]> "}, /* Ctrl-Z */
-    {NULL, NULL},        /* for longer than the time to live */
+    {NULL, NULL},        /* the lock is still renewed */
     {"fg\r", "cat'\r\n"},
     {"two\n", "2-two"},
     {"x\r", "x\r\nx\r\n"}, /* cat runs */
@@ -381,8 +406,7 @@ START_TEST(test_guard_works_like_the_program_on_a_terminal)
             continue;
         }
         unsigned long long lease = owner_of(client);
-        uint64_t until_ms = now_ms() + 2000;
-        NODE_WAIT(&node, now_ms() > until_ms, 10000);
+        wait_for_renewals(client, NULL);
         ck_assert_uint_ne(lease, 0);
         ck_assert_uint_eq(owner_of(client), lease);
     }

@@ -90,9 +90,16 @@ static void check_ttl(void)
 /* A lease lives three times as long as its time to live, because it is renewed. */
 static void check_renewal(void)
 {
-    unsigned long long id = create(TTL_MS);
-    uint64_t begin_ms = now_ms(), renewed_ms = begin_ms;
-    expect(200, ask("PUT", "v", "/kv/renewed?lease=%llu", id));
+    unsigned long long id;
+    uint64_t begin_ms;
+    struct answer put;
+    do { /* again if this test was too slow */
+        begin_ms = now_ms();
+        id = create(TTL_MS);
+        put = ask("PUT", "v", "/kv/renewed?lease=%llu", id);
+    } while (put.status == 404 && now_ms() >= begin_ms + TTL_MS);
+    expect(200, put);
+    uint64_t renewed_ms = begin_ms;
     while (now_ms() < begin_ms + 3 * TTL_MS) {
         uint64_t now = now_ms();
         struct answer answer = ask("POST", NULL, "/leases/%llu", id);

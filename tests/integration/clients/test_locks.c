@@ -489,7 +489,7 @@ START_TEST(test_locks_elect_starts_the_program_again)
     struct client *client = client_new(node.url, 10000);
     ck_assert_int_eq(
         run_command(output, sizeof(output),
-                    "(%s --server %s elect job --ttl 1s -- sh -c 'echo $PPID >> %s/starts; "
+                    "(%s --server %s elect job --ttl 9m -- sh -c 'echo $PPID >> %s/starts; "
                     "exec sleep 60'; echo $? > %s/exit) > /dev/null 2>&1 & echo $!",
                     binary("conure-repl"), node.url, node.folder, node.folder),
         0);

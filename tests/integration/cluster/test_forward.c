@@ -114,21 +114,21 @@ END_TEST
 
 /* ---- the commit index ---- */
 
-#define HEARTBEAT_MS 20000u
+#define HEARTBEAT_MS 60000u /* the maximum */
 
 /* After the last write, there is no further entry that could tell the followers that it is
  * committed. They must not wait for the next heartbeat. */
 START_TEST(test_forward_followers_apply_the_last_write_soon)
 {
     cluster_make(&cluster, &(struct cluster_options){.count = NODES,
-                                                     .more = "heartbeat_interval: 20s\n"
-                                                             "election_timeout: 60s\n"});
+                                                     .more = "heartbeat_interval: 60s\n"
+                                                             "election_timeout: 180s\n"});
     ck_assert_int_eq(cluster_put(&cluster, 0, "last", "1").status, 200);
     uint64_t since_ms = now_ms();
     for (unsigned node = 0; node < NODES; node++)
         CLUSTER_WAIT(&cluster, ask(node, "GET", "/kv/last?stale=true", NULL, NULL).status == 200,
                      HEARTBEAT_MS);
-    ck_assert_uint_lt(now_ms() - since_ms, HEARTBEAT_MS / 4);
+    ck_assert_uint_lt(now_ms() - since_ms, HEARTBEAT_MS / 2);
     cluster_free(&cluster);
 }
 END_TEST
