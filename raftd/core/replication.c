@@ -115,6 +115,9 @@ void raft_on_unreachable(struct raft *raft, const struct raft_event *event,
 {
     struct progress *progress = members_progress(raft, event->member);
     (void)update;
-    if (raft->role == RAFT_LEADER && progress && progress->state == PROGRESS_REPLICATE)
+    if (raft->role != RAFT_LEADER || !progress)
+        return;
+    if (progress->state == PROGRESS_REPLICATE)
         progress_probe(progress);
+    progress->probe_is_pending = false;
 }

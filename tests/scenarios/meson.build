@@ -18,6 +18,7 @@ foreach name : [
   'figure8_committed',
   'large_packets',
   'leader_gone',
+  'lost_probe',
   'members_add',
   'members_one_at_a_time',
   'members_remove_leader',

@@ -81,7 +81,7 @@ END_TEST
 START_TEST(test_transfer_before_a_stopping_leader_exits)
 {
     static struct cluster cluster;
-    cluster_make(&cluster, &(struct cluster_options){.count = 3});
+    cluster_make(&cluster, &(struct cluster_options){.count = 3, .more = CLUSTER_PATIENT});
     struct clients *clients =
         clients_start(&cluster, &(struct clients_options){.only_leader = true, .seed = 8});
     pass_ms(500);
