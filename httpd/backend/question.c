@@ -168,6 +168,12 @@ static void on_timer(void *context)
 {
     struct question *question = context;
     bool was_possible = is_up(question->front, question->row);
+    struct loop *loop = question->front->loop;
+    if (was_possible &&
+        loop_now_ms(loop) < question->deadline_ms) { /* the peer has just come back */
+        loop_timer_set(loop, &question->timer, question->deadline_ms, on_timer, question);
+        return;
+    }
     stop_waiting(question);
     end(question, was_possible ? PROTO_STATUS_BUSY : PROTO_STATUS_UNAVAILABLE, NULL);
 }

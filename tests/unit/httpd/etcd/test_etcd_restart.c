@@ -1,6 +1,8 @@
 /* What clients of etcdd notice while raftd is restarted, and while there is no leader. */
 #include "tests/unit/httpd/http2_client.h"
 
+#include "httpd/backend/question.h"
+
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -71,6 +73,29 @@ START_TEST(test_etcd_requests_wait_until_raftd_is_back)
     fixture_start_raftd(&fixture);
     for (unsigned i = 0; i < 2; i++)
         expect_lease(&askers[i]);
+    fixture_close(&fixture);
+}
+END_TEST
+
+static void note_status(void *context, unsigned status, struct wire_reader *body)
+{
+    (void)body;
+    *(int *)context = (int)status;
+}
+
+START_TEST(test_etcd_call_is_not_refused_when_raftd_has_just_come_back)
+{
+    int status = -1;
+    open_fixture();
+    fixture.front.pulse.is_lost = true;
+    question_ask(&fixture.front, &(struct question_options){.type = PROTO_READ_INDEX,
+                                                            .ms_max = TIMING_PATIENCE_MS,
+                                                            .on_end = note_status,
+                                                            .context = &status});
+    questions_at_turn_end(&fixture.front);
+    fixture.front.pulse.is_lost = false;
+    WAIT_UNTIL(status >= 0, fixture_turn(&fixture, 1));
+    ck_assert_int_eq(status, PROTO_STATUS_OK);
     fixture_close(&fixture);
 }
 END_TEST
@@ -160,5 +185,6 @@ END_TEST
 
 UNIT_MAIN("etcd_restart", test_etcd_requests_wait_until_raftd_is_back,
           test_etcd_lost_keep_alive_is_repeated,
+          test_etcd_call_is_not_refused_when_raftd_has_just_come_back,
           test_etcd_connections_with_json_are_closed_without_a_leader,
           test_etcd_calls_with_grpc_fail_without_a_leader, test_etcd_streams_may_require_a_leader)
