@@ -231,11 +231,13 @@ struct keep_alive {
     struct question *question;
     int64_t id;              /* of the lease in the question */
     uint64_t since_ms;       /* when it was asked first */
-    struct loop_timer pause; /* before it is asked again */
+    struct loop_timer pause; /* until it is asked again, or raftd is checked */
 };
 
 /* A renewal without an answer is repeated after this time: a daemon may be restarting. */
 #define REPEAT_MS 20u
+/* While it waits, the stream ends if raftd hangs, so that the client renews at another node in time. */
+#define CHECK_MS 100u
 
 static void renew(void *context);
 
@@ -244,7 +246,8 @@ static void repeat(struct keep_alive *stream, unsigned status)
     struct loop *loop = stream->duplex.front->loop;
     uint64_t now_ms = loop_now_ms(loop);
     bool is_lost = status == PROTO_STATUS_UNAVAILABLE || status == PROTO_STATUS_UNKNOWN;
-    if (is_lost && now_ms < stream->since_ms + HTTPD_RECONNECT_MS_MAX)
+    if (is_lost && !stream->duplex.front->pulse.is_lost &&
+        now_ms < stream->since_ms + HTTPD_RECONNECT_MS_MAX)
         loop_timer_set(loop, &stream->pause, now_ms + REPEAT_MS, renew, stream);
     else
         duplex_end(&stream->duplex, etcd_error_of_status(status));
@@ -256,6 +259,7 @@ static void on_renewed(void *context, unsigned status, struct wire_reader *body)
     struct keep_alive *stream = context;
     struct message_list keys;
     struct lease_reply reply;
+    loop_timer_cancel(stream->duplex.front->loop, &stream->pause);
     status = read_use(status, body, &reply, &keys);
     bool is_gone = status == PROTO_STATUS_NOT_FOUND || status == PROTO_STATUS_NO_LEASE;
     if (status && !is_gone) {
@@ -269,11 +273,23 @@ static void on_renewed(void *context, unsigned status, struct wire_reader *body)
                                               .TTL = is_gone ? 0 : seconds_of(reply.ttl_ms)});
 }
 
+static void check_raftd(void *context)
+{
+    struct keep_alive *stream = context;
+    struct front *front = stream->duplex.front;
+    if (front->pulse.is_lost && stream->question)
+        question_expire(stream->question);
+    else
+        loop_timer_set(front->loop, &stream->pause, loop_now_ms(front->loop) + CHECK_MS,
+                       check_raftd, stream);
+}
+
 static void renew(void *context)
 {
     struct keep_alive *stream = context;
     const struct request *request = stream->duplex.out.request;
     struct buffer *message = use_message(request, LEASE_RENEW, stream->id);
+    check_raftd(stream);
     question_ask(stream->duplex.front, &(struct question_options){.type = PROTO_LEASE,
                                                                   .body = message,
                                                                   .on_end = on_renewed,

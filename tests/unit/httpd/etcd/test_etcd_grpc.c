@@ -366,6 +366,21 @@ START_TEST(test_streams_have_no_leader_without_raftd)
 }
 END_TEST
 
+START_TEST(test_renewal_does_not_wait_for_a_hung_raftd)
+{
+    begin();
+    fixture.silent = true;
+    clock_stop_after_ms(0);
+    send_call("/etcdserverpb.Lease/LeaseKeepAlive", "", EMPTY, false);
+    HTTP2_WAIT_FOR(&client, fixture.last_type == PROTO_LEASE);
+    fixture.front.pulse.is_lost = true;
+    clock_advance_us(200000);
+    expect_status(14);
+    clock_resume();
+    end();
+}
+END_TEST
+
 /* After "no leader", etcd's client would cancel its watches instead of resuming them elsewhere. */
 START_TEST(test_streams_end_on_a_removed_node)
 {
@@ -520,5 +535,5 @@ UNIT_MAIN("etcd_grpc", test_grpc_oversized_message_is_refused_at_its_prefix,
           test_waits_end_at_a_restart, test_single_renewal_is_completed_at_a_restart,
           test_waits_end_without_access, test_streams_end_without_a_leader,
           test_streams_end_if_nothing_is_applied, test_streams_have_no_leader_without_raftd,
-          test_streams_end_on_a_removed_node, test_health_check_needs_no_token_and_no_leader,
-          test_health_watch_sends_each_change)
+          test_renewal_does_not_wait_for_a_hung_raftd, test_streams_end_on_a_removed_node,
+          test_health_check_needs_no_token_and_no_leader, test_health_watch_sends_each_change)
