@@ -8,19 +8,17 @@
 #include <string.h>
 #include <unistd.h>
 
-#define MARK_PATH DATADIR_RAFT_PATH "/copied"
-
 static int refuse(struct error *error)
 {
     return error_set(error, -EPROTO,
                      "this data directory is a copy of a member that was running elsewhere: delete "
                      "the directory and give the node its own node_id; only if the original is "
-                     "gone forever, delete " MARK_PATH " to use this copy instead");
+                     "gone forever, delete " DATADIR_COPIED_PATH " to use this copy instead");
 }
 
 int copy_mark_set(struct error *error)
 {
-    int code = file_replace("raft.copied", MARK_PATH, "", 0);
+    int code = file_replace("raft.copied", DATADIR_COPIED_PATH, "", 0);
     if (code)
         logger_error("copy_not_marked", "reason=\"%s\"", strerror(-code));
     return refuse(error);
@@ -28,5 +26,5 @@ int copy_mark_set(struct error *error)
 
 int copy_mark_check(struct error *error)
 {
-    return access(MARK_PATH, F_OK) == 0 ? refuse(error) : 0;
+    return access(DATADIR_COPIED_PATH, F_OK) == 0 ? refuse(error) : 0;
 }

@@ -52,6 +52,10 @@ void check_directory(struct doctor *doctor)
                         user_name(status.st_uid));
     else if (owners_check(doctor->config, ".", status.st_uid, &error))
         finding_problem(doctor, "install.md", "%s", error.text);
+    else if (access(DATADIR_COPIED_PATH, F_OK) == 0)
+        finding_problem(
+            doctor, "clustering.md#replace-a-node",
+            "%s is a clone of another member: delete it, and give the node its own node_id", path);
     else if (access(DATADIR_TREE_PATH, F_OK) < 0 &&
              access(DATADIR_RAFT_PATH "/hard_state", F_OK) == 0)
         finding_problem(doctor, "clustering.md#replace-a-node",
