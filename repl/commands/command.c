@@ -148,7 +148,10 @@ static int fail_unknown(const struct invocation *invocation, const struct word *
 
 static void append_usage(const struct command *command, struct buffer *into)
 {
-    buffer_printf(into, "  %-8s %-20s  %s\n", command->name, command->usage, command->help);
+    size_t name_bytes = strlen(command->name);
+    int usage_width = name_bytes > 8 ? 28 - (int)name_bytes : 20;
+    buffer_printf(into, "  %-8s %-*s  %s\n", command->name, usage_width, command->usage,
+                  command->help);
 }
 
 void command_append_help(struct buffer *into)
