@@ -3,7 +3,7 @@ clean = find_program('run/clean.sh')
 downloads = {'CONURE_DOWNLOADS': '1'}
 # The timeouts only end tests that hang; the multiplier is for busy machines.
 add_test_setup('default', exe_wrapper: clean, exclude_suites: ['nightly', 'bench', 'other_release'], timeout_multiplier: 5,
-  is_default: true)
+  env: {'CK_TIMEOUT_MULTIPLIER': '5'}, is_default: true)
 add_test_setup('nightly', exe_wrapper: clean)
 test('test_run', find_program('run/test_run.py'), suite: 'tidy', timeout: 120)
 subdir('lib')
