@@ -1,6 +1,7 @@
 #include "storaged/serve/lease_times.h"
 
 #include "common/clock.h"
+#include "common/logger.h"
 #include "storaged/serve/countdowns.h"
 
 #include <stdlib.h>
@@ -17,6 +18,7 @@
  * are less than the shortest lease has left when it is renewed. */
 #define POLL_MS_MIN 200u
 #define POLL_LATE_MS 250u
+#define LOGGED_MS_MIN 2000u /* stalls are logged when they add up to this */
 
 /* The longest time, in steps, for which a deadline or the clock is not saved. */
 #define UNSAVED_STEPS_MAX 12u
@@ -40,6 +42,7 @@ struct lease_times {
 
     uint64_t stop_ms;    /* the monotonic time at which the clock stops */
     uint64_t stopped_ms; /* for how long it has stood still */
+    uint64_t logged_ms;  /* of this time */
 
     bool may_save;
     uint64_t offset_ms;  /* the lease clock minus now_ms, modulo 2^64 */
@@ -221,6 +224,11 @@ void lease_times_on_poll(struct lease_times *times, bool may_save)
     uint64_t monotonic_ms = clock_monotonic_ms(), saved_index = times->clock.index;
     times->stopped_ms += until(times->stop_ms, monotonic_ms);
     times->stop_ms = monotonic_ms + POLL_LATE_MS;
+    if (times->stopped_ms - times->logged_ms >= LOGGED_MS_MIN) {
+        logger_info("leases_extended", "ms=%llu reason=\"the leader could not serve renewals\"",
+                    (unsigned long long)(times->stopped_ms - times->logged_ms));
+        times->logged_ms = times->stopped_ms;
+    }
     may_save = may_save && !leases_clock(times->store, &times->clock);
     if (!times->may_save)
         times->offset_ms = times->clock.time_ms - now_ms(times);

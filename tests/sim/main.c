@@ -6,6 +6,8 @@
  * change that does not change the behaviour. */
 #include "tests/sim/cluster.h"
 
+#include "common/logger.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,6 +81,8 @@ static int run_seed(const struct options *options, uint64_t seed, struct cluster
 
 int main(int argc, char **argv)
 {
+    (void)setenv("CONURE_LOG", "warning", 0);
+    logger_start("sim");
     struct options options = {.seed = 1, .seeds = 100, .cluster.events_min = 10000};
     struct cluster_result total = {0};
     if (parse(&options, argc, argv)) {
