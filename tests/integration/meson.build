@@ -226,8 +226,9 @@ foreach name : ['Elapsed', 'Stalls']
 endforeach
 
 parallel_lists = find_program('clients/parallel_lists.py')
+# AddressSanitizer keeps 256 MiB of freed memory in each of the two front ends.
 test('parallel_lists', parallel_lists, suite: 'integration', timeout: 300,
-  depends: binaries, args: [meson.project_build_root()])
+  depends: binaries, args: [meson.project_build_root(), get_option('sanitize') ? ['--memory-mib', '912'] : []])
 test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), '--megabytes', '500'], env: {'CONURE_BENCH': '1'})
 
