@@ -48,5 +48,5 @@ def make_hosts(count, use_loopback):
     for unshare in [] if use_loopback else (["unshare", "--net"], ["unshare", "--net", "--map-root-user"]):
         if subprocess.run([*unshare, "sh", "-c", PROBE], stderr=subprocess.DEVNULL).returncode == 0:
             os.execvpe("unshare", [*unshare, sys.executable, *sys.argv], {**os.environ, INSIDE: str(os.getpid())})
-    print("partitions are skipped: no network namespaces", flush=True)
+    print("skipped: partitions need network namespaces", flush=True)
     return [Loopback()] * count

@@ -63,7 +63,8 @@ def prepare(part):
 
 def outcome_of(test):
     """The outcome and its reason. A test prints "skipped: REASON" for all or some of its cases."""
-    reasons = "; ".join(dict.fromkeys(re.findall(r"\bskipped: (.+)", test["stdout"] + "\n" + test.get("stderr", ""))))
+    output = test["stdout"] + "\n" + test.get("stderr", "")
+    reasons = "; ".join(dict.fromkeys(re.findall(r"^skipped: (.+)", output, re.MULTILINE)))
     if test["result"] not in ("OK", "SKIP"):
         return "failed", test["result"]
     if test["result"] == "SKIP":
