@@ -4,13 +4,16 @@ import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
+import sys
 import tempfile
 import time
 import urllib.error
 import urllib.parse
 import urllib.request
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+from ports import free_port  # noqa: E402
 
 BUILD = os.environ.get("CONURE_BIN", "build")
 WAIT_S = 120
@@ -28,11 +31,6 @@ def wait_for(condition, what):
             pass
         time.sleep(0.05)
     raise AssertionError(f"{what}: not within {WAIT_S} s")
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return server.getsockname()[1]
 
 
 class Node:

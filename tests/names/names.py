@@ -17,9 +17,7 @@ their openapi.json, and in the results of commands. released.txt has one name in
 import http.client
 import json
 import os
-import random
 import re
-import socket
 import ssl
 import subprocess
 import sys
@@ -27,6 +25,9 @@ import tempfile
 import time
 
 import etcd_names
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+from ports import free_port  # noqa: E402
 
 RELEASED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released.txt")
 PROGRAMS = ("conure-launch", "conure-doctor", "conure-storaged", "conure-raftd", "conure-httpd", "conure-etcdd",
@@ -39,7 +40,6 @@ USUAL_HEADERS = {"connection", "keep-alive", "content-length", "content-type", "
                  "x-content-type-options"}
 TXN = ('{"if":[{"key":"a","exists":true}],'
        '"then":[{"put":{"key":"a","value":"2"}},{"get":{"key":"a"}},{"delete":{"key":"b"}}]}')
-RESERVATIONS = []  # sockets, until the test ends
 # Method, path and query, body, headers. {lease} is the lease of the last answer that had one.
 REQUESTS = [
     ("PUT", "/kv?key=a&value=1", None, {}),
@@ -167,22 +167,6 @@ def names_in_openapi(document):
 
 
 # ---- running nodes ----
-
-def free_port():
-    """Reserves a port that the system does not use for outgoing connections, as tests/integration/lib/node.c does."""
-    with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as file:
-        first = int(file.read().split()[0])
-    while True:
-        port, reservation = random.randrange(10000, first if first > 12000 else 32768), socket.socket(socket.AF_UNIX)
-        try:
-            reservation.bind(f"\0conure-port-{port}")
-            with socket.socket() as one:
-                one.bind(("127.0.0.1", port))
-            RESERVATIONS.append(reservation)
-            return port
-        except OSError:
-            reservation.close()
-
 
 class Node:
     def __init__(self, build, folder, name, **settings):

@@ -6,6 +6,8 @@
 #include "tests/integration/lib/node.h"
 #include "tests/integration/lib/raw.h"
 
+#include "tests/lib/ports.h"
+
 #include <arpa/inet.h>
 #include <signal.h>
 #include <stdio.h>
@@ -39,17 +41,6 @@ static const char configuration[] =
     "      proxy_pass http://127.0.0.1:%3$u;\n"
     "    }\n  }\n}\n";
 
-static uint16_t find_port(void)
-{
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t bytes = sizeof(address);
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    ck_assert_int_eq(bind(fd, (const struct sockaddr *)&address, bytes), 0);
-    ck_assert_int_eq(getsockname(fd, (struct sockaddr *)&address, &bytes), 0);
-    close(fd);
-    return ntohs(address.sin_port);
-}
-
 static void write_configuration(const char *path)
 {
     FILE *file = fopen(path, "we");
@@ -76,7 +67,7 @@ static bool begin(void)
     }
     node_new(&node, NULL);
     node_start(&node);
-    proxy.http_port = find_port();
+    proxy.http_port = free_port();
     snprintf(proxy.url, sizeof(proxy.url), "http://127.0.0.1:%u", (unsigned)proxy.http_port);
     snprintf(path, sizeof(path), "%s/nginx.conf", node.folder);
     write_configuration(path);

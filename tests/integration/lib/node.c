@@ -1,5 +1,7 @@
 #include "tests/integration/lib/node.h"
 
+#include "tests/lib/ports.h"
+
 #include <arpa/inet.h>
 #include <check.h>
 #include <curl/curl.h>
@@ -112,56 +114,6 @@ void node_fail(const struct node *node, const char *file, int line, const char *
         node_print_log(node, 60);
     ck_abort_msg("%s:%d: %s (CONURE_BIN=%s and CK_RUN_CASE=NAME repeat it)", file, line, what,
                  getenv("CONURE_BIN"));
-}
-
-/* The range of ports that the system uses for outgoing connections. A node that is down for a while
- * could lose such a port. */
-static unsigned first_port_given_out(void)
-{
-    unsigned first = 32768;
-    FILE *file = fopen("/proc/sys/net/ipv4/ip_local_port_range", "r");
-    if (file && fscanf(file, "%u", &first) != 1)
-        first = 32768;
-    if (file)
-        (void)fclose(file);
-    return first > 12000 ? first : 32768;
-}
-
-static bool port_is_free(uint16_t port)
-{
-    struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool is_free = bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
-    close(fd);
-    return is_free;
-}
-
-/* While a daemon is being restarted, its port is free, and another test must not choose it. So each
- * test reserves its ports with a socket that has the port as its name, until its process ends. */
-static bool reserve_port(uint16_t port)
-{
-    struct sockaddr_un name = {.sun_family = AF_UNIX};
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    int length = snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "conure-port-%u", port);
-    socklen_t bytes = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)length);
-    bool is_reserved = bind(fd, (struct sockaddr *)&name, bytes) == 0;
-    if (!is_reserved)
-        close(fd);
-    return is_reserved;
-}
-
-static uint16_t free_port(void)
-{
-    static unsigned next;
-    unsigned count = first_port_given_out() - 10000;
-    for (unsigned tries = 0; tries < count; tries++) {
-        next = next ? next + 1 : (unsigned)getpid() * 37u;
-        uint16_t port = (uint16_t)(10000 + next % count);
-        if (reserve_port(port) && port_is_free(port))
-            return port;
-    }
-    ck_abort_msg("no free port");
 }
 
 void node_new(struct node *node, const char *more)

@@ -2,6 +2,8 @@
 
 #include "common/bus/frame.h"
 
+#include "tests/lib/ports.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -141,21 +143,12 @@ int tcp_listen(void)
     return fd;
 }
 
-/* Selects a port that nobody uses. The kernel gives other programs only ports from 32768 on, so that it
- * also remains free until the server begins. */
 void start_tcp_loop(void)
 {
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     ck_assert_int_eq(loop_new(&loop), 0);
     tcp_address =
         (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    for (unsigned port = 10000 + (unsigned)getpid() % 20000;; port++) {
-        tcp_address.sin_port = htons((uint16_t)port);
-        if (!bind(fd, (struct sockaddr *)&tcp_address, sizeof(tcp_address)))
-            break;
-        ck_assert_uint_lt(port, 32767);
-    }
-    close(fd);
+    tcp_address.sin_port = htons(free_port());
     snprintf(url, sizeof(url), "tcp://127.0.0.1:%u", ntohs(tcp_address.sin_port));
 }
 

@@ -2,6 +2,8 @@
 
 #include "common/buffer.h"
 
+#include "tests/lib/ports.h"
+
 #include <arpa/inet.h>
 #include <check.h>
 #include <errno.h>
@@ -36,9 +38,7 @@ static int listen_on(uint16_t port, uint16_t *ret_port)
 
 uint16_t proxy_free_port(void)
 {
-    uint16_t port;
-    close(listen_on(0, &port));
-    return port;
+    return free_port();
 }
 
 /* ---- pairs ---- */
