@@ -270,6 +270,9 @@ START_TEST(test_changes_reach_only_the_watchers_of_the_key)
     begin_key(&twin, 6, "k/7");
     begin_key(&gone, 6, "k/7");
     expect_question(WATCH_PREFIX, "k/", "");
+    /* Only some start in each loop iteration. One that the tail has passed by then reads alone. */
+    while (feed_has_news(fixture.front.feed))
+        fixture_turn(&fixture, 1);
     watcher_end(&gone);
     answer(6, (const char *const[]){"k/7", "k/x", "k/8", "k/7", NULL});
     expect_change(&watchers[7], 6, "k/7");
