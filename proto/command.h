@@ -63,6 +63,13 @@ struct key_lease {
 extern const struct format key_lease_format;
 bool key_lease_exists(const struct key_lease *lease);
 
+/* The limit on the number of keys that a refused command has exceeded. */
+enum key_limit {
+    KEY_LIMIT_NONE = 0,
+    KEY_LIMIT_LEASE = 1,  /* keys of one lease */
+    KEY_LIMIT_DELETE = 2, /* keys that one command deletes */
+};
+
 struct command {
     enum command_operation operation;
     enum command_condition condition;

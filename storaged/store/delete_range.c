@@ -9,20 +9,17 @@
  * that fit little memory. */
 #define GROUP_BYTES_SOFT (256u << 10)
 
-static int seek_first(const struct view *view, const struct txn_operation *range,
-                      struct cursor *cursor)
+static int seek_first(const struct view *view, struct bytes start, struct cursor *cursor)
 {
-    struct bytes start = {range->key, range->key_bytes};
     *cursor = cursor_of(view);
     return start.length ? cursor_seek(cursor, start, CURSOR_AT_OR_AFTER) : cursor_first(cursor);
 }
 
-int delete_range_count(struct store *store, const struct txn_operation *range, uint64_t *count)
+int delete_range_count(struct store *store, struct bytes start, struct bytes end, uint64_t *count)
 {
-    struct bytes end = {range->value, range->value_bytes};
     struct view *view = store_borrow_view(store);
     struct cursor cursor;
-    int code = seek_first(view, range, &cursor);
+    int code = seek_first(view, start, &cursor);
     while (!code && *count <= LIMIT_TXN_DELETED_KEYS_MAX)
         code = cursor_count(&cursor, end, LIMIT_TXN_DELETED_KEYS_MAX, count);
     view_close(view);
@@ -30,13 +27,12 @@ int delete_range_count(struct store *store, const struct txn_operation *range, u
 }
 
 /* Appends each key after its length. Returns 0 if there may be more, CURSOR_END, or an error. */
-static int collect_keys(const struct view *view, const struct txn_operation *range,
+static int collect_keys(const struct view *view, struct bytes start, struct bytes end,
                         struct buffer *keys)
 {
-    struct bytes end = {range->value, range->value_bytes};
     struct tree_record record;
     struct cursor cursor;
-    int code = seek_first(view, range, &cursor);
+    int code = seek_first(view, start, &cursor);
     while (!code && keys->length < GROUP_BYTES_SOFT) {
         code = cursor_peek(&cursor, &record);
         if (!code && end.length && node_compare(record.key, end) >= 0)
@@ -63,7 +59,7 @@ static int delete_keys(struct store *store, const struct buffer *keys, uint64_t 
     return code;
 }
 
-int delete_range_apply(struct store *store, const struct txn_operation *range, uint64_t index,
+int delete_range_apply(struct store *store, struct bytes start, struct bytes end, uint64_t index,
                        uint64_t *ret_count)
 {
     struct buffer keys = {0};
@@ -72,7 +68,7 @@ int delete_range_apply(struct store *store, const struct txn_operation *range, u
     while (!code) {
         struct view *view = store_borrow_view(store);
         keys.length = 0;
-        code = collect_keys(view, range, &keys);
+        code = collect_keys(view, start, end, &keys);
         view_close(view);
         int failure = code < 0 ? 0 : delete_keys(store, &keys, index, ret_count);
         code = failure ? failure : code;

@@ -1,12 +1,12 @@
-/* Deletes all keys of a range as part of one entry (TXN_DELETE_RANGE). Owner: storaged. */
+/* Deletes all keys of a range as part of one entry. `end` is exclusive; with the length 0, the
+ * range has no end. Owner: storaged. */
 #pragma once
 
-#include "proto/txn.h"
 #include "storaged/store/store.h"
 
 /* Adds the number of keys in the range to *count, and stops as soon as it exceeds
  * LIMIT_TXN_DELETED_KEYS_MAX. Returns 0 or -EBADMSG. */
-int delete_range_count(struct store *store, const struct txn_operation *range, uint64_t *count);
+int delete_range_count(struct store *store, struct bytes start, struct bytes end, uint64_t *count);
 /* Deletes the keys and sets *ret_count to their number. Errors as in store_apply. */
-int delete_range_apply(struct store *store, const struct txn_operation *range, uint64_t index,
+int delete_range_apply(struct store *store, struct bytes start, struct bytes end, uint64_t index,
                        uint64_t *ret_count);

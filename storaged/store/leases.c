@@ -286,8 +286,9 @@ int leases_check(struct store *store, struct bytes key, const struct key_lease *
     if (can_have_keys)
         code = lease_of_key(store, key, &id);
     ret_check->is_new = id != lease->id;
-    if (!can_have_keys ||
-        (ret_check->is_new && found.info.keys_count + more >= LIMIT_LEASE_KEYS_MAX))
+    ret_check->is_full = can_have_keys && !allowed && ret_check->is_new &&
+                         found.info.keys_count + more >= LIMIT_LEASE_KEYS_MAX;
+    if (!can_have_keys || ret_check->is_full)
         ret_check->status = PROTO_STATUS_NO_LEASE;
     if (allowed > 0)
         ret_check->status = tokens_status(allowed);

@@ -40,7 +40,8 @@ int leases_count(struct store *store, uint64_t *ret_count);
 struct lease_check {
     uint16_t
         status; /* OK, NO_LEASE (it does not exist, or is full), FORBIDDEN, NO_TOKEN or LEASES_FULL */
-    bool is_new; /* the lease does not have the key yet, or must be created */
+    bool is_new;  /* the lease does not have the key yet, or must be created */
+    bool is_full; /* the reason for NO_LEASE */
 };
 /* Whether the key can be written with this lease, after the same transaction has attached `more` new
  * keys to it; or, without an id, has created `more` leases. */

@@ -5,8 +5,8 @@
 #include "common/buffer.h"
 #include "proto/message.h"
 #include "proto/txn.h"
+#include "storaged/store/admission.h"
 #include "storaged/store/delete_range.h"
-#include "storaged/store/leases.h"
 #include "storaged/store/private.h"
 
 #include <stdlib.h>
@@ -18,6 +18,11 @@
 static struct bytes key_of(const struct txn_operation *operation)
 {
     return (struct bytes){operation->key, operation->key_bytes};
+}
+
+static struct bytes end_of(const struct txn_operation *range)
+{
+    return (struct bytes){range->value, range->value_bytes};
 }
 
 /* ---- conditions ---- */
@@ -108,53 +113,8 @@ static int measure_get(struct store *store, struct written *written,
  * range deletes before it is read still counts, so the size of the result may be too high. */
 struct measure {
     uint64_t result_bytes;
-    uint64_t deleted_keys, deleted_leased_keys; /* by ranges */
-    uint16_t lease_status;                      /* of the first lease that cannot be used, or OK */
-    uint32_t new_leases;
-    uint32_t leases_count;
-    uint64_t leases[LIMIT_TXN_OPERATIONS_MAX]; /* of each key that an existing lease gets */
+    struct admission admission;
 };
-
-/* How many leases are new, or how many new keys the lease gets. */
-static uint32_t count_lease(const struct measure *measure, uint64_t id)
-{
-    uint32_t count = 0;
-    if (!id)
-        return measure->new_leases;
-    for (uint32_t i = 0; i < measure->leases_count; i++)
-        count += measure->leases[i] == id;
-    return count;
-}
-
-static int measure_put(struct store *store, const struct txn_operation *operation,
-                       struct measure *measure)
-{
-    const struct key_lease *lease = &operation->lease;
-    struct lease_check check;
-    if (measure->lease_status != PROTO_STATUS_OK || (!lease->id && !lease->ttl_ms))
-        return 0;
-    int code =
-        leases_check(store, key_of(operation), lease, count_lease(measure, lease->id), &check);
-    measure->lease_status = check.status;
-    if (!lease->id)
-        measure->new_leases++;
-    else if (check.is_new)
-        measure->leases[measure->leases_count++] = lease->id;
-    return code;
-}
-
-static int measure_delete_range(struct store *store, const struct txn_operation *operation,
-                                struct measure *measure)
-{
-    struct bytes end = {operation->value, operation->value_bytes};
-    uint64_t leased_keys;
-    int code = delete_range_count(store, operation, &measure->deleted_keys);
-    if (!code)
-        code = leases_count_keys(store, key_of(operation), end, &leased_keys);
-    if (!code)
-        measure->deleted_leased_keys += leased_keys;
-    return code;
-}
 
 static int measure_operation(struct store *store, struct written *written,
                              const struct txn_operation *operation, struct measure *measure)
@@ -167,9 +127,13 @@ static int measure_operation(struct store *store, struct written *written,
         return code;
     }
     if (operation->kind == TXN_DELETE_RANGE)
-        return measure_delete_range(store, operation, measure);
+        return admission_add_range(store, &measure->admission, key_of(operation),
+                                   end_of(operation));
     *written_slot(written, operation) = *operation;
-    return measure_put(store, operation, measure);
+    if (operation->kind == TXN_PUT)
+        return admission_add_put(store, &measure->admission, key_of(operation), &operation->lease);
+    admission_add_delete(store, &measure->admission);
+    return 0;
 }
 
 static int measure_all(struct store *store, struct message_list list, struct measure *ret_measure)
@@ -177,7 +141,8 @@ static int measure_all(struct store *store, struct message_list list, struct mea
     struct written *written = memory_new_zeroed(1, sizeof(*written));
     struct txn_operation operation;
     int code = 0;
-    *ret_measure = (struct measure){.result_bytes = TXN_RESULT_HEAD_BYTES};
+    ret_measure->result_bytes = TXN_RESULT_HEAD_BYTES;
+    admission_begin(&ret_measure->admission);
     while (!code && txn_operation_next(&list, &operation))
         code = measure_operation(store, written, &operation, ret_measure);
     free(written);
@@ -187,13 +152,9 @@ static int measure_all(struct store *store, struct message_list list, struct mea
 /* OK, or the status with which the transaction is refused. */
 static uint16_t measure_status(const struct measure *measure, uint32_t result_bytes_max)
 {
-    if (measure->lease_status != PROTO_STATUS_OK)
-        return measure->lease_status;
-    return measure->result_bytes <= result_bytes_max &&
-                   measure->deleted_keys <= LIMIT_TXN_DELETED_KEYS_MAX &&
-                   measure->deleted_leased_keys <= LIMIT_LEASE_KEYS_MAX
-               ? PROTO_STATUS_OK
-               : PROTO_STATUS_TOO_LARGE;
+    if (measure->admission.status != PROTO_STATUS_OK)
+        return measure->admission.status;
+    return measure->result_bytes <= result_bytes_max ? PROTO_STATUS_OK : PROTO_STATUS_TOO_LARGE;
 }
 
 /* ---- operations ---- */
@@ -242,7 +203,8 @@ static int apply_delete_range(struct store *store, const struct txn_operation *o
                               uint64_t index, struct buffer *answer)
 {
     struct txn_result_record result = {.kind = TXN_DELETE_RANGE};
-    int code = delete_range_apply(store, operation, index, &result.revision);
+    int code =
+        delete_range_apply(store, key_of(operation), end_of(operation), index, &result.revision);
     result.existed = result.revision > 0;
     if (!code)
         txn_result_add(answer, &result);
@@ -268,13 +230,6 @@ static int apply_all(struct store *store, struct message_list list, uint64_t ind
     return code;
 }
 
-static uint64_t leaves_to_change(const struct store *store, uint32_t operations,
-                                 const struct measure *measure)
-{
-    bool has_leases = store->has_leased_keys || measure->new_leases || measure->leases_count;
-    return store_leaves_of_key(store, has_leases) * (operations + measure->deleted_leased_keys);
-}
-
 int transaction_apply(struct store *store, uint64_t index, struct bytes bytes,
                       uint32_t result_bytes_max, struct buffer *ret_answer)
 {
@@ -296,6 +251,6 @@ int transaction_apply(struct store *store, uint64_t index, struct bytes bytes,
     txn_result_begin(ret_answer, &head);
     if (head.status != PROTO_STATUS_OK)
         return 0;
-    code = store_reserve_leaves(store, leaves_to_change(store, list.left, &measure));
+    code = admission_reserve(store, &measure.admission);
     return code ? code : apply_all(store, list, index, ret_answer);
 }

@@ -1,0 +1,80 @@
+#include "storaged/store/admission.h"
+
+#include "proto/message.h"
+#include "storaged/store/delete_range.h"
+#include "storaged/store/leases.h"
+#include "storaged/store/private.h"
+
+#include <string.h>
+
+void admission_begin(struct admission *admission)
+{
+    memset(admission, 0, offsetof(struct admission, leases));
+}
+
+static bool has_refused_lease(const struct admission *admission)
+{
+    return admission->status != PROTO_STATUS_OK && admission->status != PROTO_STATUS_TOO_LARGE;
+}
+
+/* How many leases are new, or how many new keys the lease gets. */
+static uint32_t count_lease(const struct admission *admission, uint64_t id)
+{
+    uint32_t count = 0;
+    if (!id)
+        return admission->new_leases;
+    for (uint32_t i = 0; i < admission->leases_count; i++)
+        count += admission->leases[i] == id;
+    return count;
+}
+
+int admission_add_put(struct store *store, struct admission *admission, struct bytes key,
+                      const struct key_lease *lease)
+{
+    struct lease_check check;
+    admission->writes++;
+    if (has_refused_lease(admission) || !key_lease_exists(lease))
+        return 0;
+    int code = leases_check(store, key, lease, count_lease(admission, lease->id), &check);
+    if (check.status != PROTO_STATUS_OK) {
+        admission->status = check.status;
+        admission->exceeded = check.is_full ? KEY_LIMIT_LEASE : KEY_LIMIT_NONE;
+    }
+    if (!lease->id)
+        admission->new_leases++;
+    else if (check.is_new)
+        admission->leases[admission->leases_count++] = lease->id;
+    return code;
+}
+
+void admission_add_delete(struct store *store, struct admission *admission)
+{
+    (void)store;
+    admission->writes++;
+}
+
+int admission_add_range(struct store *store, struct admission *admission, struct bytes start,
+                        struct bytes end)
+{
+    uint64_t leased_keys = 0;
+    admission->writes++;
+    if (admission->status != PROTO_STATUS_OK)
+        return 0;
+    int code = delete_range_count(store, start, end, &admission->deleted_keys);
+    if (!code)
+        code = leases_count_keys(store, start, end, &leased_keys);
+    admission->deleted_leased_keys += leased_keys;
+    if (admission->deleted_keys > LIMIT_TXN_DELETED_KEYS_MAX ||
+        admission->deleted_leased_keys > LIMIT_LEASE_KEYS_MAX) {
+        admission->status = PROTO_STATUS_TOO_LARGE;
+        admission->exceeded = KEY_LIMIT_DELETE;
+    }
+    return code;
+}
+
+int admission_reserve(struct store *store, const struct admission *admission)
+{
+    bool has_leases = store->has_leased_keys || admission->new_leases || admission->leases_count;
+    return store_reserve_leaves(store, store_leaves_of_key(store, has_leases) *
+                                           (admission->writes + admission->deleted_leased_keys));
+}
