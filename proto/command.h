@@ -79,6 +79,7 @@ struct command {
     const uint8_t *value;
     size_t value_bytes;     /* at most LIMIT_VALUE_BYTES_CAP; 0 for COMMAND_DELETE */
     struct key_lease lease; /* only in COMMAND_PUT_WITH_LEASE */
+    bool keeps_lease;       /* that the key has; never encoded */
 };
 void command_encode(struct buffer *into, const struct command *command);
 /* Returns 0 or -EPROTO. Key and value point into `bytes`. */

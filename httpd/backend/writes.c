@@ -200,9 +200,10 @@ static const struct format *format_of(const struct request *request)
 }
 
 /* Returns where the command begins in the message. */
-static size_t add_command(const struct request *request, struct buffer *message)
+static size_t add_command(const struct request *request, const struct format *format,
+                          struct buffer *message)
 {
-    format_add(message, format_of(request),
+    format_add(message, format,
                &(struct propose_record){.may_use_reserve = may_use_reserve(request)});
     size_t start = message->length;
     encode_command(request, message);
@@ -213,7 +214,7 @@ static size_t add_command(const struct request *request, struct buffer *message)
 void writes_place_body(struct request *request)
 {
     propose_begin(&request->body);
-    request->write->command_start = add_command(request, &request->body);
+    request->write->command_start = add_command(request, &propose_format, &request->body);
     request->body_start = request->body.length;
 }
 
@@ -227,11 +228,20 @@ static void use_placed_body(struct writes *writes, struct request *request)
     writes->message = message;
 }
 
-/* Writes that need different heads are sent in different messages. */
 static struct propose_head head_of(const struct write *write)
 {
     return (struct propose_head){.since = write->since,
                                  .is_optional = write->since && write->kind->encode_addition};
+}
+
+/* Writes that need different heads are sent in different messages, unless none can be refused. */
+static bool fits_head(const struct writes *writes, const struct write *write,
+                      struct propose_head head)
+{
+    struct propose_head own = head_of(write);
+    if (head.since <= writes->front->standing.version_min)
+        return own.since <= head.since;
+    return own.since == head.since && own.is_optional == head.is_optional;
 }
 
 /* Encodes the oldest unsent requests into one message. Their results must fit into one message,
@@ -242,22 +252,22 @@ static unsigned writes_encode(struct writes *writes, const struct queue *queue)
     struct propose_head head = head_of(request->write);
     unsigned count = 0;
     size_t results_bytes = 0;
-    format_begin(&writes->message, format_of(request), &head);
+    const struct format *format = format_of(request);
+    format_begin(&writes->message, format, &head);
     TAILQ_FOREACH(request, &queue->unsent, link)
     {
         const struct write *write = request->write;
         results_bytes +=
             (write->result_bytes_max ? write->result_bytes_max : COMMAND_RESULT_BYTES) +
             ONCE_RESULT_HEAD_BYTES;
-        struct propose_head own = head_of(write);
-        if (own.since != head.since || own.is_optional != head.is_optional ||
-            count == LIMIT_BATCH_RECORDS_MAX || writes->message.length >= LIMIT_BATCH_BYTES_SOFT ||
+        if (!fits_head(writes, write, head) || count == LIMIT_BATCH_RECORDS_MAX ||
+            writes->message.length >= LIMIT_BATCH_BYTES_SOFT ||
             (count > 0 && results_bytes > HTTPD_RESULTS_BYTES_MAX))
             break;
         if (count == 0 && request->body_start)
             use_placed_body(writes, request);
         else
-            (void)add_command(request, &writes->message);
+            (void)add_command(request, format, &writes->message);
         count++;
     }
     return count;

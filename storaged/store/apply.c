@@ -70,6 +70,10 @@ static int check_command(struct store *store, const struct command *command,
 static int change_lease(struct store *store, const struct command *command, struct change *change)
 {
     uint64_t old = change->old_lineage.lease;
+    if (command->keeps_lease) {
+        change->lease = old;
+        return 0;
+    }
     int code = old ? leases_detach(store, change->key, old) : 0;
     if (code || !has_lease(command))
         return code;
