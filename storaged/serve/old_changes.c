@@ -164,10 +164,12 @@ static int load_current(const struct view *view, struct bytes key, struct tree_r
                         uint64_t *ret_lease)
 {
     struct lineages lineages = lineages_of_view(view);
-    struct lineage lineage;
-    int code = lineage_read(&lineages, key, 0, &lineage);
+    struct lineage lineage = {0};
+    int code = past_load_current(view, key, ret_record);
+    if (!code)
+        code = lineage_read(&lineages, ret_record, &lineage);
     *ret_lease = lineage.lease;
-    return code ? code : past_load_current(view, key, ret_record);
+    return code;
 }
 
 /* Reads the record that the change has written, and its lease. All changes of its entry must have been

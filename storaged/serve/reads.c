@@ -47,10 +47,11 @@ static void read_fill(struct reads *reads, const struct memtable_load *load,
     }
 }
 
-static void read_lineage(struct reads *reads, struct bytes key, struct read_record *record)
+static void read_lineage(struct reads *reads, const struct tree_record *found,
+                         struct read_record *record)
 {
     if (record->status != PROTO_STATUS_OK ||
-        !lineage_read(&reads->lineages, key, record->revision, &record->lineage))
+        !lineage_read(&reads->lineages, found, &record->lineage))
         return;
     store_log_damage(reads->store);
     *record = (struct read_record){.status = PROTO_STATUS_DAMAGED};
@@ -70,7 +71,7 @@ static bool read_next_keys(struct reads *reads, const struct format *format,
         struct read_record record;
         read_fill(reads, &loads[i], &record);
         if (format == &lookup_ok_format)
-            read_lineage(reads, loads[i].key, &record);
+            read_lineage(reads, &loads[i].record, &record);
         format_add(&reads->reply, format, &record);
     }
     return count == MEMTABLE_LOADS_MAX;

@@ -207,7 +207,7 @@ static int read_lineage(struct scan *scan, const struct tree_record *record,
     if (!has_lineage(scan) || scan->flags & SCAN_LEASES)
         return 0;
     if (!scan->range.is_old)
-        return lineage_read(&scan->lineages, record->key, record->revision, ret_lineage);
+        return lineage_read(&scan->lineages, record, ret_lineage);
     *ret_lineage = lineage_of_replaced(range_old_lineage(&scan->range), record->revision);
     return 0;
 }

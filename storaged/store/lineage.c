@@ -61,12 +61,12 @@ static int read_version(struct lineages *lineages, struct bytes key, struct line
     return code < 0 ? code : 0;
 }
 
-int lineage_read(struct lineages *lineages, struct bytes key, uint64_t revision,
+int lineage_read(struct lineages *lineages, const struct tree_record *record,
                  struct lineage *ret_lineage)
 {
-    *ret_lineage = (struct lineage){.created = revision, .version = 1};
-    int code = read_version(lineages, key, ret_lineage);
-    return code ? code : read_lease(lineages, key, &ret_lineage->lease);
+    *ret_lineage = (struct lineage){.created = record->revision, .version = 1};
+    int code = read_version(lineages, record->key, ret_lineage);
+    return code ? code : read_lease(lineages, record->key, &ret_lineage->lease);
 }
 
 /* ---- counting ---- */
@@ -117,7 +117,8 @@ int lineage_before_change(struct store *store, struct change *change)
     if (!change->old_revision || (!store->counts_versions && !store->has_leased_keys))
         return 0;
     struct lineages lineages = lineages_now(store);
-    return store->counts_versions ? lineage_read(&lineages, change->key, change->old_revision, old)
+    struct tree_record record = {.key = change->key, .revision = change->old_revision};
+    return store->counts_versions ? lineage_read(&lineages, &record, old)
                                   : read_lease(&lineages, change->key, &old->lease);
 }
 

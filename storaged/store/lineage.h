@@ -27,8 +27,8 @@ struct lineages lineages_of_view(const struct view *view);
 
 /* Functions return 0 or -EBADMSG. */
 
-/* `key` must have a record with this revision in the state. */
-int lineage_read(struct lineages *lineages, struct bytes key, uint64_t revision,
+/* `record` must be as it was read from the state; its value is not needed. */
+int lineage_read(struct lineages *lineages, const struct tree_record *record,
                  struct lineage *ret_lineage);
 
 /* The lineage of a record that was replaced, from the history. Zeros, because storaged did not

@@ -164,7 +164,7 @@ static uint64_t check_lineages(void)
         if (code)
             continue;
         struct lineages lineages = lineages_now(store);
-        ck_assert_int_eq(lineage_read(&lineages, key, record.revision, &lineage), 0);
+        ck_assert_int_eq(lineage_read(&lineages, &record, &lineage), 0);
         ck_assert_uint_eq(lineage.created, expected[i].created);
         ck_assert_uint_eq(lineage.version, expected[i].version);
         ck_assert_uint_eq(lineage.lease, expected[i].lease);
