@@ -18,13 +18,19 @@
  * longer key than that. */
 #define LIMIT_STORED_KEY_BYTES_MAX (LIMIT_KEY_BYTES_CAP + 16u)
 
-/* The default of value_bytes_max. */
+/* The defaults of value_bytes_max. With etcd_addr, it is etcd's limit for a whole request. */
 #define LIMIT_VALUE_BYTES_DEFAULT (1u << 20)
+#define LIMIT_ETCD_VALUE_BYTES_DEFAULT (1536u << 10)
 
 /* The default of `history`, and the upper limits of `history` and `history_max_age`. */
 #define LIMIT_HISTORY_BYTES_DEFAULT (64u << 20)
 #define LIMIT_HISTORY_BYTES_CAP (64ull << 30)
 #define LIMIT_HISTORY_MS_CAP (366ull * 24 * 60 * 60 * 1000)
+/* With etcd_addr and without `history`, uncompacted changes are kept up to etcd's default quota.
+ * They use at most 1/SHARE of the disk space that other data leaves, because receiving a snapshot
+ * needs as much again, and the Raft log must be able to grow. The oldest changes are dropped. */
+#define LIMIT_UNCOMPACTED_BYTES_MAX (2ull << 30)
+#define LIMIT_UNCOMPACTED_DISK_SHARE 3u
 /* The upper limit of `backup_size`. */
 #define LIMIT_BACKUP_BYTES_CAP (64ull << 40)
 

@@ -15,6 +15,11 @@ const struct format store_status_format = {
             MEMBER(store_status, checkpoints), MEMBER(store_status, history_bytes),
             MEMBER(store_status, oldest_revision), MEMBER(store_status, state_hash))};
 
+const struct format history_status_format = {sizeof(struct history_status),
+                                             MEMBERS(MEMBER(history_status, compacted_revision),
+                                                     MEMBER(history_status, limit_bytes),
+                                                     MEMBER(history_status, dropped_bytes))};
+
 /* The list in RAFT_STATUS_OK. */
 struct member {
     struct raft_server server;

@@ -84,3 +84,11 @@ struct store_status {
     uint8_t state_hash[16];
 };
 MESSAGE_FORMAT(store_status, store_status)
+
+/* HISTORY_STATUS_OK */
+struct history_status {
+    uint64_t compacted_revision; /* by etcd's clients; 0: none */
+    uint64_t limit_bytes;        /* above this size, uncompacted changes are dropped */
+    uint64_t dropped_bytes;      /* since this start */
+};
+MESSAGE_FORMAT(history_status, history_status)

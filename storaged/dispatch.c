@@ -175,6 +175,14 @@ static int storaged_on_store_status(struct storaged *storaged, struct bus_reques
     return 0;
 }
 
+static int storaged_on_history_status(struct storaged *storaged, struct bus_request *request)
+{
+    struct history_status status = store_history_status(storaged->store);
+    history_status_encode(&storaged->reply, &status);
+    bus_reply(&request->route, PROTO_HISTORY_STATUS_OK, &storaged->reply);
+    return 0;
+}
+
 static int storaged_on_process(struct storaged *storaged, struct bus_request *request)
 {
     struct process process;
@@ -272,6 +280,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_BACKUP] = pass_to_backups_on_request,
     [PROTO_BACKUP_CLOSE] = pass_to_backups_on_close,
     [PROTO_ARCHIVE_STATUS] = storaged_on_archive_status,
+    [PROTO_HISTORY_STATUS] = storaged_on_history_status,
     [PROTO_STORAGED_PROCESS] = storaged_on_process,
 };
 

@@ -205,7 +205,7 @@ static int prepare(struct storaged *storaged, const struct config *config, struc
     if (!code)
         code = store_open(&storaged->store, DATADIR_TREE_PATH, error);
     if (!code)
-        store_limit_history(storaged->store, config->history_bytes_max, config->history_age_ms_max);
+        store_configure_history(storaged->store, config);
     return code;
 }
 

@@ -135,7 +135,7 @@ int new_cluster_begin(const struct config *config, const char *position)
     if (!code)
         code = store_open(&store, DATADIR_TREE_PATH, &error);
     if (!code) {
-        store_limit_history(store, config->history_bytes_max, config->history_age_ms_max);
+        store_configure_history(store, config);
         code = replay_entries(store, stdin, &error);
     }
     if (!code && index <= store_applied_index(store))

@@ -70,10 +70,11 @@ const struct config_key config_keys[] = {
      60000, "interval between the leader's heartbeats"},
     {"key_bytes_max", SCOPE_FRONTS, KIND_SIZE, AT(key_bytes_max), "1024", 1, LIMIT_KEY_BYTES_CAP,
      "maximum key size"},
-    {"value_bytes_max", SCOPE_FRONTS, KIND_SIZE, AT(value_bytes_max), "1MiB", 1,
-     LIMIT_VALUE_BYTES_CAP, "maximum value size"},
-    {"history", SCOPE_STORAGED, KIND_SIZE, AT(history_bytes_max), "64MiB", 0,
-     LIMIT_HISTORY_BYTES_CAP, "space for old revisions; 0 keeps none"},
+    {"value_bytes_max", SCOPE_FRONTS, KIND_SIZE, AT(value_bytes_max), NULL, 1,
+     LIMIT_VALUE_BYTES_CAP, "maximum value size (default: 1MiB, with etcd_addr 1536KiB)"},
+    {"history", SCOPE_STORAGED, KIND_SIZE, AT(history_bytes_max), NULL, 0, LIMIT_HISTORY_BYTES_CAP,
+     "space for old revisions; 0 keeps none (default: 64MiB, with etcd_addr up to 2GiB "
+     "until compacted)"},
     {"history_max_age", SCOPE_STORAGED, KIND_DURATION, AT(history_age_ms_max), NULL, 1000,
      LIMIT_HISTORY_MS_CAP, "maximum retention of old revisions; unlimited if not set"},
     {"backup_dir", SCOPE_NODE, KIND_FOLDER, AT(backup_dir), NULL, 0, 0,
@@ -320,6 +321,7 @@ static int flags_apply(const struct flag_reader *reader, struct config *config)
 static void config_set_defaults(struct config *config)
 {
     memset(config, 0, sizeof(*config));
+    config->history_bytes_max = CONFIG_UNTIL_COMPACTED;
     for (const struct config_key *key = config_keys; key->name; key++) {
         int code = key->fallback ? config_set(config, key, key->fallback, NULL) : 0;
         assert(code == 0);
@@ -358,8 +360,19 @@ static const char *loopback_host(void)
     return has_only_ipv6 ? "::1" : "127.0.0.1";
 }
 
+static void derive_sizes(struct config *config)
+{
+    bool serves_etcd = config->etcd_address.port;
+    if (!config->value_bytes_max)
+        config->value_bytes_max =
+            serves_etcd ? LIMIT_ETCD_VALUE_BYTES_DEFAULT : LIMIT_VALUE_BYTES_DEFAULT;
+    if (config->history_bytes_max == CONFIG_UNTIL_COMPACTED && !serves_etcd)
+        config->history_bytes_max = LIMIT_HISTORY_BYTES_DEFAULT;
+}
+
 static void config_derive(struct config *config)
 {
+    derive_sizes(config);
     if (!strcmp(config->raft_address.host, "127.0.0.1")) /* the default */
         strcpy(config->raft_address.host, loopback_host());
     if (!config->raft_advertise_address.port)

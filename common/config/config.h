@@ -23,6 +23,9 @@ enum config_naming {
     NAMED_INSTALLED,  /* not at all: it is the installed one (config_program.finds_node) */
 };
 
+/* history_bytes_max with etcd_addr, unless `history` is set. */
+#define CONFIG_UNTIL_COMPACTED UINT64_MAX
+
 struct config {
     enum config_naming naming;
     char node_id[LIMIT_NODE_ID_BYTES_MAX + 1];

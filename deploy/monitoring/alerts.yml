@@ -105,6 +105,14 @@ groups:
           section: If the disk is full
           runbook: deploy/docs/troubleshooting.md#disk-full
 
+      - alert: ConureHistoryDropped
+        expr: increase(conure_store_history_dropped_bytes_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} drops revisions that etcd clients have not compacted'
+          section: If history is dropped
+          runbook: deploy/docs/troubleshooting.md#history-dropped
+
       - alert: ConureDataDiffers
         expr: conure_raft_state_hash_mismatch_index > 0
         labels: {severity: critical}

@@ -23,6 +23,7 @@ struct node_status {
     struct request_list asked;   /* for the questions in flight */
     struct part parts[5];
     unsigned questions; /* in flight */
+    bool needs_history;
     struct status_findings findings;
 };
 
@@ -38,12 +39,26 @@ static void answer(struct request *request)
     page->answer(request, &httpd_of(request->front)->node_status->findings);
 }
 
+static void ask(struct node_status *status, struct part part);
 static void ask_all(struct node_status *status);
+
+/* This follows the other questions, because the connection has no call to spare for it. */
+static void ask_history(struct node_status *status)
+{
+    struct status_findings *found = &status->findings;
+    status->needs_history = false;
+    ask(status, (struct part){PROTO_HISTORY_STATUS, &history_status_format, &found->history,
+                              &found->has_history});
+}
 
 static void on_end(struct node_status *status)
 {
     if (--status->questions)
         return;
+    if (status->needs_history && status->findings.storaged_up) {
+        ask_history(status);
+        return;
+    }
     while (!TAILQ_EMPTY(&status->asked))
         answer(TAILQ_FIRST(&status->asked));
     ask_all(status);
@@ -82,6 +97,8 @@ static void ask_all(struct node_status *status)
         request_move(request, &status->asked);
     }
     memset(found->has_process, 0, sizeof(found->has_process));
+    found->has_history = false;
+    status->needs_history = needs_processes && status->front->config->etcd_address.port;
     ask(status, (struct part){PROTO_RAFT_STATUS, NULL, &found->raft, &found->raftd_up});
     ask(status, (struct part){PROTO_STORE_STATUS, &store_status_format, &found->store,
                               &found->storaged_up});

@@ -18,6 +18,8 @@ struct status_findings {
      * not know this message. */
     bool has_process[EDGES_COUNT];
     struct process processes[EDGES_COUNT];
+    bool has_history; /* the same, and only with etcd_addr */
+    struct history_status history;
 };
 
 /* Answers the request. */

@@ -99,6 +99,15 @@ static const struct figure store_figures[] = {
      AT(store_status, oldest_revision)},
 };
 
+static const struct figure history_figures[] = {
+    {"conure_store_compacted_revision", "Revision of the last compaction by an etcd client.",
+     AT(history_status, compacted_revision)},
+    {"conure_store_history_limit_bytes", "Size above which uncompacted history is dropped.",
+     AT(history_status, limit_bytes)},
+    {"conure_store_history_dropped_bytes_total",
+     "Uncompacted history that was dropped for lack of space.", AT(history_status, dropped_bytes)},
+};
+
 static const struct figure archive_figures[] = {
     {"conure_backup_healthy", "0 if the continuous backup is not complete.",
      AT(archive_status, is_healthy)},
@@ -443,6 +452,8 @@ char *exposition_render(const struct front *front, const struct status_findings 
                    findings->store.health == PROTO_STATUS_OK);
         put_figures(&text, &findings->store, store_figures, COUNT(store_figures));
     }
+    if (findings->has_history)
+        put_figures(&text, &findings->history, history_figures, COUNT(history_figures));
     if (findings->has_archive)
         put_figures(&text, &findings->archive, archive_figures, COUNT(archive_figures));
     put_clients(&text, &totals);

@@ -3,6 +3,8 @@
 #include "common/wire.h"
 #include "storaged/tree/position.h"
 
+#include <sys/param.h>
+
 /* ---- records of the history tree ---- */
 
 static uint64_t size_of(const struct tree_record *record)
@@ -144,51 +146,79 @@ static bool is_too_old(const struct tree_record *block, uint64_t now_ms, uint64_
            first.time_ms + age_ms_max < now_ms;
 }
 
-static bool is_too_large(const struct recorder *recorder)
+uint64_t recorder_limit_bytes(const struct recorder *recorder)
 {
-    uint64_t bytes = recorder_bytes(recorder);
-    return bytes > recorder->bytes_max || bytes > recorder->space_bytes;
+    uint64_t uncompacted = MIN(recorder->uncompacted_bytes_max, recorder->uncompacted_space_bytes);
+    return MIN(MAX(recorder->bytes_max, uncompacted), recorder->space_bytes);
 }
 
-static bool is_exceeded(const struct recorder *recorder, const struct tree_record *block,
-                        uint64_t now_ms)
+/* Whether compacted changes are deleted. */
+static bool is_large(const struct recorder *recorder)
+{
+    return recorder_bytes(recorder) > MIN(recorder->bytes_max, recorder->space_bytes);
+}
+
+/* Whether the history still reaches back to the compacted revision without the block at `at`. That
+ * depends on where the next block begins, because many revisions change no key. */
+static bool is_compacted(const struct recorder *recorder, const struct tree_position *at,
+                         const struct tree_record *block)
+{
+    if (block->revision >= *recorder->compacted)
+        return false;
+    struct tree_position position = *at;
+    struct tree_record next;
+    while (!position_step(&position, FORWARD) && !position_peek(&position, &next))
+        if (next.key.length == CHANGE_KEY_BYTES)
+            return change_place_of(next.key.bytes).revision <= *recorder->compacted;
+    return false;
+}
+
+enum fate { KEEP, RELEASE, DROP /* although etcd's clients may need it */ };
+
+static enum fate fate_of(const struct recorder *recorder, const struct tree_position *at,
+                         const struct tree_record *block, uint64_t now_ms)
 {
     if (!recorder->is_on)
-        return true;
+        return is_compacted(recorder, at, block) ? RELEASE : DROP;
     if (!memcmp(block->key.bytes, recorder->key.bytes, CHANGE_KEY_BYTES))
-        return false; /* the newest block remains */
-    return is_too_large(recorder) || is_too_old(block, now_ms, recorder->age_ms_max);
+        return KEEP; /* the newest block */
+    if (is_too_old(block, now_ms, recorder->age_ms_max) ||
+        (is_large(recorder) && is_compacted(recorder, at, block)))
+        return RELEASE;
+    return recorder_bytes(recorder) > recorder_limit_bytes(recorder) ? DROP : KEEP;
 }
 
-/* Deletes the first record of the tree: if `is_value`, a value of the block that was deleted before,
- * otherwise a block that exceeds a limit. Returns 0 if it did, 1 if not, or -EBADMSG. */
-static int delete_first(struct recorder *recorder, uint64_t now_ms, bool is_value)
+/* Returns 0, 1 if the tree is empty, or -EBADMSG. */
+static int peek_first(const struct recorder *recorder, struct tree_position *ret_position,
+                      struct tree_record *ret_record)
 {
-    struct tree_position position = position_in(recorder->tree);
-    struct tree_record record;
-    int code = position_edge(&position, FORWARD);
-    if (!code)
-        code = position_peek(&position, &record);
-    if (code)
-        return code;
-    if (is_value ? record.key.length != CHANGE_VALUE_KEY_BYTES
-                 : !is_exceeded(recorder, &record, now_ms))
-        return 1;
-    recorder->deleted_bytes += size_of(&record);
-    position.path.found = true;
-    code = tree_remove(recorder->tree, &position.path);
-    if (!code)
-        tree_end(recorder->tree);
-    return code;
+    *ret_position = position_in(recorder->tree);
+    int code = position_edge(ret_position, FORWARD);
+    return code ? code : position_peek(ret_position, ret_record);
 }
 
+/* Deletes the first block and its values, if it exceeds a limit. Returns 0 if it did, 1 if not, or
+ * -EBADMSG. */
 static int delete_block(struct recorder *recorder, uint64_t now_ms)
 {
-    int code = delete_first(recorder, now_ms, false);
+    struct tree_position position;
+    struct tree_record record;
+    int code = peek_first(recorder, &position, &record);
     if (code)
         return code;
-    while (!code)
-        code = delete_first(recorder, now_ms, true);
+    enum fate fate = fate_of(recorder, &position, &record, now_ms);
+    if (fate == KEEP)
+        return 1;
+    do {
+        recorder->deleted_bytes += size_of(&record);
+        recorder->dropped_bytes += fate == DROP ? size_of(&record) : 0;
+        position.path.found = true;
+        code = tree_remove(recorder->tree, &position.path);
+        if (code)
+            return code;
+        tree_end(recorder->tree);
+        code = peek_first(recorder, &position, &record);
+    } while (!code && record.key.length == CHANGE_VALUE_KEY_BYTES);
     return code < 0 ? code : 0;
 }
 
@@ -196,7 +226,7 @@ static int delete_block(struct recorder *recorder, uint64_t now_ms)
  * block before it. */
 int recorder_trim(struct recorder *recorder, uint64_t now_ms, uint64_t bytes)
 {
-    if (recorder->is_on && !recorder->age_ms_max && !is_too_large(recorder))
+    if (recorder->is_on && !recorder->age_ms_max && !is_large(recorder))
         return 1;
     uint64_t until_bytes = recorder->deleted_bytes + bytes;
     int code = recorder_flush(recorder);
@@ -226,11 +256,9 @@ static uint64_t time_of_last_change(struct bytes block, struct change_place plac
  * valid, or -EBADMSG. */
 static int read_ends(struct recorder *recorder)
 {
-    struct tree_position position = position_in(recorder->tree);
+    struct tree_position position;
     struct tree_record record;
-    int code = position_edge(&position, FORWARD);
-    if (!code)
-        code = position_peek(&position, &record);
+    int code = peek_first(recorder, &position, &record);
     if (code || !is_block(&record))
         return code ? code : 1;
     recorder->deleted_bytes = wire_load_u64(record.value.bytes);

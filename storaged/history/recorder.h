@@ -23,7 +23,12 @@ struct recorder {
     uint64_t bytes_max;   /* 0: the history is switched off */
     uint64_t space_bytes; /* a second limit, which depends on the free space of the disk */
     uint64_t age_ms_max;  /* 0: unlimited */
-    bool is_on;           /* changes are recorded, and the tree contains a complete history */
+    /* Changes that etcd's clients have not compacted may exceed bytes_max, up to the smaller of
+     * these two limits. The second one depends on the disk. */
+    uint64_t uncompacted_bytes_max, uncompacted_space_bytes;
+    const uint64_t *compacted; /* the oldest revision that those clients may read and watch */
+    uint64_t dropped_bytes;    /* uncompacted changes that were deleted, except for their age */
+    bool is_on;                /* changes are recorded, and the tree contains a complete history */
     /* Sizes of all records that were ever written and deleted. */
     uint64_t written_bytes, deleted_bytes;
     struct buffer block;   /* the newest one */
@@ -51,6 +56,9 @@ int recorder_flush(struct recorder *recorder);
 /* Deletes about `bytes` of the oldest changes while the history exceeds a limit. Returns 1 if nothing
  * more has to be deleted. */
 int recorder_trim(struct recorder *recorder, uint64_t now_ms, uint64_t bytes);
+
+/* The size above which even uncompacted changes are deleted. */
+uint64_t recorder_limit_bytes(const struct recorder *recorder);
 
 /* The size of the history, including that of overflow runs. */
 static inline uint64_t recorder_bytes(const struct recorder *recorder)

@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define SHRINK_COMMITS 12u /* after the last write, to free pages and truncate the file */
 /* With fewer freed pages, no checkpoint begins for them, even on a full disk. */
@@ -253,6 +254,15 @@ static int settle_memtable(struct store *store, unsigned leaves_max)
     return code;
 }
 
+/* Deleting a long history may take any number of checkpoints, and the file shrinks after them. */
+static int trim_history(struct store *store, unsigned leaves_max)
+{
+    int code = recorder_trim(&store->recorder, store->clock_ms, leaves_max * PAGE_BYTES);
+    if (!code)
+        store->shrink_commits = SHRINK_COMMITS;
+    return code;
+}
+
 bool store_compact_step(struct store *store, unsigned leaves_max)
 {
     if (!store->shrink_commits || store_wants_checkpoint(store) || store_damage(store)[0])
@@ -260,7 +270,7 @@ bool store_compact_step(struct store *store, unsigned leaves_max)
     uint64_t before = pager_dirty_bytes(store->pager);
     int code = settle_memtable(store, leaves_max);
     if (code == 1)
-        code = recorder_trim(&store->recorder, store->clock_ms, leaves_max * PAGE_BYTES);
+        code = trim_history(store, leaves_max);
     if (code == 1)
         code = compact_step(&store->compact, store->trees, leaves_max);
     /* A round must also continue through leaves that can stay where they are. */
@@ -268,12 +278,20 @@ bool store_compact_step(struct store *store, unsigned leaves_max)
     return code == 0;
 }
 
+/* A long history is no reason for a memtable, because it does not spread the keys over more leaves. */
+static uint64_t bytes_with_default_history(const struct store *store)
+{
+    uint64_t used = freemap_used(pager_freemap(store->pager)) * PAGE_BYTES;
+    uint64_t history = MIN(recorder_bytes(&store->recorder), used);
+    return used - history + MIN(history, LIMIT_HISTORY_BYTES_DEFAULT);
+}
+
 /* On a full disk, deletes must free pages at once. Releases before 0.3 do not know the log of the
  * memtable. */
 void store_limit_memtable(struct store *store)
 {
     struct memtable *memtable = &store->memtable;
-    uint64_t used = freemap_used(pager_freemap(store->pager)) * PAGE_BYTES;
+    uint64_t used = bytes_with_default_history(store);
     bool is_large = used >= STORE_MEMTABLE_FROM_BYTES || store->must_use_memtable;
     memtable->bytes_max = is_large
                               ? share_within(used, STORE_MEMTABLE_SHARE, STORE_MEMTABLE_BYTES_MIN,

@@ -1,6 +1,7 @@
 #include "storaged/store/private.h"
 
 #include "common/buffer.h"
+#include "common/config/config.h"
 #include "common/file.h"
 #include "common/limits.h"
 #include "common/logger.h"
@@ -42,6 +43,10 @@ void store_read_disk_space(struct store *store)
     uint64_t space_bytes = store->disk_free_bytes + recorder_bytes(&store->recorder);
     store->recorder.space_bytes =
         space_bytes > LIMIT_DISK_HISTORY_BYTES ? space_bytes - LIMIT_DISK_HISTORY_BYTES : 0;
+    /* Deleted changes become free pages long before the file shrinks. */
+    uint64_t unused_bytes = pager_freemap(store->pager)->unused_count * PAGE_BYTES;
+    store->recorder.uncompacted_space_bytes =
+        (space_bytes + unused_bytes) / LIMIT_UNCOMPACTED_DISK_SHARE;
 }
 
 /* The latest changes are in memory only if they are applied from now on; earlier ones are read from
@@ -49,9 +54,13 @@ void store_read_disk_space(struct store *store)
  * recorded. */
 static void store_open_history(struct store *store)
 {
+    store->recorder.compacted = &store->compacted;
     (void)recorder_open(&store->recorder, &store->trees[TREE_HISTORY], store->applied_index);
     store->clock_ms = store->recorder.opened_ms;
     history_reset(store->history, store->applied_index);
+    /* Both depend on the size of the history. */
+    store_read_disk_space(store);
+    store_limit_memtable(store);
 }
 
 void store_choose_format(struct store *store)
@@ -76,7 +85,6 @@ static int store_load(struct store *store, const char *path, struct error *error
     store->configuration_bytes = meta.configuration_bytes;
     memcpy(store->configuration, meta.configuration, meta.configuration_bytes);
     store_choose_format(store);
-    store_read_disk_space(store);
     if (pager_free_map_is_lost(store->pager))
         store_rebuild_free_map(store);
     code = memtable_open(&store->memtable, &store->trees[TREE_KEYS], &store->trees[TREE_SYSTEM],
@@ -85,7 +93,6 @@ static int store_load(struct store *store, const char *path, struct error *error
         pager_close(store->pager);
         return code;
     }
-    store_limit_memtable(store);
     store->has_leased_keys = system_has(store, 'A'); /* leases.h */
     store->has_lease_clock = system_has(store, 'E');
     store->lease_id_max = system_last_id(store, 'L');
@@ -199,6 +206,21 @@ void store_limit_history(struct store *store, uint64_t bytes_max, uint64_t age_m
 {
     store->recorder.bytes_max = bytes_max;
     store->recorder.age_ms_max = age_ms_max;
+}
+
+void store_configure_history(struct store *store, const struct config *config)
+{
+    bool is_fixed = config->history_bytes_max != CONFIG_UNTIL_COMPACTED;
+    store_limit_history(store, is_fixed ? config->history_bytes_max : LIMIT_HISTORY_BYTES_DEFAULT,
+                        config->history_age_ms_max);
+    store->recorder.uncompacted_bytes_max = is_fixed ? 0 : LIMIT_UNCOMPACTED_BYTES_MAX;
+}
+
+struct history_status store_history_status(const struct store *store)
+{
+    return (struct history_status){.compacted_revision = store->compacted,
+                                   .limit_bytes = recorder_limit_bytes(&store->recorder),
+                                   .dropped_bytes = store->recorder.dropped_bytes};
 }
 
 struct bytes store_txn_result(const struct store *store)

@@ -97,6 +97,10 @@ const struct history *store_history(const struct store *store);
 /* Limits the history in conure.db (change_log.h), which is LIMIT_HISTORY_BYTES_DEFAULT otherwise. With
  * `bytes_max` 0, there is none. `age_ms_max` 0: changes of any age are kept. */
 void store_limit_history(struct store *store, uint64_t bytes_max, uint64_t age_ms_max);
+/* The same with the node's settings, which may keep changes until they are compacted. */
+struct config;
+void store_configure_history(struct store *store, const struct config *config);
+struct history_status store_history_status(const struct store *store);
 /* The configuration of the latest configuration entry. Valid until the next store_apply. */
 struct bytes store_configuration(const struct store *store);
 

@@ -217,6 +217,11 @@ foreach name : ['Results', 'OlderStoraged', 'Interruptions', 'Shortage']
     timeout: 300, depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
+foreach name : ['Sizes', 'History']
+  test('etcd_defaults_' + name.to_lower(), find_program('clients/etcd_defaults.py'), suite: 'integration',
+    timeout: 300, depends: binaries, args: [meson.project_build_root(), name])
+endforeach
+
 test('local_reads', find_program('clients/local_reads.py'), suite: 'integration', timeout: 300, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})
 

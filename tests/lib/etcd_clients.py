@@ -17,7 +17,9 @@ TIMEOUT_S = 120
 # By the name of their messages: the paths for gRPC and for JSON.
 METHODS = {"Range": ("KV/Range", "kv/range"), "Put": ("KV/Put", "kv/put"), "Txn": ("KV/Txn", "kv/txn"),
            "DeleteRange": ("KV/DeleteRange", "kv/deleterange"), "Compaction": ("KV/Compact", "kv/compaction"),
-           "LeaseGrant": ("Lease/LeaseGrant", "lease/grant"), "LeaseLeases": ("Lease/LeaseLeases", "lease/leases")}
+           "LeaseGrant": ("Lease/LeaseGrant", "lease/grant"), "LeaseLeases": ("Lease/LeaseLeases", "lease/leases"),
+           "Campaign": ("Election/Campaign", "election/campaign"), "Leader": ("Election/Leader", "election/leader"),
+           "Proclaim": ("Election/Proclaim", "election/proclaim")}
 
 
 def prefix(key, **options):
@@ -33,12 +35,13 @@ class Grpc:
         self.channel = grpc.insecure_channel(address, self.OPTIONS)
         self.options = {"timeout": timeout, "metadata": [("token", token)] if token else []}
 
-    def start(self, name, **fields):
-        method = self.channel.unary_unary(f"/etcdserverpb.{METHODS[name][0]}", None,
+    def start(self, name, /, **fields):
+        package = "v3electionpb" if METHODS[name][0].startswith("Election/") else "etcdserverpb"
+        method = self.channel.unary_unary(f"/{package}.{METHODS[name][0]}", None,
                                           TYPES[f"{name}Response"].FromString)
         return method.future(TYPES[f"{name}Request"](**fields).SerializeToString(), **self.options)
 
-    def call(self, name, **fields):
+    def call(self, name, /, **fields):
         return self.start(name, **fields).result()
 
 
@@ -48,7 +51,7 @@ class RangeStream(Grpc):
                                            TYPES["RangeStreamResponse"].FromString)
         return method(TYPES["RangeRequest"](**fields).SerializeToString(), **self.options)
 
-    def call(self, name, **fields):
+    def call(self, name, /, **fields):
         merged = TYPES[f"{name}Response"]()
         for part in self.parts(**fields):
             assert not merged.HasField("header"), "only the last message has a header"
@@ -60,7 +63,7 @@ class Json:
     def __init__(self, address, token=None, timeout=TIMEOUT_S):
         self.address, self.timeout, self.headers = address, timeout, {"Authorization": token} if token else {}
 
-    def call(self, name, **fields):
+    def call(self, name, /, **fields):
         body = json_format.MessageToJson(TYPES[f"{name}Request"](**fields), preserving_proto_field_name=True)
         with contextlib.closing(http.client.HTTPConnection(self.address, timeout=self.timeout)) as connection:
             connection.request("POST", f"/v3/{METHODS[name][1]}", body, self.headers)

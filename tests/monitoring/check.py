@@ -46,6 +46,8 @@ INVENTED = {
                          ("conure_raft_applied_index{%s}" % NODE, "5+0x400")],
     "ConureRequestsSlow": [('conure_http_request_duration_seconds_bucket{%s,path="/kv/{key}",le="%s"}' % (NODE, bound), values)
                            for bound, values in (("0.1", "0+0x400"), ("2.5", "0+9x400"), ("+Inf", "0+9x400"))],
+    "ConureHistoryDropped": [("conure_store_history_dropped_bytes_total{%s}" % NODE, "0+0x300 4096+0x100"),
+                             ('conure_store_history_dropped_bytes_total{instance="long-ago"}', "0 4096+0x400")],
     "ConureDataDiffers": [("conure_raft_state_hash_mismatch_index{%s}" % NODE, "7+0x400")],
     "ConureBackupIncomplete": [("conure_backup_timestamp_seconds{%s}" % NODE, "1+0x400")],
     "ConureCertificateExpires": [("conure_certificate_expires_timestamp_seconds{%s}" % NODE, "86400+0x400")],
@@ -53,7 +55,7 @@ INVENTED = {
 
 
 def metrics_of_a_node(build):
-    """The names in /metrics, with a certificate and a continuous backup, because some metrics exist only then."""
+    """The names in /metrics, with TLS, etcd_addr and a continuous backup, because some metrics exist only then."""
     with tempfile.TemporaryDirectory() as folder:
         port = 18790
         os.mkdir(f"{folder}/backup")
@@ -64,7 +66,7 @@ def metrics_of_a_node(build):
         launcher = subprocess.Popen(
             [f"{build}/conure-launch", "--data-dir", f"{folder}/data", "--http-addr", f"127.0.0.1:{port}", "--raft-addr",
              f"127.0.0.1:{port + 1}", "--backup-dir", f"{folder}/backup", "--tls-cert", f"{folder}/tls/cert.pem", "--tls-key",
-             f"{folder}/tls/key.pem"], stderr=subprocess.PIPE, text=True)
+             f"{folder}/tls/key.pem", "--etcd-addr", f"127.0.0.1:{port + 2}"], stderr=subprocess.PIPE, text=True)
         try:
             context = ssl._create_unverified_context()
             until = time.monotonic() + 30

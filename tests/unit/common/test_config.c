@@ -258,6 +258,17 @@ START_TEST(test_config_etcd_addr_is_optional)
 }
 END_TEST
 
+START_TEST(test_config_etcd_addr_changes_only_defaults)
+{
+    ck_assert_int_eq(load_yaml("etcd_addr: :2379\n"), 0);
+    ck_assert_uint_eq(config.value_bytes_max, 1572864);
+    ck_assert_uint_eq(config.history_bytes_max, CONFIG_UNTIL_COMPACTED);
+    ck_assert_int_eq(load_yaml("history: 64MiB\netcd_addr: :2379\nvalue_bytes_max: 1MiB\n"), 0);
+    ck_assert_uint_eq(config.value_bytes_max, 1u << 20);
+    ck_assert_uint_eq(config.history_bytes_max, 64u << 20);
+}
+END_TEST
+
 START_TEST(test_config_as_editors_save_it)
 {
     ck_assert_msg(load_yaml("\xef\xbb\xbfnode_id: ab \r\n\r\nbootstrap: false\t\r\n") == 0, "%s",
@@ -373,7 +384,8 @@ UNIT_MAIN("config", test_config_number_of_seeds, test_config_flags_after_operand
           test_config_other_machines_need_a_key, test_config_flags_win_over_file_wins_over_defaults,
           test_config_bootstrap_value_must_follow_an_equals_sign,
           test_config_bad_yaml_names_line_key_and_what_is_allowed,
-          test_config_etcd_addr_is_optional, test_config_as_editors_save_it,
-          test_config_empty_file_and_comments_are_no_error, test_config_bad_flags_are_named,
+          test_config_etcd_addr_is_optional, test_config_etcd_addr_changes_only_defaults,
+          test_config_as_editors_save_it, test_config_empty_file_and_comments_are_no_error,
+          test_config_bad_flags_are_named,
           test_config_http_hosts_from_the_flag_replace_those_of_the_file,
           test_config_values_grammar, test_config_seeds_from_environment_lose_to_the_flag)

@@ -67,6 +67,8 @@ static void check_limits(bool needs_lineage)
     unsigned calls[EDGES_COUNT] = {[EDGE_RAFTD] = 1}; /* of backend/pulse.c */
     for (unsigned i = 0; (row = question_row_at(i)); i++) {
         ck_assert_uint_gt(row->calls_max, 0);
+        if (row->call == PROTO_HISTORY_STATUS)
+            continue; /* api/node_status.c sends it only while the call of ARCHIVE_STATUS is free */
         if (is_asked(row->call, needs_lineage))
             calls[row->peer] += row->calls_max;
     }

@@ -318,6 +318,7 @@ START_TEST(test_change_log_deletes_changes_by_age)
             ck_assert_uint_eq(oldest(store), 1);
     }
     settle(store);
+    ck_assert_uint_eq(store_history_status(store).dropped_bytes, 0);
     uint64_t first = oldest(store);
     ck_assert_uint_ge(time_of(store, first), 19000); /* a block contains less than a second */
     ck_assert_uint_le(time_of(store, first), 20000);
@@ -333,6 +334,99 @@ static int apply_bytes(struct store *store, const struct buffer *bytes)
         .term = 1, .kind = ENTRY_COMMAND, .data = bytes->bytes, .data_bytes = bytes->length};
     return store_apply(store, &entry, &ignored);
 }
+
+#define FLOOR_BYTES 100000u
+#define BLOCK_BYTES_MAX (RECORDER_VALUES_BYTES_SOFT + 30000) /* with its values */
+
+static void keep_uncompacted(struct store *store, uint64_t bytes_min, uint64_t bytes_max)
+{
+    store_limit_history(store, bytes_min, 0);
+    store->recorder.uncompacted_bytes_max = bytes_max;
+}
+
+static void compact(struct store *store, uint64_t revision)
+{
+    struct buffer bytes = {0};
+    compact_encode(&bytes, &(struct forget_before){revision});
+    ck_assert_int_eq(apply_bytes(store, &bytes), 0);
+    buffer_free(&bytes);
+    list[++revisions] = (struct written){.key = 0};
+    ck_assert_uint_eq(store_history_status(store).compacted_revision, revision);
+}
+
+/* Each revision is compacted in turn, also those between two blocks. */
+START_TEST(test_change_log_follows_compaction)
+{
+    random_state = 7;
+    struct store *store = begin();
+    keep_uncompacted(store, 1, UINT64_MAX);
+    while (revisions < 1500) {
+        change_random_key(store);
+        set_clock(store, revisions);
+    }
+    ck_assert_uint_eq(oldest(store), 1);
+    for (uint64_t revision = 1; revision < 1500; revision++) {
+        compact(store, revision);
+        ck_assert_int_eq(recorder_trim(&store->recorder, 0, UINT32_MAX), 1);
+        ck_assert_uint_le(oldest(store), revision);
+        ck_assert_uint_gt(oldest(store) + 100, revision);
+    }
+    check_history(store);
+    ck_assert_uint_eq(store_history_status(store).dropped_bytes, 0);
+    end(store);
+}
+END_TEST
+
+/* On a slow machine, there may be a checkpoint after each step. */
+START_TEST(test_change_log_is_released_in_steps_down_to_the_floor)
+{
+    random_state = 8;
+    struct store *store = begin();
+    keep_uncompacted(store, FLOOR_BYTES, UINT64_MAX);
+    while (revisions < 3000)
+        change_random_key(store);
+    uint64_t bytes = recorder_bytes(&store->recorder);
+    ck_assert_uint_gt(bytes, 20 * FLOOR_BYTES);
+    compact(store, revisions);
+    checkpoint(store);
+    store = crash(store);
+    keep_uncompacted(store, FLOOR_BYTES, UINT64_MAX);
+    while (bytes > FLOOR_BYTES) {
+        checkpoint(store);
+        ck_assert(store_compact_step(store, 10));
+        ck_assert_uint_le(bytes - recorder_bytes(&store->recorder),
+                          10 * PAGE_BYTES + BLOCK_BYTES_MAX);
+        bytes = recorder_bytes(&store->recorder);
+    }
+    settle(store);
+    ck_assert_uint_eq(recorder_bytes(&store->recorder), bytes);
+    check_history(store);
+    end(store);
+}
+END_TEST
+
+START_TEST(test_change_log_counts_uncompacted_changes_above_the_cap)
+{
+    enum { CAP_BYTES = 5 * FLOOR_BYTES };
+    random_state = 9;
+    struct store *store = begin();
+    keep_uncompacted(store, FLOOR_BYTES, CAP_BYTES);
+    while (revisions < 2000)
+        change_random_key(store);
+    settle(store);
+    uint64_t bytes = recorder_bytes(&store->recorder);
+    ck_assert_uint_le(bytes, CAP_BYTES);
+    ck_assert_uint_gt(bytes, CAP_BYTES - BLOCK_BYTES_MAX);
+    ck_assert_uint_eq(store_history_status(store).dropped_bytes,
+                      store->recorder.written_bytes - bytes);
+    check_history(store);
+    store_limit_history(store, 0, 0); /* stops it, as a full disk does */
+    change_random_key(store);
+    settle(store);
+    ck_assert_uint_eq(store_history_status(store).dropped_bytes, store->recorder.written_bytes);
+    end(store);
+}
+END_TEST
 
 #define TEXT(text) (const uint8_t *)(text), .key_bytes = strlen(text)
 #define BYTES(text) (const uint8_t *)(text), .value_bytes = strlen(text)
@@ -455,4 +549,7 @@ END_TEST
 UNIT_MAIN("change_log", test_change_log_matches_the_model,
           test_change_log_without_history_leaves_nothing, test_change_log_deletes_changes_by_age,
           test_change_log_numbers_the_changes_of_a_transaction, test_change_log_is_in_snapshots,
+          test_change_log_follows_compaction,
+          test_change_log_is_released_in_steps_down_to_the_floor,
+          test_change_log_counts_uncompacted_changes_above_the_cap,
           test_change_log_refuses_invalid_blocks)

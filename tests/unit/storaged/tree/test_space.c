@@ -1,8 +1,10 @@
 /* What the store reports on a full disk, and what still works. */
 #include "tests/unit/storaged/fixture.h"
 
+#include "common/config/config.h"
 #include "common/file.h"
 #include "proto/lease.h"
+#include "storaged/store/private.h"
 
 #include <errno.h>
 #include <sys/statvfs.h>
@@ -291,7 +293,46 @@ START_TEST(test_space_history_leaves_the_last_space_to_writes)
 }
 END_TEST
 
-UNIT_MAIN("space", test_space_history_leaves_the_last_space_to_writes,
+static struct store *open_for_etcd(uint64_t free_bytes)
+{
+    static const struct config config = {.history_bytes_max = CONFIG_UNTIL_COMPACTED};
+    reported_bytes = free_bytes;
+    struct store *store = open_store();
+    store_configure_history(store, &config);
+    return store;
+}
+
+START_TEST(test_space_uncompacted_history_takes_a_third_of_the_disk)
+{
+    enum { MIB = 1 << 20 };
+    static uint8_t large[MIB];
+    without_memtable();
+    enter_folder();
+    struct store *store = open_for_etcd(7ull << 30);
+    ck_assert_uint_eq(store_history_status(store).limit_bytes, 2ull << 30);
+    for (unsigned i = 0; i <= 150; i++)
+        (void)put(store, "key", 3, large, MIB);
+    checkpoint(store);
+    ck_assert_uint_eq(store->memtable.bytes_max, 0);
+    store_close(store);
+
+    /* The limit is right from the start, and does not fall with what is deleted. */
+    store = open_for_etcd(210 * MIB);
+    for (unsigned round = 0; round < 3; round++) {
+        ck_assert_uint_ge(store_history_status(store).limit_bytes, 120 * MIB);
+        ck_assert_int_eq(recorder_trim(&store->recorder, 0, UINT32_MAX), 1);
+        ck_assert_uint_le(recorder_bytes(&store->recorder), 130 * MIB);
+        store_read_disk_space(store);
+    }
+    ck_assert_uint_gt(store_history_status(store).dropped_bytes, 20 * MIB);
+    store_close(store);
+    leave_folder();
+    reported_bytes = 0;
+}
+END_TEST
+
+UNIT_MAIN("space", test_space_uncompacted_history_takes_a_third_of_the_disk,
+          test_space_history_leaves_the_last_space_to_writes,
           test_space_large_leases_wait_until_their_changes_fit,
           test_space_truncated_pages_are_not_promised,
           test_space_deletes_do_not_wait_for_an_open_checkpoint,
