@@ -91,6 +91,9 @@ def test(store, folder):
         pages(api, MAPS)
         pages(api, SECRETS)
         yield "lists in pages"
+        largest = api.request("POST", MAPS, named("largest", data={"text": "x" * (1 << 20)}))
+        assert api.request("GET", f"{MAPS}/largest") == largest
+        yield "a ConfigMap of 1 MiB"
         elections(api)
         yield "elections with a Lease"
         custom_resources(api)

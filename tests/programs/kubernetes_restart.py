@@ -106,4 +106,5 @@ def test(store, folder):
         assert store.pids() == pids, "a daemon was restarted"
 
 
-harness.main(test, install.conda(apiserver.PACKAGE, "kube-apiserver"))
+if __name__ == "__main__":
+    harness.main(test, install.conda(apiserver.PACKAGE, "kube-apiserver"))
