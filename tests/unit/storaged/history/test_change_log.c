@@ -398,6 +398,8 @@ START_TEST(test_change_log_is_released_in_steps_down_to_the_floor)
                           10 * PAGE_BYTES + BLOCK_BYTES_MAX);
         bytes = recorder_bytes(&store->recorder);
     }
+    /* With an age limit, each step examines the oldest block. */
+    store_limit_history(store, FLOOR_BYTES, 1000);
     settle(store);
     ck_assert_uint_eq(recorder_bytes(&store->recorder), bytes);
     check_history(store);
