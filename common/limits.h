@@ -47,7 +47,7 @@
 
 /* Calls of one client in flight. Further calls fail with BUS_FULL, and the caller keeps its records
  * for a later batch. */
-#define LIMIT_BUS_CALLS_MAX 32u
+#define LIMIT_BUS_CALLS_MAX 36u
 /* Replies that a client has not read. The server accepts no further calls from it until it has read
  * some. */
 #define LIMIT_BUS_ANSWERS_BYTES_MAX LIMIT_FRAME_BODY_BYTES_MAX
@@ -210,9 +210,11 @@
  * its files. Then it exits with an error. */
 #define LIMIT_LOCK_WAIT_MS 5000
 
-/* Keys that the delete_range operations of one transaction may remove. More: 413, and nothing is
- * deleted. storaged spends about 20 ms on so many, and the history of changes contains all of
- * them. */
+/* Keys of one lease, and keys that one command deletes. More: 413, and nothing is deleted. storaged
+ * serves nothing else meanwhile, and keeps the keys in memory for watches. */
+#define LIMIT_BUDGET_KEYS_MAX 262144u
+/* Keys that the ranges of one transaction delete on a full disk, or without a key budget
+ * (proto/key_budget.h). */
 #define LIMIT_TXN_DELETED_KEYS_MAX 16384u
 
 /* Leases. A shorter time to live would often end while a new leader is being elected. Other values
@@ -222,9 +224,9 @@
 /* The leader's storaged needs up to 50 bytes of memory for each lease. Further leases are refused
  * with 507. */
 #define LIMIT_LEASES_MAX 10000000u
-/* Keys of one lease, and keys with a lease in a range that is deleted. All of them are deleted in
- * one step, and the records about them are scattered over the whole tree. As for a transaction, the
- * changed pages must fit the reserve of a full disk, and reading them must not take long. */
+/* Keys of one lease without a key budget, and leased keys that one command deletes then, or on a full
+ * disk. The records about them are scattered over the whole tree, and the changed pages must fit the
+ * reserve. */
 #define LIMIT_LEASE_KEYS_MAX LIMIT_TXN_OPERATIONS_MAX
 /* Access tokens of a cluster. httpd keeps all of them in memory. More: 507. */
 #define LIMIT_TOKENS_MAX 1000u

@@ -89,3 +89,7 @@ struct call_result {
     size_t result_bytes;
 };
 MESSAGE_FORMAT(call_result, call_result)
+
+/* While one entry takes long, storaged sends the empty APPLYING so often, as long as it makes progress.
+ * Otherwise raftd would think that it hangs. A raftd of 0.3 ignores it. */
+#define APPLYING_MS 100u

@@ -22,9 +22,9 @@ const struct format availability_ok_format = {
     .is_valid = reply_is_valid};
 
 const struct format standing_format = {
-    sizeof(struct standing),
-    MEMBERS(MEMBER(standing, cluster), MEMBER(standing, term), MEMBER(standing, applied_index),
-            MEMBER(standing, is_full), MEMBER(standing, version_min))};
+    sizeof(struct standing), MEMBERS(MEMBER(standing, cluster), MEMBER(standing, term),
+                                     MEMBER(standing, applied_index), MEMBER(standing, is_full),
+                                     MEMBER(standing, version_min), MEMBER(standing, key_budget))};
 
 bool availability_is_behind(const struct availability_state *state)
 {

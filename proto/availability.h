@@ -60,6 +60,7 @@ struct standing {
     uint64_t applied_index; /* at least */
     bool is_full;           /* the disk: entries may not be applied for a long time */
     uint16_t version_min;   /* the MESSAGES_VERSION that all members need; the leader decides */
+    uint32_t key_budget;    /* key_budget.h */
 };
 MESSAGE_FORMAT(standing, standing)
 

@@ -37,6 +37,7 @@ enum command_operation {
     COMMAND_WITH_KEY_CHECK = 18, /* contains another command: token.h */
     COMMAND_SAVE_DEADLINES = 19, /* these two have other formats: lease.h */
     COMMAND_CLEAR_DEADLINE = 20,
+    COMMAND_WITH_KEY_BUDGET = 22, /* contains another command: key_budget.h */
 };
 
 /* The MESSAGES_VERSION (hello.h) that has added a command, if only PROPOSE_SINCE may contain it
@@ -46,6 +47,7 @@ enum command_operation {
 #define COMMAND_COMPACT_SINCE 6u
 #define COMMAND_WITH_CLIENT_SINCE 6u
 #define COMMAND_WITH_KEY_CHECK_SINCE 7u
+#define COMMAND_WITH_KEY_BUDGET_SINCE 7u
 #define COMMAND_DEADLINES_SINCE 7u
 
 enum command_condition {

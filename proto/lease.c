@@ -76,7 +76,7 @@ const struct format lease_ok_format = {
 
 const struct format expired_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT64_MAX))};
 
-const struct format lease_poll_format = {sizeof(struct lease_poll),
-                                         MEMBERS(MEMBER(lease_poll, leadership),
-                                                 MEMBER(lease_poll, index_min),
-                                                 MEMBER(lease_poll, may_save))};
+const struct format lease_poll_format = {
+    sizeof(struct lease_poll),
+    MEMBERS(MEMBER(lease_poll, leadership), MEMBER(lease_poll, index_min),
+            MEMBER(lease_poll, may_save), MEMBER(lease_poll, key_budget))};

@@ -23,12 +23,18 @@ const struct format list_open_format = {
 static bool records_open_is_valid(const void *value)
 {
     const struct scan_open *open = value;
-    return !(open->flags & SCAN_VERSIONS) && !(open->flags & SCAN_LEASES && open->at);
+    return !(open->flags & SCAN_VERSIONS) &&
+           !((open->flags & SCAN_LEASES || open->lease) && open->at);
 }
 
 const struct format records_open_format = {sizeof(struct scan_open),
                                            MEMBERS(OPEN_MEMBERS(RECORDS_FLAGS_MAX)),
                                            .is_valid = records_open_is_valid};
+
+const struct format lease_keys_open_format = {
+    sizeof(struct scan_open),
+    MEMBERS(OPEN_MEMBERS(RECORDS_FLAGS_MAX), MEMBER_NOT_EMPTY(scan_open, lease)),
+    .is_valid = records_open_is_valid};
 
 static bool records_seek_is_valid(const void *value)
 {
@@ -36,11 +42,11 @@ static bool records_seek_is_valid(const void *value)
     return records_open_is_valid(open) && !(open->flags & SCAN_SHORT);
 }
 
-const struct format records_seek_format = {sizeof(struct scan_open),
-                                           MEMBERS(OPEN_MEMBERS(RECORDS_FLAGS_MAX),
-                                                   MEMBER(scan_open, scan),
-                                                   MEMBER(scan_open, sizes_only)),
-                                           .is_valid = records_seek_is_valid};
+const struct format records_seek_format = {
+    sizeof(struct scan_open),
+    MEMBERS(OPEN_MEMBERS(RECORDS_FLAGS_MAX), MEMBER(scan_open, scan), MEMBER(scan_open, sizes_only),
+            MEMBER(scan_open, lease)),
+    .is_valid = records_seek_is_valid};
 
 const struct format scan_next_format = {sizeof(struct scan_next),
                                         MEMBERS(MEMBER(scan_next, scan), MEMBER(scan_next, chunk))};

@@ -63,10 +63,13 @@ struct scan_open {
     /* Only in RECORDS_SEEK: */
     uint64_t scan;   /* 0: a new one */
     bool sizes_only; /* each value is replaced by its length, a u32 */
+    /* Only in RECORDS_SEEK and in LEASE_KEYS_OPEN, which is otherwise RECORDS_OPEN: */
+    uint64_t lease; /* only its current keys, without values and lineage; 0: all keys */
 };
 MESSAGE_FORMAT(scan_open, scan_open)
 MESSAGE_FORMAT(list_open, scan_open)
 MESSAGE_FORMAT(records_open, scan_open)
+MESSAGE_FORMAT(lease_keys_open, scan_open)
 MESSAGE_FORMAT(records_seek, scan_open)
 #define SCAN_SEEK_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added RECORDS_SEEK */
 

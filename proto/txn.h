@@ -4,8 +4,8 @@
  * ones. Either all of them are applied or none.
  *
  * The status of the result is OK, regardless of the comparisons; TOO_LARGE, if the values of
- * TXN_GET exceed the largest size of the result, or if TXN_DELETE_RANGE would delete more than
- * LIMIT_TXN_DELETED_KEYS_MAX keys or more than LIMIT_LEASE_KEYS_MAX keys with a lease; NO_LEASE,
+ * TXN_GET exceed the largest size of the result, or if TXN_DELETE_RANGE would delete more keys
+ * than the key budget allows (key_budget.h); NO_LEASE,
  * if a lease does not exist or has too many keys; LEASES_FULL; or BAD_REQUEST. Except with OK,
  * nothing is changed. */
 #pragma once

@@ -225,6 +225,7 @@ static struct standing standing_of(const struct raftd *raftd)
                              .term = consensus_hard_state(raftd->consensus)->raft.term,
                              .applied_index = feed_applied_index(raftd->feed),
                              .version_min = consensus_membership(raftd->consensus)->version_min,
+                             .key_budget = raftd->key_budget,
                              .is_full = raftd_health(raftd) == PROTO_STATUS_NO_SPACE};
 }
 

@@ -257,7 +257,8 @@ static uint16_t encode_poll(const struct raftd *raftd, struct buffer *into)
     }
     lease_poll_encode(into, &(struct lease_poll){.leadership = raft->hard_state.term,
                                                  .index_min = raft->terms.last_index,
-                                                 .may_save = may_save(raftd)});
+                                                 .may_save = may_save(raftd),
+                                                 .key_budget = raftd->key_budget});
     return PROTO_LEASE_POLL;
 }
 

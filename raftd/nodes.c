@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/datadir.h"
+#include "proto/key_budget.h"
 #include "proto/message.h"
 #include "proto/process.h"
 #include "raftd/members/samples.h"
@@ -21,6 +22,7 @@ struct nodes {
     struct samples *samples;
     struct informed informed[RAFT_MEMBERS_MAX]; /* in the order of the membership */
     struct buffer message, status;
+    uint32_t key_budget;
 };
 
 /* ---- the sample of this node ---- */
@@ -69,6 +71,39 @@ static void complete(const struct nodes *nodes, struct node_sample *sample)
     samples_set_lag(nodes->samples, sample, now_ms);
 }
 
+/* ---- the key budget ---- */
+
+static uint32_t key_budget_of(const struct nodes *nodes, uint64_t member)
+{
+    const struct raftd *raftd = nodes->raftd;
+    unsigned count;
+    const struct node_sample *samples = samples_after(nodes->samples, member, UINT64_MAX, &count);
+    if (!count || (member != consensus_raft(raftd->consensus)->self &&
+                   !peers_counters(raftd->peers, member).is_connected))
+        return KEY_BUDGET_MAX;
+    const struct node_sample *last = &samples[count - 1];
+    if (last->health == PROTO_STATUS_NO_SPACE)
+        return KEY_BUDGET_MIN;
+    return last->disk_bytes ? key_budget_of_disk(last->disk_free_bytes, last->file_bytes)
+                            : KEY_BUDGET_MAX;
+}
+
+static void update_key_budget(struct nodes *nodes)
+{
+    const struct membership *members = consensus_membership(nodes->raftd->consensus);
+    nodes->key_budget = KEY_BUDGET_MAX;
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint32_t budget = key_budget_of(nodes, members->numbers[i]);
+        if (budget < nodes->key_budget)
+            nodes->key_budget = budget;
+    }
+}
+
+uint32_t nodes_key_budget(const struct nodes *nodes)
+{
+    return nodes->key_budget;
+}
+
 /* ---- to the other members ---- */
 
 /* Sends the newest sample, or all of them. */
@@ -99,6 +134,7 @@ void nodes_on_own(struct nodes *nodes, struct node_sample *sample)
         return; /* this node belongs to no cluster */
     complete(nodes, sample);
     samples_add(nodes->samples, self, sample, clock_wall_ms());
+    update_key_budget(nodes);
     for (uint32_t i = 0; i < members->count; i++)
         if (members->numbers[i] != self)
             send_to(nodes, members->numbers[i], &nodes->informed[i]);
@@ -112,6 +148,7 @@ void nodes_on_samples(struct nodes *nodes, uint64_t from, struct message_list sa
         samples_add(nodes->samples, from, &sample, clock_wall_ms());
         samples_mark(nodes->samples, sample.applied_index, loop_now_ms(nodes->raftd->loop));
     }
+    update_key_budget(nodes);
 }
 
 /* ---- the answer ---- */
@@ -151,6 +188,7 @@ struct nodes *nodes_new(struct raftd *raftd)
 {
     struct nodes *nodes = memory_new_zeroed(1, sizeof(*nodes));
     nodes->raftd = raftd;
+    nodes->key_budget = KEY_BUDGET_MAX;
     nodes->samples = samples_new();
     return nodes;
 }

@@ -4,6 +4,8 @@
 #include "common/datadir.h"
 #include "common/entropy.h"
 #include "common/logger.h"
+#include "proto/command.h"
+#include "proto/key_budget.h"
 #include "raftd/members/copy_mark.h"
 
 /* With backup_dir, storaged learns at least so often that its state is the latest. */
@@ -180,6 +182,13 @@ static void give_back_space(struct raftd *raftd)
         log_give_back(log);
 }
 
+static uint32_t key_budget_of(const struct raftd *raftd, uint16_t health)
+{
+    if (consensus_membership(raftd->consensus)->version_min < COMMAND_WITH_KEY_BUDGET_SINCE)
+        return 0;
+    return health == PROTO_STATUS_NO_SPACE ? KEY_BUDGET_MIN : nodes_key_budget(raftd->nodes);
+}
+
 void raftd_flush(struct raftd *raftd)
 {
     held_flush(raftd->held);
@@ -191,6 +200,7 @@ void raftd_flush(struct raftd *raftd)
                       is_storaged_late(raftd) ? PROTO_STATUS_UNAVAILABLE : health);
     transfer_if_unable(raftd, health);
     changes_flush(raftd->changes);
+    raftd->key_budget = key_budget_of(raftd, health);
     leases_flush(raftd->leases);
     consensus_keep_after(raftd->consensus, snapshot_out_keep_after(raftd->snapshot_out));
     int code = replicate_flush(raftd->replicate);

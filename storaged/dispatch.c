@@ -52,13 +52,26 @@ static bool is_no_space(int code)
     return code == -ENOSPC || code == -EDQUOT || code == -EBUSY;
 }
 
+static void storaged_on_progress(void *context)
+{
+    struct storaged *storaged = context;
+    uint64_t now_ms = clock_monotonic_ms();
+    if (now_ms < storaged->applying_ms)
+        return;
+    storaged->applying_ms = now_ms + APPLYING_MS;
+    watchdog_pulse();
+    (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_APPLYING, NULL);
+    bus_server_flush(storaged->server);
+}
+
 /* Applies entries until the reply is full or the time is over. Returns 0 or the error of
  * store_apply. */
 static int storaged_apply_list(struct storaged *storaged, uint64_t first_index,
                                struct message_list *list)
 {
-    uint64_t until_ms = clock_monotonic_ms() + LIMIT_APPLY_MS_SOFT;
+    uint64_t now_ms = clock_monotonic_ms(), until_ms = now_ms + LIMIT_APPLY_MS_SOFT;
     struct apply_entry entry;
+    storaged->applying_ms = now_ms + APPLYING_MS;
     while (storaged->reply.length < LIMIT_APPLIED_BYTES_SOFT && clock_monotonic_ms() < until_ms &&
            apply_next(list, &entry)) {
         struct command_result result;
@@ -266,6 +279,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_SCAN_NEXT] = pass_to_scans_on_next,
     [PROTO_SCAN_CLOSE] = pass_to_scans_on_close,
     [PROTO_RECORDS_OPEN] = pass_to_scans_on_open,
+    [PROTO_LEASE_KEYS_OPEN] = pass_to_scans_on_open,
     [PROTO_RECORDS_SEEK] = pass_to_scans_on_open,
     [PROTO_RECORDS_NEXT] = pass_to_scans_on_next,
     [PROTO_WATCH] = pass_to_watches_on_request,
@@ -328,6 +342,8 @@ static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *
     bus_server_name_client(storaged->server, peer.boot_epoch);
     /* There is only one raftd, so its previous connection is gone. */
     if (peer.role == PROTO_ROLE_RAFTD) {
+        storaged->raftd_name = peer.boot_epoch;
+        store_on_progress(storaged->store, storaged_on_progress, storaged);
         snapshots_close_all(storaged->snapshots, 0);
         install_abandon(storaged->install);
     }

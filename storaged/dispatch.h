@@ -44,6 +44,8 @@ struct storaged {
     struct hello hello; /* what this process sends in a HELLO */
     struct buffer reply;
     const struct format *applied_format; /* of the reply to APPLY or APPLY_AND_ANSWER */
+    uint64_t raftd_name;                 /* on the bus */
+    uint64_t applying_ms;                /* when APPLYING is due */
     bool has_applied;                    /* in this turn of the event loop */
     /* raftd gets its STORE_STATUS reply (`status_route`) when the install has ended */
     bool must_report_status;

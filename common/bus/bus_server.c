@@ -86,6 +86,13 @@ bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, st
     return route.link != 0;
 }
 
+void bus_server_flush(struct bus_server *server)
+{
+    for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++)
+        if (server->links[i].is_greeted)
+            bus_stream_flush(server->links[i].stream);
+}
+
 void bus_refuse(const struct bus_route *route, uint16_t status, const char *text)
 {
     struct buffer body = {0};

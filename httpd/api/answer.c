@@ -4,6 +4,7 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/audit.h"
 #include "httpd/backend/availability_watch.h"
+#include "httpd/backend/key_limits.h"
 #include "httpd/backend/writes.h"
 #include "proto/message.h"
 
@@ -19,9 +20,6 @@ static const struct {
      "the condition does not hold; nothing was changed"},
     {PROTO_STATUS_TOO_LARGE, HTTP_CONTENT_TOO_LARGE,
      "the key or value is too large; nothing was stored", OVERRUN_REQUEST_SIZE},
-    {PROTO_STATUS_NO_LEASE, HTTP_NOT_FOUND,
-     "there is no such lease (it may have expired), or it already has 1024 keys; nothing was "
-     "changed"},
     {PROTO_STATUS_LEASES_FULL, HTTP_INSUFFICIENT_STORAGE,
      "there are already 10000000 leases, which is the limit; nothing was changed", OVERRUN_LEASES},
     {PROTO_STATUS_KEY_REUSED, HTTP_UNPROCESSABLE_CONTENT,
@@ -44,8 +42,7 @@ static const struct {
      "the disk is full; nothing was changed. Reads still work", OVERRUN_DISK_SPACE},
 };
 
-_Static_assert(LIMIT_LEASE_KEYS_MAX == 1024 && LIMIT_LEASES_MAX == 10000000,
-               "the texts name the limits");
+_Static_assert(LIMIT_LEASES_MAX == 10000000, "the text names the limit");
 
 static void set_leader(struct problem *problem, const struct leader_hint *hint)
 {
@@ -64,6 +61,11 @@ void answer_set_problem(const struct front *front, unsigned status, const struct
             problem_set(problem, answers[i].http_status, "%s", answers[i].detail);
             problem->limit = answers[i].limit;
         }
+    if (status == PROTO_STATUS_NO_LEASE)
+        problem_set(
+            problem, HTTP_NOT_FOUND,
+            "there is no such lease (it may have expired), or it is full: %s; nothing was changed",
+            key_limits_text(KEY_LIMIT_LEASE, front->standing.key_budget));
     problem->outcome_unknown = status == PROTO_STATUS_UNKNOWN;
     problem->token_error = status == PROTO_STATUS_NO_TOKEN ? PROBLEM_TOKEN_INVALID : NULL;
     if (status != PROTO_STATUS_UNAVAILABLE)
@@ -88,6 +90,15 @@ static void set_refusal(const struct request *request, unsigned status, struct p
                     "this cluster requires a token since a moment ago; nothing was changed");
     }
     audit_refusal(request, problem);
+}
+
+void answer_too_many_keys(struct request *request)
+{
+    struct problem problem;
+    problem_set(&problem, HTTP_CONTENT_TOO_LARGE,
+                "%s; nothing was deleted. Delete the keys in smaller ranges",
+                key_limits_text(KEY_LIMIT_DELETE, request->write->key_budget));
+    request_answer_problem(request, &problem);
 }
 
 void answer_unavailable(struct request *request, const char *detail)

@@ -22,3 +22,5 @@ void answer_unavailable(struct request *request, const char *detail);
 /* 410: the node has dropped what the request needs from its history. */
 void answer_set_gone(struct problem *problem, uint64_t oldest_revision);
 void answer_gone(struct request *request, uint64_t oldest_revision);
+/* The write would delete more keys than its budget allows. */
+void answer_too_many_keys(struct request *request);

@@ -43,18 +43,12 @@ static void answer(struct request *request, const struct result_record *result)
     struct wire_reader body = wire_reader_of(result->result, result->result_bytes);
     struct txn_result_head head;
     struct message_list list;
-    struct problem problem;
     if (txn_result_decode(&body, &head, &list))
         head.status = PROTO_STATUS_UNKNOWN;
     if (head.status == PROTO_STATUS_OK && txn_result_next(&list, &deleted)) {
         answer_deleted(request, deleted.revision, head.index);
     } else if (head.status == PROTO_STATUS_TOO_LARGE) {
-        problem_set(
-            &problem, HTTP_CONTENT_TOO_LARGE,
-            "the range has more than %u keys, or more than %u keys that expire; nothing was "
-            "deleted. Delete it in smaller ranges",
-            LIMIT_TXN_DELETED_KEYS_MAX, LIMIT_LEASE_KEYS_MAX);
-        request_answer_problem(request, &problem);
+        answer_too_many_keys(request);
     } else {
         answer_status(request, head.status, NULL);
     }
@@ -70,6 +64,7 @@ int delete_range_prepare(struct request *request, struct problem *problem)
     write->write =
         (struct write){.kind = &range_kind,
                        .may_use_reserve = true,
+                       .needs_key_budget = true,
                        .result_bytes_max = TXN_RESULT_HEAD_BYTES + TXN_RESULT_RECORD_BYTES};
     request_set_data(request, write, free);
     request->write = &write->write;

@@ -225,6 +225,7 @@ int kv_prepare_put(struct request *request, struct problem *problem)
         status = read_value(request, &write->command, problem);
     if (!status)
         status = check_content_range(&request->head, problem);
+    write->write.needs_key_budget = write->command.lease.id != 0;
     /* A lease would follow the value. */
     if (!status && request->head.content_length > HTTPD_BODY_COPY_BYTES_MAX &&
         !key_lease_exists(&write->command.lease))

@@ -46,7 +46,9 @@ static void answer_write(struct request *request, const struct result_record *re
     uint64_t ttl_ms = lease_of(request)->ttl_ms;
     struct command_result result = write_result(record);
     struct buffer body = {0};
-    if (result.status != PROTO_STATUS_OK) {
+    if (result.status == PROTO_STATUS_TOO_LARGE) {
+        answer_too_many_keys(request);
+    } else if (result.status != PROTO_STATUS_OK) {
         answer_failure(request, result.status);
     } else if (ttl_ms) {
         buffer_printf(&body, "{\"id\":%llu,\"ttl_s\":%.11g}\n", (unsigned long long)result.revision,
@@ -135,7 +137,9 @@ void leases_serve_use(struct request *request)
 static struct key_lease *set_data(struct request *request, const struct write_kind *kind)
 {
     struct lease_data *data = memory_new_zeroed(1, sizeof(*data));
-    data->write = (struct write){.kind = kind, .may_use_reserve = kind == &revoke_kind};
+    data->write = (struct write){.kind = kind,
+                                 .may_use_reserve = kind == &revoke_kind,
+                                 .needs_key_budget = kind == &revoke_kind};
     if (request->method == METHOD_DELETE)
         data->write.since = access_key_check_since(request);
     data->answer = answer_lease;

@@ -101,6 +101,8 @@ static void answer_released(struct request *request, const struct result_record 
                 (unsigned long long)data_of(request)->base.lease.id);
     if (result.status == PROTO_STATUS_OK)
         request_answer(request, HTTP_OK, reply_written(record->index, false));
+    else if (result.status == PROTO_STATUS_TOO_LARGE)
+        answer_too_many_keys(request);
     else if (result.status == PROTO_STATUS_NO_LEASE)
         request_answer_problem(request, &problem);
     else
@@ -263,6 +265,7 @@ int locks_prepare(struct request *request, struct problem *problem)
     struct lock_data *data = memory_new_zeroed(1, sizeof(*data));
     bool is_release = request->method == METHOD_DELETE;
     data->base.write = (struct write){.kind = is_release ? &release_kind : &acquire_kind,
+                                      .needs_key_budget = is_release,
                                       .may_use_reserve = is_release,
                                       .since = is_release ? access_key_check_since(request) : 0};
     data->base.answer = answer_by_lease;

@@ -5,9 +5,9 @@
 
 #include <string.h>
 
-static const char *const own_parameters[] = {"prefix",    "start",   "end",       "limit",
-                                             "after",     "reverse", "keys_only", "count_only",
-                                             "delimiter", "search",  "leases",    NULL};
+static const char *const own_parameters[] = {
+    "prefix",     "start",     "end",    "limit",  "after", "reverse", "keys_only",
+    "count_only", "delimiter", "search", "leases", "lease", NULL};
 
 bool range_is_asked(const struct uri *uri)
 {
@@ -36,8 +36,9 @@ int range_read_flag(const struct uri *uri, const char *name, bool *ret_yes, stru
 static const struct {
     const char *name, *other;
 } exclusions[] = {
-    {NULL, "key"},      {"start", "prefix"}, {"end", "prefix"},       {"stale", "at"},
-    {"at", "versions"}, {NULL, "versions"},  {"leases", "delimiter"}, {"leases", "search"},
+    {NULL, "key"},       {"start", "prefix"},    {"end", "prefix"},       {"stale", "at"},
+    {"at", "versions"},  {NULL, "versions"},     {"leases", "delimiter"}, {"leases", "search"},
+    {"lease", "leases"}, {"lease", "delimiter"}, {"lease", "search"},     {"lease", "at"},
 };
 
 static int check_exclusions(const struct uri *uri, struct problem *problem)
@@ -197,6 +198,10 @@ int range_read(const struct uri *uri, struct range *ret_range, struct problem *p
         status = read_flags(uri, ret_range, problem);
     if (!status)
         status = range_read_flag(uri, "leases", &ret_range->has_leases, problem);
+    if (!status)
+        status = range_read_number(uri, "lease", "number", &ret_range->open.lease, problem);
+    if (!status && ret_range->open.lease)
+        ret_range->open.flags |= SCAN_KEYS_ONLY;
     return status;
 }
 

@@ -306,7 +306,10 @@ static void open_view(struct scan *scan, struct request *request, const struct s
                       uint64_t ms_max)
 {
     const struct kv_read *read = read_of(request);
-    if (read->range->has_leases)
+    if (open->lease)
+        parts_open(&scan->parts, request, PROTO_LEASE_KEYS_OPEN, lease_keys_open_message(open),
+                   ms_max);
+    else if (read->range->has_leases)
         parts_open(&scan->parts, request, PROTO_RECORDS_OPEN, records_open_message(open), ms_max);
     else if (open->delimiter_bytes || open->search_bytes)
         parts_open(&scan->parts, request, PROTO_LIST_OPEN, list_open_message(open), ms_max);
@@ -333,9 +336,10 @@ static void add(struct request *request)
         open.flags |= SCAN_KEYS_ONLY;
         open.keys_max = 1;
     }
+    bool has_records = read->range->has_leases || open.lease;
     scan->flags = open.flags;
-    scan->format = read->range->has_leases ? &records_chunk_format : &scan_chunk_format;
-    scan->parts.kind = read->range->has_leases ? &records_kind : &scan_kind;
+    scan->format = has_records ? &records_chunk_format : &scan_chunk_format;
+    scan->parts.kind = has_records ? &records_kind : &scan_kind;
     scan->parts.is_single = open.flags & SCAN_SHORT;
     open_view(scan, request, &open, wait_ms + HTTPD_CALL_SLACK_MS);
 }

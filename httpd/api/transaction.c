@@ -139,6 +139,14 @@ static int check_access(const struct request *request, const struct txn_lists *l
     return status ? status : check_operations(request, lists->elses, lists->elses_count, problem);
 }
 
+static bool uses_lease(const struct txn_operation *list, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (list[i].lease.id)
+            return true;
+    return false;
+}
+
 static void send_write(struct request *request)
 {
     writes_add(request->front->writes, request);
@@ -158,9 +166,13 @@ void transaction_serve(struct request *request)
         request_answer_problem(request, &problem);
         return;
     }
-    write->write = (struct write){.kind = &transaction_kind,
-                                  .may_use_reserve = !write->transaction.has_puts,
-                                  .result_bytes_max = write->transaction.lists.result_bytes_max};
+    const struct txn_lists *lists = &write->transaction.lists;
+    write->write =
+        (struct write){.kind = &transaction_kind,
+                       .may_use_reserve = !write->transaction.has_puts,
+                       .needs_key_budget = uses_lease(lists->thens, lists->thens_count) ||
+                                           uses_lease(lists->elses, lists->elses_count),
+                       .result_bytes_max = write->transaction.lists.result_bytes_max};
     if (budget_reserve(&request->claim, write->write.result_bytes_max, send_write))
         send_write(request);
 }

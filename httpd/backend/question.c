@@ -47,6 +47,7 @@ static const struct question_row rows[] = {
     {STORAGED(RECORDS_NEXT, RECORDS_CHUNK),             2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .pace_ms = ETCD_RANGE_PACE_MS},
     {STORAGED(RECORDS_OPEN, RECORDS_CHUNK),             HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS},
     {STORAGED(RECORDS_SEEK, RECORDS_CHUNK),             2,                          GIVEN,                    READS},
+    {STORAGED(LEASE_KEYS_OPEN, RECORDS_CHUNK),          1,                          GIVEN,                    READS},
     {STORAGED(WATCH, WATCH_OK),                         HTTPD_WATCH_CALLS_MAX,      HTTPD_WATCH_CALL_MS_MAX,  READS},
     {STORAGED(EVENTS, EVENTS_OK),                       ETCD_WATCH_CALLS_MAX,       HTTPD_WATCH_CALL_MS_MAX,  READS},
     {STORAGED(FOLLOW, EVENTS_OK),                       ETCD_WATCH_CALLS_MAX,       GIVEN,                    READS},

@@ -9,6 +9,7 @@
 #include "httpd/backend/gather.h"
 #include "httpd/backend/question.h"
 #include "httpd/http/share.h"
+#include "proto/key_budget.h"
 #include "proto/message.h"
 #include "proto/once.h"
 
@@ -36,6 +37,15 @@ struct write_batch {
     struct request *slots[];
 };
 
+/* A key budget is never the reason why a downgrade becomes impossible. */
+static struct propose_head head_of(const struct write *write)
+{
+    if (write->key_budget && write->since < COMMAND_WITH_KEY_BUDGET_SINCE)
+        return (struct propose_head){.since = COMMAND_WITH_KEY_BUDGET_SINCE, .is_optional = true};
+    return (struct propose_head){.since = write->since,
+                                 .is_optional = write->since && write->kind->encode_addition};
+}
+
 /* ---- answers ---- */
 
 struct command_result write_result(const struct result_record *record)
@@ -48,7 +58,7 @@ struct command_result write_result(const struct result_record *record)
 
 bool write_is_too_new(const struct request *request, unsigned status)
 {
-    return status == PROTO_STATUS_BAD_REQUEST && request->write && request->write->since;
+    return status == PROTO_STATUS_BAD_REQUEST && request->write && head_of(request->write).since;
 }
 
 /* A full disk has space for deletes, but not for their results. So the command of a delete is sent
@@ -176,6 +186,9 @@ static struct once once_of(const struct request *request)
 static void encode_command(const struct request *request, struct buffer *into)
 {
     /* Each of them contains the command, which follows. */
+    if (request->write->key_budget)
+        with_key_budget_encode(into,
+                               &(struct with_key_budget){.budget = request->write->key_budget});
     if (request->token)
         with_token_encode(into, &(struct with_token){.number = request->token});
     if (request->write->since && request->write->kind->encode_addition)
@@ -196,7 +209,7 @@ static bool may_use_reserve(const struct request *request)
 
 static const struct format *format_of(const struct request *request)
 {
-    return request->write->since ? &propose_since_format : &propose_format;
+    return head_of(request->write).since ? &propose_since_format : &propose_format;
 }
 
 /* Returns where the command begins in the message. */
@@ -226,12 +239,6 @@ static void use_placed_body(struct writes *writes, struct request *request)
     wire_end_blob(&message, request->write->command_start);
     request->body = writes->message;
     writes->message = message;
-}
-
-static struct propose_head head_of(const struct write *write)
-{
-    return (struct propose_head){.since = write->since,
-                                 .is_optional = write->since && write->kind->encode_addition};
 }
 
 /* Writes that need different heads are sent in different messages, unless none can be refused. */
@@ -285,7 +292,7 @@ static void take_sent(struct request *request, struct request **slot)
 /* Of the message with the first write. */
 static uint16_t next_type(const struct queue *queue)
 {
-    return TAILQ_FIRST(&queue->unsent)->write->since ? PROTO_PROPOSE_SINCE : PROTO_PROPOSE;
+    return head_of(TAILQ_FIRST(&queue->unsent)->write).since ? PROTO_PROPOSE_SINCE : PROTO_PROPOSE;
 }
 
 static void writes_send(struct writes *writes, struct queue *queue)
@@ -382,6 +389,8 @@ void writes_add(struct writes *writes, struct request *request)
         writes->front->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
+    if (request->write->needs_key_budget)
+        request->write->key_budget = writes->front->standing.key_budget;
     gather_stop_expecting(writes->front->gather, request);
     bool is_large = request->body.length > HTTPD_LARGE_WRITE_BYTES;
     request_move(request, is_large ? &writes->large.unsent : &writes->small.unsent);

@@ -35,7 +35,9 @@ struct write {
     size_t result_bytes_max; /* 0: that of a struct command_result */
     uint16_t
         since; /* the version that has added the command, if not every release knows it (propose.h) */
-    bool is_unstored; /* the disk is too full to store the result for an Idempotency-Key */
+    bool needs_key_budget; /* it deletes a range or a lease, or attaches keys to a lease */
+    uint32_t key_budget;   /* set by writes_add (proto/key_budget.h) */
+    bool is_unstored;      /* the disk is too full to store the result for an Idempotency-Key */
     bool is_repeated; /* the result is that of an earlier request with the same Idempotency-Key */
     size_t command_start; /* in the message that writes_place_body has begun */
 };

@@ -49,11 +49,12 @@ static void answer_grant(struct request *request, const struct result_record *re
     }
 }
 
-static void begin_write(struct call *call, const struct write_kind *kind, bool may_use_reserve,
+static void begin_write(struct call *call, const struct write_kind *kind, bool is_revoke,
                         uint16_t since)
 {
     struct problem problem;
-    call->write = (struct write){.kind = kind, .may_use_reserve = may_use_reserve, .since = since};
+    call->write = (struct write){
+        .kind = kind, .may_use_reserve = is_revoke, .needs_key_budget = is_revoke, .since = since};
     if (access_check_any(call->request, TOKEN_WRITE, &problem))
         call_fail(call, &etcd_no_permission);
     else
@@ -86,6 +87,8 @@ static void answer_revoke(struct request *request, const struct result_record *r
     struct command_result result = write_result(record);
     if (result.status == PROTO_STATUS_NOT_FOUND)
         call_fail(call, &etcd_no_lease);
+    else if (result.status == PROTO_STATUS_TOO_LARGE)
+        call_fail(call, etcd_too_many_keys(KEY_LIMIT_DELETE, call->write.key_budget));
     else if (result.status)
         call_fail_status(call, result.status);
     else
@@ -127,14 +130,66 @@ static int64_t seconds_of(uint64_t ms)
     return (int64_t)((ms + 999) / 1000);
 }
 
+struct time_to_live {
+    struct call call; /* first */
+    struct lease_reply reply;
+};
+
+static struct etcd_lease_time_to_live_response times_of(struct call *call,
+                                                        const struct lease_reply *reply)
+{
+    const struct etcd_lease_time_to_live_request *message = call->message;
+    return (struct etcd_lease_time_to_live_response){.header = call_header(call, 0),
+                                                     .ID = message->ID,
+                                                     .TTL = seconds_of(reply->remaining_ms),
+                                                     .grantedTTL = seconds_of(reply->ttl_ms)};
+}
+
+static void on_keys(void *context, unsigned status)
+{
+    struct time_to_live *shown = context;
+    struct call *call = &shown->call;
+    if (status) {
+        call_fail_status(call, status);
+        return;
+    }
+    struct etcd_lease_time_to_live_response response = times_of(call, &shown->reply);
+    fetch_selection(call->fetch, 0)->member = &response.keys;
+    splice_answer(call, &etcd_lease_time_to_live_response_schema, &response);
+}
+
+static void fetch_one(struct call *call, const struct selection *selection, uint64_t index,
+                      void (*on_end)(void *call, unsigned status))
+{
+    request_stop_waiting(call->request);
+    call->fetch = fetch_new(call->request, 1);
+    (void)fetch_add(call->fetch, selection);
+    fetch_begin(call->fetch,
+                &(struct fetch_options){.index_min = index, .on_end = on_end, .context = call});
+}
+
+/* The leader sends only the first keys of a large lease, so all are read from this node. */
+static void begin_keys(struct request *request, uint64_t index)
+{
+    struct call *call = request->data;
+    const struct etcd_lease_time_to_live_request *message = call->message;
+    struct selection keys = {.lease = (uint64_t)message->ID,
+                             .field = gap_field(&etcd_lease_time_to_live_response_schema)};
+    fetch_one(call, &keys, index, on_keys);
+}
+
 static void answer_time_to_live(struct call *call, const struct lease_reply *reply,
                                 struct message_list *list)
 {
     const struct etcd_lease_time_to_live_request *message = call->message;
-    struct etcd_lease_time_to_live_response response = {.header = call_header(call, 0),
-                                                        .ID = message->ID,
-                                                        .TTL = seconds_of(reply->remaining_ms),
-                                                        .grantedTTL = seconds_of(reply->ttl_ms)};
+    if (message->keys && reply->keys_count > LEASE_KEYS_SHOWN_MAX) {
+        ((struct time_to_live *)call)->reply = *reply;
+        call->read.on_index = begin_keys;
+        budget_release(&call->request->claim);
+        reads_add(call->request->front->reads, call->request);
+        return;
+    }
+    struct etcd_lease_time_to_live_response response = times_of(call, reply);
     struct bytes *keys = memory_new((list->left + 1) * sizeof(*keys));
     struct lease_key key;
     while (message->keys && lease_ok_next(list, &key))
@@ -173,7 +228,8 @@ static void on_shown(void *context, unsigned status, struct wire_reader *body)
 
 void lease_serve_time_to_live(struct request *request)
 {
-    struct call *call = call_begin(request, &etcd_lease_time_to_live_request_schema, sizeof(*call));
+    struct call *call =
+        call_begin(request, &etcd_lease_time_to_live_request_schema, sizeof(struct time_to_live));
     if (!call)
         return;
     const struct etcd_lease_time_to_live_request *show = call->message;
@@ -200,14 +256,9 @@ static void on_leases(void *context, unsigned status)
 
 static void begin_leases(struct request *request, uint64_t index)
 {
-    struct call *call = request->data;
-    request_stop_waiting(request);
-    call->fetch = fetch_new(request, 1);
-    (void)fetch_add(call->fetch,
-                    &(struct selection){.is_of_leases = true,
-                                        .field = gap_field(&etcd_lease_leases_response_schema)});
-    fetch_begin(call->fetch,
-                &(struct fetch_options){.index_min = index, .on_end = on_leases, .context = call});
+    struct selection leases = {.is_of_leases = true,
+                               .field = gap_field(&etcd_lease_leases_response_schema)};
+    fetch_one(request->data, &leases, index, on_leases);
 }
 
 void lease_serve_leases(struct request *request)

@@ -74,6 +74,13 @@ static void feed_on_answer(struct feed *feed)
     feed->silent_since_ms = is_due ? loop_now_ms(feed->options.loop) : 0;
 }
 
+static void feed_on_cast(void *context, uint16_t type, struct wire_reader *body)
+{
+    (void)body;
+    if (type == PROTO_APPLYING)
+        feed_on_answer(context);
+}
+
 /* ---- storaged's status ---- */
 
 /* Until all applied entries are durable, and until a full disk has space again. */
@@ -485,6 +492,7 @@ int feed_new(struct feed **ret_feed, const struct feed_options *options, struct 
         .on_welcome = feed_on_welcome,
         .on_up = feed_on_up,
         .on_down = feed_on_down,
+        .on_cast = feed_on_cast,
         .context = feed,
     };
     int code = bus_client_new(&feed->client, &client, error);

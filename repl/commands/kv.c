@@ -2,17 +2,17 @@
 
 #include "common/text.h"
 #include "repl/client/request.h"
+#include "repl/commands/delete_prefix.h"
 
 #include <stdio.h>
 #include <string.h>
 
-/* As request_run, for the first operand, which is a key, or a prefix for `delete --prefix`. */
+/* As request_run, for the first operand, which is a key. */
 static int request_for_key(const struct invocation *invocation, struct client_request *request)
 {
     const struct options *options = invocation->options;
     struct buffer query = {0};
-    bool is_delete = !strcmp(request->method, "DELETE");
-    request->path = is_delete && options->prefix ? "/kv?prefix=" : "/kv?key=";
+    request->path = "/kv?key=";
     request->operand = invocation->words[1];
     request->at = request->is_write ? NULL : options->at;
     if (options->stale && !request->is_write)
@@ -98,8 +98,8 @@ int command_get(const struct invocation *invocation)
 int command_delete(const struct invocation *invocation)
 {
     struct client_request request = {.method = "DELETE", .is_write = true};
+    if (invocation->options->prefix)
+        return delete_prefix(invocation);
     int exit_code = request_for_key(invocation, &request);
-    if (exit_code)
-        return exit_code;
-    return invocation->options->prefix ? print_object(invocation) : print_ok(invocation);
+    return exit_code ? exit_code : print_ok(invocation);
 }

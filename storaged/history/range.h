@@ -20,7 +20,7 @@
 /* Also the first key after a key, which is one byte longer. */
 struct range_bound {
     uint16_t length; /* 0: no limit */
-    uint8_t bytes[LIMIT_KEY_BYTES_CAP + 1];
+    uint8_t bytes[LIMIT_STORED_KEY_BYTES_MAX + 1];
 };
 
 struct range {

@@ -1,19 +1,26 @@
 #include "storaged/history/recent.h"
 
 #include "common/buffer.h"
+#include "proto/watch.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define REUSED_BYTES_MIN (64u << 10)
 
 /* Every change has a position: the number of changes before it. The ring contains the newest
  * ones. */
 struct history {
-    struct history_change *ring[HISTORY_CHANGES_MAX];
+    struct history_change **ring;
+    uint64_t slots;      /* a power of two */
     uint64_t first, end; /* positions */
     uint64_t oldest;
     uint64_t bytes;
+    uint64_t deleted_bytes; /* of the deletes in the newest entry */
+    struct {
+        uint64_t bytes, index, until_ms;
+    } extra; /* for the last large delete */
 };
 
 static uint64_t bytes_of(const struct history_change *kept)
@@ -23,7 +30,16 @@ static uint64_t bytes_of(const struct history_change *kept)
 
 static struct history_change **slot(const struct history *history, uint64_t position)
 {
-    return (struct history_change **)&history->ring[position % HISTORY_CHANGES_MAX];
+    return &history->ring[position & (history->slots - 1)];
+}
+
+/* Both halves are the same, so each position finds its change. */
+static void grow_ring(struct history *history)
+{
+    size_t bytes = history->slots * sizeof(struct history_change *);
+    history->ring = memory_resize(history->ring, 2 * bytes);
+    memcpy(history->ring + history->slots, history->ring, bytes);
+    history->slots *= 2;
 }
 
 /* The history is complete only after the entry of this change. The caller frees it. */
@@ -38,14 +54,18 @@ static struct history_change *take_oldest(struct history *history)
 struct history *history_new(uint64_t index)
 {
     struct history *history = memory_new_zeroed(1, sizeof(*history));
+    history->slots = HISTORY_CHANGES_MAX;
+    history->ring = memory_new_zeroed(history->slots, sizeof(struct history_change *));
     history->oldest = index + 1;
     return history;
 }
 
 void history_free(struct history *history)
 {
-    if (history)
-        history_reset(history, 0);
+    if (!history)
+        return;
+    history_reset(history, 0);
+    free(history->ring);
     free(history);
 }
 
@@ -53,17 +73,33 @@ void history_reset(struct history *history, uint64_t index)
 {
     while (history->first < history->end)
         free(take_oldest(history));
+    history->extra.bytes = 0;
     history->oldest = index + 1;
 }
 
-/* The changes of one entry are kept together, even if they exceed the limit. One entry is at most
- * as large as the largest value. */
+/* The changes of one entry are kept together, even if they exceed the limits. */
 static bool has_too_much(const struct history *history, uint64_t index)
 {
-    return history->first < history->end &&
-           (history->end - history->first == HISTORY_CHANGES_MAX ||
-            (history->bytes > HISTORY_BYTES_MAX &&
-             (*slot(history, history->first))->change.revision != index));
+    uint64_t count = history->end - history->first;
+    bool is_exceeded = history->bytes > HISTORY_BYTES_MAX + history->extra.bytes ||
+                       (count >= HISTORY_CHANGES_MAX && !history->extra.bytes);
+    return is_exceeded && count && (*slot(history, history->first))->change.revision != index;
+}
+
+static void update_extra(struct history *history, const struct change *change, bool is_first)
+{
+    if (is_first)
+        history->deleted_bytes = 0;
+    if (history->oldest > history->extra.index || change->time_ms > history->extra.until_ms)
+        history->extra.bytes = 0;
+    if (change->kind != WATCH_PUT)
+        history->deleted_bytes += sizeof(struct history_change) + change->key.length;
+    if (history->deleted_bytes < HISTORY_BYTES_MAX / 4)
+        return;
+    uint64_t bytes = MIN(2 * history->deleted_bytes, HISTORY_EXTRA_BYTES_MAX);
+    history->extra.bytes = MAX(history->extra.bytes, bytes);
+    history->extra.index = change->revision;
+    history->extra.until_ms = change->time_ms + HISTORY_EXTRA_MS;
 }
 
 /* Drops the oldest changes until there is space for a further one of entry `index`, and returns
@@ -80,6 +116,8 @@ static struct history_change *make_space(struct history *history, uint64_t index
         else
             free(dropped);
     }
+    if (history->end - history->first == history->slots)
+        grow_ring(history);
     return memory_resize(reused, bytes);
 }
 
@@ -94,6 +132,7 @@ void history_add(struct history *history, const struct change *change, struct by
 {
     struct bytes key = change->key;
     uint32_t ordinal = next_ordinal(history, change->revision);
+    update_extra(history, change, ordinal == 1);
     struct history_change *added =
         make_space(history, change->revision, sizeof(*added) + key.length + value.length);
     *added = (struct history_change){.change = *change,

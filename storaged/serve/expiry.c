@@ -35,6 +35,7 @@ struct expiry {
     uint64_t loaded_id; /* older leases have a countdown */
     struct loop_timer load_timer;
     uint16_t report_type; /* of the reply that raftd waits for; 0: it does not wait */
+    uint32_t key_budget;  /* in its last poll */
     uint64_t asked_ms;    /* when it asked last, or when the leadership began */
     /* The applied index when the last minute began, and in the minutes before; 0: not known. */
     uint64_t noted[EXPIRY_RESULT_MINUTES + 1];
@@ -80,7 +81,7 @@ static void report(void *context)
         forget_encode(&command, &(struct forget){expiry->noted[EXPIRY_RESULT_MINUTES]});
         propose_take(&expiry->reply, &command, true);
     }
-    lease_times_report(expiry->times, &expiry->reply);
+    lease_times_report(expiry->times, expiry->key_budget, &expiry->reply);
     expiry->has_old_results = false;
     expiry->report_type = 0;
     if (type == PROTO_EXPIRED_OK && !format_count(&expiry->reply, &propose_format))
@@ -128,13 +129,14 @@ void expiry_on_minute(void *context)
 /* ---- leaderships ---- */
 
 /* Also a lease that has waited for a lock and gets it now begins its time again (locks.h),
- * unless it has expired. */
+ * unless it has expired. One that ends in steps is due for the next step. */
 static void on_lease(void *context, uint64_t id, uint64_t ttl_ms)
 {
     struct expiry *expiry = context;
     if (!ttl_ms) {
         lease_times_remove(expiry->times, id);
-    } else if (expiry->leadership && !lease_times_is_expired(expiry->times, id)) {
+    } else if (expiry->leadership &&
+               (ttl_ms == LEASE_ENDING_TTL_MS || !lease_times_is_expired(expiry->times, id))) {
         lease_times_begin(expiry->times, id, ttl_ms);
         schedule(expiry);
     }
@@ -194,6 +196,7 @@ static void await_report(struct expiry *expiry, const struct bus_route *route, u
 {
     set_leadership(expiry, poll->leadership);
     expiry->route = *route;
+    expiry->key_budget = poll->key_budget;
     expiry->asked_ms = clock_monotonic_ms();
     on_poll(expiry, type, poll->may_save);
     if (expiry->has_old_results)
@@ -249,7 +252,8 @@ static void add_key(void *context, struct bytes key)
 static bool use_lease(struct expiry *expiry, const struct lease_info *lease,
                       enum lease_action action, struct lease_reply *reply)
 {
-    bool is_expired = lease_times_is_expired(expiry->times, lease->id);
+    bool is_expired =
+        lease->ttl_ms == LEASE_ENDING_TTL_MS || lease_times_is_expired(expiry->times, lease->id);
     (void)locks_fence(expiry->store, lease->id, &reply->fence);
     bool ends = action == LEASE_END || (action == LEASE_LEAVE && !reply->fence);
     if (!is_expired && ends)

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/logger.h"
+#include "proto/key_budget.h"
 #include "storaged/serve/countdowns.h"
 
 #include <stdlib.h>
@@ -243,7 +244,7 @@ void lease_times_on_poll(struct lease_times *times, bool may_save)
 
 /* Returns the number of keys that expire. */
 static uint32_t add_due(struct lease_times *times, struct countdown due, uint64_t time_ms,
-                        struct buffer *into)
+                        uint32_t key_budget, struct buffer *into)
 {
     struct lease_info lease = {.ttl_ms = LIMIT_TTL_MS_MAX}; /* if its page is damaged */
     struct buffer command = {0};
@@ -254,12 +255,14 @@ static uint32_t add_due(struct lease_times *times, struct countdown due, uint64_
         return 0;
     }
     set(times, due.id, EXPIRED, time_ms + REPORT_AGAIN_MS, 0);
+    if (key_budget && lease.keys_count > key_budget)
+        with_key_budget_encode(&command, &(struct with_key_budget){.budget = key_budget});
     lease_revoke_encode(&command, &(struct lease_revoke){.id = due.id, .is_expired = true});
     propose_take(into, &command, true);
     return lease.keys_count;
 }
 
-void lease_times_report(struct lease_times *times, struct buffer *into)
+void lease_times_report(struct lease_times *times, uint32_t key_budget, struct buffer *into)
 {
     uint64_t time_ms = now_ms(times), keys = 0;
     unsigned count = 0;
@@ -267,7 +270,7 @@ void lease_times_report(struct lease_times *times, struct buffer *into)
         const struct countdown *first = countdowns_first(times->countdowns);
         if (!first || first->due_ms > time_ms)
             break;
-        keys += add_due(times, *first, time_ms, into);
+        keys += add_due(times, *first, time_ms, key_budget, into);
     }
     if (next_repair_ms(times) <= time_ms)
         repair(times, REPORT_LEASES_MAX - count);

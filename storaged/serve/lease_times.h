@@ -49,7 +49,7 @@ uint64_t lease_times_remaining_ms(const struct lease_times *times, const struct 
 /* raftd waits for a report. The commands of the previous one are applied, or will never be. */
 void lease_times_on_poll(struct lease_times *times, bool may_save);
 /* Adds the commands that are due to a PROPOSE. */
-void lease_times_report(struct lease_times *times, struct buffer *into);
+void lease_times_report(struct lease_times *times, uint32_t key_budget, struct buffer *into);
 /* The monotonic time at which the report must be sent, at most `latest_ms`. UINT64_MAX: never. The
  * clock runs until shortly after it. */
 uint64_t lease_times_schedule(struct lease_times *times, uint64_t latest_ms);

@@ -238,7 +238,8 @@ static void finish(struct old_watch *watch, uint16_t status, uint64_t oldest)
 static bool must_search(const struct old_watch *watch)
 {
     const struct old_change *next = &watch->changes[watch->sent];
-    return (watch->is_unknown || next->change.revision == watch->read.revision) &&
+    return next->change.kind == WATCH_PUT &&
+           (watch->is_unknown || next->change.revision == watch->read.revision) &&
            !next->replaced_by.revision && !watch->is_at_end;
 }
 

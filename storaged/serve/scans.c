@@ -7,6 +7,7 @@
 #include "proto/scan.h"
 #include "storaged/history/range.h"
 #include "storaged/history/versions.h"
+#include "storaged/serve/lease_ranges.h"
 #include "storaged/serve/text_search.h"
 #include "storaged/store/lineage.h"
 
@@ -39,6 +40,8 @@ struct scan {
     struct lineages lineages;    /* of the view, only for RECORDS_CHUNK */
     unsigned store_number;       /* store_replacements when the scan began */
     uint8_t flags;
+    bool is_of_leases;          /* or of the keys of one */
+    size_t prefix_bytes;        /* of each key, which are not sent */
     bool is_pinned, sizes_only; /* RECORDS_SEEK */
     bool is_open;               /* the range has its position in the view */
     uint64_t compacted;         /* lineage_oldest when the view was opened */
@@ -46,7 +49,7 @@ struct scan {
     bool has_more;          /* there are more keys than the limit allows */
     uint64_t last_revision; /* of the last key that the limit allows, if keys are counted */
     size_t last_bytes;
-    uint8_t last_key[LIMIT_KEY_BYTES_CAP];
+    uint8_t last_key[LIMIT_STORED_KEY_BYTES_MAX];
     uint32_t next_chunk;
     const struct format *format; /* of the chunk that is being read */
     struct bus_route route;      /* of the request for it */
@@ -69,7 +72,7 @@ struct scans {
 static const struct format *reply_format(const struct bus_request *request)
 {
     return request->type == PROTO_RECORDS_OPEN || request->type == PROTO_RECORDS_NEXT ||
-                   request->type == PROTO_RECORDS_SEEK
+                   request->type == PROTO_RECORDS_SEEK || request->type == PROTO_LEASE_KEYS_OPEN
                ? &records_chunk_format
                : &scan_chunk_format;
 }
@@ -131,22 +134,6 @@ static void end_first_above_limit(struct scans *scans, uint64_t front)
         scan_end(first);
 }
 
-/* The keys are those of the system records (leases.h). */
-static void range_init_leases(struct range *range, const struct scan_open *open)
-{
-    uint8_t after[1 + sizeof(uint64_t)] = "L";
-    bool continues = open->after_bytes == sizeof(uint64_t);
-    if (continues)
-        memcpy(after + 1, open->after, open->after_bytes);
-    range_init(range, &(struct scan_open){.start = (const uint8_t *)"L",
-                                          .start_bytes = 1,
-                                          .end = (const uint8_t *)"M",
-                                          .end_bytes = 1,
-                                          .after = after,
-                                          .after_bytes = continues ? sizeof(after) : 0});
-    range->tree = TREE_SYSTEM;
-}
-
 static void scan_set_range(struct scan *scan, const struct scan_open *open)
 {
     scan->keys = scan->next_chunk = 0;
@@ -154,8 +141,10 @@ static void scan_set_range(struct scan *scan, const struct scan_open *open)
     scan->sizes_only = open->sizes_only;
     scan->flags = open->flags;
     scan->keys_max = open->keys_max ? open->keys_max : UINT64_MAX;
-    if (open->flags & SCAN_LEASES)
-        range_init_leases(&scan->range, open);
+    scan->is_of_leases = open->flags & SCAN_LEASES || open->lease;
+    scan->prefix_bytes = 0;
+    if (scan->is_of_leases)
+        scan->prefix_bytes = lease_ranges_init(&scan->range, scan->scans->store, open);
     else
         range_init(&scan->range, open);
     if (open->is_time) {
@@ -183,11 +172,10 @@ static struct scan *scan_new(struct scans *scans, uint64_t front, const struct s
 static void chunk_add(struct buffer *into, const struct scan *scan,
                       const struct tree_record *record, const struct lineage *lineage)
 {
-    bool is_lease = scan->flags & SCAN_LEASES; /* its key begins with a letter */
-    bool has_value = !is_lease && !(scan->flags & SCAN_KEYS_ONLY);
+    bool has_value = !scan->is_of_leases && !(scan->flags & SCAN_KEYS_ONLY);
     struct scan_record line = {.revision = record->revision,
-                               .key = record->key.bytes + is_lease,
-                               .key_bytes = record->key.length - is_lease,
+                               .key = record->key.bytes + scan->prefix_bytes,
+                               .key_bytes = record->key.length - scan->prefix_bytes,
                                .value = has_value ? record->value.bytes : NULL,
                                .value_bytes = has_value ? record->value.length : 0,
                                .lineage = *lineage};
@@ -204,7 +192,7 @@ static void chunk_add(struct buffer *into, const struct scan *scan,
 static int read_lineage(struct scan *scan, const struct tree_record *record,
                         struct lineage *ret_lineage)
 {
-    if (!has_lineage(scan) || scan->flags & SCAN_LEASES)
+    if (!has_lineage(scan) || scan->is_of_leases)
         return 0;
     if (!scan->range.is_old)
         return lineage_read(&scan->lineages, record, ret_lineage);
@@ -516,6 +504,8 @@ static int decode_open(struct bus_request *request, struct scan_open *ret_open)
         return records_open_decode(&request->body, ret_open);
     if (request->type == PROTO_RECORDS_SEEK)
         return records_seek_decode(&request->body, ret_open);
+    if (request->type == PROTO_LEASE_KEYS_OPEN)
+        return lease_keys_open_decode(&request->body, ret_open);
     int code = scan_open_decode(&request->body, ret_open);
     ret_open->is_time = request->type == PROTO_SCAN_OPEN_TIME;
     return code;

@@ -1,5 +1,6 @@
 #include "storaged/store/admission.h"
 
+#include "proto/key_budget.h"
 #include "proto/message.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/leases.h"
@@ -56,16 +57,17 @@ void admission_add_delete(struct store *store, struct admission *admission)
 int admission_add_range(struct store *store, struct admission *admission, struct bytes start,
                         struct bytes end)
 {
-    uint64_t leased_keys = 0;
+    struct key_limits limits = key_budget_limits(store->key_budget);
     admission->writes++;
     if (admission->status != PROTO_STATUS_OK)
         return 0;
-    int code = delete_range_count(store, start, end, &admission->deleted_keys);
+    int code =
+        delete_range_count(store, TREE_KEYS, start, end, limits.deleted, &admission->deleted_keys);
     if (!code)
-        code = leases_count_keys(store, start, end, &leased_keys);
-    admission->deleted_leased_keys += leased_keys;
-    if (admission->deleted_keys > LIMIT_TXN_DELETED_KEYS_MAX ||
-        admission->deleted_leased_keys > LIMIT_LEASE_KEYS_MAX) {
+        code = leases_count_keys(store, start, end, limits.deleted_leased,
+                                 &admission->deleted_leased_keys);
+    if (admission->deleted_keys > limits.deleted ||
+        admission->deleted_leased_keys > limits.deleted_leased) {
         admission->status = PROTO_STATUS_TOO_LARGE;
         admission->exceeded = KEY_LIMIT_DELETE;
     }
@@ -75,6 +77,7 @@ int admission_add_range(struct store *store, struct admission *admission, struct
 int admission_reserve(struct store *store, const struct admission *admission)
 {
     bool has_leases = store->has_leased_keys || admission->new_leases || admission->leases_count;
-    return store_reserve_leaves(store, store_leaves_of_key(store, has_leases) *
-                                           (admission->writes + admission->deleted_leased_keys));
+    return store_reserve_leaves(store,
+                                store_leaves_of_key(store, has_leases) * admission->writes +
+                                    store_leaves_of_leased(store, admission->deleted_leased_keys));
 }

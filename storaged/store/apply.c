@@ -3,6 +3,7 @@
 #include "storaged/store/private.h"
 
 #include "common/limits.h"
+#include "proto/key_budget.h"
 #include "proto/message.h"
 #include "proto/txn.h"
 #include "proto/watch.h"
@@ -99,6 +100,7 @@ int store_apply_command(struct store *store, const struct command *command, uint
     struct memtable_path path;
     struct tree_record old = {0};
     struct bytes key = {command->key, command->key_bytes};
+    store_note_progress(store);
     int code = memtable_search(memtable, key, &path);
     if (!code && path.found)
         code = memtable_peek(memtable, &path, &old);
@@ -223,10 +225,20 @@ static int apply_configuration(struct store *store, const struct apply_entry *en
     return 0;
 }
 
+static uint32_t take_key_budget(struct bytes *command)
+{
+    struct with_key_budget with;
+    if (with_key_budget_decode(command->bytes, command->length, &with))
+        return 0;
+    *command = (struct bytes){with.command, with.command_bytes};
+    return with.budget;
+}
+
 static int apply_command(struct store *store, const struct apply_entry *entry, uint64_t index,
                          struct command_result *result)
 {
     struct bytes command = {entry->data, entry->data_bytes};
+    store->key_budget = take_key_budget(&command);
     int code = tokens_admit(store, &command, &result->status);
     if (code || result->status != PROTO_STATUS_OK)
         return code;

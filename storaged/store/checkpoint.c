@@ -172,9 +172,21 @@ uint64_t store_leaves_of_key(const struct store *store, bool has_lease)
     return 1u + (has_lease ? 2u : 0u) + store->counts_versions;
 }
 
+/* No page is copied twice, and those of the history are not copied at all. */
+uint64_t store_leaves_of_leased(const struct store *store, uint64_t keys)
+{
+    uint64_t used = freemap_used(pager_freemap(store->pager));
+    uint64_t history = MIN(used, recorder_bytes(&store->recorder) / PAGE_BYTES);
+    return MIN(keys * store_leaves_of_key(store, true), used - history);
+}
+
+/* The history must not count on space that a large reservation has taken. */
 int store_reserve_leaves(struct store *store, uint64_t leaves)
 {
-    return reserve(store, leaves + pages_of_commit(store));
+    int code = reserve(store, leaves + pages_of_commit(store));
+    if (leaves > LIMIT_DISK_RESERVE_BYTES / PAGE_BYTES)
+        store_read_disk_space(store);
+    return code;
 }
 
 /* Each entry changes at least one leaf, which may be split, and adds up to half a page to the

@@ -2,37 +2,41 @@
 
 #include "common/buffer.h"
 #include "common/limits.h"
+#include "storaged/store/leases.h"
 #include "storaged/store/private.h"
 #include "storaged/tree/cursor.h"
 
 /* A borrowed view is valid only until the next write. So the keys are collected first, in groups
  * that fit little memory. */
 #define GROUP_BYTES_SOFT (256u << 10)
+#define COUNTED_KEYS_SOFT 16u /* in one step */
 
-static int seek_first(const struct view *view, struct bytes start, struct cursor *cursor)
+static int seek_first(struct cursor *cursor, struct bytes start)
 {
-    *cursor = cursor_of(view);
     return start.length ? cursor_seek(cursor, start, CURSOR_AT_OR_AFTER) : cursor_first(cursor);
 }
 
-int delete_range_count(struct store *store, struct bytes start, struct bytes end, uint64_t *count)
+int delete_range_count(struct store *store, enum tree_kind tree, struct bytes start,
+                       struct bytes end, uint64_t count_max, uint64_t *count)
 {
     struct view *view = store_borrow_view(store);
-    struct cursor cursor;
-    int code = seek_first(view, start, &cursor);
-    while (!code && *count <= LIMIT_TXN_DELETED_KEYS_MAX)
-        code = cursor_count(&cursor, end, LIMIT_TXN_DELETED_KEYS_MAX, count);
+    struct cursor cursor = cursor_of_tree(view, tree);
+    int code = seek_first(&cursor, start);
+    while (!code && *count <= count_max) {
+        code = cursor_count(&cursor, end, COUNTED_KEYS_SOFT, count);
+        store_note_progress(store);
+    }
     view_close(view);
     return code < 0 ? code : 0;
 }
 
 /* Appends each key after its length. Returns 0 if there may be more, CURSOR_END, or an error. */
-static int collect_keys(const struct view *view, struct bytes start, struct bytes end,
-                        struct buffer *keys)
+static int collect_keys(struct store *store, const struct view *view, struct bytes start,
+                        struct bytes end, struct buffer *keys)
 {
     struct tree_record record;
-    struct cursor cursor;
-    int code = seek_first(view, start, &cursor);
+    struct cursor cursor = cursor_of(view);
+    int code = seek_first(&cursor, start);
     while (!code && keys->length < GROUP_BYTES_SOFT) {
         code = cursor_peek(&cursor, &record);
         if (!code && end.length && node_compare(record.key, end) >= 0)
@@ -40,6 +44,7 @@ static int collect_keys(const struct view *view, struct bytes start, struct byte
         if (code)
             return code;
         wire_put_blob(keys, record.key.bytes, record.key.length);
+        store_note_progress(store);
         code = cursor_next(&cursor);
     }
     return code;
@@ -65,14 +70,15 @@ int delete_range_apply(struct store *store, struct bytes start, struct bytes end
     struct buffer keys = {0};
     int code = 0;
     *ret_count = 0;
+    leases_begin_deletes(store);
     while (!code) {
         struct view *view = store_borrow_view(store);
         keys.length = 0;
-        code = collect_keys(view, start, end, &keys);
+        code = collect_keys(store, view, start, end, &keys);
         view_close(view);
         int failure = code < 0 ? 0 : delete_keys(store, &keys, index, ret_count);
         code = failure ? failure : code;
     }
     buffer_free(&keys);
-    return code < 0 ? code : 0;
+    return code < 0 ? code : leases_end_deletes(store);
 }

@@ -4,9 +4,10 @@
 
 #include "storaged/store/store.h"
 
-/* Adds the number of keys in the range to *count, and stops as soon as it exceeds
- * LIMIT_TXN_DELETED_KEYS_MAX. Returns 0 or -EBADMSG. */
-int delete_range_count(struct store *store, struct bytes start, struct bytes end, uint64_t *count);
+/* Adds the number of records in the range to *count, and stops as soon as it exceeds `count_max`.
+ * Returns 0 or -EBADMSG. */
+int delete_range_count(struct store *store, enum tree_kind tree, struct bytes start,
+                       struct bytes end, uint64_t count_max, uint64_t *count);
 /* Deletes the keys and sets *ret_count to their number. Errors as in store_apply. */
 int delete_range_apply(struct store *store, struct bytes start, struct bytes end, uint64_t index,
                        uint64_t *ret_count);

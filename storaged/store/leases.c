@@ -1,11 +1,12 @@
 #include "storaged/store/leases.h"
 
+#include "proto/key_budget.h"
 #include "proto/message.h"
+#include "storaged/store/delete_range.h"
 #include "storaged/store/locks.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
 #include "storaged/store/tokens.h"
-#include "storaged/tree/cursor.h"
 
 #include <string.h>
 
@@ -52,6 +53,11 @@ static int lease_put(struct store *store, const struct lease *lease)
     return system_put(store, system_bytes(&key),
                       lease->info.id + lease->info.deadline_ms - lease->created_index,
                       (struct bytes){value, LEASE_HEAD_BYTES + lease->key_bytes});
+}
+
+static bool is_ending(const struct lease *lease)
+{
+    return lease->info.ttl_ms == LEASE_ENDING_TTL_MS;
 }
 
 /* ---- the number of leases ---- */
@@ -179,18 +185,20 @@ static int first_key(struct store *store, uint64_t id, struct system_key *ret_ke
     return 0;
 }
 
-static int delete_keys(struct store *store, const struct lease *lease, uint64_t index)
+static int delete_keys(struct store *store, const struct lease *lease, uint32_t count,
+                       uint64_t index)
 {
     struct system_key key;
     int code = 0;
     if (lease->key_bytes)
         return delete_key(store, (struct bytes){lease->key, lease->key_bytes}, index);
-    while (!code) {
+    leases_begin_deletes(store);
+    for (; !code && count; count--) {
         code = first_key(store, lease->info.id, &key);
         if (!code)
             code = delete_key(store, system_bytes(&key), index);
     }
-    return code == STORE_NOT_FOUND ? 0 : code;
+    return code < 0 ? code : leases_end_deletes(store);
 }
 
 static int check_token(struct store *store, uint64_t token, const struct lease *lease)
@@ -216,6 +224,7 @@ struct key_check {
 static void check_key(void *context, struct bytes key)
 {
     struct key_check *check = context;
+    store_note_progress(check->store);
     if (!check->code)
         check->code = tokens_check_key(check->store, key);
 }
@@ -229,28 +238,53 @@ static int check_keys(struct store *store, const struct lease_info *lease)
 
 uint16_t leases_revoke_status(int code)
 {
+    if (code == STORE_OVER_BUDGET)
+        return PROTO_STATUS_TOO_LARGE;
     return code == STORE_NOT_FOUND ? PROTO_STATUS_NO_LEASE : tokens_status(code);
+}
+
+static bool is_over_budget(const struct store *store, const struct lease *lease)
+{
+    return store->key_budget && lease->info.keys_count > store->key_budget;
+}
+
+static int check_revoke(struct store *store, const struct lease *lease, bool is_expired)
+{
+    int code = 0;
+    if (!is_expired)
+        code = is_ending(lease) ? STORE_NOT_FOUND : check_token(store, store->token, lease);
+    if (!code && !is_expired && is_over_budget(store, lease))
+        return STORE_OVER_BUDGET;
+    return !code && store->checks_keys ? check_keys(store, &lease->info) : code;
+}
+
+static int mark_ending(struct store *store, struct lease *lease)
+{
+    lease->info.ttl_ms = LEASE_ENDING_TTL_MS;
+    lease->info.deadline_ms = 0;
+    store_tell_lease(store, lease->info.id, LEASE_ENDING_TTL_MS);
+    return lease_put(store, lease);
 }
 
 int leases_revoke(struct store *store, const struct lease_revoke *revoke, uint64_t index)
 {
     struct lease lease;
     int code = lease_get(store, revoke->id, &lease);
-    if (!code && !revoke->is_expired)
-        code = check_token(store, store->token, &lease);
-    if (!code && store->checks_keys)
-        code = check_keys(store, &lease.info);
     if (!code)
-        code =
-            store_reserve_leaves(store, store_leaves_of_key(store, true) * lease.info.keys_count);
+        code = check_revoke(store, &lease, revoke->is_expired);
+    if (code)
+        return code;
+    bool is_partial = is_over_budget(store, &lease);
+    uint32_t count = is_partial ? store->key_budget : lease.info.keys_count;
+    code = store_reserve_leaves(store, store_leaves_of_leased(store, count));
     if (!code)
-        code = lease_remove(store, revoke->id);
-    if (!code)
+        code = is_partial ? mark_ending(store, &lease) : lease_remove(store, revoke->id);
+    if (!code && !is_partial)
         code = locks_on_lease_deleted(store, revoke->id, index);
     if (code)
         return code;
     store->is_expiring = revoke->is_expired;
-    code = delete_keys(store, &lease, index);
+    code = delete_keys(store, &lease, count, index);
     store->is_expiring = false;
     return code;
 }
@@ -281,13 +315,14 @@ int leases_check(struct store *store, struct bytes key, const struct key_lease *
         return code;
     }
     int code = lease_get(store, lease->id, &found);
-    bool can_have_keys = !code && !found.key_bytes;
+    bool can_have_keys = !code && !found.key_bytes && !is_ending(&found);
     int allowed = can_have_keys ? check_token(store, store->token, &found) : 0;
     if (can_have_keys)
         code = lease_of_key(store, key, &id);
     ret_check->is_new = id != lease->id;
-    ret_check->is_full = can_have_keys && !allowed && ret_check->is_new &&
-                         found.info.keys_count + more >= LIMIT_LEASE_KEYS_MAX;
+    ret_check->is_full =
+        can_have_keys && !allowed && ret_check->is_new &&
+        found.info.keys_count + more >= key_budget_limits(store->key_budget).of_lease;
     if (!can_have_keys || ret_check->is_full)
         ret_check->status = PROTO_STATUS_NO_LEASE;
     if (allowed > 0)
@@ -296,21 +331,15 @@ int leases_check(struct store *store, struct bytes key, const struct key_lease *
     return code < 0 ? code : 0;
 }
 
-int leases_count_keys(struct store *store, struct bytes start, struct bytes end,
-                      uint64_t *ret_count)
+int leases_count_keys(struct store *store, struct bytes start, struct bytes end, uint64_t count_max,
+                      uint64_t *count)
 {
     struct system_key first = system_key_of('A', NULL, &start),
                       last = system_key_of(end.length ? 'A' : 'B', NULL, &end);
-    *ret_count = 0;
     if (!store->has_leased_keys)
         return 0;
-    struct view *view = store_borrow_view(store);
-    struct cursor cursor = cursor_of_tree(view, TREE_SYSTEM);
-    int code = cursor_seek(&cursor, system_bytes(&first), CURSOR_AT_OR_AFTER);
-    while (!code && *ret_count <= LIMIT_LEASE_KEYS_MAX)
-        code = cursor_count(&cursor, system_bytes(&last), LIMIT_LEASE_KEYS_MAX, ret_count);
-    view_close(view);
-    return code < 0 ? code : 0;
+    return delete_range_count(store, TREE_SYSTEM, system_bytes(&first), system_bytes(&last),
+                              count_max, count);
 }
 
 static int attach_to(struct store *store, struct bytes key, uint64_t id, uint64_t index)
@@ -352,29 +381,50 @@ int leases_attach(struct store *store, struct bytes key, const struct key_lease 
 }
 
 /* The lease itself may have been removed already, by leases_revoke. */
-static int leave(struct store *store, struct bytes key, uint64_t id)
+static int subtract_keys(struct store *store, uint64_t id, uint32_t count)
 {
-    struct system_key member = system_key_of('K', &id, &key);
     struct lease lease;
-    int code = lease_get(store, id, &lease);
-    if (!code && lease.key_bytes)
-        return lease_remove(store, id);
-    if (!code) {
-        lease.info.keys_count--;
-        code = lease_put(store, &lease);
-    }
-    if (code < 0)
-        return code;
-    code = system_remove(store, system_bytes(&member));
-    return code < 0 ? code : 0;
+    int code = count ? lease_get(store, id, &lease) : STORE_NOT_FOUND;
+    if (code)
+        return code < 0 ? code : 0;
+    lease.info.keys_count -= count;
+    return lease.key_bytes ? lease_remove(store, id) : lease_put(store, &lease);
+}
+
+static int flush_deletes(struct store *store)
+{
+    uint32_t count = store->deletes.keys;
+    store->deletes.keys = 0;
+    return subtract_keys(store, store->deletes.lease, count);
+}
+
+void leases_begin_deletes(struct store *store)
+{
+    store->deletes.is_on = true;
+}
+
+int leases_end_deletes(struct store *store)
+{
+    store->deletes.is_on = false;
+    store->has_leased_keys = store->has_leased_keys && system_has(store, 'A');
+    return flush_deletes(store);
 }
 
 int leases_detach(struct store *store, struct bytes key, uint64_t id)
 {
     struct system_key owner = system_key_of('A', NULL, &key);
-    int code = system_remove(store, system_bytes(&owner));
-    store->has_leased_keys = system_has(store, 'A');
-    return code ? code : leave(store, key, id);
+    struct system_key member = system_key_of('K', &id, &key);
+    int code = id == store->deletes.lease ? 0 : flush_deletes(store);
+    if (!code)
+        code = system_remove(store, system_bytes(&owner));
+    if (code)
+        return code;
+    code = system_remove(store, system_bytes(&member)); /* a lease of one key has none */
+    if (code < 0)
+        return code;
+    store->deletes.lease = id;
+    store->deletes.keys++;
+    return store->deletes.is_on ? 0 : leases_end_deletes(store);
 }
 
 /* ---- deadlines ---- */
@@ -394,7 +444,7 @@ static int set_deadline(struct store *store, uint64_t id, uint64_t deadline_ms,
 {
     struct lease lease;
     int code = lease_get(store, id, &lease);
-    if (code || lease.created_index > created_index_max)
+    if (code || is_ending(&lease) || lease.created_index > created_index_max)
         return code < 0 ? code : 0;
     lease.created_index = 0;
     lease.info.deadline_ms = deadline_ms;
@@ -436,6 +486,16 @@ int leases_find(struct store *store, uint64_t id, struct lease_info *ret_lease)
     lease_of_record(&record, &lease);
     *ret_lease = lease.info;
     return 0;
+}
+
+struct bytes leases_own_key(struct store *store, uint64_t id)
+{
+    struct system_key key = system_key_of('L', &id, NULL);
+    struct tree_record record;
+    if (system_get(store, system_bytes(&key), &record))
+        return (struct bytes){0};
+    return (struct bytes){record.value.bytes + LEASE_HEAD_BYTES,
+                          record.value.length - LEASE_HEAD_BYTES};
 }
 
 int leases_walk_keys(struct store *store, uint64_t id, uint32_t count_max, leases_key_fn *fn,

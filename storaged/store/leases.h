@@ -13,11 +13,18 @@
  * needs no space. If 'E' exists, a new lease has its id minus the index of the entry instead.
  *
  * A key that was written with a time to live has a lease of its own. Such a lease contains the key in
- * its record, has no record 'K', and ends when the key is written again or deleted. */
+ * its record, has no record 'K', and ends when the key is written again or deleted.
+ *
+ * If a lease expires with more keys than the key budget allows, it loses only so many, and gets the
+ * time to live LEASE_ENDING_TTL_MS. So every leader lets it expire again at once, until no key is left.
+ * For clients, it does not exist any more, but it keeps its lock until then. */
 #pragma once
 
 #include "proto/lease.h"
 #include "storaged/store/store.h"
+
+#define LEASE_ENDING_TTL_MS 1u
+_Static_assert(LEASE_ENDING_TTL_MS < LIMIT_TTL_MS_MIN, "no client can choose it");
 
 /* Functions return 0 or -EBADMSG, unless they say more. */
 
@@ -26,10 +33,10 @@
 int leases_grant(struct store *store, const struct lease_grant_as *grant, uint64_t index,
                  struct command_result *result);
 /* Deletes the lease and its keys, and releases its lock. STORE_NOT_FOUND: there is no such lease.
- * STORE_FORBIDDEN, STORE_NO_TOKEN: the client may not use it. Also returns the errors of
- * store_reserve_leaves; then nothing has changed. */
+ * STORE_FORBIDDEN, STORE_NO_TOKEN: the client may not use it. STORE_OVER_BUDGET: it has too many keys.
+ * Also returns the errors of store_reserve_leaves; then nothing has changed. */
 int leases_revoke(struct store *store, const struct lease_revoke *revoke, uint64_t index);
-/* The status for a client: OK, NO_LEASE, FORBIDDEN or NO_TOKEN. */
+/* The status for a client: OK, NO_LEASE, TOO_LARGE, FORBIDDEN or NO_TOKEN. */
 uint16_t leases_revoke_status(int code);
 /* Whether a client with this token may use the lease. Returns 0, STORE_FORBIDDEN, STORE_NO_TOKEN,
  * STORE_NOT_FOUND or -EBADMSG. */
@@ -47,15 +54,17 @@ struct lease_check {
  * keys to it; or, without an id, has created `more` leases. */
 int leases_check(struct store *store, struct bytes key, const struct key_lease *lease,
                  uint32_t more, struct lease_check *ret_check);
-/* Counts the keys with a lease from `start` to `end` (exclusive; length 0: to the end), and stops as
- * soon as there are more than LIMIT_LEASE_KEYS_MAX. */
-int leases_count_keys(struct store *store, struct bytes start, struct bytes end,
-                      uint64_t *ret_count);
+/* As delete_range_count, for the keys that have a lease. */
+int leases_count_keys(struct store *store, struct bytes start, struct bytes end, uint64_t count_max,
+                      uint64_t *count);
 /* The key was written with this lease, whose id is returned. */
 int leases_attach(struct store *store, struct bytes key, const struct key_lease *lease,
                   uint64_t index, uint64_t *ret_id);
 /* The key, which had this lease, was deleted or is being written again. */
 int leases_detach(struct store *store, struct bytes key, uint64_t id);
+/* Between these two, keys may only be deleted. Those of one lease then share an update of its record. */
+void leases_begin_deletes(struct store *store);
+int leases_end_deletes(struct store *store);
 
 struct lease_info {
     uint64_t id, ttl_ms;
@@ -75,6 +84,8 @@ int leases_clear_deadline(struct store *store, uint64_t id);
 
 /* The lease with the smallest id that is at least `id`. STORE_NOT_FOUND: there is none. */
 int leases_find(struct store *store, uint64_t id, struct lease_info *ret_lease);
+/* The key that has this lease for itself, valid until the store changes. Empty: there is none. */
+struct bytes leases_own_key(struct store *store, uint64_t id);
 /* Calls `fn` for the keys of the lease, at most `count_max` times. */
 typedef void leases_key_fn(void *context, struct bytes key);
 int leases_walk_keys(struct store *store, uint64_t id, uint32_t count_max, leases_key_fn *fn,

@@ -28,11 +28,21 @@ struct store {
     struct buffer txn_result; /* store_txn_result */
     bool has_leased_keys;     /* so that writes of other keys need not look for their leases */
     bool has_lease_clock;
+    /* Between leases_begin_deletes and leases_end_deletes. */
+    struct {
+        bool is_on;
+        uint64_t lease; /* of the last leased key */
+        uint32_t keys;  /* that its record still counts */
+    } deletes;
     uint64_t lease_id_max; /* no lease has a greater id */
     bool counts_versions;  /* lineage.h */
     uint64_t compacted;    /* lineage.h */
     store_lease_fn *on_lease;
     void *on_lease_context;
+    store_progress_fn *on_progress;
+    void *on_progress_context;
+    unsigned progress;    /* calls of store_note_progress */
+    uint32_t key_budget;  /* of the command that is being applied (proto/key_budget.h) */
     uint64_t locks_index; /* of the last entry that changed the queue of a lock */
     uint32_t new_leases;  /* created by the entry that is being applied */
     bool has_tokens,
@@ -68,6 +78,10 @@ int store_apply_command(struct store *store, const struct command *command, uint
  * or -EBADMSG. */
 int store_peek(struct store *store, struct bytes key, struct tree_record *ret_record);
 void store_tell_lease(struct store *store, uint64_t id, uint64_t ttl_ms);
+/* A loop over many keys has handled one key or page. */
+void store_note_progress(struct store *store);
+/* The leaves that change when so many leased keys are deleted. */
+uint64_t store_leaves_of_leased(const struct store *store, uint64_t keys);
 /* The leaves that change when a key is written or deleted: that of the key, two with records about
  * its lease, and one with the number of its versions. */
 uint64_t store_leaves_of_key(const struct store *store, bool has_lease);

@@ -138,6 +138,8 @@ int store_reopen(struct store *store, const char *path, struct pager **ret_old, 
                           .history = store->history,
                           .recorder = store->recorder,
                           .txn_result = store->txn_result,
+                          .on_progress = store->on_progress,
+                          .on_progress_context = store->on_progress_context,
                           .on_lease = store->on_lease,
                           .on_lease_context = store->on_lease_context};
     int code = store_load(&fresh, path, error);
@@ -174,6 +176,19 @@ void store_begin_cluster(struct store *store, uint64_t index, uint64_t term)
 }
 
 /* ---- for the other modules ---- */
+
+void store_on_progress(struct store *store, store_progress_fn *fn, void *context)
+{
+    store->on_progress = fn;
+    store->on_progress_context = context;
+}
+
+void store_note_progress(struct store *store)
+{
+    enum { STEPS = 8 }; /* each one may wait for a slow disk */
+    if (++store->progress % STEPS == 0 && store->on_progress)
+        store->on_progress(store->on_progress_context);
+}
 
 void store_on_lease(struct store *store, store_lease_fn *fn, void *context)
 {

@@ -87,6 +87,10 @@ struct bytes store_txn_result(const struct store *store);
  * deleted. */
 typedef void store_lease_fn(void *context, uint64_t id, uint64_t ttl_ms);
 void store_on_lease(struct store *store, store_lease_fn *fn, void *context);
+/* `fn` is called after every few keys or pages, also in the middle of an entry. It must not use the
+ * store. */
+typedef void store_progress_fn(void *context);
+void store_on_progress(struct store *store, store_progress_fn *fn, void *context);
 /* Increases when a lease gets or loses a lock. */
 uint64_t store_locks_index(const struct store *store);
 /* The index of the last entry that has created or deleted a token, or a later one. */
@@ -106,8 +110,9 @@ struct bytes store_configuration(const struct store *store);
 
 enum store_outcome {
     STORE_NOT_FOUND = 1,
-    STORE_FORBIDDEN = 2, /* the client's token lacks a right (tokens.h) */
-    STORE_NO_TOKEN = 3,  /* the client's token does not exist any more */
+    STORE_FORBIDDEN = 2,   /* the client's token lacks a right (tokens.h) */
+    STORE_NO_TOKEN = 3,    /* the client's token does not exist any more */
+    STORE_OVER_BUDGET = 4, /* too many keys (proto/key_budget.h) */
 };
 
 /* Reads the record, which is valid until the next store_apply or store_checkpoint_end. Returns 0,

@@ -39,7 +39,7 @@ static void command(const uint8_t *bytes, size_t length)
         &lock_command_format,   &with_client_format,    &with_token_format,
         &token_delete_format,   &compact_format,        &txn_result_format,
         &command_result_format, &with_key_check_format, &save_deadlines_format,
-        &clear_deadline_format};
+        &clear_deadline_format, &with_key_budget_format};
     for (unsigned i = 0; i < sizeof(formats) / sizeof(*formats); i++) {
         struct buffer again = {0};
         (void)message_rewrite(formats[i], bytes, length, &again);

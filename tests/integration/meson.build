@@ -230,6 +230,14 @@ foreach name : ['Elapsed', 'Stalls']
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
+large_deletes = find_program('clients/large_deletes.py')
+foreach name : ['Atomic', 'Limits', 'FullDisk']
+  test('large_deletes_' + name.to_lower(), large_deletes, args: name, suite: 'integration', timeout: 600,
+    depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+test('large_deletes_nightly', large_deletes, args: 'Atomic', suite: 'nightly', timeout: 1200, is_parallel: false,
+  depends: binaries, env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
+
 parallel_lists = find_program('clients/parallel_lists.py')
 # AddressSanitizer keeps 256 MiB of freed memory in each of the two front ends.
 test('parallel_lists', parallel_lists, suite: 'integration', timeout: 300,

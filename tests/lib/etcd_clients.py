@@ -17,6 +17,8 @@ TIMEOUT_S = 120
 # By the name of their messages: the paths for gRPC and for JSON.
 METHODS = {"Range": ("KV/Range", "kv/range"), "Put": ("KV/Put", "kv/put"), "Txn": ("KV/Txn", "kv/txn"),
            "DeleteRange": ("KV/DeleteRange", "kv/deleterange"), "Compaction": ("KV/Compact", "kv/compaction"),
+           "LeaseRevoke": ("Lease/LeaseRevoke", "lease/revoke"),
+           "LeaseTimeToLive": ("Lease/LeaseTimeToLive", "lease/timetolive"),
            "LeaseGrant": ("Lease/LeaseGrant", "lease/grant"), "LeaseLeases": ("Lease/LeaseLeases", "lease/leases"),
            "Campaign": ("Election/Campaign", "election/campaign"), "Leader": ("Election/Leader", "election/leader"),
            "Proclaim": ("Election/Proclaim", "election/proclaim")}

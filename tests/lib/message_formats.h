@@ -7,6 +7,7 @@
 #include "proto/command.h"
 #include "proto/format_table.h"
 #include "proto/hello.h"
+#include "proto/key_budget.h"
 #include "proto/lease.h"
 #include "proto/lease_list.h"
 #include "proto/lock.h"

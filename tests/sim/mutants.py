@@ -451,8 +451,8 @@ MUTANTS = [
         ("index_for(raft, pending, commit_index));", "pending->read ? commit_index : raft->terms.last_index);"),
     ]),
     ("a lease is renewed after its expiration was reported", "renewal", [
-        ("bool is_expired = lease_times_is_expired(expiry->times, lease->id);",
-         "bool is_expired = false;"),
+        ("|| lease_times_is_expired(expiry->times, lease->id);",
+         "|| false;"),
     ]),
     ("a renewal leaves the saved deadline", "early", [
         ("return !lease->deadline_ms;", "return true;"),
@@ -473,12 +473,10 @@ MUTANTS = [
         ("latest_ms == UINT64_MAX ? UINT64_MAX : latest_ms + POLL_LATE_MS;", "UINT64_MAX;"),
     ]),
     ("the second revocation of an owner's lease passes the lock on again", "revoked twice", [
-        ("    if (!code)\n"
-         "        code = locks_on_lease_deleted(store, revoke->id, index);\n",
+        ("    int code = lease_get(store, revoke->id, &lease);\n",
+         "    int code = lease_get(store, revoke->id, &lease);\n"
          "    if (code == STORE_NOT_FOUND)\n"
-         "        return locks_on_lease_deleted(store, revoke->id, index);\n"
-         "    if (!code)\n"
-         "        code = locks_on_lease_deleted(store, revoke->id, index);\n"),
+         "        return locks_on_lease_deleted(store, revoke->id, index);\n"),
         ("    code = system_remove(store, system_bytes(&key));\n"
          "    if (!code)\n"
          "        code = system_remove(store, system_bytes(&position));\n",

@@ -8,7 +8,7 @@ import {countKeys} from '../core/folder.js';
 import {keysText, offerUndoOfRanges} from '../core/undo.js';
 import {exportFolder, importFolder} from './transfer.js';
 
-const DELETED_MAX = 16384, EXPIRING_MAX = 1024; // keys that a node deletes with one request
+const DELETED_MAX = 16384, EXPIRING_MAX = 1024; // keys that a node deletes with one request, even on a full disk
 
 /** Deletes the keys in several steps if necessary, and returns the ranges with their revisions. */
 async function deleteFolder(prefix, onProgress) {

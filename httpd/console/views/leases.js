@@ -13,9 +13,10 @@ import {action, cell, countDown, setText, setTimeLeft, showRows, tableOf, timeLe
 const REFRESH_MS = 3000;
 const PAGE = 100; // there may be ten million
 
-/** The keys of a lease, as the API names them. */
-export const listOfKeys = records => h('ul', {class: 'keys-of-lease'}, records.map(record => keyOf(record)).map(key =>
-  h('li', {}, h('a', {href: addressOf('keys', key, {key: key.endsWith('/')}), class: 'mono'}, readable(key)))));
+/** The keys of a lease, of which the API names only the first ones. */
+export const listOfKeys = ({keys, keys_count: count}) => h('ul', {class: 'keys-of-lease'}, keys.map(record => keyOf(record)).map(key =>
+  h('li', {}, h('a', {href: addressOf('keys', key, {key: key.endsWith('/')}), class: 'mono'}, readable(key)))),
+count > keys.length && h('li', {}, `and ${keysText(count - keys.length)} more`));
 
 async function askToRevoke(id) {
   const lease = await readLease(id);
@@ -23,11 +24,11 @@ async function askToRevoke(id) {
     notify(`The lease ${id} has ended meanwhile.`);
     return;
   }
-  const {keys} = lease;
+  const {keys_count: count} = lease;
   const answer = await ask(`Revoke the lease ${id}?`, [
-    h('p', {}, keys.length ? `This deletes ${keysText(keys.length)} at once:` : 'It has no keys.'), listOfKeys(keys),
+    h('p', {}, count ? `This deletes ${keysText(count)} at once:` : 'It has no keys.'), listOfKeys(lease),
     h('p', {}, 'A client that holds a lock with this lease, or waits for one, loses it.'),
-  ], [{value: 'revoke', text: keys.length ? `Revoke, and delete ${keysText(keys.length)}` : 'Revoke', kind: 'danger'}]);
+  ], [{value: 'revoke', text: count ? `Revoke, and delete ${keysText(count)}` : 'Revoke', kind: 'danger'}]);
   if (!answer)
     return;
   await revoke(id);
@@ -37,7 +38,7 @@ async function askToRevoke(id) {
 function makeRow({id, keys_count: count}, update) {
   const details = h('details', {}, h('summary', {}, keysText(count)));
   details.addEventListener('toggle', () => attempt(async () =>
-    details.append(listOfKeys((await readLease(id))?.keys ?? []))), {once: true});
+    details.append(listOfKeys(await readLease(id) ?? {keys: [], keys_count: 0}))), {once: true});
   const run = fn => async () => {
     await fn(id);
     await update();

@@ -27,7 +27,7 @@ async function askToRelease({name, owner, queue}) {
       secondsText(Math.ceil(lease.remaining_s)), '. Until then, it may go on with what the lock protects.'),
     h('p', {}, next ? ['The next in the queue is ', h('strong', {}, clientText(next)), ', and gets the lock at once.']
       : 'Nobody waits, so the lock will be free.'),
-    lease.keys.length > 0 && [h('p', {}, 'These keys belong to the same lease, and are deleted:'), listOfKeys(lease.keys)],
+    lease.keys.length > 0 && [h('p', {}, 'These keys belong to the same lease, and are deleted:'), listOfKeys(lease)],
   ], [{value: 'release', text: 'Release', kind: 'danger'}]);
   if (!answer)
     return;

@@ -40,11 +40,16 @@ static void put_with_length(struct encoder *encoder, const struct field *field, 
         gap->offset += shift;
 }
 
+static bool has_gap(const struct encoder *encoder, const struct field *field, const void *message)
+{
+    return encoder->next < encoder->end &&
+           encoder->next->member == (const char *)message + field->offset;
+}
+
 static void put_embedded(struct encoder *encoder, const struct field *field, const void *message)
 {
     struct field_values values = field_values(field, message);
-    bool is_gap = encoder->next < encoder->end &&
-                  encoder->next->member == (const char *)message + field->offset;
+    bool is_gap = has_gap(encoder, field, message);
     bool is_present = is_gap ? encoder->next->bytes > 0 : values.count > 0;
     if (encoder->is_json && is_present)
         json_put_name(field, encoder->into);
@@ -65,7 +70,7 @@ static void put_message(struct encoder *encoder, const struct schema *schema, co
 {
     put_json(encoder, true, "{");
     for (const struct field *field = schema->fields; field->number; field++)
-        if (field->kind == FIELD_MESSAGE)
+        if (field->kind == FIELD_MESSAGE || has_gap(encoder, field, message))
             put_embedded(encoder, field, message);
         else if (encoder->is_json)
             json_put_members(field, field + 1, message, encoder->into);
@@ -88,7 +93,7 @@ const struct field *gap_field(const struct schema *schema)
 {
     const struct field *found = NULL;
     for (const struct field *field = schema->fields; field->number; field++)
-        if (field->kind == FIELD_MESSAGE)
+        if (field->kind == FIELD_MESSAGE || field->is_list)
             found = field;
     return found;
 }
@@ -108,6 +113,6 @@ size_t gap_add_record(const struct field *field, enum encoding encoding, const v
     }
     if (!is_first)
         buffer_append(into, ",", 1);
-    message_encode(field->message, encoding, record, into);
+    json_put_value(into, field, record);
     return gap_record_bytes(field, record);
 }

@@ -15,7 +15,7 @@ struct gap {
 void gaps_encode(const struct schema *schema, enum encoding encoding, const void *message,
                  struct gap *gaps, size_t count, struct buffer *into);
 
-/* The field of the schema that has the records: its last one with messages. */
+/* The field of the schema that has the records: its last list or message. */
 const struct field *gap_field(const struct schema *schema);
 /* The values of the record may be missing; only their lengths count. */
 size_t gap_record_bytes(const struct field *field, const void *record);

@@ -224,7 +224,7 @@ static void put_number(struct buffer *into, const struct field *field, uint64_t 
     put_text(into, has_quotes ? "\"" : "");
 }
 
-static void put_value(struct buffer *into, const struct field *field, const void *value)
+void json_put_value(struct buffer *into, const struct field *field, const void *value)
 {
     const struct bytes *bytes = value;
     if (field->kind == FIELD_MESSAGE) {
@@ -264,7 +264,7 @@ static void put_list(struct buffer *into, const struct field *field, struct fiel
     put_text(into, "[");
     for (; values.count > 0; values.count--, values.at += field->size) {
         put_comma(into);
-        put_value(into, field, values.at);
+        json_put_value(into, field, values.at);
     }
     put_text(into, "]");
 }
@@ -278,7 +278,7 @@ void json_put_members(const struct field *field, const struct field *end, const 
             put_list(into, field, values);
         } else if (values.count) {
             json_put_name(field, into);
-            put_value(into, field, values.at);
+            json_put_value(into, field, values.at);
         }
     }
 }

@@ -19,3 +19,5 @@ void json_put_members(const struct field *field, const struct field *end, const 
 
 /* Begins a member. */
 void json_put_name(const struct field *field, struct buffer *into);
+/* Appends the value of a member, or one element of a list. */
+void json_put_value(struct buffer *into, const struct field *field, const void *value);

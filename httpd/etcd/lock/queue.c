@@ -40,7 +40,7 @@ void queue_read(struct queue *queue, uint64_t index_min)
 const struct etcd_error *queue_open(struct queue *queue, struct request *request, struct bytes name)
 {
     if (name.length >= LIMIT_KEY_BYTES_CAP)
-        return &etcd_too_large;
+        return etcd_key_too_long(LIMIT_KEY_BYTES_CAP);
     queue->request = request;
     buffer_append(&queue->prefix, name.bytes, name.length);
     buffer_append(&queue->prefix, "/", 1);

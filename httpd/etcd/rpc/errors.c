@@ -1,7 +1,10 @@
 #include "httpd/etcd/rpc/errors.h"
 
+#include "httpd/backend/key_limits.h"
 #include "httpd/http/status.h"
 #include "proto/message.h"
+
+#include <stdio.h>
 
 #define PREFIX "etcdserver: "
 #define TOO_MANY PREFIX "too many requests"
@@ -81,6 +84,28 @@ const struct etcd_error *etcd_error_of_status(unsigned status)
 {
     const struct etcd_error *error = status <= PROTO_STATUS_MAX ? of_status[status] : NULL;
     return error ? error : &unexpected;
+}
+
+static const struct etcd_error *with_reason(const struct etcd_error *general, const char *reason)
+{
+    static struct etcd_error error;
+    static char text[256];
+    snprintf(text, sizeof(text), "%s: %s", general->text, reason);
+    error = (struct etcd_error){general->code, text, general->limit};
+    return &error;
+}
+
+const struct etcd_error *etcd_too_many_keys(enum key_limit limit, uint32_t budget)
+{
+    return with_reason(limit == KEY_LIMIT_LEASE ? &etcd_lease_full : &etcd_too_large,
+                       key_limits_text(limit, budget));
+}
+
+const struct etcd_error *etcd_key_too_long(size_t bytes_max)
+{
+    char reason[64];
+    snprintf(reason, sizeof(reason), "a key has at most %zu bytes", bytes_max);
+    return with_reason(&etcd_too_large, reason);
 }
 
 /* The value of a field must not begin or end with a space (RFC 9113, 8.2.1). */

@@ -1,7 +1,9 @@
-/* The errors of etcd's API. Programs recognise them by their texts, so these are exactly etcd's. */
+/* The errors of etcd's API. Programs recognise them by their texts, so these are exactly etcd's.
+ * A limit that etcd does not have is named after the text. */
 #pragma once
 
 #include "httpd/backend/front_state.h"
+#include "proto/command.h"
 #include "proto/propose.h"
 
 /* The codes of gRPC. */
@@ -42,6 +44,10 @@ void etcd_append_status(struct buffer *trailers, const struct etcd_error *error)
 
 /* The error for a PROTO_STATUS other than OK. */
 const struct etcd_error *etcd_error_of_status(unsigned status);
+/* These two name the limit, and are valid until the next call. The first is for a write that has
+ * exceeded its key budget. */
+const struct etcd_error *etcd_too_many_keys(enum key_limit limit, uint32_t budget);
+const struct etcd_error *etcd_key_too_long(size_t bytes_max);
 /* The code that says the same as an HTTP status, for errors of httpd/http. */
 enum etcd_code etcd_code_of_http(unsigned http_status);
 /* The HTTP status with which the JSON gateway sends a code. */

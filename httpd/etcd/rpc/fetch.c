@@ -3,7 +3,9 @@
 #include "httpd/backend/question.h"
 #include "httpd/backend/views.h"
 #include "httpd/etcd/rpc/call.h"
+#include "httpd/etcd/rpc/keys.h"
 #include "proto/message.h"
+#include "proto/token.h"
 
 #include <stdlib.h>
 
@@ -164,9 +166,22 @@ static unsigned decode(unsigned status, struct wire_reader *body, struct chunk *
                : ret_chunk->head.status;
 }
 
+/* The rights for a range are checked beforehand, but a lease can have any keys. */
+static bool may_read(const struct request *request, struct message_list records)
+{
+    struct scan_record record;
+    while (records_chunk_next(&records, &record))
+        if (keys_check_access(request, TOKEN_READ, (struct bytes){record.key, record.key_bytes},
+                              (struct bytes){0}))
+            return false;
+    return true;
+}
+
 static unsigned take(struct fetch_range *range, struct chunk *chunk)
 {
     bool was_keeping = range->selection.state == SELECTION_KEEPING;
+    if (range->selection.lease && !may_read(range->fetch->request, chunk->records))
+        return PROTO_STATUS_FORBIDDEN;
     if (!selection_take(&range->selection, &chunk->head, &chunk->records))
         return PROTO_STATUS_UNKNOWN;
     return was_keeping ? keep_or_measure(range) : PROTO_STATUS_OK;
@@ -184,6 +199,10 @@ static void ask_pass(struct fetch_range *range, uint8_t flags, struct question_o
     open.wait_ms = (uint32_t)fetch->front->config->barrier_timeout_ms;
     options.type = fetch->is_pinned ? PROTO_RECORDS_SEEK : PROTO_RECORDS_OPEN;
     options.body = fetch->is_pinned ? records_seek_message(&open) : records_open_message(&open);
+    if (open.lease && !fetch->is_pinned) {
+        options.type = PROTO_LEASE_KEYS_OPEN;
+        options.body = lease_keys_open_message(&open);
+    }
     options.ms_max = open.wait_ms + HTTPD_SCAN_CHUNK_MS_MAX;
     question_ask(fetch->front, &options);
 }

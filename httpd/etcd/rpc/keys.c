@@ -32,7 +32,7 @@ const struct etcd_error *keys_check(struct bytes key, struct bytes range_end)
 {
     return !key.length ? &etcd_no_key
            : key.length > LIMIT_KEY_BYTES_CAP || range_end.length > LIMIT_KEY_BYTES_CAP + 1
-               ? &etcd_too_large
+               ? etcd_key_too_long(LIMIT_KEY_BYTES_CAP)
                : NULL;
 }
 

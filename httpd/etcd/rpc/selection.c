@@ -66,6 +66,7 @@ struct scan_open selection_begin_pass(struct selection *selection, uint8_t *end)
     const struct etcd_range_request *range = &selection->range;
     struct scan_open open = keys_range(range->key, range->range_end);
     open.at = range->revision > 0 ? (uint64_t)range->revision : 0;
+    open.lease = selection->lease;
     open.flags = flags_of(selection);
     open.sizes_only = needs_only_sizes(selection);
     if (range->key.length && keys_are_one(range->range_end)) {
@@ -99,7 +100,9 @@ static void select_record(struct selection *selection, struct etcd_key_value rec
 {
     struct etcd_lease lease =
         selection->is_of_leases ? lease_of(record.key) : (struct etcd_lease){0};
-    const void *element = selection->is_of_leases ? (const void *)&lease : &record;
+    const void *element = selection->is_of_leases ? (const void *)&lease
+                          : selection->lease      ? (const void *)&record.key
+                                                  : &record;
     bool is_first = !selection->position.count++;
     if (selection->range.keys_only)
         record.value.length = 0;
@@ -224,6 +227,7 @@ void selection_reset(struct selection *selection)
     record_free(&selection->mark.last);
     *selection = (struct selection){.range = selection->range,
                                     .is_of_leases = selection->is_of_leases,
+                                    .lease = selection->lease,
                                     .field = selection->field,
                                     .encoding = selection->encoding};
 }

@@ -23,6 +23,7 @@ struct selection {
     /* Set by the owner. */
     struct etcd_range_request range;
     bool is_of_leases; /* instead of keys */
+    uint64_t lease;    /* the records are only the names of its keys; 0: none */
     /* Of the response. NULL, only for a sorted range: the records stay in `window`. */
     const struct field *field;
     enum encoding encoding;

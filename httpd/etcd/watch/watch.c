@@ -140,7 +140,7 @@ static void create(struct watch_stream *stream, const struct etcd_watch_create_r
     struct bytes key = create->key.length ? create->key : (struct bytes){zero, 1};
     const struct request *request = stream->duplex.out.request;
     if (keys_check(key, create->range_end))
-        refuse_at(stream, OVERRUN_REQUEST_SIZE, etcd_too_large.text);
+        refuse_at(stream, OVERRUN_REQUEST_SIZE, etcd_key_too_long(LIMIT_KEY_BYTES_CAP)->text);
     else if (keys_check_access(request, TOKEN_READ, key, create->range_end))
         refuse(stream, etcd_no_permission.text);
     else if (create->watch_id && watch_stream_find(stream, create->watch_id))

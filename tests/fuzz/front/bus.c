@@ -1,5 +1,6 @@
 #include "tests/fuzz/front/bus.h"
 
+#include "proto/message.h"
 #include "tests/fuzz/front/backend.h"
 #include "tests/fuzz/front/world.h"
 
@@ -228,7 +229,14 @@ void bus_server_name_client(struct bus_server *server, uint64_t name)
 bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, struct buffer *body)
 {
     (void)server, (void)name, (void)body;
+    if (type == PROTO_APPLYING)
+        return true;
     world_fail("unexpected message %u without a call", type);
+}
+
+void bus_server_flush(struct bus_server *server)
+{
+    (void)server;
 }
 
 void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body)

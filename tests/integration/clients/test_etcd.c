@@ -435,8 +435,8 @@ START_TEST(test_etcd_limits_answer_as_etcd)
     memset(key + 8, 'A', 1368);                                                 /* 1,026 bytes */
     strcpy(key + 8 + 1368, "\"}");
     expect_error(post("kv/put", key), "\"etcdserver: request is too large\"");
-    expect_error(post("kv/range", key), "\"etcdserver: request is too large\"");
-    expect_error(post("kv/deleterange", key), "\"etcdserver: request is too large\"");
+    expect_error(post("kv/range", key), ": a key has at most 1024 bytes\"");
+    expect_error(post("kv/deleterange", key), ": a key has at most 1024 bytes\"");
     close_node();
 }
 END_TEST

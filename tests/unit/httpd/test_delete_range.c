@@ -71,7 +71,7 @@ START_TEST(test_delete_range_errors_have_their_status)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     set_result(PROTO_STATUS_TOO_LARGE, 0);
     expect("DELETE /kv?prefix=a", NULL, 413,
-           "more than 16384 keys, or more than 1024 keys that expire");
+           "at most 16384 keys, or 1024 leased keys, until the upgrade is finished");
     set_result(PROTO_STATUS_NO_SPACE, 0);
     expect("DELETE /kv?prefix=a", NULL, 503, "the disk is full");
     result.length = 1; /* an invalid result */

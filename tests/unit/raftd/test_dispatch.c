@@ -4,11 +4,11 @@
 #include "raftd/raftd.h"
 
 /* Every message that messages.def addresses to raftd has a handler, and no other message has
- * one. */
+ * one. Those of storaged arrive on the connection of replication/feed.c. */
 START_TEST(test_dispatch_handles_what_the_table_addresses_here)
 {
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
-        bool is_for_raftd = entry->to == PROTO_ROLE_RAFTD && entry->kind != PROTO_KIND_REPLY;
+        bool is_for_raftd = entry->to == PROTO_ROLE_RAFTD && entry->kind != PROTO_KIND_REPLY && entry->from != PROTO_ROLE_STORAGED;
         ck_assert_msg(raftd_handles(entry->number) == is_for_raftd, "%s", entry->name);
     }
 }

@@ -98,5 +98,38 @@ START_TEST(test_history_is_limited_and_complete_by_entries)
 }
 END_TEST
 
-UNIT_MAIN("history", test_history_finds_the_first_change_from_a_position_on,
+static void delete_many(uint64_t index, unsigned count, uint64_t time_ms)
+{
+    struct change change = {.revision = index,
+                            .kind = WATCH_DELETE,
+                            .time_ms = time_ms,
+                            .key = {(const uint8_t *)"d", 1}};
+    while (count--)
+        history_add(history, &change, (struct bytes){0});
+}
+
+START_TEST(test_history_keeps_large_deletes_for_a_while)
+{
+    enum { MANY = 4 * HISTORY_CHANGES_MAX };
+    history = history_new(0);
+    for (uint64_t i = 1; i < 10; i++) /* so that the ring wraps around when it grows */
+        add(i, "a", HISTORY_BYTES_MAX / 4);
+    delete_many(10, MANY, 5);
+    delete_many(11, MANY, 5);
+    delete_many(12, 1, 5 + HISTORY_EXTRA_MS);
+    ck_assert_uint_le(history_oldest(history), 10);
+    for (uint32_t skip = 0; skip < MANY; skip += 1023)
+        check(10, skip, 10, skip + 1, "d");
+    delete_many(13, 1, 6 + HISTORY_EXTRA_MS);
+    ck_assert_uint_eq(history_oldest(history), 12);
+    delete_many(14, MANY, 6 + HISTORY_EXTRA_MS);
+    for (uint64_t i = 15; i <= 30; i++) /* the limit also returns when the delete is dropped */
+        add(i, "a", HISTORY_BYTES_MAX);
+    ck_assert_uint_eq(history_oldest(history), 30);
+    history_free(history);
+}
+END_TEST
+
+UNIT_MAIN("history", test_history_keeps_large_deletes_for_a_while,
+          test_history_finds_the_first_change_from_a_position_on,
           test_history_is_bounded_in_changes, test_history_is_limited_and_complete_by_entries)

@@ -85,7 +85,7 @@ static struct buffer take_report(void)
 {
     struct buffer report = {0};
     propose_begin(&report);
-    lease_times_report(times, &report);
+    lease_times_report(times, 0, &report);
     return report;
 }
 

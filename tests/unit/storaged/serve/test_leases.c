@@ -1,6 +1,7 @@
 /* Leases: what happens to their keys, and when they expire. */
 #include "tests/unit/storaged/caller.h"
 
+#include "proto/key_budget.h"
 #include "proto/lease.h"
 #include "proto/lock.h"
 #include "proto/txn.h"
@@ -10,12 +11,19 @@
 #include "storaged/store/system.h"
 #include "tests/unit/injected_clock.h"
 
-static struct command_result apply_bytes(struct store *store, const struct buffer *bytes)
+static uint32_t key_budget; /* of the next commands of apply_bytes */
+
+static struct command_result apply_bytes(struct store *store, const struct buffer *command)
 {
     struct command_result result;
+    struct buffer bytes = {0};
+    if (key_budget)
+        with_key_budget_encode(&bytes, &(struct with_key_budget){.budget = key_budget});
+    buffer_append(&bytes, command->bytes, command->length);
     struct apply_entry entry = {
-        .term = 1, .kind = ENTRY_COMMAND, .data = bytes->bytes, .data_bytes = bytes->length};
+        .term = 1, .kind = ENTRY_COMMAND, .data = bytes.bytes, .data_bytes = bytes.length};
     ck_assert_int_eq(store_apply(store, &entry, &result), 0);
+    buffer_free(&bytes);
     return result;
 }
 
@@ -342,6 +350,70 @@ static uint64_t wait_for_lock(struct store *store)
     return id;
 }
 
+START_TEST(test_leases_above_the_key_budget_expire_in_steps)
+{
+    enum { STEP = KEY_BUDGET_MIN };
+    caller_open_as(&caller, PROTO_ROLE_RAFTD);
+    struct store *store = caller_store(&caller);
+    uint64_t id = wait_for_lock(store), next = wait_for_lock(store);
+    struct key_lease lease = {.id = id};
+    key_budget = STEP;
+    for (uint32_t i = 0; i < 3; i++)
+        ck_assert_uint_eq(put_many(store, i * STEP, STEP, lease), PROTO_STATUS_OK);
+    ck_assert_uint_eq(revoke_lease(store, id, false), PROTO_STATUS_TOO_LARGE);
+    for (uint32_t step = 1; step < 3; step++) { /* each one under a new leader */
+        ck_assert_uint_eq(revoke_lease(store, id, true), PROTO_STATUS_OK);
+        ck_assert_uint_eq(keys_of(store, id), (3 - step) * STEP);
+        ck_assert_uint_eq(store_keys(store), (3 - step) * STEP);
+        ck_assert_uint_eq(use(step, id, LEASE_RENEW).status, PROTO_STATUS_NOT_FOUND);
+        ck_assert_uint_eq(put_many(store, 0, 1, lease), PROTO_STATUS_NO_LEASE);
+        ck_assert_uint_eq(revoke_lease(store, id, false), PROTO_STATUS_NO_LEASE);
+        ck_assert_uint_eq(use(step, next, LEASE_SHOW).fence, 0);
+        ck_assert_uint_eq(wait_expired(step), id);
+    }
+    ck_assert_uint_eq(revoke_lease(store, id, true), PROTO_STATUS_OK);
+    ck_assert_uint_eq(store_keys(store), 0);
+    ck_assert_uint_ne(use(3, next, LEASE_SHOW).fence, 0);
+    key_budget = 0;
+    caller_close(&caller);
+}
+END_TEST
+
+START_TEST(test_leases_lose_ranges_up_to_the_key_budget)
+{
+    struct lease_info own;
+    enter_folder();
+    struct store *store = open_store();
+    uint64_t first = grant(store, 5000), second = grant(store, 5000);
+    const struct key_lease leases[] = {{first}, {second}, {.ttl_ms = 5000}, {first}};
+    for (uint32_t i = 0; i < 4; i++)
+        ck_assert_uint_eq(put_many(store, i * 500, 500, leases[i]), PROTO_STATUS_OK);
+    key_budget = 1999;
+    ck_assert_uint_eq(delete_all(store), PROTO_STATUS_TOO_LARGE);
+    key_budget = 2000;
+    ck_assert_uint_eq(delete_all(store), PROTO_STATUS_OK);
+    ck_assert_uint_eq(keys_of(store, first), 0);
+    ck_assert_uint_eq(keys_of(store, second), 0);
+    ck_assert_int_eq(leases_find(store, second + 1, &own), STORE_NOT_FOUND);
+    key_budget = 0;
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+START_TEST(test_leases_key_budget_follows_the_free_space)
+{
+    static const struct {
+        uint64_t free_mib, file_mib;
+        uint32_t budget;
+    } rows[] = {{0, 1, 1024},   {64, 1, 1024},         {264, 100, 262144},   {263, 100, 8192},
+                {263, 0, 8192}, {4159, 90000, 131072}, {4160, 90000, 262144}};
+    for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++)
+        ck_assert_uint_eq(key_budget_of_disk(rows[i].free_mib << 20, rows[i].file_mib << 20),
+                          rows[i].budget);
+}
+END_TEST
+
 /* The client may have left while it waited. If it has not, its node renews the lease. */
 START_TEST(test_leases_that_get_a_lock_must_be_renewed_at_once)
 {
@@ -422,5 +494,7 @@ UNIT_MAIN("leases", test_leases_delete_their_keys,
           test_leases_get_their_full_time_with_each_leadership,
           test_leases_that_get_a_lock_must_be_renewed_at_once,
           test_leases_get_their_time_from_the_moment_of_the_request,
-          test_leases_of_a_new_leadership_expire_all,
+          test_leases_above_the_key_budget_expire_in_steps,
+          test_leases_lose_ranges_up_to_the_key_budget,
+          test_leases_key_budget_follows_the_free_space, test_leases_of_a_new_leadership_expire_all,
           test_leases_lose_their_countdowns_after_a_minute_without_polls)

@@ -3,6 +3,7 @@
  * expected value here for a command that was released. Add a row for each new command. */
 #include "tests/unit/storaged/fixture.h"
 
+#include "proto/key_budget.h"
 #include "proto/lease.h"
 #include "proto/lock.h"
 #include "proto/once.h"
@@ -183,6 +184,12 @@ static void build_clear_deadline(struct buffer *into)
     clear_deadline_encode(into, &(struct clear_deadline){CHOSEN_LEASE + 1});
 }
 
+static void build_revoke_with_key_budget(struct buffer *into)
+{
+    with_key_budget_encode(into, &(struct with_key_budget){.budget = 262144});
+    build_revoke_with_key_check(into);
+}
+
 /* All in hexadecimal: the bytes of the command, its result in APPLIED, and the state hash after
  * it. */
 static const struct row {
@@ -260,6 +267,8 @@ static const struct row {
      "ed8c18f49f308b1697f13570e2e0428d"},
     {build_grant_as, "0f581b000000000000004c000000000000", "0000004c00000000000000",
      "f614a008a73845bf840cb4c96b4b76fa"},
+    {build_revoke_with_key_budget, "16000004000dffffffffffffffff1206004c00000000000000",
+     "0000000000000000000001", "ed8c18f49f308b1697f13570e2e0428d"},
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 
@@ -344,6 +353,7 @@ static bool is_command(unsigned operation)
     case COMMAND_WITH_KEY_CHECK:
     case COMMAND_SAVE_DEADLINES:
     case COMMAND_CLEAR_DEADLINE:
+    case COMMAND_WITH_KEY_BUDGET:
         return true;
     }
     return false;

@@ -1,0 +1,36 @@
+#include "proto/key_budget.h"
+
+#include "proto/command.h"
+#include "proto/format_table.h"
+
+#include <sys/param.h>
+
+/* The keys of a range are neighbours, so those without a lease change far fewer pages. */
+#define UNLEASED_FACTOR (LIMIT_TXN_DELETED_KEYS_MAX / LIMIT_LEASE_KEYS_MAX)
+#define LEASED_KEY_BYTES (LIMIT_DISK_RESERVE_BYTES / KEY_BUDGET_MIN)
+
+const struct format with_key_budget_format = {
+    sizeof(struct with_key_budget),
+    MEMBERS(TAG(COMMAND_WITH_KEY_BUDGET),
+            MEMBER_FROM_TO(with_key_budget, budget, KEY_BUDGET_MIN, KEY_BUDGET_MAX),
+            REST(with_key_budget, command, 0))};
+
+struct key_limits key_budget_limits(uint32_t budget)
+{
+    uint32_t leased = MAX(budget, KEY_BUDGET_MIN);
+    return (struct key_limits){.deleted = MIN(UNLEASED_FACTOR * leased, KEY_BUDGET_MAX),
+                               .deleted_leased = leased,
+                               .of_lease = budget ? KEY_BUDGET_MAX : LIMIT_LEASE_KEYS_MAX};
+}
+
+/* No delete copies more than the whole file, which may have grown since it was measured. */
+uint32_t key_budget_of_disk(uint64_t free_bytes, uint64_t file_bytes)
+{
+    uint64_t space = free_bytes - MIN(free_bytes, LIMIT_DISK_TIGHT_BYTES);
+    uint32_t budget = KEY_BUDGET_MAX;
+    if (file_bytes && space / 2 >= file_bytes)
+        return budget;
+    while (budget > KEY_BUDGET_MIN && budget > space / LEASED_KEY_BYTES)
+        budget /= 2;
+    return budget;
+}

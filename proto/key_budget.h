@@ -1,0 +1,35 @@
+/* The key budget: how many keys one command may delete.
+ *
+ * A delete copies pages before it frees any, and cannot fail on only one member. So each raftd derives
+ * a budget from the free space of all members, and the proposer puts it into the entry, in a
+ * WITH_KEY_BUDGET around everything else. It counts leased keys, whose records are scattered.
+ *
+ * The budget 0 stands for a command without this wrapper, which has the limits of release 0.3.
+ *
+ * If a lease has more keys than the budget, a client's REVOKE is refused with TOO_LARGE. Expiry cannot
+ * be refused, so it deletes the keys in several entries (storaged/store/leases.h). */
+#pragma once
+
+#include "common/limits.h"
+#include "proto/format.h"
+
+#include <stdint.h>
+
+#define KEY_BUDGET_MIN LIMIT_LEASE_KEYS_MAX /* fits the reserve of a full disk */
+#define KEY_BUDGET_MAX LIMIT_BUDGET_KEYS_MAX
+
+struct with_key_budget {
+    uint32_t budget;
+    const uint8_t *command;
+    size_t command_bytes;
+};
+COMMAND_FORMAT(with_key_budget, with_key_budget)
+
+struct key_limits {
+    uint32_t deleted, deleted_leased; /* by the ranges of one transaction */
+    uint32_t of_lease;
+};
+struct key_limits key_budget_limits(uint32_t budget);
+
+/* The budget of a node with so much free space, and a conure.db of this size (0: unknown). */
+uint32_t key_budget_of_disk(uint64_t free_bytes, uint64_t file_bytes);

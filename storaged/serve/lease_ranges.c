@@ -1,0 +1,59 @@
+#include "storaged/serve/lease_ranges.h"
+
+#include "storaged/store/leases.h"
+#include "storaged/store/system.h"
+
+static void prepend(struct range_bound *bound, const struct system_key *prefix)
+{
+    memmove(bound->bytes + prefix->length, bound->bytes, bound->length);
+    memcpy(bound->bytes, prefix->bytes, prefix->length);
+    bound->length = (uint16_t)(bound->length + prefix->length);
+}
+
+static size_t move_below(struct range *range, const struct system_key *prefix)
+{
+    if (!range->end.length) {
+        range->end.length = LIMIT_KEY_BYTES_CAP + 1;
+        memset(range->end.bytes, 0xff, range->end.length);
+    }
+    prepend(&range->start, prefix);
+    prepend(&range->end, prefix);
+    range->tree = TREE_SYSTEM;
+    return prefix->length;
+}
+
+static bool contains(const struct range *range, struct bytes key)
+{
+    struct bytes start = {range->start.bytes, range->start.length};
+    struct bytes end = {range->end.bytes, range->end.length};
+    return node_compare(key, start) >= 0 && (!end.length || node_compare(key, end) < 0);
+}
+
+static void narrow_to(struct range *range, struct bytes key)
+{
+    range->start.length = (uint16_t)key.length;
+    memcpy(range->start.bytes, key.bytes, key.length);
+    range->end = range->start;
+    range->end.bytes[range->end.length++] = 0;
+}
+
+static size_t init_leases(struct range *range, const struct scan_open *open)
+{
+    struct system_key prefix = system_key_of('L', NULL, NULL);
+    size_t after_bytes = open->after_bytes == sizeof(uint64_t) ? open->after_bytes : 0;
+    range_init(range, &(struct scan_open){.after = open->after, .after_bytes = after_bytes});
+    return move_below(range, &prefix);
+}
+
+size_t lease_ranges_init(struct range *range, struct store *store, const struct scan_open *open)
+{
+    if (open->flags & SCAN_LEASES)
+        return init_leases(range, open);
+    struct system_key prefix = system_key_of('K', &open->lease, NULL);
+    struct bytes own = leases_own_key(store, open->lease);
+    range_init(range, open);
+    if (!own.length || !contains(range, own))
+        return move_below(range, &prefix);
+    narrow_to(range, own);
+    return 0;
+}

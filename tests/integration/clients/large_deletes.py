@@ -1,0 +1,319 @@
+#!/usr/bin/python3
+"""Deletes, revocations and expiry of many keys, through both APIs and the shell, also on a full disk.
+
+usage: CONURE_BIN=BUILD large_deletes.py [CLASS[.TEST]]
+
+With CONURE_NIGHTLY=1, the class Atomic deletes as many keys as the limit allows. It prints how long requests take.
+"""
+import concurrent.futures
+import contextlib
+import ctypes
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import unittest
+import urllib.error
+import urllib.request
+import uuid
+
+import grpc
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
+from etcd_clients import TIMEOUT_S, TYPES, Grpc, Json, prefix  # noqa: E402
+from local_reads import Node, frozen, servers  # noqa: E402
+
+LIMIT = 262144
+MANY = LIMIT if os.environ.get("CONURE_NIGHTLY") == "1" else 70000  # more than HISTORY_CHANGES_MAX
+CLONE_NEWNS = 0x20000
+
+
+def ask(node, method, path, body=None):
+    """Returns the status and the text. A write that takes too long is retried."""
+    headers = {} if method == "GET" else {"Idempotency-Key": uuid.uuid4().hex}
+    request = urllib.request.Request(f"http://{node.address}{path}", body and json.dumps(body).encode(), headers,
+                                     method=method)
+
+    def attempt():
+        try:
+            with urllib.request.urlopen(request, timeout=TIMEOUT_S) as response:
+                return response.status, response.read().decode()
+        except urllib.error.HTTPError as error:
+            return error.code < 500 and (error.code, error.read().decode())
+    return servers.wait_for(path, attempt)
+
+
+def lines(node, path):
+    status, text = ask(node, "GET", path)
+    assert status == 200, text
+    return [json.loads(line) for line in text.splitlines()]
+
+
+def count(node):
+    return lines(node, "/kv?prefix=k/&count_only=true")[0]["count"]
+
+
+def grant(node, ttl="1h"):
+    return json.loads(ask(node, "POST", f"/leases?ttl={ttl}")[1])["id"]
+
+
+def names(number, key_bytes=0):
+    return [f"k/{i:06}".ljust(key_bytes, "x") for i in range(number)]
+
+
+def fill(node, keys, value_bytes=100, **more):
+    for first in range(0, len(keys), 1000):
+        puts = [{"put": {"key": key, "value": "v" * value_bytes, **more}} for key in keys[first:first + 1000]]
+        status, text = ask(node, "POST", "/txn", {"then": puts})
+        assert status == 200, text
+
+
+def delete_in_shell(node):
+    command = [f"{node.build}/conure-repl", "--server", node.address, "--json", "delete", "k/", "--prefix"]
+    return json.loads(subprocess.check_output(command))["deleted"]
+
+
+@contextlib.contextmanager
+def meanwhile(action):
+    """Repeats the action in a thread."""
+    ended = threading.Event()
+
+    def repeat():
+        while not ended.wait(0.05):
+            action()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        result = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            ended.set()
+        result.result()
+
+
+def renewing(node, lease):
+    def renew():
+        assert ask(node, "POST", f"/leases/{lease}")[0] == 200, "the lease has expired"
+    return meanwhile(renew)
+
+
+def watch_http(node, since, number):
+    """Returns the key and the revision of each event."""
+    events = []
+    with urllib.request.urlopen(f"http://{node.address}/watch?prefix=k/&from={since}", timeout=TIMEOUT_S) as stream:
+        for line in stream:
+            if line.startswith(b"data:"):
+                event = json.loads(line[5:])
+                events.append((event["key"], event["revision"]))
+            if len(events) == number:
+                break
+    return events
+
+
+def watch_etcd(node, since, **options):
+    """Returns the first message with events, or the one that cancels the watch."""
+    request = TYPES["WatchRequest"](create_request=prefix(b"k/", start_revision=since, **options))
+    with Grpc(node.etcd).channel as channel:
+        method = channel.stream_stream("/etcdserverpb.Watch/Watch", None, TYPES["WatchResponse"].FromString)
+        messages = method(iter([request.SerializeToString()]), timeout=TIMEOUT_S)
+        return next(message for message in messages if message.events or message.canceled)
+
+
+class Case(unittest.TestCase):
+    def folder(self):
+        return self.enterContext(tempfile.TemporaryDirectory())
+
+    def start(self, *folders, flags=()):
+        """The first node is the leader."""
+        nodes = []
+        for folder in folders:
+            seeds = ["--seeds", f"http://{nodes[0].address}"] if nodes else []
+            nodes.append(Node(folder, *seeds, *flags))
+            self.addCleanup(nodes[-1].stop)
+            servers.wait_for("ready", lambda: nodes[-1].http("/readyz").read() or True)
+        return nodes
+
+    def assert_refused(self, response, status, text):
+        self.assertEqual(response[0], status, response)
+        self.assertIn(text, response[1])
+
+    def assert_etcd_refuses(self, node, text, method, **fields):
+        with self.assertRaises(grpc.RpcError) as caught:
+            Grpc(node.etcd).call(method, **fields)
+        self.assertIn(text, caught.exception.details())
+
+
+class Atomic(Case):
+    def cluster(self, *flags):
+        self.nodes = self.start(self.folder(), self.folder(), self.folder(), flags=flags)
+        return self.nodes[1]
+
+    def undisturbed(self):
+        return [(node.v3("maintenance/status")["raftTerm"], node.pid("storaged")) for node in self.nodes]
+
+    @contextlib.contextmanager
+    def deleting(self, keys, **options):
+        """The keys disappear in one revision, while another client writes and renews its lease."""
+        node, before = self.nodes[1], self.undisturbed()
+        since = node.put_http() + 1
+        with (concurrent.futures.ThreadPoolExecutor() as pool, renewing(node, grant(node, "3s")),
+              meanwhile(lambda: ask(node, "PUT", "/kv/other", "v"))):
+            native = pool.submit(watch_http, node, since, len(keys))
+            etcd = pool.submit(watch_etcd, node, since, **options)
+            began = time.monotonic()
+            yield
+            print(f"{self.id()}: {len(keys)} keys in {time.monotonic() - began:.2f} s")
+            expected = [(key, native.result()[0][1]) for key in keys]
+            self.events = etcd.result().events
+        self.assertTrue(native.result() == expected)
+        self.assertTrue([(event.kv.key.decode(), event.kv.mod_revision) for event in self.events] == expected)
+        self.assertEqual(count(node), 0)
+        self.assertEqual(self.undisturbed(), before)
+
+    def test_range_that_exceeds_the_history(self):
+        node, keys = self.cluster("--history", "1MiB"), names(MANY)
+        fill(node, keys)
+        with self.deleting(keys):
+            self.assertEqual(json.loads(ask(node, "DELETE", "/kv?prefix=k/")[1])["deleted"], MANY)
+
+    def test_revocation_through_etcd(self):
+        node, keys = self.cluster(), names(MANY)
+        lease = grant(node)
+        fill(node, keys, lease=lease)
+        with self.deleting(keys, prev_kv=True):
+            Grpc(node.etcd).call("LeaseRevoke", ID=lease)
+        self.assertEqual({(event.prev_kv.value, event.prev_kv.lease) for event in self.events}, {(b"v" * 100, lease)})
+
+    def test_expiry(self):
+        node, keys = self.cluster(), names(MANY)
+        lease = grant(node, "3s")
+        with renewing(node, lease):
+            fill(node, keys, lease=lease)
+        with self.deleting(keys):
+            pass
+
+    def test_slow_storaged_stays_the_leader(self):
+        node, keys = self.cluster(), names(MANY)
+        lease, pid = grant(node), self.nodes[0].pid("storaged")
+        fill(node, keys, lease=lease)
+        with self.deleting(keys), concurrent.futures.ThreadPoolExecutor() as pool:
+            revoked = pool.submit(ask, node, "DELETE", f"/leases/{lease}")
+            for _ in range(18):  # for longer than the other lease lives
+                used = servers.cpu_s_of(pid)
+                while not revoked.done() and servers.cpu_s_of(pid) < used + 0.001:
+                    time.sleep(0.001)
+                with frozen(pid):
+                    time.sleep(0.2)  # the length of the fault
+            self.assertEqual(revoked.result()[0], 200)
+
+
+class Limits(Case):
+    def test_errors_name_the_limit_and_the_shell_exceeds_it(self):
+        node, = self.start(self.folder())
+        lease = grant(node)
+        fill(node, names(LIMIT), 0, lease=lease)
+        full, many = f"a lease holds at most {LIMIT} keys", f"a request deletes at most {LIMIT} keys"
+        self.assert_refused(ask(node, "PUT", f"/kv/k/more?lease={lease}", "v"), 404, full)
+        fill(node, ["k/more"])
+        self.assert_refused(ask(node, "DELETE", "/kv?prefix=k/"), 413, many)
+        fill(node, ["k", "k0"])
+        self.assertEqual(delete_in_shell(node), LIMIT + 1)
+        self.assertEqual([line["key"] for line in lines(node, "/kv?prefix=")[:-1]], ["k", "k0"])
+
+    def test_keys_of_a_lease_are_listed(self):
+        node, = self.start(self.folder())
+        fill(node, ["k/before"], lease=grant(node))
+        for keys in names(1025), names(12000, 1024):
+            lease = grant(node)
+            fill(node, keys[1:], lease=lease)
+            self.assertEqual(ask(node, "PUT", f"/kv/{keys[0]}?lease={lease}", "v")[0], 200)
+            fill(node, ["k/after"], lease=grant(node))
+            for client in Grpc, Json:
+                shown = client(node.etcd).call("LeaseTimeToLive", ID=lease, keys=True)
+                self.assertEqual((shown.ID, shown.grantedTTL), (lease, 3600))
+                self.assertTrue([key.decode() for key in shown.keys] == keys)
+            for query, expected in [("", keys), ("&reverse=true", keys[::-1]), ("k/00001", keys[10:20]),
+                                    (f"&after={keys[5]}&limit=2", keys[6:8])]:
+                listed = lines(node, f"/kv?lease={lease}&prefix={query}")[:-1]
+                self.assertTrue([line["key"] for line in listed] == expected, query)
+            self.assertEqual(lines(node, f"/kv?lease={lease}&prefix=&count_only=true&limit=9")[0]["next"], keys[8])
+        fill(node, ["own"], ttl="1h")
+        own = lines(node, "/kv?prefix=own&leases=true")[0]["lease"]
+        counts = [lines(node, f"/kv?lease={own}&prefix={start}")[-1]["count"] for start in ("", "own", "k", "p")]
+        self.assertEqual(counts, [1, 1, 0, 0])
+
+    def test_listing_needs_the_right_for_every_key(self):
+        node, = self.start(self.folder())
+
+        def token(name, start):
+            command = [f"{node.build}/conure-repl", "--data-dir", node.data, "token", "create", name]
+            return subprocess.check_output([*command, "--read", start, "--write", start], text=True).strip()
+        everything, client = token("all", ""), Grpc(node.etcd, token("some", "k/"))
+        lease = client.call("LeaseGrant", TTL=3600).ID
+
+        def attach(keys):
+            body = json.dumps({"then": [{"put": {"key": key, "value": "", "lease": lease}} for key in keys]})
+            urllib.request.urlopen(urllib.request.Request(f"http://{node.address}/txn", body.encode(),
+                                                          {"Authorization": f"Bearer {everything}"})).close()
+        attach(names(1000))
+        attach(names(2000)[1000:])
+        self.assertEqual(len(client.call("LeaseTimeToLive", ID=lease, keys=True).keys), 2000)
+        attach(["secret"])
+        with self.assertRaisesRegex(grpc.RpcError, "permission denied"):
+            client.call("LeaseTimeToLive", ID=lease, keys=True)
+
+
+class FullDisk(Case):
+    def disk(self):
+        """A small file system, in a mount namespace of this process."""
+        if ctypes.CDLL(None).unshare(CLONE_NEWNS) or subprocess.call(["mount", "--make-rprivate", "/"]):
+            print("skipped: cannot mount a file system")
+            self.skipTest("no right to mount")
+        folder = self.folder()
+        subprocess.check_call(["mount", "-t", "tmpfs", "-o", "mode=0700,size=400m", "tmpfs", folder])
+        self.addCleanup(subprocess.check_call, ["umount", "--lazy", folder])
+        return folder
+
+    def check(self, nodes, disk):
+        """Each leaf has a key of the lease, so deleting all at once would copy the whole file."""
+        node, keys = nodes[0], names(40000)
+
+        def is_durable():
+            status = nodes[-1].status()
+            return status["durable_index"] >= node.status()["applied_index"]
+        lease = grant(node, "3s")
+        with renewing(node, lease):
+            fill(node, keys, 1000)
+            fill(node, keys[::3], 1000, lease=lease)
+            servers.wait_for("a checkpoint", is_durable)
+            free = os.statvfs(disk)
+            with open(f"{disk}/filled", "wb") as file:
+                os.posix_fallocate(file.fileno(), 0, free.f_bavail * free.f_frsize - (4 << 20))
+            servers.wait_for("a sample", lambda: any(
+                sample["disk_free_bytes"] < 64 << 20
+                for member in lines(node, "/nodes")[0]["members"] for sample in member["samples"]))
+            short = "at most 16384 keys, or 1024 leased keys, while a member is short of disk space"
+            self.assert_refused(ask(node, "DELETE", "/kv?prefix=k/"), 413, short)
+            self.assert_refused(ask(node, "DELETE", f"/leases/{lease}"), 413, short)
+            self.assert_etcd_refuses(node, short, "LeaseRevoke", ID=lease)
+        left = len(keys) - len(keys[::3])
+        servers.wait_for("expiry", lambda: count(node) == left)
+        servers.wait_for("a checkpoint after the expiry", is_durable)
+        self.assertEqual(delete_in_shell(node), left)
+        servers.wait_for("a checkpoint after the deletes", is_durable)
+        fill(node, keys[:1000], 1000)
+
+    def test_single_node(self):
+        disk = self.disk()
+        self.check(self.start(disk), disk)
+
+    def test_follower(self):
+        disk = self.disk()
+        self.check(self.start(self.folder(), self.folder(), disk), disk)
+
+
+if __name__ == "__main__":
+    unittest.main()
