@@ -35,6 +35,7 @@ const struct format snapshot_part_format = {
 
 #define CHUNK_CRC_BYTES 4u
 #define CHUNK_AT_COUNT 7u
+#define CHUNK_ORIGIN_BYTES 16u
 
 static const struct format record_format = {
     sizeof(struct install_record), MEMBERS(MEMBER(install_record, revision),
@@ -47,6 +48,12 @@ const struct format snapshot_chunk_format = {
             MEMBER(snapshot_chunk_head, is_last), MEMBER(snapshot_chunk_head, crc)),
     .record = &record_format};
 
+void snapshot_origins_add(struct buffer *origins, const struct install_record *record)
+{
+    wire_put_u64(origins, record->created);
+    wire_put_u64(origins, record->version);
+}
+
 void snapshot_chunk_seal(struct buffer *into, uint16_t status, bool is_last)
 {
     uint32_t crc = crc32c(0, into->bytes + CHUNK_AT_COUNT, into->length - CHUNK_AT_COUNT);
@@ -58,19 +65,28 @@ uint32_t snapshot_chunk_count(const uint8_t *chunk, size_t chunk_bytes)
     return chunk_bytes < CHUNK_CRC_BYTES + 4 ? 0 : wire_load_u32(chunk + CHUNK_CRC_BYTES);
 }
 
-int install_records_decode(const uint8_t *chunk, size_t chunk_bytes, struct message_list *ret_list)
+int install_records_decode(const uint8_t *chunk, size_t chunk_bytes,
+                           struct install_records *ret_records)
 {
     struct wire_reader reader = wire_reader_of(chunk, chunk_bytes);
     uint32_t crc = wire_get_u32(&reader);
     if (reader.failed || crc32c(0, reader.at, reader.left) != crc)
         return -EBADMSG;
-    bool is_valid = format_get_list(&reader, &record_format, UINT32_MAX, ret_list);
-    return is_valid && wire_finished(&reader) ? 0 : -EPROTO;
+    if (!format_get_list(&reader, &record_format, UINT32_MAX, &ret_records->list))
+        return -EPROTO;
+    ret_records->origins = reader;
+    size_t origins_bytes = (size_t)ret_records->list.left * CHUNK_ORIGIN_BYTES;
+    return !reader.left || reader.left == origins_bytes ? 0 : -EPROTO;
 }
 
-bool install_records_next(struct message_list *list, struct install_record *ret_record)
+bool install_records_next(struct install_records *records, struct install_record *ret_record)
 {
-    return format_next(list, &record_format, ret_record);
+    bool has_origin = records->origins.left > 0;
+    if (!format_next(&records->list, &record_format, ret_record))
+        return false;
+    ret_record->created = has_origin ? wire_get_u64(&records->origins) : 0;
+    ret_record->version = has_origin ? wire_get_u64(&records->origins) : 0;
+    return true;
 }
 
 /* ---- to the other storaged ---- */

@@ -10,7 +10,11 @@
  * same formats in both cases. The replies are SNAPSHOT_TAKEN and INSTALL_OK.
  *
  * The chunks with the keys come first, then those with the records of the other trees (enum
- * tree_kind in storaged/tree/meta.h). A chunk with 0 records separates two trees. */
+ * tree_kind in storaged/tree/meta.h). A chunk with 0 records separates two trees.
+ *
+ * If a store keeps create revisions and versions in its records (storaged/store/lineage.h), its
+ * chunks of keys end with both numbers for each record. Releases before 0.4 refuse such a chunk,
+ * but cannot be members then. */
 #pragma once
 
 #include "common/buffer.h"
@@ -69,15 +73,24 @@ struct install_record {
     uint64_t revision;
     const uint8_t *key, *value;
     size_t key_bytes, value_bytes;
+    uint64_t created, version; /* 0: the record does not contain them */
 };
 LIST_FORMAT(snapshot_chunk, snapshot_chunk_head, install_record)
+/* Collects `created` and `version`, to be appended to the chunk after its last record. */
+void snapshot_origins_add(struct buffer *origins, const struct install_record *record);
 /* Writes the fields before the records. */
 void snapshot_chunk_seal(struct buffer *into, uint16_t status, bool is_last);
 /* Returns the number of records that a chunk claims to have, for raftd. 0 if it is too short. */
 uint32_t snapshot_chunk_count(const uint8_t *chunk, size_t chunk_bytes);
+
+struct install_records {
+    struct message_list list;
+    struct wire_reader origins;
+};
 /* Returns -EBADMSG if the checksum is wrong. */
-int install_records_decode(const uint8_t *chunk, size_t chunk_bytes, struct message_list *ret_list);
-bool install_records_next(struct message_list *list, struct install_record *ret_record);
+int install_records_decode(const uint8_t *chunk, size_t chunk_bytes,
+                           struct install_records *ret_records);
+bool install_records_next(struct install_records *records, struct install_record *ret_record);
 
 /* ---- to the other storaged ---- */
 

@@ -4,6 +4,7 @@
 #include "common/file.h"
 #include "proto/snapshot.h"
 #include "storaged/archive/log.h"
+#include "storaged/store/view_chunks.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -288,17 +289,16 @@ int archive_disk_begin_base(struct archive_disk *disk, uint64_t index, uint64_t 
 int archive_disk_add_chunk(struct archive_disk *disk, const struct buffer *chunk)
 {
     struct wire_reader body = wire_reader_of(chunk->bytes, chunk->length);
-    struct message_list list;
-    struct install_record record;
+    struct install_records records;
+    struct tree_record record;
     struct snapshot_part part;
     int code = snapshot_part_decode(&body, &part);
     if (!code)
-        code = install_records_decode(part.chunk, part.chunk_bytes, &list);
-    if (!code && !list.left && !part.is_last)
+        code = install_records_decode(part.chunk, part.chunk_bytes, &records);
+    if (!code && !records.list.left && !part.is_last)
         code = bulk_next_tree(disk->bulk);
-    while (!code && install_records_next(&list, &record))
-        code = bulk_add(disk->bulk, (struct bytes){record.key, record.key_bytes}, record.revision,
-                        (struct bytes){record.value, record.value_bytes});
+    while (!code && view_chunks_next_record(&records, &record))
+        code = bulk_add(disk->bulk, record);
     return code == BULK_OUT_OF_ORDER ? -EBADMSG : code;
 }
 

@@ -28,8 +28,8 @@
  * -      -    length of the replaced value, except with CHANGE_SAME_VALUE
  * -      -    replaced value, only with CHANGE_VALUE_FOLLOWS
  *
- * LINEAGE of the replaced record. Three numbers of variable size, only since storaged counts the
- * writes of each key (store/lineage.h)
+ * LINEAGE of the replaced record. Three numbers of variable size, only if it had a lease or
+ * storaged counts the writes of each key (store/lineage.h)
  * -      -    by how much the replaced record is newer than the key
  * -      -    version
  * -      -    id of the lease, or 0 */
@@ -57,8 +57,8 @@ struct change {
     uint64_t old_revision; /* of the replaced record; 0: the key did not exist */
     /* The bytes are NULL if the value is a record of its own, until change_cursor_load. */
     struct bytes old_value;
-    /* Of the replaced record. version 0: storaged does not count (store/lineage.h), or there was none.
-     * The lease is also known without counting, but not stored. */
+    /* Of the replaced record. version 0: there was none, or it had no lease and storaged does not
+     * count (store/lineage.h). */
     struct lineage old_lineage;
     uint64_t lease; /* of the new record, only while the change is being applied; 0: none */
 };

@@ -14,6 +14,10 @@ void ndjson_add_record(struct buffer *into, const struct tree_record *record)
     json_append_bytes(into, "key", record->key.bytes, record->key.length);
     buffer_append(into, ",", 1);
     json_append_bytes(into, "value", record->value.bytes, record->value.length);
+    if (record->origin.version > 1)
+        buffer_printf(into, ",\"create_revision\":%llu,\"version\":%llu",
+                      (unsigned long long)record->origin.created,
+                      (unsigned long long)record->origin.version);
     int length =
         snprintf(tail, sizeof(tail), ",\"revision\":%llu}\n", (unsigned long long)record->revision);
     buffer_append(into, tail, (size_t)length);
@@ -29,7 +33,14 @@ void ndjson_add_end(struct buffer *into, uint64_t count, uint64_t revision)
 
 /* ---- reading ---- */
 
-enum member { HAS_KEY = 1, HAS_VALUE = 2, HAS_REVISION = 4, HAS_COUNT = 8 };
+enum member {
+    HAS_KEY = 1,
+    HAS_VALUE = 2,
+    HAS_REVISION = 4,
+    HAS_COUNT = 8,
+    HAS_CREATED = 16,
+    HAS_VERSION = 32,
+};
 
 static struct bytes bytes_of(struct json_text text)
 {
@@ -58,6 +69,12 @@ static bool read_member(struct json_reader *reader, const struct json_text *name
     } else if (json_text_is(name, "count")) {
         member = HAS_COUNT;
         read = json_read_number(reader, &line->count);
+    } else if (json_text_is(name, "create_revision")) {
+        member = HAS_CREATED;
+        read = json_read_number(reader, &line->origin.created);
+    } else if (json_text_is(name, "version")) {
+        member = HAS_VERSION;
+        read = json_read_number(reader, &line->origin.version);
     } else {
         read = json_skip_value(reader);
     }
@@ -65,6 +82,21 @@ static bool read_member(struct json_reader *reader, const struct json_text *name
         return false; /* the same member twice */
     *has |= member;
     return read;
+}
+
+/* Returns NULL if the origin is valid or absent. */
+static const char *origin_error(const struct line *line, unsigned has)
+{
+    struct origin origin = line->origin;
+    if (!(has & (HAS_CREATED | HAS_VERSION)))
+        return NULL;
+    if (!origin.version || origin.version > INT64_MAX)
+        return "the version must be from 1 to 9223372036854775807";
+    if (!origin.created || origin.created > line->revision)
+        return "create_revision must be from 1 to the revision";
+    if (origin.version == 1 && origin.created != line->revision)
+        return "in version 1, create_revision must be the revision";
+    return NULL;
 }
 
 static int line_finish(struct line *line, unsigned has, struct line *ret_line, const char **ret_why)
@@ -77,7 +109,7 @@ static int line_finish(struct line *line, unsigned has, struct line *ret_line, c
                : line->key.length == 0                      ? "the key is empty"
                : line->key.length > LIMIT_KEY_BYTES_CAP     ? "the key is too long"
                : line->value.length > LIMIT_VALUE_BYTES_CAP ? "the value is too long"
-                                                            : NULL;
+                                                            : origin_error(line, has);
     if (*ret_why)
         return -EINVAL;
     *ret_line = *line;

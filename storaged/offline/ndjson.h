@@ -4,7 +4,8 @@
  *   {"key":"...","value":"...","revision":R}
  *   {"count":N,"more":false,"revision":R}        the last line; R is the applied index
  *
- * Bytes that are not valid UTF-8 are in "key_base64" and "value_base64" instead. */
+ * Bytes that are not valid UTF-8 are in "key_base64" and "value_base64" instead. From version 2 on,
+ * a record of a dump also has "create_revision" and "version" (store/lineage.h). */
 #pragma once
 
 #include "common/buffer.h"
@@ -19,6 +20,7 @@ struct line {
     bool is_end;
     struct bytes key, value;
     uint64_t revision;
+    struct origin origin;
     uint64_t count; /* only in the last line */
 };
 

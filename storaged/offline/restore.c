@@ -3,6 +3,7 @@
 #include "common/backup_file.h"
 #include "common/text.h"
 #include "proto/snapshot.h"
+#include "storaged/store/view_chunks.h"
 #include "storaged/tree/bulk.h"
 #include "storaged/tree/cursor.h"
 #include "storaged/tree/reader.h"
@@ -54,8 +55,7 @@ static int add_record(void *context, const struct tree_record *record)
     if (++restore->records % PROGRESS_RECORDS == 0)
         tools_show_progress(restore->bulk ? "keys restored" : "keys checked", restore->keys,
                             restore->restored.keys);
-    int code =
-        restore->bulk ? bulk_add(restore->bulk, record->key, record->revision, record->value) : 0;
+    int code = restore->bulk ? bulk_add(restore->bulk, *record) : 0;
     return code ? fail_to_write(restore, code) : 0;
 }
 
@@ -99,19 +99,15 @@ static int read_begin(struct restore *restore, struct wire_reader *body)
 
 static int read_records(struct restore *restore, struct wire_reader *body)
 {
-    struct message_list list;
-    struct install_record found;
+    struct install_records records;
+    struct tree_record record;
     int code = 0;
-    if (install_records_decode(body->at, body->left, &list))
+    if (install_records_decode(body->at, body->left, &records))
         return fail(restore, "the backup is invalid: a chunk cannot be decoded");
-    if (!list.left)
+    if (!records.list.left)
         return begin_next_tree(restore);
-    while (!code && install_records_next(&list, &found)) {
-        struct tree_record record =
-            record_of((struct bytes){found.key, found.key_bytes}, found.revision,
-                      (struct bytes){found.value, found.value_bytes});
+    while (!code && view_chunks_next_record(&records, &record))
         code = add_record(restore, &record);
-    }
     return code;
 }
 

@@ -5,6 +5,7 @@
 #include "common/text_file.h"
 #include "storaged/history/change_log.h"
 #include "storaged/offline/ndjson.h"
+#include "storaged/store/lineage.h"
 #include "storaged/tree/reader.h"
 
 #include <errno.h>
@@ -98,6 +99,8 @@ struct dump {
     struct buffer lines;
     uint64_t count, keys;
     bool shows_progress;
+    struct lineages lineages;
+    bool lacks_origins; /* a damaged system page must not keep the keys from being saved */
 };
 
 static int dump_flush(struct dump *dump)
@@ -111,7 +114,10 @@ static int dump_flush(struct dump *dump)
 static int dump_record(void *context, const struct tree_record *record)
 {
     struct dump *dump = context;
-    ndjson_add_record(&dump->lines, record);
+    struct tree_record complete = *record;
+    if (lineage_read_origin(&dump->lineages, record, &complete.origin))
+        dump->lacks_origins = true;
+    ndjson_add_record(&dump->lines, &complete);
     if (++dump->count % PROGRESS_RECORDS == 0 && dump->shows_progress)
         tools_show_progress("records written", dump->count, dump->keys);
     return dump->lines.length >= WRITE_BYTES ? dump_flush(dump) : 0;
@@ -124,7 +130,10 @@ int tools_dump(const char *path, FILE *out, struct error *error)
     int code = reader_open(&view, path, &meta, error);
     if (code)
         return code;
-    struct dump dump = {.out = out, .keys = meta.keys, .shows_progress = !isatty(fileno(out))};
+    struct dump dump = {.out = out,
+                        .keys = meta.keys,
+                        .shows_progress = !isatty(fileno(out)),
+                        .lineages = lineages_of_view(view)};
     code = cursor_walk(view, TREE_KEYS, dump_record, &dump);
     if (!code)
         ndjson_add_end(&dump.lines, dump.count, meta.applied_index);
@@ -133,6 +142,10 @@ int tools_dump(const char *path, FILE *out, struct error *error)
         code = error_set(error, TOOLS_FAILED, "%s", pager_damage(view_pager(view)));
     else if (code || written || fflush(out))
         code = error_set(error, TOOLS_FAILED, "cannot write: %s", strerror(errno));
+    else if (dump.lacks_origins)
+        code =
+            error_set(error, TOOLS_FAILED, "all keys were written, but versions may be missing: %s",
+                      pager_damage(view_pager(view)));
     buffer_free(&dump.lines);
     reader_close(view);
     return code;
@@ -146,6 +159,7 @@ struct load {
     struct buffer text;
     uint64_t number; /* of the current line */
     struct line end;
+    bool has_origins;
 };
 
 static int load_fail(const struct load *load, const char *why, struct error *error)
@@ -167,7 +181,10 @@ static int load_line(struct load *load, struct error *error)
         load->end = line;
         return 0;
     }
-    int code = bulk_add(load->bulk, line.key, line.revision, line.value);
+    struct tree_record record = record_of(line.key, line.revision, line.value);
+    record.origin = line.origin;
+    load->has_origins = load->has_origins || line.origin.version;
+    int code = bulk_add(load->bulk, record);
     if (code == BULK_OUT_OF_ORDER)
         return load_fail(load, "the key is not greater than the previous key", error);
     if (code)
@@ -203,10 +220,20 @@ static int load_lines(struct load *load, struct error *error)
     return 0;
 }
 
+static int load_begin_counting(struct load *load, struct error *error)
+{
+    int code = bulk_next_tree(load->bulk);
+    if (!code)
+        code = lineage_begin_in_bulk(load->bulk, load->end.revision);
+    return code ? error_set_errno(error, code, "cannot write") : 0;
+}
+
 int tools_load(struct bulk *bulk, FILE *in, uint64_t *ret_revision, struct error *error)
 {
     struct load load = {.in = {.file = in}, .bulk = bulk};
     int code = load_lines(&load, error);
+    if (!code && load.has_origins)
+        code = load_begin_counting(&load, error);
     *ret_revision = load.end.revision;
     buffer_free(&load.text);
     return code;

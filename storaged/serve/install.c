@@ -5,6 +5,7 @@
 #include "common/logger.h"
 #include "proto/message.h"
 #include "proto/snapshot.h"
+#include "storaged/store/view_chunks.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -93,21 +94,19 @@ static int step_refuse_chunk(struct step *step, int code)
 
 static int step_add_records(struct step *step, const struct install_chunk *chunk)
 {
-    struct message_list list;
-    struct install_record record;
-    int code = install_records_decode(chunk->chunk, chunk->chunk_bytes, &list);
+    struct install_records records;
+    struct tree_record record;
+    int code = install_records_decode(chunk->chunk, chunk->chunk_bytes, &records);
     if (code)
         return step_refuse_chunk(step, code);
-    if (!list.left) {
+    if (!records.list.left) {
         code = bulk_next_tree(step->install->incoming.bulk);
         if (code == BULK_OUT_OF_ORDER)
             return step_refuse(step, PROTO_STATUS_REFUSED, "there are too many empty chunks");
         return code ? step_fail(step, code, strerror(-code)) : 0;
     }
-    while (install_records_next(&list, &record)) {
-        struct bytes key = {record.key, record.key_bytes};
-        struct bytes value = {record.value, record.value_bytes};
-        code = bulk_add(step->install->incoming.bulk, key, record.revision, value);
+    while (view_chunks_next_record(&records, &record)) {
+        code = bulk_add(step->install->incoming.bulk, record);
         if (code == BULK_OUT_OF_ORDER)
             return step_refuse(step, PROTO_STATUS_REFUSED, "the keys are out of order");
         if (code)

@@ -37,11 +37,12 @@ static bool condition_holds(const struct command *command, bool exists, uint64_t
 }
 
 static int apply_put(struct store *store, struct memtable_path *path, const struct command *command,
-                     uint64_t revision)
+                     uint64_t revision, struct origin origin)
 {
     struct bytes key = {command->key, command->key_bytes};
     struct bytes value = {command->value, command->value_bytes};
     struct tree_record record = record_of(key, revision, value);
+    record.origin = origin;
     int code = memtable_put(&store->memtable, path, &record);
     if (!code)
         state_hash_add(store->state_hash, &record);
@@ -88,6 +89,7 @@ static int record_change(struct store *store, struct memtable_path *path, struct
     int code = 0;
     if (!store->recorder.is_on)
         return 0;
+    old->origin = (struct origin){0}; /* the change contains it */
     if (old->is_overflow)
         code = tree_take_run(&store->trees[TREE_KEYS], &path->tree, &old->run);
     return code ? code : recorder_add(&store->recorder, change, old);
@@ -123,19 +125,18 @@ int store_apply_command(struct store *store, const struct command *command, uint
                             .time_ms = store->clock_ms,
                             .key = key,
                             .old_revision = old.revision};
-    code = lineage_before_change(store, &change);
+    struct origin origin;
+    code = lineage_count(store, &old, &change, &origin);
     if (!code)
         code = record_change(store, &path, &old, &change);
     if (!code)
-        code =
-            put ? apply_put(store, &path, command, index) : memtable_remove(memtable, &path, key);
+        code = put ? apply_put(store, &path, command, index, origin)
+                   : memtable_remove(memtable, &path, key);
     if (code)
         return code;
     store->keys = store->keys - existed + put;
     result->revision = put ? index : 0;
     code = change_lease(store, command, &change);
-    if (!code)
-        code = lineage_after_change(store, &change);
     history_add(store->history, &change, (struct bytes){command->value, command->value_bytes});
     return code;
 }

@@ -6,6 +6,7 @@
 #include "common/limits.h"
 #include "proto/message.h"
 #include "storaged/history/range.h"
+#include "storaged/store/lineage.h"
 
 #include <errno.h>
 #include <string.h>
@@ -169,7 +170,7 @@ static int reserve(struct store *store, uint64_t pages)
 
 uint64_t store_leaves_of_key(const struct store *store, bool has_lease)
 {
-    return 1u + (has_lease ? 2u : 0u) + store->counts_versions;
+    return 1u + (has_lease ? 2u : 0u) + lineage_is_separate(store);
 }
 
 /* No page is copied twice, and those of the history are not copied at all. */
@@ -234,14 +235,20 @@ bool store_is_as_found(const struct store *store)
     return !store->durable_index && !store->moved && store->applied_index == store->found_index;
 }
 
-/* store_reserve has provided for one step. Further ones must not take the last space on the disk,
- * which was promised to the next entries. */
+/* For work that can wait. It must not take the last space on the disk, which was promised to the
+ * next entries. */
+static bool reserve_spare(struct store *store, uint64_t pages)
+{
+    return !store_is_full(store) && !pager_is_short_of_space(store->pager) &&
+           store->disk_free_bytes >= STORE_FULL_BYTES_MAX &&
+           !pager_reserve(store->pager, pages + pages_of_commit(store), false);
+}
+
+/* store_reserve has provided for one step. */
 static bool may_settle_more(struct store *store)
 {
     return memtable_has_records(&store->memtable) && !memtable_is_settled(&store->memtable) &&
-           !store_is_full(store) && !pager_is_short_of_space(store->pager) &&
-           store->disk_free_bytes >= STORE_FULL_BYTES_MAX &&
-           !pager_reserve(store->pager, MEMTABLE_MOVED_RECORDS + pages_of_commit(store), false);
+           reserve_spare(store, MEMTABLE_MOVED_RECORDS);
 }
 
 int store_settle_entry(struct store *store, uint64_t keys)
@@ -275,6 +282,17 @@ static int trim_history(struct store *store, unsigned leaves_max)
     return code;
 }
 
+/* The migration is not urgent, so it must neither make entries wait for a checkpoint, nor expire
+ * views, nor fill the disk. Returns 1 if there is nothing to do now. */
+static int migrate_origins(struct store *store, unsigned leaves_max)
+{
+    if (!lineage_is_migrating(store) || pager_is_frozen(store->pager) ||
+        views_held_pages(store->pager) > LIMIT_VIEWS_HELD_PAGES_MIN / 4 ||
+        !reserve_spare(store, 2 * leaves_max))
+        return 1;
+    return lineage_migrate(store, leaves_max);
+}
+
 bool store_compact_step(struct store *store, unsigned leaves_max)
 {
     if (!store->shrink_commits || store_wants_checkpoint(store) || store_damage(store)[0])
@@ -283,6 +301,8 @@ bool store_compact_step(struct store *store, unsigned leaves_max)
     int code = settle_memtable(store, leaves_max);
     if (code == 1)
         code = trim_history(store, leaves_max);
+    if (code == 1)
+        code = migrate_origins(store, leaves_max);
     if (code == 1)
         code = compact_step(&store->compact, store->trees, leaves_max);
     /* A round must also continue through leaves that can stay where they are. */
@@ -344,7 +364,8 @@ bool store_checkpoint_begin(struct store *store)
         meta.trees[kind] = tree_root(&store->trees[kind]);
     memcpy(meta.state_hash, store->state_hash, sizeof(meta.state_hash));
     memcpy(meta.configuration, store->configuration, store->configuration_bytes);
-    bool has_work = store->compact.active || !memtable_is_settled(&store->memtable);
+    bool has_work = store->compact.active || lineage_is_migrating(store) ||
+                    !memtable_is_settled(&store->memtable);
     if (store->applied_index > store->durable_index)
         store->shrink_commits = SHRINK_COMMITS;
     else if (store->shrink_commits > 0 && !(has_work && store->moved)) {

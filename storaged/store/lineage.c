@@ -6,7 +6,10 @@
 #include "storaged/store/system.h"
 #include "storaged/tree/cursor.h"
 
-#define VALUE_BYTES 16u
+#include <errno.h>
+
+/* Limits a step of the migration in pages that have changed already. */
+#define MIGRATED_RECORDS_PER_PAGE 8u
 
 /* ---- reading ---- */
 
@@ -14,7 +17,7 @@ struct lineages lineages_now(struct store *store)
 {
     return (struct lineages){.system = store->trees[TREE_SYSTEM],
                              .leases.exists = store->has_leased_keys,
-                             .versions.exists = store->counts_versions};
+                             .versions.exists = store->has_separate_origins};
 }
 
 struct lineages lineages_of_view(const struct view *view)
@@ -22,7 +25,7 @@ struct lineages lineages_of_view(const struct view *view)
     struct tree system = view_state(view)->trees[TREE_SYSTEM];
     return (struct lineages){.system = system,
                              .leases.exists = system_has_in(&system, 'A'),
-                             .versions.exists = system_has_in(&system, 'V')};
+                             .versions.exists = system_has_in(&system, ORIGIN_SYSTEM_KEY)};
 }
 
 /* STORE_NOT_FOUND: the key has no such record. */
@@ -50,22 +53,32 @@ static int read_lease(struct lineages *lineages, struct bytes key, uint64_t *ret
     return code < 0 ? code : 0;
 }
 
-static int read_version(struct lineages *lineages, struct bytes key, struct lineage *lineage)
+static struct origin origin_in(const struct tree_record *separate)
 {
-    struct tree_record record;
-    int code = read_record(lineages, &lineages->versions, 'V', key, &record);
-    if (!code) {
-        lineage->created = wire_load_u64(record.value.bytes);
-        lineage->version = wire_load_u64(record.value.bytes + 8);
+    return (struct origin){.created = wire_load_u64(separate->value.bytes),
+                           .version = wire_load_u64(separate->value.bytes + 8)};
+}
+
+int lineage_read_origin(struct lineages *lineages, const struct tree_record *record,
+                        struct origin *ret_origin)
+{
+    struct tree_record separate;
+    if (record->origin.version) {
+        *ret_origin = record->origin;
+        return 0;
     }
+    int code =
+        read_record(lineages, &lineages->versions, ORIGIN_SYSTEM_KEY, record->key, &separate);
+    *ret_origin = code ? (struct origin){record->revision, 1} : origin_in(&separate);
     return code < 0 ? code : 0;
 }
 
 int lineage_read(struct lineages *lineages, const struct tree_record *record,
                  struct lineage *ret_lineage)
 {
-    *ret_lineage = (struct lineage){.created = record->revision, .version = 1};
-    int code = read_version(lineages, record->key, ret_lineage);
+    struct origin origin;
+    int code = lineage_read_origin(lineages, record, &origin);
+    *ret_lineage = (struct lineage){.created = origin.created, .version = origin.version};
     return code ? code : read_lease(lineages, record->key, &ret_lineage->lease);
 }
 
@@ -77,6 +90,12 @@ int lineage_begin(struct store *store, uint64_t index, struct command_result *re
     result->existed = store->counts_versions;
     store->counts_versions = true;
     return result->existed ? 0 : system_put(store, system_bytes(&key), index, (struct bytes){0});
+}
+
+int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index)
+{
+    struct system_key key = system_key_of('C', NULL, NULL);
+    return bulk_add(bulk, record_of(system_bytes(&key), index, (struct bytes){0}));
 }
 
 int lineage_compact(struct store *store, uint64_t revision, uint64_t index,
@@ -100,6 +119,7 @@ void lineage_open(struct store *store)
     struct system_key key = system_key_of('C', NULL, NULL);
     struct tree_record record;
     store->counts_versions = system_has(store, 'C');
+    store->has_separate_origins = system_has(store, ORIGIN_SYSTEM_KEY);
     store->compacted = 0;
     if (store->counts_versions && !system_get(store, system_bytes(&key), &record) &&
         record.value.length == sizeof(uint64_t))
@@ -111,32 +131,102 @@ uint64_t lineage_oldest(const struct store *store)
     return store->compacted;
 }
 
-int lineage_before_change(struct store *store, struct change *change)
+/* Without counting, the history needs the lineage only for its lease. */
+static int read_replaced(struct store *store, const struct tree_record *old,
+                         struct lineage *ret_lineage)
 {
-    struct lineage *old = &change->old_lineage;
-    if (!change->old_revision || (!store->counts_versions && !store->has_leased_keys))
-        return 0;
     struct lineages lineages = lineages_now(store);
-    struct tree_record record = {.key = change->key, .revision = change->old_revision};
-    return store->counts_versions ? lineage_read(&lineages, &record, old)
-                                  : read_lease(&lineages, change->key, &old->lease);
+    int code = lineage_read(&lineages, old, ret_lineage);
+    if (!store->counts_versions && !ret_lineage->lease)
+        *ret_lineage = (struct lineage){0};
+    return code;
 }
 
-int lineage_after_change(struct store *store, const struct change *change)
+static int put_separate(struct store *store, const struct change *change, struct origin origin)
 {
-    struct system_key own = system_key_of('V', NULL, &change->key);
-    const struct lineage *old = &change->old_lineage;
-    uint8_t value[VALUE_BYTES];
-    if (!store->counts_versions)
-        return 0;
-    if (change->kind != WATCH_PUT)
-        return old->version > 1 ? system_remove(store, system_bytes(&own)) : 0;
-    if (!old->version)
-        return 0; /* the first write has no record */
-    wire_store_u64(value, old->created);
-    wire_store_u64(value + 8, old->version + 1);
+    struct system_key own = system_key_of(ORIGIN_SYSTEM_KEY, NULL, &change->key);
+    uint8_t value[ORIGIN_SYSTEM_VALUE_BYTES];
+    wire_store_u64(value, origin.created);
+    wire_store_u64(value + 8, origin.version);
+    store->has_separate_origins = true;
     return system_put(store, system_bytes(&own), change->revision,
                       (struct bytes){value, sizeof(value)});
+}
+
+static int remove_separate(struct store *store, struct bytes key)
+{
+    struct system_key own = system_key_of(ORIGIN_SYSTEM_KEY, NULL, &key);
+    return system_remove(store, system_bytes(&own));
+}
+
+int lineage_count(struct store *store, const struct tree_record *old, struct change *change,
+                  struct origin *ret_origin)
+{
+    struct lineage *replaced = &change->old_lineage;
+    bool is_needed = old->revision && (store->counts_versions || store->has_leased_keys);
+    int code = is_needed ? read_replaced(store, old, replaced) : 0;
+    *ret_origin = (struct origin){0};
+    if (code || !store->counts_versions)
+        return code;
+    if (change->kind == WATCH_PUT) {
+        struct origin origin = {.created = old->revision ? replaced->created : change->revision,
+                                .version = replaced->version + 1};
+        if (!store->may_write_origins)
+            return origin.version > 1 ? put_separate(store, change, origin) : 0;
+        *ret_origin = origin;
+    }
+    return replaced->version > 1 && !old->origin.version ? remove_separate(store, change->key) : 0;
+}
+
+/* ---- migration ---- */
+
+bool lineage_is_separate(const struct store *store)
+{
+    return store->counts_versions && (store->has_separate_origins || !store->may_write_origins);
+}
+
+bool lineage_is_migrating(const struct store *store)
+{
+    return store->has_separate_origins && store->may_write_origins;
+}
+
+/* Nothing changes before the pages of the key have been read. */
+static int migrate_record(struct store *store, const struct tree_record *separate)
+{
+    uint8_t copy[LIMIT_STORED_KEY_BYTES_MAX];
+    struct bytes key = {copy, separate->key.length - 1};
+    struct memtable_path path;
+    if (key.length > LIMIT_KEY_BYTES_CAP || separate->value.length != ORIGIN_SYSTEM_VALUE_BYTES)
+        return -EBADMSG;
+    memcpy(copy, separate->key.bytes + 1, key.length);
+    if (memtable_search(&store->memtable, key, &path) || !path.found)
+        return -EBADMSG;
+    state_hash_add(store->state_hash, separate); /* the origin counts the same */
+    int code = memtable_set_origin(&store->memtable, &path, key, origin_in(separate));
+    if (!code)
+        code = remove_separate(store, key);
+    store->is_half_applied = store->is_half_applied || code;
+    return code;
+}
+
+/* The remaining separate origins are all that is needed to continue after a crash. */
+int lineage_migrate(struct store *store, unsigned pages)
+{
+    struct system_key first = system_key_of(ORIGIN_SYSTEM_KEY, NULL, NULL);
+    uint64_t until_bytes = pager_dirty_bytes(store->pager) + (uint64_t)pages * PAGE_BYTES;
+    unsigned records = pages * MIGRATED_RECORDS_PER_PAGE;
+    int code = 0;
+    while (!code && records-- > 0 && pager_dirty_bytes(store->pager) < until_bytes) {
+        struct tree_record separate;
+        code = system_find(store, system_bytes(&first), &separate);
+        if (code == STORE_NOT_FOUND || (!code && separate.key.bytes[0] != ORIGIN_SYSTEM_KEY)) {
+            store->has_separate_origins = false;
+            return 0;
+        }
+        if (!code)
+            code = migrate_record(store, &separate);
+    }
+    return code;
 }
 
 /* ---- events ---- */

@@ -1,17 +1,22 @@
 /* The lineage of records (proto/lineage.h): what is known about the earlier writes of a key, and its
  * lease. Owner: storaged.
  *
- * Counting the writes costs another system record for each key, so storaged does it only after the
- * command COUNT_VERSIONS (proto/command.h). System records:
+ * storaged counts the writes only after the command COUNT_VERSIONS (proto/command.h), which creates
+ * a system record:
  *
- *   'C'      -> nothing, or u64 compacted revision    storaged counts
- *   'V' key  -> u64 create revision, u64 version      revision: that of the key
+ *   'C'      -> nothing, or u64 compacted revision
  *
- * A key without a record 'V' was created by its last write, or storaged did not count then. */
+ * From then on, each put stores an origin (tree/origin.h) in the record. Release 0.3 cannot read
+ * that, so while a member may return to it, the origin is a separate system record. Afterwards
+ * lineage_migrate moves these into the records. The state hash is the same either way, and nothing
+ * that is replicated may depend on where the origin is.
+ *
+ * A key without any origin was created by its last write, or storaged did not count then. */
 #pragma once
 
 #include "proto/watch.h"
 #include "storaged/store/store.h"
+#include "storaged/tree/bulk.h"
 
 /* The state whose records are asked for: the current one, until the next change, or that of a view. */
 struct lineages {
@@ -30,6 +35,9 @@ struct lineages lineages_of_view(const struct view *view);
 /* `record` must be as it was read from the state; its value is not needed. */
 int lineage_read(struct lineages *lineages, const struct tree_record *record,
                  struct lineage *ret_lineage);
+/* The same without the lease. */
+int lineage_read_origin(struct lineages *lineages, const struct tree_record *record,
+                        struct origin *ret_origin);
 
 /* The lineage of a record that was replaced, from the history. Zeros, because storaged did not
  * count: what lineage_read says without counting. */
@@ -46,6 +54,9 @@ void lineage_describe(struct watch_change *event, uint64_t old_revision,
 
 /* Applies COUNT_VERSIONS. result->existed: storaged counts already. */
 int lineage_begin(struct store *store, uint64_t index, struct command_result *result);
+/* The same for a new file: adds the record 'C', in its place among the system records. Returns the
+ * same as bulk_add. */
+int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index);
 /* Applies COMPACT. */
 int lineage_compact(struct store *store, uint64_t revision, uint64_t index,
                     struct command_result *result);
@@ -53,7 +64,14 @@ int lineage_compact(struct store *store, uint64_t revision, uint64_t index,
 void lineage_open(struct store *store);
 /* The oldest revision that clients of etcd may read; 0: any. */
 uint64_t lineage_oldest(const struct store *store);
-/* The first one precedes the change of a key and determines change->old_lineage; the second one follows it
- * and counts. */
-int lineage_before_change(struct store *store, struct change *change);
-int lineage_after_change(struct store *store, const struct change *change);
+/* Precedes the change of a key, whose record is `old` or zeros. Determines change->old_lineage and
+ * the origin for the new record. May change system records. */
+int lineage_count(struct store *store, const struct tree_record *old, struct change *change,
+                  struct origin *ret_origin);
+
+/* Whether a change of a key may also change a separate origin. This differs between nodes. */
+bool lineage_is_separate(const struct store *store);
+/* Whether lineage_migrate has something to do. */
+bool lineage_is_migrating(const struct store *store);
+/* Moves separate origins into their records, until about `pages` pages have changed. */
+int lineage_migrate(struct store *store, unsigned pages);

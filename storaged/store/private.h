@@ -34,9 +34,10 @@ struct store {
         uint64_t lease; /* of the last leased key */
         uint32_t keys;  /* that its record still counts */
     } deletes;
-    uint64_t lease_id_max; /* no lease has a greater id */
-    bool counts_versions;  /* lineage.h */
-    uint64_t compacted;    /* lineage.h */
+    uint64_t lease_id_max;                        /* no lease has a greater id */
+    bool counts_versions;                         /* lineage.h */
+    uint64_t compacted;                           /* lineage.h */
+    bool may_write_origins, has_separate_origins; /* lineage.h */
     store_lease_fn *on_lease;
     void *on_lease_context;
     store_progress_fn *on_progress;
@@ -83,7 +84,7 @@ void store_note_progress(struct store *store);
 /* The leaves that change when so many leased keys are deleted. */
 uint64_t store_leaves_of_leased(const struct store *store, uint64_t keys);
 /* The leaves that change when a key is written or deleted: that of the key, two with records about
- * its lease, and one with the number of its versions. */
+ * its lease, and one with a separate origin. This differs between nodes (lineage.h). */
 uint64_t store_leaves_of_key(const struct store *store, bool has_lease);
 /* An entry is about to change so many leaves, more than store_reserve expects. Returns 0 if a
  * checkpoint will fit the disk, or an error of store_apply. */

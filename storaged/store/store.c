@@ -14,6 +14,7 @@
 
 /* The MESSAGES_VERSION (proto/hello.h) of the first release that reads plain runs (tree/page.h). */
 #define PLAIN_RUNS_SINCE 6u
+#define ORIGINS_SINCE 7u /* the same for origins in records */
 
 /* ---- opening and closing ---- */
 
@@ -65,8 +66,10 @@ static void store_open_history(struct store *store)
 
 void store_choose_format(struct store *store)
 {
-    if (apply_version_min(store->configuration, store->configuration_bytes) >= PLAIN_RUNS_SINCE)
+    uint16_t version_min = apply_version_min(store->configuration, store->configuration_bytes);
+    if (version_min >= PLAIN_RUNS_SINCE)
         pager_begin_plain_runs(store->pager);
+    store->may_write_origins = version_min >= ORIGINS_SINCE || pager_has_origins(store->pager);
 }
 
 static int store_load(struct store *store, const char *path, struct error *error)

@@ -148,8 +148,8 @@ bool store_has_changes(const struct store *store);
 /* Whether nothing was changed or written since store_open, so that a process that exits need not write a
  * checkpoint. */
 bool store_is_as_found(const struct store *store);
-/* Deletes old changes, and moves pages to make the file shorter (compact.h). Returns false if there is nothing to do before
- * the next checkpoint. */
+/* Deletes old changes, migrates origins (lineage.h), and moves pages to make the file shorter
+ * (compact.h). Returns false if there is nothing to do before the next checkpoint. */
 bool store_compact_step(struct store *store, unsigned leaves_max);
 
 /* The steps of a checkpoint: store_checkpoint_begin returns false if a checkpoint is open or there

@@ -1,28 +1,39 @@
 #include "storaged/store/view_chunks.h"
 
-#include "proto/snapshot.h"
-
 struct view_chunks view_chunks_of(const struct view *view)
 {
-    return (struct view_chunks){.tree = TREE_KEYS, .cursor = cursor_of(view)};
+    return (struct view_chunks){.tree = TREE_KEYS,
+                                .cursor = cursor_of(view),
+                                .has_origins = pager_has_origins(view_pager(view))};
 }
 
 /* Returns 0 if there is more, CURSOR_END, or an error. */
-static int fill_chunk(struct cursor *cursor, size_t bytes_max, unsigned records_max,
+static int fill_chunk(struct view_chunks *chunks, size_t bytes_max, unsigned records_max,
                       struct buffer *into)
 {
+    struct buffer origins = {0};
     struct tree_record record;
     unsigned count = 0;
     int code = 0;
-    while (!code && into->length < bytes_max && count++ < records_max) {
-        code = cursor_load(cursor, &record);
+    while (!code && into->length + origins.length < bytes_max && count++ < records_max) {
+        code = cursor_load(&chunks->cursor, &record);
         if (code)
-            return code;
-        snapshot_chunk_add(into, &(struct install_record){record.revision, record.key.bytes,
-                                                          record.value.bytes, record.key.length,
-                                                          record.value.length});
-        code = cursor_next(cursor);
+            break;
+        struct install_record added = {.revision = record.revision,
+                                       .key = record.key.bytes,
+                                       .key_bytes = record.key.length,
+                                       .value = record.value.bytes,
+                                       .value_bytes = record.value.length,
+                                       .created = record.origin.created,
+                                       .version = record.origin.version};
+        snapshot_chunk_add(into, &added);
+        if (chunks->has_origins && chunks->tree == TREE_KEYS)
+            snapshot_origins_add(&origins, &added);
+        code = cursor_next(&chunks->cursor);
     }
+    if (origins.length)
+        buffer_append(into, origins.bytes, origins.length);
+    buffer_free(&origins);
     return code;
 }
 
@@ -55,8 +66,19 @@ int view_chunks_read(struct view_chunks *chunks, size_t bytes_max, unsigned reco
     int code = chunks->has_begun ? 0 : cursor_first(&chunks->cursor);
     chunks->has_begun = true;
     if (!code)
-        code = fill_chunk(&chunks->cursor, bytes_max, records_max, into);
+        code = fill_chunk(chunks, bytes_max, records_max, into);
     if (code == CURSOR_END)
         code = end_tree(chunks, into->length == empty_bytes);
     return code;
+}
+
+bool view_chunks_next_record(struct install_records *records, struct tree_record *ret_record)
+{
+    struct install_record found;
+    if (!install_records_next(records, &found))
+        return false;
+    *ret_record = record_of((struct bytes){found.key, found.key_bytes}, found.revision,
+                            (struct bytes){found.value, found.value_bytes});
+    ret_record->origin = (struct origin){found.created, found.version};
+    return true;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/buffer.h"
+#include "proto/snapshot.h"
 #include "storaged/tree/cursor.h"
 
 #include <stdint.h>
@@ -12,6 +13,7 @@ struct view_chunks {
     enum tree_kind tree;
     struct cursor cursor;
     bool has_begun;
+    bool has_origins; /* the file had them when the view was opened */
 };
 
 struct view_chunks view_chunks_of(const struct view *view);
@@ -20,3 +22,5 @@ struct view_chunks view_chunks_of(const struct view *view);
  * chunk, or an error of cursor.h, after which the position must not be used. */
 int view_chunks_read(struct view_chunks *chunks, size_t bytes_max, unsigned records_max,
                      struct buffer *into);
+/* For the receiver: as install_records_next. */
+bool view_chunks_next_record(struct install_records *records, struct tree_record *ret_record);

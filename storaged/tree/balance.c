@@ -14,7 +14,8 @@
 /* ---- splitting ---- */
 
 /* Returns the first slot that moves to the new right page. If the new record belongs at the end, it
- * begins a new page, so that ascending keys fill their pages. Otherwise half of the bytes move. */
+ * begins a new page, so that ascending keys fill their pages. Otherwise half of the bytes move.
+ * 0: the new record does not fit in front of the only one, and gets the left page for itself. */
 static unsigned split_position(const uint8_t *page, unsigned slot)
 {
     unsigned count = node_count(page);
@@ -199,7 +200,7 @@ void tree_make_space(struct tree *tree, struct tree_path *path, unsigned level, 
     struct bytes right_key = at_end ? key : node_key(page, position);
     size_t length = right_key.length;
     if (page_type(page) == PAGE_LEAF)
-        length = tree_separator_bytes(node_key(page, position - 1), right_key);
+        length = tree_separator_bytes(position ? node_key(page, position - 1) : key, right_key);
     uint8_t separator[LIMIT_STORED_KEY_BYTES_MAX];
     memcpy(separator, right_key.bytes, length);
 

@@ -162,14 +162,15 @@ static int bulk_reserve(struct bulk *bulk, struct bytes key, size_t record_bytes
     return 0;
 }
 
-int bulk_add(struct bulk *bulk, struct bytes key, uint64_t revision, struct bytes value)
+int bulk_add(struct bulk *bulk, struct tree_record record)
 {
-    struct bytes last = {bulk->last_key, bulk->last_key_bytes};
+    struct bytes key = record.key, last = {bulk->last_key, bulk->last_key_bytes};
     if (node_compare(last, key) >= 0)
         return BULK_OUT_OF_ORDER;
     assert(key.length && key.length <= LIMIT_STORED_KEY_BYTES_MAX &&
-           value.length <= LIMIT_VALUE_BYTES_CAP);
-    struct tree_record record = record_of(key, revision, value);
+           record.value.length <= LIMIT_VALUE_BYTES_CAP);
+    if (record.origin.version)
+        bulk->meta.version = PAGE_FORMAT_ORIGINS;
     struct page_ref run = {0};
     uint8_t *at;
     int code = record.is_overflow ? bulk_add_run(bulk, &record, &run) : 0;

@@ -22,6 +22,7 @@ enum operation {
     OPERATION_REMOVE,  /* key: no more */
     OPERATION_MOVE,    /* two keys: those after the first one, up to the second one (empty: to the
                         * end), are in the tree now */
+    OPERATION_PUT_ORIGIN, /* as OPERATION_PUT, with an origin after the key */
 };
 
 /* ---- the log ---- */
@@ -84,8 +85,13 @@ static int log_begin(struct memtable *memtable, enum operation operation, struct
 
 static int log_put(struct memtable *memtable, const struct tree_record *record)
 {
-    int code = log_begin(memtable, OPERATION_PUT, record->key,
-                         8 + sizeof(uint32_t) + record->value.length);
+    size_t origin = origin_bytes(record->origin);
+    int code = log_begin(memtable, origin ? OPERATION_PUT_ORIGIN : OPERATION_PUT, record->key,
+                         origin + 8 + sizeof(uint32_t) + record->value.length);
+    if (origin) {
+        origin_encode(buffer_reserve(&memtable->block, origin), record->origin);
+        memtable->block.length += origin;
+    }
     wire_put_u64(&memtable->block, record->revision);
     wire_put_blob(&memtable->block, record->value.bytes, record->value.length);
     return code;
@@ -273,12 +279,34 @@ int memtable_put(struct memtable *memtable, struct memtable_path *path,
 {
     bool has_space = table_bytes(memtable) < memtable->bytes_max;
     memtable->changes++;
+    if (record->origin.version)
+        pager_begin_origins(memtable->keys->pager);
     if (memtable->is_open && has_space && !record->is_overflow && !path->has_run) {
         int code = log_put(memtable, record);
         return code ? code : table_put(memtable, &path->recent, record);
     }
     int code = leave_table(memtable, path, record->key);
     return code ? code : tree_put(memtable->keys, &path->tree, record);
+}
+
+int memtable_set_origin(struct memtable *memtable, struct memtable_path *path, struct bytes key,
+                        struct origin origin)
+{
+    uint8_t value[RECORD_BYTES_MAX];
+    struct tree_record record;
+    int code = memtable_peek(memtable, path, &record);
+    if (code)
+        return code;
+    record.key = key;
+    record.origin = origin;
+    if (record.is_overflow)
+        code = tree_take_run(memtable->keys, &path->tree, &record.run);
+    else /* its page is about to change */
+        record.value.bytes = memcpy(value, record.value.bytes, record.value.length);
+    pager_begin_origins(memtable->keys->pager);
+    if (!code)
+        code = leave_table(memtable, path, key);
+    return code ? code : tree_put(memtable->keys, &path->tree, &record);
 }
 
 int memtable_remove(struct memtable *memtable, struct memtable_path *path, struct bytes key)
@@ -394,7 +422,8 @@ static struct bytes get_key(struct wire_reader *reader)
     return (struct bytes){bytes, bytes ? length : 0};
 }
 
-static int replay_put(struct replay *replay, struct wire_reader *reader, struct bytes key)
+static int replay_record(struct replay *replay, struct wire_reader *reader, struct bytes key,
+                         struct origin origin)
 {
     struct tree *table = &replay->memtable->table;
     struct tree_path path;
@@ -406,8 +435,20 @@ static int replay_put(struct replay *replay, struct wire_reader *reader, struct 
     if (replay->is_counting || is_moved_later(replay, key))
         return 0;
     struct tree_record record = record_of(key, revision, value);
+    record.origin = origin;
     int code = table->root.number ? tree_search(table, key, &path) : 0;
     return code ? code : table_put(replay->memtable, &path, &record);
+}
+
+static int replay_put(struct replay *replay, struct wire_reader *reader, struct bytes key)
+{
+    return replay_record(replay, reader, key, (struct origin){0});
+}
+
+static int replay_put_origin(struct replay *replay, struct wire_reader *reader, struct bytes key)
+{
+    const uint8_t *at = reader->left ? wire_get_bytes(reader, origin_bytes_at(reader->at)) : NULL;
+    return at ? replay_record(replay, reader, key, origin_decode(at)) : -EBADMSG;
 }
 
 static int replay_remove(struct replay *replay, struct wire_reader *reader, struct bytes key)
@@ -440,13 +481,14 @@ static int replay_block(struct replay *replay, struct bytes block)
     static int (*const operations[])(struct replay *, struct wire_reader *,
                                      struct bytes) = {[OPERATION_PUT] = replay_put,
                                                       [OPERATION_REMOVE] = replay_remove,
-                                                      [OPERATION_MOVE] = replay_move};
+                                                      [OPERATION_MOVE] = replay_move,
+                                                      [OPERATION_PUT_ORIGIN] = replay_put_origin};
     struct wire_reader reader = wire_reader_of(block.bytes, block.length);
     int code = 0;
     while (!code && reader.left && !reader.failed) {
         uint8_t operation = wire_get_u8(&reader);
         struct bytes key = get_key(&reader);
-        bool is_known = operation >= OPERATION_PUT && operation <= OPERATION_MOVE;
+        bool is_known = operation >= OPERATION_PUT && operation <= OPERATION_PUT_ORIGIN;
         code = is_known ? operations[operation](replay, &reader, key) : -EBADMSG;
     }
     return code || wire_finished(&reader) ? code : -EBADMSG;

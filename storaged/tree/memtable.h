@@ -83,6 +83,10 @@ static inline bool memtable_has_records(const struct memtable *memtable)
 int memtable_put(struct memtable *memtable, struct memtable_path *path,
                  const struct tree_record *record);
 int memtable_remove(struct memtable *memtable, struct memtable_path *path, struct bytes key);
+/* Adds an origin to an existing record, which goes to the tree at once. A large value stays in its
+ * run. `key` must not point into a page. */
+int memtable_set_origin(struct memtable *memtable, struct memtable_path *path, struct bytes key,
+                        struct origin origin);
 
 /* If the table is nearly full, moves up to MEMTABLE_MOVED_RECORDS records to the tree. */
 #define MEMTABLE_MOVED_RECORDS 16u

@@ -1,5 +1,7 @@
 #include "storaged/tree/node.h"
 
+#include "storaged/tree/origin.h"
+
 #include <assert.h>
 
 static uint16_t heap_start(const uint8_t *page)
@@ -230,7 +232,7 @@ static void node_compact(uint8_t *page)
 uint8_t *node_insert(uint8_t *page, unsigned slot, size_t record_bytes, struct bytes key)
 {
     unsigned count = node_count(page);
-    assert(slot <= count && record_bytes <= RECORD_BYTES_MAX);
+    assert(slot <= count && record_bytes <= RECORD_BYTES_MAX + ORIGIN_BYTES_MAX);
     if (node_used_bytes(page) + record_bytes + SLOT_BYTES > PAGE_CONTENT_BYTES)
         return NULL;
     if (skipped_bytes(page) && key.length) {
@@ -290,6 +292,21 @@ void node_append(uint8_t *into, const uint8_t *from, unsigned first, unsigned la
 
 /* ---- pages from disk ---- */
 
+/* The record lies within its page. */
+static bool leaf_sizes_are_sound(const uint8_t *record)
+{
+    unsigned run_flags = wire_load_u16(record) & LEAF_RUN_FLAGS;
+    size_t key_end = LEAF_RECORD_BYTES + leaf_key_bytes(record), rest = wire_load_u16(record + 2);
+    if (wire_load_u16(record) & LEAF_ORIGIN) {
+        if (!rest || rest < origin_bytes_at(record + key_end))
+            return false;
+        rest -= origin_bytes_at(record + key_end);
+    }
+    if (run_flags)
+        return run_flags != LEAF_PLAIN_RUN && rest == OVERFLOW_REFERENCE_BYTES;
+    return key_end + rest <= RECORD_BYTES_MAX;
+}
+
 static bool record_is_sound(const uint8_t *page, unsigned slot, unsigned heap)
 {
     bool branch = page_type(page) == PAGE_BRANCH;
@@ -298,11 +315,7 @@ static bool record_is_sound(const uint8_t *page, unsigned slot, unsigned heap)
     if (offset < heap || offset + fixed > PAGE_BYTES)
         return false;
     size_t bytes = record_bytes_of(page, page + offset);
-    if (offset + bytes > PAGE_BYTES || bytes > RECORD_BYTES_MAX)
-        return false;
-    unsigned flags = branch ? 0 : wire_load_u16(page + offset) & LEAF_FLAGS;
-    if (flags == LEAF_PLAIN_RUN ||
-        (flags && wire_load_u16(page + offset + 2) != OVERFLOW_REFERENCE_BYTES))
+    if (offset + bytes > PAGE_BYTES || (!branch && !leaf_sizes_are_sound(page + offset)))
         return false;
     size_t key_bytes = node_key(page, slot).length;
     if (slot_head(page, slot) != head_of(node_key(page, slot), skipped_bytes(page)))

@@ -40,12 +40,19 @@
  *
  * LEAF RECORD
  * OFFSET SIZE FIELD
- * 0      2    length of the key, 1 to 1040; plus 0x8000 if the value is in an overflow run, and
- *             0x4000 if that is a plain run
+ * 0      2    length of the key, 1 to 1040; plus 0x8000 if the value is in an overflow run,
+ *             0x4000 if that is a plain run, and 0x2000 if the record has an origin
  * 2      2    number of bytes after the key
  * 4      8    revision: index of the log entry that wrote the record
  * 12     -    key
+ * -      -    origin, if the record has one
  * -      -    value, or an overflow reference
+ *
+ * ORIGIN, since format version 4
+ * OFFSET SIZE FIELD
+ * 0      1    bits 0 to 2: size of the create revision minus 1; 3 to 5: that of the version
+ * 1      -    create revision
+ * -      -    version
  *
  * OVERFLOW REFERENCE
  * OFFSET SIZE FIELD
@@ -54,8 +61,9 @@
  * 16     8    XXH3-64 of the value
  * 24     4    length of the value
  *
- * A value is stored in the leaf if its record and slot take at most half of a page's content. Two
- * records then fit any page, and a full page can always be split. Larger values have a run.
+ * A value is stored in the leaf if its record and slot take at most half of a page's content.
+ * Larger values have a run. The origin does not count, because the state hash depends on this
+ * decision; so the very largest records need a leaf each.
  *
  * The content of an OVERFLOW RUN is the value. A PLAIN RUN has no header: it consists of the value and
  * zeros up to the end of its last page, so that a value of 4096 bytes takes one page instead of two.
@@ -66,7 +74,8 @@
  * META PAGE, after the header
  * OFFSET SIZE FIELD
  * 32     8    magic "CONUREDB"
- * 40     4    format version: 1, 2 with plain runs and skipped bytes, 3 also with a memtable
+ * 40     4    format version: 1, 2 with plain runs and skipped bytes, 3 also with a memtable,
+ *             4 also with origins
  * 44     4    page size (4096)
  * 48     8    number of the root page
  * 56     8    transaction that wrote the root page
@@ -102,9 +111,10 @@
 #include <stdint.h>
 
 #define PAGE_BYTES 4096u
-#define PAGE_FORMAT_VERSION 3u /* the newest one */
+#define PAGE_FORMAT_VERSION 4u /* the newest one */
 #define PAGE_FORMAT_PLAIN_RUNS 2u
 #define PAGE_FORMAT_MEMTABLE 3u
+#define PAGE_FORMAT_ORIGINS 4u
 #define PAGE_HEADER_BYTES 32u
 #define PAGE_CONTENT_BYTES (PAGE_BYTES - PAGE_HEADER_BYTES)
 #define PAGE_METAS 2u
@@ -122,12 +132,14 @@ enum page_type {
 #define LEAF_RECORD_BYTES 12u
 #define LEAF_OVERFLOW 0x8000u
 #define LEAF_PLAIN_RUN 0x4000u
-#define LEAF_FLAGS (LEAF_OVERFLOW | LEAF_PLAIN_RUN)
+#define LEAF_ORIGIN 0x2000u
+#define LEAF_RUN_FLAGS (LEAF_OVERFLOW | LEAF_PLAIN_RUN)
+#define LEAF_FLAGS (LEAF_RUN_FLAGS | LEAF_ORIGIN)
 #define OVERFLOW_REFERENCE_BYTES 28u
 #define SLOT_BYTES 6u
-#define RECORD_BYTES_MAX (PAGE_CONTENT_BYTES / 2 - SLOT_BYTES)
+#define RECORD_BYTES_MAX (PAGE_CONTENT_BYTES / 2 - SLOT_BYTES) /* without the origin */
 
-_Static_assert(LIMIT_STORED_KEY_BYTES_MAX < LEAF_PLAIN_RUN, "a key's length leaves the flags free");
+_Static_assert(LIMIT_STORED_KEY_BYTES_MAX < LEAF_ORIGIN, "a key's length leaves the flags free");
 _Static_assert(PAGE_CONTENT_BYTES + PAGE_HEADER_BYTES == PAGE_BYTES,
                "header and content fill the page");
 _Static_assert(BRANCH_RECORD_BYTES + LIMIT_STORED_KEY_BYTES_MAX <= RECORD_BYTES_MAX,

@@ -320,7 +320,19 @@ bool pager_has_memtable(const struct pager *pager)
 
 void pager_begin_memtable(struct pager *pager)
 {
-    pager->version = PAGE_FORMAT_MEMTABLE;
+    if (pager->version < PAGE_FORMAT_MEMTABLE)
+        pager->version = PAGE_FORMAT_MEMTABLE;
+}
+
+bool pager_has_origins(const struct pager *pager)
+{
+    return pager->version >= PAGE_FORMAT_ORIGINS;
+}
+
+void pager_begin_origins(struct pager *pager)
+{
+    if (pager->version < PAGE_FORMAT_ORIGINS)
+        pager->version = PAGE_FORMAT_ORIGINS;
 }
 
 void pager_prefer_front(struct pager *pager)

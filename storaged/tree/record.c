@@ -27,15 +27,18 @@ void record_write(uint8_t *at, const struct tree_record *record, struct page_ref
     bool is_overflow = record->is_overflow;
     size_t key_bytes = record->key.length, value_bytes = record->value.length;
     uint8_t *after_key = at + LEAF_RECORD_BYTES + key_bytes;
-    wire_store_u16(at, (uint16_t)key_bytes);
-    wire_store_u16(at + 2, (uint16_t)(is_overflow ? OVERFLOW_REFERENCE_BYTES : value_bytes));
+    uint8_t *payload = after_key + origin_bytes(record->origin);
+    wire_store_u16(at, (uint16_t)(key_bytes | (record->origin.version ? LEAF_ORIGIN : 0)));
+    wire_store_u16(at + 2, (uint16_t)(record_bytes(record) - LEAF_RECORD_BYTES - key_bytes));
     wire_store_u64(at + 4, record->revision);
     memcpy(at + LEAF_RECORD_BYTES, record->key.bytes, key_bytes);
+    if (record->origin.version)
+        origin_encode(after_key, record->origin);
     if (is_overflow) {
         record_set_run(at, run, record->is_plain);
-        wire_store_u64(after_key + 16, record->value_hash);
-        wire_store_u32(after_key + 24, (uint32_t)value_bytes);
+        wire_store_u64(payload + 16, record->value_hash);
+        wire_store_u32(payload + 24, (uint32_t)value_bytes);
     } else if (value_bytes) {
-        memcpy(after_key, record->value.bytes, value_bytes);
+        memcpy(payload, record->value.bytes, value_bytes);
     }
 }

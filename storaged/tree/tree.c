@@ -307,7 +307,7 @@ int tree_take_run(struct tree *tree, struct tree_path *path, struct page_ref *re
         return -EBADMSG;
     uint8_t *at = leaf + (node_record(leaf, path->slots[tree->depth - 1]) - leaf);
     *ret_run = record_run(at);
-    wire_store_u16(at, (uint16_t)(wire_load_u16(at) & ~LEAF_FLAGS));
+    wire_store_u16(at, (uint16_t)(wire_load_u16(at) & ~LEAF_RUN_FLAGS));
     return 0;
 }
 

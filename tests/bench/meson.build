@@ -5,6 +5,7 @@ if lmdb.found()
     dependencies: [storaged_dep, lmdb], implicit_include_directories: false)
   benchmark('storage', bench_storage, timeout: 3600)
 endif
+executable('bench_versions', 'bench_versions.c', dependencies: [storaged_dep], implicit_include_directories: false)
 executable('measure_store', 'measure_store.c', dependencies: [storaged_dep, threads],
   implicit_include_directories: false, build_by_default: false)
 

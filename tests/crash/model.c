@@ -4,6 +4,7 @@
 #include "proto/hello.h"
 #include "proto/watch.h"
 #include "storaged/history/change_log.h"
+#include "storaged/store/lineage.h"
 #include "storaged/store/system.h"
 
 #include <errno.h>
@@ -127,6 +128,39 @@ static int apply_bytes(struct store *store, enum entry_kind kind, const void *da
     return store_apply(store, &entry, &result);
 }
 
+/* ---- create revisions and versions ---- */
+
+/* Such runs begin with separate origins, and migrate them after a configuration allows it. */
+static bool counts_versions(const struct model *model)
+{
+    return model->seed % 3 == 0;
+}
+
+static bool origins_equal(const struct model *model, uint64_t index, struct store *store)
+{
+    struct origin origins[MODEL_KEYS_MAX] = {0};
+    struct lineages lineages = lineages_now(store);
+    for (size_t i = 0; i < model->changes_count && model->changes[i].index <= index; i++) {
+        struct origin *origin = &origins[model->changes[i].key];
+        origin->version = model->changes[i].deleted ? 0 : origin->version + 1;
+        if (origin->version == 1)
+            origin->created = model->changes[i].index;
+    }
+    for (unsigned key = 0; key < model->keys_count; key++) {
+        uint8_t bytes[LIMIT_KEY_BYTES_CAP];
+        struct tree_record record;
+        struct origin found;
+        if (origins[key].version &&
+            (store_get(store, (struct bytes){bytes, key_make(model, key, bytes)}, &record) ||
+             lineage_read_origin(&lineages, &record, &found) ||
+             found.created != origins[key].created || found.version != origins[key].version)) {
+            fprintf(stderr, "key %u has the wrong create revision or version\n", key);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ---- system records ---- */
 
 /* In every fourth run, a quarter of the keys have a system record with the same revision. Its key is
@@ -204,6 +238,10 @@ int model_apply_next(struct model *model, struct store *store)
     uint64_t index = store_applied_index(store) + 1;
     struct random entry = random_of(model->seed + index), *random = &entry;
     uint32_t what = random_below(random, 100);
+    if (index == 1 && counts_versions(model))
+        return apply_bytes(store, ENTRY_COMMAND, &(uint8_t){COMMAND_COUNT_VERSIONS}, 1);
+    if (index % 4 == 0 && lineage_is_migrating(store) && lineage_migrate(store, 1))
+        return -EBADMSG;
     if (what < 3)
         return apply_bytes(store, ENTRY_CLOCK, NULL, 0);
     if (what < 10) {
@@ -331,5 +369,6 @@ bool model_equals(const struct model *model, uint64_t index, struct store *store
     if (status.keys != keys)
         fprintf(stderr, "%llu keys, should be %llu\n", (unsigned long long)status.keys,
                 (unsigned long long)keys);
-    return status.keys == keys && changes_equal(model, index, store);
+    return status.keys == keys && changes_equal(model, index, store) &&
+           (!counts_versions(model) || origins_equal(model, index, store));
 }

@@ -81,7 +81,7 @@ static void token(const uint8_t *bytes, size_t length)
 static void chunk(const uint8_t *bytes, size_t length)
 {
     struct buffer sealed = {0};
-    struct message_list list;
+    struct install_records list;
     struct install_record record;
     wire_put_u32(&sealed, crc32c(0, bytes, length));
     wire_put_bytes(&sealed, bytes, length);

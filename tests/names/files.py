@@ -7,7 +7,9 @@ usage: files.py BUILD                checks all archives in files/
 An archive contains a data directory whose last changes are only in the Raft log, a backup and a continuous backup if
 the release had them, and the responses of the release to some reads. Never replace an archive.
 """
+import base64
 import contextlib
+import http.client
 import json
 import lzma
 import os
@@ -25,6 +27,7 @@ BACKUPS = ("backup", "continuous")
 SIZES = [*range(1, 200, 5), 2100, 4096, 4097, 20000]  # in leaves, and in runs of pages
 CHANGING = {"remaining_s"}
 WAIT_S = 30
+ETCD = "etcd:"  # such a target is a key that is read with etcd's API
 
 
 @contextlib.contextmanager
@@ -67,7 +70,27 @@ def write_others(node, prefix):
     return [f"/leases/{lease}", f"/locks/{prefix}", f"/kv/{prefix}", f"/kv/{prefix}?at={revision}"]
 
 
+def call_etcd(node, method, **fields):
+    body = json.dumps({name: base64.b64encode(text.encode()).decode() for name, text in fields.items()})
+    with contextlib.closing(http.client.HTTPConnection(node.etcd_address, timeout=WAIT_S)) as connection:
+        connection.request("POST", f"/v3/kv/{method}", body)
+        response = connection.getresponse()
+        assert response.status == 200, f"{method}: {response.status} {response.read()}"
+        return json.load(response)
+
+
+def write_versions(node, prefix):
+    """The same for keys with create revisions and versions. The third size just fits a leaf."""
+    targets = [f"{ETCD}{prefix}/{number}" for number in range(5)]
+    for version, (target, size) in enumerate(zip(targets, (1, 10, 2014 - len(targets[0]), 5000, 0)), 1):
+        for _ in range(version):
+            call_etcd(node, "put", key=target, value="v" * size)
+    return targets
+
+
 def read(node, target):
+    if target.startswith(ETCD):
+        return call_etcd(node, "range", key=target)["kvs"][0]
     status, _, text = node.request("GET", target)
     return status if status != 200 else json.loads(text) if text.startswith("{") else text
 
@@ -95,6 +118,7 @@ def write(build, archive, folder):
     for prefix in ("checkpointed", "logged"):
         with running(build, folder, backup_dir=folder / "continuous") as node:
             targets += write_keys(node, prefix) + (write_others(node, prefix) if has_backups else [])
+            targets += write_versions(node, prefix) if "etcd_addr" in names.keys_of(build) else []
             if prefix == "logged":
                 (folder / "reads.json").write_text(json.dumps({target: read(node, target) for target in targets}))
                 if has_backups:
@@ -112,12 +136,23 @@ def contains(found, expected):
     return found == expected
 
 
+def check_counting_continues(build, node, reads):
+    records = {target: record for target, record in reads.items() if target.startswith(ETCD)}
+    if records:
+        run(f"{build}/conure-repl", "--server", node.url, "finish-upgrade")
+    for target, old in records.items():
+        call_etcd(node, "put", key=target, value=base64.b64decode(old.get("value", "")).decode())
+        new = read(node, target)
+        assert (new["create_revision"], int(new["version"])) == (old["create_revision"], int(old["version"]) + 1), new
+
+
 def check_node(build, folder, reads):
     with running(build, folder) as node:
         for target, expected in reads.items():
             found = read(node, target)
             assert contains(found, expected), f"GET {target}: {found} instead of {expected}"
         write_keys(node, "new")
+        check_counting_continues(build, node, reads)
     run(f"{build}/conure-storaged", "--check", f"{node.folder}/store/conure.db")
 
 
@@ -133,6 +168,13 @@ def check(build, archive, folder):
             restored.mkdir()
             run(f"{build}/conure-launch", "restore", folder / name, "--node-id=node1", f"--data-dir={restored}/node1")
             check_node(build, restored, reads)
+
+
+def check_own(build, folder):
+    """The formats that the next release will have."""
+    for step in (write, check):
+        (folder / step.__name__).mkdir()
+        step(build, folder / "this-build.tar.xz", folder / step.__name__)
 
 
 def check_memtable(build):
@@ -151,6 +193,8 @@ def main():
         with tempfile.TemporaryDirectory(prefix="conure-files-") as folder:
             (write if is_written else check)(sys.argv[1], archive, pathlib.Path(folder))
     if not is_written:
+        with tempfile.TemporaryDirectory(prefix="conure-files-") as folder:
+            check_own(sys.argv[1], pathlib.Path(folder))
         check_memtable(sys.argv[1])
 
 

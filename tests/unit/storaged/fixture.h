@@ -102,6 +102,19 @@ UNUSED static struct command_result del(struct store *store, const void *key, si
     return apply(store, &command);
 }
 
+/* An entry with a configuration that has no members and requires this version. */
+UNUSED static void require_version(struct store *store, uint16_t version)
+{
+    uint8_t configuration[6] = {0};
+    struct command_result result;
+    wire_store_u16(configuration + 4, version);
+    struct apply_entry entry = {.term = 1,
+                                .kind = ENTRY_CONFIGURATION,
+                                .data = configuration,
+                                .data_bytes = sizeof(configuration)};
+    ck_assert_int_eq(store_apply(store, &entry, &result), 0);
+}
+
 UNUSED static void checkpoint(struct store *store)
 {
     if (!store_checkpoint_begin(store))

@@ -11,6 +11,7 @@
 #include "storaged/history/change_log.h"
 #include "storaged/parts.h"
 #include "storaged/store/checkpointer.h"
+#include "storaged/store/view_chunks.h"
 #include "storaged/tree/cursor.h"
 #include "tests/lib/timing.h"
 
@@ -358,23 +359,20 @@ UNUSED static void capture_check(const struct capture *capture)
     uint64_t keys = 0;
     for (unsigned i = 0; i < capture->count; i++) {
         const struct buffer *chunk = &capture->chunks[i];
-        struct message_list list;
-        struct install_record record;
-        ck_assert_int_eq(install_records_decode(chunk->bytes, chunk->length, &list), 0);
-        if (!list.left && i + 1 < capture->count) {
+        struct install_records records;
+        struct tree_record record;
+        ck_assert_int_eq(install_records_decode(chunk->bytes, chunk->length, &records), 0);
+        if (!records.list.left && i + 1 < capture->count) {
             tree++;
             before.length = 0;
         }
-        while (install_records_next(&list, &record)) {
-            struct bytes key = {record.key, record.key_bytes};
-            struct bytes data = {record.value, record.value_bytes};
-            struct tree_record found = record_of(key, record.revision, data);
+        while (view_chunks_next_record(&records, &record)) {
             if (tree != TREE_HISTORY)
-                state_hash_add(hash, &found);
-            ck_assert_int_lt(node_compare(before, found.key), 0);
+                state_hash_add(hash, &record);
+            ck_assert_int_lt(node_compare(before, record.key), 0);
             ck_assert_uint_le(record.revision, capture->end.index);
-            memcpy(last, record.key, record.key_bytes);
-            before.length = record.key_bytes;
+            memcpy(last, record.key.bytes, record.key.length);
+            before.length = record.key.length;
             keys += tree == TREE_KEYS;
         }
     }

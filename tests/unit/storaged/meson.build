@@ -23,6 +23,7 @@ names = [
   'store/test_memory',
   'test_node',
   'store/test_once',
+  'store/test_origins',
   'tree/test_key_filter',
   'tree/test_memtable',
   'tree/test_pager',

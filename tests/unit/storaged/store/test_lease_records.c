@@ -112,8 +112,9 @@ static uint64_t counted_from; /* the entry that made storaged count */
 
 static void check_replaced(const struct change *change, const struct lineage *before)
 {
-    ck_assert_uint_eq(change->old_lineage.created, before->created);
-    ck_assert_uint_eq(change->old_lineage.version, before->version);
+    bool is_stored = counted_from || change->old_lineage.lease;
+    ck_assert_uint_eq(change->old_lineage.created, is_stored ? before->created : 0);
+    ck_assert_uint_eq(change->old_lineage.version, is_stored ? before->version : 0);
     if (change->old_revision != change->revision) /* otherwise, the same entry has written both */
         ck_assert_uint_eq(change->old_lineage.lease, before->lease);
 }
@@ -135,8 +136,7 @@ static void follow_changes(void)
     int code = change_cursor_seek(&cursor, view, index, 0);
     while (!code && !(code = change_cursor_next(&cursor, &change))) {
         struct lineage *lineage = &expected[change.key.bytes[0]];
-        if (counted_from)
-            check_replaced(&change, lineage);
+        check_replaced(&change, lineage);
         if (change.kind != WATCH_PUT)
             *lineage = (struct lineage){0};
         else if (lineage->version && counted_from)
@@ -168,7 +168,7 @@ static uint64_t check_lineages(void)
         ck_assert_uint_eq(lineage.created, expected[i].created);
         ck_assert_uint_eq(lineage.version, expected[i].version);
         ck_assert_uint_eq(lineage.lease, expected[i].lease);
-        rewritten += lineage.version > 1;
+        rewritten += lineage.version > 1 && !record.origin.version;
     }
     return rewritten;
 }
@@ -288,6 +288,8 @@ START_TEST(test_lease_records_agree)
         apply_some();
         if (i == COMMANDS / 3)
             count_versions();
+        if (i == COMMANDS / 3 * 2)
+            require_version(store, 7);
         if (i % 50 == 0)
             check_records();
         if (i % 1000 == 0)

@@ -219,7 +219,7 @@ START_TEST(test_pager_both_metas_damaged_or_newer_version_is_refused_untouched)
     write_file(bytes, length);
     ck_assert_int_eq(store_open(&store, TREE_FILE, &error), -EPROTO);
     ck_assert_str_eq(error.text,
-                     TREE_FILE " has format version 4, but this program supports only 1 to 3");
+                     TREE_FILE " has format version 5, but this program supports only 1 to 4");
     write_file((const uint8_t *)"short", 5);
     ck_assert_int_eq(store_open(&store, TREE_FILE, &error), -EBADMSG);
     ck_assert_str_eq(error.text, TREE_FILE " is damaged: its length of 5 bytes is not valid");
@@ -282,19 +282,6 @@ static void check_sizes(struct store *store, char name)
         ck_assert_uint_eq(record.value.length, sizes[i]);
         ck_assert_mem_eq(record.value.bytes, value, sizes[i]);
     }
-}
-
-/* An entry with a configuration that has no members and requires this version. */
-static void require_version(struct store *store, uint16_t version)
-{
-    uint8_t configuration[6] = {0};
-    struct command_result result;
-    wire_store_u16(configuration + 4, version);
-    struct apply_entry entry = {.term = 1,
-                                .kind = ENTRY_CONFIGURATION,
-                                .data = configuration,
-                                .data_bytes = sizeof(configuration)};
-    ck_assert_int_eq(store_apply(store, &entry, &result), 0);
 }
 
 static uint32_t format_version(void)
