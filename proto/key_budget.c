@@ -5,8 +5,8 @@
 
 #include <sys/param.h>
 
-/* The keys of a range are neighbours, so those without a lease change far fewer pages. */
-#define UNLEASED_FACTOR (LIMIT_TXN_DELETED_KEYS_MAX / LIMIT_LEASE_KEYS_MAX)
+/* The keys of a range are neighbours, so one without a lease needs only a page in the history. */
+#define UNLEASED_FACTOR 4u
 #define LEASED_KEY_BYTES (LIMIT_DISK_RESERVE_BYTES / KEY_BUDGET_MIN)
 
 const struct format with_key_budget_format = {
@@ -18,12 +18,13 @@ const struct format with_key_budget_format = {
 struct key_limits key_budget_limits(uint32_t budget)
 {
     uint32_t leased = MAX(budget, KEY_BUDGET_MIN);
-    return (struct key_limits){.deleted = MIN(UNLEASED_FACTOR * leased, KEY_BUDGET_MAX),
+    uint32_t all = MAX(UNLEASED_FACTOR * leased, LIMIT_TXN_DELETED_KEYS_MAX);
+    return (struct key_limits){.deleted = MIN(all, KEY_BUDGET_MAX),
                                .deleted_leased = leased,
                                .of_lease = budget ? KEY_BUDGET_MAX : LIMIT_LEASE_KEYS_MAX};
 }
 
-/* No delete copies more than the whole file, which may have grown since it was measured. */
+/* No delete copies more than the whole file, once in its trees and once into the history. */
 uint32_t key_budget_of_disk(uint64_t free_bytes, uint64_t file_bytes)
 {
     uint64_t space = free_bytes - MIN(free_bytes, LIMIT_DISK_TIGHT_BYTES);

@@ -6,9 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Keys in one step, after one and after two refusals. Every server accepts the last number. */
-static const unsigned step_keys[] = {LIMIT_TXN_DELETED_KEYS_MAX, LIMIT_LEASE_KEYS_MAX};
-#define REFUSALS_MAX (sizeof(step_keys) / sizeof(*step_keys))
+#define REFUSALS_MAX 2u /* every server accepts the steps that follow */
 
 struct deletion {
     const struct invocation *invocation;
@@ -25,7 +23,9 @@ static int find_end(struct deletion *deletion)
     struct buffer *body = &deletion->answer->body;
     struct record last;
     char query[48];
-    snprintf(query, sizeof(query), "&count_only=true&limit=%u", step_keys[deletion->refusals - 1]);
+    unsigned keys =
+        deletion->refusals < REFUSALS_MAX ? LIMIT_TXN_DELETED_KEYS_MAX : LIMIT_LEASE_KEYS_MAX;
+    snprintf(query, sizeof(query), "&count_only=true&limit=%u", keys);
     struct client_request request = {
         .method = "GET", .path = "/kv?prefix=", .operand = invocation->words[1], .query = query};
     int exit_code = request_run(invocation, &request);

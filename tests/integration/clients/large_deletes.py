@@ -287,6 +287,7 @@ class FullDisk(Case):
         lease = grant(node, "3s")
         with renewing(node, lease):
             fill(node, keys, 1000)
+            fill(node, keys[1:6000:3], 1000, ttl="1h")  # the shell needs its smallest steps
             fill(node, keys[::3], 1000, lease=lease)
             servers.wait_for("a checkpoint", is_durable)
             free = os.statvfs(disk)
