@@ -3,8 +3,9 @@
 
 usage: CONURE_BIN=BUILD large_deletes.py [CLASS[.TEST]]
 
-With CONURE_NIGHTLY=1, the class Atomic deletes as many keys as the limit allows. It prints how long requests take.
+With CONURE_NIGHTLY=1, the class Atomic deletes as many keys as the limit allows.
 """
+import collections
 import concurrent.futures
 import contextlib
 import ctypes
@@ -163,9 +164,7 @@ class Atomic(Case):
               meanwhile(lambda: ask(node, "PUT", "/kv/other", "v"))):
             native = pool.submit(watch_http, node, since, len(keys))
             etcd = pool.submit(watch_etcd, node, since, **options)
-            began = time.monotonic()
             yield
-            print(f"{self.id()}: {len(keys)} keys in {time.monotonic() - began:.2f} s")
             expected = [(key, native.result()[0][1]) for key in keys]
             self.events = etcd.result().events
         self.assertTrue(native.result() == expected)
@@ -296,12 +295,18 @@ class FullDisk(Case):
             servers.wait_for("a sample", lambda: any(
                 sample["disk_free_bytes"] < 64 << 20
                 for member in lines(node, "/nodes")[0]["members"] for sample in member["samples"]))
+            if len(nodes) == 1:
+                with self.assertRaisesRegex(urllib.error.HTTPError, "503"):
+                    for i in range(4000):
+                        node.http(f"/kv/rest/{i}", b"v" * 100000, "PUT").close()
+            since = node.status()["applied_index"] + 1
             short = "at most 16384 keys, or 1024 leased keys, while a member is short of disk space"
             self.assert_refused(ask(node, "DELETE", "/kv?prefix=k/"), 413, short)
             self.assert_refused(ask(node, "DELETE", f"/leases/{lease}"), 413, short)
             self.assert_etcd_refuses(node, short, "LeaseRevoke", ID=lease)
         left = len(keys) - len(keys[::3])
-        servers.wait_for("expiry", lambda: count(node) == left)
+        steps = collections.Counter(revision for _, revision in watch_http(node, since, len(keys) - left))
+        self.assertEqual((max(steps.values()), count(node)), (1024, left))
         servers.wait_for("a checkpoint after the expiry", is_durable)
         self.assertEqual(delete_in_shell(node), left)
         servers.wait_for("a checkpoint after the deletes", is_durable)
