@@ -141,6 +141,13 @@
 /* Operations in each of the three lists of a transaction. Larger transactions fail with 413. A
  * transaction is applied without interruption, which takes storaged a few milliseconds at most. */
 #define LIMIT_TXN_OPERATIONS_MAX 1024u
+/* Keys that the range compares of a transaction may visit, about a tenth of a second. Each KiB of a
+ * compared value counts as one more. Beyond it, the transaction is refused. */
+#define LIMIT_TXN_COMPARED_KEYS_MAX 1000000u
+/* Records in the result of a transaction (proto/eval.h): for each read, and in all. Further ones are
+ * streamed from a view. The results of a batch must fit into one message, so more would shrink batches. */
+#define LIMIT_TXN_READ_BYTES_MAX (64u << 10)
+#define LIMIT_TXN_RECORDS_BYTES_MAX (1u << 20)
 /* Results in one reply to APPLY. storaged stops after the entry whose result exceeds this size, and
  * raftd sends the remaining entries again. Only transactions have results that are so large. */
 #define LIMIT_APPLIED_BYTES_SOFT (128u << 10)
@@ -152,8 +159,12 @@
 
 /* Read views of the tree that are open at the same time. No further view is opened. Scans leave
  * the last ones to backups and snapshots. */
-#define LIMIT_VIEWS_MAX (LIMIT_SCAN_VIEWS_MAX + 128u)
+#define LIMIT_VIEWS_MAX (LIMIT_SCAN_VIEWS_MAX + LIMIT_RESULT_VIEWS_MAX + 128u)
 #define LIMIT_SCAN_VIEWS_MAX (2 * LIMIT_FRONTS_MAX * LIMIT_SCANS_MIN)
+/* Views for large results of transactions, and how long one waits for its front end. Beyond either,
+ * the records are read from the history. */
+#define LIMIT_RESULT_VIEWS_MAX 1024u
+#define LIMIT_RESULT_VIEW_MS_MAX 30000u
 /* Old pages that views keep from being reused: 64 MiB, or half of the pages in use if that is more.
  * Then the view of the oldest scan expires, and its reader gets an error. A backup or a snapshot may
  * hold as many pages again as the tree has, while the disk has space (view_allow_all). In memory,

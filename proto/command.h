@@ -37,6 +37,7 @@ enum command_operation {
     COMMAND_WITH_KEY_CHECK = 18, /* contains another command: token.h */
     COMMAND_SAVE_DEADLINES = 19, /* these two have other formats: lease.h */
     COMMAND_CLEAR_DEADLINE = 20,
+    COMMAND_EVAL = 21,            /* has another format: eval.h */
     COMMAND_WITH_KEY_BUDGET = 22, /* contains another command: key_budget.h */
 };
 

@@ -39,13 +39,15 @@ const struct format lease_keys_open_format = {
 static bool records_seek_is_valid(const void *value)
 {
     const struct scan_open *open = value;
-    return records_open_is_valid(open) && !(open->flags & SCAN_SHORT);
+    return records_open_is_valid(open) && !(open->flags & SCAN_SHORT) &&
+           !((open->flags & SCAN_LEASES || open->lease) && open->entry.index);
 }
 
 const struct format records_seek_format = {
     sizeof(struct scan_open),
     MEMBERS(OPEN_MEMBERS(RECORDS_FLAGS_MAX), MEMBER(scan_open, scan), MEMBER(scan_open, sizes_only),
-            MEMBER(scan_open, lease)),
+            MEMBER(scan_open, lease), MEMBER(scan_open, entry.ticket),
+            MEMBER(scan_open, entry.index), MEMBER(scan_open, entry.changes)),
     .is_valid = records_seek_is_valid};
 
 const struct format scan_next_format = {sizeof(struct scan_next),

@@ -43,6 +43,13 @@ enum scan_flags {
 #define LIST_FLAGS_MAX (SCAN_FLAGS_MAX & ~SCAN_VERSIONS)
 #define RECORDS_FLAGS_MAX (SCAN_FLAGS_MAX | SCAN_COUNT_ALL | SCAN_LEASES)
 
+/* The state that an operation of a transaction has seen (eval.h). Compactions do not hide it. */
+struct scan_entry {
+    uint64_t ticket;
+    uint64_t index;   /* 0: the scan is not for a transaction */
+    uint32_t changes; /* of keys, that the entry had made by then */
+};
+
 /* The range begins at `start` and ends before `end`. The scan continues after the key `after`, in
  * its direction. Each of them may be empty. `end` may be one byte longer than a key: the range that
  * contains only the key K ends before K with an additional NUL. */
@@ -61,8 +68,9 @@ struct scan_open {
     const uint8_t *search;    /* only keys that contain it, or whose value does; empty: all */
     size_t delimiter_bytes, search_bytes;
     /* Only in RECORDS_SEEK: */
-    uint64_t scan;   /* 0: a new one */
-    bool sizes_only; /* each value is replaced by its length, a u32 */
+    uint64_t scan;           /* 0: a new one */
+    bool sizes_only;         /* each value is replaced by its length, a u32 */
+    struct scan_entry entry; /* read in place of the current state */
     /* Only in RECORDS_SEEK and in LEASE_KEYS_OPEN, which is otherwise RECORDS_OPEN: */
     uint64_t lease; /* only its current keys, without values and lineage; 0: all keys */
 };

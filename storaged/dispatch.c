@@ -8,6 +8,7 @@
 #include "proto/apply.h"
 #include "proto/message.h"
 #include "proto/process.h"
+#include "storaged/serve/evaluations.h"
 
 #include <errno.h>
 #include <string.h>
@@ -129,6 +130,7 @@ static int storaged_on_apply(struct storaged *storaged, struct bus_request *requ
     if (code)
         return code;
     bool has_calls = request->type == PROTO_APPLY_AND_ANSWER;
+    storaged->readers.has_proposer = has_calls;
     storaged->applied_format = has_calls ? &applied_and_answered_format : &applied_format;
     bool is_next = apply.first_index == store_applied_index(storaged->store) + 1;
     bool is_idle = !list.left && is_next;
@@ -235,6 +237,11 @@ static int storaged_on_archive_status(struct storaged *storaged, struct bus_requ
     return 0;
 }
 
+static int storaged_on_evaluate(struct storaged *storaged, struct bus_request *request)
+{
+    return evaluations_on_request(storaged->wait_queue, storaged->store, request);
+}
+
 /* ---- the table of handlers ---- */
 
 /* These handlers only pass the message to a module. */
@@ -266,6 +273,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_APPLY_AND_ANSWER] = storaged_on_apply,
     [PROTO_READ] = pass_to_reads_on_request,
     [PROTO_LOOKUP] = pass_to_reads_on_request,
+    [PROTO_EVALUATE] = storaged_on_evaluate,
     [PROTO_STORE_STATUS] = storaged_on_store_status,
     [PROTO_SNAPSHOT_OPEN] = pass_to_snapshots_on_open,
     [PROTO_SNAPSHOT_READ] = pass_to_snapshots_on_read,
@@ -382,6 +390,11 @@ static void storaged_at_turn_end(void *context)
         archive_on_turn_end(storaged->archive);
 }
 
+static bool storaged_has_front(void *context, uint64_t front)
+{
+    return bus_server_has_client(((struct storaged *)context)->server, front);
+}
+
 int storaged_listen(struct storaged *storaged, struct error *error)
 {
     struct bus_server_options options = {
@@ -393,6 +406,9 @@ int storaged_listen(struct storaged *storaged, struct error *error)
         .on_disconnected = storaged_on_disconnected,
         .context = storaged,
     };
+    storaged->readers.is_connected = storaged_has_front;
+    storaged->readers.context = storaged;
+    eval_set_readers(storaged->store, &storaged->readers);
     loop_at_turn_end(storaged->loop, storaged_at_turn_end, storaged);
     return bus_server_new(&storaged->server, &options, error);
 }

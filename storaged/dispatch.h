@@ -19,6 +19,7 @@
 #include "storaged/serve/wait_queue.h"
 #include "storaged/serve/watches.h"
 #include "storaged/store/checkpointer.h"
+#include "storaged/store/eval.h"
 #include "storaged/store/store.h"
 
 struct storaged {
@@ -29,6 +30,7 @@ struct storaged {
     struct wait_queue *wait_queue;
     struct steps *steps;
     struct reads *reads;
+    struct eval_readers readers;
     struct scans *scans;
     struct watches *watches;
     struct snapshots *snapshots;

@@ -20,8 +20,9 @@ int storaged_create_parts(struct storaged *storaged,
         expiry_new(storaged->loop, storaged->store, storaged->wait_queue, LEASE_TIMES_STEP_MS);
     storaged->lock_waits = lock_waits_new(storaged->store);
     storaged->token_calls = token_calls_new(storaged->store);
-    storaged->scans =
-        scans_new(storaged->loop, storaged->wait_queue, storaged->steps, storaged->store);
+    storaged->readers.views = result_views_new();
+    storaged->scans = scans_new(storaged->loop, storaged->wait_queue, storaged->steps,
+                                storaged->store, storaged->readers.views);
     storaged->watches = watches_new(storaged->wait_queue, storaged->steps, storaged->store);
     storaged->snapshots = snapshots_new(storaged->loop, storaged->store);
     storaged->backups = backups_new(storaged->loop, storaged->store);
@@ -46,6 +47,7 @@ void storaged_free_parts(struct storaged *storaged)
     lock_waits_free(storaged->lock_waits);
     token_calls_free(storaged->token_calls);
     scans_free(storaged->scans);
+    result_views_free(storaged->readers.views);
     watches_free(storaged->watches);
     reads_free(storaged->reads);
     steps_free(storaged->steps);

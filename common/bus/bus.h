@@ -186,6 +186,7 @@ pid_t bus_server_greeting_pid(const struct bus_server *server);
 void bus_server_name_client(struct bus_server *server, uint64_t name);
 /* The name of the client that waits for this reply; 0: it has none, or has disconnected. */
 uint64_t bus_route_name(const struct bus_route *route);
+bool bus_server_has_client(const struct bus_server *server, uint64_t name);
 /* Sends a message without a call to the client with this name. False: it is not connected. `body` is as
  * in bus_call. */
 bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, struct buffer *body);

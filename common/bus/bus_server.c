@@ -73,14 +73,26 @@ uint64_t bus_route_name(const struct bus_route *route)
     return link ? link->name : 0;
 }
 
-bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, struct buffer *body)
+/* 0: there is none. */
+static uint64_t link_of_name(const struct bus_server *server, uint64_t name)
 {
-    struct bus_route route = {.server = server};
+    uint64_t number = 0;
     for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++) {
         const struct link *link = &server->links[i];
-        if (link->is_greeted && link->name == name && link->number > route.link)
-            route.link = link->number; /* an older connection has ended */
+        if (link->is_greeted && link->name == name && link->number > number)
+            number = link->number; /* an older connection has ended */
     }
+    return number;
+}
+
+bool bus_server_has_client(const struct bus_server *server, uint64_t name)
+{
+    return link_of_name(server, name) != 0;
+}
+
+bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, struct buffer *body)
+{
+    struct bus_route route = {.server = server, .link = link_of_name(server, name)};
     if (route.link)
         bus_reply(&route, type, body);
     return route.link != 0;

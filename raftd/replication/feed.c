@@ -365,7 +365,7 @@ static void feed_begin_apply_and_answer(struct feed *feed, uint64_t commit_index
     if (feed->storaged.version_max < APPLY_AND_ANSWER_SINCE)
         return;
     proposals_list_calls(feed->options.proposals, feed->next_index, commit_index, &feed->waiting);
-    if (!format_count(&feed->waiting, &waiting_calls_format))
+    if (proposals_is_empty(feed->options.proposals))
         return;
     feed->format = &apply_and_answer_format;
     apply_and_answer_begin(&feed->apply,

@@ -101,6 +101,12 @@ void range_set_revision(struct range *range, uint64_t revision)
     range->read_revision = revision + 1;
 }
 
+void range_set_change(struct range *range, uint64_t revision, uint32_t changes)
+{
+    range_set_revision(range, revision - 1);
+    range->read_ordinal = range->at_changes = changes;
+}
+
 /* `after` is a key, or a folder that was returned. It may be outside of the range. */
 static void range_begin_after(struct range *range, struct bytes after)
 {
@@ -175,7 +181,7 @@ static void forget_changed(struct range *range)
     key_list_free(&range->changed);
     range->changed_bytes = 0;
     range->read_revision = range->at + 1;
-    range->read_ordinal = 0;
+    range->read_ordinal = range->at_changes;
 }
 
 /* Returns false if the window is the last one. A folder may continue after the window, and then the next
@@ -261,12 +267,11 @@ static void find_next_changed(struct range *range)
     range->next_changed = (struct changed_key *)next;
 }
 
-/* Returns 0 if the revision can be read. */
-static uint64_t oldest_instead(const struct range *range, const struct view *view)
+uint64_t range_oldest_instead(const struct view *view, uint64_t revision)
 {
-    if (range->at + 1 < change_log_oldest(view))
+    if (revision + 1 < change_log_oldest(view))
         return range_oldest(view);
-    uint64_t restored = change_log_after_skipped(view, range->at + 1);
+    uint64_t restored = change_log_after_skipped(view, revision + 1);
     return restored ? restored - 1 : 0;
 }
 
@@ -274,7 +279,7 @@ int range_open(struct range *range, const struct view *view)
 {
     int code = 0;
     range->cursor = cursor_of_tree(view, range->tree);
-    range->oldest = range->at ? oldest_instead(range, view) : 0;
+    range->oldest = range->at ? range_oldest_instead(view, range->at) : 0;
     if (range->oldest)
         return -ERANGE;
     if (range->at)

@@ -29,6 +29,7 @@ struct range {
     size_t delimiter_from;         /* it counts only after so many bytes of a key */
     bool is_reverse;
     uint64_t at;         /* revision; 0: that of the view */
+    uint32_t at_changes; /* the state includes so many changes of the revision after `at` */
     enum tree_kind tree; /* to read, TREE_KEYS at first. Others have no earlier revisions */
     struct cursor cursor;
     /* At an earlier revision: */
@@ -46,10 +47,14 @@ struct range {
 
 /* The oldest revision that can be read. */
 uint64_t range_oldest(const struct view *view);
+/* 0 if this revision can be read, otherwise the next one that can. */
+uint64_t range_oldest_instead(const struct view *view, uint64_t revision);
 void range_init(struct range *range, const struct scan_open *open);
 void range_free(struct range *range);
 /* Must precede range_open, if the revision was not known before. */
 void range_set_revision(struct range *range, uint64_t revision);
+/* The same for the state after the first `changes` changes of a revision. */
+void range_set_change(struct range *range, uint64_t revision, uint32_t changes);
 /* Moves to the first record that was not read yet. This must be called first for each view. Returns
  * 0 even if there is no record, -EAGAIN if it must be called again, now or with a later view, or
  * -ERANGE if the revision is no longer available. */

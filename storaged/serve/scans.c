@@ -33,6 +33,7 @@ struct scan {
     struct scans *scans;
     uint64_t number; /* never reused */
     struct view *view;
+    struct view *own_view; /* while `view` is that of a transaction (result_views.h); else NULL */
     struct range range;
     struct change_search search; /* until the revision of a time is known; time_ms 0: it is */
     struct text_search text;     /* that the records must contain */
@@ -62,6 +63,7 @@ struct scans {
     struct wait_queue *wait_queue;
     struct steps *steps;
     struct store *store;
+    struct result_views *result_views;
     TAILQ_HEAD(, scan) list; /* the one that was not continued for the longest time is first */
     uint64_t number_last;
     struct buffer reply;
@@ -101,7 +103,8 @@ static void scan_end(struct scan *scan)
     struct scans *scans = scan->scans;
     TAILQ_REMOVE(&scans->list, scan, link);
     steps_remove(scans->steps, &scan->work);
-    view_close(scan->view);
+    view_close(scan->own_view ? scan->own_view : scan->view);
+    result_views_release(scans->result_views, scan->number);
     range_free(&scan->range);
     versions_free(&scan->versions);
     free(scan);
@@ -417,7 +420,8 @@ static uint64_t deadline_of(const struct scan *scan)
 
 static int scan_retain_view(struct scan *scan)
 {
-    if (views_open(view_pager(scan->view)) >= LIMIT_SCAN_VIEWS_MAX)
+    if (views_open(view_pager(scan->view)) >=
+        LIMIT_SCAN_VIEWS_MAX + result_views_count(scan->scans->result_views))
         return -EBUSY;
     return view_retain(scan->view, deadline_of(scan));
 }
@@ -511,14 +515,34 @@ static int decode_open(struct bus_request *request, struct scan_open *ret_open)
     return code;
 }
 
+/* Without a view of this state, the history has it. */
+static void scan_enter_entry(struct scan *scan, const struct scan_entry *entry)
+{
+    struct view *kept =
+        result_views_claim(scan->scans->result_views, entry, scan->number, deadline_of(scan));
+    scan->own_view = scan->own_view ? scan->own_view : scan->view;
+    scan->view = kept ? kept : scan->own_view;
+    scan->compacted = 0;
+    if (!kept && !scan->range.at)
+        range_set_change(&scan->range, entry->index, entry->changes);
+    if (!view_is_expired(scan->view))
+        scan->lineages = lineages_of_view(scan->view);
+}
+
 /* A view cannot show a revision that is newer than itself. */
-static int scan_pin(struct scan *scan)
+static int scan_pin(struct scan *scan, const struct scan_entry *entry)
 {
     scan->is_pinned = true;
-    if (scan->view)
-        return scan->range.at > view_state(scan->view)->applied_index ? -ESTALE : 0;
-    int code = scan_borrow_view(scan);
-    return code ? code : scan_retain_view(scan);
+    if (!scan->view) {
+        int code = scan_borrow_view(scan);
+        code = code ? code : scan_retain_view(scan);
+        if (code)
+            return code;
+    }
+    if (entry->index)
+        scan_enter_entry(scan, entry);
+    uint64_t newest = scan->range.at + (scan->range.at_changes > 0);
+    return newest > view_state(scan->view)->applied_index ? -ESTALE : 0;
 }
 
 static void answer_seek(struct scans *scans, const struct bus_request *request,
@@ -534,7 +558,7 @@ static void answer_seek(struct scans *scans, const struct bus_request *request,
     scan_set_range(scan, open);
     scan->format = &records_chunk_format;
     scan->route = request->route;
-    int code = scan_pin(scan);
+    int code = scan_pin(scan, &open->entry);
     format_begin(&scans->reply, scan->format, NULL);
     scan_answer(scan, code);
     if (code)
@@ -610,13 +634,14 @@ void scans_on_gone(struct scans *scans, uint64_t link)
 /* ---- creating and freeing ---- */
 
 struct scans *scans_new(struct loop *loop, struct wait_queue *wait_queue, struct steps *steps,
-                        struct store *store)
+                        struct store *store, struct result_views *result_views)
 {
     struct scans *scans = memory_new_zeroed(1, sizeof(*scans));
     scans->loop = loop;
     scans->wait_queue = wait_queue;
     scans->steps = steps;
     scans->store = store;
+    scans->result_views = result_views;
     TAILQ_INIT(&scans->list);
     return scans;
 }

@@ -11,12 +11,12 @@
 #include "common/loop.h"
 #include "storaged/serve/steps.h"
 #include "storaged/serve/wait_queue.h"
-#include "storaged/store/store.h"
+#include "storaged/store/result_views.h"
 
 struct scans;
 
 struct scans *scans_new(struct loop *loop, struct wait_queue *wait_queue, struct steps *steps,
-                        struct store *store);
+                        struct store *store, struct result_views *result_views);
 void scans_free(struct scans *scans);
 /* Return 0, or -EPROTO if the body cannot be decoded. */
 int scans_on_open(struct scans *scans, struct bus_request *request);

@@ -7,6 +7,7 @@
 #include "proto/message.h"
 #include "proto/txn.h"
 #include "proto/watch.h"
+#include "storaged/store/eval.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/locks.h"
@@ -168,6 +169,7 @@ int store_apply_bytes(struct store *store, struct bytes bytes, uint32_t result_b
 {
     struct command command;
     struct lease_revoke revoke;
+    struct eval eval;
     struct once once;
     struct lock_command lock;
     struct with_client with;
@@ -182,6 +184,8 @@ int store_apply_bytes(struct store *store, struct bytes bytes, uint32_t result_b
         return transaction_apply(store, index, bytes, result_bytes_max, ret_answer);
     if (!command_decode(bytes.bytes, bytes.length, &command))
         return store_apply_command(store, &command, index, result);
+    if (!eval_decode(bytes.bytes, bytes.length, &eval))
+        return eval_apply(store, &eval, result_bytes_max, ret_answer);
     if (!once_decode(bytes.bytes, bytes.length, &once))
         return once_apply(store, &once, index, ret_answer);
     if (!lease_grant_decode(bytes.bytes, bytes.length, &grant))

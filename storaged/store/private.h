@@ -24,9 +24,10 @@ struct store {
     uint32_t configuration_bytes;
     uint8_t configuration[LIMIT_CONFIGURATION_BYTES_MAX];
     struct history *history;
-    struct recorder recorder; /* writes the tree of the history */
-    struct buffer txn_result; /* store_txn_result */
-    bool has_leased_keys;     /* so that writes of other keys need not look for their leases */
+    struct recorder recorder;           /* writes the tree of the history */
+    struct buffer txn_result;           /* store_txn_result */
+    const struct eval_readers *readers; /* eval.h; NULL: there are none */
+    bool has_leased_keys; /* so that writes of other keys need not look for their leases */
     bool has_lease_clock;
     /* Between leases_begin_deletes and leases_end_deletes. */
     struct {

@@ -45,6 +45,11 @@ static void command(const uint8_t *bytes, size_t length)
         (void)message_rewrite(formats[i], bytes, length, &again);
         buffer_free(&again);
     }
+    struct eval eval;
+    struct eval_item item;
+    if (!eval_decode(bytes, length, &eval))
+        while (eval_next(&eval.items, &item))
+            touch(item.value, item.value_bytes);
     struct command put;
     if (!command_decode(bytes, length, &put)) {
         touch(put.key, put.key_bytes);

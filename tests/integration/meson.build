@@ -222,6 +222,9 @@ foreach name : ['Sizes', 'History']
     timeout: 300, depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
+test('etcd_txn', find_program('clients/etcd_txn.py'), suite: ['integration', 'quick'], timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 test('local_reads', find_program('clients/local_reads.py'), suite: 'integration', timeout: 300, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})
 

@@ -5,6 +5,7 @@
 #include "proto/availability.h"
 #include "proto/backup.h"
 #include "proto/command.h"
+#include "proto/eval.h"
 #include "proto/format_table.h"
 #include "proto/hello.h"
 #include "proto/key_budget.h"

@@ -2,23 +2,8 @@
 
 #include "httpd/backend/access.h"
 #include "httpd/etcd/kv/range.h"
-#include "httpd/etcd/kv/steps.h"
 #include "httpd/etcd/rpc/keys.h"
-
-/* What the chosen operations read. */
-const struct etcd_error *check_steps(const struct txn_call *call)
-{
-    for (size_t i = 0; i < call->steps_count; i++) {
-        const struct txn_step *step = &call->steps[i];
-        const struct etcd_range_request *range = step->op->request_range;
-        if (range && call->revision && range->revision > (int64_t)call->revision)
-            return &etcd_future_revision;
-        if (range && range->revision <= 0 && step_is_written_before(step) &&
-            step_is_written_later(step))
-            return &etcd_unsupported; /* no revision has the state that it must see */
-    }
-    return NULL;
-}
+#include "httpd/etcd/txn/steps.h"
 
 static bool meets_any(const struct etcd_request_op *op, const struct etcd_request_op *list,
                       size_t count);
@@ -104,12 +89,11 @@ static const struct etcd_error *check_list(const struct txn_call *call,
 const struct etcd_error *check_txn(const struct txn_call *call, const struct etcd_txn_request *txn)
 {
     const struct etcd_error *error = NULL;
-    const struct bytes none = {0};
     for (size_t i = 0; i < txn->compare_count && !error; i++) {
-        error = txn->compare[i].range_end.length ? &etcd_unsupported
-                                                 : keys_check(txn->compare[i].key, none);
+        struct bytes key = txn->compare[i].key, end = txn->compare[i].range_end;
+        error = keys_check(key, end);
         if (!error)
-            error = keys_check_access(call->call.request, TOKEN_READ, txn->compare[i].key, none);
+            error = keys_check_access(call->call.request, TOKEN_READ, key, end);
     }
     if (!error)
         error = check_list(call, txn->success, txn->success_count);

@@ -1,9 +1,8 @@
-/* Whether a transaction is valid, and whether the client may do what it contains. All functions return
- * NULL or the error. */
+/* What can be checked without the state: the form of a request, and the rights of its client. */
 #pragma once
 
-#include "httpd/etcd/kv/txn.h"
+#include "httpd/etcd/txn/steps.h"
 
+/* Both return NULL, or why the request is refused. */
 const struct etcd_error *check_txn(const struct txn_call *call, const struct etcd_txn_request *txn);
-/* What the chosen operations read. */
-const struct etcd_error *check_steps(const struct txn_call *call);
+const struct etcd_error *txn_check_put(const struct call *call, const struct etcd_put_request *put);

@@ -1,6 +1,7 @@
 #include "httpd/etcd/kv/kv.h"
 
 #include "httpd/backend/access.h"
+#include "httpd/etcd/kv/check.h"
 #include "httpd/etcd/kv/range.h"
 #include "httpd/etcd/kv/txn.h"
 #include "httpd/etcd/rpc/counted.h"
@@ -12,7 +13,6 @@
 
 static void answer_put_of_txn(struct txn_call *call, const struct etcd_txn_response *response)
 {
-    call->inner_header = *response->header;
     splice_answer(&call->call, &etcd_put_response_schema, response->responses[0].response_put);
 }
 
@@ -115,7 +115,6 @@ void kv_serve_put(struct request *request)
 
 static void answer_delete_of_txn(struct txn_call *call, const struct etcd_txn_response *response)
 {
-    call->inner_header = *response->header;
     splice_answer(&call->call, &etcd_delete_range_response_schema,
                   response->responses[0].response_delete_range);
 }

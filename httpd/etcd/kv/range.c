@@ -14,13 +14,6 @@ const struct etcd_error *range_check(const struct etcd_range_request *range)
     return is_known ? keys_check(range->key, range->range_end) : &etcd_invalid_sort;
 }
 
-void range_set_response(struct selection *selection, struct etcd_range_response *response)
-{
-    selection->member = &response->kvs;
-    response->more = selection->more;
-    response->count = (int64_t)selection->all_count;
-}
-
 /* ---- the method ---- */
 
 struct range_call {
@@ -46,7 +39,7 @@ static void answer_range(struct range_call *call)
     struct selection *selection = fetch_selection(call->call.fetch, 0);
     uint64_t revision = selection->index > call->index ? selection->index : call->index;
     struct etcd_range_response response = {.header = call_header(&call->call, revision)};
-    range_set_response(selection, &response);
+    selection_set_response(selection, &response);
     if (selection->range.revision > 0 && selection->range.serializable)
         response.header = call_header(&call->call, 0);
     if (call->is_stream)
@@ -89,23 +82,13 @@ static void begin_fetch(struct request *request, uint64_t index)
                                         .context = call});
 }
 
-struct etcd_key_value range_record(struct bytes key, const struct read_record *record)
-{
-    return (struct etcd_key_value){.key = key,
-                                   .value = {record->value, record->value_bytes},
-                                   .create_revision = (int64_t)record->lineage.created,
-                                   .mod_revision = (int64_t)record->revision,
-                                   .version = (int64_t)record->lineage.version,
-                                   .lease = (int64_t)record->lineage.lease};
-}
-
 /* The most frequent request: one key, as it is now. */
 static void answer_key(struct request *request, const struct read_record *record,
                        uint64_t applied_index)
 {
     struct call *call = request->data;
     const struct etcd_range_request *range = range_of(call);
-    struct etcd_key_value kv = range_record(range->key, record);
+    struct etcd_key_value kv = selection_record(range->key, record);
     bool exists = record->status == PROTO_STATUS_OK;
     struct etcd_range_response response = {.header = call_header(call, applied_index),
                                            .kvs = &kv,

@@ -14,6 +14,7 @@ struct fetch_range {
     struct fetch *fetch;
     struct question *probe;
     size_t held; /* in the budget */
+    bool is_given;
 };
 
 struct fetch {
@@ -282,7 +283,7 @@ static void reserve_and_ask(struct fetch *fetch)
 
 /* ---- until the sizes are known ---- */
 
-/* Begins the next pass. While the fetch waits for a view, it holds nothing. */
+/* Begins the next pass. While the fetch waits for a view, it holds only what was given. */
 static void go_on(void *context)
 {
     struct fetch *fetch = context;
@@ -294,7 +295,8 @@ static void go_on(void *context)
         report(fetch, PROTO_STATUS_OK);
     } else if (!views_take(&fetch->view, fetch->request)) {
         for (range = fetch->ranges; range < end; range++)
-            forget(range);
+            if (!range->is_given)
+                forget(range);
         views_wait(&fetch->view, fetch->request, go_on, fetch);
     } else if (range->selection.state == SELECTION_MEASURING &&
                selection_is_sorted(&range->selection)) {
@@ -328,7 +330,8 @@ void fetch_begin(struct fetch *fetch, const struct fetch_options *options)
     fetch->options = *options;
     if (!options->kept_bytes_soft)
         fetch->options.kept_bytes_soft = ETCD_RANGE_KEPT_BYTES_SOFT;
-    if (fetch->count == 1 && views_take(&fetch->view, fetch->request)) {
+    fetch->is_pinned = fetch->ranges[0].selection.entry.index;
+    if (fetch->is_pinned || (fetch->count == 1 && views_take(&fetch->view, fetch->request))) {
         go_on(fetch);
         return;
     }
@@ -386,6 +389,26 @@ struct selection *fetch_add(struct fetch *fetch, const struct selection *selecti
     range->selection = *selection;
     range->selection.encoding = call_encoding(fetch->request);
     return &range->selection;
+}
+
+void fetch_give(struct fetch *fetch, struct bytes bytes)
+{
+    struct fetch_range *range = &fetch->ranges[fetch->count - 1];
+    struct wire_reader body = wire_reader_of(bytes.bytes, bytes.length);
+    uint8_t end[LIMIT_KEY_BYTES_CAP + 1];
+    struct chunk chunk;
+    (void)selection_begin_pass(&range->selection, end);
+    range->is_given = !decode(PROTO_STATUS_OK, &body, &chunk) &&
+                      selection_take(&range->selection, &chunk.head, &chunk.records) &&
+                      range->selection.state == SELECTION_DONE;
+    if (!range->is_given)
+        selection_reset(&range->selection);
+    count_memory(range);
+}
+
+bool fetch_is_complete(const struct fetch *fetch)
+{
+    return !needs_view(fetch);
 }
 
 size_t fetch_count(const struct fetch *fetch)

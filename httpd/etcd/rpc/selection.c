@@ -66,6 +66,7 @@ struct scan_open selection_begin_pass(struct selection *selection, uint8_t *end)
     const struct etcd_range_request *range = &selection->range;
     struct scan_open open = keys_range(range->key, range->range_end);
     open.at = range->revision > 0 ? (uint64_t)range->revision : 0;
+    open.entry = selection->entry;
     open.lease = selection->lease;
     open.flags = flags_of(selection);
     open.sizes_only = needs_only_sizes(selection);
@@ -226,10 +227,30 @@ void selection_reset(struct selection *selection)
     record_free(&selection->position.last);
     record_free(&selection->mark.last);
     *selection = (struct selection){.range = selection->range,
+                                    .entry = selection->entry,
                                     .is_of_leases = selection->is_of_leases,
                                     .lease = selection->lease,
                                     .field = selection->field,
                                     .encoding = selection->encoding};
+}
+
+/* ---- the response ---- */
+
+void selection_set_response(struct selection *selection, struct etcd_range_response *response)
+{
+    selection->member = &response->kvs;
+    response->more = selection->more;
+    response->count = (int64_t)selection->all_count;
+}
+
+struct etcd_key_value selection_record(struct bytes key, const struct read_record *record)
+{
+    return (struct etcd_key_value){.key = key,
+                                   .value = {record->value, record->value_bytes},
+                                   .create_revision = (int64_t)record->lineage.created,
+                                   .mod_revision = (int64_t)record->revision,
+                                   .version = (int64_t)record->lineage.version,
+                                   .lease = (int64_t)record->lineage.lease};
 }
 
 /* ---- memory ---- */

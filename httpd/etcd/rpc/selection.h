@@ -9,6 +9,7 @@
 
 #include "httpd/etcd/codec/gaps.h"
 #include "httpd/etcd/rpc/window.h"
+#include "proto/read.h"
 #include "proto/scan.h"
 
 enum selection_state { SELECTION_KEEPING, SELECTION_MEASURING, SELECTION_SENDING, SELECTION_DONE };
@@ -22,8 +23,9 @@ struct selection_position {
 struct selection {
     /* Set by the owner. */
     struct etcd_range_request range;
-    bool is_of_leases; /* instead of keys */
-    uint64_t lease;    /* the records are only the names of its keys; 0: none */
+    struct scan_entry entry; /* of a transaction */
+    bool is_of_leases;       /* instead of keys */
+    uint64_t lease;          /* the records are only the names of its keys; 0: none */
     /* Of the response. NULL, only for a sorted range: the records stay in `window`. */
     const struct field *field;
     enum encoding encoding;
@@ -59,6 +61,11 @@ bool selection_is_full(const struct selection *selection);
 void selection_measure_rest(struct selection *selection);
 /* Frees its memory. It is as the owner has set it, and can begin again. */
 void selection_reset(struct selection *selection);
+
+/* Sets everything except the header, and makes `kvs` the gap for the records. */
+void selection_set_response(struct selection *selection, struct etcd_range_response *response);
+/* The record of a key that LOOKUP has returned. */
+struct etcd_key_value selection_record(struct bytes key, const struct read_record *record);
 
 /* The memory that it has now, and about what its next text needs. */
 size_t selection_held_bytes(const struct selection *selection);

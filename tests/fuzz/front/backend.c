@@ -142,7 +142,10 @@ static int on_hello(void *context, struct wire_reader *body, uint32_t *ret_peer,
 static void restart_scans(void)
 {
     scans_free(storaged.scans);
-    storaged.scans = scans_new(storaged.loop, storaged.wait_queue, storaged.steps, storaged.store);
+    result_views_free(storaged.readers.views);
+    storaged.readers.views = result_views_new();
+    storaged.scans = scans_new(storaged.loop, storaged.wait_queue, storaged.steps, storaged.store,
+                               storaged.readers.views);
     has_lost_replies = false;
 }
 
@@ -157,6 +160,7 @@ void backend_open(void)
     REQUIRE(!unlink(DATADIR_TREE_NAME) && !rmdir(folder) && !chdir("/"), "cannot remove %s",
             folder);
     storaged.hello = hello_of(PROTO_ROLE_STORAGED, 8, "node1");
+    storaged.readers.has_proposer = true;
     storaged.steps = steps_new(storaged.loop);
     storaged.wait_queue = wait_queue_new(storaged.loop, storaged.store);
     storaged.reads = reads_new(storaged.wait_queue, storaged.store);
@@ -191,8 +195,10 @@ void backend_fault(void)
         restart_scans();
 }
 
+/* Nobody claims the view of a result whose client has left. Scans have later deadlines. */
 void backend_check_idle(void)
 {
+    views_expire(store_pager(storaged.store), clock_monotonic_ms() + LIMIT_RESULT_VIEW_MS_MAX + 1);
     REQUIRE(has_lost_replies || !views_open(store_pager(storaged.store)),
             "storaged still has a view");
 }

@@ -226,6 +226,12 @@ void bus_server_name_client(struct bus_server *server, uint64_t name)
     (void)server, (void)name;
 }
 
+bool bus_server_has_client(const struct bus_server *server, uint64_t name)
+{
+    (void)server, (void)name;
+    return true;
+}
+
 bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, struct buffer *body)
 {
     (void)server, (void)name, (void)body;

@@ -254,6 +254,11 @@ static void storaged_request(void *context, struct bus_request *request)
             answer_tokens(fixture);
         return;
     }
+    if (request->type == PROTO_STORE_STATUS && !fixture->plays_store_status) {
+        /* Streams end if their probe (backend/liveness.h) gets no reply. */
+        bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "no");
+        return;
+    }
     if (request->type == PROTO_FOLLOW)
         request->type = PROTO_EVENTS; /* they differ only after a compaction */
     if (fixture->on_storaged)

@@ -47,6 +47,7 @@ struct fixture {
     /* Called at the end of a turn in which raftd received one of these messages. */
     void (*then)(struct fixture *fixture);
     struct loop_task then_task;
+    bool plays_store_status; /* in on_storaged; otherwise the fixture refuses it */
     /* Answers the calls to storaged; NULL: there is no answer. */
     void (*on_storaged)(struct fixture *fixture, struct bus_request *request);
 

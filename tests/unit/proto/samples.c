@@ -531,11 +531,16 @@ const struct sample samples[] = {
                       .after_bytes = 1,
                       .scan = 5,
                       .sizes_only = true,
-                      .lease = 0}),
+                      .entry = {6, 7, 8}}),
      NULL, 0,
      "0100000000000000020000000103000000000000000400000000000000"
      "010000006101000000630100000062050000000000000001"
-     "0000000000000000"},
+     "00000000000000000600000000000000070000000000000008000000"},
+    {PROTO_EVALUATE, HEAD(evaluate, {1, 2, TEXT_AT("c"), 1}), NULL, 0,
+     "0100000000000000020000000100000063"},
+    {PROTO_EVALUATED, HEAD(eval_result, {3, 2, true, 4, 5}),
+     RECORDS(eval_outcome, {{6, 7, TEXT_AT("c"), 1}}),
+     "03000201040000000000000005000000000000000100000006000000070000000100000063"},
     {PROTO_RECORDS_NEXT, HEAD(scan_next, {1, 2}), NULL, 0, "010000000000000002000000"},
     {PROTO_EVENTS,
      HEAD(watch, {.from = 5,

@@ -53,8 +53,8 @@ static int on_hello(void *context, struct wire_reader *body, uint32_t *ret_peer,
     return 0;
 }
 
-/* Applies all entries except the last `leaves_entries`. Their results are their positions in the
- * message. */
+/* Applies all entries except the last `leaves_entries` of a call. Their results are their positions
+ * in the message. */
 static void on_apply_and_answer(struct bus_request *request)
 {
     struct applied_and_answered_head head = {.answered_index = 0};
@@ -64,7 +64,8 @@ static void on_apply_and_answer(struct bus_request *request)
     ck_assert_int_eq(apply_and_answer_decode(&request->body, &apply, &list), 0);
     struct wire_reader calls = wire_reader_of(apply.calls, apply.calls_bytes);
     ck_assert_int_eq(waiting_calls_decode(&calls, &waiting), 0);
-    ck_assert(waiting_calls_next(&waiting, &waiting_last));
+    if (!waiting_calls_next(&waiting, &waiting_last))
+        leaves_entries = 0;
     ck_assert_uint_eq(waiting.left, 0);
     applied_and_answered_begin(&body, NULL);
     for (uint8_t i = 0; i + leaves_entries < list.left; i++)
@@ -358,11 +359,11 @@ START_TEST(test_feed_sends_only_the_results_that_storaged_has_not_sent)
     TURN_UNTIL(results > 0);
     ck_assert_uint_eq(results, 1); /* the first two have none */
     ck_assert_uint_eq(result_bytes.bytes[1], result_bytes.bytes[0] + 1);
-    leaves_entries = 1; /* the other one follows in an APPLY */
+    leaves_entries = 1; /* the other one follows without a call */
     propose_two();
     TURN_UNTIL(results == 2);
     ck_assert_uint_eq(result_bytes.length, 2);
-    ck_assert_uint_eq(result_bytes.bytes[1], 'x');
+    ck_assert_uint_eq(result_bytes.bytes[1], 0);
     bus_client_free(httpd);
     bus_server_free(raftd);
     buffer_free(&result_bytes);

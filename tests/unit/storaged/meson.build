@@ -11,6 +11,7 @@ names = [
   'test_dispatch',
   'tree/test_freemap',
   'history/test_history',
+  'serve/test_eval',
   'serve/test_folders',
   'serve/test_fronts',
   'serve/test_install',

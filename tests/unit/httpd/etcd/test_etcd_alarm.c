@@ -28,6 +28,7 @@ static void open_fixture(void)
 {
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.on_storaged = play_storaged;
+    fixture.plays_store_status = true;
     health = PROTO_STATUS_OK;
 }
 

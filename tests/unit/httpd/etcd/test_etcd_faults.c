@@ -7,6 +7,7 @@
 #include "common/clock.h"
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/codec/messages.h"
+#include "proto/eval.h"
 #include "proto/read.h"
 #include "proto/scan.h"
 #include "proto/txn.h"
@@ -64,6 +65,17 @@ static void answer_lookup(struct bus_request *request)
     buffer_free(&reply);
 }
 
+/* The compare holds, and the range is too large for the result. */
+static void answer_evaluate(const struct bus_route *route)
+{
+    struct buffer reply = {0};
+    eval_result_begin(&reply, &(struct eval_result){.status = scan_status, .entry = APPLIED + 1});
+    eval_result_add(&reply, &(struct eval_outcome){.count = 1});
+    eval_result_add(&reply, &(struct eval_outcome){0});
+    bus_reply(route, PROTO_EVALUATED, &reply);
+    buffer_free(&reply);
+}
+
 static void answer_events(const struct bus_route *route)
 {
     struct buffer reply = {0};
@@ -98,12 +110,15 @@ static void play_storaged(struct fixture *which, struct bus_request *request)
     struct buffer nothing = {0};
     struct watch watch;
     (void)which;
-    opened += request->type == PROTO_RECORDS_OPEN;
+    bool opens = request->type == PROTO_RECORDS_OPEN || request->type == PROTO_RECORDS_SEEK;
+    opened += opens;
     closed += request->type == PROTO_SCAN_CLOSE;
     if (request->type == held_type) {
         held = request->route;
         is_held = true;
-    } else if (request->type == PROTO_RECORDS_OPEN) {
+    } else if (request->type == PROTO_EVALUATE) {
+        answer_evaluate(&request->route);
+    } else if (opens) {
         answer_part(&request->route, "a", scan_status);
     } else if (request->type == PROTO_RECORDS_NEXT) {
         answer_part(&request->route, "b", true);
@@ -189,8 +204,8 @@ static const struct {
     {"kv/put", PUT_PREV, PROTO_RECORDS_OPEN},
     {"kv/put", PUT_PREV, PROTO_RECORDS_NEXT},
     {"kv/txn", COMPARE, 0},
-    {"kv/txn", COMPARE, PROTO_LOOKUP},
-    {"kv/txn", COMPARE, PROTO_RECORDS_OPEN},
+    {"kv/txn", COMPARE, PROTO_EVALUATE},
+    {"kv/txn", COMPARE, PROTO_RECORDS_SEEK},
     {"kv/txn", COMPARE, PROTO_RECORDS_NEXT},
     {"lease/grant", "{\"TTL\":5}", 0},
     {"lease/keepalive", "{\"ID\":5}{\"ID\":6}", 0},
@@ -231,7 +246,8 @@ START_TEST(test_etcd_clients_may_leave_at_each_step)
         begin_step(i);
         http2_call_cancel(&call);
         HTTP2_WAIT_FOR(&client, !fixture.front.server.streams_count);
-        if (held_type == PROTO_RECORDS_OPEN || held_type == PROTO_RECORDS_NEXT) {
+        if (held_type == PROTO_RECORDS_OPEN || held_type == PROTO_RECORDS_SEEK ||
+            held_type == PROTO_RECORDS_NEXT) {
             answer_part(&held, "a", false);
             HTTP2_WAIT_FOR(&client, closed); /* storaged need not keep the view */
         }
@@ -263,7 +279,7 @@ START_TEST(test_etcd_reads_begin_again_with_another_storaged)
         const char *path, *body;
         uint16_t type;
     } reads[] = {{"kv/range", RANGE, PROTO_RECORDS_NEXT},
-                 {"kv/txn", COMPARE, PROTO_LOOKUP},
+                 {"kv/txn", COMPARE, PROTO_EVALUATE},
                  {"kv/txn", COMPARE, PROTO_RECORDS_NEXT},
                  {"lease/leases", "{}", PROTO_RECORDS_NEXT}};
     for (unsigned i = 0; i < sizeof(reads) / sizeof(*reads); i++) {

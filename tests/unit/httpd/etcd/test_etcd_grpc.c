@@ -409,6 +409,7 @@ START_TEST(test_streams_end_if_nothing_is_applied)
     begin_wait(0, "");
     fixture.raft_status = &ahead;
     fixture.on_storaged = play_stuck_storaged;
+    fixture.plays_store_status = true;
     hurry_until_ended();
     expect_trailer("etcdserver: server stopped");
     end();

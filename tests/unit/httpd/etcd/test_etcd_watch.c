@@ -29,10 +29,6 @@ static void on_storaged(struct fixture *which, struct bus_request *request)
 {
     struct watch watch;
     (void)which;
-    if (request->type == PROTO_STORE_STATUS) { /* the probe of backend/liveness.h */
-        bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "no");
-        return;
-    }
     ck_assert_uint_eq(request->type, PROTO_EVENTS);
     ck_assert_int_eq(events_decode(&request->body, &watch), 0);
     if (watch.from) {

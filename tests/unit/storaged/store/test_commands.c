@@ -3,6 +3,7 @@
  * expected value here for a command that was released. Add a row for each new command. */
 #include "tests/unit/storaged/fixture.h"
 
+#include "proto/eval.h"
 #include "proto/key_budget.h"
 #include "proto/lease.h"
 #include "proto/lock.h"
@@ -50,6 +51,21 @@ static void build_put_with_ttl(struct buffer *into)
 static void build_grant(struct buffer *into)
 {
     lease_grant_encode(into, &(struct lease_grant){7000});
+}
+
+/* The compare fails, because "a" does not exist. */
+static void build_eval(struct buffer *into)
+{
+    const uint8_t *key = (const uint8_t *)"a";
+    const struct eval_item items[] = {
+        {EVAL_BEGIN},
+        {EVAL_COMPARE, 0, eval_then(0), EVAL_VERSION, EVAL_GREATER, .key = key, .key_bytes = 1},
+        {EVAL_DELETE, EVAL_HAS_END, eval_then(0), .key = key, .key_bytes = 1},
+        {EVAL_PUT, EVAL_PREVIOUS, eval_else(0), .number = CHOSEN_LEASE, .key = key, .key_bytes = 1},
+        {EVAL_RANGE, 0, eval_else(0), .key = key, .key_bytes = 1}};
+    eval_put_head(into, &(struct eval_head){1, 2, 3, 4}, 5);
+    for (unsigned i = 0; i < 5; i++)
+        eval_put_item(into, &items[i]);
 }
 
 static void build_compact(struct buffer *into)
@@ -267,6 +283,15 @@ static const struct row {
      "ed8c18f49f308b1697f13570e2e0428d"},
     {build_grant_as, "0f581b000000000000004c000000000000", "0000004c00000000000000",
      "f614a008a73845bf840cb4c96b4b76fa"},
+    {build_eval,
+     "150100000000000000020000000000000003000000000000000400000005000000010000000000000000000000000"
+     "000000000000000000000000000000000000000000200010001040000000000000000000000000000000001000000"
+     "610000000000000000050101000000000000000000000000000000000000000100000061000000000000000004020"
+     "2000000004c0000000000000000000000000000010000006100000000000000000300020000000000000000000000"
+     "000000000000000001000000610000000000000000",
+     "000000002000000000000000000000000000000003000000000000000000000000000000010000000000000000000"
+     "000000000000100000000000000",
+     "ec616868e213511879139aa3698b578d"},
     {build_revoke_with_key_budget, "16000004000dffffffffffffffff1206004c00000000000000",
      "0000000000000000000001", "ed8c18f49f308b1697f13570e2e0428d"},
 };
@@ -353,6 +378,7 @@ static bool is_command(unsigned operation)
     case COMMAND_WITH_KEY_CHECK:
     case COMMAND_SAVE_DEADLINES:
     case COMMAND_CLEAR_DEADLINE:
+    case COMMAND_EVAL:
     case COMMAND_WITH_KEY_BUDGET:
         return true;
     }

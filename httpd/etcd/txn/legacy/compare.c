@@ -1,4 +1,4 @@
-#include "httpd/etcd/kv/compare.h"
+#include "httpd/etcd/txn/legacy/compare.h"
 
 /* The number that is compared, in the request and in the record. */
 static int64_t wanted_number(const struct etcd_compare *compare)

@@ -1,4 +1,4 @@
-#include "httpd/etcd/kv/lease_error.h"
+#include "httpd/etcd/txn/legacy/lease_error.h"
 
 #include "httpd/backend/question.h"
 #include "proto/lease.h"

@@ -1,16 +1,23 @@
-#include "httpd/etcd/kv/command.h"
+#include "httpd/etcd/txn/legacy/command.h"
 
-#include "httpd/etcd/kv/compare.h"
-#include "httpd/etcd/kv/range.h"
-#include "httpd/etcd/kv/steps.h"
 #include "httpd/etcd/rpc/keys.h"
+#include "httpd/etcd/txn/legacy/compare.h"
+#include "httpd/etcd/txn/steps.h"
 
 #include <stdlib.h>
+
+const struct etcd_key_value *command_find_known(const struct txn_call *call, struct bytes key)
+{
+    for (size_t i = 0; i < call->legacy->known_count; i++)
+        if (!bytes_compare(call->legacy->known[i].key, key))
+            return call->legacy->known[i].exists ? &call->legacy->known[i].record : NULL;
+    return NULL;
+}
 
 static struct key_lease lease_of(const struct txn_call *call, const struct etcd_put_request *put)
 {
     const struct etcd_key_value *known =
-        put->ignore_lease ? steps_find_known(call, put->key) : NULL;
+        put->ignore_lease ? command_find_known(call, put->key) : NULL;
     return (struct key_lease){.id = (uint64_t)(known ? known->lease : put->lease)};
 }
 
@@ -21,7 +28,7 @@ static struct txn_operation operation_of(const struct txn_call *call,
     const struct etcd_delete_range_request *deletion = op->request_delete_range;
     if (put) {
         const struct etcd_key_value *known =
-            put->ignore_value ? steps_find_known(call, put->key) : NULL;
+            put->ignore_value ? command_find_known(call, put->key) : NULL;
         struct bytes value = known ? known->value : put->value;
         return (struct txn_operation){.kind = TXN_PUT,
                                       .key = put->key.bytes,
@@ -53,7 +60,7 @@ static uint32_t add_writes(const struct txn_call *call, const struct etcd_reques
 static void encode_direct(const struct txn_call *call, struct txn_lists *lists,
                           struct txn_compare *compares, struct txn_operation *operations)
 {
-    const struct etcd_txn_request *txn = call->txn;
+    const struct etcd_txn_request *txn = call->root.request_txn;
     for (size_t i = 0; i < txn->compare_count; i++)
         (void)compare_translate(&txn->compare[i], &compares[i]);
     lists->compares_count = (uint32_t)txn->compare_count;
@@ -67,13 +74,13 @@ static void encode_direct(const struct txn_call *call, struct txn_lists *lists,
 static void encode_chosen(const struct txn_call *call, struct txn_lists *lists,
                           struct txn_compare *compares, struct txn_operation *operations)
 {
-    for (size_t i = 0; i < call->known_count; i++)
+    for (size_t i = 0; i < call->legacy->known_count; i++)
         compares[i] =
             (struct txn_compare){.kind = TXN_REVISION,
-                                 .key = call->known[i].key.bytes,
-                                 .key_bytes = call->known[i].key.length,
-                                 .revision = (uint64_t)call->known[i].record.mod_revision};
-    lists->compares_count = (uint32_t)call->known_count;
+                                 .key = call->legacy->known[i].key.bytes,
+                                 .key_bytes = call->legacy->known[i].key.length,
+                                 .revision = (uint64_t)call->legacy->known[i].record.mod_revision};
+    lists->compares_count = (uint32_t)call->legacy->known_count;
     for (size_t i = 0; i < call->steps_count; i++)
         lists->thens_count +=
             add_writes(call, call->steps[i].op, 1, operations + lists->thens_count);
@@ -82,14 +89,14 @@ static void encode_chosen(const struct txn_call *call, struct txn_lists *lists,
 void command_of_txn(const struct request *request, struct buffer *into)
 {
     const struct txn_call *call = request->data;
-    size_t operations_max = steps_size(call->txn).operations + 1;
-    size_t compares_max = call->txn->compare_count + call->known_count + 1;
+    size_t operations_max = call->size.operations + 1;
+    size_t compares_max = call->root.request_txn->compare_count + call->legacy->known_count + 1;
     struct txn_compare *compares = memory_new(compares_max * sizeof(*compares));
     struct txn_operation *operations = memory_new(operations_max * sizeof(*operations));
     struct txn_lists lists = {.compares = compares,
                               .thens = operations,
                               .result_bytes_max = (uint32_t)call->call.write.result_bytes_max};
-    (call->is_direct ? encode_direct : encode_chosen)(call, &lists, compares, operations);
+    (call->legacy->is_direct ? encode_direct : encode_chosen)(call, &lists, compares, operations);
     txn_encode(into, &lists);
     free(compares);
     free(operations);

@@ -1,0 +1,227 @@
+#include "httpd/etcd/txn/evaluation.h"
+
+#include "httpd/backend/question.h"
+#include "httpd/etcd/rpc/counted.h"
+#include "httpd/etcd/rpc/etcd.h"
+#include "httpd/etcd/txn/items.h"
+#include "httpd/etcd/txn/response.h"
+#include "proto/eval.h"
+#include "proto/message.h"
+
+static const struct etcd_error compares_too_much = {
+    ETCD_INVALID_ARGUMENT,
+    "the compares of a transaction are limited to 1000000 keys, or KiB of values",
+    OVERRUN_REQUEST_SIZE};
+_Static_assert(LIMIT_TXN_COMPARED_KEYS_MAX == 1000000, "the error names the limit");
+
+static bool has_writes(const struct txn_call *call)
+{
+    return call->size.puts || call->size.deletes;
+}
+
+/* ---- the command ---- */
+
+static uint32_t records_bytes_max(const struct txn_call *call)
+{
+    size_t bytes = call->size.reads * LIMIT_TXN_READ_BYTES_MAX;
+    return bytes < LIMIT_TXN_RECORDS_BYTES_MAX ? (uint32_t)bytes : LIMIT_TXN_RECORDS_BYTES_MAX;
+}
+
+/* While memory is short, records stay in storaged until the client can take them. */
+static uint32_t records_bytes_now(const struct txn_call *call)
+{
+    const struct budget_claim *claim = &call->call.request->claim;
+    if (budget_has_spare(claim, records_bytes_max(call)))
+        return records_bytes_max(call);
+    return budget_admits(claim, HTTPD_RESPONSE_SMALL_BYTES) ? HTTPD_RESPONSE_SMALL_BYTES : 0;
+}
+
+/* A retry with an Idempotency-Key must be the same command. */
+static void encode(const struct request *request, struct buffer *into)
+{
+    const struct txn_call *call = request->data;
+    struct eval_head head = {.oldest = call->oldest};
+    if (call->size.reads && !request->head.idempotency_key) {
+        head.front = request->front->hello.boot_epoch;
+        head.ticket = call->ticket;
+        head.records_bytes_max = records_bytes_now(call);
+    }
+    eval_put_head(into, &head, (uint32_t)(1 + call->size.comparisons + call->size.operations));
+    items_encode(call->root.request_txn, into);
+}
+
+/* raftd would refuse all writes of the same message. Only long requests are worth measuring. */
+static bool is_too_large(const struct txn_call *call)
+{
+    struct buffer command = {0};
+    if (call->call.body.length > EVAL_BYTES_MAX / 2)
+        encode(call->call.request, &command);
+    bool is_large = command.length > EVAL_BYTES_MAX;
+    buffer_free(&command);
+    return is_large;
+}
+
+/* ---- the result ---- */
+
+struct outcomes {
+    struct eval_result result;
+    struct message_list list;
+    bool may_keep; /* their records */
+    bool is_short;
+};
+
+static void take_outcome(struct txn_call *call, struct txn_step *step, void *context)
+{
+    struct outcomes *outcomes = context;
+    struct eval_outcome outcome = {0};
+    outcomes->is_short = !eval_result_next(&outcomes->list, &outcome);
+    step->succeeded = outcome.count;
+    step->deleted = step->op->request_delete_range ? outcome.count : 0;
+    if (!operation_returns_records(step->op))
+        return;
+    struct selection selection = operation_selection(step->op);
+    selection.entry = (struct scan_entry){call->ticket, outcomes->result.entry, outcome.changes};
+    response_select(call, step, &selection);
+    if (outcome.chunk_bytes && outcomes->may_keep)
+        fetch_give(call->call.fetch, (struct bytes){outcome.chunk, outcome.chunk_bytes});
+}
+
+/* The records of a single read are sent at once. Others may be held while a further one waits
+ * (budget.h). What is dropped here is read again. */
+static bool may_keep(const struct txn_call *call, size_t bytes)
+{
+    const struct budget_claim *claim = &call->call.request->claim;
+    return budget_has_spare(claim, bytes) ||
+           ((call->size.reads == 1 || bytes <= HTTPD_RESPONSE_SMALL_BYTES) &&
+            budget_admits(claim, bytes));
+}
+
+static void fail(struct txn_call *call, const struct eval_result *result)
+{
+    if (result->compares_too_much)
+        call_fail(&call->call, &compares_too_much);
+    else if (result->exceeded == KEY_LIMIT_LEASE)
+        call_fail(&call->call, &etcd_lease_full);
+    else if (result->status == PROTO_STATUS_REFUSED)
+        call_fail(&call->call, &etcd_future_revision);
+    else
+        call_fail_status(&call->call, result->status);
+}
+
+/* Only a revision that the client has named can be compacted. */
+static void on_read(void *context, unsigned status)
+{
+    const struct txn_call *call = context;
+    response_send(context, status == PROTO_STATUS_GAP && !call->size.past_ranges ? PROTO_STATUS_BUSY
+                                                                                 : status);
+}
+
+static void take_result(struct txn_call *call, struct wire_reader body)
+{
+    struct outcomes outcomes = {0};
+    if (eval_result_decode(&body, &outcomes.result, &outcomes.list))
+        outcomes.result = (struct eval_result){.status = PROTO_STATUS_UNKNOWN};
+    if (outcomes.result.status) {
+        fail(call, &outcomes.result);
+        return;
+    }
+    outcomes.may_keep =
+        may_keep(call, outcomes.list.reader.left - (size_t)outcomes.list.left * EVAL_OUTCOME_BYTES);
+    call->has_written = has_writes(call);
+    call->revision = outcomes.result.entry - !call->has_written;
+    steps_set(call, take_outcome, &outcomes);
+    if (outcomes.is_short)
+        call_fail_status(&call->call, PROTO_STATUS_UNKNOWN);
+    else
+        response_read(call, on_read);
+}
+
+/* ---- with writes ---- */
+
+static void on_applied(struct request *request, const struct result_record *record)
+{
+    take_result(request->data, wire_reader_of(record->result, record->result_bytes));
+}
+
+static void propose(struct txn_call *call)
+{
+    static const struct write_kind kind = {.encode_command = encode, .answer = on_applied};
+    call->call.write =
+        (struct write){.kind = &kind,
+                       .since = EVAL_SINCE,
+                       .may_use_reserve = !call->size.puts,
+                       .result_bytes_max = EVAL_RESULT_HEAD_BYTES +
+                                           (1 + call->size.operations) * EVAL_OUTCOME_BYTES +
+                                           records_bytes_max(call)};
+    counted_add(call->call.request);
+}
+
+static void take_oldest(struct txn_call *call, struct wire_reader body)
+{
+    struct eval_result result;
+    struct message_list list;
+    if (eval_result_decode(&body, &result, &list))
+        result.status = PROTO_STATUS_UNAVAILABLE;
+    call->oldest = result.oldest;
+    if (result.status)
+        call_fail_status(&call->call, result.status);
+    else
+        propose(call);
+}
+
+/* ---- at the local storaged ---- */
+
+static void on_evaluated(void *context, unsigned status, struct wire_reader *body)
+{
+    struct txn_call *call = ((struct request *)context)->data;
+    if (status == PROTO_STATUS_BAD_REQUEST) /* storaged is of the release before */
+        call_fail(&call->call, &etcd_not_capable);
+    else if (status)
+        call_fail_status(&call->call, status);
+    else
+        (has_writes(call) ? take_oldest : take_result)(call, *body);
+}
+
+static void on_index(struct request *request, uint64_t index)
+{
+    uint64_t wait_ms = request->front->config->barrier_timeout_ms;
+    struct buffer message = {0};
+    evaluate_encode(&message, &(struct evaluate){.index_min = index, .wait_ms = (uint32_t)wait_ms});
+    size_t start = message.length;
+    encode(request, &message);
+    wire_end_blob(&message, start);
+    question_ask_for(request, (struct question_options){.type = PROTO_EVALUATE,
+                                                        .body = &message,
+                                                        .on_end = on_evaluated,
+                                                        .ms_max = wait_ms + HTTPD_CALL_SLACK_MS});
+    buffer_free(&message);
+}
+
+/* ---- begin ---- */
+
+/* As in etcd, the transaction must consist of serializable ranges. One with compares only stays
+ * linearizable. */
+static bool is_serializable(const struct txn_call *call)
+{
+    return call->size.stale_ranges && call->size.stale_ranges == call->size.operations;
+}
+
+bool evaluation_is_available(const struct txn_call *call)
+{
+    const struct front *front = call->call.request->front;
+    return front->standing.version_min >= EVAL_SINCE ||
+           (!has_writes(call) && front->edges[EDGE_STORAGED].version_max >= EVAL_SINCE);
+}
+
+void evaluation_begin(struct txn_call *call)
+{
+    struct front *front = call->call.request->front;
+    call->ticket = front->hello.boot_epoch + etcd_of(front)->tickets++;
+    call->call.read = (struct read){.is_local = is_serializable(call), .on_index = on_index};
+    if (is_too_large(call))
+        call_fail(&call->call, &etcd_too_large);
+    else if (has_writes(call) && !call->size.past_ranges)
+        propose(call);
+    else
+        reads_add(front->reads, call->call.request);
+}

@@ -1,0 +1,58 @@
+/* The state of a transaction, and its steps: the operations of the branches that were chosen. */
+#pragma once
+
+#include "httpd/etcd/rpc/call.h"
+
+/* A transaction is a step, too, and its operations follow it. */
+struct txn_step {
+    const struct etcd_request_op *op;
+    bool succeeded;              /* of a transaction: its compares hold */
+    uint64_t deleted;            /* how many keys */
+    struct selection *selection; /* what it returns, in call.fetch; NULL: nothing */
+};
+
+/* Of the transaction and those in its lists. */
+struct txn_size {
+    size_t operations, comparisons;
+    size_t puts, deletes;
+    size_t reads;        /* ranges, and writes with prev_kv */
+    size_t past_ranges;  /* with a revision */
+    size_t stale_ranges; /* serializable ones */
+    size_t range_comparisons;
+};
+
+struct txn_call;
+/* Answers the request with the result. */
+typedef void txn_answer_fn(struct txn_call *call, const struct etcd_txn_response *response);
+
+struct txn_call {
+    struct call call; /* first */
+    txn_answer_fn *answer;
+
+    /* For this folder and kv/txn.c. */
+    struct etcd_request_op root; /* the transaction */
+    bool is_one_operation;       /* whose response the client gets, so it has the complete header */
+    struct txn_size size;
+    uint64_t ticket, oldest; /* struct eval_head */
+    struct legacy *legacy;   /* legacy/legacy.h */
+    struct txn_step *steps;
+    size_t steps_count;
+    bool has_written;
+    uint64_t revision; /* of the transaction, or of what it has read */
+    struct arena answer_arena;
+};
+
+struct txn_size steps_size(const struct etcd_txn_request *txn);
+
+/* Sets call->steps. `fn` gets each new step, and sets at least `succeeded`. */
+typedef void steps_fn(struct txn_call *call, struct txn_step *step, void *context);
+void steps_set(struct txn_call *call, steps_fn *fn, void *context);
+
+bool operation_is_write(const struct etcd_request_op *op);
+bool operation_returns_records(const struct etcd_request_op *op);
+/* These records, without their revision unless the request has one. */
+struct selection operation_selection(const struct etcd_request_op *op);
+/* Whether a put keeps the value or the lease that the key has. */
+bool put_keeps_old(const struct etcd_put_request *put);
+/* Whether the write changes a key of the range. */
+bool write_intersects(const struct etcd_request_op *write, const struct etcd_range_request *range);

@@ -1,0 +1,304 @@
+#include "storaged/store/eval.h"
+
+#include "proto/message.h"
+#include "proto/txn.h"
+#include "storaged/store/admission.h"
+#include "storaged/store/delete_range.h"
+#include "storaged/store/eval_keys.h"
+#include "storaged/store/lineage.h"
+#include "storaged/store/private.h"
+
+#include <stdlib.h>
+
+/* An item that was chosen. */
+struct step {
+    struct eval_item item;
+    bool has_failed; /* a compare of this EVAL_BEGIN */
+};
+
+struct evaluation {
+    struct store *store;
+    const struct eval *eval;
+    struct eval_result result;
+    struct step *steps, *end;
+    bool deletes_ranges;
+    uint32_t changes; /* of keys, so far */
+
+    bool has_reader;
+    struct eval_budget budget;
+    struct buffer chunk;
+    struct result_views *views; /* NULL: the front end is on another node */
+    const struct step *viewed;  /* the last view shows the state before it; NULL: there is none */
+    uint32_t viewed_changes;
+};
+
+static bool is_written(const struct eval_item *item, const struct step *from, const struct step *to)
+{
+    for (; from < to; from++)
+        if (eval_is_write(&from->item) && eval_keys_intersect(&from->item, item))
+            return true;
+    return false;
+}
+
+static bool is_past(const struct eval_item *item)
+{
+    return item->kind == EVAL_RANGE && item->number;
+}
+
+/* ---- choose ---- */
+
+static int choose(struct evaluation *evaluation)
+{
+    bool is_taken[EVAL_BRANCHES_MAX] = {true};
+    struct message_list items = evaluation->eval->items;
+    struct eval_item item;
+    uint64_t compared = 0;
+    unsigned begins = 0;
+    int code = 0;
+    while (!code && eval_next(&items, &item)) {
+        bool holds = true;
+        if (item.kind == EVAL_BEGIN)
+            is_taken[eval_then(begins++)] = is_taken[item.branch];
+        if (!is_taken[item.branch])
+            continue;
+        if (item.kind == EVAL_COMPARE)
+            code = eval_keys_compare(evaluation->store, &item, &compared, &holds);
+        else
+            *evaluation->end++ = (struct step){.item = item};
+        if (holds)
+            continue;
+        is_taken[eval_then(begins - 1)] = false;
+        is_taken[eval_else(begins - 1)] = evaluation->end[-1].has_failed = true;
+    }
+    evaluation->result.compares_too_much = compared > LIMIT_TXN_COMPARED_KEYS_MAX;
+    if (evaluation->result.compares_too_much)
+        evaluation->result.status = PROTO_STATUS_TOO_LARGE;
+    return code;
+}
+
+/* ---- validate ---- */
+
+/* A kept value is written again, so it counts as if the command contained it. */
+static int admit_put(struct evaluation *evaluation, const struct step *step,
+                     struct admission *admission, uint64_t *kept_bytes)
+{
+    const struct eval_item *put = &step->item;
+    struct tree_record old;
+    if (put->flags & (EVAL_KEEP_VALUE | EVAL_KEEP_LEASE)) {
+        int code = store_peek(evaluation->store, eval_key(put), &old);
+        if (code || is_written(put, evaluation->steps, step)) {
+            admission->status = PROTO_STATUS_NOT_FOUND;
+            return code < 0 ? code : 0;
+        }
+        *kept_bytes += put->flags & EVAL_KEEP_VALUE ? old.value.length : 0;
+    }
+    if (*kept_bytes > EVAL_BYTES_MAX)
+        admission->status = PROTO_STATUS_TOO_LARGE;
+    return admission_add_put(evaluation->store, admission, eval_key(put),
+                             &(struct key_lease){.id = put->number});
+}
+
+static uint16_t status_of_revisions(const struct evaluation *evaluation)
+{
+    for (const struct step *step = evaluation->steps; step < evaluation->end; step++) {
+        uint64_t revision = step->item.number;
+        if (!is_past(&step->item))
+            continue;
+        if (revision >= evaluation->result.entry)
+            return PROTO_STATUS_REFUSED;
+        if (revision < lineage_oldest(evaluation->store) ||
+            revision < evaluation->eval->head.oldest)
+            return PROTO_STATUS_GAP;
+    }
+    return PROTO_STATUS_OK;
+}
+
+/* As in etcd, an error of a write comes before that of a range. */
+static int validate(struct evaluation *evaluation)
+{
+    struct store *store = evaluation->store;
+    struct admission admission;
+    uint64_t kept_bytes = 0;
+    int code = 0;
+    admission_begin(&admission);
+    for (const struct step *step = evaluation->steps;
+         step < evaluation->end && !code && !admission.status; step++) {
+        const struct eval_item *item = &step->item;
+        if (item->kind == EVAL_PUT)
+            code = admit_put(evaluation, step, &admission, &kept_bytes);
+        else if (item->kind == EVAL_DELETE && item->flags & EVAL_HAS_END)
+            code = admission_add_range(store, &admission, eval_key(item), eval_end(item));
+        else if (item->kind == EVAL_DELETE)
+            admission_add_delete(store, &admission);
+    }
+    evaluation->deletes_ranges = admission.deleted_keys > 0;
+    evaluation->result.exceeded = (uint8_t)admission.exceeded;
+    evaluation->result.status =
+        admission.status ? admission.status : status_of_revisions(evaluation);
+    if (code || evaluation->result.status || !admission.writes)
+        return code;
+    code = kept_bytes ? store_reserve(store, kept_bytes, admission.writes) : 0;
+    return code ? code : admission_reserve(store, &admission);
+}
+
+/* ---- apply: reads ---- */
+
+static void keep_view(struct evaluation *evaluation, const struct step *step)
+{
+    evaluation->viewed = step;
+    evaluation->viewed_changes = evaluation->changes;
+    if (evaluation->views)
+        result_views_keep(evaluation->views, evaluation->store,
+                          &(struct scan_entry){.ticket = evaluation->eval->head.ticket,
+                                               .index = evaluation->result.entry,
+                                               .changes = evaluation->changes},
+                          evaluation->deletes_ranges);
+}
+
+/* Earlier revisions are read from the state before all writes, with the history that it has. */
+static void keep_view_of_past(struct evaluation *evaluation)
+{
+    for (const struct step *step = evaluation->steps; step < evaluation->end && !evaluation->viewed;
+         step++)
+        if (is_past(&step->item))
+            keep_view(evaluation, evaluation->steps);
+}
+
+/* The leader and the node of the front end agree on which records the result lacks, so the latter
+ * keeps a view for exactly these. */
+static int read_records(struct evaluation *evaluation, const struct step *step,
+                        struct eval_outcome *outcome)
+{
+    const struct eval_item *item = &step->item;
+    outcome->changes = is_past(item) ? 0 : evaluation->changes;
+    if (!evaluation->has_reader || is_past(item))
+        return 0;
+    int code = eval_keys_read(evaluation->store, item, &evaluation->budget, &evaluation->chunk);
+    outcome->chunk = evaluation->chunk.bytes;
+    outcome->chunk_bytes = evaluation->chunk.length;
+    if (code || outcome->chunk_bytes)
+        return code;
+    if (!evaluation->viewed || (evaluation->viewed_changes != evaluation->changes &&
+                                is_written(item, evaluation->viewed, step)))
+        keep_view(evaluation, step);
+    outcome->changes = evaluation->viewed_changes;
+    return 0;
+}
+
+/* ---- apply: writes ---- */
+
+static int apply_put(struct store *store, const struct eval_item *put, uint64_t index)
+{
+    struct command command = {.operation = COMMAND_PUT,
+                              .key = put->key,
+                              .key_bytes = put->key_bytes,
+                              .value = put->value,
+                              .value_bytes = put->value_bytes,
+                              .lease.id = put->number,
+                              .keeps_lease = put->flags & EVAL_KEEP_LEASE};
+    struct buffer kept = {0}; /* its page changes during the put */
+    if (put->flags & EVAL_KEEP_VALUE) {
+        struct tree_record old;
+        int code = store_get(store, eval_key(put), &old);
+        if (code)
+            return code;
+        buffer_append(&kept, old.value.bytes, old.value.length);
+        command.value = kept.length ? kept.bytes : put->key;
+        command.value_bytes = kept.length;
+    }
+    int code = store_apply_command(store, &command, index, &(struct command_result){0});
+    buffer_free(&kept);
+    return code;
+}
+
+static int apply_delete(struct store *store, const struct eval_item *item, uint64_t index,
+                        uint64_t *ret_count)
+{
+    struct command command = {
+        .operation = COMMAND_DELETE, .key = item->key, .key_bytes = item->key_bytes};
+    struct command_result result = {0};
+    if (item->flags & EVAL_HAS_END)
+        return delete_range_apply(store, eval_key(item), eval_end(item), index, ret_count);
+    int code = store_apply_command(store, &command, index, &result);
+    *ret_count = result.existed;
+    return code;
+}
+
+static int apply_step(struct evaluation *evaluation, const struct step *step, struct buffer *into)
+{
+    const struct eval_item *item = &step->item;
+    struct eval_outcome outcome = {0};
+    uint64_t changed = item->kind == EVAL_PUT;
+    int code = 0;
+    if (item->kind == EVAL_RANGE || item->flags & EVAL_PREVIOUS)
+        code = read_records(evaluation, step, &outcome);
+    if (!code && item->kind == EVAL_PUT)
+        code = apply_put(evaluation->store, item, evaluation->result.entry);
+    if (!code && item->kind == EVAL_DELETE)
+        code = apply_delete(evaluation->store, item, evaluation->result.entry, &changed);
+    evaluation->changes += (uint32_t)changed;
+    outcome.count = item->kind == EVAL_BEGIN ? !step->has_failed : (uint32_t)changed;
+    eval_result_add(into, &outcome);
+    return code;
+}
+
+static int apply(struct evaluation *evaluation, struct buffer *into)
+{
+    int code = 0;
+    keep_view_of_past(evaluation);
+    for (const struct step *step = evaluation->steps; step < evaluation->end && !code; step++)
+        code = apply_step(evaluation, step, into);
+    return code;
+}
+
+/* ---- all passes ---- */
+
+static int evaluate(struct store *store, const struct eval *eval, bool is_wanted,
+                    struct result_views *views, struct buffer *into)
+{
+    struct step *steps = memory_new(eval->items.left * sizeof(*steps));
+    struct evaluation evaluation = {
+        .store = store,
+        .eval = eval,
+        .result.entry = store->applied_index + 1,
+        .steps = steps,
+        .end = steps,
+        .has_reader = is_wanted || views,
+        .budget = {.bytes = eval->head.records_bytes_max, .keys = LIMIT_SCAN_CHUNK_COUNT_MAX},
+        .views = views};
+    int code = choose(&evaluation);
+    if (!code && !evaluation.result.status)
+        code = validate(&evaluation);
+    eval_result_begin(into, &evaluation.result);
+    if (!code && !evaluation.result.status)
+        code = apply(&evaluation, into);
+    buffer_free(&evaluation.chunk);
+    free(steps);
+    return code;
+}
+
+static struct result_views *views_for(const struct store *store, const struct eval *eval)
+{
+    const struct eval_readers *readers = store->readers;
+    return readers && eval->head.front && readers->is_connected(readers->context, eval->head.front)
+               ? readers->views
+               : NULL;
+}
+
+int eval_apply(struct store *store, const struct eval *eval, uint32_t result_bytes_max,
+               struct buffer *ret_result)
+{
+    if (result_bytes_max < TXN_RESULT_BYTES_MAX || !store->readers)
+        return evaluate(store, eval, false, NULL, ret_result);
+    return evaluate(store, eval, store->readers->has_proposer, views_for(store, eval), ret_result);
+}
+
+int eval_read(struct store *store, const struct eval *eval, struct buffer *ret_result)
+{
+    return evaluate(store, eval, true, views_for(store, eval), ret_result);
+}
+
+void eval_set_readers(struct store *store, const struct eval_readers *readers)
+{
+    store->readers = readers;
+}

@@ -1,0 +1,29 @@
+/* Evaluates a transaction with etcd's semantics (proto/eval.h) in three passes. Owner: storaged.
+ *
+ *   choose     all compares, against the state before the transaction
+ *   validate   everything that can refuse it, because there is no rollback
+ *   apply      the chosen operations in order, each after reading what it returns
+ *
+ * The status and the changes never depend on the history or on who reads the result (invariant 4). */
+#pragma once
+
+#include "proto/eval.h"
+#include "storaged/store/result_views.h"
+
+/* Who may read results on this node. If nobody does, no records are read. */
+struct eval_readers {
+    bool has_proposer; /* raftd passes the result on */
+    struct result_views *views;
+    bool (*is_connected)(void *context, uint64_t front);
+    void *context;
+};
+
+/* `readers` must outlive the store; it may change between two entries. */
+void eval_set_readers(struct store *store, const struct eval_readers *readers);
+
+/* Applies the command as the next entry. If `result_bytes_max` is below TXN_RESULT_BYTES_MAX, the result
+ * is stored (once.h), so it has no records on any node. Errors as in store_apply. */
+int eval_apply(struct store *store, const struct eval *eval, uint32_t result_bytes_max,
+               struct buffer *ret_result);
+/* Evaluates a command without writes. Returns 0 or -EBADMSG. */
+int eval_read(struct store *store, const struct eval *eval, struct buffer *ret_result);

@@ -1,0 +1,198 @@
+#include "storaged/store/eval_keys.h"
+
+#include "proto/scan.h"
+#include "storaged/store/lineage.h"
+#include "storaged/store/private.h"
+#include "storaged/tree/cursor.h"
+
+/* A value that is compared counts as one more key for so many bytes. */
+#define COMPARED_BYTES_PER_KEY 1024u
+
+static bool contains(const struct eval_item *item, struct bytes key)
+{
+    int order = node_compare(key, eval_key(item));
+    if (!(item->flags & EVAL_HAS_END))
+        return !order;
+    return order >= 0 && (!item->end_bytes || node_compare(key, eval_end(item)) < 0);
+}
+
+bool eval_keys_intersect(const struct eval_item *a, const struct eval_item *b)
+{
+    return contains(a, eval_key(b)) || contains(b, eval_key(a));
+}
+
+/* ---- walking: the functions return 0, CURSOR_END or -EBADMSG ---- */
+
+struct walk {
+    struct store *store;
+    const struct eval_item *item;
+    struct view *view; /* NULL for one key, because a view writes the newest block of the history */
+    struct cursor cursor;
+    struct lineages lineages;
+    struct tree_record record; /* until walk_load, without a large value */
+};
+
+static int arrive(struct walk *walk, int code)
+{
+    if (!code)
+        code = cursor_peek(&walk->cursor, &walk->record);
+    return code || contains(walk->item, walk->record.key) ? code : CURSOR_END;
+}
+
+/* walk->view must be closed afterwards. */
+static int walk_begin(struct walk *walk, struct store *store, const struct eval_item *item)
+{
+    walk->store = store;
+    walk->item = item;
+    walk->view = item->flags & EVAL_HAS_END ? store_borrow_view(store) : NULL;
+    walk->lineages = lineages_now(store);
+    if (!walk->view) {
+        int code = store_peek(store, eval_key(item), &walk->record);
+        return code == STORE_NOT_FOUND ? CURSOR_END : code;
+    }
+    walk->cursor = cursor_of(walk->view);
+    if (!(item->flags & EVAL_REVERSE))
+        return arrive(walk, cursor_seek(&walk->cursor, eval_key(item), CURSOR_AT_OR_AFTER));
+    return arrive(walk, item->end_bytes ? cursor_seek(&walk->cursor, eval_end(item), CURSOR_BEFORE)
+                                        : cursor_last(&walk->cursor));
+}
+
+static int walk_next(struct walk *walk)
+{
+    if (!walk->view)
+        return CURSOR_END;
+    return arrive(
+        walk, (walk->item->flags & EVAL_REVERSE ? cursor_previous : cursor_next)(&walk->cursor));
+}
+
+static int walk_load(struct walk *walk)
+{
+    if (!walk->record.is_overflow)
+        return 0;
+    return walk->view ? cursor_load(&walk->cursor, &walk->record)
+                      : store_get(walk->store, eval_key(walk->item), &walk->record);
+}
+
+/* ---- compares ---- */
+
+static bool accepts(const struct eval_item *compare, int order)
+{
+    return compare->orders & (order < 0 ? EVAL_LESS : order > 0 ? EVAL_GREATER : EVAL_EQUAL);
+}
+
+static bool accepts_number(const struct eval_item *compare, uint64_t number)
+{
+    int64_t found = (int64_t)number, operand = (int64_t)compare->number;
+    return accepts(compare, (found > operand) - (found < operand));
+}
+
+static int compare_number(struct walk *walk, bool *ret_holds)
+{
+    struct lineage lineage = {0};
+    uint8_t target = walk->item->target;
+    int code = target == EVAL_MODIFIED ? 0 : lineage_read(&walk->lineages, &walk->record, &lineage);
+    const uint64_t numbers[] = {[EVAL_VERSION] = lineage.version,
+                                [EVAL_CREATED] = lineage.created,
+                                [EVAL_MODIFIED] = walk->record.revision,
+                                [EVAL_LEASE] = lineage.lease};
+    *ret_holds = accepts_number(walk->item, numbers[target]);
+    return code;
+}
+
+static int compare_value(struct walk *walk, bool *ret_holds)
+{
+    struct bytes operand = {walk->item->value, walk->item->value_bytes};
+    int code = walk_load(walk);
+    *ret_holds = !code && accepts(walk->item, bytes_compare(walk->record.value, operand));
+    return code;
+}
+
+int eval_keys_compare(struct store *store, const struct eval_item *compare, uint64_t *compared,
+                      bool *ret_holds)
+{
+    bool is_of_value = compare->target == EVAL_VALUE;
+    struct walk walk;
+    int code = walk_begin(&walk, store, compare);
+    *ret_holds = !code || (!is_of_value && accepts_number(compare, 0));
+    while (!code && *ret_holds && *compared <= LIMIT_TXN_COMPARED_KEYS_MAX) {
+        *compared += 1 + (is_of_value ? walk.record.value.length / COMPARED_BYTES_PER_KEY : 0);
+        store_note_progress(store);
+        code = (is_of_value ? compare_value : compare_number)(&walk, ret_holds);
+        if (!code)
+            code = walk_next(&walk);
+    }
+    view_close(walk.view);
+    return code < 0 ? code : 0;
+}
+
+/* ---- reads ---- */
+
+static size_t value_bytes_of(const struct walk *walk)
+{
+    return walk->item->flags & EVAL_KEYS_ONLY ? 0 : walk->record.value.length;
+}
+
+static int add_record(struct walk *walk, struct buffer *chunk)
+{
+    struct scan_record record = {.revision = walk->record.revision,
+                                 .value_bytes = value_bytes_of(walk)};
+    int code = record.value_bytes ? walk_load(walk) : 0;
+    if (!code)
+        code = lineage_read(&walk->lineages, &walk->record, &record.lineage);
+    if (code)
+        return code;
+    record.key = walk->record.key.bytes;
+    record.key_bytes = walk->record.key.length;
+    record.value = walk->record.value.bytes;
+    records_chunk_add(chunk, &record);
+    return walk_next(walk);
+}
+
+/* Counts all keys of a walk that has one, but stops somewhere above `keys_max`. */
+static int count_keys(struct walk *walk, uint64_t keys_max, uint64_t *ret_keys)
+{
+    *ret_keys = !walk->view;
+    int code = walk->view ? cursor_seek(&walk->cursor, eval_key(walk->item), CURSOR_AT_OR_AFTER)
+                          : CURSOR_END;
+    while (!code && *ret_keys <= keys_max)
+        code = cursor_count(&walk->cursor, eval_end(walk->item), keys_max + 1, ret_keys);
+    return code;
+}
+
+/* Returns CURSOR_END if the chunk is complete, and 0 if it would exceed the budget. */
+static int fill_chunk(struct walk *walk, const struct eval_budget *budget,
+                      struct scan_chunk_head *head, struct buffer *chunk)
+{
+    const struct eval_item *item = walk->item;
+    int code = 0;
+    for (; !code; head->keys++) {
+        head->more = head->keys && head->keys == item->keys_max;
+        if (head->more || item->flags & EVAL_COUNT_ONLY)
+            return count_keys(walk, budget->keys, &head->keys);
+        if (chunk->length + value_bytes_of(walk) > budget->bytes)
+            return 0;
+        code = add_record(walk, chunk);
+    }
+    return code;
+}
+
+int eval_keys_read(struct store *store, const struct eval_item *item, struct eval_budget *budget,
+                   struct buffer *chunk)
+{
+    struct scan_chunk_head head = {0};
+    struct walk walk;
+    records_chunk_begin(chunk, NULL);
+    int code = walk_begin(&walk, store, item);
+    if (!code)
+        code = fill_chunk(&walk, budget, &head, chunk);
+    view_close(walk.view);
+    records_chunk_finish(chunk, &head);
+    if (code == CURSOR_END && chunk->length <= budget->bytes && head.keys <= budget->keys) {
+        budget->bytes -= chunk->length;
+        budget->keys -= head.keys;
+    } else {
+        *budget = (struct eval_budget){0};
+        chunk->length = 0;
+    }
+    return code < 0 ? code : 0;
+}
