@@ -39,7 +39,9 @@ const struct etcd_error *txn_check_put(const struct call *call, const struct etc
         return &etcd_value_provided;
     if (put->ignore_lease && put->lease)
         return &etcd_lease_provided;
-    if (put->value.length > config->value_bytes_max || put->key.length > config->key_bytes_max)
+    if (put->key.length > config->key_bytes_max)
+        return etcd_key_too_long(config->key_bytes_max);
+    if (put->value.length > config->value_bytes_max)
         return &etcd_too_large;
     const struct etcd_error *error = keys_check(put->key, none);
     if (!error)
@@ -53,8 +55,9 @@ static const struct etcd_error *check_deletion(const struct txn_call *call,
                                                const struct etcd_delete_range_request *deletion)
 {
     struct bytes key = deletion->key, end = deletion->range_end;
-    const struct etcd_error *error =
-        end.length > LIMIT_KEY_BYTES_CAP ? &etcd_too_large : keys_check(key, end);
+    const struct etcd_error *error = end.length > LIMIT_KEY_BYTES_CAP
+                                         ? etcd_key_too_long(LIMIT_KEY_BYTES_CAP)
+                                         : keys_check(key, end);
     if (!error)
         error = keys_check_access(call->call.request, TOKEN_WRITE, key, end);
     return error || !deletion->prev_kv

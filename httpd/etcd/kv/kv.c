@@ -54,7 +54,8 @@ static void answer_put(struct request *request, const struct result_record *reco
 static void begin_put(struct call *call)
 {
     static const struct write_kind kind = {.encode_command = encode_put, .answer = answer_put};
-    call->write = (struct write){.kind = &kind};
+    const struct etcd_put_request *put = call->message;
+    call->write = (struct write){.kind = &kind, .needs_key_budget = put->lease != 0};
     counted_add(call->request);
 }
 

@@ -100,8 +100,8 @@ static void fail(struct txn_call *call, const struct eval_result *result)
 {
     if (result->compares_too_much)
         call_fail(&call->call, &compares_too_much);
-    else if (result->exceeded == KEY_LIMIT_LEASE)
-        call_fail(&call->call, &etcd_lease_full);
+    else if (result->exceeded)
+        call_fail(&call->call, etcd_too_many_keys(result->exceeded, call->call.write.key_budget));
     else if (result->status == PROTO_STATUS_REFUSED)
         call_fail(&call->call, &etcd_future_revision);
     else
@@ -149,6 +149,7 @@ static void propose(struct txn_call *call)
     call->call.write =
         (struct write){.kind = &kind,
                        .since = EVAL_SINCE,
+                       .needs_key_budget = true,
                        .may_use_reserve = !call->size.puts,
                        .result_bytes_max = EVAL_RESULT_HEAD_BYTES +
                                            (1 + call->size.operations) * EVAL_OUTCOME_BYTES +

@@ -186,6 +186,16 @@ class Atomic(Case):
             Grpc(node.etcd).call("LeaseRevoke", ID=lease)
         self.assertEqual({(event.prev_kv.value, event.prev_kv.lease) for event in self.events}, {(b"v" * 100, lease)})
 
+    def test_leased_range_through_etcd(self):
+        node, keys = self.cluster(), names(MANY)
+        lease, client = grant(node), Grpc(node.etcd)
+        fill(node, keys[1:], lease=lease)
+        client.call("Put", key=keys[0].encode(), lease=lease)
+        with self.deleting(keys):
+            response = client.call("DeleteRange", **prefix(b"k/", prev_kv=True))
+        self.assertEqual(response.deleted, MANY)
+        self.assertTrue([record.key.decode() for record in response.prev_kvs] == keys)
+
     def test_expiry(self):
         node, keys = self.cluster(), names(MANY)
         lease = grant(node, "3s")
@@ -218,6 +228,7 @@ class Limits(Case):
         self.assert_refused(ask(node, "PUT", f"/kv/k/more?lease={lease}", "v"), 404, full)
         fill(node, ["k/more"])
         self.assert_refused(ask(node, "DELETE", "/kv?prefix=k/"), 413, many)
+        self.assert_etcd_refuses(node, many, "DeleteRange", **prefix(b"k/"))
         fill(node, ["k", "k0"])
         self.assertEqual(delete_in_shell(node), LIMIT + 1)
         self.assertEqual([line["key"] for line in lines(node, "/kv?prefix=")[:-1]], ["k", "k0"])

@@ -175,9 +175,11 @@ class Visibility(NodeTest):
             self.expect(limit, status, self.http, b"", source)
 
     def test_keys_of_a_lease(self):
-        puts = [{"key": b64(str(i)), "lease": 7} for i in range(1025)]
+        puts = [{"key": b64(str(i)), "lease": 7} for i in range(262145)]
         self.expect(None, 200, self.etcd, post("/v3/lease/grant", {"ID": 7, "TTL": 300}))
-        self.expect(None, 200, self.etcd, post("/v3/kv/txn", {"success": [{"request_put": put} for put in puts[1:]]}))
+        for first in range(1, len(puts), 1024):
+            operations = [{"request_put": put} for put in puts[first:first + 1024]]
+            self.expect(None, 200, self.etcd, post("/v3/kv/txn", {"success": operations}))
         self.expect("lease_keys", 429, self.etcd, post("/v3/kv/put", puts[0]))
 
     def test_request_memory(self):

@@ -395,14 +395,15 @@ END_TEST
 /* ---- limits ---- */
 
 /* A transaction with so many puts. Each value has `units` times three zero bytes. */
-static struct answer put_many_with(unsigned count, size_t units, long long lease)
+static struct answer put_many_with(unsigned first, unsigned count, size_t units, long long lease)
 {
     size_t capacity = 64 + count * (64 + 4 * units), length = 0;
     char *body = malloc(capacity);
     length += (size_t)sprintf(body, "{\"success\":[");
     for (unsigned i = 0; i < count; i++) {
-        length += (size_t)sprintf(
-            body + length, "%s{\"request_put\":{\"key\":\"%04u\",\"value\":\"", i ? "," : "", i);
+        length +=
+            (size_t)sprintf(body + length, "%s{\"request_put\":{\"key\":\"%08u\",\"value\":\"",
+                            i ? "," : "", first + i);
         memset(body + length, 'A', 4 * units);
         length += 4 * units;
         length += (size_t)sprintf(body + length, "\",\"lease\":%lld}}", lease);
@@ -415,7 +416,7 @@ static struct answer put_many_with(unsigned count, size_t units, long long lease
 
 static struct answer put_many(unsigned count, size_t units)
 {
-    return put_many_with(count, units, 0);
+    return put_many_with(0, count, units, 0);
 }
 
 static void expect_error(struct answer answer, const char *text)
@@ -434,7 +435,7 @@ START_TEST(test_etcd_limits_answer_as_etcd)
     expect_error(put_many(1000, 5700), "\"etcdserver: request is too large\""); /* 17 MB */
     memset(key + 8, 'A', 1368);                                                 /* 1,026 bytes */
     strcpy(key + 8 + 1368, "\"}");
-    expect_error(post("kv/put", key), "\"etcdserver: request is too large\"");
+    expect_error(post("kv/put", key), ": a key has at most 1024 bytes\"");
     expect_error(post("kv/range", key), ": a key has at most 1024 bytes\"");
     expect_error(post("kv/deleterange", key), ": a key has at most 1024 bytes\"");
     close_node();
@@ -472,14 +473,14 @@ START_TEST(test_etcd_leases_answer_as_etcd)
 }
 END_TEST
 
-#define TOO_MANY ERROR(429, 8, "etcdserver: too many requests")
+#define TOO_MANY ERROR(429, 8, "etcdserver: too many requests: a lease holds at most 262144 keys")
 #define NO_LEASE ERROR(404, 5, "etcdserver: requested lease not found")
 #define PUT_WITH(key, lease) "{'request_put':{'key':<" key ">,'value':<1>,'lease':" lease "}}"
 
 /* storaged has one status for a lease that is full and for one that does not exist. Lease 1 is full when
  * this begins, and lease 2 is empty. */
 static const struct row full_lease_rows[] = {
-    {NULL, "kv/put", "{'key':'0000','value':<1>,'lease':1}", 200, "{}"}, /* it has this key */
+    {NULL, "kv/put", "{'key':'00000000','value':<1>,'lease':1}", 200, "{}"}, /* it has this key */
     {NULL, "kv/put", "{'key':<a>,'value':<1>,'lease':1}", TOO_MANY},
     {NULL, "kv/put", "{'key':<a>,'value':<1>,'lease':1,'prev_kv':true}", TOO_MANY},
     {NULL, "kv/put", "{'key':<a>,'value':<1>,'lease':3}", NO_LEASE},
@@ -495,7 +496,7 @@ static const struct row full_lease_rows[] = {
          "a", "3") "],'failure':[" PUT_WITH("b", "1") "]}",
      NO_LEASE},
     {NULL, "kv/range", "{'key':<a>,'range_end':<z>}", 200, "{}"},
-    {NULL, "kv/deleterange", "{'key':'0000'}", 200, "{'deleted':'1'}"},
+    {NULL, "kv/deleterange", "{'key':'00000000'}", 200, "{'deleted':'1'}"},
     {NULL, "kv/put", "{'key':<a>,'value':<1>,'lease':1}", 200, "{}"},
 };
 
@@ -504,7 +505,8 @@ START_TEST(test_etcd_full_lease_is_no_missing_lease)
     open_node();
     ck_assert_int_eq(post("lease/grant", "{\"TTL\":100,\"ID\":1}").status, 200);
     ck_assert_int_eq(post("lease/grant", "{\"TTL\":100,\"ID\":2}").status, 200);
-    ck_assert_int_eq(put_many_with(1024, 1, 1).status, 200);
+    for (unsigned first = 0; first < 262144; first += 1024)
+        ck_assert_int_eq(put_many_with(first, 1024, 1, 1).status, 200);
     CHECK_ROWS(full_lease_rows);
     close_node();
 }

@@ -29,7 +29,7 @@ static void on_shown(void *context, unsigned status, struct wire_reader *body)
         call_fail_status(error->call,
                          status == PROTO_STATUS_UNKNOWN ? PROTO_STATUS_UNAVAILABLE : status);
     else if (reply.keys_count + puts > LIMIT_LEASE_KEYS_MAX)
-        call_fail(error->call, &etcd_lease_full);
+        call_fail(error->call, etcd_too_many_keys(KEY_LIMIT_LEASE, 0));
     else
         ask_next(error);
 }

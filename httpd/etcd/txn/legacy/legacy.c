@@ -122,6 +122,8 @@ static void on_result(struct request *request, const struct result_record *recor
     if (head.status == PROTO_STATUS_NO_LEASE) {
         call->legacy->succeeded = head.succeeded;
         explain_lease(call);
+    } else if (head.status == PROTO_STATUS_TOO_LARGE) {
+        call_fail(&call->call, etcd_too_many_keys(KEY_LIMIT_DELETE, 0));
     } else if (head.status) {
         call_fail_status(&call->call, head.status);
     } else if (!call->legacy->is_direct && !head.succeeded) {
