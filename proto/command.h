@@ -39,6 +39,7 @@ enum command_operation {
     COMMAND_CLEAR_DEADLINE = 20,
     COMMAND_EVAL = 21,            /* has another format: eval.h */
     COMMAND_WITH_KEY_BUDGET = 22, /* contains another command: key_budget.h */
+    COMMAND_CHANGE_AUTH = 25,     /* has another format: user.h */
 };
 
 /* The MESSAGES_VERSION (hello.h) that has added a command, if only PROPOSE_SINCE may contain it
@@ -48,6 +49,7 @@ enum command_operation {
 #define COMMAND_COMPACT_SINCE 6u
 #define COMMAND_WITH_CLIENT_SINCE 6u
 #define COMMAND_WITH_KEY_CHECK_SINCE 7u
+#define COMMAND_CHANGE_AUTH_SINCE 7u
 #define COMMAND_WITH_KEY_BUDGET_SINCE 7u
 #define COMMAND_DEADLINES_SINCE 7u
 

@@ -24,6 +24,7 @@ proto_lib = static_library('proto',
   'status.c',
   'token.c',
   'txn.c',
+  'user.c',
   'watch.c',
   dependencies: common_dep, implicit_include_directories: false)
 proto_dep = declare_dependency(link_with: proto_lib, dependencies: common_dep)

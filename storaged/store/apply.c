@@ -153,6 +153,16 @@ static int apply_revoke(struct store *store, const struct lease_revoke *revoke, 
     return code < 0 ? code : 0;
 }
 
+static int apply_auth(struct store *store, const struct auth_change *change, uint64_t index,
+                      struct command_result *result)
+{
+    int code = users_change(store, change, index);
+    if (code > 0)
+        *result = (struct command_result){.status = PROTO_STATUS_CONDITION_FAILED,
+                                          .revision = (uint64_t)code};
+    return code < 0 ? code : 0;
+}
+
 static int apply_with_client(struct store *store, const struct with_client *with,
                              uint32_t result_bytes_max, uint64_t index,
                              struct command_result *result, struct buffer *ret_answer)
@@ -174,6 +184,7 @@ int store_apply_bytes(struct store *store, struct bytes bytes, uint32_t result_b
     struct lock_command lock;
     struct with_client with;
     struct token token;
+    struct auth_change auth;
     struct lease_grant grant;
     struct lease_grant_as grant_as;
     struct forget forget;
@@ -204,6 +215,8 @@ int store_apply_bytes(struct store *store, struct bytes bytes, uint32_t result_b
         return tokens_create(store, &token, index, result);
     if (!token_delete_decode(bytes.bytes, bytes.length, &token))
         return tokens_delete(store, token.id, index, result);
+    if (!auth_change_decode(bytes.bytes, bytes.length, &auth))
+        return apply_auth(store, &auth, index, result);
     if (!count_versions_decode(bytes.bytes, bytes.length))
         return lineage_begin(store, index, result);
     if (!compact_decode(bytes.bytes, bytes.length, &compact))

@@ -4,6 +4,7 @@
 
 #include "storaged/history/recorder.h"
 #include "storaged/store/store.h"
+#include "storaged/store/users.h"
 #include "storaged/tree/memtable.h"
 
 struct store {
@@ -41,6 +42,9 @@ struct store {
     bool may_write_origins, has_separate_origins; /* lineage.h */
     store_lease_fn *on_lease;
     void *on_lease_context;
+    users_record_fn *on_user_record;
+    void *on_user_record_context;
+    bool is_auth_enabled; /* users.h */
     store_progress_fn *on_progress;
     void *on_progress_context;
     unsigned progress;    /* calls of store_note_progress */

@@ -100,6 +100,7 @@ static int store_load(struct store *store, const char *path, struct error *error
     store->has_lease_clock = system_has(store, 'E');
     store->lease_id_max = system_last_id(store, 'L');
     lineage_open(store);
+    store->is_auth_enabled = users_are_enabled(store);
     store->has_tokens = system_has(store, 'P'); /* tokens.h */
     store->has_owned_leases = system_has(store, 'O');
     return 0;

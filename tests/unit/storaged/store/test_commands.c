@@ -376,6 +376,7 @@ static bool is_command(unsigned operation)
     case COMMAND_COMPACT:
     case COMMAND_WITH_CLIENT:
     case COMMAND_WITH_KEY_CHECK:
+    case COMMAND_CHANGE_AUTH:
     case COMMAND_SAVE_DEADLINES:
     case COMMAND_CLEAR_DEADLINE:
     case COMMAND_EVAL:
