@@ -39,6 +39,9 @@ const struct config_key config_keys[] = {
      "private key of tls_cert, in PEM format"},
     {"tls_client_ca", SCOPE_FRONTS, KIND_FILE, AT(tls_client_ca), NULL, 0, 0,
      "enable mTLS: clients need a certificate from one of these CAs"},
+    {"etcd_trust_client_ca", SCOPE_FRONTS, KIND_BOOL, AT(etcd_trust_client_ca), "false", 0, 0,
+     "every certificate of tls_client_ca has all rights on etcd_addr, until etcd's auth is "
+     "enabled"},
     {"tls_ca", SCOPE_RAFTD, KIND_FILE, AT(tls_ca), NULL, 0, 0,
      "CAs that verify the seeds (default: system CAs)"},
     {"cluster_key_file", SCOPE_NODE, KIND_FILE, AT(cluster_key_file), NULL, 0, 0,
@@ -447,6 +450,8 @@ static int config_check(const struct config *config, struct error *error)
             (unsigned long long)config->heartbeat_interval_ms);
     if (!config->tls_cert[0] != !config->tls_key[0])
         return error_set(error, -EINVAL, "tls_cert and tls_key must be set together");
+    if (config->etcd_trust_client_ca && !config->tls_client_ca[0])
+        return error_set(error, -EINVAL, "etcd_trust_client_ca needs tls_client_ca");
     if (config->tls_client_ca[0] && !config->tls_cert[0])
         return error_set(error, -EINVAL, "tls_client_ca needs tls_cert and tls_key");
     int code = check_etcd_address(config, error);

@@ -39,6 +39,7 @@ struct config {
     /* HTTPS; empty: not used */
     char tls_cert[LIMIT_PATH_BYTES_MAX], tls_key[LIMIT_PATH_BYTES_MAX];
     char tls_client_ca[LIMIT_PATH_BYTES_MAX], tls_ca[LIMIT_PATH_BYTES_MAX];
+    bool etcd_trust_client_ca;
     char cluster_key_file[LIMIT_PATH_BYTES_MAX]; /* common/config/cluster_key.h; empty: none */
     bool insecure;      /* other machines may connect although there is no key */
     bool audits_writes; /* the audit log also contains the keys of writes */

@@ -344,6 +344,14 @@ static int check_origin(const struct request *request, struct problem *problem)
     return 0;
 }
 
+/* http/request.c has refused all clients without a valid certificate. */
+static bool is_certified(const struct request *request)
+{
+    const struct front *front = request->front;
+    return front->has_etcd_tokens && front->config->etcd_trust_client_ca &&
+           request_is_encrypted(request);
+}
+
 /* For a client without a token. */
 static int check_anonymous(const struct request *request, struct problem *problem)
 {
@@ -359,7 +367,8 @@ static int check_anonymous(const struct request *request, struct problem *proble
     }
     if (check_origin(request, problem))
         return (int)problem->status;
-    if (request->route->access == ACCESS_EVERYONE || is_local || front->config->insecure)
+    if (request->route->access == ACCESS_EVERYONE || is_local || front->config->insecure ||
+        is_certified(request))
         return 0;
     problem_set(problem, HTTP_FORBIDDEN,
                 "only clients on the same machine may use this node without a token. To allow "

@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define METRICS_ROUTES_MAX 64u /* rows of the table of routes */
+#define METRICS_ROUTES_MAX 80u /* rows of the table of routes */
 #define METRICS_STATUSES_COUNT 21u
 #define METRICS_BUCKETS_COUNT 15u
 

@@ -33,7 +33,7 @@ struct request_credentials {
     unsigned index; /* in the list of tokens of this generation */
     size_t length;  /* 0: they are not in a header field */
     char text[HTTPD_CREDENTIALS_BYTES_MAX];
-    char certificate[LIMIT_NODE_ID_BYTES_MAX + 1]; /* the common name of the client's, or "" */
+    char certificate[4 * 64 + 1]; /* the common name of the client's, or "" */
 };
 
 struct connection;
