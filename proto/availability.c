@@ -22,9 +22,10 @@ const struct format availability_ok_format = {
     .is_valid = reply_is_valid};
 
 const struct format standing_format = {
-    sizeof(struct standing), MEMBERS(MEMBER(standing, cluster), MEMBER(standing, term),
-                                     MEMBER(standing, applied_index), MEMBER(standing, is_full),
-                                     MEMBER(standing, version_min), MEMBER(standing, key_budget))};
+    sizeof(struct standing),
+    MEMBERS(MEMBER(standing, cluster), MEMBER(standing, term), MEMBER(standing, applied_index),
+            MEMBER(standing, is_full), MEMBER(standing, version_min), MEMBER(standing, key_budget),
+            MEMBER(standing, is_behind))};
 
 bool availability_is_behind(const struct availability_state *state)
 {

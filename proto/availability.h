@@ -61,6 +61,7 @@ struct standing {
     bool is_full;           /* the disk: entries may not be applied for a long time */
     uint16_t version_min;   /* the MESSAGES_VERSION that all members need; the leader decides */
     uint32_t key_budget;    /* key_budget.h */
+    bool is_behind;         /* catch_up_is_behind in raftd */
 };
 MESSAGE_FORMAT(standing, standing)
 

@@ -87,7 +87,19 @@ void catch_up_flush(struct catch_up *catch_up, uint16_t health)
         catch_up->is_outdated = true;
         catch_up->target_index = catch_up->previous_ms = 0;
     }
+    catch_up->was_done = catch_up->was_done || catch_up->is_done;
+    if (catch_up->is_done || !has_connections)
+        catch_up->behind_ms = 0;
+    else if (!catch_up->behind_ms)
+        catch_up->behind_ms = loop_now_ms(catch_up->loop);
     notify(catch_up, has_connections, health);
+}
+
+bool catch_up_is_behind(const struct catch_up *catch_up)
+{
+    return !catch_up->was_done ||
+           (catch_up->behind_ms &&
+            loop_now_ms(catch_up->loop) >= catch_up->behind_ms + CATCH_UP_ROUND_MS);
 }
 
 void catch_up_explain(const struct catch_up *catch_up, struct availability_state *state)

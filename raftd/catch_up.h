@@ -22,8 +22,10 @@ struct catch_up {
     const struct availability *availability;
     /* The rest begins as zeros. */
     bool is_done;
-    bool is_asking, is_outdated;    /* a request is in flight; its response must be ignored */
-    uint64_t target_index;          /* 0: not known yet */
+    bool was_done;               /* at any time */
+    uint64_t behind_ms;          /* since when it has been catching up; 0: it is done, or cannot */
+    bool is_asking, is_outdated; /* a request is in flight; its response must be ignored */
+    uint64_t target_index;       /* 0: not known yet */
     uint64_t round_ms, previous_ms; /* when this round began; how long the one before took, or 0 */
     uint64_t store_reports; /* consensus_store_reports when storaged was last disconnected */
     const char *notified;
@@ -34,3 +36,6 @@ struct catch_up {
 void catch_up_flush(struct catch_up *catch_up, uint16_t health);
 /* Sets the reason if this node is a voter that knows its leader, but has not caught up. */
 void catch_up_explain(const struct catch_up *catch_up, struct availability_state *state);
+/* For gRPC's health service, which neither quorum loss nor an election changes: whether the node has
+ * never caught up since raftd started, or has been catching up for CATCH_UP_ROUND_MS. */
+bool catch_up_is_behind(const struct catch_up *catch_up);

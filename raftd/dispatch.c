@@ -87,6 +87,13 @@ static int raftd_on_raft_status(struct raftd *raftd, struct bus_request *request
     return 0;
 }
 
+static int raftd_on_metrics(struct raftd *raftd, struct bus_request *request)
+{
+    raftd_encode_metrics(raftd, &raftd->reply);
+    bus_reply(&request->route, PROTO_RAFT_METRICS_OK, &raftd->reply);
+    return 0;
+}
+
 static int raftd_on_process(struct raftd *raftd, struct bus_request *request)
 {
     struct process process;
@@ -152,7 +159,7 @@ static raftd_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_LEASE] = raftd_on_lease,           [PROTO_REMOVE] = raftd_on_remove,
     [PROTO_TRANSFER] = raftd_on_transfer,     [PROTO_AVAILABILITY] = raftd_on_availability,
     [PROTO_LEASE_LIST] = raftd_on_lease,      [PROTO_SAMPLE] = raftd_on_sample,
-    [PROTO_NODES] = raftd_on_nodes,
+    [PROTO_NODES] = raftd_on_nodes,           [PROTO_RAFT_METRICS] = raftd_on_metrics,
 };
 
 bool raftd_handles(uint16_t type)
@@ -226,6 +233,7 @@ static struct standing standing_of(const struct raftd *raftd)
                              .applied_index = feed_applied_index(raftd->feed),
                              .version_min = consensus_membership(raftd->consensus)->version_min,
                              .key_budget = raftd->key_budget,
+                             .is_behind = catch_up_is_behind(&raftd->catch_up),
                              .is_full = raftd_health(raftd) == PROTO_STATUS_NO_SPACE};
 }
 

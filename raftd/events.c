@@ -30,6 +30,11 @@ void events_on_read(struct raftd *raftd, uint64_t read, uint64_t index)
 void events_on_role(struct raftd *raftd)
 {
     struct bus_request round = {.type = PROTO_READ_INDEX};
+    const struct raft *raft = consensus_raft(raftd->consensus);
+    if (raft->leader && raft->hard_state.term != raftd->led_term) {
+        raftd->led_term = raft->hard_state.term;
+        raftd->leaders++;
+    }
     held_on_role(raftd->held);
     forward_on_role(raftd->forward);
     if (consensus_is_leader(raftd->consensus))

@@ -51,7 +51,7 @@ static void set_log(struct node_sample *sample, const struct log *log)
     sample->last_log_index = log_last_index(log);
     sample->log_bytes = log_bytes(log);
     sample->syncs = log_syncs(log);
-    sample->sync_us = log_sync_us(log);
+    sample->sync_us = log_sync_times(log)->sum_us;
     sample->entries_written = log_entries_written(log);
 }
 

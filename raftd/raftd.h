@@ -81,8 +81,9 @@ struct raftd {
     const char *hidden_file;
     uint64_t instance; /* random; distinguishes processes with the same node_id */
     bool draining;
-    uint32_t key_budget;       /* for new commands (proto/key_budget.h) */
-    uint64_t next_transfer_ms; /* no attempt before that */
+    uint32_t key_budget;        /* for new commands (proto/key_budget.h) */
+    uint64_t next_transfer_ms;  /* no attempt before that */
+    uint64_t leaders, led_term; /* how many terms had a known leader, and the last of them */
 };
 
 /* raftd.c */
@@ -117,3 +118,4 @@ void raftd_read_index(struct raftd *raftd, const struct bus_route *route, uint64
 void raftd_watch_network_files(struct raftd *raftd);
 /* status.c */
 void raftd_fill_status(const struct raftd *raftd, struct raft_status *status);
+void raftd_encode_metrics(const struct raftd *raftd, struct buffer *into);

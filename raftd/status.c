@@ -1,6 +1,8 @@
 /* The status of raftd, for /status, /raft/config and /raft/stats. */
 #include "raftd/raftd.h"
 
+#include "proto/raft_metrics.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -67,6 +69,27 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
     memcpy(status->servers, membership->servers, sizeof(status->servers));
     for (uint32_t i = 0; i < membership->count; i++)
         fill_peer(raftd, membership->numbers[i], &status->peers[i]);
+}
+
+void raftd_encode_metrics(const struct raftd *raftd, struct buffer *into)
+{
+    const struct membership *membership = consensus_membership(raftd->consensus);
+    const struct log *log = consensus_log(raftd->consensus);
+    struct raft_metrics metrics = {.leaders = raftd->leaders};
+    if (log)
+        metrics.syncs = *log_sync_times(log);
+    raft_metrics_begin(into, &metrics);
+    for (uint32_t i = 0; i < membership->count; i++) {
+        uint64_t number = membership->numbers[i];
+        struct peers_counters counters = peers_counters(raftd->peers, number);
+        struct peer_metrics peer = {.bytes_sent = counters.bytes_sent,
+                                    .bytes_received = counters.bytes_received,
+                                    .messages_dropped = counters.messages_dropped,
+                                    .round_trips = peers_round_trips(raftd->peers, number)};
+        memcpy(peer.id, membership->servers[i].id, sizeof(peer.id));
+        if (number != consensus_raft(raftd->consensus)->self)
+            raft_metrics_add(into, &peer);
+    }
 }
 
 _Static_assert((int)RAFT_STATE_LEADER == (int)RAFT_LEADER &&

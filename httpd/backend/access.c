@@ -336,8 +336,8 @@ bool access_is_certain(const struct request *request)
 static int check_origin(const struct request *request, struct problem *problem)
 {
     const struct server *server = request->server;
-    if (origin_check(server->config, server->machine_name, &request->head,
-                     route_method_name(request->method), problem))
+    if (origin_check(server->config, server->machine_name, server->programs_use_any_name,
+                     &request->head, route_method_name(request->method), problem))
         return refuse(request, problem);
     if (request->head.origin)
         request->front->page_until_ms = loop_now_ms(request->front->loop) + HTTPD_PAGE_MS;

@@ -34,6 +34,7 @@ static const struct question_row rows[] = {
     {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS},
     {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS},
     {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS},
+    {RAFTD(RAFT_METRICS, RAFT_METRICS_OK),              1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(RAFTD_PROCESS, RAFTD_PROCESS_OK),            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(NODES, NODES_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {STORAGED(READ, READ_OK),                           2 * HTTPD_READ_CALLS_MAX,   GIVEN,                    READS},

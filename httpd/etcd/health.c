@@ -7,8 +7,8 @@
 
 static bool is_serving(const struct front *front)
 {
-    return !front->server.is_draining && edge_is_up(front, EDGE_RAFTD) &&
-           edge_is_up(front, EDGE_STORAGED);
+    return !front->server.is_draining && !front->standing.is_behind &&
+           edge_is_up(front, EDGE_RAFTD) && edge_is_up(front, EDGE_STORAGED);
 }
 
 static enum etcd_serving_status status_of(const struct front *front)

@@ -1,6 +1,7 @@
 /* The service grpc.health.v1.Health, for probes and load balancers. As with etcd, it knows only the
  * service "", needs no token, and does not depend on a leader: a node without one still serves
- * serializable reads. A node is NOT_SERVING while raftd or storaged is down, and when etcdd ends. */
+ * serializable reads. A node is NOT_SERVING while raftd or storaged is down, while it catches up,
+ * and when etcdd ends. */
 #pragma once
 
 #include "httpd/http/request.h"

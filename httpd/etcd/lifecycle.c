@@ -4,6 +4,7 @@
 #include "httpd/backend/changes.h"
 #include "httpd/backend/front.h"
 #include "httpd/backend/reads.h"
+#include "httpd/etcd/grpc_series.h"
 #include "httpd/etcd/health.h"
 #include "httpd/etcd/routes.h"
 #include "httpd/etcd/rpc/call.h"
@@ -39,6 +40,7 @@ int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *e
     front->hello = hello_of(PROTO_ROLE_HTTPD, entropy_number(), front->config->node_id);
     front->routes = etcd_routes;
     front->server.http2 = &http2_functions;
+    front->server.programs_use_any_name = true;
     front->read_call = &lookup;
     front->watch_call = &events;
     front->answer_status = etcd_answer_status;
@@ -51,6 +53,7 @@ int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *e
     etcd->counted = counted_new(front);
     TAILQ_INIT(&etcd->calls);
     TAILQ_INIT(&etcd->streams);
+    grpc_series_end_lost_calls(&share_own()->figures.metrics);
     return front_open(front, listen_fd, admin_fd, error);
 }
 

@@ -4,12 +4,11 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/question.h"
 #include "httpd/backend/writes.h"
+#include "httpd/etcd/findings.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/etcd/version.h"
 #include "proto/message.h"
-
-#include <string.h>
 
 /* ---- the status of this node ---- */
 
@@ -52,14 +51,6 @@ static void on_store_status(void *context, unsigned code, struct wire_reader *bo
     call_answer(&call->call, &etcd_status_response_schema, &call->response);
 }
 
-static bool is_voter(const struct raft_status *status)
-{
-    for (uint32_t i = 0; i < status->servers_count; i++)
-        if (!strcmp(status->servers[i].id, status->node_id))
-            return status->servers[i].voter;
-    return false;
-}
-
 static void on_raft_status(struct call *base, const struct raft_status *status)
 {
     struct status_call *call = (struct status_call *)base;
@@ -73,7 +64,7 @@ static void on_raft_status(struct call *base, const struct raft_status *status)
         .raftTerm = status->term,
         .errors = call->errors,
         .errors_count = !has_leader,
-        .isLearner = !is_voter(status),
+        .isLearner = !findings_is_voter(status),
     };
     ask_store(base, on_store_status);
 }

@@ -12,6 +12,8 @@
 #include "httpd/etcd/lock/lock.h"
 #include "httpd/etcd/maintenance.h"
 #include "httpd/etcd/members.h"
+#include "httpd/etcd/probes.h"
+#include "httpd/etcd/series.h"
 #include "httpd/etcd/version.h"
 #include "httpd/etcd/watch/watch.h"
 #include "httpd/http/limits.h"
@@ -31,6 +33,11 @@ static const char *const health_parameters[] = {"serializable", "exclude", NULL}
     CALL("/etcdserverpb." name, json_path, access_, serve_, false)
 #define STREAM(name, json_path, access_, serve_)                                                   \
     CALL("/etcdserverpb." name, json_path, access_, serve_, true)
+/* Like etcd, it needs no token and ignores unknown parameters. */
+#define PAGE(path_, kind_, serve_)                                                                 \
+    {                                                                                              \
+        path_, kind_, READ_METHODS, ACCESS_EVERYONE, NULL, HTTPD_JSON_BYTES_MAX, NULL, serve_      \
+    }
 
 /* Some clients send a body with every request, also with a GET. It is ignored. Patroni asks for the members
  * before it logs in.
@@ -93,6 +100,11 @@ const struct route etcd_routes[] = {
      NULL, version_serve},
     {"/health", ROUTE_EXACT, READ_METHODS, ACCESS_EVERYONE, health_parameters, HTTPD_JSON_BYTES_MAX,
      NULL, version_serve_health},
+    PAGE("/livez", ROUTE_EXACT, probes_serve),
+    PAGE("/livez/", ROUTE_BELOW, probes_serve),
+    PAGE("/readyz", ROUTE_EXACT, probes_serve),
+    PAGE("/readyz/", ROUTE_BELOW, probes_serve),
+    PAGE("/metrics", ROUTE_EXACT, series_serve),
     {NULL},
 };
 /* clang-format on */

@@ -25,19 +25,13 @@ static void answer_health(struct request *request, bool is_healthy)
                    reply_static(is_healthy ? good : bad, TYPE_JSON));
 }
 
-static bool has_parameter(const struct request *request, const char *name, const char *value)
-{
-    const struct uri_parameter *parameter = uri_find(&request->uri, name);
-    return parameter && uri_value_is(parameter, value);
-}
-
 static void on_store_status(void *context, unsigned status, struct wire_reader *body)
 {
     struct request *request = context;
     struct store_status store;
     bool is_known = !status && !store_status_decode(body, &store);
     bool is_full = is_known && store.health == PROTO_STATUS_NO_SPACE;
-    answer_health(request, is_full ? has_parameter(request, "exclude", "NOSPACE")
+    answer_health(request, is_full ? uri_has(&request->uri, "exclude", "NOSPACE")
                                    : is_known && store.health == PROTO_STATUS_OK);
 }
 
@@ -67,7 +61,7 @@ static void on_raft_status(void *context, unsigned status, struct wire_reader *b
 
 void version_serve_health(struct request *request)
 {
-    if (has_parameter(request, "serializable", "true"))
+    if (uri_has(&request->uri, "serializable", "true"))
         check_store(request);
     else if (has_leader(request->front))
         question_ask_for(request, (struct question_options){.type = PROTO_RAFT_STATUS,

@@ -21,6 +21,7 @@
 struct certificate {
     unsigned users; /* connections, and `own` */
     gnutls_certificate_credentials_t credentials;
+    gnutls_x509_crt_t leaf; /* the first one in tls_cert */
     /* Of the certificate that expires first, in the chain or among the authorities of clients. */
     int64_t expires_s;
     const char *file;
@@ -84,6 +85,11 @@ static int fill(struct certificate *certificate, const struct texts *texts, stru
     if (code < 0)
         return error_set(error, -EINVAL, "cannot use tls_cert %s with tls_key %s: %s",
                          own.config->tls_cert, own.config->tls_key, gnutls_strerror(code));
+    code = gnutls_x509_crt_init(&certificate->leaf);
+    if (!code)
+        code = gnutls_x509_crt_import(certificate->leaf, &texts->chain, GNUTLS_X509_FMT_PEM);
+    if (code)
+        return fail(error, own.config->tls_cert, code);
     if (!texts->client_authorities.data)
         return 0;
     code = gnutls_certificate_set_x509_trust_mem(certificate->credentials,
@@ -243,6 +249,7 @@ void certificate_release(struct certificate *certificate)
         return;
     if (certificate->credentials)
         gnutls_certificate_free_credentials(certificate->credentials);
+    gnutls_x509_crt_deinit(certificate->leaf);
     free(certificate);
 }
 
@@ -298,6 +305,16 @@ void certificate_close(void)
 bool certificate_is_used(void)
 {
     return own.newest != NULL;
+}
+
+bool certificate_has_name(const char *name, size_t length)
+{
+    char text[LIMIT_HOST_BYTES_MAX];
+    if (!own.newest || length >= sizeof(text))
+        return false;
+    snprintf(text, sizeof(text), "%.*s", (int)length, name);
+    return gnutls_x509_crt_check_hostname2(own.newest->leaf, text,
+                                           GNUTLS_VERIFY_DO_NOT_ALLOW_WILDCARDS);
 }
 
 int64_t certificate_expires_s(void)

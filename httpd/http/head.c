@@ -42,6 +42,7 @@ static const struct known_field known_fields[] = {
     {NAME("Transfer-Encoding"), KEPT_IN(transfer_encoding)},
     {NAME("Expect"), KEPT_IN(expect)},
     {NAME("Accept"), FIRST_IN(head.accept)},
+    {NAME("Accept-Language"), FIRST_IN(head.accept_language)},
     {NAME("If-Match"), JOINED_IN(head.if_match)},
     {NAME("If-None-Match"), JOINED_IN(head.if_none_match)},
     {NAME("Content-Range"), KEPT_IN(head.content_range)},

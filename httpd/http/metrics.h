@@ -7,11 +7,15 @@
 #define METRICS_ROUTES_MAX 80u /* rows of the table of routes */
 #define METRICS_STATUSES_COUNT 21u
 #define METRICS_BUCKETS_COUNT 15u
+#define METRICS_GRPC_CODES 17u
+#define METRICS_GRPC_CANCELED 1u
 
 struct metrics_route {
     uint64_t answers[METRICS_STATUSES_COUNT];
-    uint64_t buckets[METRICS_BUCKETS_COUNT]; /* not cumulative */
-    uint64_t duration_us;                    /* sum */
+    uint64_t buckets[METRICS_BUCKETS_COUNT];      /* not cumulative */
+    uint64_t duration_us;                         /* sum */
+    uint64_t started, received_bytes, sent_bytes; /* requests, and the bodies in both directions */
+    uint64_t ended[METRICS_GRPC_CODES];           /* by request.grpc_code */
 };
 
 /* Zero-initialised. Indexed like the table of routes; the last element counts requests for which

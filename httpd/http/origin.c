@@ -13,6 +13,8 @@
  *   over plain HTTP to other hosts than localhost, but a POST always has Origin. */
 #include "httpd/http/origin.h"
 
+#include "httpd/http/certificate.h"
+
 #include <string.h>
 #include <strings.h>
 
@@ -51,7 +53,7 @@ static bool is_own_name(const struct config *config, const char *machine_name, c
     for (unsigned i = 0; i < config->http_hosts_count; i++)
         if (is_same_name(config->http_hosts[i], host))
             return true;
-    return false;
+    return certificate_has_name(host, name_length(host));
 }
 
 /* ---- Origin and Sec-Fetch-Site ---- */
@@ -85,11 +87,21 @@ static bool is_followed_link(const struct head *head, const char *method)
            is_text(head->fetch_dest, "document");
 }
 
-int origin_check(const struct config *config, const char *machine_name, const struct head *head,
-                 const char *method, struct problem *problem)
+/* A GET of a page for its own origin over plain HTTP has only Accept-Language, which a page can
+ * change but not remove. The fetch() of Node.js has it too, but unlike any browser sends
+ * Sec-Fetch-Mode without Sec-Fetch-Site. */
+static bool is_by_browser(const struct head *head, const char *method)
+{
+    return head->origin || head->fetch_site ||
+           (strcmp(method, "POST") && head->accept_language && !head->fetch_mode);
+}
+
+int origin_check(const struct config *config, const char *machine_name, bool programs_use_any_name,
+                 const struct head *head, const char *method, struct problem *problem)
 {
     const char *host = head->host;
-    if (host && !head->program && !is_address(host) && !is_own_name(config, machine_name, host))
+    bool is_program = head->program || (programs_use_any_name && !is_by_browser(head, method));
+    if (host && !is_program && !is_address(host) && !is_own_name(config, machine_name, host))
         return problem_set(problem, HTTP_MISDIRECTED_REQUEST,
                            "this node is not known as '%.*s': add the name to http_hosts in its "
                            "configuration, or use an IP address",

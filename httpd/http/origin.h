@@ -7,6 +7,7 @@
 #include "httpd/http/head.h"
 
 /* Returns 0, or the status in `problem`: 421 if Host is not a name of this node, 403 if a page of
- * another origin sends the request. */
-int origin_check(const struct config *config, const char *machine_name, const struct head *head,
-                 const char *method, struct problem *problem);
+ * another origin sends the request. `programs_use_any_name` is for servers whose GET requests show no
+ * stored data, because the sign of a browser is weaker for those. */
+int origin_check(const struct config *config, const char *machine_name, bool programs_use_any_name,
+                 const struct head *head, const char *method, struct problem *problem);

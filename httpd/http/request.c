@@ -120,6 +120,9 @@ void request_answer(struct request *request, unsigned status, struct reply answe
 {
     enter(request, request->state == REQUEST_SERVING ? REQUEST_ANSWERED : REQUEST_REFUSED);
     count_answer(request, status);
+    if (request->counts)
+        request->counts->sent_bytes +=
+            answer.stream ? answer.stream->text.length : answer.body_bytes;
     request_stop_waiting(request);
     budget_release(&request->claim);
     budget_hold(&request->claim, &request->claim.sending,
@@ -189,6 +192,7 @@ static void reset(struct request *request)
     request->limit = OVERRUN_NONE;
     request->claim =
         (struct budget_claim){&request->server->budget, &request->connection->share, request};
+    request->grpc_code = METRICS_GRPC_CANCELED;
     request->route = NULL;
     request->method = 0;
     request->head = (struct head){0};
@@ -212,6 +216,11 @@ static int find_route(struct request *request, struct problem *problem)
     unsigned allowed = 0;
     request->route =
         route_find(request->server->routes, uri->path, uri->path_bytes, request->method, &allowed);
+    if (request->route && request->server->share) {
+        request->counts = &request->server->share->figures.metrics
+                               .routes[request->route - request->server->routes];
+        request->counts->started++;
+    }
     if (request->route)
         return 0;
     if (!allowed)
@@ -425,6 +434,8 @@ bool request_add_body(struct request *request, const uint8_t *bytes, size_t leng
         return false;
     request->server->bodies_bytes += length;
     request->bytes_reserved += length;
+    if (request->counts)
+        request->counts->received_bytes += length;
     if (body->length && bytes == body->bytes + body->length) {
         body->length += length;
         return true;
@@ -543,6 +554,9 @@ void request_drop_body(struct request *request)
 
 void request_end(struct request *request)
 {
+    if (request->counts)
+        request->counts->ended[request->grpc_code]++;
+    request->counts = NULL;
     request_stop_waiting(request);
     reply_free(&request->answer);
     request->server->bodies_bytes -= request->bytes_reserved;

@@ -100,7 +100,9 @@ struct request {
     struct budget_claim claim;
     struct reply answer;
     unsigned answer_status;
-    enum overrun limit; /* that the answer will name */
+    struct metrics_route *counts; /* of its route; NULL: it is not counted */
+    unsigned grpc_code;           /* for `counts`: Canceled, until the handler sets another */
+    enum overrun limit;           /* that the answer will name */
     /* Lines that end with CR LF. HTTP/2 sends them after the body, HTTP/1.1 does not. They must be
      * complete when the answer is there, or when its stream ends. */
     struct buffer trailers;

@@ -50,7 +50,7 @@ struct route {
     enum route_kind kind;
     unsigned methods; /* bits of enum route_method */
     enum route_access access;
-    const char *const *parameters; /* allowed in the query; ends with NULL */
+    const char *const *parameters; /* allowed in the query; ends with NULL. NULL: any */
     size_t body_bytes_max;     /* 0: no body; ROUTE_BODY_VALUE: a value, up to value_bytes_max */
     route_prepare_fn *prepare; /* may be NULL */
     route_serve_fn *serve;

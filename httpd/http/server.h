@@ -70,6 +70,7 @@ struct server {
     /* For request.question: the request has ended; the question must end now. */
     void (*leave_question)(struct question *question);
     void (*expire_question)(struct question *question);
+    bool programs_use_any_name; /* only web pages must use a name of the node (origin.h) */
     bool is_admin; /* the clients are root or the user of the node, and may do everything */
     /* &http2_functions (http2.h), for a server that also serves HTTP/2; NULL: only HTTP/1.1. Such a server also
      * confirms what it has received from a client of HTTP/1.1 immediately, because some send the body

@@ -11,6 +11,8 @@ enum stream_outcome stream_render(struct stream *stream)
     budget_hold(&request->claim, &request->claim.sending, 0);
     enum stream_outcome outcome = stream->render(stream);
     stream->is_waiting = outcome == STREAM_WAIT;
+    if (request->counts)
+        request->counts->sent_bytes += stream->text.length;
     if (!stream->text.length)
         buffer_clear(&stream->text, HTTPD_BODY_KEEP_BYTES_MAX);
     budget_hold(&request->claim, &request->claim.sending, stream->text.length);

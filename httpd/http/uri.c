@@ -58,9 +58,17 @@ bool uri_value_is(const struct uri_parameter *parameter, const char *text)
            !memcmp(parameter->value, text, parameter->value_bytes);
 }
 
+bool uri_has(const struct uri *uri, const char *name, const char *value)
+{
+    for (unsigned i = 0; i < uri->parameters_count; i++)
+        if (parameter_is(&uri->parameters[i], name) && uri_value_is(&uri->parameters[i], value))
+            return true;
+    return false;
+}
+
 const struct uri_parameter *uri_find_unknown(const struct uri *uri, const char *const *names)
 {
-    for (unsigned i = 0; i < uri->parameters_count; i++) {
+    for (unsigned i = 0; names && i < uri->parameters_count; i++) {
         const char *const *name = names;
         while (*name && !parameter_is(&uri->parameters[i], *name))
             name++;
@@ -92,7 +100,8 @@ static int uri_add(struct uri *uri, const uint8_t *text, size_t length, struct e
         return error_set(error, -EINVAL, "invalid percent-encoding in query parameter '%.*s'",
                          (int)new.name_bytes, (const char *)new.name);
     new.value = value;
-    for (unsigned i = 0; i < uri->parameters_count; i++)
+    bool is_list = parameter_is(&new, "exclude"); /* of etcd's probes */
+    for (unsigned i = 0; i < uri->parameters_count && !is_list; i++)
         if (uri->parameters[i].name_bytes == new.name_bytes &&
             !memcmp(uri->parameters[i].name, new.name, new.name_bytes))
             return error_set(error, -EINVAL, "query parameter '%.*s' is given twice",

@@ -36,5 +36,7 @@ int uri_decode(const uint8_t *text, size_t length, bool is_query, uint8_t *into,
 /* NULL if there is no parameter with this name. */
 const struct uri_parameter *uri_find(const struct uri *uri, const char *name);
 bool uri_value_is(const struct uri_parameter *parameter, const char *text);
+/* Looks at all parameters of this name: only `exclude` may be repeated. */
+bool uri_has(const struct uri *uri, const char *name, const char *value);
 /* The first parameter whose name is not in the list (which ends with NULL), or NULL. */
 const struct uri_parameter *uri_find_unknown(const struct uri *uri, const char *const *names);

@@ -8,6 +8,7 @@
 #include "httpd/backend/question.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/metrics.h"
+#include "httpd/http/prometheus.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/server.h"
 #include "proto/message.h"
@@ -164,7 +165,7 @@ static void put_head(struct buffer *into, const char *name, const char *help)
     size_t length = strlen(name), suffix = strlen("_total");
     const char *type =
         length > suffix && !strcmp(name + length - suffix, "_total") ? "counter" : "gauge";
-    buffer_printf(into, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
+    prometheus_head(into, name, type, help);
 }
 
 static void put_number(struct buffer *into, uint64_t value, unsigned per_unit)
@@ -318,23 +319,12 @@ static void put_answers(struct buffer *into, const struct metrics_route *route, 
 static void put_latency(struct buffer *into, const struct metrics_route *route, const char *labels)
 {
     static const char name[] = "conure_http_request_duration_seconds";
-    uint64_t count = 0, all = 0;
+    uint64_t all = 0;
     for (unsigned k = 0; k < METRICS_BUCKETS_COUNT; k++)
         all += route->buckets[k];
-    if (!all)
-        return;
-    for (unsigned k = 0; k < METRICS_BUCKETS_COUNT; k++) {
-        uint64_t bound_us = metrics_bounds_us[k];
-        char bound[32] = "+Inf";
-        count += route->buckets[k];
-        if (bound_us)
-            snprintf(bound, sizeof(bound), "%g", (double)bound_us / 1e6);
-        buffer_printf(into, "%s_bucket{%s,le=\"%s\"} %llu\n", name, labels, bound,
-                      (unsigned long long)count);
-    }
-    buffer_printf(into, "%s_sum{%s} ", name, labels);
-    put_number(into, route->duration_us, 1000000);
-    buffer_printf(into, "%s_count{%s} %llu\n", name, labels, (unsigned long long)count);
+    if (all)
+        prometheus_histogram(into, name, labels, metrics_bounds_us, route->buckets,
+                             route->duration_us);
 }
 
 static void put_calls(struct buffer *into, const struct share_figures *total)
@@ -466,7 +456,7 @@ char *exposition_render(const struct front *front, const struct status_findings 
 static void answer(struct request *request, const struct status_findings *findings)
 {
     char *text = exposition_render(request->front, findings);
-    request_answer(request, HTTP_OK, reply_typed(text, "text/plain; version=0.0.4; charset=utf-8"));
+    request_answer(request, HTTP_OK, reply_typed(text, PROMETHEUS_TYPE));
 }
 
 void exposition_serve(struct request *request)

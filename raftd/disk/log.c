@@ -124,9 +124,9 @@ uint64_t log_syncs(const struct log *log)
     return log->syncs;
 }
 
-uint64_t log_sync_us(const struct log *log)
+const struct histogram *log_sync_times(const struct log *log)
 {
-    return log->sync_us;
+    return &log->sync_times;
 }
 
 uint64_t log_entries_written(const struct log *log)

@@ -12,6 +12,7 @@
  * entries (consensus_on_store_status). */
 #pragma once
 
+#include "common/histogram.h"
 #include "common/loop.h"
 #include "raftd/core/terms.h"
 #include "raftd/disk/record.h"
@@ -61,8 +62,8 @@ bool log_has_commands(const struct log *log);
  * since 1970; 0: none. */
 uint64_t log_clock_ms(const struct log *log);
 uint64_t log_bytes(const struct log *log);
-uint64_t log_syncs(const struct log *log);           /* since it was opened */
-uint64_t log_sync_us(const struct log *log);         /* the time of all these syncs */
+uint64_t log_syncs(const struct log *log); /* since it was opened */
+const struct histogram *log_sync_times(const struct log *log);
 uint64_t log_entries_written(const struct log *log); /* since it was opened */
 
 /* A batch needs a new segment, and the disk has no space for it. The log retries every second.

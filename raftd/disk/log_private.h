@@ -30,7 +30,8 @@ struct log {
     uint64_t durable_index;
     uint64_t previous_index, previous_term;
     uint64_t syncs, entries_written;
-    uint64_t sync_us, write_began_us; /* log_sync_us; the batch that is being written */
+    struct histogram sync_times;
+    uint64_t write_began_us; /* of the batch that is being written */
     struct terms terms_found;
     uint64_t synced_found; /* as of log_open: the synced index in the last record */
     uint64_t configuration_index, configuration_before_index; /* as of log_open */

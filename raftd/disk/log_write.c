@@ -206,7 +206,7 @@ static void log_on_written(void *context, int code, int fd)
         return;
     }
     log->syncs++;
-    log->sync_us += clock_monotonic_us() - log->write_began_us;
+    histogram_add(&log->sync_times, clock_monotonic_us() - log->write_began_us);
     log->entries_written += batch->last_index + 1 - batch->first_index;
     log->durable_index = batch->last_index;
     uint64_t last_term = batch->last_term;

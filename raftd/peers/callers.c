@@ -363,6 +363,9 @@ static void on_request(void *context, struct bus_request *request)
     const struct caller *caller = &peers->callers[request->peer];
     enum proto_role role =
         caller->channel == PEER_INVITATION ? PROTO_ROLE_INVITER : PROTO_ROLE_MEMBER;
+    struct peer *peer = peers_find(peers, caller->number);
+    if (peer)
+        peer->counters.bytes_received += request->body.left;
     int code = -EPROTO;
     if (proto_call_allowed(request->type, role, PROTO_ROLE_MEMBER, request->body.left) &&
         handlers[request->type])

@@ -216,8 +216,10 @@ static void on_pong(void *context, enum bus_end end, uint16_t type, struct wire_
     link->ping_us = 0;
     if (end == BUS_REPLIED && type == PROTO_PONG)
         link->answered_us = sent_us;
-    if (link->answered_us == sent_us && is_control)
+    if (link->answered_us == sent_us && is_control) {
         peer->counters.round_trip_us = clock_monotonic_us() - sent_us;
+        histogram_add(&peer->round_trips, peer->counters.round_trip_us);
+    }
     if (end != BUS_TIMED_OUT || was_paused(link))
         return;
     if (is_control)

@@ -297,6 +297,14 @@ void peers_send(struct peers *peers, const struct raft_message *message)
     peer_raft_add(&peer->queued, message);
 }
 
+static int cast_on(struct peer *peer, int link, uint16_t type, struct buffer *body)
+{
+    size_t length = body->length;
+    int code = bus_cast(peer->links[link].client, type, body);
+    peer->counters.bytes_sent += code ? 0 : length;
+    return code;
+}
+
 void peers_flush(struct peers *peers)
 {
     for (uint32_t i = 0; i < PEERS_MAX; i++) {
@@ -304,7 +312,7 @@ void peers_flush(struct peers *peers)
         if (!peer || !peer->queued.length)
             continue;
         if (peer_is_up(peer, CONTROL))
-            (void)bus_cast(peer->links[CONTROL].client, PROTO_RAFT, &peer->queued);
+            (void)cast_on(peer, CONTROL, PROTO_RAFT, &peer->queued);
         buffer_clear(&peer->queued, LIMIT_PEER_CONTROL_BYTES_MAX);
     }
 }
@@ -335,8 +343,7 @@ bool peers_send_entries(struct peers *peers, uint64_t number, struct buffer *ent
 {
     struct peer *peer = peers_find(peers, number);
     uint32_t count = peer_entries_count(entries);
-    if (!peers_may_send(peers, number) ||
-        bus_cast(peer->links[BULK].client, PROTO_ENTRIES, entries))
+    if (!peers_may_send(peers, number) || cast_on(peer, BULK, PROTO_ENTRIES, entries))
         return false;
     peer->counters.entries_sent += count;
     return true;
@@ -345,7 +352,7 @@ bool peers_send_entries(struct peers *peers, uint64_t number, struct buffer *ent
 bool peers_send_samples(struct peers *peers, uint64_t number, struct buffer *samples)
 {
     return peers_may_send(peers, number) &&
-           !bus_cast(peers_find(peers, number)->links[BULK].client, PROTO_SAMPLES, samples);
+           !cast_on(peers_find(peers, number), BULK, PROTO_SAMPLES, samples);
 }
 
 static int call_on(struct peers *peers, uint64_t number, int link, uint16_t type,
@@ -354,9 +361,12 @@ static int call_on(struct peers *peers, uint64_t number, int link, uint16_t type
     struct peer *peer = peers_find(peers, number);
     /* The caller may need the body again. */
     struct buffer copied = {.bytes = body->bytes, .length = body->length};
-    return peer_is_up(peer, link)
-               ? bus_call(peer->links[link].client, type, &copied, deadline_ms, fn, context)
-               : BUS_DOWN;
+    int code = peer_is_up(peer, link)
+                   ? bus_call(peer->links[link].client, type, &copied, deadline_ms, fn, context)
+                   : BUS_DOWN;
+    if (!code)
+        peer->counters.bytes_sent += body->length;
+    return code;
 }
 
 int peers_call(struct peers *peers, uint64_t number, uint16_t type, const struct buffer *body,
@@ -380,7 +390,7 @@ static void cast_control(struct peers *peers, uint64_t number, uint16_t type, st
     struct peer *peer = peers_find(peers, number);
     if (peer_is_up(peer, CONTROL) &&
         bus_client_unsent_bytes(peer->links[CONTROL].client) < LIMIT_PEER_CONTROL_BYTES_MAX)
-        (void)bus_cast(peer->links[CONTROL].client, type, body);
+        (void)cast_on(peer, CONTROL, type, body);
     buffer_free(body);
 }
 
@@ -444,6 +454,12 @@ struct peers_counters peers_counters(const struct peers *peers, uint64_t number)
         if (peer->links[i].client)
             counters.bytes_unsent += bus_client_unsent_bytes(peer->links[i].client);
     return counters;
+}
+
+struct histogram peers_round_trips(const struct peers *peers, uint64_t number)
+{
+    const struct peer *peer = peers_find(peers, number);
+    return peer ? peer->round_trips : (struct histogram){0};
 }
 
 /* ---- opening and closing ---- */

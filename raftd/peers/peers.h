@@ -41,6 +41,7 @@
 #include "common/bus/bus.h"
 #include "common/config/cluster_key.h"
 #include "common/config/config.h"
+#include "common/histogram.h"
 #include "proto/peer.h"
 #include "raftd/core/raft.h"
 #include "raftd/disk/membership.h"
@@ -181,10 +182,12 @@ struct peers_counters {
     bool is_encrypted; /* and encrypted */
     bool is_refused;   /* a node answers at its address, but says that it is not this member */
     uint64_t messages_sent, messages_dropped, entries_sent, bytes_unsent, connects;
-    uint64_t round_trip_us; /* of the last PING */
+    uint64_t round_trip_us;              /* of the last PING */
+    uint64_t bytes_sent, bytes_received; /* of messages, without replies */
 };
 /* Zeros for an unknown number. */
 struct peers_counters peers_counters(const struct peers *peers, uint64_t number);
+struct histogram peers_round_trips(const struct peers *peers, uint64_t number);
 
 /* Whether there is a handler for this message: for a test. */
 bool peers_handles(uint16_t type);

@@ -49,6 +49,7 @@ struct peer {
     struct peer_link links[LINKS];
     struct buffer queued; /* the RAFT message of this turn */
     struct peers_counters counters;
+    struct histogram round_trips;
 };
 
 /* False for NULL. */

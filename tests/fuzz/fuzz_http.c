@@ -83,7 +83,7 @@ static void head(const char *raw, size_t length)
         return;
     }
     expect_strict(raw, end);
-    status = origin_check(&config, "", &head, head.method, &problem);
+    status = origin_check(&config, "", false, &head, head.method, &problem);
     if (status && status != 403 && status != 421)
         abort();
     if (!condition_parse(head.if_match, head.if_none_match, &command, &problem))

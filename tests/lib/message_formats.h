@@ -19,6 +19,7 @@
 #include "proto/peer.h"
 #include "proto/process.h"
 #include "proto/propose.h"
+#include "proto/raft_metrics.h"
 #include "proto/read.h"
 #include "proto/scan.h"
 #include "proto/snapshot.h"

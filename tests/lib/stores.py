@@ -32,10 +32,12 @@ class Cluster(servers.Server):
     """Three nodes, with etcd's API at `addresses`. As in production, they have different hosts and the same ports."""
     HOSTS = [f"127.{1 + os.getpid() // 256 % 254}.{os.getpid() % 256}.{i}" for i in (1, 2, 3)]  # of this test alone
 
-    def __init__(self, folder, build):
-        self.addresses, self.peers, self.http = ([f"{host}:{port}" for host in self.HOSTS]
-                                                 for port in servers.free_ports(3))
-        self.urls = [f"http://{address}" for address in self.addresses]
+    def __init__(self, folder, build, pki=None, ports=None, snapshot=None, flags=()):
+        """With a pki.Pki, clients need mTLS. The snapshot has etcd's format."""
+        self.pki, self.ports, self.snapshot, self.flags = pki, ports or servers.free_ports(3), snapshot, [*flags]
+        self.scheme = "https" if pki else "http"
+        self.addresses, self.peers, self.http = ([f"{host}:{port}" for host in self.HOSTS] for port in self.ports)
+        self.urls = [f"{self.scheme}://{address}" for address in self.addresses]
         try:
             super().__init__(folder, len(self.HOSTS), build)
             self.wait_until_healthy()
@@ -59,16 +61,22 @@ class Cluster(servers.Server):
             return status["leader"] == status["header"]["member_id"]
         return servers.wait_for("a leader", lambda: list(filter(leads, range(self.nodes))))[0]
 
-    def restart(self, node):
-        """Kills its processes, and starts it again when the other nodes have a leader."""
+    def kill(self, node):
         for pid in self.pids_of(self.children[node]):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
         self.children[node].wait()
-        servers.wait_for("two nodes serve reads",
-                         lambda: servers.fetch(f"{self.urls[node - 1]}/v3/kv/range", b'{"key": "AA=="}'))
+
+    def revive(self, node):
         with open(f"{self.folder}/log{node}", "a") as log:
             self.children[node] = subprocess.Popen(self.commands[node], stdout=log, stderr=log, start_new_session=True)
+
+    def restart(self, node):
+        """Kills its processes, and starts it again when the other nodes have a leader."""
+        self.kill(node)
+        servers.wait_for("two nodes serve reads",
+                         lambda: servers.fetch(f"{self.urls[node - 1]}/v3/kv/range", b'{"key": "AA=="}'))
+        self.revive(node)
         self.wait_until_healthy()
 
     def restart_all(self):
@@ -81,11 +89,17 @@ class ConureCluster(Cluster):
     name = "conure"
 
     def start(self):
+        if pki := self.pki:
+            self.flags += [f"--tls-cert={pki.server_cert}", f"--tls-key={pki.server_key}", f"--tls-ca={pki.ca}",
+                           f"--tls-client-ca={pki.ca}"]
+        if self.snapshot:
+            subprocess.run([f"{self.build}/conure-launch", "restore", self.snapshot, "--node-id=n0",
+                            f"--data-dir={self.folder}/n0"], check=True)
         for i, http in enumerate(self.http):
             self.spawn(f"{self.build}/conure-launch", f"--node-id=n{i}", f"--data-dir={self.folder}/n{i}",
                        f"--raft-addr={self.peers[i]}", f"--http-addr={http}", f"--etcd-addr={self.addresses[i]}",
-                       *([f"--seeds=http://{self.http[0]}"] if i else []))
-            servers.wait_for("the node is ready", lambda: servers.fetch(f"http://{http}/readyz"))
+                       *self.flags, *([f"--seeds={self.scheme}://{self.http[0]}"] if i else []))
+            servers.wait_for("the node is ready", lambda: servers.fetch(f"{self.scheme}://{http}/readyz"))
 
 
 class EtcdCluster(Cluster):
@@ -93,10 +107,17 @@ class EtcdCluster(Cluster):
 
     def start(self):
         members = ",".join(f"n{i}=http://{peer}" for i, peer in enumerate(self.peers))
-        for i, (url, peer) in enumerate(zip(self.urls, self.peers)):
-            self.spawn("etcd", f"--name=n{i}", f"--data-dir={self.folder}/n{i}", f"--initial-cluster={members}",
-                       f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
-                       f"--listen-peer-urls=http://{peer}", f"--initial-advertise-peer-urls=http://{peer}")
+        nodes = [(f"--name=n{i}", f"--data-dir={self.folder}/n{i}", f"--initial-cluster={members}",
+                  f"--initial-advertise-peer-urls=http://{peer}") for i, peer in enumerate(self.peers)]
+        if pki := self.pki:
+            self.flags += [f"--cert-file={pki.server_cert}", f"--key-file={pki.server_key}",
+                           f"--trusted-ca-file={pki.ca}", "--client-cert-auth"]
+        if self.snapshot:
+            restores = [subprocess.Popen(["etcdctl", "snapshot", "restore", self.snapshot, *node]) for node in nodes]
+            assert not any([each.wait() for each in restores]), "etcd refuses the snapshot"
+        for node, url, peer in zip(nodes, self.urls, self.peers):
+            self.spawn("etcd", *node, *self.flags, f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
+                       f"--listen-peer-urls=http://{peer}")
 
 
 @contextlib.contextmanager

@@ -59,6 +59,7 @@ static void answer_error(struct request *request, unsigned http_status,
                          const struct etcd_error *error)
 {
     struct buffer nothing = {0};
+    request->grpc_code = error->code;
     request_overrun(request, error->limit);
     if (call_encoding(request) == ENCODING_PROTOBUF)
         answer_grpc(request, &nothing, error);
@@ -90,6 +91,9 @@ void etcd_answer_status(struct request *request, unsigned status, const struct l
         return;
     }
     request_overrun(request, error->limit);
+    request->grpc_code = error->code;
+    if (error->code == ETCD_UNAVAILABLE && request->write && request->write->kind)
+        share_own()->figures.failed_writes++;
     bool may_leave = error->code == ETCD_UNAVAILABLE && status != PROTO_STATUS_UNKNOWN &&
                      call_encoding(request) == ENCODING_JSON;
     if (!may_leave || !request_drop(request))
@@ -242,6 +246,7 @@ bool call_may_answer(const struct call *call)
 
 void call_answer_encoded(struct call *call, struct buffer *body)
 {
+    call->request->grpc_code = ETCD_OK;
     if (call->encoding == ENCODING_PROTOBUF)
         answer_grpc(call->request, body, NULL);
     else

@@ -147,6 +147,7 @@ void duplex_end(struct duplex *duplex, const struct etcd_error *error)
         return;
     duplex->has_ended = true;
     duplex->error = error;
+    duplex->out.request->grpc_code = error ? error->code : ETCD_OK;
     if (error && error->limit) {
         request_overrun(duplex->out.request, error->limit);
         buffer_printf(&duplex->out.request->trailers, OVERRUN_FIELD ": %s\r\n",

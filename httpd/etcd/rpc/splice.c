@@ -65,10 +65,13 @@ static enum stream_outcome render(struct stream *out)
     struct splice *splice = (struct splice *)out;
     bool may_answer = call_may_answer(splice->call);
     enum stream_outcome outcome = may_answer ? add_piece(splice) : STREAM_BROKEN;
-    if (outcome == STREAM_TEXT || outcome == STREAM_WAIT || splice->call->encoding == ENCODING_JSON)
+    if (outcome == STREAM_TEXT || outcome == STREAM_WAIT)
         return outcome;
     const struct etcd_error *error =
         may_answer ? etcd_error_of_status(PROTO_STATUS_UNKNOWN) : &etcd_no_token;
+    out->request->grpc_code = outcome == STREAM_END ? ETCD_OK : error->code;
+    if (splice->call->encoding == ENCODING_JSON)
+        return outcome;
     etcd_append_status(&out->request->trailers, outcome == STREAM_END ? NULL : error);
     return STREAM_END;
 }

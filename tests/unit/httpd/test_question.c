@@ -52,6 +52,7 @@ static bool is_asked(uint16_t call, bool needs_lineage)
                                         {PROTO_SCAN_OPEN, PROTO_RECORDS_OPEN},
                                         {PROTO_SCAN_NEXT, PROTO_RECORDS_NEXT},
                                         {PROTO_LIST_OPEN, PROTO_RECORDS_SEEK},
+                                        {PROTO_NODES, PROTO_RAFT_METRICS},
                                         {PROTO_LOCK_WAIT, PROTO_FOLLOW},
                                         {PROTO_SCAN_OPEN_TIME, PROTO_EVALUATE},
                                         {PROTO_WATCH, PROTO_EVENTS}};

@@ -4,7 +4,7 @@ test('test_codec', executable('test_codec', 'test_codec.c', dependencies: [etcd_
 convert = executable('convert', 'convert.c', dependencies: etcd_codec_dep, implicit_include_directories: false)
 test('etcd_messages', find_program('messages.py'), args: convert, suite: ['unit', 'httpd'], timeout: 120)
 
-foreach name : ['test_etcd_alarm', 'test_etcd_lock', 'test_etcd_members']
+foreach name : ['test_etcd_alarm', 'test_etcd_lock', 'test_etcd_members', 'test_etcd_probes']
   test(name, executable(name, name + '.c', 'front.c', '../fixture.c', dependencies: [etcd_dep, check],
     implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
 endforeach

@@ -119,6 +119,11 @@ static const struct row {
     {"Health/Watch", "HealthCheck", "", EVERYONE},
     {"/version", NULL, NULL, EVERYONE},
     {"/health", NULL, NULL, EVERYONE},
+    {"/livez", NULL, NULL, EVERYONE},
+    {"/livez/", NULL, NULL, EVERYONE},
+    {"/readyz", NULL, NULL, EVERYONE},
+    {"/readyz/", NULL, NULL, EVERYONE},
+    {"/metrics", NULL, NULL, EVERYONE},
 };
 
 static struct fixture fixture;

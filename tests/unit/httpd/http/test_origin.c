@@ -15,7 +15,7 @@ static const struct config config = {
 static int check(const struct head *head, const char *method, struct problem *problem)
 {
     *problem = (struct problem){0};
-    return origin_check(&config, "rack7", head, method, problem);
+    return origin_check(&config, "rack7", false, head, method, problem);
 }
 
 START_TEST(test_origin_accepts_addresses_and_own_names)
