@@ -15,7 +15,7 @@ case ${1:-} in test | nightly) packages="$packages curl openssl procps iproute2 
 [ "${1:-}" = lint ] && packages="git clang-tidy flake8 mypy eslint node-typescript"
 if [ "${1:-}" = programs ]; then
     packages="etcd-client bind9-dnsutils patroni postgresql python3-etcd python3-etcd3 python3-etcd3gw python3-tooz
-    python3-testtools python3-fixtures"
+    python3-testtools python3-fixtures prometheus strace"
     # Other builds of Node.js include npm, and conflict with Debian's.
     command -v npm >/dev/null || packages="$packages npm"
 fi

@@ -14,8 +14,10 @@ import install
 sys.path[:0] = [str(pathlib.Path(__file__).parents[1] / folder) for folder in ("bench", "lib")]
 import servers  # noqa: E402
 import stores  # noqa: E402
+from pki import Pki  # noqa: E402
 
 TIMEOUT_S = servers.READY_S = 300  # large programs start slowly on a busy machine
+NAMES = [f"etcd-{i}.test" for i in range(3)]  # in the certificate of the nodes
 
 
 class Program(servers.Server):
@@ -46,13 +48,14 @@ def call(*command, **options):
     return result.stdout.strip()
 
 
-def etcdctl(*addresses):
+def etcdctl(*addresses, pki=None):
     """The beginning of a command."""
-    return "etcdctl", f"--endpoints={','.join(addresses)}", "--dial-timeout=60s", "--command-timeout=60s"
+    tls = [f"--cacert={pki.ca}", f"--cert={pki.cert}", f"--key={pki.key}"] if pki else []
+    return "etcdctl", f"--endpoints={','.join(addresses)}", "--dial-timeout=60s", "--command-timeout=60s", *tls
 
 
 def control(store, *arguments, **options):
-    return call(*etcdctl(*store.addresses), *arguments, **options)
+    return call(*etcdctl(*store.addresses, pki=store.pki), *arguments, **options)
 
 
 def put(store, values):
@@ -65,20 +68,23 @@ def equal(found, expected):
     assert found == expected, f"{found!r} instead of {expected!r}"
 
 
-def main(test, *needs):
-    """test(store, folder) yields the name of each step when it has ended. The needs are from install.py."""
+def main(test, *needs, mtls=False, from_etcd=False):
+    """test(store, folder) yields the name of each step when it has ended. The needs are from install.py.
+    from_etcd: the store is etcd, and a third argument is the class of the cluster under test.
+    """
     parser = argparse.ArgumentParser(description=sys.modules["__main__"].__doc__)
     parser.add_argument("build", type=os.path.abspath, help="the folder with the programs")
     parser.add_argument("--etcd", action="store_true", help="run on the etcd on the PATH instead of ConureDB")
     options = parser.parse_args()
     install.provide(options.build, needs)
-    if options.etcd:
+    if options.etcd or from_etcd:
         install.require("etcd")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     cluster = stores.EtcdCluster if options.etcd else stores.ConureCluster
     with tempfile.TemporaryDirectory(prefix="conure-programs-") as folder:
-        with stores.running(cluster(folder, options.build)) as store:
+        pki = Pki(folder, cluster.HOSTS, NAMES) if mtls else None
+        with stores.running((stores.EtcdCluster if from_etcd else cluster)(folder, options.build, pki)) as store:
             began = time.monotonic()
-            for step in test(store, folder):
-                print(f"{store.name} {time.monotonic() - began:6.1f} s  {step}", flush=True)
+            for step in test(store, folder, cluster) if from_etcd else test(store, folder):
+                print(f"{cluster.name} {time.monotonic() - began:6.1f} s  {step}", flush=True)
                 began = time.monotonic()
