@@ -123,10 +123,12 @@ static void append_percent_encoded(struct buffer *into, const char *text)
 
 void etcd_append_status(struct buffer *trailers, const struct etcd_error *error)
 {
-    buffer_printf(trailers, "grpc-status: %d\r\n", error ? (int)error->code : ETCD_OK);
-    if (!error)
+    static const char ok[] = "grpc-status: 0\r\n";
+    if (!error) {
+        buffer_append(trailers, ok, sizeof(ok) - 1);
         return;
-    buffer_printf(trailers, "grpc-message: ");
+    }
+    buffer_printf(trailers, "grpc-status: %d\r\ngrpc-message: ", (int)error->code);
     append_percent_encoded(trailers, error->text);
     buffer_printf(trailers, "\r\n");
     if (error == &etcd_compressed)
