@@ -91,7 +91,7 @@ class ConureCluster(Cluster):
     def start(self):
         if pki := self.pki:
             self.flags += [f"--tls-cert={pki.server_cert}", f"--tls-key={pki.server_key}", f"--tls-ca={pki.ca}",
-                           f"--tls-client-ca={pki.ca}"]
+                           f"--tls-client-ca={pki.ca}", "--etcd-trust-client-ca=true"]
         if self.snapshot:
             subprocess.run([f"{self.build}/conure-launch", "restore", self.snapshot, "--node-id=n0",
                             f"--data-dir={self.folder}/n0"], check=True)
