@@ -6,7 +6,8 @@
  *
  * EVENTS is the same call with any range of keys, and EVENTS_OK also contains the lineage of the
  * records before and after each change. FOLLOW is EVENTS for watches that have begun: COMPACT hides
- * nothing from it. */
+ * nothing from it. Since the version that has added FOLLOW, `oldest` in the reply to EVENTS with
+ * WATCH_NOTHING is the revision of the last COMPACT. */
 #pragma once
 
 #include "proto/format.h"

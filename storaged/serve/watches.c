@@ -144,6 +144,8 @@ static void watches_answer(void *context, struct bus_request *request, bool in_t
                               .oldest = history_oldest(store_history(watches->store)),
                               .applied = applied,
                               .next = watch.from > applied + 1 ? watch.from : applied + 1};
+    if (request->type == PROTO_EVENTS && watch.filter == WATCH_NOTHING)
+        head.oldest = lineage_oldest(watches->store);
     format_begin(&watches->reply, reply.format, NULL);
     if (has_changes && !hide_compacted(watches, request, &watch, &head) &&
         !add_from_memory(watches, &reply, &watch, &head)) {

@@ -40,7 +40,8 @@ static size_t add_event(const struct etcd_watch *watch, const struct watch_chang
                                     .create_revision = (int64_t)old->created,
                                     .version = (int64_t)old->version,
                                     .lease = (int64_t)old->lease};
-    bool has_before = watch->watcher.watch.with_replaced && change->replaced_revision;
+    bool has_before = watch->watcher.watch.with_replaced && change->replaced_revision &&
+                      change->index != watch->compacted;
     struct etcd_event event = {.type = is_put ? ETCD_EVENT_PUT : ETCD_EVENT_DELETE,
                                .kv = &kv,
                                .prev_kv = has_before ? &before : NULL};

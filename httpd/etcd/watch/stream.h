@@ -13,6 +13,7 @@ struct etcd_watch {
     TAILQ_ENTRY(etcd_watch) link, news_link;
     uint64_t
         floor; /* no progress is below it: the requested start, or the revision at its creation */
+    uint64_t compacted; /* at its creation; the events of this revision have no prev_kv */
     bool has_news, wants_notice, wants_fragments, skips_puts, skips_deletes;
     bool had_events; /* since the last periodic notification */
     uint8_t keys[];  /* the first key and the end of the range */
@@ -34,6 +35,7 @@ struct watch_stream {
     int64_t next_id;
 
     uint64_t revision;         /* of the node, for the requests that may be read */
+    uint64_t compacted;        /* at that revision */
     struct question *question; /* for a later one */
     uint64_t revision_min;     /* that it waits for (invariant 21) */
     size_t asked_bytes;        /* of requests that had arrived before it */

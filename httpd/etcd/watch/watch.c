@@ -39,6 +39,8 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
         return;
     }
     stream->revision = head.applied;
+    stream->compacted =
+        front->edges[EDGE_STORAGED].version_max >= WATCH_FOLLOW_SINCE ? head.oldest : 0;
     feed_on_applied(front->feed, head.applied, changes_epoch(front));
     duplex_allow(&stream->duplex, stream->asked_bytes);
     feed_on_applied(front->feed, head.applied, changes_epoch(front));
@@ -116,9 +118,11 @@ static void add_watch(struct watch_stream *stream, const struct etcd_watch_creat
 {
     struct etcd_watch *watch =
         memory_new_zeroed(1, sizeof(*watch) + key.length + create->range_end.length);
-    uint64_t start = create->start_revision > 0 ? (uint64_t)create->start_revision : 0;
+    /* As in etcd, a negative revision precedes all others. */
+    uint64_t start = create->start_revision < 0 ? 1 : (uint64_t)create->start_revision;
     watch->id = create->watch_id ? create->watch_id : choose_id(stream);
     watch->floor = start > stream->revision ? start : stream->revision;
+    watch->compacted = stream->compacted;
     watch->wants_notice = create->progress_notify;
     watch->wants_fragments = create->fragment;
     set_filters(watch, create);
@@ -143,6 +147,8 @@ static void create(struct watch_stream *stream, const struct etcd_watch_create_r
         refuse_at(stream, OVERRUN_REQUEST_SIZE, etcd_key_too_long(LIMIT_KEY_BYTES_CAP)->text);
     else if (keys_check_access(request, TOKEN_READ, key, create->range_end))
         refuse(stream, etcd_no_permission.text);
+    else if (!keys_contain(key, create->range_end, key))
+        refuse(stream, "mvcc: watcher range is empty");
     else if (create->watch_id && watch_stream_find(stream, create->watch_id))
         refuse(stream, "mvcc: duplicate watch ID provided on the WatchStream");
     else if (share_now().watches >= ETCD_WATCHES_MAX)

@@ -70,6 +70,7 @@ const struct watch_change *expect_event(struct expectation *expected,
               is_same(got->value, got->value_bytes, next->value, next->value_bytes),
           "an event has a wrong value");
     CHECK(!expected->watch.with_replaced ||
+              (got->index == expected->compacted && !got->replaced_revision) ||
               (got->replaced_revision == next->replaced_revision &&
                is_same(got->replaced_value, got->replaced_value_bytes, next->replaced_value,
                        next->replaced_value_bytes)),

@@ -92,6 +92,7 @@ struct expectation {
     bool skips_puts, skips_deletes;
     bool is_replaced; /* it has begun with other data */
     bool has_event, must_end;
+    uint64_t compacted; /* its start, if that was compacted: it may have no replaced values */
 };
 
 struct watch expect_any_watch(void);

@@ -197,6 +197,8 @@ void store_answer(uint16_t type, const struct watch *watch, struct buffer *into)
                               .applied = store.applied,
                               .next = MAX(watch->from, store.applied + 1)};
     format_begin(into, &events_ok_format, NULL);
+    if (type == PROTO_EVENTS && watch->filter == WATCH_NOTHING)
+        head.oldest = store.compacted;
     if (has_changes && type == PROTO_EVENTS && watch->from < store.compacted) {
         head.status = PROTO_STATUS_GAP;
         head.oldest = store.compacted;

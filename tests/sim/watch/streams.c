@@ -190,6 +190,8 @@ static void on_created(struct client *client, const struct etcd_watch_response *
     CHECK(revision >= order.applied, "a watch is created at a revision from before its request");
     if (!order.watch.start)
         order.watch.expected.watch.from = (order.watch.expected.told = revision) + 1;
+    if (order.watch.start <= store.compacted)
+        order.watch.expected.compacted = order.watch.start;
     client->watches[response->watch_id] = order.watch;
 }
 
