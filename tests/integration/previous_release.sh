@@ -3,7 +3,7 @@
 # $CONURE_PREVIOUS. Exits with 77 (skipped) and the reason if the repository does not contain that commit, for example
 # because the clone is shallow.
 #
-# usage: previous_release.sh BUILD_FOLDER TEST
+# usage: previous_release.sh BUILD_FOLDER TEST [ARGUMENT...]
 set -eu
 source=$(cd "$(dirname "$0")/../.." && pwd)
 release=$(python3 "$source/tests/tidy/releases.py" "$source" --previous)
@@ -14,6 +14,8 @@ if ! git -C "$source" cat-file -e "$commit^{commit}" 2> /dev/null; then
     echo "skipped: $version cannot be built: this folder is not a clone that contains its commit $commit" >&2
     exit 77
 fi
+exec 9> "$1/previous-release.lock"
+flock 9 # tests run in parallel
 if [ ! -f "$folder/done" ]; then
     rm -rf "$1/previous-release"
     mkdir -p "$folder/source"
@@ -23,4 +25,5 @@ if [ ! -f "$folder/done" ]; then
     ninja -C "$folder/build" conure-launch conure-storaged conure-raftd conure-httpd conure-etcdd >> "$folder/log"
     touch "$folder/done"
 fi
-CONURE_PREVIOUS=$folder/build exec "$2"
+shift
+CONURE_PREVIOUS=$folder/build exec "$@" 9>&-

@@ -6,7 +6,7 @@ import time
 
 import grpc
 
-from history import Call, Header, Record, Txn, digest
+from history import NOT_CAPABLE, Call, Compare, Header, Operation, Record, Txn, digest
 
 TIMEOUT_S = 10
 RETRY_S = 0.05
@@ -15,9 +15,11 @@ OPTIONS = {"use_local_subchannel_pool": 1, "enable_http_proxy": 0, "enable_retri
            "http2.bdp_probe": 0}  # the window stays small, so the server notices a paused client
 SERVICES = {"etcdserverpb.KV": "Range Put DeleteRange Txn Compact", "etcdserverpb.Watch": "Watch",
             "etcdserverpb.Lease": "LeaseGrant LeaseRevoke LeaseKeepAlive", "v3lockpb.Lock": "Lock Unlock",
-            "etcdserverpb.Maintenance": "Status", "etcdserverpb.Cluster": "MemberList MemberRemove"}
+            "etcdserverpb.Maintenance": "Status MoveLeader", "etcdserverpb.Cluster": "MemberList MemberRemove"}
 PATHS = {method: f"/{service}/{method}" for service, methods in SERVICES.items() for method in methods.split()}
-OPERATIONS = {"get": ("Range", "range"), "put": ("Put", "put"), "delete": ("DeleteRange", "delete_range")}
+OPERATIONS = {"get": ("Range", "range"), "put": ("Put", "put"), "delete": ("DeleteRange", "delete_range"),
+              "txn": ("Txn", "txn")}
+REFUSALS = {"INVALID_ARGUMENT", "UNIMPLEMENTED", "OUT_OF_RANGE"}
 
 
 def load_messages():
@@ -49,16 +51,34 @@ def record_of(kv, is_deleted=False):
                   kv.lease)
 
 
-def request_of(kind, keys, value=None, lease=0):
-    return {"key": keys, "value": value, "lease": lease} if kind == "put" else range_of(keys)
+def request_of(one):
+    if one.txn:
+        fields = {branch: [{f"request_{OPERATIONS[inner.kind][1]}": request_of(inner)}
+                           for inner in getattr(one.txn, branch)] for branch in ("success", "failure")}
+        fields["compare"] = [{**range_of(keys), "target": target.split("_")[0].upper(), target: operand,
+                              "result": relation} for keys, operand, target, relation in one.txn.compares]
+        return fields
+    if one.kind == "put":
+        return {"key": one.keys, "value": one.value or b"", "lease": one.lease or 0, "prev_kv": one.prev_kv,
+                "ignore_value": one.value is None, "ignore_lease": one.lease is None}
+    return range_of(one.keys) | ({"prev_kv": True} if one.prev_kv else {})
 
 
-def result_of(kind, response):
-    return [record_of(kv) for kv in response.kvs] if kind == "get" else getattr(response, "deleted", None)
+def result_of(one, response):
+    if one.txn:
+        pairs = zip(one.txn.success if response.succeeded else one.txn.failure, response.responses, strict=True)
+        return response.succeeded, [result_of(inner, getattr(part, f"response_{OPERATIONS[inner.kind][1]}"))
+                                    for inner, part in pairs]
+    if one.kind == "put":
+        return [record_of(response.prev_kv)] * response.HasField("prev_kv")
+    if one.kind == "delete":
+        return response.deleted, [record_of(kv) for kv in response.prev_kvs]
+    return [record_of(kv) for kv in response.kvs]
 
 
-def digested(operations):
-    return [(*one[:2], digest(one[2]), one[3]) if one[0] == "put" else one for one in operations]
+def digested(txn):
+    return Txn(txn.compares, *([one._replace(value=one.value and digest(one.value), txn=one.txn and digested(one.txn))
+                                for one in branch] for branch in (txn.success, txn.failure)))
 
 
 class Client:
@@ -76,17 +96,22 @@ class Client:
     def stream(self, method, **options):
         return self.channel.stream_stream(*signature(method))(**options)
 
-    async def send(self, method, **fields):
-        """Returns the response, or None after an error. Nothing is recorded."""
+    async def send(self, method, call=None, **fields):
+        """Returns the response, or None after an error. Only a refusal is recorded, in `call`."""
         try:
             return await self.channel.unary_unary(*signature(method))(fields, timeout=TIMEOUT_S)
         except grpc.RpcError as error:
             self.error = error.code()
+            status = self.error.name, error.details()
+            if call and call.txn and (self.error.name in REFUSALS or status == NOT_CAPABLE):
+                call.ended, call.refusal = time.monotonic(), status
+                self.history.counts[error.details().removeprefix("etcdserver: ")] += 1
             await asyncio.sleep(RETRY_S)
 
     async def record(self, call, fields):
+        call.is_previous = bool(self.node.previous)
         self.history.calls.append(call)
-        response = await self.send(call.method, **fields)
+        response = await self.send(call.method, call, **fields)
         if response:
             call.ended, call.header = time.monotonic(), header_of(response)
             self.history.counts["serializable Range" if call.serializable else call.method] += 1
@@ -96,23 +121,20 @@ class Client:
         return await self.record(Call(self.node.name, method), fields)
 
     async def do(self, *operation, **options):
-        call = Call(self.node.name, OPERATIONS[operation[0]][0], Txn([], digested([operation]), []), **options)
-        response = await self.record(call, {**request_of(*operation), **options})
+        one = Operation(*operation)
+        call = Call(self.node.name, OPERATIONS[one.kind][0], digested(Txn([], [one], [])), **options)
+        response = await self.record(call, {**request_of(one), **options})
         if response:
-            call.result = (True, [result_of(operation[0], response)])
+            call.result = (True, [result_of(one, response)])
         return response
 
     async def txn(self, compares, success, failure=()):
-        call = Call(self.node.name, "Txn", Txn(compares, digested(success), digested(failure)))
-        fields = {branch: [{f"request_{OPERATIONS[one[0]][1]}": request_of(*one)} for one in operations]
-                  for branch, operations in (("success", success), ("failure", failure))}
-        fields["compare"] = [{"key": key, "target": "MOD", "mod_revision": revision} for key, revision in compares]
-        response = await self.record(call, fields)
+        branches = ([Operation(*one) for one in branch] for branch in (success, failure))
+        whole = Operation("txn", txn=Txn([Compare(*one) for one in compares], *branches))
+        call = Call(self.node.name, "Txn", digested(whole.txn))
+        response = await self.record(call, request_of(whole))
         if response:
-            pairs = zip(success if response.succeeded else failure, response.responses)
-            call.result = (response.succeeded,
-                           [result_of(kind, getattr(part, f"response_{OPERATIONS[kind][1]}"))
-                            for (kind, *_), part in pairs])
+            call.result = result_of(whole, response)
             if compares:
                 self.history.counts["true compares" if response.succeeded else "false compares"] += 1
         return response

@@ -2,7 +2,7 @@
 import copy
 import dataclasses
 
-from history import Response
+from history import KEY_NOT_FOUND, NOT_CAPABLE, Compare, Response
 from validators import Validators
 
 
@@ -33,7 +33,17 @@ def delaying(method, serializable):
 
 def ignore_compare(validators):
     call = next(call for call in validators.writes if call.txn.compares and call.result[0])
-    call.txn = call.txn._replace(compares=[(b"/idle", 1)])
+    call.txn = call.txn._replace(compares=[Compare(b"/idle", 1)])
+
+
+def refusing(refusal):
+    def corrupt(validators):
+        validators.writes[0].header, validators.writes[0].refusal = None, refusal
+    return corrupt
+
+
+def lose_previous(validators):
+    next(call for call in validators.writes if call.method == "Put" and call.result[1][0]).result = (True, [[]])
 
 
 def lose_write(validators):
@@ -67,6 +77,10 @@ ALL = {
     "an ignored compare": ("linearizable", ignore_compare),
     "a write without a call": ("linearizable", lambda v: v.history.calls.remove(v.writes[0])),
     "a lost write": ("linearizable", lose_write),
+    "a lost prev_kv": ("linearizable", lose_previous),
+    "a refusal with an effect": ("linearizable", refusing(KEY_NOT_FOUND)),
+    "a false error": ("justified_refusals", refusing(KEY_NOT_FOUND)),
+    "an unsupported put": ("justified_refusals", refusing(NOT_CAPABLE)),
     "two holders": ("mutual_exclusion", overlap_holds),
 }
 

@@ -1,6 +1,7 @@
 """What the clients have sent and received. It is plain data, so it can be saved and validated again."""
 import collections
 import dataclasses
+import itertools
 import math
 import time
 import zlib
@@ -11,9 +12,15 @@ Header = collections.namedtuple("Header", "revision term member cluster")
 # kind: created, events, fragment, progress, compacted or canceled. `revision` is that of the header, or for
 # "compacted" the oldest one. GET /watch has no header; an event whose id is within a revision is a fragment.
 Response = collections.namedtuple("Response", "time kind revision events header")
-# compares: (key, mod_revision). Operations: ("get", keys), ("delete", keys), ("put", key, value, lease).
+Compare = collections.namedtuple("Compare", "keys operand target relation", defaults=["mod_revision", "EQUAL"])
+# kind: get, put, delete or txn. A put keeps the value or the lease if that is None.
+Operation = collections.namedtuple("Operation", "kind keys value lease prev_kv txn",
+                                   defaults=[b"", b"", 0, False, None])
 Txn = collections.namedtuple("Txn", "compares success failure")
 Hold = collections.namedtuple("Hold", "begun ended key")
+NEW_FEATURES = {"range compare", "range between writes"}  # which release 0.3 lacks
+NOT_CAPABLE = ("UNAVAILABLE", "etcdserver: not capable")
+KEY_NOT_FOUND = ("INVALID_ARGUMENT", "etcdserver: key not found")
 
 
 def digest(value):
@@ -23,6 +30,28 @@ def digest(value):
 def includes(keys, key):
     """Everywhere in this test, `keys` is a prefix if it ends with a slash, and otherwise one key."""
     return key.startswith(keys) if keys.endswith(b"/") else key == keys
+
+
+def paths(txn):
+    """Each list of gets, puts and deletes that the transaction can execute."""
+    for branch in (txn.success, txn.failure):
+        for parts in itertools.product(*(paths(one.txn) if one.txn else [[one]] for one in branch)):
+            yield sum(parts, [])
+
+
+def features(txn):
+    def writes(operations, keys):
+        return any(one.kind != "get" and includes(keys, one.keys) for one in operations)
+    operations = txn.success + txn.failure
+    used = {"range compare": any(one.keys.endswith(b"/") for one in txn.compares),
+            "range between writes": any(one.kind == "get" and writes(path[:i], one.keys) and writes(path[i:], one.keys)
+                                        for path in paths(txn) for i, one in enumerate(path)),
+            "nesting": any(one.txn for one in operations),
+            "prev_kv": any(one.prev_kv for one in operations),
+            "ignore_value": any(one.value is None for one in operations),
+            "ignore_lease": any(one.lease is None for one in operations)}
+    return set(filter(used.get, used)).union((f"compare of {one.target}" for one in txn.compares),
+                                             *(features(one.txn) for one in operations if one.txn))
 
 
 def listed():
@@ -35,9 +64,11 @@ class Call:
     method: str
     txn: Txn = None  # Range, Put and DeleteRange are transactions with one operation
     serializable: bool = False
+    is_previous: bool = False  # the node ran the previous release
     begun: float = dataclasses.field(default_factory=time.monotonic)
     ended: float = math.inf
-    header: Header = None  # None: the outcome is unknown
+    header: Header = None  # None: the outcome is unknown, or it was refused
+    refusal: tuple = None  # the status and text of an error that promises that nothing has changed
     result: tuple = dataclasses.field(default=None, repr=False)
 
 
@@ -76,6 +107,7 @@ class History:
     snapshots: list = listed()  # (node, begun, ended) of each catch-up
     holds: list = listed()  # of the lock
     missed: list = listed()  # (guarantee, text) for each condition that has timed out
+    upgraded: float = 0  # until this time, NEW_FEATURES may be refused
     complete: int = 0  # `changes` is complete up to this revision
     counts: collections.Counter = dataclasses.field(default_factory=collections.Counter)
 

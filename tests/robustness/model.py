@@ -1,8 +1,16 @@
 """The store as a list of changes: its state at each revision, and what a transaction does to such a state."""
 import bisect
 import collections
+import operator
 
-from history import Event, Record, includes
+from history import KEY_NOT_FOUND, Event, Record, includes
+
+RELATIONS = {"EQUAL": operator.eq, "NOT_EQUAL": operator.ne, "LESS": operator.lt, "GREATER": operator.gt}
+FIELDS = {"mod_revision": "revision", "create_revision": "created"}
+
+
+class KeyNotFound(Exception):
+    """A put wants to keep the value or the lease of a missing key."""
 
 
 def deletion(key, revision):
@@ -19,6 +27,27 @@ def apply(state, records):
 
 def select(state, keys):
     return sorted(record for key, record in state.items() if includes(keys, key))
+
+
+def holds(state, compare):
+    """It must hold for each key. Without keys, all numbers are 0, and no compare of the value holds."""
+    values = [getattr(record, FIELDS.get(compare.target, compare.target))
+              for record in select(state, compare.keys) or [deletion(b"", 0)]]
+    return all(value is not None and RELATIONS[compare.relation](value, compare.operand) for value in values)
+
+
+def perform(one, state, revision):
+    """Returns the result and the changes of a get, put or delete."""
+    found = select(state, one.keys)
+    if one.kind == "get":
+        return found, []
+    if one.kind == "delete":
+        return (len(found), found * one.prev_kv), [deletion(record.key, revision) for record in found]
+    if not found and None in (one.value, one.lease):
+        raise KeyNotFound
+    old = state.get(one.keys, Record(one.keys, 0, None, revision, 0, 0))
+    given = {name: getattr(one, name) for name in ("value", "lease") if getattr(one, name) is not None}
+    return found * one.prev_kv, [old._replace(revision=revision, version=old.version + 1, **given)]
 
 
 class Model:
@@ -45,21 +74,21 @@ class Model:
 
     def execute(self, txn, after):
         """Returns the result and the changes of a transaction that directly follows the revision `after`."""
-        state, revision, results, changes = dict(self.state(after)), after + 1, [], []
-        succeeded = all((state[key].revision if key in state else 0) == wanted for key, wanted in txn.compares)
-        for kind, keys, *rest in txn.success if succeeded else txn.failure:
-            if kind == "put":
-                old = state.get(keys, Record(keys, 0, None, revision, 0, 0))
-                result, records = None, [Record(keys, revision, rest[0], old.created, old.version + 1, rest[1])]
-            elif kind == "delete":
-                records = [deletion(record.key, revision) for record in select(state, keys)]
-                result = len(records)
-            else:
-                result, records = select(state, keys), []
-            apply(state, records)
-            results.append(result)
-            changes += records
-        return (succeeded, results), changes
+        before = self.state(after)  # all compares see it, also the nested ones
+        state, changes = dict(before), []
+
+        def run(txn):
+            succeeded, results = all(holds(before, compare) for compare in txn.compares), []
+            for one in txn.success if succeeded else txn.failure:
+                result, records = (run(one.txn), []) if one.txn else perform(one, state, after + 1)
+                apply(state, records)
+                results.append(result)
+                changes.extend(records)
+            return succeeded, results
+        try:
+            return run(txn), changes
+        except KeyNotFound:
+            return KEY_NOT_FOUND, []
 
     def is_lock_or_lease(self, revision):
         """Whether the revision changes one key of the lock, or deletes exactly the keys of one lease."""

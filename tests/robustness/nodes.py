@@ -22,6 +22,7 @@ class Node:
         self.grpc, self.peer, self.http = (f"{host.address}:{port}" for port in ports)
         self.data, self.log = folder / name, folder / f"{name}.log"
         self.process = None
+        self.previous = None  # the build folder of the previous release, while the node runs that
 
     def start(self, nodes):
         with self.log.open("a") as log:
@@ -55,7 +56,7 @@ class Conure(Node):
     ballast = (165, 1000_000)  # count and size of entries that exceed LIMIT_LOG_KEPT_BYTES by a segment
 
     def command(self, nodes):
-        launch = self.target / "conure-launch"
+        launch = (self.previous or self.target) / "conure-launch"
         has_interval = b"etcd-progress-interval" in subprocess.check_output([launch, "--help"])
         return [launch, "--node-id", self.name, "--data-dir", self.data, "--raft-addr", self.peer, "--insecure",
                 "--http-addr", self.http, "--etcd-addr", self.grpc, "--etcd-processes", "2", "--http-processes", "2",

@@ -17,9 +17,11 @@ os.environ.update(GRPC_ENABLE_FORK_SUPPORT="0", GRPC_VERBOSITY="NONE", no_proxy=
 import corruptions  # noqa: E402
 import etcd_bugs  # noqa: E402
 import faults  # noqa: E402
-from history import History  # noqa: E402
+import upgrade  # noqa: E402
+from history import NEW_FEATURES, History  # noqa: E402
 from network import make_hosts  # noqa: E402
 from nodes import make_nodes  # noqa: E402
+from transactions import OLD_FEATURES  # noqa: E402
 from validators import validate  # noqa: E402
 from world import Abort, World  # noqa: E402
 
@@ -30,7 +32,8 @@ MINIMUM = {"Put": 200, "DeleteRange": 20, "Range": 100, "serializable Range": 30
            "false compares": 20, "large revisions": 5, "LeaseKeepAlive": 10, "LeaseRevoke": 10, "contended locks": 20,
            "Compact": 2, "watch events": 1000, "watch fragment": 1, "watch compacted": 1, "events with prev_kv": 300,
            "progress responses": 30, "progress notifications": 10, "watches from now": 20, "watches from the past": 20,
-           "watches from the future": 20, "resumes on another node": 30}
+           "watches from the future": 20, "resumes on another node": 30, "key not found": 5,
+           **dict.fromkeys([*OLD_FEATURES, *NEW_FEATURES], 20)}
 NATIVE_MINIMUM = {"native events": 200, "native resumes within a revision": 2}
 
 
@@ -70,7 +73,10 @@ async def record_round(nodes, seed, seconds, options):
     world = World(History(not nodes[0].is_conure), nodes, seed, options.patience)
     try:
         with contextlib.suppress(Abort):
-            await exercise(world, seconds, options.fault)
+            if options.upgrade:
+                await upgrade.exercise(world, pathlib.Path(os.environ["CONURE_PREVIOUS"]).resolve())
+            else:
+                await exercise(world, seconds, options.fault)
     finally:
         for node in nodes:
             node.kill()
@@ -112,7 +118,10 @@ def main():
     parser.add_argument("--fault", action="append", help="inject only these faults, before a node is removed")
     parser.add_argument("--patience", type=float, default=120, help="seconds to wait for a condition (default 120)")
     parser.add_argument("--loopback", action="store_true", help="use no network namespaces, and skip partitions")
+    parser.add_argument("--upgrade", action="store_true", help="no faults, but a rolling upgrade from $CONURE_PREVIOUS")
     options = parser.parse_args()
+    if options.upgrade and "CONURE_PREVIOUS" not in os.environ:
+        parser.error("--upgrade: set CONURE_PREVIOUS to a build folder of the previous release")
     target = pathlib.Path(shutil.which(options.target) or options.target).resolve()
     if not target.exists():
         parser.error(f"{options.target} does not exist")

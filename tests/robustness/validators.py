@@ -4,7 +4,7 @@ import collections
 import itertools
 import math
 
-from history import Event
+from history import NEW_FEATURES, NOT_CAPABLE, Event, features
 from model import Model, select
 
 # Something between two moments that has shown a revision or a term.
@@ -30,10 +30,10 @@ def sights_of(calls, field="revision", offset=0):
     return [Sight(call.begun, call.ended, getattr(call.header, field) + offset, call) for call in calls]
 
 
-def has_written(call):
-    succeeded, results = call.result
-    return any(kind == "put" or kind == "delete" and result
-               for (kind, *_), result in zip(call.txn.success if succeeded else call.txn.failure, results))
+def has_written(txn, outcome):
+    succeeded, results = outcome
+    return any(has_written(one.txn, result) if one.txn else one.kind == "put" or one.kind == "delete" and result[0]
+               for one, result in zip(txn.success if succeeded else txn.failure, results))
 
 
 def as_seen_by(watch, event):
@@ -44,12 +44,14 @@ def as_seen_by(watch, event):
 class Validators:
     def __init__(self, history):
         self.history, self.model = history, Model(history.changes)
-        self.answered = [call for call in history.calls if call.header]
+        # Release 0.3 promises linearizability, but nothing about headers and serializable reads.
+        self.answered = [call for call in history.calls if call.header and not call.is_previous]
         # The reference lags only if the round was aborted.
-        known = [call for call in self.answered if call.txn and call.header.revision <= history.complete]
-        self.local_reads = [call for call in known if call.serializable]
+        known = [call for call in history.calls
+                 if call.header and call.txn and call.header.revision <= history.complete]
+        self.local_reads = [call for call in known if call.serializable and not call.is_previous]
         self.linearized = [call for call in known if not call.serializable]
-        self.writes = [call for call in self.linearized if has_written(call)]
+        self.writes = [call for call in self.linearized if has_written(call.txn, call.result)]
         self.responses = [(watch, response) for watch in history.watches for response in watch.responses]
 
     def watch_sights(self, *kinds):
@@ -129,12 +131,12 @@ class Validators:
     def never_back_in_time(self):
         for call in self.local_reads:
             yield from self.wrong_result(call)
-        reads = sights_of(call for call in self.linearized if call.method == "Range")
+        reads = sights_of(call for call in self.linearized if call.method == "Range" and not call.is_previous)
         shown = reads + self.local_sights() + self.watch_sights("events", "fragment", "progress")
         yield from regressions_by_node(shown, self.local_sights())
 
     def shows_acknowledged(self):
-        return regressions_by_node(sights_of(self.writes), self.local_sights())
+        return regressions_by_node(sights_of(call for call in self.writes if not call.is_previous), self.local_sights())
 
     def true_headers(self):
         # etcd has no revision in the response that reports a compaction.
@@ -148,12 +150,12 @@ class Validators:
             if response.events and response.events[-1].record.revision > response.revision:
                 yield f"{response.events[-1]} is newer than its header {response.revision} in {watch}"
         yield from self.above_the_store(sights_of(self.answered) + self.watch_sights("created", "events", "fragment"))
-        terms = sights_of(self.linearized, "term")
+        terms = sights_of((call for call in self.linearized if not call.is_previous), "term")
         statuses = sights_of((call for call in self.answered if call.method == "Status"), "term")
         yield from (f"term {text}" for text in (*regressions(terms, terms), *regressions_by_node(statuses, terms)))
 
     def wrong_result(self, call):
-        revision, wrote = call.header.revision, has_written(call)
+        revision, wrote = call.header.revision, has_written(call.txn, call.result)
         expected = self.model.execute(call.txn, revision - wrote)
         actual = call.result, self.model.changes.get(revision) if wrote else []
         if actual != expected:
@@ -164,7 +166,8 @@ class Validators:
         for call in self.linearized:
             yield from self.wrong_result(call)
         authors = collections.Counter(call.header.revision for call in self.writes)
-        unknown = [call for call in self.history.calls if call.txn and not call.header and call.method != "Range"]
+        unknown = [call for call in self.history.calls
+                   if call.txn and not call.header and not call.refusal and call.method != "Range"]
         later = sights_of(self.linearized) + sights_of(self.writes, offset=-1)
         for revision, records in self.model.changes.items():
             if authors[revision] > 1:
@@ -179,6 +182,16 @@ class Validators:
                 yield f"no call explains {records}"
         yield from regressions(sights_of(self.linearized), later)
 
+    def justified_refusals(self):
+        """A state during the call must explain its refusal. `linearizable` checks that it had no effect."""
+        for call in (call for call in self.history.calls if call.refusal):
+            if call.refusal == NOT_CAPABLE and call.begun < self.history.upgraded and features(call.txn) & NEW_FEATURES:
+                continue
+            first = max((one.header.revision for one in self.writes if one.ended < call.begun), default=0)
+            end = min((one.header.revision for one in self.writes if one.begun > call.ended), default=None)
+            if end and all(self.model.execute(call.txn, after)[0] != call.refusal for after in range(first, end)):
+                yield f"no revision from {first} to {end - 1} explains {call.refusal} for {call}"
+
     def mutual_exclusion(self):
         for first, second in itertools.pairwise(sorted(self.history.holds)):
             if second.begun < first.ended:
@@ -191,7 +204,7 @@ class Validators:
 
 
 GUARANTEES = ["gapless", "atomic", "exact_progress", "isolated", "live_or_ended", "never_back_in_time",
-              "shows_acknowledged", "true_headers", "linearizable", "mutual_exclusion"]
+              "shows_acknowledged", "true_headers", "linearizable", "justified_refusals", "mutual_exclusion"]
 
 
 def validate(history):

@@ -14,7 +14,7 @@ async def reference(world):
     """Collects all changes. The validators do not trust them: they must follow from the calls."""
     history, silence_s = world.history, 0.5
     while True:
-        for node in filter(lambda one: one is not world.reserved, world.nodes):
+        for node in filter(lambda one: one in world.watchable(), world.nodes):
             watch, taken, heard = Watch(node.name, b"/", history.complete + 1), 0, time.monotonic()
             async with EtcdStream(world, node, [watch]) as stream:
                 while stream.open_watches() and time.monotonic() < heard + silence_s:
@@ -74,7 +74,7 @@ async def patient(world, node, chance, native):
 async def restless(world, chance, native):
     stream = None
     while True:
-        async with next_stream(world, chance.choice(world.others(world.reserved)), chance, native, stream) as stream:
+        async with next_stream(world, chance.choice(world.watchable()), chance, native, stream) as stream:
             stream.responses_left = chance.randint(1, 60)
             if chance.random() < 0.15:
                 stream.reading.clear()

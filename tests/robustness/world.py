@@ -8,6 +8,7 @@ import traffic
 import watchers
 from client import Client
 from history import includes
+from transactions import random_transactions
 
 
 class Abort(Exception):
@@ -51,6 +52,9 @@ class World:
 
     def others(self, node):
         return [other for other in self.nodes if other is not node]
+
+    def watchable(self):
+        return [node for node in self.others(self.reserved) if not node.previous]
 
     async def unreserved(self, node):
         while self.reserved is node:
@@ -103,25 +107,41 @@ class World:
             while True:
                 await step(self, client, chance)
 
-    async def start(self):
-        def chance():
-            return random.Random(self.chance.random())
+    def new_chance(self):
+        return random.Random(self.chance.random())
+
+    def add_traffic(self, node):
+        self.workers += [self.spawn(self.repeat(step, node, self.new_chance())) for step in traffic.ALL]
+
+    def add_demanding_clients(self, node):
+        """They would find the bugs of the previous release, so they only use nodes that run this one."""
+        work = [self.repeat(random_transactions, node, self.new_chance())]
+        for native in [False, True] if self.is_conure else [False]:
+            work += [watchers.patient(self, node, self.new_chance(), native),
+                     watchers.restless(self, self.new_chance(), native)]
+        self.workers += map(self.spawn, work)
+
+    async def start_nodes(self):
         for node in self.nodes:
             node.start(self.nodes)
         await self.until("all voters", self.has_all_voters)
+
+    async def start(self):
+        await self.start_nodes()
         self.spawn(watchers.reference(self))
         await self.settle()
         for node in self.nodes:
-            work = [self.repeat(step, node, chance()) for step in traffic.ALL]
-            for native in [False, True] if self.is_conure else [False]:
-                work += [watchers.patient(self, node, chance(), native), watchers.restless(self, chance(), native)]
-            self.workers += map(self.spawn, work)
+            self.add_traffic(node)
+            self.add_demanding_clients(node)
+
+    async def read_everything(self):
+        for node in self.nodes:
+            await self.until(f"all keys of {node.name}", lambda: self.clients[node].do("get", b"/"))
 
     async def finish(self):
         """Reads all keys on each node, and lets the reference pass everything that a client has seen."""
         await cancel(self.workers)
-        for node in self.nodes:
-            await self.until(f"all keys of {node.name}", lambda: self.clients[node].do("get", b"/"))
+        await self.read_everything()
         await self.settle()
 
     async def close(self):
