@@ -11,6 +11,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "bench"))
 import servers  # noqa: E402
 
 LOG_LINES = 20
+STABLE_LEADER = ["--election-timeout=10s"]  # for tests that allow no error, also on a busy machine
 
 
 class Conure(servers.Conure):
