@@ -3,6 +3,7 @@
 #   test, nightly  for the tests; nightly includes prometheus for the alert rules, and systemd-nspawn for the packages
 #   package        for deploy/package.sh
 #   browser, lint, programs, system   only what tests/console, tests/tidy/lint.py, tests/programs, or deploy/system.sh needs
+#   etcd           the server for tests/differential
 # If all are installed, it does nothing and needs no rights.
 set -eu
 packages="build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev
@@ -12,10 +13,11 @@ case ${1:-} in test | nightly) packages="$packages curl openssl procps iproute2 
 [ "${1:-}" = nightly ] && packages="$packages prometheus debootstrap systemd-container"
 [ "${1:-}" = package ] && packages="$packages debhelper"
 [ "${1:-}" = browser ] && packages="chromium chromium-driver python3-selenium"
+[ "${1:-}" = etcd ] && packages="etcd-server"
 [ "${1:-}" = lint ] && packages="git clang-tidy flake8 mypy eslint node-typescript"
 if [ "${1:-}" = programs ]; then
     packages="etcd-client bind9-dnsutils patroni postgresql python3-etcd python3-etcd3 python3-etcd3gw python3-tooz
-    python3-testtools python3-fixtures prometheus strace"
+    python3-testtools python3-fixtures prometheus strace golang-go golang-etcd-server-dev"
     # Other builds of Node.js include npm, and conflict with Debian's.
     command -v npm >/dev/null || packages="$packages npm"
 fi

@@ -18,6 +18,7 @@ TIMEOUT_S = 120
 METHODS = {"Range": ("KV/Range", "kv/range"), "Put": ("KV/Put", "kv/put"), "Txn": ("KV/Txn", "kv/txn"),
            "DeleteRange": ("KV/DeleteRange", "kv/deleterange"), "Compaction": ("KV/Compact", "kv/compaction"),
            "LeaseRevoke": ("Lease/LeaseRevoke", "lease/revoke"),
+           "LeaseKeepAlive": ("Lease/LeaseKeepAlive", "lease/keepalive"),
            "LeaseTimeToLive": ("Lease/LeaseTimeToLive", "lease/timetolive"),
            "LeaseGrant": ("Lease/LeaseGrant", "lease/grant"), "LeaseLeases": ("Lease/LeaseLeases", "lease/leases"),
            "Campaign": ("Election/Campaign", "election/campaign"), "Leader": ("Election/Leader", "election/leader"),

@@ -5,9 +5,10 @@
 set -eu
 
 # What depends on the libraries and the kernel's interfaces: HTTP, TLS and the terminal (httpd and the shell), encrypted
-# connections (raftd), files after a crash (storaged), and the sandboxes of all daemons.
+# connections (raftd), files after a crash (storaged), and the sandboxes of all daemons. The
+# differential test meets another version of etcd.
 integration="--suite test_node --suite test_corpus --suite test_https --suite test_repl --suite test_encryption
-    --suite test_kill --suite test_sandbox"
+    --suite test_kill --suite test_sandbox --suite differential"
 
 system=$(. /etc/os-release && echo "$PRETTY_NAME")
 step() {
@@ -23,6 +24,7 @@ inside() {
     step "install the packages"
     apt-get install -y -qq ./build-package/*.deb > /dev/null
     sh deploy/packages.sh test
+    sh deploy/packages.sh etcd
     step "the README with the installed packages"
     python3 tests/docs/examples.py /usr/bin README.md || [ $? -eq 77 ]
     step "build"

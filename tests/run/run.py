@@ -28,12 +28,12 @@ class Part:
 
 
 def nightly(suites, **more):
-    return Part(suites, packages="nightly browser", setup="nightly", **more)
+    return Part(suites, packages="nightly browser etcd", setup="nightly", **more)
 
 
 QUICK = {"quick": Part("unit quick", processes=4 * CORES)}
 ALL = QUICK | {
-    "rest": Part("", without="unit quick", packages="test lint browser", builds_all=True),
+    "rest": Part("", without="unit quick", packages="test lint browser etcd", builds_all=True),
     "unit_sanitized": Part("unit", build="build-sanitize"),
     "other_release": Part("other_release"),
 }

@@ -1,0 +1,84 @@
+"""The cases in which etcd contradicts its documentation, or two errors apply. deploy/docs/etcd.md lists them.
+
+ConureDB always gets the original request. Where possible, etcd gets one that is equivalent by its documentation and
+avoids the bug, so the responses must still be equal.
+"""
+import itertools
+
+from fields import covers, mapped
+from generator import FILTERS
+
+BRANCHES = ("success", "failure")
+
+
+def limit_before_sort(name, request):
+    if (name in ("Range", "request_range") and request.get("limit", 0) > 0
+            and request.get("sort_target", "KEY") != "KEY" and not request.keys() & {"sort_order", *FILTERS}):
+        return {**request, "sort_order": "ASCEND"}
+
+
+def negative_revision(name, request):
+    if name == "request_range" and request.get("revision") == -1:
+        return {**request, "revision": 0}
+
+
+def within(operation, kind):
+    """The requests of this kind at any depth."""
+    if kind in operation:
+        yield operation[kind]
+    for branch in BRANCHES:
+        for inner in operation.get("request_txn", {}).get(branch, []):
+            yield from within(inner, kind)
+
+
+def overlooked_duplicate(name, request):
+    """etcd misses an open-ended delete, and one in a nested transaction after another one with the put."""
+    for branch in BRANCHES if name in ("Txn", "request_txn") else ():
+        for (i, first), (j, second) in itertools.permutations(enumerate(request.get(branch, [])), 2):
+            is_later_sibling = i < j and "request_txn" in first and "request_txn" in second
+            for put, delete in itertools.product(within(first, "request_put"), within(second, "request_delete_range")):
+                if covers(delete, put["key"]) and (is_later_sibling or delete.get("range_end") == b"\0"):
+                    return {**request, branch: [*request[branch], {"request_delete_range": {"key": put["key"]}}]}
+
+
+def lacks_key_and_lease(etcd, put):
+    return ("ignore_value" in put and "lease" in put and "ignore_lease" not in put
+            and all(kv["key"] != put["key"] for kv in etcd.store)
+            and etcd.require("LeaseTimeToLive", ID=put["lease"])["TTL"] == -1)
+
+
+def request_for_etcd(etcd, method, request, counts):
+    def change(name, value):
+        for case in (limit_before_sort, negative_revision, overlooked_duplicate):
+            if equivalent := case(name, value):
+                counts[f"known {case.__name__}"] += 1
+                value = equivalent
+        return value
+    if method == "Put" and lacks_key_and_lease(etcd, request):
+        counts["known lacks_key_and_lease"] += 1
+        return {**request, "lease": 0}
+    return mapped(change, request, method)
+
+
+def drop_cancel_revision(watch, counts):
+    """etcd sends no revision when it cancels a watch of a compacted one. That of ConureDB must not be stale."""
+    header = watch.result.get("header", {})
+    if watch.start < watch.compacted <= header.get("revision", 0):
+        counts["known cancel_revision"] += 1
+        del header["revision"]
+
+
+def drop_lost_deletes(etcd_version, watches, counts):
+    """Older releases can lose the deletes of the compacted revision. No request avoids that."""
+    for watch in watches:
+        if etcd_version < (3, 5, 16) and watch.start == watch.compacted:
+            events = watch.result["events"]
+            kept = [e for e in events if (e.get("type"), e["kv"]["mod_revision"]) != ("DELETE", watch.start)]
+            counts["known lost_deletes"] += len(events) - len(kept)
+            watch.result["events"] = kept
+
+
+def update_http_status(etcd_version, method, result):
+    """etcd 3.5 has changed the HTTP status of FAILED_PRECONDITION."""
+    if etcd_version < (3, 5) and method == "LeaseGrant" and "error" in result:
+        result["error"] = result["error"].replace("(code 9, HTTP 412)", "(code 9, HTTP 400)")

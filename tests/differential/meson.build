@@ -1,0 +1,5 @@
+differential = find_program('run.py')
+test('differential', differential, suite: ['integration', 'differential'], timeout: 600, depends: binaries,
+  args: [meson.project_build_root(), '--seed', '1'])
+test('differential_long', differential, suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+  args: [meson.project_build_root(), '--steps', '40000'])

@@ -1,0 +1,83 @@
+#!/usr/bin/python3
+"""Sends the same random requests to ConureDB and to the etcd on the PATH, and compares the results. See README.md."""
+import argparse
+import collections
+import functools
+import json
+import os
+import pathlib
+import random
+import shutil
+import signal
+import sys
+import tempfile
+
+sys.path[:0] = [str(pathlib.Path(__file__).parents[1] / folder) for folder in ("bench", "lib")]
+import servers  # noqa: E402
+import stores  # noqa: E402
+from comparison import compare  # noqa: E402
+from fields import abridged  # noqa: E402
+from generator import Generator  # noqa: E402
+from protocols import Grpc, Json  # noqa: E402
+from shrink import shrink  # noqa: E402
+
+SKIPPED = 77
+LENGTH = 100  # of a sequence
+ROUTES = [(protocol, role) for protocol in (Grpc, Json) for role in ("leader", "follower")]  # by seed
+LARGE_RESULTS = {f"large {method}" for method in ("Range", "Put", "DeleteRange", "Txn", "Watch")}
+COVERING_STEPS = 3000  # a run of this length must have seen all of them
+
+
+def report(kind, seed, occurrences, difference):
+    protocol, role = ROUTES[seed % len(ROUTES)]
+    print(f"\n== {kind}\n   in {occurrences} sequences, such as --seed {seed} ({protocol.__name__}, {role})")
+    for number, (method, request) in enumerate(difference.steps):
+        print(" >" if number == difference.number else "  ", method, abridged(request))
+    print("   etcd:    ", abridged(difference.expected))
+    print("   ConureDB:", abridged(difference.actual), flush=True)
+
+
+def run(etcd, cluster, options):
+    def compare_at(seed, counts, steps):
+        protocol, role = ROUTES[seed % len(ROUTES)]
+        clients = protocol(etcd.address), protocol(cluster.addresses[cluster.leader() - (role == "follower")])
+        return compare(clients, tuple(map(int, version.split("."))), counts, steps)
+
+    version = json.loads(servers.fetch(f"http://{etcd.address}/version"))["etcdserver"]
+    print(f"seed {options.seed}, etcd {version}", flush=True)
+    by_kind, counts = collections.defaultdict(dict), collections.Counter()
+    for seed, _ in enumerate(range(0, options.steps, LENGTH), options.seed):
+        for kind, difference in compare_at(seed, counts, Generator(seed).sequence(LENGTH)).items():
+            by_kind[kind][seed] = difference
+    for kind, by_seed in sorted(by_kind.items()):
+        seed = min(by_seed, key=lambda each: by_seed[each].number)
+        again = functools.partial(compare_at, seed, collections.Counter())
+        report(kind, seed, len(by_seed), shrink(again, kind, by_seed[seed], options.shrink_seconds))
+    print(", ".join(f"{name}: {count}" for name, count in sorted(counts.items())))
+    if by_kind:
+        return f"{len(by_kind)} kinds of differences"
+    if options.steps >= COVERING_STEPS and (missing := LARGE_RESULTS - counts.keys()):
+        return f"the run has not covered {missing}"
+    print("no differences")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=os.path.abspath, help="the folder with the programs")
+    parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_SEED", random.randrange(10**9)),
+                        help=f"of the first {LENGTH} steps; each further sequence has the next number")
+    parser.add_argument("--steps", type=int, default=COVERING_STEPS)
+    parser.add_argument("--shrink-seconds", type=float, default=20, help="for each kind of difference")
+    options = parser.parse_args()
+    if not shutil.which("etcd"):
+        print("skipped: etcd is not on the PATH; sh deploy/packages.sh etcd installs it")
+        return SKIPPED
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
+    with tempfile.TemporaryDirectory(prefix="conure-differential-") as folder:
+        with stores.running(stores.Etcd(folder)) as etcd:
+            with stores.running(stores.ConureCluster(folder, options.build, flags=stores.STABLE_LEADER)) as cluster:
+                return run(etcd, cluster, options)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
