@@ -18,7 +18,9 @@ static bool contains(const struct eval_item *item, struct bytes key)
 
 bool eval_keys_intersect(const struct eval_item *a, const struct eval_item *b)
 {
-    return contains(a, eval_key(b)) || contains(b, eval_key(a));
+    /* Either range may be empty. Otherwise, the intersection begins with the later start. */
+    struct bytes start = eval_key(bytes_compare(eval_key(a), eval_key(b)) > 0 ? a : b);
+    return contains(a, start) && contains(b, start);
 }
 
 /* ---- walking: the functions return 0, CURSOR_END or -EBADMSG ---- */

@@ -31,10 +31,29 @@ static bool meets_any(const struct etcd_request_op *op, const struct etcd_reques
     return false;
 }
 
+static bool has_duplicate(const struct etcd_txn_request *txn);
+
+static bool list_has_duplicate(const struct etcd_request_op *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (meets_any(&list[i], list, i) ||
+            (list[i].request_txn && has_duplicate(list[i].request_txn)))
+            return true;
+    return false;
+}
+
+static bool has_duplicate(const struct etcd_txn_request *txn)
+{
+    return list_has_duplicate(txn->success, txn->success_count) ||
+           list_has_duplicate(txn->failure, txn->failure_count);
+}
+
 const struct etcd_error *txn_check_put(const struct call *call, const struct etcd_put_request *put)
 {
     const struct config *config = call->request->front->config;
     const struct bytes none = {0};
+    if (!put->key.length)
+        return &etcd_no_key;
     if (put->ignore_value && put->value.length)
         return &etcd_value_provided;
     if (put->ignore_lease && put->lease)
@@ -73,6 +92,9 @@ static const struct etcd_error *check_range(const struct txn_call *call,
                  : keys_check_access(call->call.request, TOKEN_READ, range->key, range->range_end);
 }
 
+static const struct etcd_error *check_parts(const struct txn_call *call,
+                                            const struct etcd_txn_request *txn);
+
 static const struct etcd_error *check_list(const struct txn_call *call,
                                            const struct etcd_request_op *list, size_t count)
 {
@@ -81,15 +103,14 @@ static const struct etcd_error *check_list(const struct txn_call *call,
         error = list[i].request_range          ? check_range(call, list[i].request_range)
                 : list[i].request_put          ? txn_check_put(&call->call, list[i].request_put)
                 : list[i].request_delete_range ? check_deletion(call, list[i].request_delete_range)
-                : list[i].request_txn          ? check_txn(call, list[i].request_txn)
+                : list[i].request_txn          ? check_parts(call, list[i].request_txn)
                                                : &etcd_key_not_found;
-        if (!error && meets_any(&list[i], list, i))
-            error = &etcd_duplicate_key;
     }
     return error;
 }
 
-const struct etcd_error *check_txn(const struct txn_call *call, const struct etcd_txn_request *txn)
+static const struct etcd_error *check_parts(const struct txn_call *call,
+                                            const struct etcd_txn_request *txn)
 {
     const struct etcd_error *error = NULL;
     for (size_t i = 0; i < txn->compare_count && !error; i++) {
@@ -101,4 +122,11 @@ const struct etcd_error *check_txn(const struct txn_call *call, const struct etc
     if (!error)
         error = check_list(call, txn->success, txn->success_count);
     return error ? error : check_list(call, txn->failure, txn->failure_count);
+}
+
+/* As in etcd, an invalid operation is reported before a duplicate key. */
+const struct etcd_error *check_txn(const struct txn_call *call, const struct etcd_txn_request *txn)
+{
+    const struct etcd_error *error = check_parts(call, txn);
+    return !error && has_duplicate(txn) ? &etcd_duplicate_key : error;
 }

@@ -38,8 +38,12 @@ bool write_intersects(const struct etcd_request_op *write, const struct etcd_ran
     const struct etcd_delete_range_request *deletion = write->request_delete_range;
     if (write->request_put)
         return keys_contain(range->key, range->range_end, write->request_put->key);
-    return deletion && (keys_contain(range->key, range->range_end, deletion->key) ||
-                        keys_contain(deletion->key, deletion->range_end, range->key));
+    if (!deletion)
+        return false;
+    /* Either range may be empty. Otherwise, the intersection begins with the later start. */
+    struct bytes start = bytes_compare(range->key, deletion->key) > 0 ? range->key : deletion->key;
+    return keys_contain(range->key, range->range_end, start) &&
+           keys_contain(deletion->key, deletion->range_end, start);
 }
 
 static void add_size(struct txn_size *size, const struct etcd_txn_request *txn);
