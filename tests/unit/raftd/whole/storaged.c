@@ -15,14 +15,15 @@ static struct waiting {
 } waiting[WAITING_MAX];
 static unsigned waiting_count;
 
-static void apply(struct wire_reader body, struct buffer *reply)
+static void apply(uint16_t type, struct wire_reader body, struct buffer *reply)
 {
     static uint8_t result[LIMIT_VALUE_BYTES_CAP];
-    struct apply_head head;
+    struct apply_and_answer_head head; /* begins like an apply_head */
     struct message_list list;
     struct apply_entry entry;
     storaged.batch_bytes_max = MAX(storaged.batch_bytes_max, body.left);
-    ck_assert_int_eq(apply_decode(&body, &head, &list), 0);
+    const struct format *format = type == PROTO_APPLY ? &apply_format : &apply_and_answer_format;
+    ck_assert_int_eq(format_decode_list(&body, format, &head, &list), 0);
     ck_assert_uint_eq(head.first_index, storaged.applied_index + 1);
     storaged.batch_records_max = MAX(storaged.batch_records_max, list.left);
     applied_begin(reply, NULL);
@@ -37,8 +38,8 @@ static void apply(struct wire_reader body, struct buffer *reply)
 static void answer(const struct bus_request *request)
 {
     struct buffer reply = {0};
-    if (request->type == PROTO_APPLY) {
-        apply(request->body, &reply);
+    if (request->type == PROTO_APPLY || request->type == PROTO_APPLY_AND_ANSWER) {
+        apply(request->type, request->body, &reply);
         bus_reply(&request->route, PROTO_APPLIED, &reply);
     } else if (request->type == PROTO_STORE_STATUS) {
         store_status_encode(&reply, &(struct store_status){.applied_index = storaged.applied_index,
@@ -57,7 +58,7 @@ static void on_request(void *context, struct bus_request *request)
         bus_refuse(&request->route, PROTO_STATUS_BAD_REQUEST, "");
         return;
     }
-    storaged.calls[request->type]++;
+    storaged.calls[request->type == PROTO_APPLY_AND_ANSWER ? PROTO_APPLY : request->type]++;
     if (!storaged.hangs) {
         answer(request);
         return;
