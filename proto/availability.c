@@ -25,7 +25,8 @@ const struct format standing_format = {
     sizeof(struct standing),
     MEMBERS(MEMBER(standing, cluster), MEMBER(standing, term), MEMBER(standing, applied_index),
             MEMBER(standing, is_full), MEMBER(standing, version_min), MEMBER(standing, key_budget),
-            MEMBER(standing, is_behind))};
+            MEMBER(standing, is_behind), MEMBER(standing, member_id),
+            MEMBER(standing, stays_learner))};
 
 bool availability_is_behind(const struct availability_state *state)
 {

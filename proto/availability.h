@@ -62,6 +62,8 @@ struct standing {
     uint16_t version_min;   /* the MESSAGES_VERSION that all members need; the leader decides */
     uint32_t key_budget;    /* key_budget.h */
     bool is_behind;         /* catch_up_is_behind in raftd */
+    uint64_t member_id;     /* these two: of this node, as in struct member_traits */
+    bool stays_learner;
 };
 MESSAGE_FORMAT(standing, standing)
 

@@ -144,3 +144,5 @@ const struct format peer_removed_format = {
 const struct format peer_moved_format = {
     sizeof(struct peer_moved),
     MEMBERS(MEMBER_NOT_EMPTY(peer_moved, node_id), MEMBER_NOT_EMPTY(peer_moved, raft_address))};
+
+const struct format peer_etcd_port_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT16_MAX))};

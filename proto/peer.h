@@ -3,7 +3,7 @@
  * HELLO and WELCOME begin each connection. A leader sends INVITE to a node that shall join its
  * cluster. RAFT has any number of messages of the core, and ENTRIES one with its entries.
  * FORWARD is a call of httpd for the leader; the reply is that to the call. PING and PONG are
- * empty. RAFT, ENTRIES, STATE, DIVERGED, REMOVED, MOVED and CLOCK have no reply. */
+ * empty. RAFT, ENTRIES, STATE, DIVERGED, REMOVED, MOVED, CLOCK and ETCD_PORT have no reply. */
 #pragma once
 
 #include "common/buffer.h"
@@ -91,7 +91,8 @@ struct peer_forward {
     size_t body_bytes;
 };
 MESSAGE_FORMAT(peer_forward, peer_forward)
-NUMBER_FORMAT(peer_clock) /* the time of the sender, in ms since 1970 */
+NUMBER_FORMAT(peer_clock)     /* the time of the sender, in ms since 1970 */
+NUMBER_FORMAT(peer_etcd_port) /* of the sender's etcd_addr; 0: it has none */
 
 /* The committed configuration no longer contains the addressee. */
 struct peer_removed {

@@ -15,12 +15,32 @@
 
 enum raft_state { RAFT_STATE_FOLLOWER = 1, RAFT_STATE_CANDIDATE = 2, RAFT_STATE_LEADER = 3 };
 
+/* Members have traits only if the cluster requires this MESSAGES_VERSION. Otherwise all are 0. */
+#define MEMBER_TRAITS_SINCE 7u
+/* etcdctl pads ids with spaces to 16 hex digits. Scripts do not expect that, so each id has this bit. */
+#define MEMBER_ID_BIT (1ull << 60)
+
+/* What etcd's API needs to know about a member. */
+struct member_traits {
+    uint64_t member_id; /* random and public; 0: it is derived from the node id */
+    uint16_t etcd_port; /* 0: none, or not reported yet */
+    bool stays_learner; /* until a client promotes it */
+    bool is_https;      /* the scheme of its peer URL, which is only displayed */
+};
+
 struct raft_server {
     char id[LIMIT_NODE_ID_BYTES_MAX + 1];
     char raft_address[LIMIT_ADDRESS_BYTES_MAX];
     char http_url[LIMIT_URL_BYTES_MAX];
-    bool voter; /* otherwise staging: the node is still catching up */
+    bool voter;                  /* otherwise staging: the node is still catching up */
+    struct member_traits traits; /* not in RAFT_STATUS_OK */
 };
+
+/* False if the member was added, but no node has joined at its address yet. */
+static inline bool raft_server_is_started(const struct raft_server *server)
+{
+    return server->http_url[0] != '\0';
+}
 
 /* What the node that answers knows about its connection to another member. All fields are 0 for the
  * node itself. */
@@ -67,6 +87,10 @@ struct raft_status {
 extern const struct format raft_status_format;
 void raft_status_encode(struct buffer *into, const struct raft_status *status);
 int raft_status_decode(struct wire_reader *body, struct raft_status *ret_status);
+/* MEMBER_STATUS_OK: the same with the traits of the members, and without `peers`. */
+extern const struct format member_status_format;
+void member_status_encode(struct buffer *into, const struct raft_status *status);
+int member_status_decode(struct wire_reader *body, struct raft_status *ret_status);
 
 struct store_status {
     uint16_t health; /* PROTO_STATUS_OK, DAMAGED or NO_SPACE */

@@ -150,6 +150,24 @@ static int raftd_on_transfer(struct raftd *raftd, struct bus_request *request)
     return code;
 }
 
+static int raftd_on_edit(struct raftd *raftd, struct bus_request *request)
+{
+    struct member_edit edit;
+    int code = member_edit_decode(&request->body, &edit);
+    if (!code)
+        changes_edit(raftd->changes, &request->route, &edit);
+    return code;
+}
+
+static int raftd_on_members(struct raftd *raftd, struct bus_request *request)
+{
+    static struct raft_status status;
+    raftd_fill_status(raftd, &status);
+    member_status_encode(&raftd->reply, &status);
+    bus_reply(&request->route, PROTO_MEMBER_STATUS_OK, &raftd->reply);
+    return 0;
+}
+
 /* ---- the table ---- */
 
 static raftd_handler *const handlers[PROTO_NUMBERS_END] = {
@@ -160,6 +178,7 @@ static raftd_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_TRANSFER] = raftd_on_transfer,     [PROTO_AVAILABILITY] = raftd_on_availability,
     [PROTO_LEASE_LIST] = raftd_on_lease,      [PROTO_SAMPLE] = raftd_on_sample,
     [PROTO_NODES] = raftd_on_nodes,           [PROTO_RAFT_METRICS] = raftd_on_metrics,
+    [PROTO_MEMBER_EDIT] = raftd_on_edit,      [PROTO_MEMBER_STATUS] = raftd_on_members,
 };
 
 bool raftd_handles(uint16_t type)
@@ -226,6 +245,8 @@ static void raftd_on_disconnected(void *context, uint32_t peer, uint64_t link)
 
 static struct standing standing_of(const struct raftd *raftd)
 {
+    const struct raft_server *own = membership_server(consensus_membership(raftd->consensus),
+                                                      consensus_identity(raftd->consensus)->number);
     uint64_t cluster;
     memcpy(&cluster, consensus_identity(raftd->consensus)->cluster_id, sizeof(cluster));
     return (struct standing){.cluster = be64toh(cluster),
@@ -234,6 +255,8 @@ static struct standing standing_of(const struct raftd *raftd)
                              .version_min = consensus_membership(raftd->consensus)->version_min,
                              .key_budget = raftd->key_budget,
                              .is_behind = catch_up_is_behind(&raftd->catch_up),
+                             .member_id = own ? own->traits.member_id : 0,
+                             .stays_learner = own && own->traits.stays_learner,
                              .is_full = raftd_health(raftd) == PROTO_STATUS_NO_SPACE};
 }
 

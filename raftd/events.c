@@ -69,7 +69,9 @@ void events_on_members(struct raftd *raftd)
 {
     const struct identity *identity = consensus_identity(raftd->consensus);
     struct raft_server own;
-    struct peers_self self = {.number = identity->number, .version_max = version_of_node(raftd)};
+    struct peers_self self = {.number = identity->number,
+                              .version_max = version_of_node(raftd),
+                              .etcd_port = raftd->config->etcd_address.port};
     consensus_own_server(raftd->config, &own);
     memcpy(self.cluster_id, consensus_cluster_id(raftd->consensus), sizeof(self.cluster_id));
     memcpy(self.node_id, own.id, sizeof(self.node_id));
@@ -77,8 +79,10 @@ void events_on_members(struct raftd *raftd)
     memcpy(self.http_url, own.http_url, sizeof(self.http_url));
     peers_set_self(raftd->peers, &self);
     peers_set_members(raftd->peers, consensus_membership(raftd->consensus));
-    if (identity->number)
-        changes_on_addresses(raftd->changes, identity->number, own.raft_address, own.http_url);
+    if (!identity->number)
+        return;
+    changes_on_addresses(raftd->changes, identity->number, own.raft_address, own.http_url);
+    changes_on_etcd_port(raftd->changes, identity->number, self.etcd_port);
 }
 
 bool events_on_install(struct raftd *raftd)
@@ -115,6 +119,12 @@ void events_on_message(struct raftd *raftd, const struct raft_message *message)
     if (message->type == RAFT_PREVOTE)
         report_removal(raftd, message->from);
     consensus_message(raftd->consensus, message);
+}
+
+/* A removed learner requests no votes. */
+void events_on_unlisted(struct raftd *raftd, uint64_t number)
+{
+    report_removal(raftd, number);
 }
 
 void events_on_removed(struct raftd *raftd, const struct peer_removed *removed)
@@ -163,6 +173,11 @@ void events_on_addresses(struct raftd *raftd, uint64_t number, const char *raft_
                          const char *http_url)
 {
     changes_on_addresses(raftd->changes, number, raft_address, http_url);
+}
+
+void events_on_etcd_port(struct raftd *raftd, uint64_t number, uint16_t port)
+{
+    changes_on_etcd_port(raftd->changes, number, port);
 }
 
 void events_on_connected(struct raftd *raftd)

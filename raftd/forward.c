@@ -83,6 +83,7 @@ static const struct forwardable {
     {PROTO_LEASE_LIST, peers_call, LIMIT_WRITE_MS_MAX, true, true, answer_lease},
     {PROTO_JOIN, peers_call_small, LIMIT_MEMBERS_MS_MAX, false, false, answer_members},
     {PROTO_REMOVE, peers_call_small, LIMIT_MEMBERS_MS_MAX, false, false, answer_members},
+    {PROTO_MEMBER_EDIT, peers_call_small, LIMIT_MEMBERS_MS_MAX, false, false, answer_members},
     {PROTO_TRANSFER, peers_call_small, LIMIT_MEMBERS_MS_MAX, false, false, answer_members},
 };
 

@@ -19,6 +19,7 @@ void standing_flush(struct standing_sender *sender, struct bus_server *server, s
     const struct standing *sent = &sender->sent;
     if (!sender->has_new_front && now.cluster == sent->cluster && now.term == sent->term &&
         now.key_budget == sent->key_budget && now.is_full == sent->is_full &&
+        now.member_id == sent->member_id && now.stays_learner == sent->stays_learner &&
         now.is_behind == sent->is_behind && now.version_min == sent->version_min &&
         !now.applied_index == !sent->applied_index)
         return;

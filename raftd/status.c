@@ -65,7 +65,7 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
     status->availability = *availability_state(raftd->availability);
     catch_up_explain(&raftd->catch_up, &status->availability);
     status->is_empty = consensus_is_empty(raftd->consensus);
-    status->servers_count = membership->count;
+    status->servers_count = membership_total(membership);
     memcpy(status->servers, membership->servers, sizeof(status->servers));
     for (uint32_t i = 0; i < membership->count; i++)
         fill_peer(raftd, membership->numbers[i], &status->peers[i]);

@@ -31,6 +31,8 @@ static const struct question_row rows[] = {
     {RAFTD(JOIN, MEMBERS_OK),                           HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
     {RAFTD(REMOVE, MEMBERS_OK),                         HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
     {RAFTD(TRANSFER, MEMBERS_OK),                       HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
+    {RAFTD(MEMBER_EDIT, MEMBERS_OK),                    1,                          MEMBERS_MS,               CHANGES},
+    {RAFTD(MEMBER_STATUS, MEMBER_STATUS_OK),            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS},
     {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS},
     {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS},
@@ -201,7 +203,8 @@ static bool is_repeated(const struct question *question, const struct wire_reade
 /* An older leader refuses the message with the status that a new one has in its reply (propose.h). */
 static bool is_too_new(const struct question_row *row, uint16_t status)
 {
-    return row->call == PROTO_PROPOSE_SINCE && status == PROTO_STATUS_BAD_REQUEST;
+    return (row->call == PROTO_PROPOSE_SINCE || row->call == PROTO_MEMBER_EDIT) &&
+           status == PROTO_STATUS_BAD_REQUEST;
 }
 
 static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct wire_reader *body)

@@ -89,7 +89,7 @@ static void try_write(void *context)
 static void add_alarm(struct alarm_call *call, bool is_on, enum etcd_alarm_type type)
 {
     const struct etcd_alarm_request *request = call->call.message;
-    uint64_t id = identity_of_member(call->call.request->front->config->node_id);
+    uint64_t id = identity_header(call->call.request->front, 0).member_id;
     bool is_wanted = (!request->memberID || request->memberID == id) &&
                      (!request->alarm || request->alarm == type);
     if (is_on && is_wanted)

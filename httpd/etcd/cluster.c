@@ -6,10 +6,20 @@
 #include <stdio.h>
 #include <string.h>
 
-/* "http://10.0.0.1:8081" becomes "http://10.0.0.1:2379". */
-static struct bytes client_url_of(struct call *call, const struct raft_server *server)
+/* Until the cluster stores the ports, all members are assumed to have that of this node. */
+static uint16_t port_of(const struct call *call, const struct raft_status *status,
+                        const struct raft_server *server)
 {
-    const struct config *config = call->request->front->config;
+    for (uint32_t i = 0; i < status->servers_count; i++)
+        if (status->servers[i].traits.etcd_port)
+            return server->traits.etcd_port;
+    return call->request->front->config->etcd_address.port;
+}
+
+/* "http://10.0.0.1:8081" becomes "http://10.0.0.1:2379". */
+static struct bytes client_url_of(struct call *call, const struct raft_server *server,
+                                  uint16_t etcd_port)
+{
     const char *scheme_end = strstr(server->http_url, "://");
     const char *port = scheme_end ? strrchr(scheme_end + 3, ':') : NULL;
     char *text = arena_new(&call->arena, LIMIT_URL_BYTES_MAX + 8);
@@ -17,7 +27,7 @@ static struct bytes client_url_of(struct call *call, const struct raft_server *s
         return (struct bytes){0};
     int host_bytes = port ? (int)(port - server->http_url) : (int)strlen(server->http_url);
     snprintf(text, LIMIT_URL_BYTES_MAX + 8, "%.*s:%u", host_bytes, server->http_url,
-             (unsigned)config->etcd_address.port);
+             (unsigned)etcd_port);
     return etcd_text(text);
 }
 
@@ -26,7 +36,8 @@ static struct bytes peer_url_of(struct call *call, const struct raft_server *ser
     char *text = arena_new(&call->arena, LIMIT_ADDRESS_BYTES_MAX + 8);
     if (!text)
         return (struct bytes){0};
-    snprintf(text, LIMIT_ADDRESS_BYTES_MAX + 8, "http://%s", server->raft_address);
+    snprintf(text, LIMIT_ADDRESS_BYTES_MAX + 8, "%s://%s",
+             server->traits.is_https ? "https" : "http", server->raft_address);
     return etcd_text(text);
 }
 
@@ -40,15 +51,18 @@ size_t cluster_members(struct call *call, const struct raft_status *status,
         return 0;
     for (uint32_t i = 0; i < status->servers_count; i++) {
         const struct raft_server *server = &status->servers[i];
+        bool is_started = raft_server_is_started(server);
+        uint16_t port = port_of(call, status, server);
         urls[2 * i] = peer_url_of(call, server);
-        urls[2 * i + 1] = client_url_of(call, server);
-        members[i] = (struct etcd_member){.ID = identity_of_member(server->id),
-                                          .name = etcd_text(server->id),
+        urls[2 * i + 1] = client_url_of(call, server, port);
+        members[i] = (struct etcd_member){.ID = identity_of_server(server),
+                                          .name = etcd_text(is_started ? server->id : ""),
                                           .peerURLs = &urls[2 * i],
                                           .peerURLs_count = 1,
                                           .clientURLs = &urls[2 * i + 1],
-                                          .clientURLs_count = 1,
-                                          .isLearner = !server->voter};
+                                          .clientURLs_count = is_started && port,
+                                          .isLearner = is_started ? !server->voter
+                                                                  : server->traits.stays_learner};
     }
     return status->servers_count;
 }

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define OF_RAFTD (FINDING_RAFT | FINDING_RAFTD_PROCESS | FINDING_RAFT_METRICS)
+#define OF_RAFTD (FINDING_RAFT | FINDING_RAFTD_PROCESS | FINDING_RAFT_METRICS | FINDING_TRAITS)
 #define OF_STORAGED (FINDING_STORE | FINDING_STORAGED_PROCESS)
 
 struct inquiry {
@@ -45,6 +45,11 @@ static int read_metrics(struct wire_reader *body, struct findings *into)
     return code;
 }
 
+static int read_traits(struct wire_reader *body, struct findings *into)
+{
+    return member_status_decode(body, &into->raft);
+}
+
 /* One for each bit of enum finding. */
 static const struct {
     uint16_t type;
@@ -56,6 +61,7 @@ static const struct {
     {PROTO_RAFTD_PROCESS, OF_RAFTD, read_raftd},
     {PROTO_STORAGED_PROCESS, OF_STORAGED, read_storaged},
     {PROTO_RAFT_METRICS, OF_RAFTD, read_metrics},
+    {PROTO_MEMBER_STATUS, OF_RAFTD, read_traits},
 };
 
 static void ask_next(struct request *request);

@@ -14,8 +14,9 @@ enum finding {
     FINDING_STORE = 2,
     FINDING_RAFTD_PROCESS = 4,
     FINDING_STORAGED_PROCESS = 8,
-    FINDING_RAFT_METRICS = 16, /* last, because raftd of the previous release refuses it */
-    FINDINGS_ALL = 31,
+    FINDING_RAFT_METRICS = 16, /* raftd of the previous release refuses this and the next */
+    FINDING_TRAITS = 32,       /* of the members in `raft` */
+    FINDINGS_ALL = 63,
 };
 
 struct findings {

@@ -59,7 +59,7 @@ static void on_raft_status(struct call *base, const struct raft_status *status)
     call->response = (struct etcd_status_response){
         .version = etcd_text(VERSION_OF_ETCD),
         .storageVersion = etcd_text(VERSION_OF_ETCD),
-        .leader = has_leader ? identity_of_member(status->leader.id) : 0,
+        .leader = has_leader ? identity_of_node(status, status->leader.id) : 0,
         .raftIndex = status->last_log_index,
         .raftTerm = status->term,
         .errors = call->errors,

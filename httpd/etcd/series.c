@@ -12,10 +12,9 @@
 #define LABEL_BYTES 48u
 #define PROCESSES (FINDING_RAFTD_PROCESS | FINDING_STORAGED_PROCESS)
 
-static const char *member_label(const char *name, const char *node_id, char into[LABEL_BYTES])
+static const char *member_label(const char *name, uint64_t id, char into[LABEL_BYTES])
 {
-    snprintf(into, LABEL_BYTES, "%s=\"%llx\"", name,
-             (unsigned long long)identity_of_member(node_id));
+    snprintf(into, LABEL_BYTES, "%s=\"%llx\"", name, (unsigned long long)id);
     return into;
 }
 
@@ -120,8 +119,10 @@ static void put_peer_counters(struct buffer *into, const struct findings *found)
         prometheus_head(into, rows[k].name, "counter", rows[k].help);
         for (unsigned i = 0; i < found->peers_count; i++) {
             const struct peer_metrics *peer = &found->peers[i];
-            prometheus_sample(into, rows[k].name, member_label(rows[k].label, peer->id, label),
-                              wire_load_u64((const uint8_t *)peer + rows[k].offset));
+            prometheus_sample(
+                into, rows[k].name,
+                member_label(rows[k].label, identity_of_node(&found->raft, peer->id), label),
+                wire_load_u64((const uint8_t *)peer + rows[k].offset));
         }
     }
 }
@@ -135,7 +136,8 @@ static void put_raft(struct buffer *into, const struct findings *found)
     put_histogram(into, syncs, "", &found->metrics.syncs);
     prometheus_head(into, pings, "histogram", "Time from a ping to its response.");
     for (unsigned i = 0; i < found->peers_count; i++)
-        put_histogram(into, pings, member_label("To", found->peers[i].id, label),
+        put_histogram(into, pings,
+                      member_label("To", identity_of_node(&found->raft, found->peers[i].id), label),
                       &found->peers[i].round_trips);
     put_peer_counters(into, found);
 }
@@ -148,7 +150,7 @@ static void respond(struct request *request)
     char label[LABEL_BYTES];
     put_info(&text, "etcd_server_version", "server_version=\"" VERSION_OF_ETCD "\"");
     put_info(&text, "etcd_server_id",
-             member_label("server_id", request->front->config->node_id, label));
+             member_label("server_id", identity_header(request->front, 0).member_id, label));
     share_total(SHARE_ETCDD, &total);
     put_numbers(&text, found, &total);
     if (found->known & FINDING_RAFT_METRICS)

@@ -562,11 +562,19 @@ const struct membership *consensus_membership(const struct consensus *consensus)
     return &consensus->membership;
 }
 
+bool consensus_has_leader(const struct consensus *consensus)
+{
+    const struct raft *raft = &consensus->raft;
+    return raft->leader &&
+           (raft->leader == raft->self || raft_is_voter(&raft->configuration, raft->self) ||
+            raft->silence_ms < raft->election_timeout_ms);
+}
+
 void consensus_fill_hint(const struct consensus *consensus, struct leader_hint *ret_hint)
 {
     const struct raft_server *leader = NULL;
     *ret_hint = (struct leader_hint){""};
-    if (consensus->raft.leader)
+    if (consensus_has_leader(consensus))
         leader = membership_server(&consensus->membership, consensus->raft.leader);
     if (!leader)
         return;

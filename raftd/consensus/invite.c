@@ -30,7 +30,7 @@ static bool saw_own_removal(const struct raft *raft)
 bool consensus_is_removed(const struct consensus *consensus)
 {
     const struct raft *raft = &consensus->raft;
-    return consensus->phase == PHASE_RUNNING && !raft->leader &&
+    return consensus->phase == PHASE_RUNNING && !consensus_has_leader(consensus) &&
            (consensus->removed_index > consensus->membership.index || saw_own_removal(raft));
 }
 
@@ -46,7 +46,7 @@ static int refuse(struct invited *invited, uint16_t status, const char *reason)
 bool consensus_is_empty(const struct consensus *consensus)
 {
     const struct membership *membership = &consensus->membership;
-    return consensus->phase == PHASE_RUNNING && membership->count == 1 &&
+    return consensus->phase == PHASE_RUNNING && membership_total(membership) == 1 &&
            membership->numbers[0] == consensus->hard_state.identity.number &&
            consensus->hard_state.compacted_index == 0 && !log_has_commands(consensus->log);
 }

@@ -1,6 +1,53 @@
 #include "raftd/disk/membership.h"
 
 #include <errno.h>
+#include <stdio.h>
+
+enum { FLAG_STAYS_LEARNER = 1, FLAG_HTTPS = 2 };
+
+static void put_traits(struct buffer *into, const struct membership *membership)
+{
+    size_t start = into->length;
+    wire_put_u8(into, (uint8_t)membership->unstarted_count);
+    for (uint32_t i = 0; i < membership_total(membership); i++) {
+        const struct member_traits *traits = &membership->servers[i].traits;
+        wire_put_u64(into, traits->member_id);
+        wire_put_u16(into, traits->etcd_port);
+        wire_put_u8(into, (traits->stays_learner ? FLAG_STAYS_LEARNER : 0) |
+                              (traits->is_https ? FLAG_HTTPS : 0));
+        wire_put_text(into, i < membership->count ? membership->former_addresses[i]
+                                                  : membership->servers[i].raft_address);
+    }
+    for (size_t i = start; i < into->length; i++)
+        if (into->bytes[i])
+            return;
+    into->length = start;
+}
+
+static bool get_traits(struct wire_reader *body, struct membership *membership)
+{
+    membership->unstarted_count = wire_get_u8(body);
+    if (membership->version_min < MEMBER_TRAITS_SINCE ||
+        membership_total(membership) > RAFT_MEMBERS_MAX)
+        return false;
+    for (uint32_t i = 0; i < membership_total(membership); i++) {
+        struct raft_server *server = &membership->servers[i];
+        bool is_started = i < membership->count;
+        server->traits.member_id = wire_get_u64(body);
+        server->traits.etcd_port = wire_get_u16(body);
+        uint8_t flags = wire_get_u8(body);
+        if (flags & ~(FLAG_STAYS_LEARNER | FLAG_HTTPS))
+            return false;
+        server->traits.stays_learner = flags & FLAG_STAYS_LEARNER;
+        server->traits.is_https = flags & FLAG_HTTPS;
+        wire_get_text(body, is_started ? membership->former_addresses[i] : server->raft_address,
+                      LIMIT_ADDRESS_BYTES_MAX);
+        if (!is_started)
+            snprintf(server->id, sizeof(server->id), "unstarted-%llx",
+                     (unsigned long long)server->traits.member_id);
+    }
+    return true;
+}
 
 void membership_encode(struct buffer *into, const struct membership *membership)
 {
@@ -14,6 +61,8 @@ void membership_encode(struct buffer *into, const struct membership *membership)
     }
     if (membership->version_min)
         wire_put_u16(into, membership->version_min);
+    if (membership->version_min >= MEMBER_TRAITS_SINCE)
+        put_traits(into, membership);
 }
 
 bool membership_fits(const struct membership *membership)
@@ -44,7 +93,7 @@ int membership_decode(struct wire_reader *body, struct membership *ret_membershi
     }
     if (body->left && !(membership.version_min = wire_get_u16(body)))
         return -EPROTO;
-    if (!wire_finished(body))
+    if ((body->left && !get_traits(body, &membership)) || !wire_finished(body))
         return -EPROTO;
     *ret_membership = membership;
     return 0;
@@ -83,4 +132,31 @@ const struct raft_server *membership_server(const struct membership *membership,
 {
     uint32_t i = membership_find(membership, number);
     return i < membership->count ? &membership->servers[i] : NULL;
+}
+
+uint32_t membership_total(const struct membership *membership)
+{
+    return membership->count + membership->unstarted_count;
+}
+
+void membership_grow(struct membership *membership)
+{
+    struct raft_server *server = &membership->servers[membership->count];
+    memmove(server + 1, server, membership->unstarted_count * sizeof(*server));
+    *server = (struct raft_server){0};
+    membership->former_addresses[membership->count++][0] = '\0';
+}
+
+void membership_remove(struct membership *membership, uint32_t position)
+{
+    if (position < membership->count)
+        membership->count--;
+    else
+        membership->unstarted_count--;
+    for (uint32_t i = position; i < membership_total(membership); i++) {
+        membership->numbers[i] = membership->numbers[i + 1];
+        membership->servers[i] = membership->servers[i + 1];
+        memcpy(membership->former_addresses[i], membership->former_addresses[i + 1],
+               LIMIT_ADDRESS_BYTES_MAX);
+    }
 }

@@ -9,7 +9,15 @@
  * -      -    HTTP URL (text)
  *
  * After the last member, only if the log may contain what not every release can apply:
- * -      2    version_min. Earlier releases refuse to read such an entry */
+ * -      2    version_min. Earlier releases refuse to read such an entry
+ *
+ * After that, only if version_min is at least MEMBER_TRAITS_SINCE and not all of it is zero:
+ * -      1    number of unstarted members; the fields that follow exist once for each member, and then
+ *             once for each unstarted member
+ * -      8    member id
+ * -      2    etcd port
+ * -      1    flags: 1 stays a learner, 2 https
+ * -      -    former address (text); for an unstarted member, its Raft address */
 #pragma once
 
 #include "common/buffer.h"
@@ -29,6 +37,11 @@ struct membership {
     uint64_t numbers[RAFT_MEMBERS_MAX];
     struct raft_server servers[RAFT_MEMBERS_MAX];
     uint16_t version_min; /* the MESSAGES_VERSION that each member needs at least; 0: any */
+    /* Members that wait for a node to join at their address. They follow the first `count` servers,
+     * have no number, and take no part in Raft. */
+    uint32_t unstarted_count;
+    /* Not empty: a client has changed the member's address, but the node still advertises this one. */
+    char former_addresses[RAFT_MEMBERS_MAX][LIMIT_ADDRESS_BYTES_MAX];
 };
 
 void membership_encode(struct buffer *into, const struct membership *membership);
@@ -45,3 +58,9 @@ bool membership_is_same(const struct membership *a, const struct membership *b);
 uint32_t membership_find(const struct membership *membership, uint64_t number);
 /* The member with this number; NULL if there is none. */
 const struct raft_server *membership_server(const struct membership *membership, uint64_t number);
+/* The number of members, including unstarted ones. */
+uint32_t membership_total(const struct membership *membership);
+/* Appends an empty member to the started ones. There must be space. */
+void membership_grow(struct membership *membership);
+/* Removes a started or unstarted member. */
+void membership_remove(struct membership *membership, uint32_t position);

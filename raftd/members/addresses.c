@@ -13,9 +13,20 @@ void addresses_set(struct addresses *addresses, uint64_t number, const char *raf
         slot = 0; /* the list is full of nodes that were members once: overwrite an old one */
     else if (slot == seen->count)
         seen->count++;
+    if (seen->numbers[slot] != number)
+        addresses->has_etcd_port[slot] = false;
     seen->numbers[slot] = number;
     snprintf(seen->servers[slot].raft_address, LIMIT_ADDRESS_BYTES_MAX, "%s", raft_address);
     snprintf(seen->servers[slot].http_url, LIMIT_URL_BYTES_MAX, "%s", http_url);
+}
+
+void addresses_set_etcd_port(struct addresses *addresses, uint64_t number, uint16_t port)
+{
+    uint32_t slot = membership_find(&addresses->seen, number);
+    if (slot == addresses->seen.count)
+        return;
+    addresses->seen.servers[slot].traits.etcd_port = port;
+    addresses->has_etcd_port[slot] = addresses->may_differ = true;
 }
 
 /* A node that listens on all addresses can only guess which one to advertise. If the configuration
@@ -29,11 +40,14 @@ static bool is_local(const char *address)
     return false;
 }
 
-static void take_addresses(struct raft_server *server, const struct raft_server *seen)
+static void take_addresses(struct raft_server *server, char *former, const struct raft_server *seen)
 {
     if (is_local(seen->raft_address) && !is_local(server->raft_address))
         return;
-    memcpy(server->raft_address, seen->raft_address, sizeof(seen->raft_address));
+    if (strcmp(seen->raft_address, former) != 0) {
+        memcpy(server->raft_address, seen->raft_address, sizeof(seen->raft_address));
+        former[0] = '\0';
+    }
     memcpy(server->http_url, seen->http_url, sizeof(seen->http_url));
 }
 
@@ -46,10 +60,13 @@ bool addresses_differ(struct addresses *addresses, const struct membership *memb
     addresses->may_differ = false;
     addresses->index = membership->index;
     for (uint32_t i = 0; i < membership->count; i++) {
-        const struct raft_server *seen =
-            membership_server(&addresses->seen, membership->numbers[i]);
-        if (seen)
-            take_addresses(&ret_changed->servers[i], seen);
+        uint32_t slot = membership_find(&addresses->seen, membership->numbers[i]);
+        if (slot == addresses->seen.count)
+            continue;
+        const struct raft_server *seen = &addresses->seen.servers[slot];
+        take_addresses(&ret_changed->servers[i], ret_changed->former_addresses[i], seen);
+        if (addresses->has_etcd_port[slot])
+            ret_changed->servers[i].traits.etcd_port = seen->traits.etcd_port;
     }
     /* index 0: the configuration of a new cluster has not been written yet */
     return membership->index == 0 || !membership_is_same(ret_changed, membership);

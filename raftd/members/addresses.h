@@ -9,10 +9,13 @@ struct addresses {
     struct membership seen; /* the newest addresses, by number; `voter` has no meaning */
     uint64_t index;         /* of the configuration that was last compared with them */
     bool may_differ;        /* from that configuration */
+    bool has_etcd_port[RAFT_MEMBERS_MAX]; /* the member in `seen` has reported it, even as 0 */
 };
 
 void addresses_set(struct addresses *addresses, uint64_t number, const char *raft_address,
                    const char *http_url);
+/* Follows addresses_set. */
+void addresses_set_etcd_port(struct addresses *addresses, uint64_t number, uint16_t port);
 /* Returns true if `membership` is out of date. Then *ret_changed must replace it. */
 bool addresses_differ(struct addresses *addresses, const struct membership *membership,
                       struct membership *ret_changed);

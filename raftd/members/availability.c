@@ -128,7 +128,7 @@ static void decide_member(struct availability *availability, struct availability
 {
     const struct raft *raft = consensus_raft(availability->options.consensus);
     set(state, AVAILABILITY_MEMBER, "");
-    if (!raft->leader)
+    if (!consensus_has_leader(availability->options.consensus))
         explain_no_leader(availability, state);
     else
         log_majority(availability, true, "");
@@ -149,7 +149,7 @@ static void decide(struct availability *availability, struct availability_state 
         decide_waiting(availability, state);
     else if (is_claimed(availability))
         set(state, AVAILABILITY_DISPLACED, availability->claim);
-    else if (!own || !own->voter)
+    else if (!own || (!own->voter && !own->traits.stays_learner))
         set(state, AVAILABILITY_LEARNING,
             "this node was added to its cluster and is still catching up");
     else

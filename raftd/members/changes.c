@@ -4,6 +4,7 @@
 #include "common/logger.h"
 #include "proto/message.h"
 #include "raftd/members/addresses.h"
+#include "raftd/members/edits.h"
 #include "raftd/members/quorum_check.h"
 
 #include <assert.h>
@@ -13,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum change_kind { CHANGE_JOIN, CHANGE_REMOVE, CHANGE_TRANSFER };
+enum change_kind { CHANGE_JOIN, CHANGE_EDIT, CHANGE_TRANSFER };
 enum change_stage { STAGE_IDLE, STAGE_INVITING, STAGE_WANTED, STAGE_PROPOSED };
 
 struct changes {
@@ -24,6 +25,8 @@ struct changes {
     struct bus_route route;
     uint64_t number; /* of the member that is added, removed or made the leader */
     struct raft_server server;
+    struct member_edit edit;
+    uint64_t term; /* in which the edit was proposed */
     struct loop_timer deadline;
     struct addresses addresses;
     struct quorum_check request_check, promotion_check, address_check;
@@ -194,15 +197,8 @@ static enum raft_outcome propose_joined(struct changes *changes)
     struct membership changed = *consensus_membership(changes->options.consensus);
     uint32_t position = position_of_id(&changed, changes->server.id);
     bool is_same = position < changed.count && changed.numbers[position] == changes->number;
-    if (position == RAFT_MEMBERS_MAX ||
-        (position < changed.count && !is_same && !may_replace(changes, position)))
-        return RAFT_REFUSED;
-    if (position == changed.count)
-        changed.count++;
-    changes->server.voter = is_same && changed.servers[position].voter;
-    changed.numbers[position] = changes->number;
-    changed.servers[position] = changes->server;
-    if (!membership_fits(&changed))
+    if ((position < changed.count && !is_same && !may_replace(changes, position)) ||
+        !edits_join(&changed, position, changes->number, &changes->server))
         return RAFT_REFUSED;
     if (membership_is_same(&changed, consensus_membership(changes->options.consensus)))
         return RAFT_DONE; /* nothing has changed */
@@ -232,18 +228,6 @@ static void changes_on_invited(void *context, const struct invited *invited)
         changes->stage = STAGE_WANTED;
         loop_again(changes->options.loop); /* changes_flush may have run in this turn already */
     }
-}
-
-/* Why the node cannot be added, or NULL. */
-static const char *join_error(const struct membership *membership, const struct join *join)
-{
-    uint32_t position = position_of_id(membership, join->id);
-    for (uint32_t i = 0; i < membership->count; i++)
-        if (i != position && !strcmp(membership->servers[i].raft_address, join->raft_address))
-            return "the address belongs to another member";
-    if (position == membership->count && position == RAFT_MEMBERS_MAX)
-        return "the cluster already has the maximum number of members";
-    return NULL;
 }
 
 /* Invites the node in changes->server. */
@@ -307,8 +291,8 @@ void changes_join(struct changes *changes, const struct bus_route *route, const 
     if (adopt_replacement(changes, route, join) ||
         !changes_begin(changes, route, CHANGE_JOIN, CHANGES_JOIN_MS_MAX))
         return;
-    const char *problem = join_error(membership, join);
     uint32_t position = position_of_id(membership, join->id);
+    const char *problem = edits_join_error(membership, position, join->raft_address);
     changes->number = 0;
     changes->server = (struct raft_server){.voter = false};
     memcpy(changes->server.id, join->id, sizeof(changes->server.id));
@@ -361,43 +345,77 @@ static bool is_joined(const struct changes *changes)
 {
     const struct raft_server *server =
         membership_server(consensus_membership(changes->options.consensus), changes->number);
-    return server && server->voter && is_committed(changes);
+    return server && (server->voter || server->traits.stays_learner) && is_committed(changes);
 }
 
-/* ---- removing members ---- */
+/* ---- editing and removing members ---- */
 
-static enum raft_outcome propose_removed(struct changes *changes)
+static bool has_caught_up(const struct raft *raft, const struct progress *progress)
+{
+    return progress->state == PROGRESS_REPLICATE &&
+           progress->silence_ms < raft->timing.election_ms &&
+           progress->match + CHANGES_LAG_ENTRIES_MAX >= raft->terms.last_index;
+}
+
+/* As in etcd, a learner also needs 90% of the log. */
+static bool is_in_sync(const struct changes *changes, uint32_t position)
+{
+    const struct raft *raft = consensus_raft(changes->options.consensus);
+    const struct progress *progress = &raft->progress[position];
+    return position < raft->configuration.members_count && has_caught_up(raft, progress) &&
+           progress->match >= raft->commit_index - raft->commit_index / 10;
+}
+
+/* An invalid edit must not end the possibility of a downgrade, so the version is required last. */
+static enum raft_outcome propose_edited(struct changes *changes)
 {
     struct membership changed = *consensus_membership(changes->options.consensus);
-    uint32_t position = membership_find(&changed, changes->number);
-    if (position == changed.count)
-        return RAFT_DONE;
-    changed.count--;
-    for (; position < changed.count; position++) {
-        changed.numbers[position] = changed.numbers[position + 1];
-        changed.servers[position] = changed.servers[position + 1];
+    const struct member_edit *edit = &changes->edit;
+    uint32_t position = edits_find(&changed, edit);
+    if (position < membership_total(&changed)) {
+        changes->server = changed.servers[position];
+    } else if (edit->kind != MEMBER_ADD) {
+        changes_end(changes, PROTO_STATUS_NOT_FOUND, "there is no member with the id %s", edit->id);
+        return RAFT_NOT_READY;
     }
-    return propose_checked(changes, &changed);
+    changes->term = consensus_raft(changes->options.consensus)->hard_state.term;
+    changes->number = position < changed.count ? changed.numbers[position] : 0;
+    const char *problem = edits_apply(&changed, edit, is_in_sync(changes, position));
+    struct propose_head head = {.since = changed.version_min};
+    uint16_t status = problem ? PROTO_STATUS_REFUSED : changes_require(changes, &head);
+    if (status)
+        changes_end(changes, status, "%s", problem ? problem : "");
+    return status || !is_committed(changes) ? RAFT_NOT_READY : propose_checked(changes, &changed);
 }
 
-static bool is_removed(const struct changes *changes)
+/* In a later term, the entry may have been replaced. But a member that is gone was removed. */
+static bool is_edited(const struct changes *changes)
 {
-    return !membership_server(consensus_membership(changes->options.consensus), changes->number) &&
-           is_committed(changes);
+    const struct raft *raft = consensus_raft(changes->options.consensus);
+    bool is_removed = changes->edit.kind == MEMBER_REMOVE && changes->number &&
+                      !raft_progress(raft, changes->number);
+    return is_committed(changes) && (raft->hard_state.term == changes->term || is_removed);
+}
+
+void changes_edit(struct changes *changes, const struct bus_route *route,
+                  const struct member_edit *edit)
+{
+    const struct membership *membership = consensus_membership(changes->options.consensus);
+    /* Clients poll with this while the node joins, which it must not interrupt. */
+    if (edit->kind == MEMBER_PROMOTE && changes_is_inviting(changes) &&
+        edits_is_awaited(membership, edit)) {
+        changes_answer(changes, route, PROTO_STATUS_REFUSED, MEMBERS_LEARNER_LAGS);
+    } else if (changes_begin(changes, route, CHANGE_EDIT, CHANGES_MS_MAX)) {
+        changes->edit = *edit;
+        changes->server = (struct raft_server){.id = "unstarted"};
+    }
 }
 
 void changes_remove(struct changes *changes, const struct bus_route *route, const char *id)
 {
-    const struct membership *membership = consensus_membership(changes->options.consensus);
-    if (!changes_begin(changes, route, CHANGE_REMOVE, CHANGES_MS_MAX))
-        return;
-    uint32_t position = position_of_id(membership, id);
-    if (position == membership->count) {
-        changes_end(changes, PROTO_STATUS_NOT_FOUND, "there is no member with the id %s", id);
-        return;
-    }
-    changes->number = membership->numbers[position];
-    changes->server = membership->servers[position];
+    struct member_edit edit =
+        edits_removal_of(consensus_membership(changes->options.consensus), id);
+    changes_edit(changes, route, &edit);
 }
 
 /* ---- transferring leadership ---- */
@@ -506,6 +524,11 @@ void changes_on_addresses(struct changes *changes, uint64_t number, const char *
     addresses_set(&changes->addresses, number, raft_address, http_url);
 }
 
+void changes_on_etcd_port(struct changes *changes, uint64_t number, uint16_t port)
+{
+    addresses_set_etcd_port(&changes->addresses, number, port);
+}
+
 /* A member may advertise an address at which nobody can reach it. So a new address that the leader
  * is not connected to waits until there is a quorum without this member. Returns whether `changed`
  * still contains a change. */
@@ -516,9 +539,12 @@ static bool postpone_unproven(struct changes *changes, struct membership *change
     for (uint32_t i = 0; i < proven.count; i++)
         if (proven.numbers[i] != consensus_raft(changes->options.consensus)->self &&
             !peers_is_connected_at(changes->options.peers, proven.numbers[i],
-                                   proven.servers[i].raft_address))
+                                   proven.servers[i].raft_address)) {
             memcpy(proven.servers[i].raft_address, current->servers[i].raft_address,
                    LIMIT_ADDRESS_BYTES_MAX);
+            memcpy(proven.former_addresses[i], current->former_addresses[i],
+                   LIMIT_ADDRESS_BYTES_MAX);
+        }
     if (membership_is_same(&proven, changed) ||
         quorum_check_run(&changes->address_check, changed) == QUORUM_KEPT)
         return true;
@@ -553,13 +579,6 @@ static bool announce_addresses(struct changes *changes)
 
 /* ---- learners ---- */
 
-static bool has_caught_up(const struct raft *raft, const struct progress *progress)
-{
-    return progress->state == PROGRESS_REPLICATE &&
-           progress->silence_ms < raft->timing.election_ms &&
-           progress->match + CHANGES_LAG_ENTRIES_MAX >= raft->terms.last_index;
-}
-
 /* Returns true if it has proposed a change. */
 static bool promote_learner(struct changes *changes)
 {
@@ -568,7 +587,8 @@ static bool promote_learner(struct changes *changes)
     const struct membership *membership = consensus_membership(consensus);
     for (uint32_t i = 0; i < membership->count; i++) {
         const struct progress *progress = raft_progress(raft, membership->numbers[i]);
-        if (membership->servers[i].voter || !progress || !has_caught_up(raft, progress))
+        if (membership->servers[i].voter || membership->servers[i].traits.stays_learner ||
+            !progress || !has_caught_up(raft, progress))
             continue;
         struct membership changed = *membership;
         changed.servers[i].voter = true;
@@ -586,7 +606,7 @@ static bool promote_learner(struct changes *changes)
 static void propose_wanted(struct changes *changes)
 {
     enum raft_outcome outcome =
-        changes->kind == CHANGE_JOIN ? propose_joined(changes) : propose_removed(changes);
+        changes->kind == CHANGE_JOIN ? propose_joined(changes) : propose_edited(changes);
     if (outcome == RAFT_DONE)
         changes->stage = STAGE_PROPOSED;
     else if (outcome == RAFT_REFUSED && changes->kind == CHANGE_JOIN)
@@ -604,7 +624,7 @@ static void check_proposed(struct changes *changes)
 {
     if (changes->kind == CHANGE_TRANSFER)
         check_transfer(changes);
-    else if (changes->kind == CHANGE_JOIN ? is_joined(changes) : is_removed(changes))
+    else if (changes->kind == CHANGE_JOIN ? is_joined(changes) : is_edited(changes))
         changes_end(changes, PROTO_STATUS_OK, "%s", "");
     else if (!consensus_is_leader(changes->options.consensus))
         changes_end(changes, PROTO_STATUS_UNKNOWN, "this node lost leadership in the meantime");

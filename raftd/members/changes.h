@@ -5,8 +5,9 @@
  * committed (thesis 4.1). If several are waiting, new addresses come first, then requests of users,
  * then learners that have caught up.
  *
- *   JOIN      INVITING -> WANTED -> PROPOSED (as a learner); answered when the node is a voter
- *   REMOVE                WANTED -> PROPOSED; answered when the change is committed
+ *   JOIN      INVITING -> WANTED -> PROPOSED (as a learner); answered when the node is a voter,
+ *                                               or a learner that must stay one
+ *   REMOVE, MEMBER_EDIT   WANTED -> PROPOSED; answered when the change is committed
  *   TRANSFER                        PROPOSED; answered when the other node is the leader
  *
  * If the reachable voters would not be a quorum afterwards (quorum_check.h), a request is refused,
@@ -15,7 +16,7 @@
  * If leadership is lost, or the deadline passes, after a change was proposed, its outcome is
  * unknown. Before that, nothing was done. A JOIN that waits for its learner ends with an unknown
  * outcome when a REMOVE or TRANSFER is requested, because the learner may never answer. The leader
- * promotes learners that have caught up in any case.
+ * promotes learners that have caught up in any case, unless they must stay learners (edits.h).
  *
  * A command that a release has added may only be in the log if every member can apply it. So the
  * configuration before it contains the version that each member needs at least
@@ -53,6 +54,8 @@ void changes_free(struct changes *changes);
 /* Requests of httpd. Each is answered with MEMBERS_OK. */
 void changes_join(struct changes *changes, const struct bus_route *route, const struct join *join);
 void changes_remove(struct changes *changes, const struct bus_route *route, const char *id);
+void changes_edit(struct changes *changes, const struct bus_route *route,
+                  const struct member_edit *edit);
 /* An empty id: the most advanced follower. */
 void changes_transfer(struct changes *changes, const struct bus_route *route, const char *id);
 
@@ -63,6 +66,7 @@ bool changes_is_inviting(const struct changes *changes);
 /* A member has reported these addresses. */
 void changes_on_addresses(struct changes *changes, uint64_t number, const char *raft_address,
                           const char *http_url);
+void changes_on_etcd_port(struct changes *changes, uint64_t number, uint16_t port);
 /* Whether the leader may append the commands of this message (propose.h). Returns OK; BAD_REQUEST if
  * a member is older or not connected, or if the commands are optional and the members need not have
  * this version yet; or BUSY. Changes the configuration if necessary. If this node is not the leader,

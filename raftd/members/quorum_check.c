@@ -44,7 +44,8 @@ enum quorum_verdict quorum_check_run(struct quorum_check *check, const struct me
     for (uint32_t i = 0; i < changed->count; i++) {
         const struct raft_server *server = &changed->servers[i];
         voters += server->voter;
-        if (server->voter && !is_reachable(check, changed->numbers[i], server->raft_address))
+        if (server->voter && !is_reachable(check, changed->numbers[i], server->raft_address) &&
+            !is_reachable(check, changed->numbers[i], changed->former_addresses[i]))
             missing[count++] = server->id;
     }
     bool is_kept = !count || voters - count >= quorum_of(voters);

@@ -4,7 +4,7 @@
  *
  * A member that has just failed still looks healthy, and so does every member after an election. So
  * a voter counts only if it answers a PING that was sent after the check began, at the address in the
- * new configuration, and accepts entries. */
+ * new configuration or its former address there, and accepts entries. */
 #pragma once
 
 #include "proto/members.h"

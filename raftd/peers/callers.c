@@ -284,6 +284,17 @@ static int on_clock(struct peers *peers, uint64_t from, struct bus_request *requ
     int code = peer_clock_decode(&request->body, &time_ms);
     if (!code && peers_is_member(peers, from))
         events_on_clock(peers->options.raftd, from, time_ms);
+    else if (!code)
+        events_on_unlisted(peers->options.raftd, from);
+    return code;
+}
+
+static int on_etcd_port(struct peers *peers, uint64_t from, struct bus_request *request)
+{
+    uint64_t port;
+    int code = peer_etcd_port_decode(&request->body, &port);
+    if (!code)
+        events_on_etcd_port(peers->options.raftd, from, (uint16_t)port);
     return code;
 }
 
@@ -344,6 +355,7 @@ static peers_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_REMOVED] = on_removed,
     [PROTO_MOVED] = on_moved,
     [PROTO_CLOCK] = on_clock,
+    [PROTO_ETCD_PORT] = on_etcd_port,
     [PROTO_SAMPLES] = on_samples,
     [PROTO_INVITE] = on_invite,
     [PROTO_SNAPSHOT_BEGIN_TO] = on_call,

@@ -87,6 +87,7 @@ static void on_up(void *context)
     struct peer *peer = link->peer;
     peer->counters.connects++;
     link->delivered_bytes = 0;
+    link->has_sent_port = false;
     if (link != &peer->links[CONTROL])
         return;
     peer->broken_ms = 0;
@@ -260,10 +261,20 @@ static void send_clock(struct peer *peer)
     buffer_free(&body);
 }
 
+/* The member's version can rise during a connection, when its storaged is upgraded. */
+static void send_etcd_port(struct peer *peer)
+{
+    struct peer_link *link = &peer->links[CONTROL];
+    if (!link->has_sent_port && peer->version_max >= MEMBER_TRAITS_SINCE)
+        link->has_sent_port = !bus_cast(link->client, PROTO_ETCD_PORT,
+                                        peer_etcd_port_message(peer->peers->self.etcd_port));
+}
+
 void peer_ping(struct peer *peer)
 {
     if (peer_is_up(peer, CONTROL)) {
         send_clock(peer);
+        send_etcd_port(peer);
         link_ping(&peer->links[CONTROL], PEERS_SILENCE_MS_MAX);
     }
     if (peer_is_up(peer, BULK)) {

@@ -198,7 +198,8 @@ static void request_slot(struct peers *peers)
     apply_changes_soon(peers);
 }
 
-static void peer_set_member(struct peers *peers, uint64_t number, const struct raft_server *server)
+static void peer_set_member(struct peers *peers, uint64_t number, const struct raft_server *server,
+                            const char *former_address)
 {
     struct peer *peer = peers_find(peers, number);
     if (!peer)
@@ -215,8 +216,10 @@ static void peer_set_member(struct peers *peers, uint64_t number, const struct r
     if (!strcmp(peer->configured, server->raft_address))
         return;
     snprintf(peer->configured, sizeof(peer->configured), "%s", server->raft_address);
-    peer->advertised[0] = '\0'; /* it is older than the membership */
-    if (strcmp(peer->address, peer->configured))
+    /* Any other advertised address is older than the membership. */
+    snprintf(peer->advertised, sizeof(peer->advertised), "%s", former_address);
+    bool has_not_moved = peer_is_up(peer, CONTROL) && !strcmp(peer->address, former_address);
+    if (!has_not_moved && strcmp(peer->address, peer->configured))
         peer_change_address(peer, peer->configured);
 }
 
@@ -275,7 +278,8 @@ void peers_set_members(struct peers *peers, const struct membership *membership)
     peers->version_min = membership->version_min;
     for (uint32_t i = 0; i < membership->count; i++)
         if (membership->numbers[i] != peers->self.number)
-            peer_set_member(peers, membership->numbers[i], &membership->servers[i]);
+            peer_set_member(peers, membership->numbers[i], &membership->servers[i],
+                            membership->former_addresses[i]);
 }
 
 /* ---- sending ---- */

@@ -69,6 +69,7 @@ struct peers_self {
     char raft_address[LIMIT_ADDRESS_BYTES_MAX]; /* advertised */
     char http_url[LIMIT_URL_BYTES_MAX];
     uint16_t version_max; /* the MESSAGES_VERSION of its oldest daemon */
+    uint16_t etcd_port;   /* sent in ETCD_PORT after the greeting */
 };
 
 struct peers_options {
@@ -97,6 +98,9 @@ void events_on_invite(struct raftd *raftd, const struct invite *invite,
 /* A member has reported its addresses in a greeting. */
 void events_on_addresses(struct raftd *raftd, uint64_t number, const char *raft_address,
                          const char *http_url);
+void events_on_etcd_port(struct raftd *raftd, uint64_t number, uint16_t port);
+/* An unlisted node is still connected. Repeated every PEERS_PING_MS. */
+void events_on_unlisted(struct raftd *raftd, uint64_t number);
 /* There is a new `control` connection to a member, so messages to it arrive again. */
 void events_on_connected(struct raftd *raftd);
 /* The `bulk` connection to this member was lost, with everything in flight. All calls on it have

@@ -21,6 +21,7 @@ struct peer_link {
     uint64_t ping_due_ms;
     uint64_t ping_delivered_bytes; /* when the PING was sent */
     uint64_t delivered_bytes;      /* at the last check */
+    bool has_sent_port;            /* ETCD_PORT */
 };
 
 struct peer {

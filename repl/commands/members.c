@@ -34,6 +34,12 @@ static bool read_number(const cJSON *object, const char *name, double *ret_numbe
     return true;
 }
 
+/* It was added through etcd's API, and no node has joined at its address yet. */
+static bool is_unstarted(const cJSON *server)
+{
+    return !text_of(server, "http_url")[0];
+}
+
 /* Describes whether the node that answered can reach this member. The answer contains no connection
  * state of that node itself, which is shown as connected. */
 static void describe_state(const cJSON *server, char into[64])
@@ -43,7 +49,9 @@ static void describe_state(const cJSON *server, char into[64])
     bool is_connected = !cJSON_IsFalse(cJSON_GetObjectItemCaseSensitive(server, "connected"));
     bool is_known = read_number(server, "last_contact_ms", &silence_ms);
     text_format_duration((uint64_t)silence_ms, duration);
-    if (is_connected && silence_ms < REPL_SILENT_MEMBER_MS)
+    if (is_unstarted(server))
+        snprintf(into, 64, "unstarted");
+    else if (is_connected && silence_ms < REPL_SILENT_MEMBER_MS)
         snprintf(into, 64, "connected");
     else
         snprintf(into, 64, "%s%s%s", is_connected ? "silent" : "unreachable",
@@ -55,7 +63,7 @@ static void describe_lag(const cJSON *server, const cJSON *configuration, char i
 {
     double match = 0, last = 0;
     strcpy(into, "-");
-    if (!read_number(server, "match_index", &match) ||
+    if (is_unstarted(server) || !read_number(server, "match_index", &match) ||
         !read_number(configuration, "last_log_index", &last))
         return;
     double lag = last > match ? last - match : 0;

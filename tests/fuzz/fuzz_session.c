@@ -321,8 +321,18 @@ static void client_changes_members(struct script *script)
     struct join join = {.id = "node2", .raft_address = "127.0.0.1:7002"};
     struct member_name name = {"node2"};
     struct buffer body = {0};
-    uint32_t what = script_next(script, 1) % 4;
-    if (what < 2) {
+    uint32_t what = script_next(script, 1) % 8;
+    if (what >= 4) {
+        uint32_t bits = script_next(script, 1);
+        struct member_edit edit = {.kind = MEMBER_ADD + what - 4,
+                                   .member_id = bits % 4,
+                                   .id = "node2",
+                                   .stays_learner = bits & 4};
+        edit.member_id += edit.kind == MEMBER_ADD;
+        snprintf(edit.raft_address, sizeof(edit.raft_address), "127.0.0.1:%u", 7002 + bits / 128);
+        member_edit_encode(&body, &edit);
+        client_calls(PROTO_MEMBER_EDIT, &body);
+    } else if (what < 2) {
         join_encode(&body, &join);
         client_calls(PROTO_JOIN, &body);
     } else {

@@ -239,6 +239,9 @@ foreach name : ['Elapsed', 'Stalls']
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
+test('etcdctl_members', find_program('cluster/etcd_members.py'), suite: 'integration', timeout: 300, depends: binaries,
+  env: {'CONURE_BIN': meson.project_build_root()})
+
 large_deletes = find_program('clients/large_deletes.py')
 foreach name : ['Atomic', 'Limits', 'FullDisk']
   test('large_deletes_' + name.to_lower(), large_deletes, args: name, suite: 'integration', timeout: 600,

@@ -153,6 +153,13 @@ static void check_server(struct doctor *doctor, const cJSON *server)
     struct fetched answer;
     if (!connected) /* this node */
         return;
+    if (!url[0]) {
+        finding_problem(doctor, "clustering.md#membership-with-etcdctl",
+                        "%s was added, but no node has joined at %s: start one with seeds, or "
+                        "remove the member",
+                        id, address);
+        return;
+    }
     fetch(doctor, url, "/livez", &answer);
     int code = probe(address);
     if (code == ETIMEDOUT)

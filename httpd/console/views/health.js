@@ -47,6 +47,8 @@ const entriesOf = member => plural(member.lag_entries, 'entry', 'entries');
 
 function findSilent(cluster) {
   return cluster.members.filter(member => !member.reachable).map(member => {
+    if (!member.http_url)
+      return `A member was added at ${member.address}, but has not started yet.`;
     const since = member.unreachable_since_ms;
     const last = since ? ` Its last answer was ${duration(cluster.time_ms - since)} ago, at ${timeText(since)}.` : '';
     return `${member.id} does not answer.${last}` + (member.lag_entries ? ` It is ${entriesOf(member)} behind.` : '');

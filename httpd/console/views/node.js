@@ -7,6 +7,8 @@ import {makeLeader, removeNode, replaceNode} from './members.js';
 const sum = values => values.reduce((a, b) => a + b, 0);
 
 function stateOf(member) {
+  if (!member.http_url)
+    return ['warn', 'has not started yet'];
   if (!member.reachable)
     return ['warn', 'does not answer'];
   if (member.lag_entries)
@@ -40,7 +42,8 @@ function factsOf(member) {
     ['Round trip', member.round_trip_us && `${number(member.round_trip_us / 1000)} ms`],
     ['Version', member.version],
     ['Address', member.address],
-    ['Its page', h('a', {href: `${member.http_url}/#/cluster`}, member.http_url.replace(/^.*:\/\//, ''))],
+    ['Its page', member.http_url &&
+      h('a', {href: `${member.http_url}/#/cluster`}, member.http_url.replace(/^.*:\/\//, ''))],
   ].filter(([, value]) => value);
 }
 
@@ -52,14 +55,15 @@ export function makeCard(id, onchange) {
     await run(cluster, cluster.members.find(member => member.id === id));
     onchange();
   }}, text);
-  const lead = button('Make leader', makeLeader);
+  const lead = button('Make leader', makeLeader), replace = button('Replace', replaceNode);
   return {
     element: h('article', {class: 'node', 'aria-label': id}, h('h2', {}, id, ' ', role), state, facts,
-      h('div', {class: 'bar'}, lead, button('Replace', replaceNode), button('Remove', removeNode))),
+      h('div', {class: 'bar'}, lead, replace, button('Remove', removeNode))),
     show(member, now) {
       const [kind, text] = stateOf(member);
       cluster = now;
       lead.hidden = member.is_leader || !member.reachable || member.suffrage !== 'voter';
+      replace.hidden = !member.http_url;
       role.textContent = member.is_leader ? 'leader' : '';
       fill(state, markOf(kind), text);
       fill(facts, factsOf(member).map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));

@@ -8,6 +8,7 @@
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
 #include "httpd/etcd/rpc/identity.h"
+#include "httpd/etcd/rpc/learner.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
@@ -200,8 +201,12 @@ static bool read_message(struct call *call, const struct schema *schema)
     int code = message_decode(schema, call->encoding, (uint8_t *)(uintptr_t)text.bytes, text.length,
                               &call->arena, message, &error);
     if (code)
-        call_fail(call, code == -EMSGSIZE ? &etcd_too_large : &invalid);
-    return !code;
+        refusal = code == -EMSGSIZE ? &etcd_too_large : &invalid;
+    else
+        refusal = learner_check(call->request, message);
+    if (refusal)
+        call_fail(call, refusal);
+    return !refusal;
 }
 
 /* The message was decoded before, which may have changed its bytes. */

@@ -5,6 +5,7 @@
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
+#include "httpd/etcd/rpc/learner.h"
 #include "httpd/http/reply.h"
 
 #include <stdlib.h>
@@ -275,6 +276,8 @@ void duplex_answer(struct duplex *duplex)
 {
     struct request *request = duplex->out.request;
     const struct etcd_error *error = deadline_set(request, &duplex->deadline, on_deadline, duplex);
+    if (!error)
+        error = learner_check(request, NULL);
     if (error)
         duplex_end(duplex, error);
     request->waits_long = true;

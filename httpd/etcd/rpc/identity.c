@@ -22,17 +22,31 @@ struct identity {
 
 /* ---- ids ---- */
 
-/* etcdctl writes ids as 16 hex digits, and spaces in place of zeros at the beginning. Scripts do not
- * expect them, so there is no such id. */
-#define FIRST_DIGIT_BIT (1ull << 60)
-
 uint64_t identity_of_member(const char *node_id)
 {
     uint8_t hash[TOKEN_HASH_BYTES];
     uint64_t big_endian;
     access_hash_secret(node_id, strlen(node_id), hash);
     memcpy(&big_endian, hash, sizeof(big_endian));
-    return be64toh(big_endian) | FIRST_DIGIT_BIT;
+    return be64toh(big_endian) | MEMBER_ID_BIT;
+}
+
+uint64_t identity_of_server(const struct raft_server *server)
+{
+    return server->traits.member_id ? server->traits.member_id : identity_of_member(server->id);
+}
+
+uint64_t identity_of_node(const struct raft_status *status, const char *node_id)
+{
+    for (uint32_t i = 0; i < status->servers_count; i++)
+        if (!strcmp(status->servers[i].id, node_id))
+            return identity_of_server(&status->servers[i]);
+    return identity_of_member(node_id);
+}
+
+bool identity_has_traits(const struct front *front)
+{
+    return front->standing.version_min >= MEMBER_TRAITS_SINCE;
 }
 
 /* The first 16 of 32 hex digits. */
@@ -40,7 +54,7 @@ static uint64_t cluster_id_of(const char *text)
 {
     char digits[17];
     snprintf(digits, sizeof(digits), "%.16s", text);
-    return digits[0] ? strtoull(digits, NULL, 16) | FIRST_DIGIT_BIT : 0;
+    return digits[0] ? strtoull(digits, NULL, 16) | MEMBER_ID_BIT : 0;
 }
 
 static void take_status(struct front *front, const struct raft_status *status)
@@ -97,21 +111,23 @@ struct etcd_response_header identity_header(struct front *front, uint64_t revisi
     refresh(front);
     struct etcd_response_header header = etcd_of(front)->identity->header;
     if (front->standing.cluster) {
-        header.cluster_id = front->standing.cluster | FIRST_DIGIT_BIT;
+        header.cluster_id = front->standing.cluster | MEMBER_ID_BIT;
         header.raft_term = front->standing.term;
     }
+    if (front->standing.member_id)
+        header.member_id = front->standing.member_id;
     header.revision = (int64_t)(revision ? revision : current_revision(front));
     return header;
 }
 
 /* ---- the status of raftd ---- */
 
-static void on_status(void *context, unsigned code, struct wire_reader *body)
+static void pass_status(struct request *request, unsigned code, struct wire_reader *body,
+                        int (*decode)(struct wire_reader *body, struct raft_status *ret_status))
 {
     static struct raft_status status;
-    struct request *request = context;
     struct call *call = request->data;
-    if (!code && raft_status_decode(body, &status))
+    if (!code && decode(body, &status))
         code = PROTO_STATUS_UNAVAILABLE;
     if (code) {
         call_fail_status(call, code);
@@ -121,12 +137,30 @@ static void on_status(void *context, unsigned code, struct wire_reader *body)
     call->on_status(call, &status);
 }
 
+static void on_member_status(void *context, unsigned code, struct wire_reader *body)
+{
+    pass_status(context, code, body, member_status_decode);
+}
+
+static void on_status(void *context, unsigned code, struct wire_reader *body)
+{
+    struct request *request = context;
+    struct call *call = request->data;
+    if (!code && identity_has_traits(request->front)) /* STANDING has arrived meanwhile */
+        identity_ask(call, call->on_status);
+    else
+        pass_status(request, code, body, raft_status_decode);
+}
+
 void identity_ask(struct call *call,
                   void (*on_status_fn)(struct call *call, const struct raft_status *status))
 {
+    bool has_traits = identity_has_traits(call->request->front);
     call->on_status = on_status_fn;
-    question_ask_for(call->request,
-                     (struct question_options){.type = PROTO_RAFT_STATUS, .on_end = on_status});
+    question_ask_for(
+        call->request,
+        (struct question_options){.type = has_traits ? PROTO_MEMBER_STATUS : PROTO_RAFT_STATUS,
+                                  .on_end = has_traits ? on_member_status : on_status});
 }
 
 /* ---- life ---- */

@@ -3,7 +3,8 @@
  * | etcd       | ConureDB                                        |
  * |------------|-------------------------------------------------|
  * | cluster id | the first 8 bytes of the cluster id             |
- * | member id  | the first 8 bytes of the SHA-256 of the node id |
+ * | member id  | that in its traits (proto/status.h), or else    |
+ * |            | the first 8 bytes of the SHA-256 of the node id |
  *
  * One bit is always set, so that both have 16 hex digits. */
 #pragma once
@@ -21,7 +22,12 @@ void identity_free(struct identity *identity);
 struct etcd_response_header identity_header(struct front *front, uint64_t revision);
 /* The node shows this revision. */
 void identity_on_applied(struct front *front, uint64_t revision);
+/* Only for a member without an id in its traits. */
 uint64_t identity_of_member(const char *node_id);
-/* Asks raftd for its status. If it does not answer, the call fails. */
+uint64_t identity_of_server(const struct raft_server *server);
+uint64_t identity_of_node(const struct raft_status *status, const char *node_id);
+/* Whether the cluster stores the traits of its members. */
+bool identity_has_traits(const struct front *front);
+/* Asks raftd for its status, without `peers`. If it does not answer, the call fails. */
 void identity_ask(struct call *call,
                   void (*on_status)(struct call *call, const struct raft_status *status));

@@ -155,6 +155,8 @@ static uint16_t answer_change(struct fixture *fixture, struct bus_request *reque
     snprintf(reply.reason, sizeof(reply.reason), "%s", fixture->reason ? fixture->reason : "");
     if (request->type == PROTO_JOIN)
         ck_assert_int_eq(join_decode(&request->body, &fixture->last_join), 0);
+    else if (request->type == PROTO_MEMBER_EDIT)
+        ck_assert_int_eq(member_edit_decode(&request->body, &(struct member_edit){0}), 0);
     else if (request->type == PROTO_REMOVE)
         ck_assert_int_eq(remove_decode(&request->body, &fixture->last_name), 0);
     else

@@ -139,6 +139,16 @@ void events_on_clock(struct raftd *raftd, uint64_t from, uint64_t time_ms)
     ck_assert_uint_le(time_ms, clock_wall_ms());
 }
 
+void events_on_etcd_port(struct raftd *raftd, uint64_t number, uint16_t port)
+{
+    (void)raftd, (void)number, (void)port;
+}
+
+void events_on_unlisted(struct raftd *raftd, uint64_t number)
+{
+    (void)raftd, (void)number;
+}
+
 void events_on_samples(struct raftd *raftd, uint64_t from, struct message_list samples)
 {
     struct node_sample sample;

@@ -47,7 +47,7 @@ static void expect_for(const char *path, const char *node_id, const char *rest, 
     expect(path, body, http_status, part);
 }
 
-/* Nodes join by themselves, so raftd receives nothing. */
+/* tests/integration/cluster/etcd_members.py has the URLs that reach raftd. */
 START_TEST(test_etcd_members_add_checks_the_urls)
 {
     static const struct {
@@ -55,9 +55,6 @@ START_TEST(test_etcd_members_add_checks_the_urls)
         int status;
         const char *part;
     } cases[] = {
-        {"\"http://10.0.0.4:2380\"", 200, "\"peerURLs\":[\"http://10.0.0.4:2380\"]"},
-        {"\"https://[::1]:2380\",\"http://a:1\"", 200, "\"members\":[{"},
-        {"\"http://10.0.0.3:7001\"", 400, "etcdserver: Peer URLs already exists"},
         {"\"http://10.0.0.4:2380\",\"https://10.0.0.1:7001\"", 400, "already exists"},
         {"", 400, "etcdserver: given member URLs are invalid"},
         {"\"\"", 400, "URLs are invalid"},
@@ -72,7 +69,7 @@ START_TEST(test_etcd_members_add_checks_the_urls)
         snprintf(body, sizeof(body), "{\"peerURLs\":[%s]}", cases[i].urls);
         expect("cluster/member/add", body, cases[i].status, cases[i].part);
     }
-    ck_assert_uint_ne(fixture.last_type, PROTO_JOIN);
+    ck_assert_uint_ne(fixture.last_type, PROTO_MEMBER_EDIT);
     fixture_close(&fixture);
 }
 END_TEST
@@ -82,13 +79,20 @@ START_TEST(test_etcd_members_update_and_promote_say_what_etcd_would)
     static const char own[] = ",\"peerURLs\":[\"http://10.0.0.1:7001\"]";
     open_fixture();
     expect_for("cluster/member/update", "node1", own, 200, "\"members\":[{");
+    fixture.members_status = PROTO_STATUS_REFUSED;
+    fixture.reason = MEMBERS_ADDRESS_TAKEN;
     expect_for("cluster/member/update", "node3", own, 400, "Peer URLs already exists");
-    expect_for("cluster/member/update", "node4", own, 404, "etcdserver: member not found");
     expect_for("cluster/member/update", "node1", "", 400, "URLs are invalid");
+    fixture.reason = MEMBERS_NOT_LEARNER;
     expect_for("cluster/member/promote", "node1", "", 400,
                "\"etcdserver: can only promote a learner member\"");
+    fixture.reason = MEMBERS_LEARNER_LAGS;
     expect_for("cluster/member/promote", "node3", "", 400, "in sync with leader");
+    fixture.members_status = PROTO_STATUS_NOT_FOUND;
+    expect_for("cluster/member/update", "node4", own, 404, "etcdserver: member not found");
     expect_for("cluster/member/promote", "node4", "", 404, "member not found");
+    fixture.members_status = PROTO_STATUS_BAD_REQUEST;
+    expect_for("cluster/member/update", "node1", own, 503, "etcdserver: not capable");
     fixture_close(&fixture);
 }
 END_TEST

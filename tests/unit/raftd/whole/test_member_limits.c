@@ -36,7 +36,7 @@ END_TEST
 
 START_TEST(test_size_of_the_configuration)
 {
-    members.url_bytes = LIMIT_CONFIGURATION_BYTES_MAX / 8;
+    members.url_bytes = LIMIT_CONFIGURATION_BYTES_MAX / 8 - 15;   /* the traits need 15 */
     ck_assert_uint_eq(fill_cluster("addresses are too long"), 8); /* the leader has a short URL */
     world_stop();
 }

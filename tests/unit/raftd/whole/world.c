@@ -235,6 +235,13 @@ struct call *call_remove(unsigned number)
     return send_call(PROTO_REMOVE, &body);
 }
 
+struct call *call_edit(struct member_edit edit)
+{
+    struct buffer body = {0};
+    member_edit_encode(&body, &edit);
+    return send_call(PROTO_MEMBER_EDIT, &body);
+}
+
 unsigned calls_with(uint16_t status)
 {
     unsigned count = 0;

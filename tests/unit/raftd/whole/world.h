@@ -46,6 +46,7 @@ struct call *call_lease(void);
 /* The id is "n" and the number. */
 struct call *call_join(unsigned number);
 struct call *call_remove(unsigned number);
+struct call *call_edit(struct member_edit edit);
 /* The number of calls with this status, after world_settle. */
 unsigned calls_with(uint16_t status);
 /* The status after world_settle. */

@@ -1,0 +1,131 @@
+/* MEMBER_EDIT: unstarted members, learners, and the ids of members. */
+#include "tests/unit/raftd/whole/world.h"
+
+#include "raftd/members/quorum_check.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static const struct membership *current(void)
+{
+    return consensus_membership(raftd.consensus);
+}
+
+/* The address is that of call_join(port). */
+static struct call *edit(enum member_edit_kind kind, uint64_t id, unsigned port)
+{
+    struct member_edit request = {.kind = kind, .member_id = id, .stays_learner = true};
+    snprintf(request.raft_address, sizeof(request.raft_address), "127.0.0.1:%u", port);
+    return call_edit(request);
+}
+
+#define EXPECT_OK(call) ck_assert_uint_eq(status_of(call), PROTO_STATUS_OK)
+
+static void expect_refusal(const struct call *call, const char *reason)
+{
+    ck_assert_uint_eq(status_of(call), PROTO_STATUS_REFUSED);
+    ck_assert_msg(strstr(call->reason, reason), "%s", call->reason);
+}
+
+START_TEST(test_learner_waits_for_its_promotion)
+{
+    world_start(1);
+    EXPECT_OK(edit(MEMBER_ADD, 77, OTHER));
+    expect_refusal(edit(MEMBER_PROMOTE, 77, 0), MEMBERS_LEARNER_LAGS);
+    EXPECT_OK(call_join(OTHER));
+    world_advance(2 * ELECTION_MS);
+    ck_assert(!membership_server(current(), OTHER)->voter);
+    members.stored_max = core()->terms.last_index;
+    EXPECT_OK(call_propose(100, 1));
+    expect_refusal(edit(MEMBER_PROMOTE, 77, 0), MEMBERS_LEARNER_LAGS);
+    members.stored_max = UINT64_MAX;
+    world_advance(2 * STEP_MS);
+    EXPECT_OK(edit(MEMBER_PROMOTE, 77, 0));
+    ck_assert(membership_server(current(), OTHER)->voter);
+    expect_refusal(edit(MEMBER_PROMOTE, 77, 0), MEMBERS_NOT_LEARNER);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_promotion_keeps_the_quorum)
+{
+    world_start(1);
+    EXPECT_OK(edit(MEMBER_ADD, 77, OTHER));
+    EXPECT_OK(call_join(OTHER));
+    world_advance(2 * STEP_MS);
+    members.disconnected = OTHER;
+    struct call *call = edit(MEMBER_PROMOTE, 77, 0);
+    world_advance(QUORUM_CHECK_MS_MAX + STEP_MS);
+    expect_refusal(call, MEMBERS_UNHEALTHY);
+    ck_assert(!membership_server(current(), OTHER)->voter);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_unstarted_members_reserve_places)
+{
+    world_start(1);
+    for (unsigned i = OTHER; i <= RAFT_MEMBERS_MAX; i++)
+        EXPECT_OK(edit(MEMBER_ADD, 100 + i, i));
+    EXPECT_OK(call_propose(1, 1));
+    expect_refusal(edit(MEMBER_ADD, 99, 30), "maximum number");
+    expect_refusal(edit(MEMBER_ADD, 102, 30), "id belongs");
+    expect_refusal(edit(MEMBER_UPDATE, 102, 3), MEMBERS_ADDRESS_TAKEN);
+    expect_refusal(call_join(30), "maximum number");
+    EXPECT_OK(edit(MEMBER_REMOVE, 100 + OTHER, 0));
+    EXPECT_OK(call_join(OTHER));
+    ck_assert_uint_ge(membership_server(current(), OTHER)->traits.member_id, MEMBER_ID_BIT);
+    for (unsigned i = RAFT_MEMBERS_MAX; i > OTHER; i--) {
+        EXPECT_OK(call_join(i));
+        ck_assert_uint_eq(membership_server(current(), i)->traits.member_id, 100 + i);
+    }
+    ck_assert_uint_eq(current()->unstarted_count, 0);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_traits_are_version_gated)
+{
+    members.version = MEMBER_TRAITS_SINCE - 1;
+    world_start(3);
+    ck_assert_uint_eq(status_of(edit(MEMBER_ADD, 77, 9)), PROTO_STATUS_BAD_REQUEST);
+    members.version = MEMBER_TRAITS_SINCE;
+    expect_refusal(edit(MEMBER_ADD, 77, OTHER), MEMBERS_ADDRESS_TAKEN);
+    EXPECT_OK(call_remove(OTHER + 1));
+    ck_assert_uint_eq(current()->version_min, 0);
+    EXPECT_OK(edit(MEMBER_ADD, 77, 9));
+    ck_assert_uint_eq(current()->version_min, MEMBER_TRAITS_SINCE);
+    ck_assert_uint_eq(membership_server(current(), OTHER)->traits.member_id, 0);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_encoding_of_traits_never_changes)
+{
+    static const struct membership membership = {
+        .count = 1,
+        .numbers = {3},
+        .servers = {{"n", "a", "u", true, {4, 5, false, true}},
+                    {"", "b", "", false, {6, 0, true, false}}},
+        .version_min = MEMBER_TRAITS_SINCE,
+        .unstarted_count = 1,
+        .former_addresses = {"f"}};
+    static const char golden[] = "\1\0\0\0\3\0\0\0\0\0\0\0\1\1\0\0\0n\1\0\0\0a\1\0\0\0u\7\0"
+                                 "\1\4\0\0\0\0\0\0\0\5\0\2\1\0\0\0f"
+                                 "\6\0\0\0\0\0\0\0\0\0\1\1\0\0\0b";
+    static struct membership decoded;
+    struct buffer entry = {0};
+    membership_encode(&entry, &membership);
+    ck_assert_uint_eq(entry.length, sizeof(golden) - 1);
+    ck_assert_mem_eq(entry.bytes, golden, entry.length);
+    ck_assert_uint_eq(apply_version_min(entry.bytes, entry.length), MEMBER_TRAITS_SINCE);
+    struct wire_reader reader = wire_reader_of(entry.bytes, entry.length);
+    ck_assert_int_eq(membership_decode(&reader, &decoded), 0);
+    ck_assert(membership_is_same(&decoded, &membership));
+    buffer_free(&entry);
+}
+END_TEST
+
+UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_keeps_the_quorum,
+          test_unstarted_members_reserve_places, test_traits_are_version_gated,
+          test_encoding_of_traits_never_changes)
