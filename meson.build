@@ -42,6 +42,7 @@ curl = dependency('libcurl', version: '>=7.87')
 edit = dependency('libedit')
 gnutls = dependency('gnutls')
 nghttp2 = dependency('libnghttp2')
+crypt = dependency('libxcrypt')
 nng = cc.find_library('nng', has_headers: ['nng/nng.h'])
 check = dependency('check', required: false)
 

@@ -1,6 +1,8 @@
 # What all front ends use. It needs neither api/ nor report/ (tests/unit/httpd/test_front.c).
 front_lib = static_library('front',
   'backend/access.c',
+  'backend/access_keys.c',
+  'backend/accounts.c',
   'backend/audit.c',
   'backend/availability_watch.c',
   'backend/changes.c',
@@ -11,6 +13,7 @@ front_lib = static_library('front',
   'backend/gather.c',
   'backend/key_limits.c',
   'backend/liveness.c',
+  'backend/login.c',
   'backend/parts.c',
   'backend/program.c',
   'backend/pulse.c',
@@ -93,7 +96,11 @@ httpd_dep = declare_dependency(link_with: httpd_lib, dependencies: front_dep)
 
 etcd_lib = static_library('etcd',
   'etcd/alarm.c',
-  'etcd/auth.c',
+  'etcd/auth/authenticate.c',
+  'etcd/auth/bcrypt.c',
+  'etcd/auth/changes.c',
+  'etcd/auth/queries.c',
+  'etcd/auth/steps.c',
   'etcd/cluster.c',
   'etcd/findings.c',
   'etcd/grpc_series.c',
@@ -139,5 +146,5 @@ etcd_lib = static_library('etcd',
   'etcd/watch/progress.c',
   'etcd/watch/stream.c',
   'etcd/watch/watch.c',
-  dependencies: [front_dep, http2_dep, etcd_codec_dep], implicit_include_directories: false)
-etcd_dep = declare_dependency(link_with: etcd_lib, dependencies: [front_dep, http2_dep, etcd_codec_dep])
+  dependencies: [front_dep, http2_dep, crypt, etcd_codec_dep], implicit_include_directories: false)
+etcd_dep = declare_dependency(link_with: etcd_lib, dependencies: [front_dep, http2_dep, crypt, etcd_codec_dep])

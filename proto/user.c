@@ -7,9 +7,10 @@
 #define END_BYTES_MAX (LIMIT_KEY_BYTES_CAP + 1)
 
 const struct format auth_state_format = {
-    sizeof(struct auth_state), MEMBERS(MEMBER(auth_state, is_enabled), MEMBER(auth_state, changes),
-                                       MEMBER(auth_state, numbers), MEMBER(auth_state, users),
-                                       MEMBER(auth_state, roles), MEMBER(auth_state, bytes))};
+    sizeof(struct auth_state),
+    MEMBERS(MEMBER(auth_state, is_enabled), MEMBER(auth_state, serial), MEMBER(auth_state, changes),
+            MEMBER(auth_state, numbers), MEMBER(auth_state, users), MEMBER(auth_state, roles),
+            MEMBER(auth_state, bytes))};
 
 const struct format user_format = {sizeof(struct user),
                                    MEMBERS(MEMBER(user, number), MEMBER(user, login_number),

@@ -37,6 +37,7 @@ static inline bool user_is_number(uint64_t number)
 
 struct auth_state {
     bool is_enabled;
+    uint64_t serial;  /* counts all commands */
     uint64_t changes; /* etcd's auth revision, less one */
     uint64_t numbers; /* given to users so far */
     uint32_t users, roles, bytes;

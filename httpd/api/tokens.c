@@ -63,7 +63,8 @@ void tokens_serve_list(struct request *request)
         append_token(&body, token);
         buffer_printf(&body, "}");
     }
-    buffer_printf(&body, "]}\n");
+    buffer_printf(&body, "]%s}\n",
+                  access_accounts(request->front)->state.is_enabled ? ",\"etcd_auth\":true" : "");
     request_answer(request, HTTP_OK, reply_json(&body));
 }
 

@@ -2,14 +2,15 @@
 
 #include "common/buffer.h"
 #include "common/client_header.h"
+#include "common/clock.h"
 #include "common/logger.h"
 #include "httpd/backend/audit.h"
+#include "httpd/backend/login.h"
 #include "httpd/backend/question.h"
 #include "httpd/http/origin.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
 #include "proto/command.h"
-#include "proto/lease.h"
 #include "proto/message.h"
 
 #include <gnutls/crypto.h>
@@ -20,6 +21,7 @@
 struct access_token {
     uint64_t number;
     struct token token;
+    struct rights rights;
 };
 
 struct access {
@@ -31,6 +33,10 @@ struct access {
     struct buffer bytes; /* of the last reply, which contains the prefixes of the tokens */
     struct access_token *tokens;
     unsigned count;
+    struct accounts accounts;
+    bool has_accounts; /* from this connection to storaged */
+    /* The tokens are from a time with auth enabled, so there may be more when USERS disables it. */
+    bool has_placeholder;
 };
 
 /* ---- the tokens of the cluster ---- */
@@ -42,6 +48,22 @@ static int compare_ids(const void *a, const void *b)
 }
 
 static void ask(struct access *access);
+
+static void forget_tokens(struct access *access)
+{
+    while (access->count)
+        rights_free(&access->tokens[--access->count].rights);
+    access->has_placeholder = false;
+    buffer_free(&access->bytes);
+}
+
+static void add_token(struct access *access, const struct tokens_record *record)
+{
+    struct access_token *added = &access->tokens[access->count++];
+    added->number = record->number;
+    (void)token_decode(record->token, record->token_bytes, &added->token);
+    added->rights = rights_of_token(&added->token);
+}
 
 static void take_tokens(struct access *access, const struct wire_reader *body)
 {
@@ -56,13 +78,17 @@ static void take_tokens(struct access *access, const struct wire_reader *body)
         buffer_free(&bytes);
         return;
     }
-    buffer_free(&access->bytes);
+    forget_tokens(access);
     access->bytes = bytes;
     access->tokens = memory_resize(access->tokens, (list.left + 1) * sizeof(*access->tokens));
-    for (access->count = 0; tokens_ok_next(&list, &record); access->count++) {
-        access->tokens[access->count].number = record.number;
-        (void)token_decode(record.token, record.token_bytes, &access->tokens[access->count].token);
+    while (tokens_ok_next(&list, &record)) {
+        if (record.number == USER_PLACEHOLDER)
+            access->has_placeholder = true;
+        else
+            add_token(access, &record);
     }
+    if (!access->has_accounts)
+        accounts_clear(&access->accounts);
     qsort(access->tokens, access->count, sizeof(*access->tokens), compare_ids);
     access->version = share_own()->tokens_version = head.version;
     access->is_new = false;
@@ -92,7 +118,28 @@ static void ask(struct access *access)
 void access_on_up(struct access *access)
 {
     access->is_new = true;
+    access->has_accounts = false;
     ask(access);
+}
+
+int access_on_users(struct access *access, struct wire_reader *body)
+{
+    int code = accounts_update(&access->accounts, body, access->front->has_etcd_tokens);
+    access->has_accounts = true;
+    access->has_placeholder |= access->accounts.state.is_enabled;
+    access->generation++;
+    access->front->on_tokens(access->front);
+    return code;
+}
+
+const struct accounts *access_accounts(const struct front *front)
+{
+    return &front->access->accounts;
+}
+
+bool access_is_closed(const struct front *front)
+{
+    return front->access->count || front->access->has_placeholder;
 }
 
 uint64_t access_version(const struct front *front)
@@ -105,35 +152,56 @@ const struct token *access_token_at(const struct front *front, unsigned index)
     return index < front->access->count ? &front->access->tokens[index].token : NULL;
 }
 
-static const struct token *token_of_number(const struct access *access, uint64_t number)
-{
-    for (unsigned i = 0; i < access->count; i++)
-        if (access->tokens[i].number == number)
-            return &access->tokens[i].token;
-    return NULL;
-}
-
 /* NULL: it does not exist any more. */
-static const struct token *token_of(const struct request *request)
+static const struct access_token *token_of(const struct request *request)
 {
     const struct access *access = request->front->access;
     const struct request_credentials *cached = request->credentials;
-    return cached->generation == access->generation && cached->token == request->token
-               ? &access->tokens[cached->index].token
-               : token_of_number(access, request->token);
+    if (cached->generation == access->generation && cached->token == request->token)
+        return &access->tokens[cached->index];
+    for (unsigned i = 0; i < access->count; i++)
+        if (access->tokens[i].number == request->token)
+            return &access->tokens[i];
+    return NULL;
+}
+
+/* NULL: they were revoked. */
+static const struct rights *rights_of(const struct request *request)
+{
+    static const struct rights all = {.is_root = true};
+    struct accounts *accounts = &request->front->access->accounts;
+    if (!request->token || request->token == TOKEN_ADMIN)
+        return &all;
+    if (request->token == USER_CERTIFIED)
+        return accounts->state.is_enabled ? NULL : &all;
+    if (user_is_number(request->token))
+        return accounts_rights(accounts, request->token);
+    const struct access_token *token = token_of(request);
+    return token ? &token->rights : NULL;
+}
+
+const struct rights *access_rights(const struct request *request)
+{
+    static const struct rights none;
+    const struct rights *rights = rights_of(request);
+    return rights ? rights : &none;
 }
 
 bool access_is_still_valid(const struct request *request)
 {
-    if (request->token == TOKEN_ADMIN)
-        return true;
-    return request->token ? token_of(request) != NULL : !request->front->access->count;
+    return request->token ? rights_of(request) != NULL : !access_is_closed(request->front);
 }
 
 const char *access_client_name(const struct request *request)
 {
-    const struct token *token = request->token ? token_of(request) : NULL;
-    return request->token == TOKEN_ADMIN ? "admin" : token ? token->id : "none";
+    if (request->token == USER_CERTIFIED)
+        return request->credentials->certificate;
+    if (user_is_number(request->token)) {
+        struct bytes name = accounts_name(access_accounts(request->front), request->token);
+        return name.length ? (const char *)name.bytes : "";
+    }
+    const struct access_token *found = request->token ? token_of(request) : NULL;
+    return request->token == TOKEN_ADMIN ? "admin" : found ? found->token.id : "none";
 }
 
 /* ---- the token of a request ---- */
@@ -209,7 +277,7 @@ static const char *credentials_of(const struct request *request)
     if (has_scheme)
         text += strlen(scheme);
     if (front->has_etcd_tokens)
-        return *text && front->access->count ? text : NULL;
+        return *text && access_is_closed(front) ? text : NULL;
     return has_scheme && begins_with(text, TOKEN_TEXT_PREFIX) ? text : NULL;
 }
 
@@ -240,29 +308,71 @@ static bool is_cached(const struct request *request)
            is_equal(cached->text, field, cached->length);
 }
 
-/* Remembers whose request it is, and the complete field that says so. NULL: no client's. */
-static bool identify(struct request *request, const struct access_token *found, const char *field)
+/* Remembers whose request it is, and the complete field that says so. */
+static void remember(struct request *request, uint64_t number, const char *field)
 {
-    const struct access *access = request->front->access;
     struct request_credentials *cached = request->credentials;
     size_t length = strlen(field);
-    if (!found)
-        return false;
-    request->token = cached->token = found->number;
-    cached->generation = access->generation;
-    cached->index = (unsigned)(found - access->tokens);
+    request->token = cached->token = number;
+    cached->generation = request->front->access->generation;
     cached->length = length <= sizeof(cached->text) ? length : 0;
     memcpy(cached->text, field, cached->length);
+}
+
+static bool identify(struct request *request, const struct access_token *found, const char *field)
+{
+    if (!found)
+        return false;
+    remember(request, found->number, field);
+    request->credentials->index = (unsigned)(found - request->front->access->tokens);
     return true;
 }
 
-/* Finds the token whose id is the common name in the client's certificate. */
+/* `login` is NULL if a certificate proves the name. */
+static bool identify_user(struct request *request, struct bytes name, const struct login *login)
+{
+    const struct accounts *accounts = access_accounts(request->front);
+    struct user user;
+    if (!accounts->state.is_enabled || !accounts_user(accounts, name, &user) ||
+        (login && (login->serial > accounts->state.serial || !login_is_of(login, &user))))
+        return false;
+    remember(request, user.number, login ? field_of(request) : "");
+    return true;
+}
+
+/* http/request.c has refused all clients without a valid certificate. */
+static bool is_certified(const struct request *request)
+{
+    const struct front *front = request->front;
+    return front->has_etcd_tokens && front->config->etcd_trust_client_ca &&
+           request_is_encrypted(request);
+}
+
+/* Finds the token or the user whom the common name in the client's certificate names. */
 static bool identify_certificate(struct request *request)
 {
     const struct front *front = request->front;
     const char *name = request->credentials->certificate;
     struct bytes id = {(const uint8_t *)name, strlen(name)};
-    return front->has_etcd_tokens && identify(request, find_id(front->access, id), "");
+    if (!front->has_etcd_tokens || !access_is_closed(front))
+        return false;
+    if (is_certified(request) && !access_accounts(front)->state.is_enabled &&
+        front->standing.version_min >= COMMAND_CHANGE_AUTH_SINCE) {
+        request->token = USER_CERTIFIED;
+        return true;
+    }
+    return identify(request, find_id(front->access, id), "") || identify_user(request, id, NULL);
+}
+
+/* Whether the client has logged in at a node that is ahead of this one, which gets time to catch up. */
+static bool is_early(const struct request *request)
+{
+    struct login login;
+    return request->front->has_etcd_tokens && !request->route->prepare &&
+           (access_is_closed(request->front) || access_accounts(request->front)->state.users) &&
+           login_decode(field_of(request), &login) &&
+           login.serial > access_accounts(request->front)->state.serial &&
+           (clock_monotonic_us() - request->started_us) / 1000 < HTTPD_TOKEN_CHANGE_MS_MAX;
 }
 
 /* ---- refusals ---- */
@@ -290,15 +400,24 @@ static int refuse(const struct request *request, struct problem *problem)
     return (int)problem->status;
 }
 
-static int refuse_wrong(struct request *request, struct problem *problem)
+static int refuse_invalid(const struct request *request, struct problem *problem)
 {
-    uint64_t now_ms = loop_now_ms(request->front->loop);
+    problem_set(problem, HTTP_UNAUTHORIZED, "the token is not valid; it may have been deleted");
+    problem->token_error = PROBLEM_TOKEN_INVALID;
+    return refuse(request, problem);
+}
+
+bool access_is_throttled(const struct request *request)
+{
+    return share_count_attempts(&request->address, loop_now_ms(request->front->loop)) >=
+           HTTPD_WRONG_TOKENS_MAX;
+}
+
+int access_refuse_secret(const struct request *request, struct problem *problem)
+{
     bool is_first;
-    if (share_add_attempt(&request->address, now_ms, &is_first)) {
-        problem_set(problem, HTTP_UNAUTHORIZED, "the token is not valid; it may have been deleted");
-        problem->token_error = PROBLEM_TOKEN_INVALID;
-        return refuse(request, problem);
-    }
+    if (share_add_attempt(&request->address, loop_now_ms(request->front->loop), &is_first))
+        return refuse_invalid(request, problem);
     problem_set(problem, HTTP_TOO_MANY_REQUESTS,
                 "your address has sent too many wrong tokens; try again later");
     problem->retry_after_s = HTTPD_WRONG_TOKENS_MS / 1000;
@@ -344,14 +463,6 @@ static int check_origin(const struct request *request, struct problem *problem)
     return 0;
 }
 
-/* http/request.c has refused all clients without a valid certificate. */
-static bool is_certified(const struct request *request)
-{
-    const struct front *front = request->front;
-    return front->has_etcd_tokens && front->config->etcd_trust_client_ca &&
-           request_is_encrypted(request);
-}
-
 /* For a client without a token. */
 static int check_anonymous(const struct request *request, struct problem *problem)
 {
@@ -359,7 +470,7 @@ static int check_anonymous(const struct request *request, struct problem *proble
     bool is_local = request->is_local && !request->head.is_proxied;
     if (is_node(request))
         return 0;
-    if (request->route->access != ACCESS_EVERYONE && front->access->count) {
+    if (request->route->access != ACCESS_EVERYONE && access_is_closed(front)) {
         problem_set(problem, HTTP_UNAUTHORIZED,
                     "this cluster requires a token: send the header 'Authorization: Bearer "
                     "conure_...'");
@@ -377,23 +488,26 @@ static int check_anonymous(const struct request *request, struct problem *proble
     return refuse(request, problem);
 }
 
-static int check_route(const struct request *request, struct problem *problem)
+int access_check_right(const struct request *request, uint8_t right, struct problem *problem)
 {
-    static const struct {
-        uint8_t right;
-        const char *name;
-    } rights[] = {[ACCESS_CLUSTER] = {TOKEN_CLUSTER, "cluster"},
-                  [ACCESS_JOIN] = {TOKEN_CLUSTER, "cluster"},
-                  [ACCESS_TOKENS] = {TOKEN_TOKENS, "tokens"}};
-    const struct token *token = token_of(request);
-    enum route_access needed = request->route->access;
-    if (needed == ACCESS_TOKEN || needed == ACCESS_KEYS ||
-        (needed >= ACCESS_CLUSTER && token->rights & rights[needed].right))
+    const struct rights *rights = access_rights(request);
+    if (rights->is_root || (rights->others & right))
         return 0;
-    problem_set(problem, HTTP_FORBIDDEN, "the token '%s' lacks the right '%s'", token->id,
-                needed >= ACCESS_CLUSTER ? rights[needed].name : "");
+    problem_set(problem, HTTP_FORBIDDEN, "the token '%s' lacks the right '%s'",
+                access_client_name(request), right == TOKEN_TOKENS ? "tokens" : "cluster");
     problem->token_error = PROBLEM_TOKEN_LACKS_RIGHT;
     return refuse(request, problem);
+}
+
+static int check_route(const struct request *request, struct problem *problem)
+{
+    static const uint8_t rights[] = {[ACCESS_CLUSTER] = TOKEN_CLUSTER,
+                                     [ACCESS_JOIN] = TOKEN_CLUSTER,
+                                     [ACCESS_TOKENS] = TOKEN_TOKENS};
+    enum route_access needed = request->route->access;
+    if (needed == ACCESS_TOKEN || needed == ACCESS_KEYS)
+        return 0;
+    return access_check_right(request, rights[needed], problem);
 }
 
 /* Whether the token can only have been read by this node. */
@@ -407,14 +521,26 @@ static int check_protection(const struct request *request, struct problem *probl
     return refuse(request, problem);
 }
 
+/* An ended login, also one from etcd, is no guess: its client must be able to log in again at once. */
+static int check_user(struct request *request, const char *text, struct problem *problem)
+{
+    struct login login;
+    return login_decode(text, &login) &&
+                   identify_user(request, (struct bytes){login.name, login.name_bytes}, &login)
+               ? check_route(request, problem)
+               : refuse_invalid(request, problem);
+}
+
 static int check_token(struct request *request, const char *text, struct problem *problem)
 {
     int status = check_protection(request, problem);
     if (status)
         return status;
+    if (access_accounts(request->front)->state.users && !begins_with(text, TOKEN_TEXT_PREFIX))
+        return check_user(request, text, problem);
     return identify(request, find_text(request->front->access, text), field_of(request))
                ? check_route(request, problem)
-               : refuse_wrong(request, problem);
+               : access_refuse_secret(request, problem);
 }
 
 /* Browsers also send a certificate with the requests of hostile pages. */
@@ -433,15 +559,26 @@ static int check_tokens_are_known(const struct request *request, struct problem 
                        "storaged is not available, so this node does not know who may use it");
 }
 
-int access_log_in(struct request *request, struct bytes id, struct bytes secret,
-                  struct problem *problem)
+int access_check_login(const struct request *request, struct problem *problem)
 {
     int status = check_tokens_are_known(request, problem);
-    if (!status)
-        status = check_protection(request, problem);
-    return status                                     ? status
-           : find(request->front->access, id, secret) ? 0
-                                                      : refuse_wrong(request, problem);
+    return status ? status : check_protection(request, problem);
+}
+
+bool access_is_token(const struct front *front, struct bytes id, struct bytes secret)
+{
+    return find(front->access, id, secret) != NULL;
+}
+
+/* As in etcd, a common name that is no user has no permission. */
+static int check_stranger(const struct request *request, struct problem *problem)
+{
+    const struct front *front = request->front;
+    if (!front->has_etcd_tokens || !access_accounts(front)->state.is_enabled ||
+        !request->credentials->certificate[0])
+        return check_anonymous(request, problem);
+    problem_set(problem, HTTP_FORBIDDEN, "the certificate names neither a user nor a token");
+    return refuse(request, problem);
 }
 
 int access_authorize(struct request *request, struct problem *problem)
@@ -458,156 +595,20 @@ int access_authorize(struct request *request, struct problem *problem)
     int status = check_tokens_are_known(request, problem);
     if (status)
         return status;
+    if (is_early(request)) {
+        request->token = REQUEST_UNDECIDED;
+        return 0;
+    }
     const char *text = credentials_of(request);
     return text                            ? check_token(request, text, problem)
            : identify_certificate(request) ? check_certificate(request, problem)
-                                           : check_anonymous(request, problem);
-}
-
-/* ---- keys ---- */
-
-/* Whether all keys of the range begin with the prefix. */
-static bool contains(const struct token_prefix *prefix, const struct scan_open *range)
-{
-    size_t length = prefix->prefix_bytes;
-    if (!length)
-        return true;
-    if (range->start_bytes < length || memcmp(range->start, prefix->prefix, length))
-        return false;
-    if (range->end_bytes >= length && !memcmp(range->end, prefix->prefix, length))
-        return true;
-    /* Otherwise, the end may only be the first key after those with this prefix. */
-    while (length > 0 && prefix->prefix[length - 1] == 0xff)
-        length--;
-    return length > 0 && range->end_bytes == length &&
-           !memcmp(range->end, prefix->prefix, length - 1) &&
-           range->end[length - 1] == prefix->prefix[length - 1] + 1;
-}
-
-/* `range` is NULL for any key. One of the rights is enough. */
-static bool is_allowed(const struct request *request, uint8_t rights, const struct scan_open *range)
-{
-    const struct token *token = token_of(request);
-    if (!request->token || request->token == TOKEN_ADMIN)
-        return true;
-    for (unsigned i = 0; token && i < token->prefixes_count; i++)
-        if ((token->prefixes[i].right & rights) && (!range || contains(&token->prefixes[i], range)))
-            return true;
-    return false;
-}
-
-/* Rights are given for prefixes, so this also applies to all keys that begin with the key. */
-static bool is_key_allowed(const struct request *request, uint8_t rights, struct bytes key)
-{
-    struct scan_open range = {
-        .start = key.bytes, .end = key.bytes, .start_bytes = key.length, .end_bytes = key.length};
-    return is_allowed(request, rights, &range);
-}
-
-static int refuse_keys(const struct request *request, uint8_t right, const char *which,
-                       size_t which_bytes, struct problem *problem)
-{
-    static const char all[] = "all keys";
-    if (!which_bytes) { /* the empty prefix */
-        which = all;
-        which_bytes = sizeof(all) - 1;
-    }
-    problem_set(problem, HTTP_FORBIDDEN, "the token '%s' lacks the right '%s' for %.*s",
-                access_client_name(request), right == TOKEN_READ ? "read" : "write",
-                (int)(which_bytes < 200 ? which_bytes : 200), which);
-    problem->token_error = PROBLEM_TOKEN_LACKS_RIGHT;
-    return refuse(request, problem);
-}
-
-static void count(const struct request *request, uint8_t right, const uint8_t *key,
-                  size_t key_bytes)
-{
-    struct front *front = request->front;
-    busy_prefixes_count(&share_own()->busy_prefixes, key, key_bytes, right == TOKEN_WRITE,
-                        loop_now_ms(front->loop));
-}
-
-int access_check_key(const struct request *request, uint8_t right, const uint8_t *key,
-                     size_t key_bytes, struct problem *problem)
-{
-    if (!is_key_allowed(request, right, (struct bytes){key, key_bytes}))
-        return refuse_keys(request, right, (const char *)key, key_bytes, problem);
-    count(request, right, key, key_bytes);
-    if (right == TOKEN_WRITE)
-        audit_write(request, key, key_bytes, false);
-    return 0;
-}
-
-int access_check_range(const struct request *request, uint8_t right, const struct scan_open *range,
-                       struct problem *problem)
-{
-    static const char which[] = "all keys of this range; they must have a common prefix that the "
-                                "token names";
-    if (!is_allowed(request, right, range))
-        return refuse_keys(request, right, which, strlen(which), problem);
-    count(request, right, range->start, range->start_bytes);
-    if (right == TOKEN_WRITE)
-        audit_write(request, range->start, range->start_bytes, true);
-    return 0;
+                                           : check_stranger(request, problem);
 }
 
 bool access_may_read_all(const struct request *request)
 {
-    struct scan_open all = {0};
-    return !proof_of(request) && is_allowed(request, TOKEN_READ, &all);
-}
-
-int access_check_any(const struct request *request, uint8_t right, struct problem *problem)
-{
-    return is_allowed(request, right, NULL)
-               ? 0
-               : refuse_keys(request, right, "any key", strlen("any key"), problem);
-}
-
-int access_check_prefix(const struct request *request, uint8_t right, struct bytes prefix,
-                        struct problem *problem)
-{
-    return is_key_allowed(request, right, prefix)
-               ? 0
-               : refuse_keys(request, right, (const char *)prefix.bytes, prefix.length, problem);
-}
-
-int access_check_all(const struct request *request, uint8_t right, struct problem *problem)
-{
-    return access_check_prefix(request, right, (struct bytes){0}, problem);
-}
-
-int access_check_maintenance(const struct request *request, struct problem *problem)
-{
-    const struct token *token = token_of(request);
-    return token && (token->rights & TOKEN_CLUSTER)
-               ? 0
-               : access_check_all(request, TOKEN_WRITE, problem);
-}
-
-/* ---- the keys of leases ---- */
-
-int access_check_lease_keys(const struct request *request, uint8_t rights, struct message_list keys,
-                            struct problem *problem)
-{
-    static const char which[] = "a key of this lease";
-    struct lease_key key;
-    while (lease_ok_next(&keys, &key))
-        if (!is_key_allowed(request, rights, (struct bytes){key.key, key.key_bytes}))
-            return refuse_keys(request, TOKEN_READ, which, strlen(which), problem);
-    return 0;
-}
-
-uint16_t access_key_check_since(const struct request *request)
-{
-    return is_key_allowed(request, TOKEN_WRITE, (struct bytes){0}) ? 0
-                                                                   : COMMAND_WITH_KEY_CHECK_SINCE;
-}
-
-void access_encode_key_check(const struct request *request, struct buffer *into)
-{
-    (void)request;
-    with_key_check_encode(into, &(struct with_key_check){0});
+    return !proof_of(request) &&
+           rights_cover(access_rights(request), TOKEN_READ, key_span_of_prefix((struct bytes){0}));
 }
 
 /* ---- life ---- */
@@ -623,7 +624,8 @@ void access_free(struct access *access)
 {
     if (!access)
         return;
-    buffer_free(&access->bytes);
+    forget_tokens(access);
+    accounts_clear(&access->accounts);
     free(access->tokens);
     free(access);
 }

@@ -6,7 +6,9 @@
  * | root or the user of the node             | do everything, through run/admin.sock              |
  * | with a token                             | what its rights say                                |
  * | of etcd, with a certificate for a token  | the same                                           |
- * | without one, on this machine             | do everything, as long as the cluster has no token |
+ * | of etcd, logged in or certified as user  | what its roles say, while auth is enabled          |
+ * | of etcd, with etcd_trust_client_ca       | do everything, until auth is enabled               |
+ * | without one, on this machine             | do everything, as long as the cluster is open      |
  * | without one, on another machine          | likewise, if the configuration says insecure: true |
  * | a node that proves the cluster key       | request /status and /join                          |
  * | anyone else                              | request /livez and /readyz; of etcdd, /version,    |
@@ -16,6 +18,7 @@
  * meantime. Until storaged has sent the tokens for the first time, requests fail with 503. */
 #pragma once
 
+#include "httpd/backend/accounts.h"
 #include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
 #include "proto/scan.h"
@@ -27,14 +30,27 @@ struct access *access_new(struct front *front);
 void access_free(struct access *access);
 /* storaged was connected. */
 void access_on_up(struct access *access);
+/* Takes USERS. Returns 0 or -EPROTO. */
+int access_on_users(struct access *access, struct wire_reader *body);
+/* Only etcdd has the records. */
+const struct accounts *access_accounts(const struct front *front);
+/* Whether there are tokens, or etcd's auth is enabled. */
+bool access_is_closed(const struct front *front);
 
 /* For server.authorize. */
 int access_authorize(struct request *request, struct problem *problem);
 
-/* For protocols in which a client first exchanges the id and the secret of a token for its text. Returns
- * 0, or the status in `problem`: 401 if they are wrong. */
-int access_log_in(struct request *request, struct bytes id, struct bytes secret,
-                  struct problem *problem);
+/* For protocols with a login. Whether the client may send a secret: 0, or the status in `problem`. */
+int access_check_login(const struct request *request, struct problem *problem);
+bool access_is_token(const struct front *front, struct bytes id, struct bytes secret);
+/* Counts a wrong secret. Returns the status in `problem`: 401, or 429 if the address is throttled. */
+int access_refuse_secret(const struct request *request, struct problem *problem);
+bool access_is_throttled(const struct request *request);
+
+/* Those of an authorized request, or none if they were revoked. Valid until the next check. */
+const struct rights *access_rights(const struct request *request);
+/* For TOKEN_CLUSTER or TOKEN_TOKENS. Returns 0, or the status in `problem`. */
+int access_check_right(const struct request *request, uint8_t right, struct problem *problem);
 
 /* These check whether the client has `right` (TOKEN_READ or TOKEN_WRITE) for a key, for all keys from
  * `start` to `end` (exclusive; empty: to the last key), or for any key. They return 0, or the status

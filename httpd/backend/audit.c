@@ -9,13 +9,16 @@
 
 #include <stdio.h>
 
-#define CLIENT_BYTES (LIMIT_NODE_ID_BYTES_MAX + INET6_ADDRSTRLEN + 32)
+#define CLIENT_BYTES (USER_NAME_BYTES_MAX + INET6_ADDRSTRLEN + 32)
 
 /* "token=ci address=10.0.0.5" */
 static const char *describe_client(const struct request *request, char into[CLIENT_BYTES])
 {
-    char address[INET6_ADDRSTRLEN];
-    snprintf(into, CLIENT_BYTES, "token=%s address=%s", access_client_name(request),
+    char address[INET6_ADDRSTRLEN], quoted[USER_NAME_BYTES_MAX];
+    const char *name = access_client_name(request);
+    bool is_user = user_is_number(request->token);
+    snprintf(into, CLIENT_BYTES, "%s=%s address=%s", is_user ? "user" : "token",
+             is_user ? logger_quoted(quoted, sizeof(quoted), name) : name,
              request_address(request, address));
     return into;
 }

@@ -38,7 +38,7 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
 void availability_tell_forwarding(struct front *front)
 {
     bool forwards = front->always_forwards || front->config->follower_mode == FOLLOWER_FORWARD ||
-                    access_token_at(front, 0) || front->admin_server.connections_count ||
+                    access_is_closed(front) || front->admin_server.connections_count ||
                     loop_now_ms(front->loop) < front->page_until_ms;
     if (forwards == front->forwards)
         return;

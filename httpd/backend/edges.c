@@ -2,6 +2,7 @@
 
 #include "common/datadir.h"
 #include "common/logger.h"
+#include "httpd/backend/access.h"
 #include "proto/apply.h"
 #include "proto/message.h"
 
@@ -89,6 +90,9 @@ static void on_cast(void *context, uint16_t type, struct wire_reader *body)
         edge->front->standing = standing;
         return;
     }
+    if (edge->peer == EDGE_STORAGED && type == PROTO_USERS &&
+        !access_on_users(edge->front->access, body))
+        return;
     if (edge->peer != EDGE_STORAGED || type != PROTO_CALL_RESULT ||
         call_result_decode(body, &call)) {
         logger_error("message_damaged", "type=%u from=%s", type, edge_name(edge->peer));

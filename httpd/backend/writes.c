@@ -389,6 +389,9 @@ void writes_add(struct writes *writes, struct request *request)
         writes->front->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
+    if (request->token == USER_CERTIFIED && !request->write->kind->encode_addition &&
+        request->write->since < COMMAND_CHANGE_AUTH_SINCE)
+        request->write->since = COMMAND_CHANGE_AUTH_SINCE;
     if (request->write->needs_key_budget)
         request->write->key_budget = writes->front->standing.key_budget;
     gather_stop_expecting(writes->front->gather, request);

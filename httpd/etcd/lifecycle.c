@@ -4,6 +4,7 @@
 #include "httpd/backend/changes.h"
 #include "httpd/backend/front.h"
 #include "httpd/backend/reads.h"
+#include "httpd/etcd/auth/bcrypt.h"
 #include "httpd/etcd/grpc_series.h"
 #include "httpd/etcd/health.h"
 #include "httpd/etcd/routes.h"
@@ -50,6 +51,7 @@ int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *e
     front->always_forwards = true;
     front->has_etcd_tokens = true;
     etcd->identity = identity_new(front);
+    etcd->bcrypt = bcrypt_new(front->loop);
     etcd->counted = counted_new(front);
     TAILQ_INIT(&etcd->calls);
     TAILQ_INIT(&etcd->streams);
@@ -60,6 +62,7 @@ int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *e
 void etcd_end(struct front *front)
 {
     front_close(front);
+    bcrypt_free(etcd_of(front)->bcrypt);
     counted_free(etcd_of(front)->counted);
     identity_free(etcd_of(front)->identity);
     front_free(front);

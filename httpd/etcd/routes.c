@@ -1,7 +1,7 @@
 #include "httpd/etcd/routes.h"
 
 #include "httpd/etcd/alarm.h"
-#include "httpd/etcd/auth.h"
+#include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/cluster.h"
 #include "httpd/etcd/health.h"
 #include "httpd/etcd/kv/kv.h"
@@ -71,8 +71,24 @@ const struct route etcd_routes[] = {
            members_serve_move_leader),
     METHOD("Auth/Authenticate", "auth/authenticate", ACCESS_EVERYONE, auth_serve_authenticate),
     METHOD("Auth/AuthStatus", "auth/status", ACCESS_TOKEN, auth_serve_status),
-    {"/etcdserverpb.Auth/", ROUTE_BELOW, METHOD_POST, ACCESS_EVERYONE, no_parameters,
-     HTTPD_JSON_BYTES_MAX, NULL, auth_serve_others, .path_3 = "auth/"},
+    METHOD("Auth/AuthEnable", "auth/enable", ACCESS_TOKENS, auth_serve_enable),
+    METHOD("Auth/AuthDisable", "auth/disable", ACCESS_TOKENS, auth_serve_disable),
+    METHOD("Auth/UserAdd", "auth/user/add", ACCESS_TOKENS, auth_serve_user_add),
+    METHOD("Auth/UserGet", "auth/user/get", ACCESS_TOKEN, auth_serve_user_get),
+    METHOD("Auth/UserList", "auth/user/list", ACCESS_TOKENS, auth_serve_user_list),
+    METHOD("Auth/UserDelete", "auth/user/delete", ACCESS_TOKENS, auth_serve_user_delete),
+    METHOD("Auth/UserChangePassword", "auth/user/changepw", ACCESS_TOKENS,
+           auth_serve_change_password),
+    METHOD("Auth/UserGrantRole", "auth/user/grant", ACCESS_TOKENS, auth_serve_grant_role),
+    METHOD("Auth/UserRevokeRole", "auth/user/revoke", ACCESS_TOKENS, auth_serve_revoke_role),
+    METHOD("Auth/RoleAdd", "auth/role/add", ACCESS_TOKENS, auth_serve_role_add),
+    METHOD("Auth/RoleGet", "auth/role/get", ACCESS_TOKEN, auth_serve_role_get),
+    METHOD("Auth/RoleList", "auth/role/list", ACCESS_TOKENS, auth_serve_role_list),
+    METHOD("Auth/RoleDelete", "auth/role/delete", ACCESS_TOKENS, auth_serve_role_delete),
+    METHOD("Auth/RoleGrantPermission", "auth/role/grant", ACCESS_TOKENS,
+           auth_serve_grant_permission),
+    METHOD("Auth/RoleRevokePermission", "auth/role/revoke", ACCESS_TOKENS,
+           auth_serve_revoke_permission),
 
     CALL("/v3lockpb.Lock/Lock", "lock/lock", ACCESS_KEYS, lock_serve_lock, false),
     CALL("/v3lockpb.Lock/Unlock", "lock/unlock", ACCESS_KEYS, lock_serve_unlock, false),

@@ -453,7 +453,7 @@ static int authorize_again(struct request *request, struct problem *problem)
     if (request->server->is_still_authorized(request))
         return 0;
     int status = request->server->authorize(request, problem);
-    if (status || request->token == token)
+    if (status || request->token == token || token == REQUEST_UNDECIDED)
         return status;
     return problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
                        "the access tokens have changed; nothing was done");
@@ -462,8 +462,14 @@ static int authorize_again(struct request *request, struct problem *problem)
 static void call_handler(struct request *request)
 {
     struct problem problem;
+    if (request->token == REQUEST_UNDECIDED)
+        loop_timer_cancel(request->server->loop, &request->timeout);
     if (authorize_again(request, &problem)) {
         request_answer_problem(request, &problem);
+        return;
+    }
+    if (request->token == REQUEST_UNDECIDED) {
+        request_set_timeout(request, HTTPD_TOKEN_POLL_MS, request_serve);
         return;
     }
     enter(request, REQUEST_SERVING);

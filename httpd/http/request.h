@@ -27,6 +27,9 @@
 #include <stdbool.h>
 #include <sys/queue.h>
 
+/* As request.token: server.authorize cannot decide yet, and is asked again before the handler runs. */
+#define REQUEST_UNDECIDED (UINT64_MAX - 3)
+
 /* The last valid ones on a connection, so that they are hashed only once. */
 struct request_credentials {
     uint64_t generation, token;

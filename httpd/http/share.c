@@ -190,14 +190,21 @@ unsigned share_count_clients(const uint8_t *network)
     return count;
 }
 
-bool share_add_attempt(const struct in6_addr *address, uint64_t now_ms, bool *ret_is_first)
+unsigned share_count_attempts(const struct in6_addr *address, uint64_t now_ms)
 {
     const struct share_part *part = NULL;
-    unsigned elsewhere = 0;
+    unsigned count = 0;
     while ((part = next_part(part, SHARE_ALL)))
-        if (part != share_own())
-            elsewhere += attempts_count(&part->attempts, address, now_ms);
-    return attempts_add(&share_own()->attempts, address, now_ms, elsewhere, ret_is_first);
+        count += attempts_count(&part->attempts, address, now_ms);
+    return count;
+}
+
+bool share_add_attempt(const struct in6_addr *address, uint64_t now_ms, bool *ret_is_first)
+{
+    struct attempts *here = &share_own()->attempts;
+    unsigned elsewhere =
+        share_count_attempts(address, now_ms) - attempts_count(here, address, now_ms);
+    return attempts_add(here, address, now_ms, elsewhere, ret_is_first);
 }
 
 bool share_know_tokens_after(uint64_t index)

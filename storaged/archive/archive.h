@@ -10,9 +10,9 @@
  * deleted with their log, so that the size of the folder is limited, but always two remain. */
 #pragma once
 
+#include "common/worker.h"
 #include "proto/backup.h"
 #include "storaged/store/store.h"
-#include "storaged/store/worker.h"
 
 #define ARCHIVE_WAIT_MS 1000u /* entries are written at the latest after this time */
 #define ARCHIVE_RETRY_MS 2000u

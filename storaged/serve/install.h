@@ -21,9 +21,9 @@
 #include "common/bus/bus.h"
 #include "common/datadir.h"
 #include "common/loop.h"
+#include "common/worker.h"
 #include "storaged/store/checkpointer.h"
 #include "storaged/store/store.h"
-#include "storaged/store/worker.h"
 #include "storaged/tree/bulk.h"
 
 #define INSTALL_TEMPORARY_PATH DATADIR_TREE_PATH BULK_SUFFIX

@@ -4,8 +4,10 @@
 #include "common/bus/waiting.h"
 #include "common/limits.h"
 #include "proto/message.h"
+#include "storaged/serve/user_feed.h"
 #include "storaged/store/system.h"
 #include "storaged/store/tokens.h"
+#include "storaged/store/users.h"
 
 #include <stdlib.h>
 
@@ -16,6 +18,7 @@ struct token_call {
 
 struct token_calls {
     struct store *store;
+    struct user_feed *users;
     struct waiting_list list;
     uint64_t version_seen; /* no call waits for an older one */
     struct buffer reply;
@@ -25,6 +28,14 @@ struct token_calls {
 static uint64_t version_of(const struct token_calls *calls)
 {
     return store_tokens_index(calls->store) + 1;
+}
+
+static void add_placeholder(struct buffer *reply)
+{
+    struct buffer token = {0};
+    token_encode(&token, &(struct token){.id = "etcd users"});
+    tokens_ok_add(reply, &(struct tokens_record){USER_PLACEHOLDER, token.bytes, token.length});
+    buffer_free(&token);
 }
 
 /* Returns 0, or an error if a page is damaged. */
@@ -40,6 +51,8 @@ static int fill_reply(struct token_calls *calls)
         tokens_ok_add(&calls->reply, &token);
         next = token.number + 1;
     }
+    if (users_are_enabled(calls->store))
+        add_placeholder(&calls->reply);
     return code == STORE_NOT_FOUND ? 0 : code;
 }
 
@@ -80,6 +93,7 @@ void token_calls_on_applied(struct token_calls *calls)
 
 void token_calls_on_installed(struct token_calls *calls)
 {
+    user_feed_on_installed(calls->users);
     answer(calls, true);
 }
 
@@ -89,6 +103,10 @@ int token_calls_on_request(struct token_calls *calls, struct bus_request *reques
     int code = tokens_decode(&request->body, &known_version);
     if (code)
         return code;
+    if (user_feed_add(calls->users, &request->route)) {
+        bus_refuse(&request->route, PROTO_STATUS_DAMAGED, "the users cannot be read");
+        return 0;
+    }
     struct token_call *call = waiting_of(&calls->list, request->route.link);
     if (!call) {
         call = memory_new_zeroed(1, sizeof(*call));
@@ -103,6 +121,7 @@ int token_calls_on_request(struct token_calls *calls, struct bus_request *reques
 void token_calls_on_gone(struct token_calls *calls, uint64_t link)
 {
     struct token_call *call = waiting_of(&calls->list, link);
+    user_feed_on_gone(calls->users, link);
     if (call)
         call_end(call);
 }
@@ -111,6 +130,7 @@ struct token_calls *token_calls_new(struct store *store)
 {
     struct token_calls *calls = memory_new_zeroed(1, sizeof(*calls));
     calls->store = store;
+    calls->users = user_feed_new(store);
     return calls;
 }
 
@@ -120,6 +140,7 @@ void token_calls_free(struct token_calls *calls)
         return;
     while (!LIST_EMPTY(&calls->list))
         call_end((struct token_call *)LIST_FIRST(&calls->list));
+    user_feed_free(calls->users);
     buffer_free(&calls->reply);
     free(calls);
 }

@@ -8,8 +8,8 @@
 #pragma once
 
 #include "common/loop.h"
+#include "common/worker.h"
 #include "storaged/store/store.h"
-#include "storaged/store/worker.h"
 
 /* Limits how many entries raftd must replay after a crash, and how much of the log it must keep. */
 #define CHECKPOINT_WAIT_MS 5000u

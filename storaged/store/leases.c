@@ -7,6 +7,7 @@
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
 #include "storaged/store/tokens.h"
+#include "storaged/store/user_checks.h"
 
 #include <string.h>
 
@@ -207,10 +208,19 @@ static int check_token(struct store *store, uint64_t token, const struct lease *
                               (struct bytes){lease->key, lease->key_bytes});
 }
 
+/* Whether the command that is being applied may delete the lease, or attach a key. */
+static int check_writer(struct store *store, const struct lease *lease)
+{
+    int code = check_token(store, store->token, lease);
+    if (code || !user_is_number(store->token))
+        return code;
+    return user_check_lease_keys(store, store->token, lease->info.id, lease->info.keys_count);
+}
+
 int leases_check_token(struct store *store, uint64_t token, uint64_t id)
 {
     struct lease lease;
-    if (!token && !store->has_tokens)
+    if (!token && !tokens_are_required(store))
         return 0;
     int code = lease_get(store, id, &lease);
     return code ? code : check_token(store, token, &lease);
@@ -252,10 +262,11 @@ static int check_revoke(struct store *store, const struct lease *lease, bool is_
 {
     int code = 0;
     if (!is_expired)
-        code = is_ending(lease) ? STORE_NOT_FOUND : check_token(store, store->token, lease);
+        code = is_ending(lease) ? STORE_NOT_FOUND : check_writer(store, lease);
     if (!code && !is_expired && is_over_budget(store, lease))
         return STORE_OVER_BUDGET;
-    return !code && store->checks_keys ? check_keys(store, &lease->info) : code;
+    bool checks_keys = store->checks_keys && !user_is_number(store->token);
+    return !code && checks_keys ? check_keys(store, &lease->info) : code;
 }
 
 static int mark_ending(struct store *store, struct lease *lease)
@@ -316,7 +327,7 @@ int leases_check(struct store *store, struct bytes key, const struct key_lease *
     }
     int code = lease_get(store, lease->id, &found);
     bool can_have_keys = !code && !found.key_bytes && !is_ending(&found);
-    int allowed = can_have_keys ? check_token(store, store->token, &found) : 0;
+    int allowed = can_have_keys ? check_writer(store, &found) : 0;
     if (can_have_keys)
         code = lease_of_key(store, key, &id);
     ret_check->is_new = id != lease->id;

@@ -5,6 +5,7 @@
 #include "proto/once.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
+#include "storaged/store/user_checks.h"
 
 #include <errno.h>
 #include <string.h>
@@ -107,17 +108,20 @@ int tokens_delete(struct store *store, const char *id, uint64_t index,
 /* ---- whether a command may be applied ---- */
 
 /* The leader itself deletes expired leases and old results (storaged/serve/expiry.c). A front end
- * needs no token to let storaged count versions. */
+ * needs no token to let storaged count versions, or to log a user in. */
 static bool is_by_cluster(struct bytes command)
 {
     struct lease_revoke revoke;
     struct forget forget;
     struct save_deadlines save;
     struct clear_deadline clear;
+    struct auth_change auth;
     return (!lease_revoke_decode(command.bytes, command.length, &revoke) && revoke.is_expired) ||
            !forget_decode(command.bytes, command.length, &forget) ||
            !save_deadlines_decode(command.bytes, command.length, &save) ||
            !clear_deadline_decode(command.bytes, command.length, &clear) ||
+           (!auth_change_decode(command.bytes, command.length, &auth) &&
+            auth.action == AUTH_LOG_IN) ||
            !count_versions_decode(command.bytes, command.length);
 }
 
@@ -127,12 +131,18 @@ static int check_number(struct store *store, uint64_t number, uint16_t *ret_stat
     struct tree_record record;
     if (number == TOKEN_ADMIN || number == store->admitted_token)
         return 0;
-    int code = system_get(store, system_bytes(&key), &record);
+    int code = user_is_number(number) ? user_check_number(store, number)
+                                      : system_get(store, system_bytes(&key), &record);
     if (code)
         *ret_status = PROTO_STATUS_NO_TOKEN;
     else
         store->admitted_token = number;
     return code < 0 ? code : 0;
+}
+
+bool tokens_are_required(const struct store *store)
+{
+    return store->has_tokens || store->is_auth_enabled;
 }
 
 int tokens_admit(struct store *store, struct bytes *command, uint16_t *ret_status)
@@ -146,7 +156,7 @@ int tokens_admit(struct store *store, struct bytes *command, uint16_t *ret_statu
         *command = (struct bytes){with.command, with.command_bytes};
     if (number)
         return check_number(store, number, ret_status);
-    if (store->has_tokens && !is_by_cluster(*command))
+    if (tokens_are_required(store) && !is_by_cluster(*command))
         *ret_status = PROTO_STATUS_NO_TOKEN;
     return 0;
 }
@@ -167,7 +177,7 @@ static bool may_write(const struct token *token, const uint8_t *key, size_t key_
 int tokens_on_lease_created(struct store *store, uint64_t lease)
 {
     struct token token;
-    if (!store->token || store->token == TOKEN_ADMIN)
+    if (!store->token || store->token == TOKEN_ADMIN || user_is_number(store->token))
         return 0;
     int code = token_get(store, 'P', store->token, &token);
     if (code || may_write(&token, (const uint8_t *)"", 0))
@@ -200,8 +210,10 @@ static bool covers(const struct token *token, const struct token *creator)
 int tokens_check_lease(struct store *store, uint64_t number, uint64_t lease, struct bytes key)
 {
     struct token token, creator;
-    if (number == TOKEN_ADMIN || (!number && !store->has_tokens))
+    if (number == TOKEN_ADMIN || (!number && !tokens_are_required(store)))
         return 0;
+    if (user_is_number(number))
+        return user_check_lease(store, number, lease, key);
     int code = token_get(store, 'P', number, &token);
     if (code || may_write(&token, key.bytes, key.length))
         return code == STORE_NOT_FOUND ? STORE_NO_TOKEN : code;

@@ -16,6 +16,8 @@
 
 /* Functions return 0 or -EBADMSG, unless they say more. */
 
+/* Whether clients need a token or a user (users.h). */
+bool tokens_are_required(const struct store *store);
 /* Takes the token from the command. *ret_status is OK, or FORBIDDEN if the token does not exist, or if
  * there are tokens and the command of a client has none. Commands of the cluster itself need none. */
 int tokens_admit(struct store *store, struct bytes *command, uint16_t *ret_status);

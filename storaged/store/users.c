@@ -400,6 +400,7 @@ static int disable(struct edit *edit)
 static int finish(struct edit *edit)
 {
     struct store *store = edit->store;
+    edit->state.serial++;
     edit->state.changes += edit->has_written && edit->change->action != AUTH_LOG_IN;
     store->is_auth_enabled = edit->state.is_enabled;
     store->tokens_index = edit->index;

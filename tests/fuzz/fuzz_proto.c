@@ -37,6 +37,7 @@ static void command(const uint8_t *bytes, size_t length)
         &once_format,           &once_result_format,    &forget_format,
         &lease_grant_format,    &lease_grant_as_format, &lease_revoke_format,
         &lock_command_format,   &with_client_format,    &with_token_format,
+        &auth_change_format,    &user_format,           &permission_format,
         &token_delete_format,   &compact_format,        &txn_result_format,
         &command_result_format, &with_key_check_format, &save_deadlines_format,
         &clear_deadline_format, &with_key_budget_format};

@@ -26,6 +26,7 @@
 #include "proto/status.h"
 #include "proto/token.h"
 #include "proto/txn.h"
+#include "proto/user.h"
 #include "proto/watch.h"
 
 #include <errno.h>

@@ -171,7 +171,8 @@ static bool has_tokens(const struct doctor *doctor)
     struct fetched answer;
     fetch(doctor, NULL, "/tokens", &answer);
     cJSON *list = cJSON_Parse((const char *)answer.body.bytes);
-    bool has_some = cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(list, "tokens")) > 0;
+    bool has_some = cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(list, "tokens")) > 0 ||
+                    cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(list, "etcd_auth"));
     cJSON_Delete(list);
     fetched_free(&answer);
     return has_some;

@@ -225,6 +225,43 @@ SCHEMA(authenticate_response, HEADER(authenticate_response), TEXT(authenticate_r
 SCHEMA(auth_status_response, HEADER(auth_status_response), FIELD(auth_status_response, 2, enabled),
        FIELD(auth_status_response, 3, authRevision));
 
+#define PERMISSION_TYPES NAMES("READ", "WRITE", "READWRITE")
+
+SCHEMA(permission, ENUM(permission, 1, permType, PERMISSION_TYPES), FIELD(permission, 2, key),
+       FIELD(permission, 3, range_end));
+
+SCHEMA(user_options, FIELD(user_options, 1, no_password));
+
+#define AUTH_REQUEST(type, ...)                                                                    \
+    const struct schema etcd_##type##_request_schema = {                                           \
+        sizeof(struct etcd_auth_request), (const struct field[]){__VA_ARGS__, {.number = 0}}}
+#define NAME_OF(member)                                                                            \
+    {                                                                                              \
+        .number = 1, .name = "name", .offset = offsetof(struct etcd_auth_request, member),         \
+        .size = sizeof(struct bytes), .kind = FIELD_TEXT                                           \
+    }
+
+AUTH_REQUEST(auth_switch, {.number = 0});
+AUTH_REQUEST(user, NAME_OF(user));
+AUTH_REQUEST(user_add, NAME_OF(user), TEXT(auth_request, 2, password),
+             MESSAGE(auth_request, 3, options, user_options),
+             TEXT(auth_request, 4, hashedPassword));
+AUTH_REQUEST(password, NAME_OF(user), TEXT(auth_request, 2, password),
+             TEXT(auth_request, 3, hashedPassword));
+AUTH_REQUEST(user_grant, TEXT(auth_request, 1, user), TEXT(auth_request, 2, role));
+AUTH_REQUEST(user_revoke, NAME_OF(user), TEXT(auth_request, 2, role));
+AUTH_REQUEST(role, TEXT(auth_request, 1, role));
+AUTH_REQUEST(role_add, NAME_OF(role));
+AUTH_REQUEST(role_grant, NAME_OF(role), MESSAGE(auth_request, 2, perm, permission));
+AUTH_REQUEST(role_revoke, TEXT(auth_request, 1, role), FIELD(auth_request, 2, key),
+             FIELD(auth_request, 3, range_end));
+
+SCHEMA(users_response, HEADER(users_response), LIST_OF_TEXTS(users_response, 2, users));
+
+SCHEMA(roles_response, HEADER(roles_response), LIST_OF_TEXTS(roles_response, 2, roles));
+
+SCHEMA(role_response, HEADER(role_response), LIST(role_response, 2, perm, permission));
+
 /* ---- v3lock ---- */
 
 SCHEMA(lock_request, FIELD(lock_request, 1, name), FIELD(lock_request, 2, lease));

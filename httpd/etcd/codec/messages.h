@@ -386,6 +386,52 @@ struct etcd_auth_status_response {
 };
 extern const struct schema etcd_auth_status_response_schema;
 
+enum etcd_permission_type { ETCD_READ, ETCD_WRITE, ETCD_READWRITE };
+
+struct etcd_permission {
+    enum etcd_permission_type permType;
+    struct bytes key, range_end;
+};
+extern const struct schema etcd_permission_schema;
+
+struct etcd_user_options {
+    bool no_password;
+};
+extern const struct schema etcd_user_options_schema;
+
+/* All requests about users and roles. etcd's field `name` is `user` or `role`. */
+struct etcd_auth_request {
+    struct bytes user, role, password, hashedPassword, key, range_end;
+    const struct etcd_user_options *options;
+    const struct etcd_permission *perm;
+};
+extern const struct schema etcd_auth_switch_request_schema, etcd_user_add_request_schema,
+    etcd_user_request_schema, etcd_password_request_schema, etcd_user_grant_request_schema,
+    etcd_user_revoke_request_schema, etcd_role_add_request_schema, etcd_role_request_schema,
+    etcd_role_grant_request_schema, etcd_role_revoke_request_schema;
+
+struct etcd_users_response {
+    const struct etcd_response_header *header;
+    const struct bytes *users;
+    size_t users_count;
+};
+extern const struct schema etcd_users_response_schema;
+
+/* AuthUserGetResponse, AuthRoleListResponse. */
+struct etcd_roles_response {
+    const struct etcd_response_header *header;
+    const struct bytes *roles;
+    size_t roles_count;
+};
+extern const struct schema etcd_roles_response_schema;
+
+struct etcd_role_response {
+    const struct etcd_response_header *header;
+    const struct etcd_permission *perm;
+    size_t perm_count;
+};
+extern const struct schema etcd_role_response_schema;
+
 /* ---- v3lock ---- */
 
 struct etcd_lock_request {

@@ -6,6 +6,7 @@
 struct etcd {
     struct front front;           /* must be first */
     struct identity *identity;    /* identity.h */
+    struct bcrypt *bcrypt;        /* auth/bcrypt.h */
     struct counted *counted;      /* counted.h */
     TAILQ_HEAD(, call) calls;     /* call.h */
     TAILQ_HEAD(, duplex) streams; /* duplex.h */

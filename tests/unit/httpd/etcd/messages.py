@@ -27,6 +27,7 @@ SortTarget KEY VERSION CREATE MOD VALUE
 CompareResult EQUAL GREATER LESS NOT_EQUAL
 CompareTarget VERSION CREATE MOD VALUE LEASE
 EventType PUT DELETE
+PermissionType READ WRITE READWRITE
 FilterType NOPUT NODELETE
 AlarmAction GET ACTIVATE DEACTIVATE
 AlarmType NONE NOSPACE CORRUPT
@@ -110,6 +111,38 @@ MoveLeaderResponse 1:header:ResponseHeader
 
 AuthenticateRequest 1:name:string 2:password:string
 AuthenticateResponse 1:header:ResponseHeader 2:token:string
+UserAddOptions 1:no_password:bool
+Permission 1:permType:PermissionType 2:key:bytes 3:range_end:bytes
+AuthEnableRequest
+AuthEnableResponse 1:header:ResponseHeader
+AuthDisableRequest
+AuthDisableResponse 1:header:ResponseHeader
+AuthUserAddRequest 1:name:string 2:password:string 3:options:UserAddOptions 4:hashedPassword:string
+AuthUserAddResponse 1:header:ResponseHeader
+AuthUserGetRequest 1:name:string
+AuthUserGetResponse 1:header:ResponseHeader 2:roles:string*
+AuthUserListRequest
+AuthUserListResponse 1:header:ResponseHeader 2:users:string*
+AuthUserDeleteRequest 1:name:string
+AuthUserDeleteResponse 1:header:ResponseHeader
+AuthUserChangePasswordRequest 1:name:string 2:password:string 3:hashedPassword:string
+AuthUserChangePasswordResponse 1:header:ResponseHeader
+AuthUserGrantRoleRequest 1:user:string 2:role:string
+AuthUserGrantRoleResponse 1:header:ResponseHeader
+AuthUserRevokeRoleRequest 1:name:string 2:role:string
+AuthUserRevokeRoleResponse 1:header:ResponseHeader
+AuthRoleAddRequest 1:name:string
+AuthRoleAddResponse 1:header:ResponseHeader
+AuthRoleGetRequest 1:role:string
+AuthRoleGetResponse 1:header:ResponseHeader 2:perm:Permission*
+AuthRoleListRequest
+AuthRoleListResponse 1:header:ResponseHeader 2:roles:string*
+AuthRoleDeleteRequest 1:role:string
+AuthRoleDeleteResponse 1:header:ResponseHeader
+AuthRoleGrantPermissionRequest 1:name:string 2:perm:Permission
+AuthRoleGrantPermissionResponse 1:header:ResponseHeader
+AuthRoleRevokePermissionRequest 1:role:string 2:key:bytes 3:range_end:bytes
+AuthRoleRevokePermissionResponse 1:header:ResponseHeader
 AuthStatusRequest
 AuthStatusResponse 1:header:ResponseHeader 2:enabled:bool 3:authRevision:uint64
 

@@ -98,7 +98,21 @@ static const struct row {
     {"Auth/Authenticate", "Authenticate",
      "'name':'kube','password':'kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk'", EVERYONE},
     {"Auth/AuthStatus", "AuthStatus", "", ANY_TOKEN},
-    {"Auth/", "AuthStatus", "", EVERYONE}, /* all others, which are not implemented */
+    {"Auth/AuthEnable", "AuthEnable", "", "t"},
+    {"Auth/AuthDisable", "AuthDisable", "", "t"},
+    {"Auth/UserAdd", "AuthUserAdd", "'options':{'no_password':true}", "t"},
+    {"Auth/UserGet", "AuthUserGet", "", ANY_TOKEN}, /* checked after a read: etcd_auth.py */
+    {"Auth/UserList", "AuthUserList", "", "t"},
+    {"Auth/UserDelete", "AuthUserDelete", "", "t"},
+    {"Auth/UserChangePassword", "AuthUserChangePassword", "", "t"},
+    {"Auth/UserGrantRole", "AuthUserGrantRole", "", "t"},
+    {"Auth/UserRevokeRole", "AuthUserRevokeRole", "", "t"},
+    {"Auth/RoleAdd", "AuthRoleAdd", "", "t"},
+    {"Auth/RoleGet", "AuthRoleGet", "", ANY_TOKEN}, /* checked after a read: etcd_auth.py */
+    {"Auth/RoleList", "AuthRoleList", "", "t"},
+    {"Auth/RoleDelete", "AuthRoleDelete", "", "t"},
+    {"Auth/RoleGrantPermission", "AuthRoleGrantPermission", "", "t"},
+    {"Auth/RoleRevokePermission", "AuthRoleRevokePermission", "", "t"},
     {"Lock/Lock", "Lock", "'name':" A, "bk"},
     {"Lock/Lock", "Lock", "'name':" A ",'lease':5", "bk"},
     {"Lock/Lock", "Lock", "'name':'YQ=='", "bk"}, /* the keys of "a" begin with a/ */

@@ -1,4 +1,4 @@
-/* storaged's second thread, for work that would block the event loop. Owner: storaged.
+/* A daemon's second thread, for work that would block the event loop.
  *
  * Jobs run one after the other, in the order in which they were submitted. So a job can rely on the
  * results of the jobs before it, and there is never more than one that writes to the disk. The

@@ -1,6 +1,6 @@
 /* The mutex protects two lists in the order of the jobs: `waiting`, whose first job may be running,
  * and `finished`, which the event loop processes when the eventfd becomes readable. */
-#include "storaged/store/worker.h"
+#include "common/worker.h"
 
 #include "common/buffer.h"
 
@@ -136,6 +136,10 @@ int worker_new(struct worker **ret_worker, struct loop *loop)
     if (!code)
         code = -pthread_create(&worker->thread, NULL, worker_thread, worker);
     if (code) {
+        if (worker->source)
+            loop_unwatch(loop, worker->source);
+        if (worker->finished_fd >= 0)
+            (void)close(worker->finished_fd);
         free(worker);
         return code;
     }
