@@ -31,6 +31,12 @@ static const char *const health_parameters[] = {"serializable", "exclude", NULL}
     }
 #define METHOD(name, json_path, access_, serve_)                                                   \
     CALL("/etcdserverpb." name, json_path, access_, serve_, false)
+#define AUTH(name, json_path, access_, serve_)                                                     \
+    {                                                                                              \
+        .path = "/etcdserverpb.Auth/" name, .path_3 = "auth/" json_path, .methods = METHOD_POST,   \
+        .access = access_, .parameters = no_parameters, .body_bytes_max = HTTPD_TOKEN_BYTES_MAX,   \
+        .serve = serve_                                                                            \
+    }
 #define STREAM(name, json_path, access_, serve_)                                                   \
     CALL("/etcdserverpb." name, json_path, access_, serve_, true)
 /* Like etcd, it needs no token and ignores unknown parameters. */
@@ -71,24 +77,21 @@ const struct route etcd_routes[] = {
            members_serve_move_leader),
     METHOD("Auth/Authenticate", "auth/authenticate", ACCESS_EVERYONE, auth_serve_authenticate),
     METHOD("Auth/AuthStatus", "auth/status", ACCESS_TOKEN, auth_serve_status),
-    METHOD("Auth/AuthEnable", "auth/enable", ACCESS_TOKENS, auth_serve_enable),
-    METHOD("Auth/AuthDisable", "auth/disable", ACCESS_TOKENS, auth_serve_disable),
-    METHOD("Auth/UserAdd", "auth/user/add", ACCESS_TOKENS, auth_serve_user_add),
-    METHOD("Auth/UserGet", "auth/user/get", ACCESS_TOKEN, auth_serve_user_get),
-    METHOD("Auth/UserList", "auth/user/list", ACCESS_TOKENS, auth_serve_user_list),
-    METHOD("Auth/UserDelete", "auth/user/delete", ACCESS_TOKENS, auth_serve_user_delete),
-    METHOD("Auth/UserChangePassword", "auth/user/changepw", ACCESS_TOKENS,
-           auth_serve_change_password),
-    METHOD("Auth/UserGrantRole", "auth/user/grant", ACCESS_TOKENS, auth_serve_grant_role),
-    METHOD("Auth/UserRevokeRole", "auth/user/revoke", ACCESS_TOKENS, auth_serve_revoke_role),
-    METHOD("Auth/RoleAdd", "auth/role/add", ACCESS_TOKENS, auth_serve_role_add),
-    METHOD("Auth/RoleGet", "auth/role/get", ACCESS_TOKEN, auth_serve_role_get),
-    METHOD("Auth/RoleList", "auth/role/list", ACCESS_TOKENS, auth_serve_role_list),
-    METHOD("Auth/RoleDelete", "auth/role/delete", ACCESS_TOKENS, auth_serve_role_delete),
-    METHOD("Auth/RoleGrantPermission", "auth/role/grant", ACCESS_TOKENS,
-           auth_serve_grant_permission),
-    METHOD("Auth/RoleRevokePermission", "auth/role/revoke", ACCESS_TOKENS,
-           auth_serve_revoke_permission),
+    AUTH("AuthEnable", "enable", ACCESS_TOKENS, auth_serve_enable),
+    AUTH("AuthDisable", "disable", ACCESS_TOKENS, auth_serve_disable),
+    AUTH("UserAdd", "user/add", ACCESS_TOKENS, auth_serve_user_add),
+    AUTH("UserGet", "user/get", ACCESS_TOKEN, auth_serve_user_get),
+    AUTH("UserList", "user/list", ACCESS_TOKENS, auth_serve_user_list),
+    AUTH("UserDelete", "user/delete", ACCESS_TOKENS, auth_serve_user_delete),
+    AUTH("UserChangePassword", "user/changepw", ACCESS_TOKENS, auth_serve_change_password),
+    AUTH("UserGrantRole", "user/grant", ACCESS_TOKENS, auth_serve_grant_role),
+    AUTH("UserRevokeRole", "user/revoke", ACCESS_TOKENS, auth_serve_revoke_role),
+    AUTH("RoleAdd", "role/add", ACCESS_TOKENS, auth_serve_role_add),
+    AUTH("RoleGet", "role/get", ACCESS_TOKEN, auth_serve_role_get),
+    AUTH("RoleList", "role/list", ACCESS_TOKENS, auth_serve_role_list),
+    AUTH("RoleDelete", "role/delete", ACCESS_TOKENS, auth_serve_role_delete),
+    AUTH("RoleGrantPermission", "role/grant", ACCESS_TOKENS, auth_serve_grant_permission),
+    AUTH("RoleRevokePermission", "role/revoke", ACCESS_TOKENS, auth_serve_revoke_permission),
 
     CALL("/v3lockpb.Lock/Lock", "lock/lock", ACCESS_KEYS, lock_serve_lock, false),
     CALL("/v3lockpb.Lock/Unlock", "lock/unlock", ACCESS_KEYS, lock_serve_unlock, false),

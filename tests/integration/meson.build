@@ -231,6 +231,9 @@ test('etcd_txn', find_program('clients/etcd_txn.py'), suite: ['integration', 'qu
 test('etcd_contention', find_program('clients/etcd_contention.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: [meson.project_build_root()])
 
+test('etcd_auth', find_program('clients/etcd_auth.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 test('local_reads', find_program('clients/local_reads.py'), suite: 'integration', timeout: 300, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})
 

@@ -67,7 +67,7 @@ START_TEST(test_etcd_access_with_a_password)
     char login[256];
     start(NULL);
     TRY("--user nobody:needed", {"put app/a 1", "OK"}); /* as etcd without users */
-    TRY("", {"user list", "/tokens"}, {"role add x", "/tokens"}, {"auth enable", "/tokens"});
+    TRY("", {"role add x", "Role x created"}, {"auth enable", "root user does not exist"});
     read_login("ci", create_token("ci", "--read app/ --write app/"), login);
     TRY("", {"get app/a", "etcdserver: user name is empty"});
     TRY("--user ci:wrong",
@@ -81,7 +81,8 @@ START_TEST(test_etcd_access_with_a_password)
         {"move-leader 1", "etcdserver: permission denied"},
         {TXN("mod(\"app/a\") > \"0\"", ""), "SUCCESS\n\nOK"},
         {TXN("mod(\"app/a\") > \"0\"", "get b"), "etcdserver: permission denied"},
-        {TXN("mod(\"b\") > \"0\"", ""), "etcdserver: permission denied"}, {"user list", "/tokens"});
+        {TXN("mod(\"b\") > \"0\"", ""), "etcdserver: permission denied"},
+        {"user list", "etcdserver: permission denied"});
     node_free(&node);
 }
 END_TEST

@@ -161,7 +161,7 @@ START_TEST(test_grpc_executes_only_valid_calls)
     expect_status(12);
     send_call(UNARY, "", BYTES("\0\0\0\0\0\0\0\0\0\0"), true);
     expect_status(12);
-    send_call("/etcdserverpb.Auth/UserAdd", "content-length: 99999999\n", LEASE, true);
+    send_call("/etcdserverpb.Auth/UserAdd", "content-length: 9999999\n", LEASE, true);
     expect_status(8);
     struct fixture_answer answer = fixture_do(&fixture, "GET /favicon.ico", NULL, NULL);
     ck_assert_int_eq(answer.status, 404);

@@ -1,0 +1,120 @@
+#!/usr/bin/python3
+"""Users and roles on three nodes. usage: etcd_auth.py BUILD [--etcd]; --etcd runs etcd 3.5 from the PATH."""
+import contextlib
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+import grpc
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
+import stores  # noqa: E402
+from etcd_clients import METHODS, TYPES, Grpc, Json  # noqa: E402
+
+METHODS.update({name: (f"Auth/{name}", None) for name in ("AuthEnable", "AuthDisable")},
+               Authenticate=("Auth/Authenticate", "auth/authenticate"))
+METHODS.update({f"Auth{found[1]}{found[2]}": (f"Auth/{found[1]}{found[2]}", f"auth/{found[1]}/{found[2]}".lower())
+                for name in TYPES if (found := re.fullmatch(r"Auth(User|Role)(\w+)Request", name))})
+
+
+@contextlib.contextmanager
+def refused(text):
+    try:
+        yield
+    except (grpc.RpcError, OSError) as error:
+        assert text in str(error), error
+    else:
+        raise AssertionError(f"not refused with {text!r}")
+
+
+def log_in(store, name, password="secret", kind=Grpc):
+    """At one node, for use at another."""
+    token = kind(store.addresses[0]).call("Authenticate", name=name, password=password).token
+    return kind(store.addresses[1], token, 20)
+
+
+def check_setup(store):
+    anyone = Grpc(store.addresses[0])
+    with refused("root user does not exist"):
+        anyone.call("AuthEnable")
+    for name in ("root", "a b"):
+        anyone.call("AuthUserAdd", name=name, password="secret")
+    anyone.call("AuthUserGrantRole", user="root", role="root")
+    for role, key, end in (("1", b"a", b"c"), ("2", b"c", b"e"), ("3", b"k", b"")):
+        anyone.call("AuthRoleAdd", name=role)
+        anyone.call("AuthRoleGrantPermission", name=role, perm={"permType": 2, "key": key, "range_end": end})
+        anyone.call("AuthUserGrantRole", user="a b", role=role)
+    anyone.call("AuthEnable")
+    with refused("user name is empty"):
+        anyone.call("Put", key=b"a")
+    for _ in ("before the first login", "after it"):
+        with refused("authentication failed"):
+            log_in(store, "root", "wrong")
+        assert log_in(store, "root", kind=Json).call("AuthUserList").users == ["a b", "root"]
+
+
+def check_rights(store):
+    root, user = log_in(store, "root"), log_in(store, "a b")
+    user.call("Range", key=b"a", range_end=b"e")
+    assert user.call("AuthUserGet", name="a b").roles == ["1", "2", "3"]
+    lease = user.call("LeaseGrant", TTL=600).ID
+    for client, key in ((user, b"a"), (user, b"k"), (user, b"b"), (root, b"f")):
+        client.call("Put", key=key, lease=lease)
+    for name, fields in (("Range", {"key": b"a", "range_end": b"e\0"}), ("Put", {"key": b"k\0"}),
+                         ("Put", {"key": b"c", "lease": lease}), ("LeaseRevoke", {"ID": lease}),
+                         ("AuthUserGet", {"name": "root"}), ("AuthRoleGet", {"role": "root"}),
+                         ("AuthUserGrantRole", {"user": "a b", "role": "root"}), ("AuthDisable", {})):
+        with refused("permission denied"):
+            user.call(name, **fields)
+    root.call("AuthRoleDelete", role="3")
+    with refused("permission denied"):
+        user.call("Put", key=b"k")
+    root.call("AuthUserChangePassword", name="a b", password="secret")
+    with refused("invalid auth token"):
+        user.call("Put", key=b"a")
+
+
+def check_watch_ends(store):
+    user = log_in(store, "a b")
+    create = TYPES["WatchRequest"](create_request={"key": b"a"}).SerializeToString()
+    watch = user.channel.stream_stream("/etcdserverpb.Watch/Watch")(iter([create]), **user.options)
+    assert not TYPES["WatchResponse"].FromString(next(watch)).canceled
+    log_in(store, "root").call("AuthRoleRevokePermission", role="1", key=b"a", range_end=b"c")
+    with refused("invalid auth token"):
+        next(watch)
+
+
+def check_restart(store):
+    token = Json(store.addresses[0]).call("Authenticate", name="root", password="secret").token
+    store.kill(2)
+    store.revive(2)
+    store.wait_until_healthy()
+    assert Json(store.addresses[2], token).call("AuthRoleList").roles == ["1", "2"]
+
+
+def check_tokens(store):
+    with refused("401"):
+        stores.servers.fetch(f"http://{store.http[0]}/kv/a")
+    token = subprocess.check_output([f"{store.build}/conure-repl", "--data-dir", f"{store.folder}/n0",
+                                     "token", "create", "rescue", "--all"], text=True).strip()
+    Grpc(store.addresses[0], token).call("AuthUserChangePassword", name="root", password="new")
+    root = log_in(store, "root", "new")
+    root.call("AuthDisable")
+    with refused("invalid auth token"):
+        root.call("Range", key=b"a")
+    with refused("user name is empty"):
+        Grpc(store.addresses[1]).call("Range", key=b"a")
+
+
+def main():
+    is_etcd = "--etcd" in sys.argv
+    cluster = stores.EtcdCluster if is_etcd else stores.ConureCluster
+    with tempfile.TemporaryDirectory() as folder, stores.running(cluster(folder, sys.argv[1])) as store:
+        for check in [check_setup, check_rights] + ([] if is_etcd else [check_watch_ends, check_restart, check_tokens]):
+            check(store)
+            print("ok", check.__name__, flush=True)
+
+
+main()
