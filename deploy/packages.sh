@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing: those to build and run, and with an argument also others:
 #   test, nightly  for the tests; nightly includes prometheus for the alert rules, and systemd-nspawn for the packages
+#   e2e            only what tests/etcd/e2e.py needs
 #   package        for deploy/package.sh
 #   browser, lint, programs, system   only what tests/console, tests/tidy/lint.py, tests/programs, or deploy/system.sh needs
 #   etcd           the server for tests/differential
@@ -21,6 +22,7 @@ if [ "${1:-}" = programs ]; then
     # Other builds of Node.js include npm, and conflict with Debian's.
     command -v npm >/dev/null || packages="$packages npm"
 fi
+[ "${1:-}" = e2e ] && packages="golang-etcd-server-dev golang-go etcd-client curl iproute2"
 [ "${1:-}" = system ] && packages="debootstrap util-linux"
 
 missing=""

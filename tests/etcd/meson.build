@@ -1,2 +1,4 @@
 # A program with the flags of etcd that runs ConureDB, for tests which start etcd (tests/README.md).
 configure_file(input: 'etcd.py', output: 'etcd', copy: true)
+test('etcd_e2e', find_program('e2e.py'), suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
+  args: meson.project_build_root(), env: downloads + {'PYTHONDONTWRITEBYTECODE': '1'})
