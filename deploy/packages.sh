@@ -4,12 +4,12 @@
 #   e2e            only what tests/etcd/e2e.py needs
 #   package        for deploy/package.sh
 #   browser, lint, programs, system   only what tests/console, tests/tidy/lint.py, tests/programs, or deploy/system.sh needs
-#   etcd           the server for tests/differential
+#   etcd           the server for tests/differential and tests/etcd/snapshots.py
 # If all are installed, it does nothing and needs no rights.
 set -eu
 packages="build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev
 libcurl4-openssl-dev libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check
-libcrypt-dev python3-xstatic-js-yaml"
+libcrypt-dev nettle-dev python3-xstatic-js-yaml"
 case ${1:-} in test | nightly) packages="$packages curl openssl procps iproute2 util-linux btrfs-progs xfsprogs nginx-light python3-protobuf python3-grpcio etcd-client" ;; esac
 [ "${1:-}" = nightly ] && packages="$packages prometheus debootstrap systemd-container"
 [ "${1:-}" = package ] && packages="$packages debhelper"

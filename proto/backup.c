@@ -29,6 +29,11 @@ void backup_part_finish(struct buffer *into, const struct backup_part *head)
 
 const struct format backup_close_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT64_MAX))};
 
+const struct format export_part_format = {
+    sizeof(struct export_part), MEMBERS(MEMBER_UP_TO(export_part, status, PROTO_STATUS_UNREACHABLE),
+                                        MEMBER(export_part, view), MEMBER(export_part, remaining),
+                                        BLOB(export_part, part, 0, LIMIT_FRAME_BODY_BYTES_MAX))};
+
 const struct format archive_status_format = {
     sizeof(struct archive_status),
     MEMBERS(MEMBER(archive_status, is_healthy), MEMBER(archive_status, index),

@@ -29,6 +29,19 @@ void backup_part_finish(struct buffer *into, const struct backup_part *head);
 
 NUMBER_FORMAT(backup_close)
 
+/* ---- a snapshot in etcd's format ---- */
+
+/* etcdd sends EXPORT and EXPORT_CLOSE, which have the formats of BACKUP and BACKUP_CLOSE. The first parts
+ * of a large store are empty, and the last one is the checksum. */
+struct export_part {
+    uint16_t status;    /* as above, or NO_SPACE for sorting */
+    uint64_t view;      /* 0: it was closed, and no part follows */
+    uint64_t remaining; /* bytes between this part and the checksum */
+    const uint8_t *part;
+    size_t part_bytes;
+};
+MESSAGE_FORMAT(export_part, export_part)
+
 /* ---- the continuous backup ---- */
 
 /* httpd asks storaged for its state. The call ARCHIVE_STATUS is empty. */

@@ -260,6 +260,8 @@ PASS_TO(snapshots, snapshots_on_read)
 PASS_TO(snapshots, snapshots_on_close)
 PASS_TO(backups, backups_on_request)
 PASS_TO(backups, backups_on_close)
+PASS_TO(exports, exports_on_request)
+PASS_TO(exports, exports_on_close)
 PASS_TO(install, install_on_request)
 PASS_TO(expiry, expiry_on_expired)
 PASS_TO(expiry, expiry_on_poll)
@@ -301,6 +303,8 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_TOKENS] = pass_to_token_calls_on_request,
     [PROTO_BACKUP] = pass_to_backups_on_request,
     [PROTO_BACKUP_CLOSE] = pass_to_backups_on_close,
+    [PROTO_EXPORT] = pass_to_exports_on_request,
+    [PROTO_EXPORT_CLOSE] = pass_to_exports_on_close,
     [PROTO_ARCHIVE_STATUS] = storaged_on_archive_status,
     [PROTO_HISTORY_STATUS] = storaged_on_history_status,
     [PROTO_STORAGED_PROCESS] = storaged_on_process,
@@ -366,6 +370,7 @@ static void storaged_on_disconnected(void *context, uint32_t peer, uint64_t link
     (void)peer;
     scans_on_gone(storaged->scans, link);
     backups_on_gone(storaged->backups, link);
+    exports_on_gone(storaged->exports, link);
     lock_waits_on_gone(storaged->lock_waits, link);
     token_calls_on_gone(storaged->token_calls, link);
 }

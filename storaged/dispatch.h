@@ -10,6 +10,7 @@
 #include "storaged/serve/backups.h"
 #include "storaged/serve/catch_up.h"
 #include "storaged/serve/expiry.h"
+#include "storaged/serve/exports.h"
 #include "storaged/serve/install.h"
 #include "storaged/serve/lock_waits.h"
 #include "storaged/serve/reads.h"
@@ -35,6 +36,7 @@ struct storaged {
     struct watches *watches;
     struct snapshots *snapshots;
     struct backups *backups;
+    struct exports *exports;
     struct install *install;
     struct expiry *expiry;
     struct lock_waits *lock_waits;

@@ -56,6 +56,7 @@ static int create_store(const char *source, const char *at, char line[LINE_BYTES
     else
         code = restore_file(source, DATADIR_TREE_PATH, &restored, error);
     tools_end_progress();
+    fprintf(stderr, "%s", restored.notes);
     moment_format(restored.time_ms, time);
     snprintf(line, LINE_BYTES, "index=%llu term=%llu keys=%llu%s%s",
              (unsigned long long)restored.index, (unsigned long long)restored.term,
@@ -110,17 +111,6 @@ int new_cluster_survey(const struct config *config)
 
 /* ---- beginning the cluster ---- */
 
-static int commit(struct store *store, struct error *error)
-{
-    if (!store_checkpoint_begin(store))
-        return error_set(error, -EBADMSG, "the store cannot be written: %s", store_damage(store));
-    int code = store_checkpoint_write(store);
-    if (code)
-        return error_set_errno(error, code, "cannot write " DATADIR_TREE_PATH);
-    store_checkpoint_end(store);
-    return 0;
-}
-
 int new_cluster_begin(const struct config *config, const char *position)
 {
     struct error error = {""};
@@ -144,7 +134,7 @@ int new_cluster_begin(const struct config *config, const char *position)
                       (unsigned long long)store_applied_index(store));
     if (!code) {
         store_begin_cluster(store, index, term);
-        code = commit(store, &error);
+        code = restore_commit(store, &error);
     }
     if (!code)
         printf("keys=%llu\n", (unsigned long long)store_keys(store));

@@ -26,6 +26,7 @@ int storaged_create_parts(struct storaged *storaged,
     storaged->watches = watches_new(storaged->wait_queue, storaged->steps, storaged->store);
     storaged->snapshots = snapshots_new(storaged->loop, storaged->store);
     storaged->backups = backups_new(storaged->loop, storaged->store);
+    storaged->exports = exports_new(storaged->loop, storaged->store);
     storaged->install =
         install_new(&(struct install_options){.loop = storaged->loop,
                                               .worker = storaged->worker,
@@ -42,6 +43,7 @@ void storaged_free_parts(struct storaged *storaged)
     worker_free(storaged->worker);
     snapshots_free(storaged->snapshots);
     backups_free(storaged->backups);
+    exports_free(storaged->exports);
     wait_queue_free(storaged->wait_queue);
     expiry_free(storaged->expiry);
     lock_waits_free(storaged->lock_waits);

@@ -29,9 +29,8 @@ const struct config_program restore_program = {
     .purpose =
         "Creates a new cluster from a backup. This node becomes its only member, so start it "
         "and then\nadd the others with empty data directories. FILE was written by "
-        "conure-repl backup, or is a\nconure.db or the output of conure-storaged --dump. DIR is "
-        "the "
-        "backup_dir of a node, or a folder\nin it.",
+        "conure-repl backup or\netcdctl snapshot save, or is a conure.db or the output of "
+        "conure-storaged --dump. DIR is the\nbackup_dir of a node, or a folder in it.",
     .operands = "FILE|DIR",
     .flags = flags,
     .has_late_flags = true,

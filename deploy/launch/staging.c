@@ -1,6 +1,7 @@
 #include "deploy/launch/staging.h"
 
 #include "common/datadir.h"
+#include "common/etcd_file.h"
 #include "common/file.h"
 
 #include <errno.h>
@@ -84,6 +85,13 @@ int staging_repair(struct error *error)
         return error_set(error, -EBADMSG,
                          "a restore into this data directory was interrupted: run it again, or "
                          "delete " STAGING_PATH "/ in data_dir to begin without data");
+    if (exists(ETCD_FILE_PATH) && !staging_has_data())
+        return error_set(
+            error, -EBADMSG,
+            "data_dir contains the data of etcd. To migrate it: run etcdctl snapshot save etcd.db, "
+            "stop etcd, and run conure-launch restore etcd.db with the configuration of one node. "
+            "If etcd cannot start, restore its " ETCD_FILE_PATH
+            " instead. Give the other nodes an empty data_dir");
     int code = exists(COMPLETE_PATH) ? move_directories() : 0;
     if (!code)
         code = remove_tree(STAGING_PATH);

@@ -149,7 +149,9 @@ static enum stream_outcome render(struct stream *out)
     }
     if (out->text.length)
         return STREAM_TEXT;
-    return !parts->has_ended ? STREAM_WAIT : parts->status ? STREAM_BROKEN : STREAM_END;
+    if (!parts->has_ended)
+        return STREAM_WAIT;
+    return parts->status && !parts->has_trailers ? STREAM_BROKEN : STREAM_END;
 }
 
 void parts_open(struct parts *parts, struct request *request, uint16_t type, struct buffer *message,

@@ -34,7 +34,8 @@ struct parts {
     struct stream out; /* first; its request is NULL if the client has left */
     /* Set by the owner. */
     const struct parts_kind *kind;
-    bool is_single; /* storaged answers with one part or an error, and keeps no view */
+    bool is_single;    /* storaged answers with one part or an error, and keeps no view */
+    bool has_trailers; /* `end` has put the error there, so the answer does not break off */
     /* Set here, except `view`. */
     struct front *front;
     TAILQ_ENTRY(parts) link;

@@ -59,6 +59,8 @@ static const struct question_row rows[] = {
     {STORAGED(TOKENS, TOKENS_OK),                       1,                          HTTPD_AVAILABILITY_MS,    READS},
     {STORAGED(BACKUP, BACKUP_PART),                     1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
     {STORAGED(BACKUP_CLOSE, BACKUP_CLOSED),             1,                          HTTPD_BACKUP_PART_MS_MAX, READS},
+    {STORAGED(EXPORT, EXPORT_PART),                     1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
+    {STORAGED(EXPORT_CLOSE, EXPORT_CLOSED),             1,                          HTTPD_BACKUP_PART_MS_MAX, READS},
     {STORAGED(ARCHIVE_STATUS, ARCHIVE_STATUS_OK),       1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {STORAGED(HISTORY_STATUS, HISTORY_STATUS_OK),       1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {STORAGED(STORAGED_PROCESS, STORAGED_PROCESS_OK),   1,                          HTTPD_NODE_STATUS_MS_MAX, READS},

@@ -14,6 +14,7 @@
 #include "httpd/etcd/members.h"
 #include "httpd/etcd/probes.h"
 #include "httpd/etcd/series.h"
+#include "httpd/etcd/snapshot.h"
 #include "httpd/etcd/version.h"
 #include "httpd/etcd/watch/watch.h"
 #include "httpd/http/limits.h"
@@ -73,6 +74,7 @@ const struct route etcd_routes[] = {
            maintenance_serve_defragment),
     METHOD("Maintenance/Hash", NULL, ACCESS_TOKEN, maintenance_serve_hash),
     METHOD("Maintenance/HashKV", "maintenance/hash", ACCESS_TOKEN, maintenance_serve_hash),
+    METHOD("Maintenance/Snapshot", "maintenance/snapshot", ACCESS_CLUSTER, snapshot_serve),
     METHOD("Maintenance/MoveLeader", "maintenance/transfer-leadership", ACCESS_CLUSTER,
            members_serve_move_leader),
     METHOD("Auth/Authenticate", "auth/authenticate", ACCESS_EVERYONE, auth_serve_authenticate),

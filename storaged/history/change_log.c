@@ -50,8 +50,10 @@ uint64_t change_log_after_skipped(const struct view *view, uint64_t revision)
     struct change_cursor cursor;
     struct change change;
     uint64_t oldest = change_log_oldest(view), next = view_state(view)->applied_index + 1;
-    uint64_t seen = revision > oldest ? revision - 1 : revision;
-    if (!change_cursor_seek(&cursor, view, seen, 0) && !change_cursor_next(&cursor, &change))
+    if (revision == oldest) /* the client has the state with which the history begins */
+        return 0;
+    if (!change_cursor_seek(&cursor, view, revision - 1, 0) &&
+        !change_cursor_next(&cursor, &change))
         next = change.revision;
     bool is_restored = next >= REVISIONS_SKIPPED_MIN;
     return is_restored && next > revision && next - revision > SKIPPED_MIN ? next : 0;

@@ -1,8 +1,12 @@
 #include "storaged/offline/restore.h"
 
 #include "common/backup_file.h"
+#include "common/datadir.h"
+#include "common/etcd_file.h"
 #include "common/text.h"
 #include "proto/snapshot.h"
+#include "storaged/etcd/auth.h"
+#include "storaged/etcd/import.h"
 #include "storaged/store/view_chunks.h"
 #include "storaged/tree/bulk.h"
 #include "storaged/tree/cursor.h"
@@ -10,6 +14,8 @@
 #include "storaged/tree/state_hash.h"
 
 #include <errno.h>
+#include <libgen.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define PROGRESS_RECORDS 65536u
@@ -17,7 +23,7 @@
 #define HEAD_BYTES (2 * PAGE_BYTES)
 
 struct restore {
-    const char *source;
+    const char *source, *path;
     FILE *in;
     struct bulk *bulk; /* NULL: the file is only checked */
     enum tree_kind tree;
@@ -26,6 +32,8 @@ struct restore {
     uint8_t last_key[LIMIT_STORED_KEY_BYTES_MAX];
     size_t last_key_bytes;
     struct restored restored; /* what the source says about its state */
+    struct bolt_reader bolt;  /* of a snapshot of etcd */
+    struct imported imported;
     struct error *error;
 };
 
@@ -82,6 +90,17 @@ static int create(struct restore *restore, const char *path, int (*read)(struct 
     struct bulk_end end = {.applied_index = restore->restored.index,
                            .applied_term = restore->restored.term};
     return bulk_finish(restore->bulk, &end, restore->error);
+}
+
+int restore_commit(struct store *store, struct error *error)
+{
+    if (!store_checkpoint_begin(store))
+        return error_set(error, -EBADMSG, "the store cannot be written: %s", store_damage(store));
+    int code = store_checkpoint_write(store);
+    if (code)
+        return error_set_errno(error, code, "cannot write " DATADIR_TREE_PATH);
+    store_checkpoint_end(store);
+    return 0;
 }
 
 /* ---- a backup ---- */
@@ -193,6 +212,67 @@ int restore_dump(const char *path, FILE *in, struct error *error)
     return create(&restore, path, read_dump);
 }
 
+/* ---- a snapshot of etcd ---- */
+
+/* Each phase has its own line. */
+static void show_phase(void *what, uint64_t done, uint64_t of)
+{
+    static const void *last;
+    if (what != last)
+        tools_end_progress();
+    last = what;
+    tools_show_progress(what, done, of);
+}
+
+static int read_etcd(struct restore *restore)
+{
+    char *path = memory_copy_string(restore->path);
+    restore->bolt = (struct bolt_reader){
+        .fd = fileno(restore->in), .error = restore->error, .progress = show_phase};
+    int code = bolt_open(&restore->bolt);
+    if (!code)
+        code = import_records(&restore->bolt, dirname(path), restore->bulk, &restore->imported);
+    free(path);
+    restore->restored.index = restore->imported.revision;
+    restore->restored.keys = bulk_keys(restore->bulk);
+    return code == -EBADMSG ? TOOLS_FAILED : code;
+}
+
+static void describe_etcd(struct restore *restore, const struct auth_state *auth)
+{
+    const struct imported *imported = &restore->imported;
+    snprintf(restore->restored.notes, sizeof(restore->restored.notes),
+             "The etcd snapshot has %llu leases, %u users, %u roles and %llu tokens.\n%s%s",
+             (unsigned long long)imported->leases, auth->users, auth->roles,
+             (unsigned long long)imported->tokens,
+             imported->tokens || auth->is_enabled
+                 ? "Authentication is enabled.\n"
+                 : "Authentication is off in this snapshot. If etcd required client certificates, "
+                   "set tls_client_ca before you start the node.\n",
+             restore->bolt.has_checksum ? ""
+                                        : "Warning: this file has no checksum, so damaged values "
+                                          "go unnoticed. A copy of " ETCD_FILE_PATH
+                                          " may also lack the last writes, which are only in "
+                                          "etcd's WAL. Prefer etcdctl snapshot save.\n");
+}
+
+static int finish_etcd(struct restore *restore)
+{
+    struct store *store = NULL;
+    struct auth_state auth = {0};
+    int code = store_open(&store, restore->path, restore->error);
+    if (!code)
+        code = auth_import(&restore->bolt, store, &auth);
+    if (!code && (auth.users || auth.roles))
+        code = restore_commit(store, restore->error);
+    store_close(store);
+    if (code)
+        (void)remove(restore->path);
+    else
+        describe_etcd(restore, &auth);
+    return code == -EBADMSG ? TOOLS_FAILED : code;
+}
+
 /* ---- formats ---- */
 
 /* Whatever an editor has added; UTF-16 gets a clear error later. */
@@ -219,9 +299,11 @@ static bool is_store(const void *head, size_t length)
 static const struct source {
     bool (*fits)(const void *head, size_t length);
     int (*read)(struct restore *restore);
+    int (*finish)(struct restore *restore); /* when the file exists; may be NULL */
 } sources[] = {
     {backup_is_header, read_backup},
     {is_store, read_store},
+    {etcd_file_is_header, read_etcd, finish_etcd},
     {is_dump, read_dump},
 };
 
@@ -240,13 +322,17 @@ static const struct source *find_source(FILE *in)
 int restore_file(const char *source, const char *path, struct restored *ret_restored,
                  struct error *error)
 {
-    struct restore restore = {.source = source, .in = fopen(source, "re"), .error = error};
+    struct restore restore = {
+        .source = source, .path = path, .in = fopen(source, "re"), .error = error};
     if (!restore.in)
         return error_set_errno(error, -errno, "cannot open it");
     const struct source *format = find_source(restore.in);
-    int code = format ? create(&restore, path, format->read)
-                      : fail(&restore, "this is neither a backup nor a conure.db nor "
-                                       "the output of conure-storaged --dump");
+    int code = format
+                   ? create(&restore, path, format->read)
+                   : fail(&restore, "this is neither a backup nor a conure.db nor "
+                                    "the output of conure-storaged --dump nor a snapshot of etcd");
+    if (!code && format->finish)
+        code = format->finish(&restore);
     (void)fclose(restore.in);
     *ret_restored = restore.restored;
     return code;

@@ -1,4 +1,4 @@
-/* Creates conure.db from a backup, from the output of --dump, or from another conure.db. Owner:
+/* Creates conure.db from a backup, from the output of --dump, a snapshot of etcd, or another conure.db. Owner:
  * storaged.
  *
  * A backup (common/backup_file.h) contains the same as a snapshot for another node
@@ -11,11 +11,13 @@
 #pragma once
 
 #include "storaged/offline/tools.h"
+#include "storaged/store/store.h"
 
 struct restored {
     uint64_t index, term; /* of the state; the term is 0 if the source does not contain it */
     uint64_t keys;
     uint64_t time_ms; /* of the last write, in ms since 1970; 0: unknown */
+    char notes[512];  /* lines for the operator */
 };
 
 /* Creates the file `path` with the state of `source`. TOOLS_FAILED: the source is damaged,
@@ -25,6 +27,9 @@ int restore_file(const char *source, const char *path, struct restored *ret_rest
 
 /* Creates `path` from the output of tools_dump, with the same revisions. Results as restore_file. */
 int restore_dump(const char *path, FILE *in, struct error *error);
+
+/* Writes a checkpoint of a restored store that has changed. */
+int restore_commit(struct store *store, struct error *error);
 
 /* Whether the file is a backup, which restore_check can check. */
 bool restore_is_backup(const char *path);

@@ -11,8 +11,6 @@
 
 #include <string.h>
 
-#define LEASE_HEAD_BYTES 12u
-
 /* ---- records ---- */
 
 struct lease {
@@ -22,14 +20,26 @@ struct lease {
     size_t key_bytes;                 /* 0: any keys can be attached */
 };
 
+struct lease_info leases_decode(const struct tree_record *record)
+{
+    uint64_t id = system_id_in(record->key), above_id = record->revision - id;
+    return (struct lease_info){.id = id,
+                               .ttl_ms = wire_load_u64(record->value.bytes),
+                               .keys_count = wire_load_u32(record->value.bytes + 8),
+                               .deadline_ms = above_id <= INT64_MAX ? above_id : 0};
+}
+
+uint64_t leases_encode(const struct lease_info *lease, uint8_t value[LEASE_HEAD_BYTES])
+{
+    wire_store_u64(value, lease->ttl_ms);
+    wire_store_u32(value + 8, lease->keys_count);
+    return lease->id + lease->deadline_ms;
+}
+
 static void lease_of_record(const struct tree_record *record, struct lease *lease)
 {
-    lease->info = (struct lease_info){.id = system_id_in(record->key),
-                                      .ttl_ms = wire_load_u64(record->value.bytes),
-                                      .keys_count = wire_load_u32(record->value.bytes + 8)};
-    uint64_t above_id = record->revision - lease->info.id;
-    lease->info.deadline_ms = above_id <= INT64_MAX ? above_id : 0;
-    lease->created_index = lease->info.deadline_ms - above_id;
+    lease->info = leases_decode(record);
+    lease->created_index = lease->info.id + lease->info.deadline_ms - record->revision;
     lease->key_bytes = record->value.length - LEASE_HEAD_BYTES;
     memcpy(lease->key, record->value.bytes + LEASE_HEAD_BYTES, lease->key_bytes);
 }
@@ -48,11 +58,9 @@ static int lease_put(struct store *store, const struct lease *lease)
 {
     uint8_t value[LEASE_HEAD_BYTES + LIMIT_KEY_BYTES_CAP];
     struct system_key key = system_key_of('L', &lease->info.id, NULL);
-    wire_store_u64(value, lease->info.ttl_ms);
-    wire_store_u32(value + 8, lease->info.keys_count);
+    uint64_t revision = leases_encode(&lease->info, value) - lease->created_index;
     memcpy(value + LEASE_HEAD_BYTES, lease->key, lease->key_bytes);
-    return system_put(store, system_bytes(&key),
-                      lease->info.id + lease->info.deadline_ms - lease->created_index,
+    return system_put(store, system_bytes(&key), revision,
                       (struct bytes){value, LEASE_HEAD_BYTES + lease->key_bytes});
 }
 

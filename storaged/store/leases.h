@@ -72,6 +72,11 @@ struct lease_info {
     uint64_t deadline_ms; /* on the lease clock; 0: it is not saved */
 };
 
+/* A record 'L', without its key. leases_encode returns the revision. */
+#define LEASE_HEAD_BYTES 12u
+struct lease_info leases_decode(const struct tree_record *record);
+uint64_t leases_encode(const struct lease_info *lease, uint8_t value[LEASE_HEAD_BYTES]);
+
 struct lease_clock {
     uint64_t time_ms;
     uint64_t index; /* of the last SAVE_DEADLINES; 0: there was none */

@@ -15,6 +15,7 @@ fuzz_targets = [
   ['http2', http2_dep, [], [], [], '2000'],
   ['etcd', etcd_codec_dep, [], [], [], '100000'],
   ['operations', storaged_dep, [], [], [], '100'],
+  ['snapshot', storaged_dep, [], [], [], '1000'],
   ['log', raftd_dep, ['../crash/log_mutant.c'], [crash_log_lib], [], '500'],
   ['session', raftd_dep, ['../crash/log_mutant.c', 'session_bus.c', 'session_node.c'], [crash_log_lib],
     ['-Wl,--wrap=clock_monotonic_ms,--wrap=clock_monotonic_us,--wrap=datadir_lock_directory,--wrap=file_free_bytes,--wrap=loop_stop,--wrap=_exit,--wrap=getrandom,--wrap=logger_event'],

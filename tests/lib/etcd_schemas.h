@@ -51,6 +51,8 @@ static const struct etcd_schema {
     {"HashResponse", &etcd_hash_response_schema},
     {"HashKVRequest", &etcd_hash_kv_request_schema},
     {"HashKVResponse", &etcd_hash_response_schema},
+    {"SnapshotRequest", &etcd_empty_schema},
+    {"SnapshotResponse", &etcd_snapshot_response_schema},
     {"MoveLeaderRequest", &etcd_move_leader_request_schema},
     {"MoveLeaderResponse", &etcd_header_response_schema},
     {"AuthenticateRequest", &etcd_authenticate_request_schema},

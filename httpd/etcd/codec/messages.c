@@ -213,6 +213,9 @@ SCHEMA(hash_kv_request, FIELD(hash_kv_request, 1, revision));
 SCHEMA(hash_response, HEADER(hash_response), FIELD(hash_response, 2, hash),
        FIELD(hash_response, 4, hash_revision));
 
+SCHEMA(snapshot_response, FIELD(snapshot_response, 2, remaining_bytes),
+       FIELD(snapshot_response, 3, blob));
+
 SCHEMA(move_leader_request, FIELD(move_leader_request, 1, targetID));
 
 /* ---- Auth ---- */

@@ -361,6 +361,12 @@ struct etcd_hash_response {
 };
 extern const struct schema etcd_hash_response_schema;
 
+struct etcd_snapshot_response {
+    uint64_t remaining_bytes;
+    struct bytes blob;
+};
+extern const struct schema etcd_snapshot_response_schema;
+
 struct etcd_move_leader_request {
     uint64_t targetID;
 };

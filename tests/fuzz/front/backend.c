@@ -166,6 +166,7 @@ void backend_open(void)
     storaged.reads = reads_new(storaged.wait_queue, storaged.store);
     storaged.watches = watches_new(storaged.wait_queue, storaged.steps, storaged.store);
     storaged.backups = backups_new(storaged.loop, storaged.store);
+    storaged.exports = exports_new(storaged.loop, storaged.store);
     storaged.lock_waits = lock_waits_new(storaged.store);
     storaged.token_calls = token_calls_new(storaged.store);
     restart_scans();

@@ -54,6 +54,8 @@ static bool is_asked(uint16_t call, bool needs_lineage)
                                         {PROTO_LIST_OPEN, PROTO_RECORDS_SEEK},
                                         {PROTO_NODES, PROTO_RAFT_METRICS},
                                         {PROTO_LOCK_WAIT, PROTO_FOLLOW},
+                                        {PROTO_BACKUP, PROTO_EXPORT},
+                                        {PROTO_BACKUP_CLOSE, PROTO_EXPORT_CLOSE},
                                         {PROTO_SCAN_OPEN_TIME, PROTO_EVALUATE},
                                         {PROTO_WATCH, PROTO_EVENTS}};
     for (unsigned i = 0; i < sizeof(calls) / sizeof(*calls); i++)

@@ -94,6 +94,7 @@ static const struct row {
     {"Maintenance/Defragment", "Defragment", "", "ck"},
     {"Maintenance/Hash", "Hash", "", ANY_TOKEN},
     {"Maintenance/HashKV", "HashKV", "", ANY_TOKEN},
+    {"Maintenance/Snapshot", "Snapshot", "", ""}, /* needs the rights of both c and g */
     {"Maintenance/MoveLeader", "MoveLeader", "'targetID':5", "c"},
     {"Auth/Authenticate", "Authenticate",
      "'name':'kube','password':'kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk'", EVERYONE},

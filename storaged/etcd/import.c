@@ -1,0 +1,323 @@
+#include "storaged/etcd/import.h"
+
+#include "proto/token.h"
+#include "storaged/etcd/bolt.h"
+#include "storaged/etcd/records.h"
+#include "storaged/etcd/sorter.h"
+#include "storaged/history/change_block.h"
+#include "storaged/store/leases.h"
+#include "storaged/store/lineage.h"
+#include "storaged/store/system.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <sys/param.h>
+
+#define PROGRESS_RECORDS 4096u
+#define REVISION_MAX (UINT64_C(1) << 52) /* new lease ids are 1024 times as large */
+
+/* Of a KeyValue in the file. */
+struct place {
+    uint64_t offset, length; /* length 0: the key was deleted */
+};
+
+struct import {
+    struct bolt_reader *reader;
+    struct bulk *bulk;
+    struct imported result;
+    struct sorter *changes; /* key -> struct place; the newest one first */
+    struct sorter *leases;  /* 'K' id -> struct lease_info, followed by 'K' id key for its keys */
+    struct sorter *system;  /* the system records */
+    uint64_t changes_count, changes_done;
+    struct buffer key, message; /* the last ones */
+    struct lease_info lease;    /* whose keys are being counted; id 0: none */
+    bool has_deadlines;
+};
+
+/* Our additions are outdated once etcd has worked with the file. */
+static bool is_own(const struct import *import)
+{
+    return import->reader->transaction == BOLT_FIRST_TRANSACTION;
+}
+
+static int refuse_key(struct import *import, struct bytes key, const char *why)
+{
+    return error_set(import->reader->error, -EBADMSG,
+                     "the key \"%s\" %s: delete it in etcd, and save a new snapshot",
+                     records_show(key).text, why);
+}
+
+static int refuse_lease(struct import *import, uint64_t id, const char *what, uint64_t limit)
+{
+    return error_set(import->reader->error, -EBADMSG,
+                     "the lease %016" PRIx64 " exceeds the limit of %" PRIu64
+                     " %s: replace it in etcd, and save a new snapshot",
+                     id, limit, what);
+}
+
+static int add_system(struct import *import, struct system_key key, uint64_t revision,
+                      struct bytes value)
+{
+    return sorter_add(import->system, (struct sorter_item){system_bytes(&key), value, revision});
+}
+
+static int add_system_number(struct import *import, struct system_key key, uint64_t revision,
+                             uint64_t number)
+{
+    uint8_t value[8];
+    wire_store_u64(value, number);
+    return add_system(import, key, revision, (struct bytes){value, sizeof(value)});
+}
+
+/* ---- reading the buckets ---- */
+
+static int note_revision(struct import *import, struct bytes key, uint64_t offset)
+{
+    if (key.length != REVISION_KEY_BYTES || key.bytes[8] != '_' ||
+        records_load_number(key.bytes) > REVISION_MAX)
+        return bolt_damaged(import->reader, offset, "a revision is invalid, or above 2^52");
+    import->result.revision = MAX(import->result.revision, records_load_number(key.bytes));
+    return 0;
+}
+
+/* A compaction may have removed the last changes, if they were deletes. */
+static int read_meta(void *context, const struct bolt_entry *entry)
+{
+    bool is_revision = !bytes_compare(entry->key, records_text(META_COMPACTED)) ||
+                       !bytes_compare(entry->key, records_text(META_COMPACTING));
+    return is_revision ? note_revision(context, entry->value, entry->offset) : 0;
+}
+
+static bool is_put_at(const struct field_value *fields, uint64_t revision)
+{
+    uint64_t created = fields[KV_CREATED].number, version = fields[KV_VERSION].number;
+    return fields[KV_REVISION].number == revision && created && created <= revision && version &&
+           version <= REVISION_MAX && (version > 1 || created == revision);
+}
+
+static int read_change(void *context, const struct bolt_entry *entry)
+{
+    struct import *import = context;
+    struct field_value fields[FIELDS_COUNT];
+    struct bytes key = entry->key;
+    bool is_delete = key.length == REVISION_KEY_BYTES + 1 && key.bytes[REVISION_KEY_BYTES] == 't';
+    key.length -= is_delete;
+    int code = note_revision(import, key, entry->offset);
+    if (code || !entry->value.length) /* etcdutl's --bump-revision leaves an empty record */
+        return code;
+    if (!records_decode(entry->value, fields) || !fields[KV_KEY].bytes.length ||
+        (!is_delete && !is_put_at(fields, records_load_number(key.bytes))))
+        return bolt_damaged(import->reader, entry->offset, "the record of a key is invalid");
+    if (++import->changes_count % PROGRESS_RECORDS == 0)
+        import->reader->progress("changes read", import->changes_count, 0);
+    struct place place = {entry->offset, is_delete ? 0 : entry->value.length};
+    return sorter_add(import->changes, (struct sorter_item){fields[KV_KEY].bytes,
+                                                            {(uint8_t *)&place, sizeof(place)},
+                                                            UINT64_MAX - import->changes_count});
+}
+
+/* The lease clock begins at 0, so a deadline is the remaining time. */
+static int read_lease(void *context, const struct bolt_entry *entry)
+{
+    struct import *import = context;
+    struct field_value fields[FIELDS_COUNT];
+    uint64_t id = entry->key.length == 8 ? records_load_number(entry->key.bytes) : 0;
+    if (!records_decode(entry->value, fields) || !id || id != fields[LEASE_FIELD_ID].number)
+        return bolt_damaged(import->reader, entry->offset, "the record of a lease is invalid");
+    uint64_t ttl = MAX(fields[LEASE_FIELD_TTL].number, 1);
+    uint64_t left =
+        fields[is_own(import) ? LEASE_FIELD_OWN_REMAINING : LEASE_FIELD_REMAINING].number;
+    if (ttl > LIMIT_TTL_MS_MAX / 1000)
+        return refuse_lease(import, id, "seconds", LIMIT_TTL_MS_MAX / 1000);
+    if (++import->result.leases > LIMIT_LEASES_MAX)
+        return refuse_lease(import, id, "leases", LIMIT_LEASES_MAX);
+    struct lease_info lease = {
+        .id = id, .ttl_ms = ttl * 1000, .deadline_ms = MIN(left, ttl) * 1000};
+    struct system_key key = system_key_of('K', &id, NULL);
+    import->has_deadlines = import->has_deadlines || left;
+    return sorter_add(import->leases,
+                      (struct sorter_item){system_bytes(&key), {(uint8_t *)&lease, sizeof(lease)}});
+}
+
+static int add_token(struct import *import, char kind, const struct bolt_entry *entry)
+{
+    struct token token;
+    if (entry->key.length != 8 || token_decode(entry->value.bytes, entry->value.length, &token) ||
+        import->result.tokens > LIMIT_TOKENS_MAX)
+        return bolt_damaged(import->reader, entry->offset, "a token is invalid");
+    uint64_t number = records_load_number(entry->key.bytes);
+    return add_system(import, system_key_of(kind, &number, NULL), number, entry->value);
+}
+
+static int read_token(void *context, const struct bolt_entry *entry)
+{
+    struct import *import = context;
+    import->result.tokens++;
+    return add_token(import, 'P', entry);
+}
+
+static int read_lease_owner(void *context, const struct bolt_entry *entry)
+{
+    return add_token(context, 'O', entry);
+}
+
+static int read_buckets(struct import *import)
+{
+    static const struct {
+        const char *name;
+        bolt_visit_fn *read;
+        bool is_own;
+    } buckets[] = {{BUCKET_META, read_meta},
+                   {BUCKET_LEASES, read_lease},
+                   {BUCKET_KEYS, read_change},
+                   {BUCKET_TOKENS, read_token, true},
+                   {BUCKET_LEASE_OWNERS, read_lease_owner, true}};
+    int code = 0;
+    for (size_t i = 0; !code && i < sizeof(buckets) / sizeof(*buckets); i++)
+        if (!buckets[i].is_own || is_own(import))
+            code = bolt_walk(import->reader, buckets[i].name, buckets[i].read, import);
+    return code;
+}
+
+/* ---- keys ---- */
+
+static int write_key(struct import *import, struct bytes key, struct place place)
+{
+    struct field_value fields[FIELDS_COUNT];
+    int code = bolt_read(import->reader, place.offset, place.length, &import->message);
+    if (code)
+        return code;
+    if (!records_decode(records_bytes(&import->message), fields) ||
+        bytes_compare(key, fields[KV_KEY].bytes) != 0)
+        return bolt_damaged(import->reader, place.offset, "it has changed while it was read");
+    if (key.length > LIMIT_KEY_BYTES_CAP)
+        return refuse_key(import, key, "is longer than the limit of 1024 bytes");
+    if (fields[KV_VALUE].bytes.length > LIMIT_VALUE_BYTES_CAP)
+        return refuse_key(import, key, "has a value above the limit of 16 MiB");
+    struct tree_record record = record_of(key, fields[KV_REVISION].number, fields[KV_VALUE].bytes);
+    record.origin = (struct origin){fields[KV_CREATED].number, fields[KV_VERSION].number};
+    code = bulk_add(import->bulk, record);
+    if (code || !fields[KV_LEASE].number)
+        return code;
+    struct system_key member = system_key_of('K', &fields[KV_LEASE].number, &key);
+    return sorter_add(import->leases, (struct sorter_item){.key = system_bytes(&member),
+                                                           .number = record.revision});
+}
+
+static int write_if_newest(void *context, const struct sorter_item *change)
+{
+    struct import *import = context;
+    struct place place;
+    if (++import->changes_done % PROGRESS_RECORDS == 0 ||
+        import->changes_done == import->changes_count)
+        import->reader->progress("changes restored", import->changes_done, import->changes_count);
+    if (!bytes_compare(change->key, records_bytes(&import->key)))
+        return 0;
+    import->key.length = 0;
+    buffer_append(&import->key, change->key.bytes, change->key.length);
+    memcpy(&place, change->value.bytes, sizeof(place));
+    return place.length ? write_key(import, change->key, place) : 0;
+}
+
+static int write_keys(struct import *import)
+{
+    return sorter_walk(import->changes, write_if_newest, import);
+}
+
+/* ---- system records (store/leases.h, store/lineage.h) ---- */
+
+static int end_lease(struct import *import)
+{
+    uint8_t value[LEASE_HEAD_BYTES];
+    if (!import->lease.id)
+        return 0;
+    uint64_t revision = leases_encode(&import->lease, value);
+    return add_system(import, system_key_of('L', &import->lease.id, NULL), revision,
+                      (struct bytes){value, sizeof(value)});
+}
+
+static int join_lease(void *context, const struct sorter_item *item)
+{
+    struct import *import = context;
+    uint64_t id = system_id_in(item->key);
+    struct bytes key = {item->key.bytes + 9, item->key.length - 9};
+    if (!key.length) {
+        int code = end_lease(import);
+        memcpy(&import->lease, item->value.bytes, sizeof(import->lease));
+        return code;
+    }
+    if (id != import->lease.id)
+        return refuse_key(import, key, "has a lease that does not exist");
+    if (++import->lease.keys_count > LIMIT_BUDGET_KEYS_MAX)
+        return refuse_lease(import, id, "keys", LIMIT_BUDGET_KEYS_MAX);
+    int code = sorter_add(import->system, *item);
+    return code ? code
+                : add_system_number(import, system_key_of('A', NULL, &key), item->number, id);
+}
+
+static int add_leases(struct import *import)
+{
+    int code = sorter_walk(import->leases, join_lease, import);
+    if (!code)
+        code = end_lease(import);
+    if (!code && import->result.leases)
+        code = add_system_number(import, system_key_of('N', NULL, NULL), 0, import->result.leases);
+    if (!code && import->has_deadlines)
+        code =
+            add_system_number(import, system_key_of('E', NULL, NULL), import->result.revision, 0);
+    return code;
+}
+
+static int write_system_record(void *context, const struct sorter_item *item)
+{
+    if (item->key.bytes[0] == 'C')
+        return lineage_begin_in_bulk(context, item->number);
+    return bulk_add(context, record_of(item->key, item->number, item->value));
+}
+
+static int write_system(struct import *import)
+{
+    int code = add_system(import, system_key_of('C', NULL, NULL), import->result.revision,
+                          (struct bytes){0});
+    if (!code)
+        code = bulk_next_tree(import->bulk);
+    return code ? code : sorter_walk(import->system, write_system_record, import->bulk);
+}
+
+/* An empty block says that nothing has changed since the snapshot, so watches can resume there. */
+static int write_history(struct import *import)
+{
+    static const uint8_t block[CHANGE_BLOCK_HEADER_BYTES];
+    uint64_t next = import->result.revision + 1;
+    struct change_key key = change_key_of(next, 1);
+    struct tree_record record = record_of((struct bytes){key.bytes, CHANGE_KEY_BYTES}, next,
+                                          (struct bytes){block, sizeof(block)});
+    int code = bulk_next_tree(import->bulk);
+    return code ? code : bulk_add(import->bulk, record);
+}
+
+int import_records(struct bolt_reader *reader, const char *directory, struct bulk *bulk,
+                   struct imported *ret_imported)
+{
+    static int (*const steps[])(struct import *) = {read_buckets, write_keys, add_leases,
+                                                    write_system, write_history};
+    struct import import = {.reader = reader,
+                            .bulk = bulk,
+                            .result.revision = 1, /* of an empty etcd */
+                            .changes = sorter_new(directory),
+                            .leases = sorter_new(directory),
+                            .system = sorter_new(directory)};
+    int code = 0;
+    reader->error->text[0] = '\0';
+    for (size_t i = 0; !code && i < sizeof(steps) / sizeof(*steps); i++)
+        code = steps[i](&import);
+    if (code && !reader->error->text[0])
+        code = error_set_errno(reader->error, code, "cannot write");
+    sorter_free(import.changes);
+    sorter_free(import.leases);
+    sorter_free(import.system);
+    buffer_free(&import.key);
+    buffer_free(&import.message);
+    *ret_imported = import.result;
+    return code;
+}

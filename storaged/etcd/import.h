@@ -1,0 +1,16 @@
+/* Converts a snapshot of etcd into the records of a new conure.db (README.md). */
+#pragma once
+
+#include "storaged/etcd/bolt_reader.h"
+#include "storaged/tree/bulk.h"
+
+struct imported {
+    uint64_t revision;
+    uint64_t leases, tokens;
+};
+
+/* Adds all trees, without users and roles. The reader is open, and gets the text of an error.
+ * Temporary files are in `directory`. Returns 0, -EBADMSG if the snapshot is damaged or exceeds a
+ * limit, or another negative errno. */
+int import_records(struct bolt_reader *reader, const char *directory, struct bulk *bulk,
+                   struct imported *ret_imported);
