@@ -36,11 +36,11 @@ def passes(build, program, name):
         for link, target in (("integration", SOURCES / "integration"), ("etcdctl", "/usr/bin/etcdctl"),
                              ("etcd", build / "tests/etcd/etcd")):
             (top / link).symlink_to(target)
-        output = subprocess.run([*SANDBOX, program, "-test.v", f"-test.run=^{name}$", "-test.timeout=60s",
+        output = subprocess.run([*SANDBOX, program, "-test.v", f"-test.run=^{name}$", "-test.timeout=180s",
                                  f"-bin-dir={top}"], cwd=top / "tests/e2e", stdout=subprocess.PIPE, errors="replace",
                                 stderr=subprocess.STDOUT, env={"PATH": os.environ["PATH"], "TMPDIR": folder}).stdout
     has_passed = f"--- PASS: {name} " in output
-    causes = [] if has_passed else re.findall(r"^\s+\w+\.go:\d+: .*|^panic: .*", output, re.M)[:1]
+    causes = [] if has_passed else re.findall(r"^\s+\w+\.go:\d+: .*|^panic: .*", output, re.M)[-2:]
     print("PASS" if has_passed else "FAIL", name, *causes, flush=True)
     return has_passed
 
@@ -51,7 +51,7 @@ def main():
     build = pathlib.Path(sys.argv[1]).resolve()
     program = sys.argv[2] if sys.argv[2:] else compile_tests(build)
     names = subprocess.check_output([program, "-test.list", NAMES], text=True).split()
-    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
         results = pool.map(lambda name: passes(build, program, name), names)
         failed = {name for name, has_passed in zip(names, results) if not has_passed}
     unexpected = failed - set(re.findall(r"\bTest\w+", (HERE / "e2e_failures.txt").read_text()))

@@ -13,8 +13,11 @@ import os
 import pathlib
 import re
 import select
+import shutil
 import signal
+import ssl
 import subprocess
+import tempfile
 import urllib.parse
 
 PROGRAMS = pathlib.Path(__file__).resolve().parents[2]  # the build directory: this file is copied to tests/etcd/
@@ -23,7 +26,8 @@ READY_LINES = ["enabled capabilities for version 3.6", "published the address fo
 # Flags that describe etcd, and change nothing here. Some have a value.
 IGNORED = {"--initial-cluster-token": True, "--snapshot-count": True, "--max-concurrent-streams": True,
            "--initial-advertise-peer-urls": True, "--advertise-client-urls": True, "--strict-reconfig-check": True,
-           "--experimental-initial-corrupt-check": False, "--peer-auto-tls": False}
+           "--experimental-initial-corrupt-check": False, "--peer-auto-tls": False, "--peer-cert-file": True,
+           "--peer-key-file": True, "--peer-trusted-ca-file": True, "--auth-token": True}
 # With a quota, the node has a disk of its own: large enough for old values, and what is free when it is full.
 DISK_BYTES, FULL_DISK_FREE_BYTES = 256 << 20, 4 << 20
 
@@ -36,8 +40,13 @@ def read_flags():
     for flag in ("--name", "--data-dir", "--listen-client-urls", "--listen-peer-urls", "--initial-cluster"):
         parser.add_argument(flag, required=True)
     parser.add_argument("--quota-backend-bytes", type=int, default=0)
+    for flag in ("--cert-file", "--key-file", "--trusted-ca-file"):
+        parser.add_argument(flag)
+    for flag in ("--auto-tls", "--client-cert-auth"):
+        parser.add_argument(flag, action="store_true")
     for flag, has_value in IGNORED.items():
         parser.add_argument(flag, action="store" if has_value else "store_true")
+    parser.set_defaults(tls=None)
     return parser.parse_args()
 
 
@@ -53,10 +62,28 @@ def members_of(flags):
     return {name: address_of(url) for name, url in pairs}
 
 
+def prepare_tls(flags):
+    """The nodes must trust each other, so --auto-tls takes a certificate of etcd's tests. Keys must be private."""
+    if flags.auto_tls:
+        flags.cert_file, flags.key_file, flags.trusted_ca_file = (
+            f"../../integration/fixtures/{name}" for name in ("server.crt", "server.key.insecure", "ca.crt"))
+    if not flags.cert_file:
+        return []
+    folder = tempfile.mkdtemp()
+    cert, key, ca = (shutil.copy(path, folder) for path in (flags.cert_file, flags.key_file, flags.trusted_ca_file))
+    os.chmod(key, 0o600)
+    flags.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    flags.tls.load_verify_locations(ca)
+    flags.tls.load_cert_chain(cert, key)
+    mutual = ["--tls-client-ca", ca, "--etcd-trust-client-ca=true"] if flags.client_cert_auth else []
+    return ["--tls-cert", cert, "--tls-key", key, "--tls-ca", ca, *mutual]
+
+
 def command_of(flags):
     """The command that starts the node. The port for clients is the one before the port for peers."""
     members = members_of(flags)
-    seeds = [f"http://{host}:{port - 1 + HTTP_PORT_OFFSET}" for host, port in members.values()]
+    scheme = "https" if flags.tls else "http"
+    seeds = [f"{scheme}://{host}:{port - 1 + HTTP_PORT_OFFSET}" for host, port in members.values()]
     command = [str(PROGRAMS / "conure-launch"), "--node-id", flags.name, "--data-dir", flags.data_dir,
                "--raft-addr", "%s:%d" % address_of(flags.listen_peer_urls),
                "--etcd-addr", "%s:%d" % address_of(flags.listen_client_urls),
@@ -66,9 +93,10 @@ def command_of(flags):
 
 # ---- the state of the node ----
 
-def ask(address, path, body=None):
+def ask(address, path, body=None, tls=None):
     """The text of the answer, or an empty one if the node cannot answer."""
-    connection = http.client.HTTPConnection(*address, timeout=10)
+    connection = (http.client.HTTPSConnection(*address, timeout=10, context=tls) if tls
+                  else http.client.HTTPConnection(*address, timeout=10))
     try:
         connection.request("POST" if body else "GET", path, body)
         answer = connection.getresponse()
@@ -82,9 +110,9 @@ def ask(address, path, body=None):
 def is_ready(flags):
     """Whether all members vote, and the node reads through the leader."""
     address = address_of(flags.listen_client_urls)
-    listed = json.loads(ask(address, "/v3/cluster/member/list", "{}") or "{}").get("members", [])
+    listed = json.loads(ask(address, "/v3/cluster/member/list", "{}", flags.tls) or "{}").get("members", [])
     voters = {member["name"] for member in listed if not member.get("isLearner")}
-    return voters.issuperset(members_of(flags)) and ask(address, "/v3/kv/range", '{"key":"AA=="}') != ""
+    return voters.issuperset(members_of(flags)) and ask(address, "/health", tls=flags.tls) != ""
 
 
 def has_ended(node, wait_s):
@@ -154,11 +182,12 @@ def main():
         pathlib.Path(peer.netloc).touch()
     if flags.quota_backend_bytes:
         make_disk(flags.data_dir)
+    tls_flags = prepare_tls(flags)
     node = os.pidfd_open(os.getpid())
     if os.fork() == 0:
         accompany(flags, node)
         os._exit(0)
-    command = command_of(flags)
+    command = command_of(flags) + tls_flags
     os.execv(command[0], command)
 
 

@@ -231,6 +231,8 @@ test('etcd_txn', find_program('clients/etcd_txn.py'), suite: ['integration', 'qu
 test('etcd_contention', find_program('clients/etcd_contention.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: [meson.project_build_root()])
 
+test('etcd_auth_nightly', find_program('clients/etcd_auth.py'), suite: 'nightly', timeout: 900, depends: binaries,
+  args: [meson.project_build_root(), '--large'])
 test('etcd_auth', find_program('clients/etcd_auth.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

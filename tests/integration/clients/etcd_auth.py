@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Users and roles on three nodes. usage: etcd_auth.py BUILD [--etcd]; --etcd runs etcd 3.5 from the PATH."""
+"""Users and roles on three nodes. usage: etcd_auth.py BUILD [--large] [--etcd]; --etcd runs etcd 3.5 from the PATH."""
 import contextlib
 import pathlib
 import re
@@ -94,6 +94,17 @@ def check_restart(store):
     assert Json(store.addresses[2], token).call("AuthRoleList").roles == ["1", "2"]
 
 
+def check_limit(store):
+    root = log_in(store, "root")
+    for first in range(2, 20000, 99):
+        for call in [root.start("AuthUserAdd", name=f"u{i}", options={"no_password": True})
+                     for i in range(first, first + 99)]:
+            call.result()
+    with refused("20000 users"):
+        root.call("AuthUserAdd", name="more", password="secret")
+    assert len(root.call("AuthUserList").users) == 20000
+
+
 def check_tokens(store):
     with refused("401"):
         stores.servers.fetch(f"http://{store.http[0]}/kv/a")
@@ -112,7 +123,9 @@ def main():
     is_etcd = "--etcd" in sys.argv
     cluster = stores.EtcdCluster if is_etcd else stores.ConureCluster
     with tempfile.TemporaryDirectory() as folder, stores.running(cluster(folder, sys.argv[1])) as store:
-        for check in [check_setup, check_rights] + ([] if is_etcd else [check_watch_ends, check_restart, check_tokens]):
+        large = [check_limit] if "--large" in sys.argv else []
+        own = [] if is_etcd else [check_watch_ends, *large, check_restart, check_tokens]
+        for check in [check_setup, check_rights, *own]:
             check(store)
             print("ok", check.__name__, flush=True)
 
