@@ -71,6 +71,8 @@ static void end(struct parts *parts)
     if (parts->status)
         logger_warning("backup_failed", "part=%u reason=\"%s\"", parts->number,
                        proto_status_name(parts->status));
+    parts->out.request->grpc_code =
+        parts->status ? etcd_error_of_status(parts->status)->code : ETCD_OK;
     parts->has_trailers = ((struct download *)parts)->encoding == ENCODING_PROTOBUF;
     if (parts->has_trailers)
         etcd_append_status(&parts->out.request->trailers,

@@ -57,6 +57,8 @@ class Monitoring(unittest.TestCase):
         self.expect(3, "grpc_server_handling_seconds_count", "Put")
         for direction, mib in ("received", 1), ("sent", 2):
             self.assertEqual(self.metric(f"etcd_network_client_grpc_{direction}_bytes_total") // (1 << 20), mib)
+        list(self.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b""))
+        self.expect(1, HANDLED, "Snapshot", "OK", "server_stream")
         self.assertGreater(self.metric("etcd_network_peer_sent_bytes_total"), 1 << 20)
         self.assertGreater(self.metric("etcd_disk_wal_fsync_duration_seconds_count"), 0)
         self.assertGreater(self.metric("etcd_server_leader_changes_seen_total"), 0)
