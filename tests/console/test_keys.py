@@ -86,6 +86,24 @@ class KeysTest(EditorTest):
         self.assertEqual(self.count("full/"), 18000)
         self.assertEqual((self.node.get("full/7"), self.node.get("full/17999")), ("newer", "17999"))
 
+    def test_step_of_a_folder_delete_ends_on_a_longest_key(self):
+        for first in range(0, 16383, 381):
+            self.node.ask("POST", "/txn", json.dumps({"then": [
+                {"put": {"key": f"long/{number:05}", "value": ""}} for number in range(first, first + 381) if number]}))
+        # The 1,024th and the 16,384th key, and the last one.
+        for key in ("long/01023" + "k" * 1014, "long/a" + "%FF" * 1018, "long/b" + "k" * 1018, "long0"):
+            self.node.ask("PUT", f"/kv?key={key}", "v")
+        self.open("#/keys/long/")
+        self.browser.find("[role=status]", "16,385 keys")
+        self.browser.click(".panel button", "Delete")
+        self.browser.find("dialog .danger", "Delete 16,385 keys")
+        self.type("long/", Keys.ENTER)
+        self.browser.find(".notice", "long/ is deleted with 16,385 keys")
+        self.assertEqual(self.count("long"), 1)
+        self.browser.click(".notice button", "Undo")
+        self.browser.find(".notice", "Undone: 16,385 keys")
+        self.assertEqual(self.count("long"), 16386)
+
     def test_hostile_keys_are_like_others(self):
         keys = {b"h/" + name: urllib.parse.quote(b"h/" + name, safe="") for name in HOSTILE}
         for key in keys.values():

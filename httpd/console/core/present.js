@@ -1,7 +1,7 @@
 /* The present values of many keys, which are not all of a folder. */
 
 import {list, readLease, send} from './api.js';
-import {bytesOf, bytesOfKey, keyOf, memberOf, orderOf} from './bytes.js';
+import {bytesOf, bytesOfKey, endAfter, keyOf, memberOf, orderOf} from './bytes.js';
 
 const KEYS_MAX = 1024; // operations of a transaction
 const PAGE = 1000; // keys of a list
@@ -37,7 +37,7 @@ export async function readLeases(keys) {
   const sorted = keys.map(key => ({key, order: orderOf(key)})).sort((a, b) => a.order < b.order ? -1 : 1);
   const wanted = new Set(keys), found = new Map(), known = new Map();
   for (let next = sorted[0]; next;) {
-    const range = {start: next.key, end: sorted.at(-1).key + '%00'};
+    const range = {start: next.key, end: endAfter(sorted.at(-1).key)};
     const {items, more} = await list('/kv', {...range, keys_only: true, leases: true, limit: PAGE});
     for (const {lease: id, ...item} of items.filter(({lease}) => lease)) {
       if (!wanted.has(keyOf(item)))

@@ -3,7 +3,7 @@
 
 import {addressOf} from '../core/address.js';
 import {list} from '../core/api.js';
-import {keyOf, keyOfText, orderOf, readable} from '../core/bytes.js';
+import {endAfter, keyOf, keyOfText, orderOf, readable} from '../core/bytes.js';
 import {attempt, showProblem} from '../core/dialog.js';
 import {fill, h, headOf, keepFocus} from '../core/dom.js';
 import {readBackwards, readChanges} from '../core/events.js';
@@ -50,7 +50,7 @@ function nameOf({folder, keys}) {
 /* The keys of the group that still do not exist. */
 async function missingKeys({keys}) {
   const sorted = [...keys].sort((a, b) => orderOf(a) < orderOf(b) ? -1 : 1);
-  const {items} = await list('/kv', {start: sorted[0], end: sorted.at(-1) + '%00', keys_only: true, limit: 1000});
+  const {items} = await list('/kv', {start: sorted[0], end: endAfter(sorted.at(-1)), keys_only: true, limit: 1000});
   const existing = new Set(items.map(item => keyOf(item)));
   return new Set(sorted.filter(key => !existing.has(key)));
 }

@@ -1,7 +1,7 @@
 /* A folder: how many keys it has, and deleting them. */
 
 import {change} from '../core/api.js';
-import {readable} from '../core/bytes.js';
+import {endAfter, readable} from '../core/bytes.js';
 import {ask, attempt, showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {countKeys} from '../core/folder.js';
@@ -16,7 +16,7 @@ async function deleteFolder(prefix, onProgress) {
   let limit = DELETED_MAX, count = 0;
   for (;;) {
     const {next} = await countKeys(prefix, {limit});
-    const range = next ? {start: prefix, end: next + '%00'} : {prefix};
+    const range = next ? {start: prefix, end: endAfter(next)} : {prefix};
     try {
       const {deleted, revision} = await (await change('DELETE', '/kv', {query: range})).json();
       ranges.push({...range, revision});
