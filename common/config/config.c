@@ -337,7 +337,7 @@ static bool is_wildcard(const struct config_address *address)
     return !address->host[0] || !strcmp(address->host, "0.0.0.0") || !strcmp(address->host, "::");
 }
 
-static bool is_loopback(const char *host)
+bool config_is_loopback(const char *host)
 {
     struct in_addr address;
     return !strcmp(host, "localhost") || !strcmp(host, "::1") ||
@@ -398,9 +398,9 @@ static int config_protect(struct config *config, struct error *error)
     const struct config_address *advertised = &config->raft_advertise_address;
     if (config->cluster_key_file[0] || config->insecure)
         return 0;
-    if (!listen->host[0] && is_loopback(advertised->host))
+    if (!listen->host[0] && config_is_loopback(advertised->host))
         strcpy(listen->host, loopback_host());
-    if (is_loopback(listen->host))
+    if (config_is_loopback(listen->host))
         return 0;
     config_address_format(listen->host[0] ? listen : advertised, text, sizeof(text));
     return error_set(error, -EINVAL,

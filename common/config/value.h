@@ -1,4 +1,5 @@
-/* The table of configuration keys and the parsers for their values. Private to config*.c. */
+/* The table of configuration keys and the parsers for their values. Only for this folder, and for
+ * programs that write configurations. */
 #pragma once
 
 #include "common/config/config.h"
@@ -45,6 +46,8 @@ int config_set(struct config *config, const struct config_key *key, const char *
 void config_list_clear(struct config *config, const struct config_key *key);
 int config_list_add(struct config *config, const struct config_key *key, const char *text,
                     struct error *error);
+
+bool config_is_loopback(const char *host);
 
 /* Reads the file and overwrites the keys that it contains. -EINVAL or another negative errno, with
  * the line of the file. */

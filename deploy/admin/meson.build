@@ -13,5 +13,10 @@ admin_lib = static_library('admin',
   'doctor/machine.c',
   'doctor/names.c',
   'doctor/program.c',
+  'from_etcd/convert.c',
+  'from_etcd/files.c',
+  'from_etcd/from_etcd.c',
+  'from_etcd/reasons.c',
+  'from_etcd/settings.c',
   dependencies: [launch_dep, front_dep, curl], implicit_include_directories: false)
 admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, curl])

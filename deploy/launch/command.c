@@ -13,10 +13,10 @@ const struct config_program launch_program = {
         "Starts the daemons of a ConureDB node and keeps them running. A command is sent to the "
         "launcher in the\ndata directory; D is " KINDS_NAMES ". new-key creates a "
         "cluster_key_file.\nself-test shows whether the sandboxes of the daemons work on this "
-        "machine.",
+        "machine. from-etcd converts etcd's settings.",
     .operands =
         "[status [--json] | start D | stop D | restart D | reload | new-key [FILE] | self-test | "
-        "restore FILE | recover | doctor]",
+        "restore FILE | recover | doctor | from-etcd [FILE]]",
     .has_late_flags = true,
 };
 

@@ -225,6 +225,9 @@ endforeach
 test('etcd_monitoring', find_program('clients/etcd_monitoring.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 
+test('from_etcd', find_program('operation/from_etcd.py'), suite: ['integration', 'quick'], timeout: 300,
+  depends: binaries, args: meson.project_build_root())
+
 test('etcd_txn', find_program('clients/etcd_txn.py'), suite: ['integration', 'quick'], timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

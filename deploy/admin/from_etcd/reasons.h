@@ -1,0 +1,13 @@
+/* Why a setting of etcd has no equivalent. */
+#pragma once
+
+#include <stdbool.h>
+
+struct reason {
+    const char *names; /* patterns for fnmatch, separated by blanks */
+    bool needs_attention;
+    const char *text;
+};
+
+/* There is one for unknown names, too. */
+const struct reason *reason_of(const char *name);
