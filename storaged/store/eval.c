@@ -143,11 +143,13 @@ static int validate(struct evaluation *evaluation)
 
 /* ---- apply: reads ---- */
 
+/* After each view, pages are copied again. The reserve of a full disk allows for that once. */
 static void keep_view(struct evaluation *evaluation, const struct step *step)
 {
+    bool has_space = !evaluation->viewed || !pager_is_short_of_space(evaluation->store->pager);
     evaluation->viewed = step;
     evaluation->viewed_changes = evaluation->changes;
-    if (evaluation->views)
+    if (evaluation->views && has_space)
         result_views_keep(evaluation->views, evaluation->store,
                           &(struct scan_entry){.ticket = evaluation->eval->head.ticket,
                                                .index = evaluation->result.entry,
