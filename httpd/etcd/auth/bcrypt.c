@@ -28,8 +28,9 @@ static const struct etcd_error failed = {ETCD_INTERNAL, "the password cannot be 
 unsigned bcrypt_cost(struct bytes hash)
 {
     const uint8_t *text = hash.bytes; /* "$2a$10$..." */
-    if (hash.length != BCRYPT_TEXT_BYTES || memcmp(text, "$2", 2) || !memchr("aby", text[2], 3) ||
-        text[3] != '$' || !isdigit(text[4]) || !isdigit(text[5]) || text[6] != '$')
+    if (hash.length != BCRYPT_TEXT_BYTES || memcmp(text, "$2", 2) || !text[2] ||
+        !strchr("aby", text[2]) || text[3] != '$' || !isdigit(text[4]) || !isdigit(text[5]) ||
+        text[6] != '$')
         return 0;
     unsigned cost = (unsigned)(10 * (text[4] - '0') + text[5] - '0');
     return cost >= COST_MIN && cost <= BCRYPT_COST_MAX ? cost : 0;
