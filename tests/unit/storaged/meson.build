@@ -41,6 +41,7 @@ names = [
   'store/test_tokens',
   'offline/test_tools',
   'store/test_transaction',
+  'store/test_users',
   'tree/test_tree',
   'history/test_versions',
   'tree/test_view',

@@ -10,6 +10,7 @@
 #include "proto/once.h"
 #include "proto/token.h"
 #include "proto/txn.h"
+#include "proto/user.h"
 
 #include <stdio.h>
 
@@ -66,6 +67,12 @@ static void build_eval(struct buffer *into)
     eval_put_head(into, &(struct eval_head){1, 2, 3, 4}, 5);
     for (unsigned i = 0; i < 5; i++)
         eval_put_item(into, &items[i]);
+}
+
+static void build_add_user(struct buffer *into)
+{
+    auth_change_encode(into, &(struct auth_change){AUTH_ADD_USER, .user = (const uint8_t *)"ann",
+                                                   .user_bytes = 3});
 }
 
 static void build_compact(struct buffer *into)
@@ -294,6 +301,8 @@ static const struct row {
      "ec616868e213511879139aa3698b578d"},
     {build_revoke_with_key_budget, "16000004000dffffffffffffffff1206004c00000000000000",
      "0000000000000000000001", "ed8c18f49f308b1697f13570e2e0428d"},
+    {build_add_user, "190200000000000000000003000000616e6e0000000000000000000000000000000000",
+     "0000000000000000000000", "fe98289e00026407c8abc1f950607293"},
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 
@@ -396,13 +405,13 @@ static bool has_operation(const struct row *row, const char *operation)
 
 START_TEST(test_commands_all_have_a_row)
 {
-    for (unsigned operation = 1; is_command(operation); operation++) {
+    for (unsigned operation = 1; operation <= UINT8_MAX; operation++) {
         char begin[3];
         bool found = false;
         snprintf(begin, sizeof(begin), "%02x", operation);
         for (unsigned i = 0; i < ROWS; i++)
             found = found || has_operation(&rows[i], begin);
-        ck_assert_msg(found, "no row for command %u", operation);
+        ck_assert_msg(found || !is_command(operation), "no row for command %u", operation);
     }
 }
 END_TEST
