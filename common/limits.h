@@ -99,7 +99,7 @@
  * needs 136 years for as many terms. New nodes, which have no term yet, accept every term. */
 #define LIMIT_TERM_LEAP_MAX (1ull << 32)
 
-/* The members of a cluster as one log entry: enough for 16 members with addresses of 75 characters
+/* The members of a cluster as one log entry: enough for 16 members with addresses of 65 characters
  * each. storaged stores them in its meta page. raftd refuses to propose a larger entry, and
  * storaged exits if it receives one. */
 #define LIMIT_CONFIGURATION_BYTES_MAX 3840u
