@@ -20,7 +20,8 @@ struct bcrypt {
     struct worker_job job;
     struct request_list waiting;
     struct request *current; /* NULL if it has ended before its job */
-    struct crypt_data data;  /* all that the thread uses */
+    struct crypt_data data;  /* the thread uses only this and `hash` */
+    const char *hash;        /* the result, in `data` */
 };
 
 static const struct etcd_error failed = {ETCD_INTERNAL, "the password cannot be hashed"};
@@ -49,9 +50,10 @@ void bcrypt_set_salt(struct bcrypt_call *call, unsigned cost, const void *salt)
 
 static int run(void *context)
 {
-    struct crypt_data *data = &((struct bcrypt *)context)->data;
-    const char *hash = crypt_rn(data->input, data->setting, data, sizeof(*data));
-    return hash && strlen(hash) == BCRYPT_TEXT_BYTES ? 0 : -EINVAL;
+    struct bcrypt *bcrypt = context;
+    struct crypt_data *data = &bcrypt->data;
+    bcrypt->hash = crypt_rn(data->input, data->setting, data, sizeof(*data));
+    return bcrypt->hash && strlen(bcrypt->hash) == BCRYPT_TEXT_BYTES ? 0 : -EINVAL;
 }
 
 static void begin_next(struct bcrypt *bcrypt)
@@ -75,10 +77,10 @@ static void on_done(void *context, int code)
 {
     struct bcrypt *bcrypt = context;
     struct bcrypt_call *call = bcrypt->current ? bcrypt->current->data : NULL;
-    if (call) {
-        memcpy(call->text, bcrypt->data.output, sizeof(call->text));
+    if (call && !code)
+        memcpy(call->text, bcrypt->hash, BCRYPT_TEXT_BYTES + 1);
+    if (call)
         request_stop_waiting(bcrypt->current);
-    }
     explicit_bzero(&bcrypt->data, sizeof(bcrypt->data));
     if (call && code)
         call_fail(&call->call, &failed);
