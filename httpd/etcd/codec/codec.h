@@ -16,9 +16,10 @@ enum encoding {
     ENCODING_JSON, /* as etcd's JSON gateway writes it */
 };
 
-/* Levels of messages within messages. A transaction within a transaction needs two of them. Messages with
- * more levels are refused, so that none can use up the stack. */
-#define MESSAGE_DEPTH_MAX 16u
+/* Levels of messages within messages. By default, etcd accepts 128 levels of transactions; each
+ * needs two, and the innermost operation one more. Messages with more levels are refused, so that
+ * none can use up the stack. */
+#define MESSAGE_DEPTH_MAX (2 * 128u + 1)
 
 /* Decodes exactly one message. Its bytes and texts point into `bytes`, so these must remain as long as
  * the struct is used; JSON is decoded in place, which changes `bytes`. Everything else is in the arena.

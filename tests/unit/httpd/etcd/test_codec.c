@@ -178,12 +178,15 @@ static struct buffer nested_json(unsigned levels)
     return text;
 }
 
+/* Each length is a varint of two bytes. */
 static struct buffer nested_protobuf(unsigned levels)
 {
     struct buffer bytes = {0};
-    for (unsigned i = 0; i < levels; i++) {
+    for (unsigned i = 0; i < 2 * levels; i++) {
         struct buffer outer = {0};
-        buffer_printf(&outer, "\x12%c\x22%c", (int)bytes.length + 2, (int)bytes.length);
+        const uint8_t prefix[] = {i % 2 ? 0x12 : 0x22, (uint8_t)(bytes.length | 0x80),
+                                  (uint8_t)(bytes.length >> 7)};
+        buffer_append(&outer, prefix, sizeof(prefix));
         buffer_append(&outer, bytes.bytes, bytes.length);
         buffer_free(&bytes);
         bytes = outer;
@@ -193,7 +196,7 @@ static struct buffer nested_protobuf(unsigned levels)
 
 START_TEST(test_codec_the_depth_is_limited)
 {
-    for (unsigned levels = 1; levels < 25; levels++) {
+    for (unsigned levels = 1; levels < MESSAGE_DEPTH_MAX; levels++) {
         int expected = 2 * levels < MESSAGE_DEPTH_MAX ? 0 : -EMSGSIZE;
         struct buffer inputs[] = {nested_protobuf(levels), nested_json(levels)};
         struct etcd_txn_request txn;
