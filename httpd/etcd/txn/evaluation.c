@@ -14,6 +14,12 @@ static const struct etcd_error compares_too_much = {
     OVERRUN_REQUEST_SIZE};
 _Static_assert(LIMIT_TXN_COMPARED_KEYS_MAX == 1000000, "the error names the limit");
 
+static const struct etcd_error keeps_too_much = {
+    ETCD_INVALID_ARGUMENT,
+    "etcdserver: request is too large: a transaction keeps at most 16 MiB with ignore_value",
+    OVERRUN_REQUEST_SIZE};
+_Static_assert(EVAL_BYTES_MAX >> 20 == 16, "the error names the limit");
+
 static bool has_writes(const struct txn_call *call)
 {
     return call->size.puts || call->size.deletes;
@@ -102,6 +108,8 @@ static void fail(struct txn_call *call, const struct eval_result *result)
         call_fail(&call->call, &compares_too_much);
     else if (result->exceeded)
         call_fail(&call->call, etcd_too_many_keys(result->exceeded, call->call.write.key_budget));
+    else if (result->status == PROTO_STATUS_TOO_LARGE)
+        call_fail(&call->call, &keeps_too_much);
     else if (result->status == PROTO_STATUS_REFUSED)
         call_fail(&call->call, &etcd_future_revision);
     else

@@ -105,6 +105,27 @@ class AtLeader(unittest.TestCase):
                 compare = prefix(b"a/", target="MOD", result="LESS", mod_revision=revision)
                 self.assertEqual(self.txn(*writes, compare=[compare]).succeeded, holds)
 
+    def test_deep_nesting(self):
+        def nest(levels, operation):
+            return nest(levels - 1, {"request_txn": {"success": [operation]}}) if levels else operation
+        old = self.fill(1, 200_000)[b"a/000"]
+        response = self.txn(nest(40, put(b"a/000", b"new", prev_kv=True))).responses[0]
+        for _ in range(40):
+            response = response.response_txn.responses[0]
+        self.assertTrue(response.response_put.prev_kv.value == old)
+        # By default, etcd accepts 128 levels. Python's protobuf parses fewer.
+        request = json.dumps({"success": [nest(127, delete(key="YS8wMDA=", prev_kv=True))]})
+        response = json.loads(servers.fetch(f"{CLUSTER.urls[self.node]}/v3/kv/txn", request.encode()))
+        for _ in range(127):
+            response = response["responses"][0]["response_txn"]
+        self.assertEqual(response["responses"][0]["response_delete_range"]["prev_kvs"][0]["value"], "bmV3")
+
+    @not_on_etcd
+    def test_the_limit_of_kept_values_is_named(self):
+        puts = [put(key, ignore_value=True) for key in self.fill(18, 1 << 20)][1:]
+        self.assert_refused("at most 16 MiB with ignore_value", *puts)
+        self.assertTrue(self.txn(*puts[1:]).succeeded)
+
     def test_refusals_change_nothing(self):
         self.fill(2, 1)
         self.client.call("Compaction", revision=self.revision)
