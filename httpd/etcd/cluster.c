@@ -74,9 +74,19 @@ void cluster_answer_members(struct call *call, const struct raft_status *status)
     call_answer(call, &etcd_members_response_schema, &response);
 }
 
+/* Clients replace their endpoints with the list, so a node outside the cluster sends them on. */
+static void answer_list(struct call *call, const struct raft_status *status)
+{
+    bool is_removed = call->request->front->availability.state.kind == AVAILABILITY_REMOVED;
+    if (!status->servers_count || is_removed)
+        call_fail_status(call, PROTO_STATUS_UNAVAILABLE);
+    else
+        cluster_answer_members(call, status);
+}
+
 void cluster_serve_list(struct request *request)
 {
     struct call *call = call_begin(request, &etcd_empty_schema, sizeof(*call));
     if (call)
-        identity_ask(call, cluster_answer_members);
+        identity_ask(call, answer_list);
 }

@@ -1,5 +1,6 @@
 /* The methods of Auth that read. Users may see themselves and their roles. */
 #include "httpd/backend/access.h"
+#include "httpd/backend/availability_watch.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/steps.h"
 
@@ -112,11 +113,12 @@ static void answer_status(struct auth_call *auth)
                     .authRevision = has_only_tokens ? access_version(front) : state->changes + 1});
 }
 
-/* A cluster without users needs no quorum for this. */
+/* A cluster without users needs no quorum for this. A new node does not know yet if it has any. */
 void auth_serve_status(struct request *request)
 {
     struct auth_call *auth = call_begin(request, &etcd_empty_schema, sizeof(*auth));
-    if (auth && accounts_of(auth)->state.serial)
+    if (auth &&
+        (accounts_of(auth)->state.serial || !availability_allows_local_reads(request->front)))
         auth_catch_up(auth, answer_status);
     else if (auth)
         answer_status(auth);

@@ -184,6 +184,20 @@ class Native(Base):
             self.assertEqual(a.shell("remove", "b"), "OK\n")
         self.assertEqual(len(set(ids)), 3)
 
+    def test_nodes_outside_the_cluster_do_not_describe_it(self):
+        a, b, _ = self.nodes
+        b.run(a)
+        wait_for("b serves", b.status)
+        with grpc.insecure_channel(b.client) as channel:
+            def refuses(method):
+                with self.assertRaisesRegex(grpc.RpcError, "UNAVAILABLE(?s:.*)etcdserver: no leader"):
+                    channel.unary_unary(f"/etcdserverpb.{method}")(b"", timeout=60)
+            refuses("Cluster/MemberList")
+            refuses("Auth/AuthStatus")
+            a.run().ready()
+            self.assertIn("removed from cluster", a.ctl("member", "remove", b.ready().id()))
+        wait_for("the removed node refuses", lambda: "no leader" in b.ctl("member", "list"))
+
     def test_wrong_address_keeps_the_quorum(self):
         a, b, _ = self.nodes
         member, wrong = b.run(a.run().ready()).ready().id(), free_address()
