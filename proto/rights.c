@@ -114,7 +114,8 @@ int rights_of_user(struct bytes name, rights_get_fn *get, void *context, struct 
     while (!code && !ret_rights->is_root && user_next_role(&roles, &role)) {
         code = get(context, RECORD_ROLE, role, &value);
         while (!code && permission_next(&value, &permission))
-            add(ret_rights, (struct grant){span_of(&permission), permission.rights});
+            if (permission.key_bytes) /* from a snapshot; in etcd, it sorts after all keys */
+                add(ret_rights, (struct grant){span_of(&permission), permission.rights});
     }
     sort(ret_rights);
     return code;

@@ -1,6 +1,7 @@
 /* A write that a front end has authorized is refused if the right ends before it is applied. */
 #include "tests/unit/storaged/fixture.h"
 
+#include "proto/rights.h"
 #include "storaged/store/users.h"
 
 #define ANN .user = (const uint8_t *)"ann", .user_bytes = 3
@@ -108,5 +109,31 @@ START_TEST(test_users_enabling_locks_out_others_also_after_a_restart)
 }
 END_TEST
 
+static int get_record(void *context, enum user_record kind, struct bytes name,
+                      struct bytes *ret_value)
+{
+    return users_get(context, kind, name, ret_value);
+}
+
+/* Older versions of etcd store such a permission, so a snapshot can have it. */
+START_TEST(test_users_get_no_right_from_an_empty_key)
+{
+    struct rights rights;
+    enter_folder();
+    (void)begin();
+    change((struct auth_change){AUTH_GRANT_PERMISSION, APP,
+                                .permission = {TOKEN_READ, NULL, (const uint8_t *)"", 0, 1}});
+    ck_assert_int_eq(
+        rights_of_user((struct bytes){(const uint8_t *)"ann", 3}, get_record, store, &rights), 0);
+    struct key_span key = key_span_of_key((struct bytes){(const uint8_t *)"k", 1});
+    ck_assert(rights_cover(&rights, TOKEN_WRITE, key));
+    ck_assert(!rights_cover(&rights, TOKEN_READ, key));
+    rights_free(&rights);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 UNIT_MAIN("users", test_users_lose_pending_writes_only_with_a_right,
+          test_users_get_no_right_from_an_empty_key,
           test_users_enabling_locks_out_others_also_after_a_restart)
