@@ -121,12 +121,14 @@ static int add_key(struct exporter *exporter)
 }
 
 /* etcd continues at its compacted revision. Clients may see later revisions here than that of the view,
- * so they are skipped as in any restore. */
+ * so they are skipped as in any restore. etcd 3.6 needs the record of the voters, but not its content,
+ * to detect the storage version. */
 static int add_meta(struct exporter *exporter)
 {
     uint8_t bytes[REVISION_KEY_BYTES];
     struct bytes revision =
         revision_key(view_state(exporter->view)->applied_index + REVISIONS_SKIPPED_MIN, 0, bytes);
+    bolt_add(&exporter->writer, records_text(META_VOTERS), records_text("{}"));
     bolt_add(&exporter->writer, records_text(META_COMPACTED), revision);
     bolt_add(&exporter->writer, records_text(META_COMPACTING), revision);
     return CURSOR_END;

@@ -15,6 +15,7 @@
 #define BUCKET_LEASE_OWNERS "conuredbLeaseOwners"
 #define BUCKET_TOKENS "conuredbTokens"
 
+#define META_VOTERS "confState"
 #define META_COMPACTED "finishedCompactRev"
 #define META_COMPACTING "scheduledCompactRev"
 #define AUTH_ENABLED "authEnabled"

@@ -204,6 +204,7 @@ def test_tokens():
         partial = conure.token("partial", "--cluster", "--read=a")
         contains(conure.control(partial, "snapshot", "save", "no.db", fails=True), "permission denied")
         snapshot = conure.save(user)
+        assert b"confState{}" in pathlib.Path(snapshot).read_bytes(), "etcd 3.6 cannot detect the storage version"
         contains(pathlib.Path(conure.folder, "log0").read_text(), "snapshot_without_auth")
     with Conure(snapshot) as conure:
         contains(conure.control("get", "native", fails=True), "user name is empty")
