@@ -36,12 +36,15 @@ static size_t position_of(const struct accounts *accounts, unsigned kind, struct
     return low;
 }
 
+static bool is_at(const struct accounts *accounts, size_t at, unsigned kind, struct bytes name)
+{
+    return at < accounts->count && !compare(accounts->records[at], kind, name);
+}
+
 static struct account *find(const struct accounts *accounts, unsigned kind, struct bytes name)
 {
     size_t at = position_of(accounts, kind, name);
-    return at < accounts->count && !compare(accounts->records[at], kind, name)
-               ? accounts->records[at]
-               : NULL;
+    return is_at(accounts, at, kind, name) ? accounts->records[at] : NULL;
 }
 
 bool accounts_user(const struct accounts *accounts, struct bytes name, struct user *ret_user)
@@ -128,23 +131,33 @@ static struct account *copy_of(const struct users_record *record)
     return copy;
 }
 
-static void set(struct accounts *accounts, const struct users_record *record)
+static void insert_at(struct accounts *accounts, size_t at, struct account *record)
 {
-    struct bytes name = {record->name, record->name_bytes};
-    struct account *old = find(accounts, record->kind, name);
-    size_t at = position_of(accounts, record->kind, name);
-    size_t from = at + (old != NULL), to = at + record->exists, rest = accounts->count - from;
     if (accounts->count == accounts->capacity) {
         accounts->capacity = 2 * accounts->capacity + 1;
         accounts->records =
             memory_resize(accounts->records, accounts->capacity * sizeof(struct account *));
     }
-    if (from != to)
-        memmove(accounts->records + to, accounts->records + from, rest * sizeof(struct account *));
+    struct account **slot = accounts->records + at;
+    memmove(slot + 1, slot, (accounts->count++ - at) * sizeof(struct account *));
+    *slot = record;
+}
+
+static void remove_at(struct accounts *accounts, size_t at)
+{
+    struct account **slot = accounts->records + at, *record = *slot;
+    memmove(slot, slot + 1, (--accounts->count - at) * sizeof(struct account *));
+    free(record);
+}
+
+static void set(struct accounts *accounts, const struct users_record *record)
+{
+    struct bytes name = {record->name, record->name_bytes};
+    size_t at = position_of(accounts, record->kind, name);
+    if (is_at(accounts, at, record->kind, name))
+        remove_at(accounts, at);
     if (record->exists)
-        accounts->records[at] = copy_of(record);
-    accounts->count = to + rest;
-    free(old);
+        insert_at(accounts, at, copy_of(record));
 }
 
 int accounts_update(struct accounts *accounts, struct wire_reader *body, bool keeps_records)
@@ -171,5 +184,5 @@ void accounts_clear(struct accounts *accounts)
     for (size_t i = 0; i < accounts->count; i++)
         free(accounts->records[i]);
     free(accounts->records);
-    *accounts = (struct accounts){0};
+    memset(accounts, 0, sizeof(*accounts));
 }
