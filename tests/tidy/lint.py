@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Runs each linter on the files that were added after its introduction. Older files are left alone.
 
-usage: lint.py SOURCE_ROOT BUILD_ROOT
+usage: lint.py SOURCE_ROOT BUILD_ROOT [COMMIT]
 
+With COMMIT, it checks only the new files that differ from that commit, which takes seconds instead of minutes.
 README.md lists the linters and their settings. Git knows which files are new, so this fails in a folder that is not a
 complete clone.
 """
@@ -50,6 +51,11 @@ def new_files(root, commit=OLD):
     return sorted(path for path in set(present) - old if os.path.isfile(os.path.join(root, path)))
 
 
+def changed_since(root, commit, files):
+    changed = git(root, "diff", "--name-only", commit) + git(root, "ls-files", "--others", "--exclude-standard")
+    return sorted(set(files) & set(changed))
+
+
 def script_commands(files):
     """ESLint for JavaScript, and type checks for JavaScript and Python outside tests/."""
     scripts = [path for path in files if path.endswith((".js", ".mjs"))]
@@ -77,19 +83,22 @@ def run(root, command):
         result.stdout = without_imported(result.stdout, command)
         if not result.stdout:
             return None
-    return f"{' '.join(command)}\n{result.stdout}" if result.returncode else None
+    shown = " ".join(word for word in command if not word.startswith("--header-filter"))
+    return f"{shown}\n{result.stdout}" if result.returncode else None
 
 
 def main():
-    root, build = map(os.path.abspath, sys.argv[1:])
+    root, build = map(os.path.abspath, sys.argv[1:3])
     files = new_files(root)
     headers = "|".join(re.escape(path) for path in files if path.endswith(".h"))
+    if sys.argv[3:]:
+        files = changed_since(root, sys.argv[3], files)
     tidy = ["clang-tidy", "--quiet", "-p", build, f"--header-filter=/({headers or 'none'})$"]
     commands = [[*tidy, path] for path in files if path.endswith(".c")]
     python = [path for path in files if path.endswith(".py")]
     if python:
         commands.append(["flake8", *python])
-    commands += script_commands(new_files(root, UNTYPED))
+    commands += script_commands([path for path in new_files(root, UNTYPED) if path in files])
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = [output for output in pool.map(lambda command: run(root, command), commands) if output]
     print(*found, sep="\n")
