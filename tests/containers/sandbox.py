@@ -131,9 +131,10 @@ class Container:
         steps = [shlex.join(map(str, words)) for words in root_commands(host.network, root, mounts, read_only)]
         start = shlex.join(["chroot", str(root), *self.become, *command])
         script = "\n".join([*steps, "read -r pid rest < /proc/self/stat", "echo $pid", f"exec {start} >&2"])
+        unshare = [*host.prefix, "unshare", "--mount", "--pid", "--kill-child"]
         with open(self.log_path, "w") as log:
-            self.process = subprocess.Popen([*host.prefix, "unshare", "--mount", "--pid", "--kill-child", "sh", "-ec", script],
-                                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+            self.process = subprocess.Popen([*unshare, "sh", "-ec", script], stdin=subprocess.DEVNULL,
+                                            stdout=subprocess.PIPE, stderr=log)
         with self.process.stdout as pipe:
             line = pipe.readline()
         assert line, f"the container cannot be set up: {self.log()}"
@@ -145,8 +146,8 @@ class Container:
     def execute(self, command, timeout=60):
         """Like `docker exec`. Returns the CompletedProcess, with its output as text."""
         enter = ["nsenter", f"--target={self.pid}", "--net", "--uts", "--mount", "--pid", "chroot", self.root]
-        return subprocess.run([*enter, *self.become, *command], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=timeout)
+        return subprocess.run([*enter, *self.become, *command], stdin=subprocess.DEVNULL, capture_output=True,
+                              text=True, timeout=timeout)
 
     def wait(self, timeout=60):
         """Returns the exit code."""
