@@ -202,6 +202,9 @@ static int prepare(struct storaged *storaged, const struct config *config, struc
     if (!code)
         code = sandbox_enter("storaged", NULL, config->backup_dir, error);
     pager_guard_maps(on_map_lost);
+    if (pager_file_bytes_max() < PAGER_FILE_BYTES_MAX)
+        logger_info("small_address_space", "store_bytes_max=%llu",
+                    (unsigned long long)pager_file_bytes_max());
     if (!code)
         code = store_open(&storaged->store, DATADIR_TREE_PATH, error);
     if (!code)

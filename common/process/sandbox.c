@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <linux/capability.h>
 #include <linux/landlock.h>
+#include <linux/seccomp.h>
 #include <sched.h>
 #include <seccomp.h>
 #include <stdbool.h>
@@ -349,6 +350,13 @@ static int fill_filter(scmp_filter_ctx filter, const struct profile *profile)
     return code;
 }
 
+/* A kernel that has filters tries to read this one. */
+static bool has_filters(void)
+{
+    return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, NULL, 0, 0) < 0 && errno == EFAULT;
+}
+
+/* Returns -ENOSYS if the kernel has no filters. libseccomp has one code for all errors of the kernel. */
 static int restrict_calls(const struct profile *profile)
 {
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
@@ -358,7 +366,7 @@ static int restrict_calls(const struct profile *profile)
     if (!code)
         code = seccomp_load(filter);
     seccomp_release(filter);
-    return code;
+    return code && !has_filters() ? -ENOSYS : code;
 }
 
 /* ---- rights of root ---- */
@@ -412,7 +420,7 @@ int sandbox_enter(const char *name, const char *const *files, const char *writab
     else if (code)
         return error_set_errno(error, code, "cannot restrict the access to files");
     code = restrict_calls(profile);
-    if (is_unsupported(code))
+    if (code == -ENOSYS)
         logger_warning("sandbox_incomplete", "missing=seccomp reason=\"%s\"", strerror(-code));
     else if (code)
         return error_set_errno(error, code, "cannot restrict the system calls");

@@ -5,6 +5,7 @@
 
 #include "common/buffer.h"
 #include "common/file.h"
+#include "storaged/tree/pager.h"
 #include "storaged/tree/state_hash.h"
 
 #include <assert.h>
@@ -47,6 +48,8 @@ struct bulk {
 
 static int bulk_flush(struct bulk *bulk)
 {
+    if (bulk->pages > pager_file_bytes_max() / PAGE_BYTES)
+        return -ENOSPC; /* the file could not be opened */
     int code = file_write_at("bulk.write", bulk->fd, bulk->out.bytes, bulk->out.length,
                              bulk->written_pages * PAGE_BYTES);
     if (!code)

@@ -207,7 +207,7 @@ static void pager_on_bus_error(int signal_number, siginfo_t *info, void *context
 {
     uintptr_t at = (uintptr_t)info->si_addr, map = guarded ? (uintptr_t)guarded->map : 0;
     (void)context;
-    if (guarded && at >= map && at - map < PAGER_FILE_BYTES_MAX) {
+    if (guarded && at >= map && at - map < guarded->map_bytes) {
         (void)pager_set_damage(guarded, (at - map) / PAGE_BYTES,
                                "it cannot be read: the file was truncated, or the disk failed");
         guarded_on_lost(guarded->damage);
@@ -247,7 +247,7 @@ static uint64_t pager_allocate(struct pager *pager, uint32_t pages)
     if (number)
         return number;
     number = pager->freemap.pages;
-    assert(number + pages <= PAGER_FILE_PAGES_MAX);
+    assert(number + pages <= pager->numbers_count);
     freemap_grow(&pager->freemap, number + pages);
     return number;
 }

@@ -25,11 +25,15 @@
 #include "storaged/tree/node.h"
 #include "storaged/tree/page.h"
 
+#define PAGER_FILE_BYTES_MAX (1ull << 40) /* address space, not memory; a longer file is damaged */
+
 struct pager;
 
+/* The longest file that this process can map: less than PAGER_FILE_BYTES_MAX if it has few addresses. */
+uint64_t pager_file_bytes_max(void);
 /* Opens the file, or creates it if it is missing or empty. *ret_meta is the newest valid meta page.
  * Errors have a text: -EBADMSG (damaged, or not a regular file), -EPROTO (another format version),
- * or the errno of the call that failed. */
+ * -EFBIG (longer than pager_file_bytes_max), or the errno of the call that failed. */
 int pager_open(struct pager **ret_pager, const char *path, bool read_only, struct meta *ret_meta,
                struct error *error);
 void pager_close(struct pager *pager);

@@ -185,13 +185,13 @@ static int pager_write_pages(struct pager *pager)
 
 /* Grows the file to `pages` pages. Their blocks are allocated, so that writing them later cannot
  * fail for lack of space. */
-static int grow_file(int fd, uint64_t *file_pages, uint64_t pages)
+static int grow_file(const struct pager *pager, uint64_t *file_pages, uint64_t pages)
 {
     if (pages <= *file_pages)
         return 0;
-    if (pages > PAGER_FILE_PAGES_MAX)
+    if (pages > pager->map_bytes / PAGE_BYTES)
         return -ENOSPC; /* the largest file is like a full disk */
-    int code = file_allocate("tree.grow", fd, *file_pages * PAGE_BYTES,
+    int code = file_allocate("tree.grow", pager->fd, *file_pages * PAGE_BYTES,
                              (pages - *file_pages) * PAGE_BYTES);
     if (!code)
         *file_pages = pages;
@@ -211,11 +211,11 @@ int pager_reserve(struct pager *pager, uint64_t pages, bool retry_reserve)
         return has_space ? 0 : -EBUSY;
     if (pager->is_short_of_space && has_space && !retry_reserve)
         return 0;
-    int code = grow_file(pager->fd, &pager->file_pages, pager_file_length(needed + growth));
+    int code = grow_file(pager, &pager->file_pages, pager_file_length(needed + growth));
     pager->freemap.may_grow = !code;
     pager->is_short_of_space = is_no_space(code);
     if (pager->is_short_of_space && !has_space)
-        code = grow_file(pager->fd, &pager->file_pages, needed);
+        code = grow_file(pager, &pager->file_pages, needed);
     return is_no_space(code) && has_space ? 0 : code;
 }
 
@@ -256,7 +256,7 @@ int pager_write(struct pager *pager)
     if (!code)
         code = pager_write_found_meta(pager);
     if (!code) /* usually has been done by pager_reserve */
-        code = grow_file(pager->fd, &frozen->file_pages, frozen->pages);
+        code = grow_file(pager, &frozen->file_pages, frozen->pages);
     if (!code)
         code = pager_write_pages(pager);
     if (!code)

@@ -194,6 +194,13 @@ static int pager_start(struct pager *pager, struct meta *ret_meta, struct error 
     if (pager->file_pages <= PAGE_METAS || bytes > PAGER_FILE_BYTES_MAX)
         return error_set(error, -EBADMSG, "%s is damaged: its length of %llu bytes is not valid",
                          pager->path, (unsigned long long)bytes);
+    pager->map_bytes = pager_file_bytes_max();
+    if (bytes > pager->map_bytes)
+        return error_set(error, -EFBIG,
+                         "%s has %llu bytes, but the address space allows only %llu: raise "
+                         "ulimit -v, or use a kernel with more address bits",
+                         pager->path, (unsigned long long)bytes,
+                         (unsigned long long)pager->map_bytes);
     code = pager_map_file(pager);
     if (code)
         return error_set_errno(error, code, "cannot map %s", pager->path);

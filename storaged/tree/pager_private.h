@@ -11,8 +11,6 @@
 #include "storaged/tree/pager.h"
 #include "storaged/tree/view.h"
 
-#define PAGER_FILE_BYTES_MAX (1ull << 40) /* address space, not memory; a larger file is refused */
-#define PAGER_FILE_PAGES_MAX (PAGER_FILE_BYTES_MAX / PAGE_BYTES)
 #define PAGER_HUGE_PAGES 512u /* our pages in a huge page of the kernel */
 
 /* What the page in the file is known to be. */
@@ -71,8 +69,10 @@ struct pager {
     bool read_only;
     char path[256];
     const uint8_t *map;
-    bool has_huge_pages; /* the map */
-    uint64_t disk_reads; /* of this process, before the file was large enough for huge pages */
+    uint64_t map_bytes;     /* the file cannot be longer */
+    uint64_t numbers_count; /* in `frames` and `checked` */
+    bool has_huge_pages;    /* the map */
+    uint64_t disk_reads;    /* of this process, before the file was large enough for huge pages */
     uint64_t transaction;
     uint8_t found_metas[PAGE_METAS][PAGE_BYTES]; /* the meta pages when the file was opened */
     uint64_t build_first; /* first transaction number of the commit that is being built */

@@ -239,6 +239,12 @@ test('etcd_auth_nightly', find_program('clients/etcd_auth.py'), suite: 'nightly'
 test('etcd_auth', find_program('clients/etcd_auth.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+# A kernel without seccomp, for small_machines.
+no_seccomp = executable('integration_no_seccomp', 'no_seccomp.c', dependencies: seccomp)
+# AddressSanitizer needs more addresses.
+test('small_machines', find_program('operation/small_machines.py'), suite: 'integration', timeout: 300,
+  args: get_option('sanitize') ? ['Seccomp'] : [], depends: [binaries, no_seccomp], env: {'CONURE_BIN': meson.project_build_root()})
+
 test('local_reads', find_program('clients/local_reads.py'), suite: 'integration', timeout: 300, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})
 

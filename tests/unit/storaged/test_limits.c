@@ -316,9 +316,10 @@ START_TEST(test_limits_of_growth)
     enter_folder();
     struct store *store = open_store();
     struct pager *pager = store_pager(store);
-    ck_assert_int_eq(pager_reserve(pager, PAGER_FILE_PAGES_MAX - pager_pages(pager), false), 0);
-    ck_assert_uint_eq(pager->file_pages, PAGER_FILE_PAGES_MAX);
-    freemap_grow(&pager->freemap, PAGER_FILE_PAGES_MAX - 10);
+    const uint64_t pages_max = pager_file_bytes_max() / PAGE_BYTES;
+    ck_assert_int_eq(pager_reserve(pager, pages_max - pager_pages(pager), false), 0);
+    ck_assert_uint_eq(pager->file_pages, pages_max);
+    freemap_grow(&pager->freemap, pages_max - 10);
     ck_assert_int_eq(pager_reserve(pager, 10, true), 0);
     ck_assert_int_eq(pager_reserve(pager, 100, true), -ENOSPC);
     store_fill_status(store, &status);

@@ -1,0 +1,19 @@
+/* Runs a program to which the kernel responds as one without seccomp does. */
+#include <errno.h>
+#include <seccomp.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+int main(int argc, char **argv)
+{
+    scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
+    if (argc > 1 && filter &&
+        !seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(seccomp), 0) &&
+        !seccomp_rule_add(filter, SCMP_ACT_ERRNO(EINVAL), SCMP_SYS(prctl), 1,
+                          SCMP_A0(SCMP_CMP_EQ, PR_SET_SECCOMP)) &&
+        !seccomp_load(filter))
+        execv(argv[1], argv + 1);
+    perror("no_seccomp");
+    return 1;
+}
