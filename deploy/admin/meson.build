@@ -1,5 +1,6 @@
 admin_lib = static_library('admin',
   'client.c',
+  'founder.c',
   'new_key.c',
   'offline.c',
   'recover.c',
@@ -18,5 +19,5 @@ admin_lib = static_library('admin',
   'from_etcd/from_etcd.c',
   'from_etcd/reasons.c',
   'from_etcd/settings.c',
-  dependencies: [launch_dep, front_dep, curl], implicit_include_directories: false)
-admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, curl])
+  dependencies: [launch_dep, front_dep, tls_dep, curl], implicit_include_directories: false)
+admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, tls_dep, curl])

@@ -4,6 +4,7 @@
 #include "common/datadir.h"
 #include "common/moment.h"
 #include "common/revisions.h"
+#include "deploy/admin/founder.h"
 #include "deploy/admin/offline.h"
 #include "deploy/launch/kinds.h"
 #include "deploy/launch/launch_limits.h"
@@ -15,13 +16,17 @@
 #include <string.h>
 #include <unistd.h>
 
-static const char *moment, *is_list;
+static const char *moment, *is_list, *if_new;
 static const struct config_flag flags[] = {
     {"at", "MOMENT",
      "point-in-time recovery to a revision, or a time such as '2026-12-01 14:03:20', from the "
      "directory of a continuous backup (default: the latest state)",
      &moment},
     {"list", NULL, "only list the recovery points of a continuous backup", &is_list},
+    {"if-new", NULL,
+     "succeed without a change unless this node would otherwise create an empty cluster; for a "
+     "command that runs before every start of every node",
+     &if_new},
     {NULL},
 };
 const struct config_program restore_program = {
@@ -194,6 +199,13 @@ int restore_run(const struct config *config, int words_count, char **words)
     if (words_count != 2) {
         fprintf(stderr, "conure-launch: restore: name one backup file or directory\n");
         return EXIT_CODE_USAGE;
+    }
+    int code = if_new && !is_list ? founder_check(config, &error) : 0;
+    if (code < 0)
+        return offline_fail(code, &error);
+    if (code == FOUNDER_IS_NOT) {
+        printf("Nothing was restored: %s.\n", error.text);
+        return EXIT_CODE_OK;
     }
     char *path = realpath(words[1], NULL); /* the working directory will change */
     if (!path)

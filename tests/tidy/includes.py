@@ -56,7 +56,7 @@ ALLOWED = {
     "httpd/report": ["httpd/http", "httpd/backend", "httpd/api", *MESSAGES],
     "httpd": ["httpd/http", "httpd/backend", "httpd/api", "httpd/console", "httpd/report", *MESSAGES],
     "deploy/launch": COMMON,
-    "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/launch", *COMMON],
+    "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/launch", "common/bus", *COMMON],
     "deploy/admin/from_etcd": COMMON,
     "deploy/admin/doctor": ["httpd/http", *COMMON],  # to check the certificate like httpd
     "repl/client": ["common", "common/config"],

@@ -183,6 +183,55 @@ START_TEST(test_backup_file_of_a_stopped_node_becomes_a_cluster)
 }
 END_TEST
 
+static bool restores_nothing(const struct node *node, const char *words, const char *reason)
+{
+    char output[1024];
+    return restore(node, words, output) == 0 && strstr(output, "Nothing was restored") &&
+           strstr(output, reason);
+}
+
+/* As in an init container, the command runs before every start of every node. */
+START_TEST(test_backup_if_new_restores_only_a_new_cluster)
+{
+    static struct cluster cluster;
+    char file[128], words[160], seeds[256], output[1024];
+    cluster_new(&cluster, &(struct cluster_options){.count = 3});
+    struct node *nodes = cluster.nodes;
+    node_start(&nodes[0]);
+    put_keys(&cluster, "old");
+    snprintf(file, sizeof(file), "%s/backup", nodes[0].folder);
+    snprintf(words, sizeof(words), "%s --if-new", file);
+    check_command(&cluster, back_up(&nodes[0], file, output), output);
+    node_stop(&nodes[0]);
+    CLUSTER_CHECK(&cluster, restores_nothing(&nodes[0], "missing --if-new", "contains the data"));
+    node_wipe(&nodes[0]);
+    CLUSTER_CHECK(&cluster, restore(&nodes[0], "missing --if-new", output) == 1);
+
+    snprintf(seeds, sizeof(seeds), "seeds: [\"%s\", \"%s\", \"%s\"]\n", nodes[0].url, nodes[1].url,
+             nodes[2].url);
+    for (unsigned i = 0; i < 3; i++)
+        node_configure(&nodes[i], seeds);
+    CLUSTER_CHECK(&cluster, restores_nothing(&nodes[1], words, "the first seed"));
+    /* The silent seeds may have a cluster, so the command waits until it is ended. */
+    (void)run_command(output, sizeof(output),
+                      "f='%s/waits'; %s restore %s --config '%s' > $f 2>&1 & "
+                      "until [ -s $f ]; do sleep 0.05; done; kill $!; cat $f",
+                      nodes[0].folder, binary("conure-launch"), words, nodes[0].config);
+    CLUSTER_CHECK(&cluster, strstr(output, "waiting for a majority of the seeds") != NULL);
+    node_launch(&nodes[1]);
+    node_launch(&nodes[2]);
+    check_command(&cluster, restore(&nodes[0], words, output), output);
+    node_start(&nodes[0]);
+    CLUSTER_WAIT(&cluster, cluster_has_voters(&cluster, 3), CLUSTER_SETTLE_MS);
+    CLUSTER_CHECK(&cluster, status_of(&cluster.pages, 0).keys == KEYS);
+
+    node_stop(&nodes[0]);
+    node_wipe(&nodes[0]);
+    CLUSTER_CHECK(&cluster, restores_nothing(&nodes[0], words, "belongs to a cluster"));
+    cluster_free(&cluster);
+}
+END_TEST
+
 /* After a crash, the last changes are only in the log. A restore must not silently lose them. */
 START_TEST(test_backup_file_of_a_crashed_node_needs_its_log)
 {
@@ -512,6 +561,7 @@ END_TEST
 
 UNIT_MAIN("backup", test_backup_clients_notice_that_changes_were_undone,
           test_backup_file_of_a_stopped_node_becomes_a_cluster,
+          test_backup_if_new_restores_only_a_new_cluster,
           test_backup_file_of_a_crashed_node_needs_its_log,
           test_backup_of_a_follower_under_load_is_one_state,
           test_backup_is_complete_although_all_keys_change,

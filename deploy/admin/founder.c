@@ -1,0 +1,124 @@
+#include "deploy/admin/founder.h"
+
+#include "common/bus/tls.h"
+#include "common/client_header.h"
+#include "common/config/cluster_key.h"
+#include "deploy/admin/doctor/fetch.h"
+#include "deploy/launch/staging.h"
+
+#include <cjson/cJSON.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#define HEADER_BYTES (sizeof(CLIENT_HEADER ": " CLIENT_HEADER_PROVES) + TLS_PROOF_BYTES)
+#define PAUSE_US 500000u
+#define ROUNDS_PER_MESSAGE 20u
+
+enum seed_reply { REPLY_NONE, REPLY_NEW, REPLY_IN_CLUSTER };
+
+static int look_for_data(const struct config *config, bool *ret_has_data, struct error *error)
+{
+    int here = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (here < 0)
+        return error_set_errno(error, -errno, "cannot open the working directory");
+    *ret_has_data = chdir(config->data_dir) == 0 && staging_has_data();
+    int code = fchdir(here) < 0 ? -errno : 0;
+    (void)close(here);
+    return code ? error_set_errno(error, code, "cannot return to the working directory") : 0;
+}
+
+static bool is_first_seed(const struct config *config)
+{
+    char own[LIMIT_ADDRESS_BYTES_MAX];
+    const char *scheme_end = strstr(config->seeds[0], "://");
+    config_address_format(&config->http_advertise_address, own, sizeof(own));
+    return scheme_end && !strcasecmp(scheme_end + strlen("://"), own);
+}
+
+/* With the proof of the cluster key, GET /status needs no token. */
+static int make_header(const struct config *config, char into[HEADER_BYTES], struct error *error)
+{
+    struct cluster_keys keys;
+    char proof[TLS_PROOF_BYTES] = "";
+    uint8_t hash[TLS_HASH_BYTES];
+    if (config->cluster_key_file[0]) {
+        int code = cluster_keys_open(&keys, config->cluster_key_file, error);
+        if (code)
+            return code;
+        if (!keys.list[0].is_none)
+            tls_prove(&keys.list[0], proof, hash);
+        cluster_keys_close(&keys);
+    }
+    (void)snprintf(into, HEADER_BYTES, CLIENT_HEADER ": %s%s",
+                   proof[0] ? CLIENT_HEADER_PROVES : "conure-launch", proof);
+    return 0;
+}
+
+/* Sets `silence` for REPLY_NONE. */
+static enum seed_reply ask(const struct config *config, const char *seed, const char *header,
+                           struct error *silence)
+{
+    struct fetch_call call = {.url = seed, .path = "/status", .header = header, .is_client = true};
+    struct fetched response;
+    char why[sizeof(response.error)] = "its raftd does not run";
+    enum seed_reply reply = REPLY_NONE;
+    fetch_with(&(struct doctor){.config = config}, &call, &response);
+    cJSON *status = response.status == 200 ? cJSON_Parse((const char *)response.body.bytes) : NULL;
+    const char *id = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(status, "cluster_id"));
+    if (!status)
+        fetched_describe(&response, why, sizeof(why));
+    if (cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "raftd_up")))
+        reply = id && id[0] ? REPLY_IN_CLUSTER : REPLY_NEW;
+    else
+        (void)error_set(silence, 0, "%s: %s", seed, why);
+    cJSON_Delete(status);
+    fetched_free(&response);
+    return reply;
+}
+
+static int await_seeds(const struct config *config, const char *header, struct error *reason)
+{
+    for (unsigned round = 0;; round++) {
+        struct error silence = {""};
+        uint32_t new_count = 1; /* this node */
+        for (uint32_t i = 1; i < config->seeds_count; i++) {
+            enum seed_reply reply = ask(config, config->seeds[i], header, &silence);
+            if (reply == REPLY_IN_CLUSTER)
+                return error_set(reason, FOUNDER_IS_NOT, "the seed %s belongs to a cluster",
+                                 config->seeds[i]);
+            new_count += reply == REPLY_NEW;
+        }
+        if (2 * new_count > config->seeds_count)
+            return 0;
+        if (round % ROUNDS_PER_MESSAGE == 0)
+            (void)fprintf(stderr, "conure-launch: waiting for a majority of the seeds; %s\n",
+                          silence.text);
+        (void)usleep(PAUSE_US);
+    }
+}
+
+int founder_check(const struct config *config, struct error *reason)
+{
+    char header[HEADER_BYTES];
+    bool has_data = false;
+    int code = look_for_data(config, &has_data, reason);
+    if (code)
+        return code;
+    if (has_data)
+        return error_set(reason, FOUNDER_IS_NOT, "%s contains the data of a node",
+                         config->data_dir);
+    if (!config->bootstrap)
+        return error_set(reason, FOUNDER_IS_NOT, "bootstrap is false");
+    if (!config->seeds_count)
+        return 0;
+    if (!is_first_seed(config))
+        return error_set(reason, FOUNDER_IS_NOT,
+                         "the first seed, %s, is not the http_advertise_addr of this node",
+                         config->seeds[0]);
+    code = make_header(config, header, reason);
+    return code ? code : await_seeds(config, header, reason);
+}
