@@ -12,6 +12,8 @@
 #define MEMBERS_REASON_BYTES_MAX 512u
 /* The reason of REFUSED begins with this if the reachable voters would not be a quorum. */
 #define MEMBERS_UNHEALTHY "unhealthy cluster: "
+/* It ends with this if the node may be added later, when the file has reached the leader. */
+#define MEMBERS_NOT_LISTED "the members_file of the leader does not list it"
 /* Further reasons of REFUSED, for which etcd has errors. */
 #define MEMBERS_ADDRESS_TAKEN "the address belongs to another member"
 #define MEMBERS_NOT_LEARNER "the member is not a learner"

@@ -146,3 +146,6 @@ const struct format peer_moved_format = {
     MEMBERS(MEMBER_NOT_EMPTY(peer_moved, node_id), MEMBER_NOT_EMPTY(peer_moved, raft_address))};
 
 const struct format peer_etcd_port_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT16_MAX))};
+
+const struct format member_list_ok_format = {sizeof(struct member_list),
+                                             MEMBERS(MEMBER(member_list, ids))};

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "common/buffer.h"
+#include "common/config/members_file.h"
 #include "common/limits.h"
 #include "common/wire.h"
 #include "proto/apply.h"
@@ -107,3 +108,7 @@ struct peer_moved {
     char raft_address[LIMIT_ADDRESS_BYTES_MAX];
 };
 MESSAGE_FORMAT(peer_moved, peer_moved)
+
+/* The leader asks a member for the list in its members_file with MEMBER_LIST, which is empty. */
+#define MEMBER_LIST_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added it */
+MESSAGE_FORMAT(member_list_ok, member_list)

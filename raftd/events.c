@@ -153,6 +153,10 @@ void events_on_entries(struct raftd *raftd, const struct raft_message *message,
 
 int events_on_call(struct raftd *raftd, uint64_t from, struct bus_request *request)
 {
+    if (request->type == PROTO_MEMBER_LIST) {
+        scaling_answer(&raftd->listed, &request->route);
+        return 0;
+    }
     return request->type == PROTO_FORWARD ? forward_receive(raftd->forward, from, request)
                                           : snapshot_in_on_call(raftd->snapshot_in, from, request);
 }
@@ -164,7 +168,7 @@ void events_on_invite(struct raftd *raftd, const struct invite *invite, struct i
             .status = PROTO_STATUS_UNAVAILABLE,
             .reason = "the node is currently adding another node to its own cluster"};
     else
-        consensus_invited(raftd->consensus, invite, ret_invited);
+        consensus_invited(raftd->consensus, invite, seeds_is_returning(raftd->seeds), ret_invited);
     if (ret_invited->status == PROTO_STATUS_OK && !consensus_is_running(raftd->consensus))
         feed_request_status(raftd->feed);
 }

@@ -57,9 +57,12 @@ static int prepare(struct raftd *raftd, struct error *error)
 {
     const struct config *config = raftd->config;
     bool shows_certificate = seeds_get_certificate(config);
-    const char *const files[] = {config->cluster_key_file, config->tls_ca,
+    const char *const files[] = {config->cluster_key_file,
+                                 config->members_file,
+                                 config->tls_ca,
                                  shows_certificate ? config->tls_cert : "",
-                                 shows_certificate ? config->tls_key : "", NULL};
+                                 shows_certificate ? config->tls_key : "",
+                                 NULL};
     int code =
         daemon_open("raftd", raftd->config->data_dir, on_stop_signal, raftd, &raftd->loop, error);
     if (!code)

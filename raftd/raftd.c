@@ -81,6 +81,7 @@ static int open_seeds(struct raftd *raftd, struct error *error)
         .consensus = raftd->consensus,
         .peers = raftd->peers,
         .instance = raftd->instance,
+        .listed = &raftd->listed,
         .raftd = raftd,
     };
     return seeds_new(&raftd->seeds, &options, error);
@@ -91,7 +92,9 @@ static void open_replication(struct raftd *raftd)
     struct changes_options changes = {.loop = raftd->loop,
                                       .consensus = raftd->consensus,
                                       .peers = raftd->peers,
-                                      .state_check = raftd->state_check};
+                                      .state_check = raftd->state_check,
+                                      .listed =
+                                          raftd->config->members_file[0] ? &raftd->listed : NULL};
     struct snapshot_out_options out = {.loop = raftd->loop,
                                        .feed = raftd->feed,
                                        .peers = raftd->peers,
@@ -106,6 +109,20 @@ static void open_replication(struct raftd *raftd)
     raftd->snapshot_out = replicate.snapshots = snapshot_out_new(&out);
     raftd->snapshot_in = snapshot_in_new(&in);
     raftd->replicate = replicate_new(&replicate);
+}
+
+static void open_scaling(struct raftd *raftd)
+{
+    struct scaling_options options = {
+        .loop = raftd->loop,
+        .config = raftd->config,
+        .list = &raftd->listed,
+        .consensus = raftd->consensus,
+        .peers = raftd->peers,
+        .changes = raftd->changes,
+        .seeds = raftd->seeds,
+    };
+    raftd->scaling = scaling_new(&options);
 }
 
 int raftd_open(struct raftd *raftd, struct error *error)
@@ -129,6 +146,7 @@ int raftd_open(struct raftd *raftd, struct error *error)
     if (code)
         return code;
     open_replication(raftd);
+    open_scaling(raftd);
     raftd->catch_up = (struct catch_up){.loop = raftd->loop,
                                         .consensus = raftd->consensus,
                                         .peers = raftd->peers,
@@ -237,6 +255,7 @@ void raftd_close(struct raftd *raftd)
     replicate_free(raftd->replicate);
     snapshot_in_free(raftd->snapshot_in);
     snapshot_out_free(raftd->snapshot_out);
+    scaling_free(raftd->scaling);
     changes_free(raftd->changes);
     seeds_free(raftd->seeds);
     availability_free(raftd->availability);

@@ -11,6 +11,7 @@
  *   replicate      sends entries to followers                   (replicate.h)
  *   changes        adds and removes members                     (changes.h)
  *   seeds          finds the cluster of a new node, and members that have moved (seeds.h)
+ *   scaling        makes the members follow members_file        (scaling.h)
  *   availability   whether this node may answer for keys        (availability.h)
  *   catch_up       whether this node is ready                   (catch_up.h)
  *   held, forward  requests that wait for the leader, or are sent to it
@@ -34,6 +35,7 @@
 #include "raftd/leases.h"
 #include "raftd/members/availability.h"
 #include "raftd/members/changes.h"
+#include "raftd/members/scaling.h"
 #include "raftd/members/seeds.h"
 #include "raftd/members/state_check.h"
 #include "raftd/nodes.h"
@@ -66,7 +68,9 @@ struct raftd {
     struct peers *peers;
     struct changes *changes;
     struct state_check *state_check;
-    struct seeds *seeds; /* NULL: the configuration has none */
+    struct seeds *seeds;       /* NULL: the configuration has none */
+    struct scaling *scaling;   /* NULL: there is no members_file */
+    struct member_list listed; /* in members_file */
     struct standing_sender standing;
     struct availability *availability;
     struct catch_up catch_up;

@@ -58,6 +58,8 @@ const struct config_key config_keys[] = {
      "timeout of a linearizable read, which then fails with 503"},
     {"seeds", SCOPE_NODE, KIND_URLS, AT(seeds), NULL, 0, 0,
      "HTTP URLs for bootstrap and discovery, the same on all new nodes; also CONURE_SEEDS"},
+    {"members_file", SCOPE_NODE, KIND_FILE, AT(members_file), NULL, 0, 0,
+     "node ids that should be members, one per line; the cluster follows its changes"},
     {"http_hosts", SCOPE_FRONTS, KIND_HOSTS, AT(http_hosts), NULL, 0, 0,
      "additional host names that clients use for this node"},
     {"follower_mode", SCOPE_NODE, KIND_MODE, AT(follower_mode), "redirect", 0, 0,

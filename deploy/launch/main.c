@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/config/cluster_key.h"
 #include "common/config/config.h"
+#include "common/config/members_file.h"
 #include "common/config/owners.h"
 #include "common/datadir.h"
 #include "common/logger.h"
@@ -33,6 +34,15 @@ static void check_keys(const struct config *config)
     if (cluster_keys_open(&keys, config->cluster_key_file, &error))
         config_exit(&launch_program, &error);
     cluster_keys_close(&keys);
+}
+
+/* raftd only logs an invalid file, so that its restart does not stop a running node. */
+static void check_members_file(const struct config *config)
+{
+    struct member_list list;
+    struct error error = {""};
+    if (config->members_file[0] && members_file_read(config->members_file, &list, &error))
+        config_exit(&launch_program, &error);
 }
 
 /* Ensures that the descriptors 0 to 2 are open, so that no socket gets one of these numbers. */
@@ -161,6 +171,7 @@ int main(int argc, char **argv)
         return command_execute(argv);
     (void)config_load_or_exit(&config, &launch_program, argc, argv);
     check_keys(&config);
+    check_members_file(&config);
     daemon_begin("launch");
     /* Inherited by the daemons, so that they survive closing the terminal. The launcher itself reads
      * its configuration again (reload.h). */

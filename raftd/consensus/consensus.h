@@ -171,8 +171,11 @@ void consensus_snapshot_sent(struct consensus *consensus, uint64_t member, uint6
 
 /* A leader invites this node to its cluster. The node accepts, durably, if it belongs to no
  * cluster, is empty (consensus_is_empty), or belongs to that cluster. Otherwise the answer contains
- * the reason. A node never deletes data because of an invitation. */
-void consensus_invited(struct consensus *consensus, const struct invite *invite,
+ * the reason. A node never deletes data because of an invitation.
+ *
+ * `is_returning`: the node has asked its own cluster to add it again. If it is no member any more, it
+ * accepts under a new number, so that nothing counts that it has promised under the old one. */
+void consensus_invited(struct consensus *consensus, const struct invite *invite, bool is_returning,
                        struct invited *ret_invited);
 
 /* ---- receiving a snapshot ---- */

@@ -36,6 +36,8 @@ bool consensus_is_removed(const struct consensus *consensus)
 
 /* ---- an invitation ---- */
 
+#define NAME_IS_TAKEN "a member of this name is running; give each node its own node_id"
+
 static int refuse(struct invited *invited, uint16_t status, const char *reason)
 {
     invited->status = status;
@@ -127,22 +129,16 @@ static int enter_cluster(struct consensus *consensus, const uint8_t cluster_id[1
     return code;
 }
 
-/* This node acknowledged entries that it does not have any more, and may have forgotten a vote: its
- * disk was restored from an older copy. Under its old number it could help to elect a leader
- * without those entries. So it becomes a new member, which keeps what its log still has. */
-static int renew_identity(struct consensus *consensus, uint64_t lost_index)
+/* The node becomes a new member of its cluster, and keeps its log and its store. */
+static int renew_identity(struct consensus *consensus)
 {
     struct identity *identity = &consensus->hard_state.identity, renewed;
     struct error error = {""};
-    logger_error("acknowledged_entries_lost",
-                 "last_index=%llu acknowledged_index=%llu reason=\"the data directory was restored "
-                 "from an older copy; the node joins again as a new member\"",
-                 (unsigned long long)log_last_index(consensus->log),
-                 (unsigned long long)lost_index);
     int code = identity_create(&renewed, identity->node_id);
     memcpy(renewed.cluster_id, identity->cluster_id, sizeof(renewed.cluster_id));
     *identity = renewed;
     consensus->hard_state.raft.vote = 0;
+    consensus->removed_index = 0;
     if (!code)
         code = hard_state_save(&consensus->hard_state);
     if (code)
@@ -169,14 +165,37 @@ static int answer_own_cluster(struct consensus *consensus, const struct invite *
                       "it to add the node again");
     if (!invite->lost_index || consensus->phase != PHASE_RUNNING)
         return 0;
-    int code = renew_identity(consensus, invite->lost_index);
+    /* It may also have forgotten a vote. Under its old number, it could help to elect a leader
+     * without the lost entries. */
+    logger_error("acknowledged_entries_lost",
+                 "last_index=%llu acknowledged_index=%llu reason=\"the data directory was restored "
+                 "from an older copy; the node joins again as a new member\"",
+                 (unsigned long long)log_last_index(consensus->log),
+                 (unsigned long long)invite->lost_index);
+    int code = renew_identity(consensus);
+    if (code)
+        consensus_fail(code, "hard state");
+    return 0;
+}
+
+/* A member that only lacks a connection, or a copy of its disk, must not change the member's address. */
+static int answer_return(struct consensus *consensus, const struct invite *invite,
+                         struct invited *invited)
+{
+    if (invite->number == consensus->hard_state.identity.number)
+        return refuse(invited, PROTO_STATUS_REFUSED, "the node is still a member");
+    if (invite->number && !invite->may_replace)
+        return refuse(invited, PROTO_STATUS_REFUSED, NAME_IS_TAKEN);
+    logger_info("returning", "reason=\"members_file lists this node, so it joins again as a new "
+                             "member\"");
+    int code = renew_identity(consensus);
     if (code)
         consensus_fail(code, "hard state");
     return 0;
 }
 
 static int answer_invite(struct consensus *consensus, const struct invite *invite,
-                         struct invited *invited)
+                         bool is_returning, struct invited *invited)
 {
     const struct hard_state *state = &consensus->hard_state;
     if (strcmp(invite->node_id, consensus->options.config->node_id))
@@ -184,10 +203,11 @@ static int answer_invite(struct consensus *consensus, const struct invite *invit
                       "the node at this address has a different node_id");
     if (state->identity.number &&
         !memcmp(consensus_cluster_id(consensus), invite->cluster_id, sizeof(invite->cluster_id)))
-        return answer_own_cluster(consensus, invite, invited);
+        return is_returning && consensus->phase == PHASE_RUNNING
+                   ? answer_return(consensus, invite, invited)
+                   : answer_own_cluster(consensus, invite, invited);
     if (invite->number && !invite->may_replace)
-        return refuse(invited, PROTO_STATUS_REFUSED,
-                      "a member of this name is running; give each node its own node_id");
+        return refuse(invited, PROTO_STATUS_REFUSED, NAME_IS_TAKEN);
     bool may_enter = consensus->phase == PHASE_NO_CLUSTER;
     bool may_change = consensus_is_empty(consensus) || was_never_contacted(consensus);
     if (!may_enter && !may_change && consensus->phase != PHASE_RUNNING)
@@ -204,7 +224,7 @@ static int answer_invite(struct consensus *consensus, const struct invite *invit
     return 0;
 }
 
-void consensus_invited(struct consensus *consensus, const struct invite *invite,
+void consensus_invited(struct consensus *consensus, const struct invite *invite, bool is_returning,
                        struct invited *ret_invited)
 {
     struct raft_server own;
@@ -212,7 +232,7 @@ void consensus_invited(struct consensus *consensus, const struct invite *invite,
     consensus_own_server(consensus->options.config, &own);
     strcpy(invited.node_id, own.id);
     strcpy(invited.http_url, own.http_url);
-    if (answer_invite(consensus, invite, &invited) == 0)
+    if (answer_invite(consensus, invite, is_returning, &invited) == 0)
         invited.number = consensus->hard_state.identity.number;
     *ret_invited = invited;
 }

@@ -141,7 +141,11 @@ static void decide(struct availability *availability, struct availability_state 
     const struct consensus *consensus = availability->options.consensus;
     const struct raft_server *own =
         membership_server(consensus_membership(consensus), consensus_identity(consensus)->number);
-    if (consensus_is_removed(consensus))
+    if (consensus_is_removed(consensus) && availability->options.config->members_file[0])
+        set(state, AVAILABILITY_REMOVED,
+            "this node was removed from its cluster, or replaced: its data is out of date; it "
+            "returns through its seeds when its members_file and that of the leader list it");
+    else if (consensus_is_removed(consensus))
         set(state, AVAILABILITY_REMOVED,
             "this node was removed from its cluster, or replaced: its data is out of date; to use "
             "the node again, delete its data directory and add it with POST /join");

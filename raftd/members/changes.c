@@ -21,7 +21,7 @@ struct changes {
     struct changes_options options;
     enum change_stage stage;
     enum change_kind kind;
-    bool has_caller; /* false: the leader is replacing a member on its own */
+    bool has_caller; /* false: the leader is replacing or removing a member on its own */
     struct bus_route route;
     uint64_t number; /* of the member that is added, removed or made the leader */
     struct raft_server server;
@@ -48,6 +48,8 @@ static void changes_answer(struct changes *changes, const struct bus_route *rout
 {
     struct members_reply reply = {.status = status};
     struct buffer body = {0};
+    if (!route)
+        return;
     snprintf(reply.reason, sizeof(reply.reason), "%s", reason);
     consensus_fill_hint(changes->options.consensus, &reply.hint);
     if (status == PROTO_STATUS_NOT_LEADER && !reply.hint.id[0]) {
@@ -83,8 +85,11 @@ changes_end(struct changes *changes, uint16_t status, const char *format, ...)
     changes->stage = STAGE_IDLE;
     if (changes->has_caller)
         changes_answer(changes, &changes->route, status, reason);
-    else
+    else if (changes->kind == CHANGE_JOIN)
         log_replacement(changes, status, reason);
+    else if (status == PROTO_STATUS_OK) /* after a failure, scaling.c decides again */
+        logger_info("member_removed", "node_id=%s reason=\"members_file does not list it\"",
+                    changes->server.id);
 }
 
 static void changes_on_deadline(void *context)
@@ -120,7 +125,7 @@ static bool may_interrupt(const struct changes *changes, enum change_kind kind)
 }
 
 /* Returns true if the change can begin. Otherwise the request has been answered. `route` is NULL if
- * the leader replaces a member on its own. */
+ * the leader acts on its own. */
 static bool changes_begin(struct changes *changes, const struct bus_route *route,
                           enum change_kind kind, uint64_t ms_max)
 {
@@ -276,7 +281,7 @@ static void answer_own_join(struct changes *changes, const char *own_address)
 static bool adopt_replacement(struct changes *changes, const struct bus_route *route,
                               const struct join *join)
 {
-    if (changes->stage == STAGE_IDLE || changes->has_caller ||
+    if (changes->stage == STAGE_IDLE || changes->has_caller || changes->kind != CHANGE_JOIN ||
         strcmp(changes->server.id, join->id) != 0 ||
         strcmp(changes->server.raft_address, join->raft_address) != 0)
         return false;
@@ -285,10 +290,24 @@ static bool adopt_replacement(struct changes *changes, const struct bus_route *r
     return true;
 }
 
+/* Such a node asks again and again, so it must not interrupt another change. */
+static bool refuse_unlisted(struct changes *changes, const struct bus_route *route, const char *id)
+{
+    const struct membership *membership = consensus_membership(changes->options.consensus);
+    char reason[MEMBERS_REASON_BYTES_MAX];
+    if (!changes->options.listed || !consensus_is_leader(changes->options.consensus) ||
+        member_list_contains(changes->options.listed, id) ||
+        position_of_id(membership, id) < membership->count)
+        return false;
+    snprintf(reason, sizeof(reason), "%s cannot be added: " MEMBERS_NOT_LISTED, id);
+    changes_answer(changes, route, PROTO_STATUS_REFUSED, reason);
+    return true;
+}
+
 void changes_join(struct changes *changes, const struct bus_route *route, const struct join *join)
 {
     const struct membership *membership = consensus_membership(changes->options.consensus);
-    if (adopt_replacement(changes, route, join) ||
+    if (refuse_unlisted(changes, route, join->id) || adopt_replacement(changes, route, join) ||
         !changes_begin(changes, route, CHANGE_JOIN, CHANGES_JOIN_MS_MAX))
         return;
     uint32_t position = position_of_id(membership, join->id);

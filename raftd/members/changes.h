@@ -26,6 +26,7 @@
 #pragma once
 
 #include "common/bus/bus.h"
+#include "common/config/members_file.h"
 #include "proto/members.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/members/state_check.h"
@@ -46,6 +47,7 @@ struct changes_options {
     struct consensus *consensus;
     struct peers *peers;
     const struct state_check *state_check;
+    const struct member_list *listed; /* the only new ids that may join; NULL: any */
 };
 
 struct changes *changes_new(const struct changes_options *options);
@@ -53,6 +55,7 @@ void changes_free(struct changes *changes);
 
 /* Requests of httpd. Each is answered with MEMBERS_OK. */
 void changes_join(struct changes *changes, const struct bus_route *route, const struct join *join);
+/* Without a route, the result is logged, and nothing happens during another change. */
 void changes_remove(struct changes *changes, const struct bus_route *route, const char *id);
 void changes_edit(struct changes *changes, const struct bus_route *route,
                   const struct member_edit *edit);

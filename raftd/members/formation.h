@@ -25,6 +25,7 @@ struct seed_answer {
     bool is_self;
     bool is_empty;       /* alone in its cluster, and no command was ever stored in it */
     bool has_same_seeds; /* as this node */
+    bool has_leader;     /* formation.c does not use it */
     char node_id[LIMIT_NODE_ID_BYTES_MAX + 1];
     char cluster_id[FORMATION_CLUSTER_ID_BYTES]; /* empty unless SEED_IN_CLUSTER */
     char raft_address[LIMIT_ADDRESS_BYTES_MAX];  /* empty: unknown; formation.c does not use it */

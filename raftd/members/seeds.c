@@ -6,6 +6,7 @@
 #include "common/curl_ca.h"
 #include "common/curl_loop.h"
 #include "common/logger.h"
+#include "proto/members.h"
 #include "raftd/members/formation.h"
 
 #include <cjson/cJSON.h>
@@ -40,6 +41,8 @@ struct seeds {
     char join_body[LIMIT_NODE_ID_BYTES_MAX + LIMIT_ADDRESS_BYTES_MAX + 64];
     char reason[LIMIT_URL_BYTES_MAX + 400];
     bool is_misconfigured; /* as it was logged */
+    bool is_return;        /* `join` goes to the node's own cluster */
+    uint64_t left_out_ms;  /* since then, only the seeds have a leader; 0: no */
     bool is_done;          /* the node is in the right cluster */
 };
 
@@ -176,6 +179,7 @@ static struct seed_answer read_answer(const struct seeds *seeds, const cJSON *st
     char instance[24];
     struct seed_answer answer = {
         .is_empty = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "cluster_is_empty")),
+        .has_leader = text_of(status, "leader_id")[0] != '\0',
         .has_same_seeds = has_same_seeds(seeds->options.config,
                                          cJSON_GetObjectItemCaseSensitive(status, "seeds")),
     };
@@ -207,10 +211,11 @@ static uint32_t next_member(struct seeds *seeds, uint32_t chosen)
     return chosen;
 }
 
-static void join(struct seeds *seeds, uint32_t chosen)
+static void join(struct seeds *seeds, uint32_t chosen, bool is_return)
 {
     if (seeds->join.is_running)
         return;
+    seeds->is_return = is_return;
     snprintf(seeds->join_url, sizeof(seeds->join_url), "%s/join",
              seeds->options.config->seeds[next_member(seeds, chosen)]);
     (void)curl_easy_setopt(seeds->join.easy, CURLOPT_URL, seeds->join_url);
@@ -223,7 +228,9 @@ static void on_joined(struct seeds *seeds, CURLcode code)
     long status = fetch_status(&seeds->join, code);
     cJSON *problem =
         cJSON_ParseWithLength((const char *)seeds->join.body.bytes, seeds->join.body.length);
-    seeds->refusals = status == 409 ? seeds->refusals + 1 : 0;
+    bool is_refused = status == 409 && !seeds->is_return &&
+                      !strstr(text_of(problem, "detail"), MEMBERS_NOT_LISTED);
+    seeds->refusals = is_refused ? seeds->refusals + 1 : 0;
     if (code && code != CURLE_OPERATION_TIMEDOUT) {
         snprintf(reason, sizeof(reason), "%s: %s", seeds->join_url, curl_easy_strerror(code));
         set_reason(seeds, false, reason);
@@ -262,6 +269,42 @@ static void try_address(const struct seeds *seeds, const struct seed_answer *ans
         peers_try_address(seeds->options.peers, answer->node_id, answer->raft_address);
 }
 
+/* ---- returning after a removal ---- */
+
+bool seeds_may_return(const struct seeds *seeds)
+{
+    if (!seeds)
+        return false;
+    const struct consensus *consensus = seeds->options.consensus;
+    return member_list_contains(seeds->options.listed, seeds->options.config->node_id) &&
+           consensus_is_running(consensus) && consensus_membership(consensus)->count &&
+           !consensus_has_leader(consensus);
+}
+
+bool seeds_is_returning(const struct seeds *seeds)
+{
+    return seeds_may_return(seeds) && seeds->join.is_running && seeds->is_return;
+}
+
+/* The seed that this node must ask to add it again, or the number of seeds. */
+static uint32_t seed_for_return(struct seeds *seeds, const char *cluster_id)
+{
+    uint32_t count = seeds->options.config->seeds_count, seed = 0;
+    uint64_t now_ms = loop_now_ms(seeds->options.loop);
+    while (seed < count && (!seeds->answers[seed].has_leader || seeds->answers[seed].is_self ||
+                            strcmp(seeds->answers[seed].cluster_id, cluster_id) != 0))
+        seed++;
+    if (seed == count || !seeds_may_return(seeds)) {
+        seeds->left_out_ms = 0;
+        return count;
+    }
+    if (!seeds->left_out_ms)
+        seeds->left_out_ms = now_ms;
+    bool is_due = consensus_is_removed(seeds->options.consensus) ||
+                  now_ms - seeds->left_out_ms >= SEEDS_RETURN_MS;
+    return is_due ? seed : count;
+}
+
 /* ---- rounds ---- */
 
 static uint64_t pause_ms(const struct seeds *seeds)
@@ -282,8 +325,11 @@ static void decide(struct seeds *seeds)
                                 .is_empty = consensus_is_empty(consensus),
                                 .seen_member = seeds->seen_member};
     formation_decide(&own, seeds->answers, &formation);
+    uint32_t own_seed = seed_for_return(seeds, cluster_id);
     if (formation.step == FORMATION_JOIN)
-        join(seeds, formation.seed);
+        join(seeds, formation.seed, false);
+    else if (own_seed < seeds->options.config->seeds_count)
+        join(seeds, own_seed, true);
     else if (formation.step == FORMATION_WAIT && !formation.is_misconfigured && seeds->refusal[0])
         set_reason(seeds, true, seeds->refusal);
     else
@@ -369,8 +415,10 @@ static void ask_seeds(void *context)
 {
     struct seeds *seeds = context;
     const struct cluster_keys *keys = seeds->options.keys;
-    if (seeds->is_done && !misses_members(seeds))
+    if (seeds->is_done && !misses_members(seeds) && !seeds_may_return(seeds)) {
+        seeds->left_out_ms = 0;
         return; /* seeds_search continues */
+    }
     if (keys && keys->version != seeds->keys_version && !seeds->join.is_running)
         (void)set_headers(seeds); /* all requests have ended, so none uses the old ones */
     seeds->refusal[0] = '\0';

@@ -7,9 +7,14 @@
  *
  * A member also asks its seeds while it knows no leader or cannot reach another member, because the
  * others may have returned with new addresses. It tries to connect to those that the seeds report
- * (peers_try_address). */
+ * (peers_try_address).
+ *
+ * A node may have been removed without learning of it. So if members_file lists it, and a seed of its
+ * cluster has a leader while it has none, it asks to be added again. The invitation shows whether it is
+ * still a member (consensus_invited). */
 #pragma once
 
+#include "common/config/members_file.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/peers/peers.h"
 
@@ -21,6 +26,8 @@
 /* A new leader refuses to replace a member until that has been silent for an election timeout. So a
  * refusal is reported as an error only if it is repeated so often. */
 #define SEEDS_REFUSALS_MAX 10u
+/* A member that has just started finds its leader sooner, and need not ask to be added again. */
+#define SEEDS_RETURN_MS 2000u
 #define SEEDS_ANSWER_BYTES_MAX 65536u
 
 struct seeds;
@@ -30,9 +37,10 @@ struct seeds_options {
     const struct config *config;
     struct consensus *consensus;
     struct peers *peers;
-    const struct cluster_keys *keys; /* NULL: there is no cluster_key_file */
-    uint64_t instance;               /* as GET /status of this node shows it */
-    struct raftd *raftd;             /* receives the event */
+    const struct cluster_keys *keys;  /* NULL: there is no cluster_key_file */
+    uint64_t instance;                /* as GET /status of this node shows it */
+    const struct member_list *listed; /* in members_file */
+    struct raftd *raftd;              /* receives the event */
 };
 /* The event, in raftd/events.c: this node must create the cluster. */
 void events_on_create(struct raftd *raftd);
@@ -46,11 +54,15 @@ static inline bool seeds_get_certificate(const struct config *config)
 
 /* *ret_seeds is NULL if the configuration has no seeds. Errors: a negative errno with a text. */
 int seeds_new(struct seeds **ret_seeds, const struct seeds_options *options, struct error *error);
-/* This function and the next three accept NULL. */
+/* The following functions accept NULL. */
 void seeds_free(struct seeds *seeds);
 /* Starts again, because this node does not belong to a cluster any more. */
 void seeds_begin_again(struct seeds *seeds);
 /* The leader or the connection to a member was lost. */
 void seeds_search(struct seeds *seeds);
+/* members_file lists this node, which has been in a cluster, but has no leader now. */
+bool seeds_may_return(const struct seeds *seeds);
+/* Besides, it is waiting for the answer to its request to be added again. */
+bool seeds_is_returning(const struct seeds *seeds);
 /* What the node waits for; "" before the first answers. */
 const char *seeds_reason(const struct seeds *seeds);

@@ -362,6 +362,7 @@ static peers_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_SNAPSHOT_CHUNK_TO] = on_call,
     [PROTO_SNAPSHOT_END_TO] = on_call,
     [PROTO_FORWARD] = on_forward,
+    [PROTO_MEMBER_LIST] = on_call,
 };
 
 bool peers_handles(uint16_t type)

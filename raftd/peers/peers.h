@@ -89,8 +89,8 @@ void events_on_message(struct raftd *raftd, const struct raft_message *message);
 /* An APPEND with its entries (apply_entry, peer_entries_next). */
 void events_on_entries(struct raftd *raftd, const struct raft_message *message,
                        struct message_list entries);
-/* SNAPSHOT_*_TO or FORWARD from this member. The reply is sent to request->route, now or later.
- * Returns -EPROTO if the body is invalid. */
+/* SNAPSHOT_*_TO, FORWARD or MEMBER_LIST from this member. The reply is sent to request->route, now or
+ * later. Returns -EPROTO if the body is invalid. */
 int events_on_call(struct raftd *raftd, uint64_t from, struct bus_request *request);
 /* Another raftd invites this node to its cluster. */
 void events_on_invite(struct raftd *raftd, const struct invite *invite,

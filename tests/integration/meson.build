@@ -45,6 +45,7 @@ split = [
   'cluster/test_older',
   'cluster/test_ready',
   'cluster/test_replace',
+  'cluster/test_scaling',
   'cluster/test_seeds',
   'cluster/test_snapshot_join',
   'cluster/test_transfer',

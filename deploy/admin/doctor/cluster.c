@@ -1,6 +1,8 @@
 /* Checks of the running node and of the other members. */
 #include "deploy/admin/doctor/fetch.h"
 
+#include "common/config/members_file.h"
+
 #include <arpa/inet.h>
 #include <cjson/cJSON.h>
 #include <errno.h>
@@ -211,6 +213,26 @@ static void check_seed(struct doctor *doctor, const char *url)
     fetched_free(&answer);
 }
 
+static void check_listed(struct doctor *doctor, const cJSON *servers)
+{
+    static const char section[] = "clustering.md#scale-with-a-file";
+    struct member_list list;
+    struct error error = {""};
+    const cJSON *server;
+    if (members_file_read(doctor->config->members_file, &list, &error)) {
+        finding_problem(doctor, section, "%s", error.text);
+        return;
+    }
+    cJSON_ArrayForEach(server, servers)
+    {
+        if (text_of(server, "http_url")[0] && !member_list_contains(&list, text_of(server, "id")))
+            finding_problem(doctor, section,
+                            "%s is a member, but members_file does not list it: give all nodes the "
+                            "same file, and start the listed ones",
+                            text_of(server, "id"));
+    }
+}
+
 void check_members(struct doctor *doctor)
 {
     const struct config *config = doctor->config;
@@ -224,6 +246,8 @@ void check_members(struct doctor *doctor)
     {
         check_server(doctor, server);
     }
+    if (config->members_file[0])
+        check_listed(doctor, servers);
     if (cJSON_GetArraySize(servers) == 1)
         finding_ok(doctor, "this node is the only member: if its disk is lost, the data is lost");
     for (uint32_t i = 0; i < config->seeds_count && !servers; i++) {

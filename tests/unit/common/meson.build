@@ -9,6 +9,7 @@ foreach name : [
   'test_frame',
   'test_json',
   'test_loop',
+  'test_members_file',
   'test_moment',
   'test_watchdog',
   'test_wire',

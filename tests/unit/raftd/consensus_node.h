@@ -120,7 +120,7 @@ static inline struct invited invite(const uint8_t cluster_id[16], const char *no
     struct invited invited;
     memcpy(invite.cluster_id, cluster_id, 16);
     snprintf(invite.node_id, sizeof(invite.node_id), "%s", node_id);
-    consensus_invited(consensus, &invite, &invited);
+    consensus_invited(consensus, &invite, false, &invited);
     return invited;
 }
 

@@ -1,5 +1,5 @@
 foreach name : ['test_consensus', 'test_consensus_snapshot', 'test_core', 'test_dispatch', 'test_files', 'test_formation',
-  'test_samples', 'test_log']
+  'test_removal', 'test_samples', 'test_log']
   test(name, executable('raftd_' + name, name + '.c', dependencies: [raftd_dep, check],
     implicit_include_directories: false), suite: ['unit', 'raftd'], timeout: 120, priority: name == 'test_log' ? 50 : 0)
 endforeach

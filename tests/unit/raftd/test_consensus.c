@@ -105,7 +105,7 @@ START_TEST(test_consensus_only_an_empty_node_leaves_its_cluster)
     /* An old member with a new disk. */
     struct invite wiped = {.number = number + 1, .node_id = "node2"};
     struct invited invited;
-    consensus_invited(consensus, &wiped, &invited);
+    consensus_invited(consensus, &wiped, false, &invited);
     ck_assert_uint_eq(invited.status, PROTO_STATUS_REFUSED);
     ck_assert(consensus_is_running(consensus));
     invited = invite(cluster, "node2");
@@ -141,16 +141,43 @@ START_TEST(test_consensus_member_refuses_invitations_without_its_number)
     memcpy(forged.cluster_id, cluster, sizeof(forged.cluster_id));
     for (uint64_t guess = 0; guess < 2; guess++) {
         forged.number = guess;
-        consensus_invited(consensus, &forged, &invited);
+        consensus_invited(consensus, &forged, false, &invited);
         ck_assert_uint_eq(invited.status, PROTO_STATUS_REFUSED);
         ck_assert_uint_eq(invited.number, 0);
         ck_assert(consensus_is_running(consensus) && self() == number);
     }
     forged.number = number;
     forged.lost_index = 0;
-    consensus_invited(consensus, &forged, &invited);
+    consensus_invited(consensus, &forged, false, &invited);
     ck_assert_uint_eq(invited.status, PROTO_STATUS_OK);
     ck_assert_uint_eq(invited.number, number);
+    teardown();
+}
+END_TEST
+
+START_TEST(test_consensus_removed_node_returns_as_a_new_member)
+{
+    struct invite again = {.node_id = "node2"};
+    struct invited invited;
+    enter_cluster();
+    ck_assert_int_eq(append(LEADER, 1, 0, 0, 1, 1), 0);
+    wait_persisted(1);
+    uint64_t number = self();
+    memcpy(again.cluster_id, cluster, sizeof(again.cluster_id));
+    /* It is still a member; another node runs under its id; the invitation is to another cluster. */
+    struct invite refused[] = {again, again, again};
+    refused[0].number = number;
+    refused[1].number = number + 1;
+    refused[2].cluster_id[0] ^= 1;
+    for (unsigned i = 0; i < sizeof(refused) / sizeof(*refused); i++) {
+        consensus_invited(consensus, &refused[i], true, &invited);
+        ck_assert_uint_eq(invited.status, PROTO_STATUS_REFUSED);
+        ck_assert(consensus_is_running(consensus) && self() == number);
+    }
+    consensus_invited(consensus, &again, true, &invited);
+    ck_assert_uint_eq(invited.status, PROTO_STATUS_OK);
+    ck_assert(invited.number == self() && invited.number != number);
+    ck_assert_uint_eq(log_last_index(consensus_log(consensus)), 1);
     teardown();
 }
 END_TEST
@@ -313,5 +340,6 @@ UNIT_MAIN("consensus", test_consensus_replaces_entries_while_they_are_written,
           test_consensus_single_node_leads_again_after_it_was_deposed,
           test_consensus_only_an_empty_node_leaves_its_cluster,
           test_consensus_member_refuses_invitations_without_its_number,
+          test_consensus_removed_node_returns_as_a_new_member,
           test_consensus_own_cluster_with_a_command_is_kept, test_consensus_log_contains_the_time,
           test_consensus_time_never_decreases, test_consensus_time_is_that_of_most_clocks)

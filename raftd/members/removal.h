@@ -1,0 +1,40 @@
+/* Decides whether the leader removes a member that its members_file does not list. scaling.c collects the
+ * lists of the members and carries out the decision.
+ *
+ * Any file may be out of date or half written, also that of the leader. So a member is removed only if
+ *
+ *   - every listed member has answered with the leader's list. One that is down may have a newer list;
+ *   - no other member has answered with a different one; and
+ *   - those that agree are a quorum, so that a leader in a partition does not decide alone.
+ *
+ * Members that do not answer are removed first, because this makes the quorum safer, and the leader last. */
+#pragma once
+
+#include "common/config/members_file.h"
+#include "raftd/disk/membership.h"
+
+enum list_answer {
+    LIST_SILENT, /* the member is down, or runs an earlier release */
+    LIST_SAME,   /* as that of the leader */
+    LIST_OTHER,  /* or it has no valid file */
+};
+
+enum removal_step {
+    REMOVAL_NONE,     /* all members are listed, or there is no list */
+    REMOVAL_WAIT,     /* see `reason` */
+    REMOVAL_INVALID,  /* no voter would remain; see `reason` */
+    REMOVAL_REMOVE,   /* remove the member at `position` */
+    REMOVAL_TRANSFER, /* only the leader is not listed: make the member at `position` the leader */
+};
+
+struct removal {
+    enum removal_step step;
+    uint32_t position;
+    char reason[320];
+};
+
+/* Whether there is a list, and a started member that it does not contain. */
+bool removal_is_wanted(const struct member_list *list, const struct membership *membership);
+/* `answers` has one element for each started member, also for the leader, whose number is `leader`. */
+void removal_decide(const struct member_list *list, const struct membership *membership,
+                    uint64_t leader, const enum list_answer *answers, struct removal *ret_removal);
