@@ -44,6 +44,7 @@ static void serve_write(struct request *request)
 
 #define CHUNK .response_bytes = HTTPD_RESPONSE_CHUNK_BYTES
 #define PAGE .response_bytes = HTTPD_RESPONSE_PAGE_BYTES
+#define PROBE .is_probe = true
 
 /* clang-format off */
 const struct route routes[] = {
@@ -83,8 +84,8 @@ const struct route routes[] = {
     {"/nodes",        ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    since_parameter,   0,                    nodes_prepare,       nodes_serve, PAGE},
     {"/raft/config",  ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_raft_config},
     {"/raft/stats",   ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_raft_stats},
-    {"/readyz",       ROUTE_EXACT, READ_METHODS,  ACCESS_EVERYONE, ready_parameters,  0,                    pages_prepare_ready, pages_serve_ready},
-    {"/livez",        ROUTE_EXACT, READ_METHODS,  ACCESS_EVERYONE, no_parameters,     0,                    NULL,                pages_serve_live},
+    {"/readyz",       ROUTE_EXACT, READ_METHODS,  ACCESS_EVERYONE, ready_parameters,  0,                    pages_prepare_ready, pages_serve_ready, PROBE},
+    {"/livez",        ROUTE_EXACT, READ_METHODS,  ACCESS_EVERYONE, no_parameters,     0,                    NULL,                pages_serve_live, PROBE},
     {"/metrics",      ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                exposition_serve, CHUNK},
     {"/openapi.json", ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                openapi_serve},
     {"/",             ROUTE_EXACT, READ_METHODS,  ACCESS_EVERYONE, no_parameters,     0,                    NULL,                console_serve_root},

@@ -2,8 +2,10 @@
 
 #include "proto/command.h"
 #include "proto/format_table.h"
+#include "proto/once.h"
 
 #include <errno.h>
+#include <string.h>
 
 /* ---- a token ---- */
 
@@ -63,6 +65,22 @@ int token_create_decode(const uint8_t *bytes, size_t length, struct token *ret_t
     return length > 0 && bytes[0] == COMMAND_CREATE_TOKEN
                ? token_decode(bytes + 1, length - 1, ret_token)
                : -EPROTO;
+}
+
+/* No client can send this Idempotency-Key. */
+static const uint8_t initial_key[] = "\ninitial_token_file";
+
+void token_initial_encode(struct buffer *into, const struct token *token)
+{
+    once_encode(into, &(struct once){.key = initial_key, .key_bytes = sizeof(initial_key)});
+    token_create_encode(into, token);
+}
+
+bool token_is_initial(const uint8_t *bytes, size_t length)
+{
+    struct once once;
+    return !once_decode(bytes, length, &once) && once.key_bytes == sizeof(initial_key) &&
+           !memcmp(once.key, initial_key, sizeof(initial_key));
 }
 
 const struct format token_delete_format = {sizeof(struct token),

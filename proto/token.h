@@ -18,15 +18,12 @@
 #pragma once
 
 #include "common/buffer.h"
+#include "common/config/token_text.h"
 #include "common/limits.h"
 #include "proto/format.h"
 
 #include <stdint.h>
 
-/* A client sends "conure_ID_SECRET". The secret has 43 random characters of 6 bits each: letters,
- * digits, '-' and '_'. */
-#define TOKEN_TEXT_PREFIX "conure_"
-#define TOKEN_SECRET_BYTES 43u
 #define TOKEN_HASH_BYTES 32u
 #define TOKEN_PREFIXES_MAX 64u
 #define TOKEN_BYTES_MAX (17u << 10)
@@ -61,6 +58,10 @@ int token_decode(const uint8_t *bytes, size_t length, struct token *ret_token);
 
 void token_create_encode(struct buffer *into, const struct token *token);
 int token_create_decode(const uint8_t *bytes, size_t length, struct token *ret_token);
+/* The command for initial_token_file: a CREATE_TOKEN in a ONCE whose result is not stored. Its key only
+ * marks the command, because a cluster that has nothing else still counts as empty. */
+void token_initial_encode(struct buffer *into, const struct token *token);
+bool token_is_initial(const uint8_t *bytes, size_t length);
 COMMAND_FORMAT(token_delete, token) /* only the id */
 
 struct with_token {

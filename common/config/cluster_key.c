@@ -7,9 +7,7 @@
 #include "common/wire.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
 
 const struct cluster_key cluster_key_none = {.is_none = true};
 
@@ -77,47 +75,22 @@ static int parse(char *text, size_t length, const char *path, struct cluster_key
 
 /* ---- the file ---- */
 
-static int read_text(int fd, const char *path, const struct stat *status, char *into,
-                     size_t *ret_length, struct error *error)
-{
-    if (!S_ISREG(status->st_mode))
-        return error_set(error, -EINVAL, "cluster_key_file %s: not a file", path);
-    int code = secret_check("cluster_key_file", path, status, false, error);
-    if (code)
-        return code;
-    ssize_t length = read(fd, into, CLUSTER_KEY_FILE_BYTES_MAX);
-    if (length < 0)
-        return error_set_errno(error, -errno, "cannot read cluster_key_file %s", path);
-    if (length == CLUSTER_KEY_FILE_BYTES_MAX)
-        return error_set(error, -EINVAL, "cluster_key_file %s: too long", path);
-    into[length] = '\0';
-    *ret_length = (size_t)length;
-    return 0;
-}
-
 static int read_file(struct cluster_keys *keys, struct error *error)
 {
     char text[CLUSTER_KEY_FILE_BYTES_MAX];
-    size_t length = 0;
+    struct secret_text file = {
+        .name = "cluster_key_file", .path = keys->path, .text = text, .bytes_max = sizeof(text)};
     struct cluster_keys found = *keys;
-    int fd = open(keys->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    int code = fd < 0 || fstat(fd, &found.read_as) < 0 ? -errno : 0;
-    if (code)
-        (void)error_explain(
-            error, error_set_errno(error, code, "cannot open cluster_key_file %s", keys->path),
-            keys->path);
-    else
-        code = read_text(fd, keys->path, &found.read_as, text, &length, error);
+    int code = secret_read(&file, error);
     if (!code)
-        code = parse(text, length, keys->path, &found, error);
+        code = parse(text, file.length, keys->path, &found, error);
+    found.read_as = file.status;
     found.version++;
     if (!code)
         *keys = found;
     explicit_bzero(text, sizeof(text));
     explicit_bzero(&found, sizeof(found));
-    if (fd >= 0)
-        (void)close(fd);
-    return code ? -EINVAL : 0;
+    return code;
 }
 
 int cluster_keys_open(struct cluster_keys *keys, const char *path, struct error *error)

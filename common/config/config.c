@@ -1,6 +1,7 @@
 #include "common/config/config.h"
 
 #include "common/buffer.h"
+#include "common/config/environment.h"
 #include "common/config/value.h"
 #include "common/datadir.h"
 
@@ -46,6 +47,8 @@ const struct config_key config_keys[] = {
      "CAs that verify the seeds (default: system CAs)"},
     {"cluster_key_file", SCOPE_NODE, KIND_FILE, AT(cluster_key_file), NULL, 0, 0,
      "pre-shared key for peer encryption and authentication; see conure-launch new-key"},
+    {"initial_token_file", SCOPE_NODE, KIND_FILE, AT(initial_token_file), NULL, 0, 0,
+     "token with all rights for a cluster that has none; see conure-launch new-token"},
     {"insecure", SCOPE_NODE, KIND_BOOL, AT(insecure), "false", 0, 0,
      "allow remote peers without a cluster key, remote clients while no token exists, and tokens "
      "without TLS; for trusted networks only"},
@@ -57,7 +60,7 @@ const struct config_key config_keys[] = {
     {"barrier_timeout", SCOPE_FRONTS, KIND_DURATION, AT(barrier_timeout_ms), "3s", 10, 600000,
      "timeout of a linearizable read, which then fails with 503"},
     {"seeds", SCOPE_NODE, KIND_URLS, AT(seeds), NULL, 0, 0,
-     "HTTP URLs for bootstrap and discovery, the same on all new nodes; also CONURE_SEEDS"},
+     "HTTP URLs for bootstrap and discovery, the same on all new nodes"},
     {"members_file", SCOPE_NODE, KIND_FILE, AT(members_file), NULL, 0, 0,
      "node ids that should be members, one per line; the cluster follows its changes"},
     {"http_hosts", SCOPE_FRONTS, KIND_HOSTS, AT(http_hosts), NULL, 0, 0,
@@ -177,6 +180,7 @@ static void show_help(const struct config_program *program)
         show_flag(flag->name, flag->value, flag->help, NULL);
     show_flag("help", NULL, "show this help", NULL);
     show_flag("version", NULL, "show the version", NULL);
+    printf("\nVariables such as CONURE_NODE_ID override the file, and flags override both.\n");
 }
 
 static int fail_unknown_flag(const struct flag_reader *reader, const char *name)
@@ -456,18 +460,12 @@ static int config_check(const struct config *config, struct error *error)
         return error_set(error, -EINVAL, "etcd_trust_client_ca needs tls_client_ca");
     if (config->tls_client_ca[0] && !config->tls_cert[0])
         return error_set(error, -EINVAL, "tls_client_ca needs tls_cert and tls_key");
+    if (config->initial_token_file[0] && config->seeds_count && !config->cluster_key_file[0])
+        return error_set(error, -EINVAL,
+                         "initial_token_file with seeds needs cluster_key_file: the seeds admit no "
+                         "node without it");
     int code = check_etcd_address(config, error);
     return code ? code : check_backup_dir(config, error);
-}
-
-static int config_read_environment(struct config *config, struct error *error)
-{
-    const char *seeds = getenv("CONURE_SEEDS");
-    struct error reason = {""};
-    if (seeds && config_set(config, config_key_of("seeds", '_'), seeds, &reason))
-        return error_set(error, -EINVAL, "CONURE_SEEDS: invalid value \"%s\": %s", seeds,
-                         reason.text);
-    return 0;
 }
 
 /* Errors other than "does not exist" are reported when the file is used. */
@@ -480,7 +478,11 @@ static void find_node(struct flag_reader *reader, struct config *config)
 {
     char run_path[LIMIT_PATH_BYTES_MAX + 8];
     snprintf(run_path, sizeof(run_path), "%s/" DATADIR_RUN_PATH, config->data_dir); /* ./data */
+    if (!reader->config_path)
+        reader->config_path = environment_get("config");
     config->naming = reader->config_path ? NAMED_BY_FILE : NAMED_BY_DEFAULT;
+    if (!reader->config_path && environment_get("data_dir"))
+        config->naming = NAMED_BY_FILE;
     for (unsigned i = 0; i < reader->sets_count; i++)
         if (!strcmp(reader->sets[i].key->name, "data_dir"))
             config->naming = NAMED_BY_FLAG;
@@ -502,7 +504,7 @@ int config_load(struct config *config, const struct config_program *program, int
     if (!code && reader.config_path)
         code = config_read_yaml(config, reader.config_path, error);
     if (!code)
-        code = config_read_environment(config, error);
+        code = environment_read(config, error);
     if (!code)
         code = flags_apply(&reader, config);
     if (!code)

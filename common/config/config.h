@@ -1,5 +1,5 @@
-/* The configuration of a node. Flags override the YAML file, which overrides the defaults. One
- * table in config.c describes all keys; the YAML reader, the flags and --help use it. */
+/* The configuration of a node. Flags override the environment, which overrides the YAML file. One
+ * table in config.c describes all keys and their defaults; these three and --help use it. */
 #pragma once
 
 #include "common/error.h"
@@ -18,7 +18,7 @@ enum config_follower_mode { FOLLOWER_REDIRECT, FOLLOWER_FORWARD, FOLLOWER_CONFLI
 /* How the user has named the node. */
 enum config_naming {
     NAMED_BY_DEFAULT, /* not at all: it is in ./data */
-    NAMED_BY_FILE,    /* --config */
+    NAMED_BY_FILE,    /* --config, CONURE_CONFIG or CONURE_DATA_DIR */
     NAMED_BY_FLAG,    /* --data-dir */
     NAMED_INSTALLED,  /* not at all: it is the installed one (config_program.finds_node) */
 };
@@ -40,7 +40,8 @@ struct config {
     char tls_cert[LIMIT_PATH_BYTES_MAX], tls_key[LIMIT_PATH_BYTES_MAX];
     char tls_client_ca[LIMIT_PATH_BYTES_MAX], tls_ca[LIMIT_PATH_BYTES_MAX];
     bool etcd_trust_client_ca;
-    char cluster_key_file[LIMIT_PATH_BYTES_MAX]; /* common/config/cluster_key.h; empty: none */
+    char cluster_key_file[LIMIT_PATH_BYTES_MAX];   /* common/config/cluster_key.h; empty: none */
+    char initial_token_file[LIMIT_PATH_BYTES_MAX]; /* common/config/token_text.h; empty: none */
     bool insecure;      /* other machines may connect although there is no key */
     bool audits_writes; /* the audit log also contains the keys of writes */
     bool bootstrap;
@@ -91,7 +92,7 @@ enum config_outcome {
     CONFIG_SHOWN = 1 /* --help or --version was printed; the program must exit with 0 */
 };
 
-/* Reads the configuration from the file that --config names, CONURE_SEEDS and the flags; later ones
+/* Reads the configuration from the file that --config names, environment.h and the flags; later ones
  * override earlier ones. Flags have the form --name VALUE or --name=VALUE, also with a single dash.
  * --bootstrap needs the second form. Returns 0, with the index of the first operand in
  * *ret_operands; CONFIG_SHOWN; or -EINVAL with a line that names the flag, or the line of the file,

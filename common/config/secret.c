@@ -1,6 +1,7 @@
 #include "common/config/secret.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <unistd.h>
 
 int secret_check(const char *name, const char *path, const struct stat *status, bool any_group,
@@ -15,4 +16,36 @@ int secret_check(const char *name, const char *path, const struct stat *status, 
                      status->st_uid == geteuid()
                          ? "chmod 600"
                          : "chmod 440, with root as the owner and the group of the node");
+}
+
+static int read_text(int fd, struct secret_text *file, struct error *error)
+{
+    if (!S_ISREG(file->status.st_mode))
+        return error_set(error, -EINVAL, "%s %s: not a file", file->name, file->path);
+    int code = secret_check(file->name, file->path, &file->status, false, error);
+    if (code)
+        return code;
+    ssize_t length = read(fd, file->text, file->bytes_max);
+    if (length < 0)
+        return error_set_errno(error, -errno, "cannot read %s %s", file->name, file->path);
+    if ((size_t)length == file->bytes_max)
+        return error_set(error, -EINVAL, "%s %s: too long", file->name, file->path);
+    file->text[length] = '\0';
+    file->length = (size_t)length;
+    return 0;
+}
+
+int secret_read(struct secret_text *file, struct error *error)
+{
+    int fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int code = fd < 0 || fstat(fd, &file->status) < 0 ? -errno : 0;
+    if (code)
+        (void)error_explain(
+            error, error_set_errno(error, code, "cannot open %s %s", file->name, file->path),
+            file->path);
+    else
+        code = read_text(fd, file, error);
+    if (fd >= 0)
+        (void)close(fd);
+    return code ? -EINVAL : 0;
 }

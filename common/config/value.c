@@ -1,6 +1,7 @@
 #include "common/config/value.h"
 
 #include "common/buffer.h"
+#include "common/config/hostname.h"
 #include "common/text.h"
 
 #include <ctype.h>
@@ -226,10 +227,32 @@ void config_list_clear(struct config *config, const struct config_key *key)
     *(key->kind == KIND_URLS ? &config->seeds_count : &config->http_hosts_count) = 0;
 }
 
-int config_list_add(struct config *config, const struct config_key *key, const char *text,
+typedef int set_fn(struct config *config, const struct config_key *key, const char *text,
+                   struct error *error);
+
+static int set_expanded(set_fn *set, struct config *config, const struct config_key *key,
+                        const char *text, struct error *error)
+{
+    struct buffer expanded = {0};
+    if (key->kind != KIND_NAME && key->kind != KIND_ADDRESS && key->kind != KIND_HOSTS)
+        return set(config, key, text, error);
+    int code = hostname_expand(text, &expanded, error);
+    if (!code)
+        code = set(config, key, (const char *)expanded.bytes, error);
+    buffer_free(&expanded);
+    return code;
+}
+
+static int add_item(struct config *config, const struct config_key *key, const char *text,
                     struct error *error)
 {
     return (key->kind == KIND_URLS ? add_seed : add_http_host)(config, text, error);
+}
+
+int config_list_add(struct config *config, const struct config_key *key, const char *text,
+                    struct error *error)
+{
+    return set_expanded(add_item, config, key, text, error);
 }
 
 static int set_list(struct config *config, const struct config_key *key, const char *text,
@@ -240,13 +263,13 @@ static int set_list(struct config *config, const struct config_key *key, const c
     int code = 0;
     config_list_clear(config, key);
     for (char *part = strtok_r(copy, ",", &rest); part && !code; part = strtok_r(NULL, ",", &rest))
-        code = config_list_add(config, key, part, error);
+        code = add_item(config, key, part, error);
     free(copy);
     return code;
 }
 
-int config_set(struct config *config, const struct config_key *key, const char *text,
-               struct error *error)
+static int set_value(struct config *config, const struct config_key *key, const char *text,
+                     struct error *error)
 {
     void *field = (char *)config + key->offset;
     switch (key->kind) {
@@ -274,6 +297,12 @@ int config_set(struct config *config, const struct config_key *key, const char *
         return set_list(config, key, text, error);
     }
     abort();
+}
+
+int config_set(struct config *config, const struct config_key *key, const char *text,
+               struct error *error)
+{
+    return set_expanded(set_value, config, key, text, error);
 }
 
 /* ---- suggestions ---- */

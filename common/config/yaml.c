@@ -101,6 +101,10 @@ static int yaml_read_value(struct yaml_source *source, const struct config_key *
     bool is_list = key->kind >= KIND_URLS;
     if (source->event.type == YAML_SEQUENCE_START_EVENT && is_list)
         return yaml_read_list(source, key);
+    if (source->event.type == YAML_MAPPING_START_EVENT && key->kind == KIND_NAME)
+        return error_set(source->error, -EINVAL,
+                         "%s:%zu: %s: use a single value; \"{hostname}\" needs quotes",
+                         source->path, yaml_line(source), key->name);
     if (source->event.type != YAML_SCALAR_EVENT || is_list)
         return error_set(source->error, -EINVAL, "%s:%zu: %s: %s", source->path, yaml_line(source),
                          key->name, yaml_allowed(key));

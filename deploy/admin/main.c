@@ -3,6 +3,7 @@
 #include "deploy/admin/doctor/doctor.h"
 #include "deploy/admin/from_etcd/from_etcd.h"
 #include "deploy/admin/new_key.h"
+#include "deploy/admin/ready.h"
 #include "deploy/admin/recover.h"
 #include "deploy/admin/restore.h"
 #include "deploy/admin/self_test.h"
@@ -18,9 +19,10 @@ static const struct command {
     command_fn *run;
     const struct config_program *program; /* its flags and --help; NULL: it reads them itself */
 } commands[] = {
-    {"doctor", doctor_run, &doctor_program},    {"from-etcd", from_etcd_run, NULL},
-    {"new-key", new_key_run, &launch_program},  {"recover", recover_run, &recover_program},
-    {"restore", restore_run, &restore_program}, {"self-test", self_test_run, &launch_program},
+    {"doctor", doctor_run, &doctor_program},       {"from-etcd", from_etcd_run, NULL},
+    {"new-key", new_key_run, &launch_program},     {"recover", recover_run, &recover_program},
+    {"restore", restore_run, &restore_program},    {"self-test", self_test_run, &launch_program},
+    {"new-token", new_token_run, &launch_program}, {"ready", ready_run, &ready_program},
     {NULL, client_run, &client_program}, /* all others are sent to the running launcher */
 };
 

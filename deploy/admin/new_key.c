@@ -1,6 +1,7 @@
 #include "deploy/admin/new_key.h"
 
 #include "common/config/cluster_key.h"
+#include "common/config/token_text.h"
 #include "common/error.h"
 
 #include <errno.h>
@@ -15,21 +16,35 @@ static int fail(int exit_code, const char *what, const char *why)
     return exit_code;
 }
 
-int new_key_run(const struct config *config, int words_count, char **words)
+static int write_line(const char *line, int words_count, char **words)
 {
-    (void)config;
-    char line[CLUSTER_KEY_LINE_BYTES];
     const char *path = words_count > 1 ? words[1] : "standard output";
     if (words_count > 2)
-        return fail(EXIT_CODE_USAGE, "new-key", "use at most one file name");
+        return fail(EXIT_CODE_USAGE, words[0], "use at most one file name");
     int fd =
         words_count > 1 ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : STDOUT_FILENO;
     if (fd < 0)
         return fail(EXIT_CODE_FAILURE, path, strerror(errno));
-    cluster_key_generate(line);
     ssize_t length = (ssize_t)strlen(line);
     bool is_written = write(fd, line, (size_t)length) == length;
     if (close(fd) < 0 || !is_written)
-        return fail(EXIT_CODE_FAILURE, path, "the key cannot be written");
+        return fail(EXIT_CODE_FAILURE, path, "the secret cannot be written");
     return EXIT_CODE_OK;
+}
+
+int new_key_run(const struct config *config, int words_count, char **words)
+{
+    char line[CLUSTER_KEY_LINE_BYTES];
+    (void)config;
+    cluster_key_generate(line);
+    return write_line(line, words_count, words);
+}
+
+int new_token_run(const struct config *config, int words_count, char **words)
+{
+    char secret[TOKEN_SECRET_BYTES + 1], line[sizeof(secret) + 32];
+    (void)config;
+    token_text_make_secret(secret);
+    snprintf(line, sizeof(line), TOKEN_TEXT_PREFIX "initial_%s\n", secret);
+    return write_line(line, words_count, words);
 }

@@ -1,5 +1,6 @@
 #include "deploy/admin/offline.h"
 
+#include "common/config/environment.h"
 #include "deploy/launch/kinds.h"
 
 #include <errno.h>
@@ -31,7 +32,7 @@ static void become(const struct offline_task *task, const char *path, int pipe_f
         dup2(output_fd, STDOUT_FILENO) < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 ||
         getppid() != parent)
         _exit(EXIT_CODE_FAILURE);
-    (void)unsetenv("CONURE_SEEDS");
+    environment_clear();
     execv(path, (char *const *)(uintptr_t)argv);
     fprintf(stderr, "conure-launch: cannot run %s\n", path);
     _exit(EXIT_CODE_FAILURE);

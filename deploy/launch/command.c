@@ -12,11 +12,12 @@ const struct config_program launch_program = {
     .purpose =
         "Starts the daemons of a ConureDB node and keeps them running. A command is sent to the "
         "launcher in the\ndata directory; D is " KINDS_NAMES ". new-key creates a "
-        "cluster_key_file.\nself-test shows whether the sandboxes of the daemons work on this "
+        "cluster_key_file,\nnew-token an initial_token_file. ready exits with 0 if the node is "
+        "ready.\nself-test shows whether the sandboxes of the daemons work on this "
         "machine. from-etcd converts etcd's settings.",
-    .operands =
-        "[status [--json] | start D | stop D | restart D | reload | new-key [FILE] | self-test | "
-        "restore FILE | recover | doctor | from-etcd [FILE]]",
+    .operands = "[status [--json] | start D | stop D | restart D | reload | ready | new-key [FILE] "
+                "| new-token [FILE] | self-test | "
+                "restore FILE | recover | doctor | from-etcd [FILE]]",
     .has_late_flags = true,
 };
 

@@ -3,8 +3,10 @@
 #include "common/clock.h"
 #include "common/config/cluster_key.h"
 #include "common/config/config.h"
+#include "common/config/environment.h"
 #include "common/config/members_file.h"
 #include "common/config/owners.h"
+#include "common/config/token_text.h"
 #include "common/datadir.h"
 #include "common/logger.h"
 #include "common/loop.h"
@@ -24,11 +26,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* raftd reads the file, too, but then the other daemons would already have started. */
+/* raftd and httpd read the files, too, but then the other daemons would already have started. */
 static void check_keys(const struct config *config)
 {
     struct cluster_keys keys;
     struct error error = {""};
+    if (token_text_check(config->initial_token_file, &error))
+        config_exit(&launch_program, &error);
     if (!config->cluster_key_file[0])
         return;
     if (cluster_keys_open(&keys, config->cluster_key_file, &error))
@@ -167,6 +171,7 @@ int main(int argc, char **argv)
     static char program_directory[PATH_MAX];
     struct error error = {""};
     struct node_plan plan = {.config = &config, .program_directory = program_directory};
+    environment_warn(launch_program.name, stderr);
     if (command_find(&launch_program, argc, argv) < argc)
         return command_execute(argv);
     (void)config_load_or_exit(&config, &launch_program, argc, argv);

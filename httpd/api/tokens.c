@@ -1,6 +1,5 @@
 #include "httpd/api/tokens.h"
 
-#include "common/entropy.h"
 #include "common/json.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
@@ -255,19 +254,6 @@ static struct token_write *set_data(struct request *request)
     return write;
 }
 
-static void make_secret(char into[TOKEN_SECRET_BYTES + 1])
-{
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    uint64_t bits = 0;
-    for (unsigned i = 0; i < TOKEN_SECRET_BYTES; i++, bits >>= 6) {
-        if (i % 10 == 0)
-            bits = entropy_number();
-        into[i] = letters[bits & 63];
-    }
-    into[TOKEN_SECRET_BYTES] = '\0';
-}
-
 void tokens_serve_create(struct request *request)
 {
     struct token_write *write = set_data(request);
@@ -277,7 +263,7 @@ void tokens_serve_create(struct request *request)
         request_answer_problem(request, &problem);
         return;
     }
-    make_secret(write->secret);
+    token_text_make_secret(write->secret);
     access_hash_secret(write->secret, TOKEN_SECRET_BYTES, write->token.hash);
     writes_add(request->front->writes, request);
 }

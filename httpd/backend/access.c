@@ -137,9 +137,19 @@ const struct accounts *access_accounts(const struct front *front)
     return &front->access->accounts;
 }
 
+static bool has_tokens(const struct access *access)
+{
+    return access->count || access->has_placeholder;
+}
+
 bool access_is_closed(const struct front *front)
 {
-    return front->access->count || front->access->has_placeholder;
+    return has_tokens(front->access) || front->config->initial_token_file[0];
+}
+
+bool access_awaits_token(const struct front *front)
+{
+    return front->config->initial_token_file[0] && !has_tokens(front->access);
 }
 
 uint64_t access_version(const struct front *front)
@@ -354,7 +364,7 @@ static bool identify_certificate(struct request *request)
     const struct front *front = request->front;
     const char *name = request->credentials->certificate;
     struct bytes id = {(const uint8_t *)name, strlen(name)};
-    if (!front->has_etcd_tokens || !access_is_closed(front))
+    if (!front->has_etcd_tokens || !has_tokens(front->access))
         return false;
     if (is_certified(request) && !access_accounts(front)->state.is_enabled &&
         front->standing.version_min >= COMMAND_CHANGE_AUTH_SINCE) {
@@ -531,9 +541,18 @@ static int check_user(struct request *request, const char *text, struct problem 
                : refuse_invalid(request, problem);
 }
 
-static int check_token(struct request *request, const char *text, struct problem *problem)
+/* Whether a secret can be checked. One that comes before the initial token is no wrong guess. */
+static int check_secret(const struct request *request, struct problem *problem)
 {
     int status = check_protection(request, problem);
+    if (status || !access_awaits_token(request->front))
+        return status;
+    return problem_set(problem, HTTP_SERVICE_UNAVAILABLE, ACCESS_AWAITS_TOKEN);
+}
+
+static int check_token(struct request *request, const char *text, struct problem *problem)
+{
+    int status = check_secret(request, problem);
     if (status)
         return status;
     if (access_accounts(request->front)->state.users && !begins_with(text, TOKEN_TEXT_PREFIX))
@@ -562,7 +581,7 @@ static int check_tokens_are_known(const struct request *request, struct problem 
 int access_check_login(const struct request *request, struct problem *problem)
 {
     int status = check_tokens_are_known(request, problem);
-    return status ? status : check_protection(request, problem);
+    return status ? status : check_secret(request, problem);
 }
 
 bool access_is_token(const struct front *front, struct bytes id, struct bytes secret)

@@ -34,8 +34,11 @@ void access_on_up(struct access *access);
 int access_on_users(struct access *access, struct wire_reader *body);
 /* Only etcdd has the records. */
 const struct accounts *access_accounts(const struct front *front);
-/* Whether there are tokens, or etcd's auth is enabled. */
+/* Whether there are tokens, etcd's auth is enabled, or initial_token_file is set. */
 bool access_is_closed(const struct front *front);
+/* Whether only the last of these is true, so that no client is admitted (initial_token.h). */
+bool access_awaits_token(const struct front *front);
+#define ACCESS_AWAITS_TOKEN "the token of initial_token_file has not been created yet"
 
 /* For server.authorize. */
 int access_authorize(struct request *request, struct problem *problem);

@@ -6,6 +6,7 @@
 #include "httpd/backend/edges.h"
 #include "httpd/backend/figures.h"
 #include "httpd/backend/gather.h"
+#include "httpd/backend/initial_token.h"
 #include "httpd/backend/liveness.h"
 #include "httpd/backend/parts.h"
 #include "httpd/backend/pulse.h"
@@ -38,6 +39,16 @@ static void run_streams(struct front *front, unsigned us_max)
     server_run_streams(&front->admin_server, us_max);
 }
 
+/* Earlier requests wait: they would be refused until the tokens are known. A node that waits for its
+ * cluster cannot get the initial token, and must answer the other nodes. */
+static void release_if_ready(struct front *front)
+{
+    bool expects_token =
+        access_awaits_token(front) && front->availability.state.kind != AVAILABILITY_WAITING;
+    if (edge_is_up(front, EDGE_RAFTD) && access_version(front) && !expects_token)
+        each_server(front, server_release);
+}
+
 /* The requests of the turn have been passed to their routes. Now the modules send what they need to
  * raftd and storaged, so each message carries the requests of a whole turn. */
 static void at_turn_end(void *context)
@@ -49,6 +60,9 @@ static void at_turn_end(void *context)
         return;
     }
     availability_tell_forwarding(front);
+    initial_token_at_turn_end(front);
+    if (!front->server.is_released)
+        release_if_ready(front);
     writes_at_turn_end(front->writes);
     reads_at_turn_end(front->reads);
     liveness_at_turn_end(front->liveness);
@@ -62,13 +76,6 @@ static void at_turn_end(void *context)
     questions_at_turn_end(front);
     each_server(front, server_finish_turn);
     figures_publish(front);
-}
-
-/* Earlier requests wait: they would be refused until the tokens are known. */
-static void release_if_ready(struct front *front)
-{
-    if (edge_is_up(front, EDGE_RAFTD) && access_version(front))
-        each_server(front, server_release);
 }
 
 static void check_streams(struct front *front)

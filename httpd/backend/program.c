@@ -7,6 +7,7 @@
 #include "common/process/listen.h"
 #include "common/process/sandbox.h"
 #include "httpd/backend/front.h"
+#include "httpd/backend/initial_token.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/listener.h"
 
@@ -98,6 +99,8 @@ int program_run(const struct program *which, struct front *front, int argc, char
         code = listen_open(program->address_of(&config), program->protocol, &listen_fd, &error);
     if (!code)
         code = certificate_open(&config, &error);
+    if (!code && program->kind == SHARE_HTTPD)
+        code = initial_token_open(&config, &error);
     if (!code)
         code = open_admin_socket(&admin_fd, &error);
     if (!code)

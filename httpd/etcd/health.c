@@ -1,5 +1,6 @@
 #include "httpd/etcd/health.h"
 
+#include "httpd/backend/access.h"
 #include "httpd/backend/edges.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/duplex.h"
@@ -8,7 +9,8 @@
 static bool is_serving(const struct front *front)
 {
     return !front->server.is_draining && !front->standing.is_behind &&
-           edge_is_up(front, EDGE_RAFTD) && edge_is_up(front, EDGE_STORAGED);
+           !access_awaits_token(front) && edge_is_up(front, EDGE_RAFTD) &&
+           edge_is_up(front, EDGE_STORAGED);
 }
 
 static enum etcd_serving_status status_of(const struct front *front)

@@ -1,5 +1,6 @@
 #include "httpd/etcd/probes.h"
 
+#include "httpd/backend/access.h"
 #include "httpd/etcd/findings.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "proto/message.h"
@@ -73,6 +74,8 @@ static void respond(struct request *request)
         if (!is_wanted(&request->uri, check))
             continue;
         const char *reason = check->run(request->data);
+        if (!reason && check->run == check_quorum && access_awaits_token(request->front))
+            reason = ACCESS_AWAITS_TOKEN;
         if (reason)
             buffer_printf(&text, "[-]%s failed: %s\n", check->name, reason);
         else

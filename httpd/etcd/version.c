@@ -1,5 +1,6 @@
 #include "httpd/etcd/version.h"
 
+#include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
@@ -63,7 +64,7 @@ void version_serve_health(struct request *request)
 {
     if (uri_has(&request->uri, "serializable", "true"))
         check_store(request);
-    else if (has_leader(request->front))
+    else if (has_leader(request->front) && !access_awaits_token(request->front))
         question_ask_for(request, (struct question_options){.type = PROTO_RAFT_STATUS,
                                                             .on_end = on_raft_status});
     else

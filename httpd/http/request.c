@@ -327,7 +327,19 @@ static int refuse_client(const struct request *request, enum distrust cause,
                        distrust_reason(cause));
 }
 
-/* Once for each connection. */
+/* The target is not decoded yet, so only the plain spelling of the path counts. */
+static bool is_probe(const struct request *request)
+{
+    const struct head *head = &request->head;
+    const char *query = memchr(head->target, '?', head->target_bytes);
+    size_t path_bytes = query ? (size_t)(query - head->target) : head->target_bytes;
+    unsigned allowed = 0;
+    const struct route *route =
+        route_find(request->server->routes, head->target, path_bytes, request->method, &allowed);
+    return route && route->is_probe;
+}
+
+/* Once for each connection that has a certificate. */
 static int check_client(const struct request *request, struct problem *problem)
 {
     struct connection *connection = request->connection;
@@ -335,6 +347,8 @@ static int check_client(const struct request *request, struct problem *problem)
     if (connection->is_trusted)
         return 0;
     enum distrust cause = channel_check_client(&connection->channel);
+    if (cause == DISTRUST_MISSING && is_probe(request))
+        return 0;
     if (cause)
         return refuse_client(request, cause, problem);
     channel_name_client(&connection->channel, name, sizeof(connection->credentials.certificate));

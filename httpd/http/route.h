@@ -56,6 +56,8 @@ struct route {
     route_serve_fn *serve;
     /* With HTTP/2, it is served before the body is complete (request.h). */
     bool is_stream;
+    /* Needs no client certificate, because a kubelet or a load balancer has none. */
+    bool is_probe;
     /* The path after a version that begins with 3, for example "kv/range" for "/v3/kv/range" and
      * "/v3beta/kv/range", which are other paths of this route. NULL: there are none. */
     const char *path_3;

@@ -334,7 +334,9 @@ static void make_checks(const struct status_findings *findings, const struct fro
                                                  ? "differs from the leader's state (other hash)"
                                                  : NULL};
     checks[5] =
-        (struct check){"accepting_requests", front->server.is_draining ? "shutting down" : NULL};
+        (struct check){"accepting_requests", front->server.is_draining    ? "shutting down"
+                                             : access_awaits_token(front) ? ACCESS_AWAITS_TOKEN
+                                                                          : NULL};
 }
 
 static void render_check(struct buffer *into, const char *name, const char *failure)

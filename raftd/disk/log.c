@@ -1,6 +1,7 @@
 #include "raftd/disk/log_private.h"
 
 #include "common/file.h"
+#include "proto/token.h"
 
 #include <stdlib.h>
 
@@ -15,7 +16,8 @@ void log_add_segment(struct log *log, struct segment *segment)
 
 void log_note_entry(struct log *log, enum entry_kind kind, const uint8_t *data, size_t data_bytes)
 {
-    log->has_commands = log->has_commands || kind == ENTRY_COMMAND;
+    log->has_commands =
+        log->has_commands || (kind == ENTRY_COMMAND && !token_is_initial(data, data_bytes));
     if (kind == ENTRY_CLOCK && data_bytes == 8 && wire_load_u64(data) > log->clock_ms)
         log->clock_ms = wire_load_u64(data);
 }

@@ -56,7 +56,8 @@ uint64_t log_last_term(const struct log *log);
 const struct terms *log_terms_found(const struct log *log);
 uint64_t log_configuration_index(const struct log *log);
 uint64_t log_configuration_before_index(const struct log *log);
-/* Whether the log contains, or contained since it was opened, a command. */
+/* Whether the log contains, or contained since it was opened, a command other than the one for
+ * initial_token_file. */
 bool log_has_commands(const struct log *log);
 /* The latest time in an ENTRY_CLOCK that the log contains, or contained since it was opened, in ms
  * since 1970; 0: none. */

@@ -175,7 +175,7 @@ static bool has_tokens(const struct doctor *doctor)
                     cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(list, "etcd_auth"));
     cJSON_Delete(list);
     fetched_free(&answer);
-    return has_some;
+    return has_some || doctor->config->initial_token_file[0];
 }
 
 /* Connects like a client that uses `host`, or the URL itself (NULL). */

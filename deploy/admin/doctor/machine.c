@@ -1,4 +1,5 @@
 /* Checks of this machine: the data directory, its disk, the ports, the memory and the key files. */
+#include "common/config/token_text.h"
 #include "deploy/admin/doctor/fetch.h"
 #include "deploy/admin/doctor/program.h"
 
@@ -255,6 +256,8 @@ void check_keys(struct doctor *doctor)
     const struct config *config = doctor->config;
     struct cluster_keys keys;
     struct error error = {""};
+    if (token_text_check(config->initial_token_file, &error))
+        finding_problem(doctor, "security.md#initial-token", "%s", error.text);
     if (!config->cluster_key_file[0]) {
         finding_ok(doctor, config->insecure ? "there is none, and insecure is true"
                                             : "there is none; only this machine can connect");

@@ -162,9 +162,16 @@ START_TEST(test_https_asks_clients_for_certificates)
     snprintf(more, sizeof(more), "-f --cert %s/tls/client.pem --key %s/tls/client.key", node.folder,
              node.folder);
     TYPES(0, "%s/readyz", curl(more));
-    TYPES(0, "curl -sS --cacert %s/tls/ca.pem https://localhost:%u/livez", node.folder,
+    TYPES(0, "curl -sS --cacert %s/tls/ca.pem https://localhost:%u/status", node.folder,
           node.http_port);
     ck_assert_ptr_nonnull(strstr(output, "only clients with a certificate of its authority"));
+    /* Like a kubelet. The probes do not make the connection trusted. */
+    TYPES(0,
+          "curl -sSk --path-as-is -H 'Host: 10.1.2.3:8081' -o /dev/null "
+          "-w '%%{http_code}/%%{num_connects} ' "
+          "'https://localhost:%u/{livez,readyz?verbose,status,metrics,console/,livez/../status}'",
+          node.http_port);
+    ck_assert_str_eq(output, "200/1 200/0 403/0 403/0 403/0 403/0 ");
     node_free(&node);
 }
 END_TEST
@@ -185,7 +192,7 @@ static void expect_client(const char *name, bool is_accepted)
 {
     TYPES(0,
           "cd %s/tls; n=%s; curl -sS --max-time 20 -o response -o response -w '%%{http_code} ' "
-          "--cacert ca.pem ${n:+--cert $n.pem --key $n.key} https://localhost:%u/livez "
+          "--cacert ca.pem ${n:+--cert $n.pem --key $n.key} https://localhost:%u/status "
           "https://localhost:%u/version",
           node.folder, name, node.http_port, node.etcd_port);
     ck_assert_msg(!strcmp(output, is_accepted ? "200 200 " : "403 403 "), "%s: %s", name, output);

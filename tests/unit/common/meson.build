@@ -5,6 +5,7 @@ foreach name : [
   'test_cluster_key',
   'test_config',
   'test_daemon',
+  'test_environment',
   'test_file',
   'test_frame',
   'test_json',

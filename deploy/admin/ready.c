@@ -1,0 +1,31 @@
+#include "deploy/admin/ready.h"
+
+#include "common/datadir.h"
+#include "deploy/admin/doctor/fetch.h"
+
+#include <stdio.h>
+
+const struct config_program ready_program = {
+    .name = "conure-launch ready",
+    .purpose = "Exits with 0 if the node is ready, as /readyz reports it, and otherwise with 1.",
+    .finds_node = true,
+};
+
+int ready_run(const struct config *config, int words_count, char **words)
+{
+    struct error error = {""};
+    struct fetched answer = {.status = 0};
+    (void)words_count;
+    (void)words;
+    if (!datadir_visit(config->data_dir, &error)) {
+        fetch(&(struct doctor){.config = config}, NULL, "/readyz", &answer);
+        fetched_describe(&answer, error.text, sizeof(error.text));
+    }
+    bool is_ready = answer.status == 200;
+    fetched_free(&answer);
+    if (is_ready)
+        printf("ready\n");
+    else
+        fprintf(stderr, "conure-launch: %s\n", error.text);
+    return is_ready ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
+}
