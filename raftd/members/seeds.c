@@ -277,7 +277,7 @@ bool seeds_may_return(const struct seeds *seeds)
         return false;
     const struct consensus *consensus = seeds->options.consensus;
     return member_list_contains(seeds->options.listed, seeds->options.config->node_id) &&
-           consensus_is_running(consensus) && consensus_membership(consensus)->count &&
+           consensus_is_running(consensus) && log_last_index(consensus_log(consensus)) &&
            !consensus_has_leader(consensus);
 }
 

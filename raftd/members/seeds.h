@@ -60,7 +60,7 @@ void seeds_free(struct seeds *seeds);
 void seeds_begin_again(struct seeds *seeds);
 /* The leader or the connection to a member was lost. */
 void seeds_search(struct seeds *seeds);
-/* members_file lists this node, which has been in a cluster, but has no leader now. */
+/* members_file lists this node, which has entries of a cluster, but no leader now. */
 bool seeds_may_return(const struct seeds *seeds);
 /* Besides, it is waiting for the answer to its request to be added again. */
 bool seeds_is_returning(const struct seeds *seeds);

@@ -169,6 +169,7 @@ long_cases = {
     'clients/test_watch_liveness': ['test_idle_shell_reports_nothing'],
     'cluster/test_failover': ['test_failover_is_not_caused_by_a_large_entry_on_a_slow_network'],
     'cluster/test_moved': ['test_moved_members_find_each_other'],
+    'cluster/test_scaling': ['test_scaling_converges_after_quick_changes'],
     'cluster/test_seeds': ['test_seeds_nodes_that_start_at_random_form_one_cluster'],
     'operation/test_backup': ['test_backup_killed_restore_leaves_nothing_or_everything',
       'test_backup_damaged_or_truncated_is_refused_with_one_line'],

@@ -68,6 +68,18 @@ static bool leads(unsigned node)
     return cluster_leader(&cluster) == (int)node;
 }
 
+static void expect_five_without_loss(struct clients *clients)
+{
+    WAIT(cluster_has_voters(&cluster, 5));
+    clients_stop(clients);
+    clients_read_all(clients);
+    clients_check(clients);
+    clients_free(clients);
+    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
+    CHECK(events("event=cluster_created") == 1 && !events("event=seeds_wrong"));
+    cluster_free(&cluster);
+}
+
 /* The two pods are gone before the new file arrives, and come back with their disks. */
 START_TEST(test_scaling_up_and_down_loses_no_write)
 {
@@ -97,14 +109,32 @@ START_TEST(test_scaling_up_and_down_loses_no_write)
     node_launch(&cluster.nodes[0]);
     node_launch(&cluster.nodes[3]);
     node_launch(&cluster.nodes[4]);
-    WAIT(cluster_has_voters(&cluster, 5));
-    clients_stop(clients);
-    clients_read_all(clients);
-    clients_check(clients);
-    clients_free(clients);
-    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
-    CHECK(events("event=cluster_created") == 1 && !events("event=seeds_wrong"));
-    cluster_free(&cluster);
+    expect_five_without_loss(clients);
+}
+END_TEST
+
+/* Each step interrupts the one before at a random point, and reaches only some of the nodes. */
+START_TEST(test_scaling_converges_after_quick_changes)
+{
+    struct chance chance = chance_new();
+    unsigned steps = getenv("CONURE_NIGHTLY") ? 61 : 7;
+    start((struct cluster_options){.count = 5}, THREE);
+    struct clients *clients =
+        clients_start(&cluster, &(struct clients_options){.count = 2, .nodes = 3});
+    for (unsigned step = 0; step < steps; step++) {
+        bool is_up = step % 2 == 0;
+        for (unsigned i = 0; i < 5; i++) {
+            if (i >= 3 || chance_below(&chance, 8))
+                list_on(i, is_up ? FIVE : THREE);
+            if (i >= 3)
+                (is_up ? node_launch : node_kill_all)(&cluster.nodes[i]);
+        }
+        (void)cluster_post_id(&cluster, 0, "/transfer", cluster.nodes[chance_below(&chance, 3)].id);
+        for (uint64_t pauses = chance_below(&chance, is_up ? 600 : 300); pauses; pauses--)
+            node_pause();
+    }
+    list_on_all(FIVE);
+    expect_five_without_loss(clients);
 }
 END_TEST
 
@@ -215,7 +245,7 @@ START_TEST(test_scaling_returns_a_node_that_knows_no_leader)
 END_TEST
 
 UNIT_MAIN("scaling", test_scaling_up_and_down_loses_no_write,
-          test_scaling_ignores_stale_and_invalid_files,
+          test_scaling_converges_after_quick_changes, test_scaling_ignores_stale_and_invalid_files,
           test_scaling_keeps_members_in_restarts_and_partitions,
           test_scaling_removes_the_leader_until_it_is_listed_again,
           test_scaling_returns_a_node_that_knows_no_leader)
