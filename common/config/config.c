@@ -180,7 +180,7 @@ static void show_help(const struct config_program *program)
         show_flag(flag->name, flag->value, flag->help, NULL);
     show_flag("help", NULL, "show this help", NULL);
     show_flag("version", NULL, "show the version", NULL);
-    printf("\nVariables such as CONURE_NODE_ID override the file, and flags override both.\n");
+    printf("\nVariables such as CONURE_SEEDS override the file, and flags override both.\n");
 }
 
 static int fail_unknown_flag(const struct flag_reader *reader, const char *name)

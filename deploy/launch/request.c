@@ -20,8 +20,8 @@ static const struct {
 };
 
 /* Commands of conure-launch that need no launcher (main.c), so this one may have been meant. */
-static const char *const others[] = {"doctor",    "restore", "recover",
-                                     "from-etcd", "new-key", "self-test"};
+static const char *const others[] = {"doctor", "restore", "recover",   "from-etcd",
+                                     "ready",  "new-key", "new-token", "self-test"};
 #define OTHERS (sizeof(others) / sizeof(*others))
 
 static int request_fail(struct error *error, const char *what, const char *word,
@@ -45,7 +45,7 @@ static int request_parse_verb(const char *word, enum request_verb *ret_verb, str
     }
     return request_fail(error, "command", word, names,
                         "status, start, stop, restart, reload, doctor, restore, recover, "
-                        "from-etcd, new-key or self-test");
+                        "from-etcd, ready, new-key, new-token or self-test");
 }
 
 static int request_parse_daemon(const char *word, unsigned *ret_daemon, struct error *error)

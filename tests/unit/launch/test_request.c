@@ -29,7 +29,7 @@ static const struct {
     {"restor", "unknown command \"restor\": did you mean restore?"},
     {"docter", "unknown command \"docter\": did you mean doctor?"},
     {"zzzzzz", "unknown command \"zzzzzz\": use status, start, stop, restart, reload, doctor, "
-               "restore, recover, from-etcd, new-key or self-test"},
+               "restore, recover, from-etcd, ready, new-key, new-token or self-test"},
     {"restart", "restart: name one daemon: storaged, raftd, httpd or etcdd"},
     {"restart httpd raftd", "restart: name one daemon: storaged, raftd, httpd or etcdd"},
     {"stop htpd", "unknown daemon \"htpd\": did you mean httpd?"},
