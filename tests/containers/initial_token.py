@@ -56,7 +56,8 @@ class Node:
 
     def is_ready(self):
         """Also checks that the node is closed."""
-        self.test.assertIn(request(self.http, "GET /kv?prefix=&stale=true")[0], (401, 503))
+        for line in "GET /status", "GET /kv?prefix=&stale=true":
+            self.test.assertIn(request(self.http, line)[0], (401, 503))
         range_body = '{"key": "YQ==", "serializable": true}'
         self.test.assertNotEqual(request(self.etcd, "POST /v3/kv/range", body=range_body)[0], 200)
         return request(self.http, "GET /readyz")[0] == 200
@@ -85,7 +86,8 @@ class InitialToken(unittest.TestCase):
             node.settings["seeds"] = ",".join(f"http://{each.http}" for each in nodes)
         last = nodes[2].start()
         self.assertFalse(last.is_ready())
-        self.assertEqual(last.tokens(self.token), 503)
+        wait_for("it refuses clients", lambda: request(last.http, "GET /status")[0] != 503)
+        self.assertEqual((last.tokens(None), last.tokens(self.token)), (401, 503))
         self.assertIn(b"initial_token_file", request(last.http, "GET /readyz?verbose")[1])
         self.assertIn("not ready", last.launch("ready").stderr)
         self.assertEqual(last.launch("ready").returncode, 1)
