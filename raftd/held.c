@@ -81,7 +81,7 @@ void held_on_role(struct held *held)
  * they elect the next one. */
 static uint64_t election_ms_max(const struct held *held)
 {
-    return 2 * consensus_raft(held->raftd->consensus)->timing.election_ms;
+    return 2 * held->raftd->config->election_timeout_ms;
 }
 
 static bool has_waited_long(const struct held *held, uint64_t arrived_us)
@@ -99,9 +99,11 @@ static bool has_to_wait(const struct held *held, const struct bus_request *reque
 {
     const struct raftd *raftd = held->raftd;
     const struct raft *raft = consensus_raft(raftd->consensus);
-    if (raftd->draining || !consensus_is_running(raftd->consensus) ||
-        has_waited_long(held, arrived_us))
+    bool expects_leader = loop_now_ms(raftd->loop) - held->lost_ms < election_ms_max(held);
+    if (raftd->draining || has_waited_long(held, arrived_us))
         return false;
+    if (!consensus_is_running(raftd->consensus))
+        return consensus_is_starting(raftd->consensus) && expects_leader;
     if (raft->leader == raft->self)
         return raft->transfer_to && propose_is(request->type);
     if (raft->leader)
@@ -109,7 +111,7 @@ static bool has_to_wait(const struct held *held, const struct bus_request *reque
                 peers_may_have_ended(raftd->peers, raft->leader, arrived_us)) ||
                (forward_is_wanted(raftd->forward, request) &&
                 !peers_counters(raftd->peers, raft->leader).is_connected);
-    return loop_now_ms(raftd->loop) - held->lost_ms < election_ms_max(held);
+    return expects_leader;
 }
 
 /* The event loop calls held_flush at the end of each turn. */

@@ -510,6 +510,11 @@ uint64_t consensus_store_reports(const struct consensus *consensus)
     return consensus->store_reports;
 }
 
+bool consensus_is_starting(const struct consensus *consensus)
+{
+    return consensus->phase == PHASE_WAITING;
+}
+
 bool consensus_is_running(const struct consensus *consensus)
 {
     return consensus->phase == PHASE_RUNNING;

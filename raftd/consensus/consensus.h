@@ -92,6 +92,8 @@ int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index
                               struct error *error);
 /* How often that function was called. */
 uint64_t consensus_store_reports(const struct consensus *consensus);
+/* The node has a cluster, and waits for that status. */
+bool consensus_is_starting(const struct consensus *consensus);
 bool consensus_is_running(const struct consensus *consensus);
 bool consensus_is_installing(const struct consensus *consensus);
 /* Writes the appended entries to disk, and reports changed members. Call at turn end. */

@@ -160,13 +160,6 @@ static void decide(struct availability *availability, struct availability_state 
         decide_member(availability, state);
 }
 
-/* Until storaged has reported its status, a restarted member has nothing new to say. */
-static bool is_starting(const struct consensus *consensus)
-{
-    return consensus_identity(consensus)->number && !consensus_is_running(consensus) &&
-           !consensus_is_installing(consensus);
-}
-
 static void answer(const struct availability *availability, const struct bus_route *route)
 {
     struct buffer body = {0};
@@ -204,8 +197,8 @@ static void answer_if_waiting(const struct availability *availability, struct fr
 void availability_flush(struct availability *availability)
 {
     struct availability_state next;
-    if (is_starting(availability->options.consensus))
-        return;
+    if (consensus_is_starting(availability->options.consensus))
+        return; /* a restarted member has nothing new to say yet */
     decide(availability, &next);
     struct availability_state *current = &availability->current.state;
     bool has_new_proofs = update_proofs(availability);

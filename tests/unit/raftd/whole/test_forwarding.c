@@ -188,10 +188,39 @@ START_TEST(test_calls_are_not_held_until_the_front_end_gives_up)
 }
 END_TEST
 
+/* The front ends may connect before storaged has reported its status. */
+START_TEST(test_calls_are_held_while_raftd_starts)
+{
+    world_start(1);
+    storaged.hangs = true;
+    world_restart();
+    struct call *read = call_read(), *write = call_propose(1, 1);
+    ck_assert_uint_eq(calls_with(PENDING), 2);
+    storaged_resume();
+    ck_assert_uint_eq(status_of(read), PROTO_STATUS_OK);
+    ck_assert_uint_eq(status_of(write), PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_calls_are_refused_if_the_start_takes_long)
+{
+    world_start(1);
+    storaged.hangs = true;
+    world_restart();
+    struct call *read = call_read();
+    world_advance(2 * ELECTION_MS);
+    ck_assert_uint_eq(read->status, PROTO_STATUS_UNAVAILABLE);
+    storaged_resume();
+    world_stop();
+}
+END_TEST
+
 UNIT_MAIN("forwarding", test_leader_appends_forwarded_commands_only_in_their_term,
           test_follower_repeats_a_refused_write_but_not_a_lost_one,
           test_follower_learns_the_commit_index_from_a_result,
           test_calls_of_all_front_ends_are_held,
           test_held_calls_keep_their_slots_when_they_are_repeated,
           test_calls_are_held_for_two_election_timeouts,
-          test_calls_are_not_held_until_the_front_end_gives_up)
+          test_calls_are_not_held_until_the_front_end_gives_up,
+          test_calls_are_held_while_raftd_starts, test_calls_are_refused_if_the_start_takes_long)

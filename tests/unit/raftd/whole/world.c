@@ -56,6 +56,13 @@ REPLACE(int, file_free_bytes, const char *point, const char *path, uint64_t *ret
     return 0;
 }
 
+/* The real lock lasts as long as the process, so world_restart could not take it. */
+REPLACE(int, datadir_lock_directory, const char *path, const char *name, unsigned wait_ms,
+        int *ret_fd, struct error *error)
+{
+    return 0;
+}
+
 REPLACE(void, loop_stop, struct loop *loop, int code)
 {
     ck_assert_int_eq(code, EXIT_CODE_OK);
@@ -279,12 +286,29 @@ void world_start(unsigned count)
     calls_count = 0;
 }
 
+static void close_raftd(void)
+{
+    for (unsigned i = 0; i < FRONTS_MAX; i++) {
+        bus_client_free(fronts[i].client);
+        fronts[i] = (struct front){0};
+    }
+    raftd_close(&raftd);
+}
+
+void world_restart(void)
+{
+    struct error error = {""};
+    close_raftd();
+    raftd = (struct raftd){.loop = raftd.loop, .config = &config, .hello = raftd.hello};
+    ck_assert_msg(!raftd_open(&raftd, &error), "%s", error.text);
+    while (!bus_client_is_up(feed_storaged(raftd.feed)))
+        loop_turn(raftd.loop, 1);
+}
+
 void world_stop(void)
 {
     char command[128];
-    for (unsigned i = 0; i < FRONTS_MAX; i++)
-        bus_client_free(fronts[i].client);
-    raftd_close(&raftd);
+    close_raftd();
     storaged_stop();
     loop_free(raftd.loop);
     ck_assert_int_eq(chdir("/"), 0);

@@ -28,6 +28,8 @@ extern bool has_stopped; /* raftd wants to exit */
 
 /* raftd becomes the leader of so many voters. */
 void world_start(unsigned count);
+/* Replaces raftd by a new one on the same files. */
+void world_restart(void);
 void world_stop(void);
 /* Runs until the log is durable and no message is in flight. */
 void world_settle(void);
