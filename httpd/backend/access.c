@@ -90,7 +90,8 @@ static void take_tokens(struct access *access, const struct wire_reader *body)
     if (!access->has_accounts)
         accounts_clear(&access->accounts);
     qsort(access->tokens, access->count, sizeof(*access->tokens), compare_ids);
-    access->version = share_own()->tokens_version = head.version;
+    access->version = head.version;
+    __atomic_store_n(&share_own()->tokens_version, head.version, __ATOMIC_RELEASE);
     access->is_new = false;
     access->generation++;
     access->front->on_tokens(access->front);

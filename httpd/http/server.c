@@ -153,7 +153,7 @@ static void accept_if_possible(void *context)
         (void)loop_watch(server->loop, server->listen_fd, EPOLLIN | EPOLLET, on_connection, server,
                          &server->source);
     if (server->share)
-        server->share->is_accepting = server->source != NULL;
+        __atomic_store_n(&server->share->is_accepting, server->source != NULL, __ATOMIC_RELEASE);
 }
 
 /* Returns false if there is no further connection now. */

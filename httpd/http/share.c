@@ -252,16 +252,20 @@ void share_name_routes(const struct route *routes)
     struct share_route *into = share->routes[own_kind()];
     for (unsigned i = 0; routes[i].path && i < METRICS_ROUTES_MAX; i++) {
         unsigned methods = routes[i].methods;
+        if (__atomic_load_n(&into[i].method, __ATOMIC_ACQUIRE))
+            continue; /* another process has named it, and others may be reading it */
         snprintf(into[i].path, sizeof(into[i].path), "%s%s", routes[i].path,
                  routes[i].kind == ROUTE_BELOW ? "{key}" : "");
-        into[i].method = methods & (0u - methods);
+        __atomic_store_n(&into[i].method, methods & (0u - methods), __ATOMIC_RELEASE);
     }
 }
 
 const struct share_route *share_route_at(enum share_kind kind, unsigned index)
 {
+    static const struct share_route none;
     (void)share_own();
-    return &share->routes[kind][index];
+    const struct share_route *route = &share->routes[kind][index];
+    return __atomic_load_n(&route->method, __ATOMIC_ACQUIRE) ? route : &none;
 }
 
 const struct busy_list *share_busy_prefixes(uint64_t now_ms)
