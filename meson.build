@@ -1,7 +1,7 @@
 project('conuredb', 'c',
   version: '0.4.0',
   license: 'MIT',
-  meson_version: '>=1.0',
+  meson_version: '>=0.56',
   default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
 
 cc = meson.get_compiler('c')
@@ -32,20 +32,27 @@ if get_option('fault_points')
   add_project_arguments('-DCONURE_FAULT_POINTS', language: 'c')
 endif
 
+# deploy/requirements.sh lists them, too.
 threads = dependency('threads')
 isal = dependency('libisal')
-xxhash = dependency('libxxhash')
+xxhash = dependency('libxxhash', version: '>=0.8')
 yaml = dependency('yaml-0.1')
-seccomp = dependency('libseccomp')
-cjson = dependency('libcjson')
-curl = dependency('libcurl', version: '>=7.87')
+seccomp = dependency('libseccomp', version: '>=2.5')
+cjson = dependency('libcjson', version: '>=1.7.13')
+curl = dependency('libcurl', version: '>=7.74')
 edit = dependency('libedit')
-gnutls = dependency('gnutls')
+gnutls = dependency('gnutls', version: '>=3.7')
 nettle = dependency('nettle')
-nghttp2 = dependency('libnghttp2')
+nghttp2 = dependency('libnghttp2', version: '>=1.43')
 crypt = dependency('libxcrypt')
 nng = cc.find_library('nng', has_headers: ['nng/nng.h'])
+# They are parts of glibc since 2.34.
+dl = cc.find_library('dl', required: false)
+rt = cc.find_library('rt', required: false)
 check = dependency('check', required: false)
+if not cc.has_header('linux/landlock.h')
+  error('the sandboxes need the headers of Linux 5.13 or later')
+endif
 
 subdir('common')
 subdir('proto')
@@ -72,6 +79,8 @@ foreach name, parts : daemons
 endforeach
 alias_target('programs', binaries) # without the tests
 
-if check.found()
+if check.found() and meson.version().version_compare('>=1.0')
   subdir('tests')
+else
+  message('the tests are not built: they need Check, and meson 1.0 or later')
 endif

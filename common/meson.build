@@ -46,8 +46,8 @@ bus_lib = static_library('bus',
   'bus/bus_lookup.c',
   'bus/bus_server.c',
   'bus/bus_stream.c',
-  dependencies: [common_dep, nng, threads], implicit_include_directories: false)
-bus_dep = declare_dependency(link_with: bus_lib, dependencies: [common_dep, nng])
+  dependencies: [common_dep, nng, dl, threads], implicit_include_directories: false)
+bus_dep = declare_dependency(link_with: bus_lib, dependencies: [common_dep, nng, dl])
 
 # TLS between nodes: only raftd needs it.
 tls_lib = static_library('tls', 'bus/tls.c', dependencies: [common_dep, gnutls], implicit_include_directories: false)

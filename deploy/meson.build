@@ -31,7 +31,7 @@ configure_file(
   install_dir: prefix / 'lib/systemd/system')
 # An installation does not replace the configuration of a node.
 meson.add_install_script('sh', '-c', 'test -e "$DESTDIR$2" || install -D -m 644 "$1" "$DESTDIR$2"', 'sh',
-  files('conuredb.yaml'), prefix / get_option('sysconfdir') / 'conuredb/conuredb.yaml')
+  meson.current_source_dir() / 'conuredb.yaml', prefix / get_option('sysconfdir') / 'conuredb/conuredb.yaml')
 
 # The shells look for a file with the name of the program.
 foreach program : ['conure-launch', 'conure-repl']

@@ -38,4 +38,8 @@ if [ "$(id -u)" -ne 0 ]; then
 fi
 echo "installing:$missing" >&2
 $as_root apt-get update -qq
+# A derivative of Debian may lack the console's libraries. The build then warns.
+for package in $missing; do
+    case $package in python3-xstatic-*) apt-cache show "$package" >/dev/null 2>&1 || missing=${missing%%" $package"*}${missing#*" $package"} ;; esac
+done
 $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing >&2

@@ -48,9 +48,17 @@ static const struct profile {
 };
 
 /* What libraries read: time zones, and the descriptors and limits of the process itself. */
-static const char *const readable[] = {
-    "/usr",        "/lib",       "/lib64",    "/etc/ld.so.cache",        "/etc/localtime",
-    "/etc/gnutls", "/proc/self", "/proc/sys", "/sys/devices/system/cpu", NULL};
+static const char *const readable[] = {"/usr",
+                                       "/lib",
+                                       "/lib64",
+                                       "/etc/ld.so.cache",
+                                       "/etc/localtime",
+                                       "/etc/gnutls",
+                                       "/etc/crypto-policies",
+                                       "/proc/self",
+                                       "/proc/sys",
+                                       "/sys/devices/system/cpu",
+                                       NULL};
 
 /* What libraries read to find and trust other machines. These files are often links to those of a
  * program that manages the network, for example /run/NetworkManager/resolv.conf. Only raftd may read
@@ -187,7 +195,7 @@ static int allow(int rules_fd, const char *path, uint64_t access)
     if (!code && !S_ISDIR(status.st_mode))
         beneath.allowed_access &= ON_FILES;
     if (!code &&
-        syscall(SYS_landlock_add_rule, rules_fd, LANDLOCK_RULE_PATH_BENEATH, &beneath, 0) < 0)
+        syscall(__NR_landlock_add_rule, rules_fd, LANDLOCK_RULE_PATH_BENEATH, &beneath, 0) < 0)
         code = -errno;
     (void)close(beneath.parent_fd);
     return code;
@@ -279,11 +287,11 @@ static int restrict_files(const struct profile *profile, const char *const *file
                           const char *writable)
 {
     struct landlock_ruleset_attr attributes = {.handled_access_fs = ALL_OF_FIRST_VERSION};
-    int rules_fd = (int)syscall(SYS_landlock_create_ruleset, &attributes, sizeof(attributes), 0);
+    int rules_fd = (int)syscall(__NR_landlock_create_ruleset, &attributes, sizeof(attributes), 0);
     if (rules_fd < 0)
         return errno == EPERM ? -ENOSYS : -errno; /* EPERM: a container does not allow Landlock */
     int code = allow_all(rules_fd, profile, files, writable);
-    if (!code && syscall(SYS_landlock_restrict_self, rules_fd, 0) < 0)
+    if (!code && syscall(__NR_landlock_restrict_self, rules_fd, 0) < 0)
         code = -errno;
     (void)close(rules_fd);
     return code;

@@ -10,10 +10,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/close_range.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -63,7 +65,7 @@ static int child_descriptors(const struct child_plan *plan)
         rest = CHILD_SHARED_FD + 1;
     }
     /* Fails on old kernels, but the launcher has opened its own descriptors with close-on-exec. */
-    (void)close_range(rest, ~0u, CLOSE_RANGE_CLOEXEC);
+    (void)syscall(__NR_close_range, rest, ~0u, CLOSE_RANGE_CLOEXEC);
     return 0;
 }
 

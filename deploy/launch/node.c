@@ -9,6 +9,7 @@
 #include "common/datadir.h"
 #include "common/logger.h"
 #include "common/process/inherit.h"
+#include "common/signal_names.h"
 #include "deploy/launch/dispatch.h"
 #include "deploy/launch/reload.h"
 

@@ -5,6 +5,7 @@
 
 #include "common/error.h"
 #include "common/logger.h"
+#include "common/signal_names.h"
 #include "deploy/launch/launch_limits.h"
 
 #include <signal.h>

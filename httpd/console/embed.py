@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 """Compresses the files of the console, and prints a row of `struct reply_file` (httpd/http/reply.h) for each.
 
-usage: embed.py FILE=PATH ...       FILE is served as /console/PATH
+usage: embed.py FILE=PATH ... [--library FILE=PATH] ...
+
+FILE is served as /console/PATH. A library is loaded when it is needed. If its FILE is empty, it only logs a warning.
 
 A browser needs some milliseconds for each file that it requests. So all modules become one file, main.js, and all style
 sheets style.css. There, a module is a function that returns what it exports. This needs the style of this folder: an
 import or export stands at the beginning of a line, and nothing is exported that changes later.
 """
 
+import argparse
 import gzip
 import hashlib
 import posixpath
@@ -15,7 +18,6 @@ import re
 import sys
 
 TYPES = {"html": "text/html; charset=utf-8", "css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
-LIBRARIES = ["js-yaml.js"]  # they are loaded when they are needed
 
 
 def literal(data):
@@ -29,7 +31,7 @@ def name_of(path):
     return "$" + re.sub(r"\W", "_", path)
 
 
-def join_modules(sources, first):
+def join_modules(sources, first, libraries):
     """The text of one script that does the same as this module with all that it imports."""
     done = {}  # the functions, in the order in which they must run
 
@@ -45,7 +47,7 @@ def join_modules(sources, first):
     def later(module, path):
         """The same for import('...')."""
         file = posixpath.basename(path)
-        return f"import('/console/{file}')" if file in LIBRARIES else f"Promise.resolve({exports_of(module, path)})"
+        return f"import('/console/{file}')" if file in libraries else f"Promise.resolve({exports_of(module, path)})"
 
     def add(path):
         done[path] = None
@@ -66,18 +68,28 @@ def join_modules(sources, first):
 
 
 def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("sources", nargs="+")
+    parser.add_argument("--library", action="append", default=[])
+    arguments = parser.parse_args()
+    libraries = [argument.split("=")[1] for argument in arguments.library]
     files, modules, styles = {}, {}, []
-    for argument in sys.argv[1:]:
+    for argument in arguments.sources + arguments.library:
         file, path = argument.split("=")
+        if not file:
+            files[path] = f"console.warn('this node was built without {path}');\n"
+            continue
         with open(file, encoding="utf-8") as source:
             text = source.read()
-        if path.endswith(".css"):
+        if path in libraries:
+            files[path] = text
+        elif path.endswith(".css"):
             styles.append(text)
-        elif path.endswith(".js") and path not in LIBRARIES:
+        elif path.endswith(".js"):
             modules[path] = text
         else:
             files[path] = text
-    files["main.js"] = join_modules(modules, "main.js")
+    files["main.js"] = join_modules(modules, "main.js", libraries)
     files["style.css"] = "".join(styles)
     print("static const struct reply_file files[] = {")
     for path, text in files.items():

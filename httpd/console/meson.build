@@ -58,14 +58,31 @@ console_sources = [
   'views/value.js',
   'views/versions.js',
 ]
-js_yaml = '/usr/lib/python3/dist-packages/xstatic/pkg/js_yaml/data/js-yaml.js' # the same in Debian 12 and 13
-if not import('fs').exists(js_yaml)
-  error('js-yaml is missing: install the Debian package python3-xstatic-js-yaml, or run sh deploy/packages.sh')
-endif
+# The libraries that the console loads on demand. Each is in a folder of the option browser_libraries, under its name or
+# under its `path`.
+console_libraries = {
+  'js-yaml.js': {'path': 'js_yaml/data/js-yaml.js', 'package': 'python3-xstatic-js-yaml', 'use': 'validate YAML'},
+}
 console_arguments = []
 foreach source : console_sources
   console_arguments += meson.current_source_dir() / source + '=' + source
 endforeach
-console_arguments += js_yaml + '=js-yaml.js'
-console_files = custom_target('files.inc', output: 'files.inc', capture: true, depend_files: files(console_sources),
-  command: [files('embed.py'), console_arguments])
+library_files = []
+foreach name, library : console_libraries
+  found = ''
+  foreach folder : get_option('browser_libraries')
+    foreach path : [folder / name, folder / library['path']]
+      if found == '' and import('fs').is_file(path)
+        found = path
+        library_files += path
+      endif
+    endforeach
+  endforeach
+  if found == ''
+    warning('@0@ is missing, so the console cannot @1@: install @2@, or set -Dbrowser_libraries=FOLDER'.format(
+      name, library['use'], library['package']))
+  endif
+  console_arguments += ['--library', found + '=' + name]
+endforeach
+console_files = custom_target('files.inc', output: 'files.inc', capture: true, depend_files: files(console_sources, library_files),
+  command: [find_program('embed.py'), console_arguments])

@@ -274,9 +274,13 @@ static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *into, 
 /* By default, libnghttp2 sends one response to its end before it begins the next one (RFC 9218). */
 static void take_turns(const struct exchange *exchange)
 {
+#if HTTP2_HAS_PRIORITIES
     const nghttp2_extpri incremental = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
     (void)nghttp2_session_change_extpri_stream_priority(http2_of(exchange)->session, exchange->id,
                                                         &incremental, 1);
+#else
+    (void)exchange; /* the responses take turns anyway (RFC 7540) */
+#endif
 }
 
 static void answer(struct exchange *exchange)

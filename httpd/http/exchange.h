@@ -49,6 +49,7 @@ struct http2 {
     uint64_t received_ms, sent_ms;
     uint64_t second_ms; /* when counting `empty_frames` began */
     unsigned empty_frames;
+    uint64_t resets, continuations; /* only if libnghttp2 does not limit them */
     bool is_flooded;
     struct loop_timer ping_timer; /* set: `ping` was not confirmed yet */
     uint8_t ping[8];

@@ -45,20 +45,33 @@ static void end_flood(struct http2 *http2)
     count_flood(http2);
 }
 
+static void count_seconds(struct http2 *http2)
+{
+    uint64_t now_ms = http2_now_ms(http2), seconds = (now_ms - http2->second_ms) / 1000;
+    uint64_t forgiven = seconds * HTTPD_RESETS_PER_S_MAX;
+    if (!seconds)
+        return;
+    http2->second_ms += seconds * 1000;
+    http2->empty_frames = 0;
+    http2->resets -= forgiven < http2->resets ? forgiven : http2->resets;
+}
+
 /* Counts frames that ask for nothing. on_data and on_frame_sent subtract those that had a reason. Too
  * many end the connection. */
 static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head, void *context)
 {
     struct http2 *http2 = context;
-    uint64_t now_ms = http2_now_ms(http2);
     (void)session;
-    if (head->type == NGHTTP2_HEADERS || head->type == NGHTTP2_RST_STREAM)
-        return 0; /* libnghttp2 limits them */
-    if (now_ms >= http2->second_ms + 1000) {
-        http2->second_ms = now_ms;
-        http2->empty_frames = 0;
-    }
-    if (++http2->empty_frames > HTTPD_EMPTY_FRAMES_MAX)
+    count_seconds(http2);
+    if (head->type == NGHTTP2_HEADERS)
+        http2->continuations = 0;
+    else if (head->type == NGHTTP2_RST_STREAM)
+        http2->resets += !HTTP2_HAS_RESET_LIMIT;
+    else
+        http2->empty_frames++;
+    http2->continuations += !HTTP2_HAS_CONTINUATION_LIMIT && head->type == NGHTTP2_CONTINUATION;
+    if (http2->empty_frames > HTTPD_EMPTY_FRAMES_MAX || http2->resets > HTTPD_RESETS_MAX ||
+        http2->continuations > HTTPD_CONTINUATIONS_MAX)
         end_flood(http2);
     return 0;
 }
@@ -172,8 +185,12 @@ static bool use(struct http2 *http2, const uint8_t *bytes, size_t length)
 {
     http2->received_ms = http2_now_ms(http2);
     ssize_t used = nghttp2_session_mem_recv(http2->session, bytes, length);
-    if (used == NGHTTP2_ERR_FLOODED || used == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS)
+    if (used == NGHTTP2_ERR_FLOODED)
         count_flood(http2);
+#if HTTP2_HAS_CONTINUATION_LIMIT
+    if (used == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS)
+        count_flood(http2);
+#endif
     return used == (ssize_t)length;
 }
 
@@ -426,8 +443,13 @@ static void set_options(nghttp2_option *options)
     nghttp2_option_set_no_auto_ping_ack(options, 1);
     nghttp2_option_set_no_http_messaging(options, 1); /* head.c checks the fields */
     nghttp2_option_set_max_outbound_ack(options, HTTPD_CONFIRMATIONS_MAX);
+    nghttp2_option_set_no_closed_streams(options, 1); /* they matter only for priorities */
+#if HTTP2_HAS_CONTINUATION_LIMIT
     nghttp2_option_set_max_continuations(options, HTTPD_CONTINUATIONS_MAX);
+#endif
+#if HTTP2_HAS_RESET_LIMIT
     nghttp2_option_set_stream_reset_rate_limit(options, HTTPD_RESETS_MAX, HTTPD_RESETS_PER_S_MAX);
+#endif
 }
 
 static int open_session(struct http2 *http2)
@@ -436,7 +458,9 @@ static int open_session(struct http2 *http2)
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, HTTPD_STREAMS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTPD_STREAM_WINDOW_BYTES},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTPD_HEADER_BYTES_MAX},
+#if HTTP2_HAS_PRIORITIES
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}, /* faster: all requests are equal */
+#endif
     };
     nghttp2_session_callbacks *callbacks = NULL;
     nghttp2_option *options = NULL;

@@ -122,7 +122,7 @@ static bool fetch_prepare(const struct seeds *seeds, struct fetch *fetch, const 
     return fetch->easy && !curl_easy_setopt(fetch->easy, CURLOPT_URL, url) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_NOSIGNAL, 1L) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_PROXY, "") && /* nodes are asked directly */
-           !curl_easy_setopt(fetch->easy, CURLOPT_PROTOCOLS_STR, "http,https") &&
+           curl_allow_only_http(fetch->easy) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_USERAGENT, "conure-raftd/" CONURE_VERSION) &&
            set_tls(fetch->easy, seeds->options.config) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_WRITEFUNCTION, on_body) &&

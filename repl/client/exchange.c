@@ -7,16 +7,21 @@
 #include "common/curl_ca.h"
 #include "repl/client/interrupt.h"
 
+#include <ctype.h>
 #include <curl/curl.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+
+#define WRITE_FAILED SIZE_MAX /* any result but the length ends the transfer */
 
 struct exchange {
     CURL *curl;
     struct curl_slist *headers;
     const struct exchange_attempt *attempt; /* the current one */
-    struct buffer *body;                    /* receives its answer */
+    struct exchange_answer *answer;         /* of the current attempt */
     bool too_large, cancelled, is_silent;
     uint64_t silence_ms;    /* that ends the attempt; 0: none */
     curl_off_t moved_bytes; /* sent and received */
@@ -34,14 +39,38 @@ static size_t exchange_on_body(char *bytes, size_t one, size_t length, void *con
     if (request->on_data && status == 200) {
         exchange->cancelled = length && !request->on_data(request->on_data_context, bytes, length);
         exchange->moved_ms = clock_monotonic_ms(); /* the output may have blocked */
-        return exchange->cancelled ? CURL_WRITEFUNC_ERROR : length;
+        return exchange->cancelled ? WRITE_FAILED : length;
     }
     size_t most = request->is_large ? REPL_LARGE_ANSWER_BYTES_MAX : REPL_ANSWER_BYTES_MAX;
-    if (exchange->body->length + length > most) {
+    if (exchange->answer->body.length + length > most) {
         exchange->too_large = true;
-        return CURL_WRITEFUNC_ERROR;
+        return WRITE_FAILED;
     }
-    buffer_append(exchange->body, bytes, length);
+    buffer_append(&exchange->answer->body, bytes, length);
+    return length;
+}
+
+/* Copies the value if the line begins with the name, and if it fits. The first such line counts. */
+static void copy_header(const char *line, size_t end, const char *name, char *into,
+                        size_t into_bytes)
+{
+    size_t begin = strlen(name);
+    if (into[0] || end < begin || strncasecmp(line, name, begin) != 0)
+        return;
+    while (begin < end && isspace((unsigned char)line[begin]))
+        begin++;
+    while (begin < end && isspace((unsigned char)line[end - 1]))
+        end--;
+    if (end - begin < into_bytes)
+        snprintf(into, into_bytes, "%.*s", (int)(end - begin), line + begin);
+}
+
+static size_t exchange_on_header(char *line, size_t one, size_t length, void *context)
+{
+    struct exchange_answer *answer = ((struct exchange *)context)->answer;
+    (void)one; /* always 1 */
+    copy_header(line, length, "Location:", answer->location, sizeof(answer->location));
+    copy_header(line, length, "X-Conure-Revision:", answer->revision, sizeof(answer->revision));
     return length;
 }
 
@@ -70,13 +99,14 @@ static bool exchange_prepare(struct exchange *exchange)
         !curl_slist_append(exchange->headers, CLIENT_HEADER ": conure-repl"))
         return false;
     return !curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, exchange->reason) &&
-           !curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) &&
-           !curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https") &&
+           !curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) && curl_allow_only_http(curl) &&
            !curl_easy_setopt(curl, CURLOPT_PROXY, "") && /* connect to nodes directly */
            !curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
            !curl_easy_setopt(curl, CURLOPT_USERAGENT, "conure-repl/" CONURE_VERSION) &&
            !curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, exchange_on_body) &&
            !curl_easy_setopt(curl, CURLOPT_WRITEDATA, exchange) &&
+           !curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, exchange_on_header) &&
+           !curl_easy_setopt(curl, CURLOPT_HEADERDATA, exchange) &&
            !curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, exchange_on_progress) &&
            !curl_easy_setopt(curl, CURLOPT_XFERINFODATA, exchange) &&
            !curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
@@ -147,15 +177,6 @@ static bool exchange_set(struct exchange *exchange, const struct exchange_attemp
            !curl_easy_setopt(curl, CURLOPT_FORBID_REUSE, request->is_write ? 1L : 0L);
 }
 
-static void copy_header(CURL *curl, const char *name, char *into, size_t into_bytes)
-{
-    struct curl_header *header;
-    into[0] = '\0';
-    if (curl_easy_header(curl, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK &&
-        strlen(header->value) < into_bytes)
-        strcpy(into, header->value);
-}
-
 static enum outcome exchange_outcome(const struct exchange *exchange, CURLcode code)
 {
     long sent_bytes = 0;
@@ -200,7 +221,8 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
                           struct exchange_answer *answer, struct error *error)
 {
     exchange->attempt = attempt;
-    exchange->body = &answer->body;
+    exchange->answer = answer;
+    answer->location[0] = answer->revision[0] = '\0';
     exchange->too_large = exchange->cancelled = exchange->is_silent = false;
     exchange->silence_ms = (uint64_t)attempt->silence_s * 1000;
     exchange->moved_ms = clock_monotonic_ms();
@@ -210,9 +232,6 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
     enum outcome outcome = exchange_outcome(exchange, code);
     if (outcome == OUTCOME_ANSWERED) {
         (void)curl_easy_getinfo(exchange->curl, CURLINFO_RESPONSE_CODE, &answer->status);
-        copy_header(exchange->curl, "Location", answer->location, sizeof(answer->location));
-        copy_header(exchange->curl, "X-Conure-Revision", answer->revision,
-                    sizeof(answer->revision));
         return outcome;
     }
     const char *reason = exchange->reason[0] ? exchange->reason : curl_easy_strerror(code);

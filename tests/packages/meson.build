@@ -2,3 +2,10 @@ test('packages', find_program('test.sh'), args: meson.project_source_root(), sui
   is_parallel: false, env: downloads)
 test('other_release', find_program('other_release.sh'), suite: 'other_release', timeout: 3600, verbose: true,
   is_parallel: false, env: downloads)
+test('requirements', find_program('requirements.py'), suite: 'unit', timeout: 60)
+test('old_system', find_program('old_system.sh'), suite: ['nightly', 'packages'], timeout: 3600, is_parallel: false,
+  env: downloads)
+foreach versions : [['11', '1.43'], ['15']]
+  test('gcc_' + versions[0], find_program('compilers.py'), args: [meson.project_build_root(), versions],
+    suite: ['nightly', 'packages'], timeout: 3600, is_parallel: false, env: downloads)
+endforeach
