@@ -40,7 +40,7 @@ void characters_to_bytes(const wchar_t *characters, size_t count, struct buffer 
     for (size_t i = 0; i < count; i++) {
         char bytes[MB_LEN_MAX] = {(char)(characters[i] & 0xff)};
         mbstate_t state = {0};
-        bool is_lone = (characters[i] & ~0x7f) == (LONE_BYTE | 0x80);
+        bool is_lone = ((unsigned)characters[i] & ~0x7fu) == (LONE_BYTE | 0x80);
         size_t length = is_lone ? 1 : wcrtomb(bytes, characters[i], &state);
         if (length != (size_t)-1)
             buffer_append(into, bytes, length);
