@@ -1,6 +1,7 @@
 /* conure-raftd: reads the configuration and runs the event loop. */
 #include "common/ballast.h"
 #include "common/config/config.h"
+#include "common/curl_ca.h"
 #include "common/datadir.h"
 #include "common/entropy.h"
 #include "common/logger.h"
@@ -59,7 +60,7 @@ static int prepare(struct raftd *raftd, struct error *error)
     bool shows_certificate = seeds_get_certificate(config);
     const char *const files[] = {config->cluster_key_file,
                                  config->members_file,
-                                 config->tls_ca,
+                                 config->tls_ca[0] ? config->tls_ca : curl_ca_system_file(),
                                  shows_certificate ? config->tls_cert : "",
                                  shows_certificate ? config->tls_key : "",
                                  NULL};

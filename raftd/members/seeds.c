@@ -110,7 +110,7 @@ static void fetch_start(struct seeds *seeds, struct fetch *fetch, long ms_max)
 /* libcurl reads the files for each connection, so they can be replaced. */
 static bool set_tls(CURL *easy, const struct config *config)
 {
-    return (!config->tls_ca[0] || curl_ca_trust_only(easy, config->tls_ca)) &&
+    return curl_ca_trust(easy, config->tls_ca) &&
            (!seeds_get_certificate(config) ||
             (!curl_easy_setopt(easy, CURLOPT_SSLCERT, config->tls_cert) &&
              !curl_easy_setopt(easy, CURLOPT_SSLKEY, config->tls_key)));

@@ -115,7 +115,7 @@ static bool exchange_prepare(struct exchange *exchange)
 bool exchange_set_tls(struct exchange *exchange, const struct exchange_tls *tls)
 {
     CURL *curl = exchange->curl;
-    return (!tls->authorities || curl_ca_trust_only(curl, tls->authorities)) &&
+    return curl_ca_trust(curl, tls->authorities) &&
            (!tls->certificate || !curl_easy_setopt(curl, CURLOPT_SSLCERT, tls->certificate)) &&
            (!tls->key || !curl_easy_setopt(curl, CURLOPT_SSLKEY, tls->key));
 }

@@ -36,8 +36,7 @@ static size_t on_header(char *bytes, size_t one, size_t length, void *context)
 /* A node that needs certificates of its clients often has one of the same authority itself. */
 static void set_tls(CURL *easy, const struct config *config, const struct fetch_call *call)
 {
-    if (config->tls_ca[0])
-        (void)curl_ca_trust_only(easy, config->tls_ca);
+    (void)curl_ca_trust(easy, config->tls_ca);
     if (call->is_unchecked) {
         (void)curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
         (void)curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
