@@ -1,16 +1,11 @@
 #!/bin/sh
 # Builds the Debian packages conuredb and conuredb-client for the system that it runs on, in build-package/. The only argument
-# is their version. Without it, it is the release in deploy/CHANGELOG.md. While that is in preparation, the packages are older
-# than the release, and newer than those of earlier commits.
+# is their version. The default is what version.sh prints.
 set -eu
 here=$(cd "$(dirname "$0")/.." && pwd)
-version=$(sed -n "s/^  version: '\(.*\)',$/\1/p" "$here/meson.build")
-if grep -q "^## $version (in preparation)" "$here/deploy/CHANGELOG.md"; then
-    version=$version~$(git -C "$here" log -1 --date=format:%Y%m%d%H%M%S --format=%cd 2>/dev/null || date +%Y%m%d%H%M%S)
-fi
 # The packages for Debian 13 are newer than those for Debian 12, so that they replace them after an upgrade of the system.
 system=$(. /etc/os-release && echo "${ID%ian}${VERSION_ID:-sid}")
-version=${1:-$version}~${system}u1
+version=${1:-$(sh "$here/deploy/version.sh")}~${system}u1
 sh "$here/deploy/packages.sh" package
 
 # Debian's tools expect the folder debian/ at the top, and write the packages next to the source tree.

@@ -2,7 +2,7 @@
 # Installs the Debian packages that are missing: those to build and run, and with an argument also others:
 #   test, nightly  for the tests; nightly includes prometheus for the alert rules, and systemd-nspawn for the packages
 #   e2e            only what tests/etcd/e2e.py needs
-#   package        for deploy/package.sh
+#   package, archive   for deploy/package.sh, or deploy/archive.sh
 #   browser, lint, programs, system   only what tests/console, tests/tidy/lint.py, tests/programs, or deploy/system.sh needs
 #   etcd           the server for tests/differential and tests/etcd/snapshots.py
 # If all are installed, it does nothing and needs no rights.
@@ -13,6 +13,9 @@ libcrypt-dev nettle-dev python3-xstatic-js-yaml"
 case ${1:-} in test | nightly) packages="$packages curl openssl procps iproute2 util-linux btrfs-progs xfsprogs nginx-light python3-protobuf python3-grpcio etcd-client" ;; esac
 [ "${1:-}" = nightly ] && packages="$packages prometheus debootstrap systemd-container"
 [ "${1:-}" = package ] && packages="$packages debhelper"
+if [ "${1:-}" = archive ]; then
+    [ "$(uname -m)" = aarch64 ] && packages="$packages gcc-x86-64-linux-gnu" || packages="$packages gcc-aarch64-linux-gnu"
+fi
 [ "${1:-}" = browser ] && packages="chromium chromium-driver python3-selenium"
 [ "${1:-}" = etcd ] && packages="etcd-server"
 [ "${1:-}" = lint ] && packages="git clang-tidy flake8 mypy eslint node-typescript"

@@ -9,3 +9,5 @@ foreach versions : [['11', '1.43'], ['15']]
   test('gcc_' + versions[0], find_program('compilers.py'), args: [meson.project_build_root(), versions],
     suite: ['nightly', 'packages'], timeout: 3600, is_parallel: false, env: downloads)
 endforeach
+test('archives', find_program('archives.py'), suite: ['nightly', 'packages'], timeout: 3600, is_parallel: false,
+  env: downloads)

@@ -55,6 +55,7 @@ ALLOWED = {
     "httpd/console": ["httpd/http", "httpd/api"],
     "httpd/report": ["httpd/http", "httpd/backend", "httpd/api", *MESSAGES],
     "httpd": ["httpd/http", "httpd/backend", "httpd/api", "httpd/console", "httpd/report", *MESSAGES],
+    "deploy/archive": [],
     "deploy/launch": COMMON,
     "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/launch", "common/bus", *COMMON],
     "deploy/admin/from_etcd": COMMON,
