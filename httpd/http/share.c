@@ -74,6 +74,11 @@ static bool accepts(const struct share_part *part)
     return __atomic_load_n(&part->is_accepting, __ATOMIC_ACQUIRE);
 }
 
+static bool has_clients(const struct share_part *part)
+{
+    return __atomic_load_n(&part->figures.now.connections, __ATOMIC_RELAXED);
+}
+
 static void clear(struct share_part *part)
 {
     __atomic_store_n(&part->is_accepting, 0, __ATOMIC_RELEASE);
@@ -127,8 +132,8 @@ void share_forget_ended(void)
     struct share_part *part = NULL;
     while (share_fd >= 0 && (part = next_part(part, SHARE_ALL))) {
         unsigned i = (unsigned)(part - share->parts);
-        bool is_clear =
-            !accepts(part) && !__atomic_load_n(&part->figures.now.memory_bytes, __ATOMIC_RELAXED);
+        bool is_clear = !accepts(part) && !has_clients(part) &&
+                        !__atomic_load_n(&part->figures.now.memory_bytes, __ATOMIC_RELAXED);
         if (i == own || is_clear || lock_part(i, F_SETLK, F_WRLCK) < 0)
             continue;
         clear(part);
@@ -211,7 +216,7 @@ bool share_know_tokens_after(uint64_t index)
 {
     const struct share_part *part = NULL;
     while ((part = next_part(part, SHARE_ALL))) {
-        bool serves = part == share_own() || accepts(part);
+        bool serves = part == share_own() || accepts(part) || has_clients(part);
         if (serves && __atomic_load_n(&part->tokens_version, __ATOMIC_ACQUIRE) <= index)
             return false;
     }

@@ -84,7 +84,7 @@ uint64_t share_mark(enum share_mark mark, uint64_t cluster);
 /* Counts a wrong token, as attempts_add. */
 bool share_add_attempt(const struct in6_addr *address, uint64_t now_ms, bool *ret_is_first);
 unsigned share_count_attempts(const struct in6_addr *address, uint64_t now_ms);
-/* Whether all processes that accept connections know the tokens of a later version. */
+/* Whether all processes that accept or have connections know the tokens of a later version. */
 bool share_know_tokens_after(uint64_t index);
 /* As busy_prefixes_last, for all clients of the node. */
 const struct busy_list *share_busy_prefixes(uint64_t now_ms);

@@ -39,6 +39,7 @@ struct front {
     enum share_kind kind;
     unsigned number, connections;
     uint64_t tokens_version;
+    bool is_full;
 };
 
 static void become(const struct front *front)
@@ -57,7 +58,7 @@ static void become(const struct front *front)
     share_own()->tokens_version = front->tokens_version;
     share_own()->figures.now.memory_bytes = 4096;
     share_own()->figures.now.watches = 5;
-    share_own()->is_accepting = 1;
+    share_own()->is_accepting = !front->is_full;
 }
 
 /* Starts a process that does nothing more than what `front` says, until it is killed. */
@@ -194,8 +195,24 @@ START_TEST(test_share_forgets_a_process_that_was_killed)
 }
 END_TEST
 
+/* A process that is full or stops still serves the connections that it has. */
+START_TEST(test_share_waits_for_the_tokens_of_a_process_that_does_not_accept)
+{
+    setup();
+    pid_t idle = start(&(struct front){SHARE_ETCDD, 1, 0, 1, .is_full = true});
+    ck_assert(share_know_tokens_after(99));
+    pid_t busy = start(&(struct front){SHARE_ETCDD, 2, 3, 1, .is_full = true});
+    ck_assert(!share_know_tokens_after(99));
+    end(busy);
+    share_forget_ended();
+    ck_assert(share_know_tokens_after(99));
+    end(idle);
+}
+END_TEST
+
 UNIT_MAIN("http/share", test_share_limits_and_tokens_are_those_of_the_node,
           test_share_connections_are_spread_among_processes_of_one_kind,
           test_share_watches_are_counted_for_each_kind, test_share_figures_and_routes_of_each_kind,
           test_share_leaves_the_memory_of_a_newer_release,
-          test_share_forgets_a_process_that_was_killed)
+          test_share_forgets_a_process_that_was_killed,
+          test_share_waits_for_the_tokens_of_a_process_that_does_not_accept)
