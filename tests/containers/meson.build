@@ -7,3 +7,9 @@ test('initial_token_upgrade', find_program('../integration/previous_release.sh')
   depends: binaries, env: no_cache)
 test('compose', find_program('compose.py'), suite: ['nightly', 'programs'], timeout: 900, depends: binaries,
   args: meson.project_build_root(), env: downloads + no_cache)
+foreach version : ['3', '4']
+  test('helm_chart_' + version, find_program('helm_chart.py'), suite: ['nightly', 'programs'], timeout: 1800,
+    depends: binaries, args: [meson.project_build_root(), version], env: downloads + no_cache)
+endforeach
+test('helm_pods', find_program('helm_pods.py'), suite: ['nightly', 'programs'], timeout: 1800, is_parallel: false,
+  depends: binaries, args: meson.project_build_root(), env: downloads + no_cache)

@@ -1,0 +1,97 @@
+# The manual is deploy/docs/kubernetes.md.
+
+# The number of pods, 1 to 16. Three tolerate one failure, and five tolerate two. A change restarts no pod.
+replicas: 3
+# How many of the pods, counted from pod 0, are members; 0 means all. Only needed to remove half of the pods or more.
+members: 0
+
+# Build the image from deploy/Containerfile, and push it to your registry.
+image:
+  repository: conuredb
+  tag: ""  # default: the appVersion of the chart
+  pullPolicy: IfNotPresent
+  pullSecrets: []  # names
+
+# The name of the StatefulSet and of the Service for clients. Default: RELEASE-conuredb. It cannot change later.
+fullnameOverride: ""
+clusterDomain: cluster.local
+# Up to 12 more names under which clients reach the Service, such as a load balancer's.
+hosts: []
+
+# Keys of deploy/docs/configuration.md. The chart itself sets those for names, addresses and files.
+settings:
+  follower_mode: forward  # clients outside Kubernetes cannot follow a redirect to a pod
+  http_processes: 2  # the default is one for each core of the machine
+  etcd_processes: 2
+
+# A Secret with `cluster.key` and `token`. Default: the chart generates NAME-auth.
+existingSecret: ""
+
+tls:
+  # Without TLS, the nodes run with `insecure`, and tokens are sent in plaintext. Peers stay encrypted.
+  enabled: true
+  # A Secret with `tls.crt`, `tls.key` and `ca.crt`, for NAME.NAMESPACE.svc and *.NAME-peers.NAMESPACE.svc.CLUSTERDOMAIN.
+  # Default: the chart generates NAME-ca and NAME-tls, valid for ten years. To renew, delete NAME-tls and upgrade.
+  existingSecret: ""
+  # mTLS: clients need a certificate of `ca.crt`, in addition to a token. The chart generates one in NAME-client, unless
+  # existingSecret is set; `tls.crt` must then allow both serverAuth and clientAuth.
+  clientAuth: false
+
+etcd:
+  enabled: false  # serves etcd's API on port 2379
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# The data volume of each pod. Kubernetes does not allow changing these after the installation.
+storage:
+  size: 10Gi
+  className: ""  # default: that of the Kubernetes cluster
+
+# Continuous backup to /var/backups/conuredb. Each pod writes up to settings.backup_size, by default 10GiB.
+backup:
+  enabled: false
+  # A ReadWriteMany claim for all pods. Default: one claim for each pod, which is possible only at the installation.
+  existingClaim: ""
+  size: 20Gi
+  className: ""
+
+# Creates the cluster from a backup. It has no effect on a cluster that exists; remove it after the installation.
+restore:
+  existingClaim: ""  # all pods mount it; if it is ReadWriteOnce, install with one replica
+  path: ""  # in the claim: a backup file, an etcd snapshot, or one pod's directory of a continuous backup
+  at: ""  # for a continuous backup: a revision or a time, as a string
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+  # A Secret whose `token` Prometheus sends. Any token will do, so prefer one without rights. Default: the first token.
+  tokenSecret: ""
+
+# `preferred` spreads the pods over machines if possible; `required` never puts two on one machine. Both prefer
+# different zones.
+spread: preferred
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podLabels: {}
+podAnnotations: {}
+
+resources:
+  requests: {cpu: 100m, memory: 256Mi}
+
+# These meet the restricted Pod Security level. If the platform assigns ids, as OpenShift does, set the three to null.
+podSecurityContext:
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch  # otherwise every start makes all data files accessible to the group
+  runAsNonRoot: true
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
