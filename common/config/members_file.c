@@ -34,7 +34,7 @@ static const char *add_line(struct ids *ids, const char *line)
     if (ids->count == MEMBERS_FILE_IDS_MAX)
         return "more ids than a cluster can have members";
     if (config_parse_node_id(line, ids->list[ids->count], &ignored))
-        return "a line is not a valid node_id";
+        return "expected one node_id and nothing else";
     for (unsigned i = 0; i < ids->count; i++)
         if (!strcmp(ids->list[i], line))
             return "an id is listed twice";
@@ -42,8 +42,8 @@ static const char *add_line(struct ids *ids, const char *line)
     return NULL;
 }
 
-/* Changes the text, which has a NUL after its `length` bytes. */
-static const char *parse(char *text, size_t length, struct ids *ids)
+/* Changes the text, which has a NUL after its `length` bytes. Sets *ret_line if one line is wrong. */
+static const char *parse(char *text, size_t length, struct ids *ids, unsigned *ret_line)
 {
     size_t begin = 0;
     if (length > MEMBERS_FILE_BYTES_MAX)
@@ -52,12 +52,15 @@ static const char *parse(char *text, size_t length, struct ids *ids)
         return TEXT_IS_UTF16;
     if (strlen(text) != length)
         return "not a text file";
-    if (length && text[length - 1] != '\n')
-        return "the last line does not end with a newline";
-    const char *problem = NULL;
-    for (char *rest = text + begin; rest && !problem;)
-        problem = add_line(ids, trim(strsep(&rest, "\n")));
-    return problem || ids->count ? problem : "no node id";
+    char *rest = text + begin;
+    for (unsigned line = 1; rest; line++) {
+        const char *problem = add_line(ids, trim(strsep(&rest, "\n")));
+        if (problem) {
+            *ret_line = line;
+            return problem;
+        }
+    }
+    return ids->count ? NULL : "no node id";
 }
 
 static int compare_ids(const void *one, const void *other)
@@ -80,7 +83,10 @@ int members_file_read(const char *path, struct member_list *ret_list, struct err
         return -EINVAL;
     }
     text[length] = '\0';
-    const char *problem = parse(text, (size_t)length, &ids);
+    unsigned line = 0;
+    const char *problem = parse(text, (size_t)length, &ids, &line);
+    if (line)
+        return error_set(error, -EINVAL, "members_file %s: line %u: %s", path, line, problem);
     if (problem)
         return error_set(error, -EINVAL, "members_file %s: %s", path, problem);
     qsort(ids.list, ids.count, sizeof(*ids.list), compare_ids);

@@ -15,7 +15,7 @@ struct member_list {
     char ids[MEMBERS_FILE_IDS_MAX * (LIMIT_NODE_ID_BYTES_MAX + 1)];
 };
 
-/* Returns 0, or -EINVAL with a text and an empty list. A file without ids is invalid, and so is one whose
- * last line has no end, because it may be half written. */
+/* Returns 0, or -EINVAL with a text and an empty list. A file without ids is invalid. A half-written one
+ * may be valid; raftd/members/removal.h allows for that. */
 int members_file_read(const char *path, struct member_list *ret_list, struct error *error);
 bool member_list_contains(const struct member_list *list, const char *id);

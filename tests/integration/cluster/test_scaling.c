@@ -143,7 +143,7 @@ START_TEST(test_scaling_ignores_stale_and_invalid_files)
     static const char *const files[][3] = {
         {THREE, "event=removal_waits", "node1 has a different"},
         {"", "event=members_file_invalid", "no node id"},
-        {"node2\nnode", "event=members_file_invalid", "newline"},
+        {"node2\nnode", "event=removal_waits", "node1 has a different"}, /* half written */
         {"other\n", "event=members_file_invalid", "none of the voters"},
     };
     start((struct cluster_options){.count = 4}, THREE);
@@ -152,8 +152,9 @@ START_TEST(test_scaling_ignores_stale_and_invalid_files)
     node_launch(&cluster.nodes[3]);
     WAIT(leads(0) && cluster_has_voters(&cluster, 4));
     for (unsigned i = 0; i < sizeof(files) / sizeof(*files); i++) {
+        unsigned before = logged(1, files[i][1], files[i][2]);
         list_on(1, files[i][0]);
-        WAIT(leads(1) && logged(1, files[i][1], files[i][2]));
+        WAIT(leads(1) && logged(1, files[i][1], files[i][2]) > before);
     }
     /* The only node with the new file is down. */
     list_on(1, THREE);

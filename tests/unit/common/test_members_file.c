@@ -29,10 +29,10 @@ START_TEST(test_members_file_is_sorted_or_refused)
         {"\xef\xbb\xbf# nodes\r\n\r\n  b \r\n\ta\r\n", "a,b"},
         {"", "no node id"},
         {"\n# a\n", "no node id"},
-        {"node1\nnode", "the last line does not end with a newline"},
-        {"a\nb\na\n", "an id is listed twice"},
-        {"a,b\n", "a line is not a valid node_id"},
-        {"a b\n", "a line is not a valid node_id"},
+        {"b\r\na", "a,b"},
+        {"a\nb\na\n", "line 3: an id is listed twice"},
+        {"a,b\n", "line 1: expected one node_id and nothing else"},
+        {"# c\n\na b", "line 3: expected one node_id and nothing else"},
     };
     for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++)
         ck_assert_str_eq(read_bytes(cases[i][0], strlen(cases[i][0])), cases[i][1]);
@@ -49,7 +49,7 @@ START_TEST(test_members_file_has_limits)
         snprintf(text + i * line_bytes, line_bytes + 1, "%0*u\n", (int)LIMIT_NODE_ID_BYTES_MAX, i);
     ck_assert_uint_eq(strlen(read_bytes(text, full)), full - 1);
     ck_assert_str_eq(read_bytes(text, full + line_bytes),
-                     "more ids than a cluster can have members");
+                     "line 17: more ids than a cluster can have members");
     memset(text, '\n', sizeof(text));
     text[0] = 'a';
     ck_assert_str_eq(read_bytes(text, MEMBERS_FILE_BYTES_MAX), "a");
