@@ -15,7 +15,7 @@ image:
 # The name of the StatefulSet and of the Service for clients. Default: RELEASE-conuredb. It cannot change later.
 fullnameOverride: ""
 clusterDomain: cluster.local
-# Up to 12 more names under which clients reach the Service, such as a load balancer's.
+# Up to 12 more names or IPv4 addresses under which clients reach the Service, such as a load balancer's.
 hosts: []
 
 # Keys of deploy/docs/configuration.md. The chart itself sets those for names, addresses and files.

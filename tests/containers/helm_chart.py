@@ -3,9 +3,11 @@
 
 usage: helm_chart.py BUILD HELM_MAJOR_VERSION
 """
+import base64
 import json
 import os
 import pathlib
+import re
 import sys
 import tempfile
 
@@ -30,7 +32,9 @@ BAD_VALUES = {"replicas=0": "replicas", "replicas=17": "replicas", "replicas=thr
               "members=4": "at most replicas", "storage.size=10": "size", "tls.enable=false": "enable",
               "tls.enabled=false,tls.clientAuth=true": "clientAuth", "settings.node_id=a": "node_id",
               "settings.history={1,2}": "history", "fullnameOverride=" + "y" * 53: "fullnameOverride",
-              "hosts={" + ",".join("abcdefghijklm") + "}": "hosts", "restore.at=17": "at", "spread=yes": "spread"}
+              "hosts={" + ",".join("abcdefghijklm") + "}": "hosts", "restore.at=17": "at", "spread=yes": "spread",
+              "restore.path=backups": "restore.existingClaim", "image.repository=a:5000/b:1": "image.tag",
+              "image.repository=b@sha256:12": "image.tag"}
 
 
 def refusal(function, *arguments):
@@ -63,6 +67,13 @@ def test_offline():
     yield f"{len(BAD_VALUES)} bad values are refused"
     assert helm("template", "db", *OWN_SECRETS) == helm("template", "db", *OWN_SECRETS)
     yield "with existing Secrets, helm template is reproducible"
+    empty = "hosts=null,podLabels=null,serviceMonitor.labels=null,settings=null"
+    assert '"a:5000/b:1.0"' in helm("template", "db", *OWN_SECRETS, empty, "image.repository=a:5000/b,image.tag=1.0")
+    yield "a list or a map may be null, as after a key without a value"
+    secret_text = helm("template", "db", "hosts={192.0.2.1}").split("name: db-conuredb-tls\n")[1]
+    certificate = base64.b64decode(re.search(r"tls.crt: (\S+)", secret_text)[1]).decode()
+    assert "does match" in call("openssl", "x509", "-noout", "-checkip", "192.0.2.1", input=certificate)
+    yield "the certificate is valid for an IP address in hosts"
 
 
 def test_admission():

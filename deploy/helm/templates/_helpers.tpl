@@ -28,7 +28,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "conuredb.hosts" -}}
 {{- $name := include "conuredb.name" . -}}
 {{- $long := printf "%s.%s" $name .Release.Namespace -}}
-{{- concat (list $name $long (printf "%s.svc" $long) (printf "%s.svc.%s" $long .Values.clusterDomain)) .Values.hosts | join "," -}}
+{{- concat (list $name $long (printf "%s.svc" $long) (printf "%s.svc.%s" $long .Values.clusterDomain)) (.Values.hosts | default list) | join "," -}}
 {{- end -}}
 
 {{- define "conuredb.scheme" -}}
@@ -70,6 +70,9 @@ pods. Only what depends on `replicas` comes from the ConfigMap. */}}
 {{- if .Values.tls.clientAuth }}{{ $keys = set $keys "tls_client_ca" "/etc/conuredb/tls/ca.crt" }}{{ end -}}
 {{- if .Values.etcd.enabled }}{{ $keys = set $keys "etcd_addr" ":2379" }}{{ end -}}
 {{- if .Values.backup.enabled }}{{ $keys = set $keys "backup_dir" "/var/backups/conuredb" }}{{ end -}}
+{{- if regexMatch "[:@]" (base .Values.image.repository) -}}
+{{- fail "image.repository must not contain a tag or a digest. Set image.tag to TAG or TAG@sha256:DIGEST" -}}
+{{- end -}}
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext: {{- toYaml .Values.securityContext | nindent 2 }}

@@ -24,8 +24,10 @@ stored in the data, and clients trust the CA. */ -}}
 {{- range $suffix, $names := $subjects -}}
 {{- $data := (lookup "v1" "Secret" $namespace (printf "%s-%s" $name $suffix)).data | default dict -}}
 {{- if or (ne (get $data "names") (b64enc $names)) (ne (get $data "ca.crt") (b64enc $ca.Cert)) -}}
+{{- $addresses := list -}}
+{{- range splitList "," $names }}{{ if regexMatch "^[0-9.]+$" . }}{{ $addresses = append $addresses . }}{{ end }}{{ end -}}
 {{- /* On the etcd port, a common name that is the id of a token has its rights. No id contains a space. */ -}}
-{{- $new := genSignedCertWithKey (printf "%s %s" $name $suffix) nil (splitList "," $names | compact) 3650 $ca (genPrivateKey "ecdsa") -}}
+{{- $new := genSignedCertWithKey (printf "%s %s" $name $suffix) $addresses (splitList "," $names | compact) 3650 $ca (genPrivateKey "ecdsa") -}}
 {{- $data = dict "tls.crt" (b64enc $new.Cert) "tls.key" (b64enc $new.Key) "ca.crt" (b64enc $ca.Cert) "names" (b64enc $names) -}}
 {{- end -}}
 {{- $secrets = set $secrets $suffix $data -}}

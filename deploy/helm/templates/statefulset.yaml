@@ -1,5 +1,8 @@
 {{- $name := include "conuredb.name" . -}}
 {{- $scheme := include "conuredb.scheme" . | upper -}}
+{{- if and .Release.IsInstall (or .Values.restore.path .Values.restore.at) (not .Values.restore.existingClaim) -}}
+{{- fail "restore.path and restore.at need restore.existingClaim, the claim that contains the backup" -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -15,7 +18,7 @@ spec:
     matchLabels: {{- include "conuredb.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (include "conuredb.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (include "conuredb.selector" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations: {{- toYaml .Values.podAnnotations | nindent 8 }}
     spec:
       automountServiceAccountToken: false
