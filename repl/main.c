@@ -3,6 +3,7 @@
 #include "repl/client/options.h"
 #include "repl/client/session.h"
 #include "repl/commands/command.h"
+#include "repl/commands/help.h"
 #include "repl/shell/characters.h"
 #include "repl/shell/prompt.h"
 #include "repl/shell/script.h"
@@ -14,17 +15,17 @@
 
 static void show_help(void)
 {
-    struct buffer commands = {0};
-    command_append_help(&commands);
+    struct buffer text = {0};
+    help_append_options(&text);
+    buffer_printf(&text, "\ncommands:\n");
+    command_append_help(&text);
     printf(
         "usage: conure-repl [options] [command ...]\n"
         "The shell of ConureDB. Without a command, it is interactive on a terminal; otherwise it "
         "runs a script\nfrom standard input, with one command in each line. Lines that begin with "
         "# are comments.\n\noptions:\n");
-    options_print_help();
-    printf("\ncommands:\n");
-    (void)display_write(&commands);
-    buffer_free(&commands);
+    (void)display_write(&text);
+    buffer_free(&text);
     printf("\nOperands on the command line are used unchanged unless -e is given.\n"
            "Exit codes: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 precondition failed, "
            "5 unavailable or\noutcome unknown. A script returns the code of its last command that "
@@ -94,11 +95,12 @@ int main(int argc, char **argv)
         return fail_usage("too many arguments");
     if (options_default(&options, &error) || options_parse(&options, words, &count, &error))
         return fail_usage(error.text);
+    bool shows_help = options.help && !(count && command_find(&words[0]));
     if (options.version)
         printf("conure-repl %s\n", CONURE_VERSION);
-    else if (options.help)
+    else if (shows_help)
         show_help();
-    if (options.version || options.help)
+    if (options.version || shows_help)
         return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
     if (options.escapes && unescape(words, count, &error))
         return fail_usage(error.text);

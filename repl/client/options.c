@@ -10,18 +10,6 @@
 
 #define DEFAULT_SERVER "http://localhost:8081"
 
-typedef int option_fn(struct options *options, const char *value, struct error *error);
-
-struct option {
-    const char *name;  /* with its dashes */
-    const char *also;  /* a second name, or NULL */
-    const char *value; /* its name in --help; NULL: takes no value */
-    const char *help;
-    option_fn *fn;              /* NULL: sets one of the following */
-    size_t offset;              /* of a member of struct options */
-    enum display_format format; /* FORMAT_AUTO: none */
-};
-
 static int set_server(struct options *options, const char *value, struct error *error)
 {
     return url_parse_servers(value, &options->servers, error);
@@ -122,84 +110,95 @@ static int set_limit(struct options *options, const char *value, struct error *e
 /* A member that only gets the value, or true for an option without a value. */
 #define SET(member) NULL, offsetof(struct options, member)
 
-static const struct option table[] = {
+static const struct option_row table[] = {
     {"--server", NULL, "URL[,URL]",
-     "endpoints; the shell fails over to the next one\n"
-     "                       (default " DEFAULT_SERVER ")",
-     set_server},
+     "endpoints; the shell fails over to the next one "
+     "(default " DEFAULT_SERVER ")",
+     set_server, .scope = OPTION_GENERAL},
     {"--data-dir", NULL, "DIR",
-     "use the node with this data directory, with all rights; only for root and\n"
-     "                       the user of the node",
-     set_data_dir},
+     "use the node with this data directory, with all rights; only for root and "
+     "the user of the node",
+     set_data_dir, .scope = OPTION_GENERAL},
     {"--token-file", NULL, "FILE", "token for authentication (default: CONURE_TOKEN)",
-     set_token_file},
+     set_token_file, .scope = OPTION_GENERAL},
     {"--timeout", NULL, "DURATION",
-     "timeout of a command\n"
-     "                       (default 10s; for join, remove and transfer 75s)",
-     set_timeout},
+     "timeout of a command "
+     "(default 10s; for join, remove and transfer 75s)",
+     set_timeout, .scope = OPTION_GENERAL},
     {"--cacert", NULL, "FILE",
-     "TLS: CAs that verify the nodes\n"
-     "                       (default: system CAs)",
-     SET(tls.authorities)},
-    {"--cert", NULL, "FILE", "mTLS: client certificate", SET(tls.certificate)},
-    {"--key", NULL, "FILE", "mTLS: private key of --cert", SET(tls.key)},
-    {"--stale", NULL, NULL, "get, scan, log: serializable read from any node; may be stale",
-     SET(stale)},
+     "TLS: CAs that verify the nodes "
+     "(default: system CAs)",
+     SET(tls.authorities), .scope = OPTION_AT_START},
+    {"--cert", NULL, "FILE", "mTLS: client certificate", SET(tls.certificate),
+     .scope = OPTION_AT_START},
+    {"--key", NULL, "FILE", "mTLS: private key of --cert", SET(tls.key), .scope = OPTION_AT_START},
+    {"--stale", NULL, NULL, "serializable read from any node; may be stale", SET(stale)},
     {"--at", NULL, "MOMENT",
-     "get, scan, diff, revert: read what was stored at this revision or time,\n"
-     "                       for example '2026-12-01 14:00'",
+     "read what was stored at this revision or time, "
+     "for example '2026-12-01 14:00'; a watch begins at this revision",
      SET(at)},
-    {"--limit", NULL, "N", "scan, log, locks: list at most N keys, versions or locks", set_limit},
-    {"--keys", NULL, NULL, "scan: list keys without values", SET(keys_only)},
+    {"--limit", NULL, "N", "list at most N keys, versions or locks", set_limit},
+    {"--keys", NULL, NULL, "list keys without values", SET(keys_only)},
     {"--delimiter", NULL, "TEXT",
-     "scan: list one level of a tree: instead of the keys in a folder, only\n"
-     "                       its name, which ends with TEXT, for example /",
+     "list one level of a tree: instead of the keys in a folder, only "
+     "its name, which ends with TEXT, for example /",
      SET(delimiter)},
     {"--search", NULL, "TEXT",
-     "scan, export: only keys that contain TEXT, or whose value does; upper\n"
-     "                       and lower case are the same",
+     "only keys that contain TEXT, or whose value does; upper "
+     "and lower case are the same",
      SET(search)},
     {"--wait", NULL, "DURATION",
-     "lock: how long to wait for a lock that is held (default: do not\n"
-     "                       wait)",
+     "how long to wait for a lock that is held (default: do not "
+     "wait)",
      set_wait},
     {"--json", NULL, NULL, "print results as JSON, one line each", SET(json)},
     {"--raw", NULL, NULL, "print values unchanged and without a newline", .format = FORMAT_RAW},
     {"--hex", NULL, NULL, "print values in hexadecimal", .format = FORMAT_HEX},
     {"--base64", NULL, NULL, "print values in base64", .format = FORMAT_BASE64},
-    {"-x", NULL, NULL, "put: read the value from standard input", SET(value_from_stdin)},
+    {"-x", NULL, NULL, "read the value from standard input", SET(value_from_stdin)},
     {"--ttl", NULL, "DURATION",
-     "put: delete the key after this time, unless it is written again\n"
-     "                       lock, elect: if the owner of the lock dies, it is free after this "
-     "time\n"
-     "                       (default 10s)",
+     "a key is deleted after this time, unless it is written again; a lock is free this long after "
+     "its owner has died (default 10s)",
      SET(ttl)},
     {"--client", NULL, "TEXT",
-     "lock, elect: name this client for others who look at the lock\n"
-     "                       (default: user, host and process; \"\": no text)",
+     "name this client for others who look at the lock "
+     "(default: user, host and process; \"\": no text)",
      SET(client)},
-    {"--lease", NULL, "ID", "put: attach the key to this lease", SET(lease)},
-    {"--prefix", NULL, NULL, "delete, revert: all keys that begin with KEY", SET(prefix)},
-    {"--if-absent", NULL, NULL, "import: do not change keys that exist", SET(if_absent)},
-    {"--dry-run", NULL, NULL, "import, revert: only show what would change", SET(dry_run)},
-    {"--csv", NULL, NULL, "import: the file has two columns, also without the header \"key,value\"",
+    {"--lease", NULL, "ID", "attach the key to this lease", SET(lease)},
+    {"--prefix", NULL, NULL, "the operand means all keys that begin with it", SET(prefix)},
+    {"--if-absent", NULL, NULL, "do not change keys that exist", SET(if_absent)},
+    {"--dry-run", NULL, NULL, "only show what would change", SET(dry_run)},
+    {"--csv", NULL, NULL, "the file has two columns, also without the header \"key,value\"",
      SET(csv)},
-    {"--read", NULL, "PREFIX", "token create: allow reading the keys that begin with PREFIX",
-     add_read},
-    {"--write", NULL, "PREFIX", "token create: the same for writing", add_write},
-    {"--cluster", NULL, NULL, "token create: allow membership changes and leadership transfer",
+    {"--read", NULL, "PREFIX", "allow reading the keys that begin with PREFIX", add_read},
+    {"--write", NULL, "PREFIX", "allow writing the keys that begin with PREFIX", add_write},
+    {"--cluster", NULL, NULL, "allow membership changes and leadership transfer",
      SET(rights.cluster)},
-    {"--tokens", NULL, NULL, "token create: allow listing, creating and deleting tokens",
-     SET(rights.tokens)},
-    {"--all", NULL, NULL, "token create: allow everything", set_all},
+    {"--tokens", NULL, NULL, "allow listing, creating and deleting tokens", SET(rights.tokens)},
+    {"--all", NULL, NULL, "allow everything", set_all},
     {"-e", "--escapes", NULL, "replace escapes (\\xNN, \\n, ...) in the operands, and in CSV",
-     SET(escapes)},
-    {"--timing", NULL, NULL, "print how long each command took, on stderr", SET(timing)},
-    {"--help", "-h", NULL, "show this help", SET(help)},
-    {"--version", NULL, NULL, "show the version", SET(version)},
+     SET(escapes), .scope = OPTION_GENERAL},
+    {"--timing", NULL, NULL, "print how long each command took, on stderr", SET(timing),
+     .scope = OPTION_GENERAL},
+    {"--help", "-h", NULL, "show this help", SET(help), .scope = OPTION_GENERAL},
+    {"--version", NULL, NULL, "show the version", SET(version), .scope = OPTION_AT_START},
 };
 
 #define OPTIONS_COUNT (sizeof(table) / sizeof(*table))
+_Static_assert(OPTIONS_COUNT <= 64, "a set of options has 64 bits");
+
+const struct option_row *options_row(unsigned index)
+{
+    return index < OPTIONS_COUNT ? &table[index] : NULL;
+}
+
+bool options_contain(uint64_t set, const char *name)
+{
+    for (size_t i = 0; i < OPTIONS_COUNT; i++)
+        if (set >> i & 1 && !strcmp(table[i].name, name))
+            return true;
+    return false;
+}
 
 int options_default(struct options *ret_options, struct error *error)
 {
@@ -213,14 +212,11 @@ int options_default(struct options *ret_options, struct error *error)
     return 0;
 }
 
-/* Finds the option in a word of the form NAME or NAME=VALUE. */
-static const struct option *option_find(const struct word *word, const char **ret_inline_value)
+const struct option_row *options_find(const struct word *word)
 {
-    const char *equals = memchr(word->bytes, '=', word->length);
-    size_t length = equals ? (size_t)(equals - word->bytes) : word->length;
-    *ret_inline_value = equals ? equals + 1 : NULL;
+    size_t length = strcspn(word->bytes, "=");
     for (size_t i = 0; i < OPTIONS_COUNT; i++) {
-        const struct option *option = &table[i];
+        const struct option_row *option = &table[i];
         if (!strncmp(option->name, word->bytes, length) && !option->name[length])
             return option;
         if (option->also && !strncmp(option->also, word->bytes, length) && !option->also[length])
@@ -240,7 +236,7 @@ static int option_fail_unknown(const struct word *word, struct error *error)
                      near ? near : "");
 }
 
-static int option_set(const struct option *option, struct options *options, const char *value,
+static int option_set(const struct option_row *option, struct options *options, const char *value,
                       struct error *error)
 {
     void *member = (char *)options + option->offset;
@@ -260,11 +256,13 @@ static int option_parse(struct options *options, const struct word *words, unsig
                         unsigned *at, struct error *error)
 {
     struct error reason = {""};
-    const char *value;
-    const struct option *option = option_find(&words[*at], &value);
+    const char *equals = strchr(words[*at].bytes, '='), *value = equals ? equals + 1 : NULL;
+    const struct option_row *option = options_find(&words[*at]);
     if (!option)
         return option_fail_unknown(&words[*at], error);
     (*at)++;
+    options->typed |= UINT64_C(1) << (option - table);
+    options->given |= options->typed;
     if (!option->value && value)
         return error_set(error, -EINVAL, "%s: takes no value", option->name);
     if (option->value && !value) {
@@ -280,19 +278,20 @@ static int option_parse(struct options *options, const struct word *words, unsig
 
 static bool is_option(const struct word *word)
 {
-    const char *inline_value;
     if (word->quoted || word->length < 2 || word->bytes[0] != '-')
         return false;
-    return word->bytes[1] == '-' || option_find(word, &inline_value);
+    return word->bytes[1] == '-' || options_find(word);
 }
 
 int options_parse(struct options *options, struct word *words, unsigned *count, struct error *error)
 {
     unsigned kept = 0, at = 0;
     bool ended = false;
+    options->typed = options->dashes_at = 0;
     while (at < *count) {
         if (!ended && !words[at].quoted && word_is(&words[at], "--")) {
             ended = true;
+            options->dashes_at = kept;
             at++;
         } else if (!ended && is_option(&words[at])) {
             int code = option_parse(options, words, *count, &at, error);
@@ -304,16 +303,4 @@ int options_parse(struct options *options, struct word *words, unsigned *count, 
     }
     *count = kept;
     return 0;
-}
-
-void options_print_help(void)
-{
-    for (size_t i = 0; i < OPTIONS_COUNT; i++) {
-        char left[64];
-        const struct option *option = &table[i];
-        snprintf(left, sizeof(left), "%s%s%s%s%s", option->name, option->also ? ", " : "",
-                 option->also ? option->also : "", option->value ? " " : "",
-                 option->value ? option->value : "");
-        printf("  %-20s %s\n", left, option->help);
-    }
 }

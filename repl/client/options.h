@@ -1,5 +1,6 @@
 /* The options of conure-repl. On the command line they apply to the whole session, in a line of a
- * script or a terminal to its command. */
+ * script or a terminal to its command. The table in repl/commands/command.c says which command
+ * accepts which. */
 #pragma once
 
 #include "common/error.h"
@@ -39,7 +40,39 @@ struct options {
         bool cluster, tokens;
     } rights; /* token create */
     bool help, version;
+    const char *complete; /* the command line to complete; NULL: not given */
+    /* One bit for each row of the table: the options in effect, and those of them that were typed
+     * with this command and not for the whole session. */
+    uint64_t given, typed;
+    unsigned dashes_at; /* the index of the first word after "--"; 0: there is no "--" */
 };
+
+enum option_scope {
+    OPTION_OF_COMMANDS, /* only for the commands that list it */
+    OPTION_GENERAL,     /* for every command */
+    OPTION_AT_START,    /* the same, but only on the command line */
+};
+
+struct option_row {
+    const char *name;  /* with its dashes */
+    const char *also;  /* a second name, or NULL */
+    const char *value; /* its name in --help; NULL: takes no value */
+    const char *help;
+    /* NULL: sets one of the next two. */
+    int (*fn)(struct options *options, const char *value, struct error *error);
+    size_t offset;              /* of a member of struct options */
+    enum display_format format; /* FORMAT_AUTO: none */
+    enum option_scope scope;
+};
+
+/* The row with this index, or NULL after the last one. */
+const struct option_row *options_row(unsigned index);
+
+/* The option in a word of the form NAME or NAME=VALUE, or NULL. */
+const struct option_row *options_find(const struct word *word);
+
+/* True if `set`, which is `given` or `typed`, contains the option with this name. */
+bool options_contain(uint64_t set, const char *name);
 
 /* Reads the token from CONURE_TOKEN. -EINVAL with a line. */
 int options_default(struct options *ret_options, struct error *error);
@@ -49,6 +82,3 @@ int options_default(struct options *ret_options, struct error *error);
  * that is not an option is an operand, for example -5. -EINVAL with a line. */
 int options_parse(struct options *options, struct word *words, unsigned *count,
                   struct error *error);
-
-/* Prints one line for each option. */
-void options_print_help(void);

@@ -177,3 +177,14 @@ bool word_is(const struct word *word, const char *text)
 {
     return word->length == strlen(text) && !memcmp(word->bytes, text, word->length);
 }
+
+bool word_is_listed(const char *name, const char *list)
+{
+    while (list && *list) {
+        size_t length = strcspn(list, " ");
+        if (!strncmp(list, name, length) && !name[length])
+            return true;
+        list += length + (list[length] == ' ');
+    }
+    return false;
+}

@@ -36,3 +36,6 @@ int word_unescape(const char *bytes, size_t length, struct buffer *into, struct 
 void word_escape(const char *bytes, size_t length, struct buffer *into);
 
 bool word_is(const struct word *word, const char *text);
+
+/* True if `name` is one of the names in `list`, which spaces separate. NULL is an empty list. */
+bool word_is_listed(const char *name, const char *list);

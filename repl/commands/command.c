@@ -4,19 +4,11 @@
 #include "common/config/config.h"
 #include "repl/client/request.h"
 #include "repl/commands/functions.h"
+#include "repl/commands/help.h"
+#include "repl/commands/misuse.h"
 
 #include <stdio.h>
 #include <string.h>
-
-struct command {
-    const char *name;
-    const char *usage; /* the operands */
-    const char *help;
-    unsigned operands_min, operands_max;
-    command_fn *fn;
-    bool takes_key; /* as its first operand */
-    bool changes;   /* keys, or something else that is stored */
-};
 
 static int command_help(const struct invocation *invocation);
 
@@ -26,58 +18,72 @@ static int command_exit(const struct invocation *invocation)
     return EXIT_CODE_OK;
 }
 
+#define FORMATS "--json --raw --hex --base64"
+
 static const struct command table[] = {
-    {"put", "KEY VALUE | KEY -x", "store a value (-x: from standard input)", 1, 2, command_put,
-     true, true},
-    {"get", "KEY [--stale]", "print the value of a key (--at MOMENT: an earlier one)", 1, 1,
-     command_get, true},
-    {"delete", "KEY [--prefix]", "delete a key if it exists, or all keys that begin with KEY", 1, 1,
-     command_delete, true, true},
-    {"scan", "[PREFIX]",
-     "list the keys that begin with PREFIX (--limit N, --keys, --delimiter /, --search TEXT)", 0, 1,
-     command_scan, true},
-    {"export", "[PREFIX]", "print a consistent view of keys and values as JSON lines, for import",
-     0, 1, command_export, true},
-    {"import", "[FILE]", "store keys from an export, etcd, Consul or CSV (--dry-run, ...)", 0, 1,
-     command_import, false, true},
-    {"watch", "[PREFIX]", "show changes of the keys that begin with PREFIX, until Ctrl-C", 0, 1,
-     command_watch, true},
-    {"log", "KEY", "list the versions of a key, the newest first (--limit N)", 1, 1, command_log,
+    {"put", "KEY VALUE | KEY -x", "store a value (-x: from standard input)",
+     "-x --ttl --lease --json", 1, 2, command_put, true, true},
+    {"get", "KEY", "print the value of a key (--prefix: the same as scan)",
+     "--at --stale --prefix " FORMATS, 1, 1, command_get, true},
+    {"delete", "KEY [--prefix]", "delete a key if it exists, or all keys that begin with KEY",
+     "--prefix --json", 1, 1, command_delete, true, true},
+    {"scan", "[PREFIX]", "list the keys that begin with PREFIX",
+     "--at --stale --limit --keys --delimiter --search --prefix " FORMATS, 0, 1, command_scan,
      true},
-    {"diff", "KEY [OLD [NEW]]", "compare two revisions of a key (default: its last change)", 1, 3,
-     command_diff, true},
+    {"export", "[PREFIX]", "print a consistent view of keys and values as JSON lines, for import",
+     "--at --stale --keys --search --prefix --json", 0, 1, command_export, true},
+    {"import", "[FILE]", "store keys from an export, etcd, Consul or CSV",
+     "--dry-run --if-absent --csv --json", 0, 1, command_import, false, true},
+    {"watch", "[PREFIX]", "show changes of the keys that begin with PREFIX, until Ctrl-C",
+     "--at --prefix " FORMATS, 0, 1, command_watch, true},
+    {"log", "KEY", "list the versions of a key, the newest first", "--stale --limit " FORMATS, 1, 1,
+     command_log, true},
+    {"diff", "KEY [OLD [NEW]]", "compare two revisions of a key (default: its last change)",
+     "--at --json", 1, 3, command_diff, true},
     {"revert", "KEY [REVISION]",
-     "restore an earlier value of a key, or all keys that begin with KEY (--prefix)", 1, 2,
-     command_revert, true, true},
-    {"lease", "ACTION TTL|ID", "keys that expire together: create TTL; renew, show or delete ID", 2,
-     2, command_lease, false, true},
-    {"lock", "NAME -- COMMAND ...", "run a program while holding a lock (--ttl, --wait)", 2,
-     REPL_WORDS_MAX, command_lock, false, true},
-    {"locks", "[PREFIX]", "list the locks that begin with PREFIX: owners, and who waits", 0, 1,
-     command_locks, false},
-    {"elect", "NAME -- COMMAND ...",
-     "leader election: run a program on one of several machines (--ttl)", 2, REPL_WORDS_MAX,
-     command_elect, false, true},
-    {"token", "ACTION [ID]", "access tokens: create ID (--read, --write, ...), list, delete ID", 1,
-     2, command_token, false, true},
-    {"backup", "FILE", "save a snapshot of the cluster to a file (-: standard output)", 1, 1,
-     command_backup, false},
-    {"status", "", "show the status of a node", 0, 0, command_status, false},
-    {"members", "", "list the members of the cluster and how far each one lags", 0, 0,
+     "restore an earlier value of a key, or all keys that begin with KEY (--prefix)",
+     "--at --prefix --dry-run " FORMATS, 1, 2, command_revert, true, true},
+    {"lease", "ACTION TTL|ID", "keys that expire together: create TTL; renew, show or delete ID",
+     "--json", 2, 2, command_lease, false, true, "create renew show delete"},
+    {"lock", "NAME -- COMMAND ...", "run a program while holding a lock", "--ttl --wait --client",
+     2, REPL_WORDS_MAX, command_lock, false, true},
+    {"locks", "[PREFIX]", "list the locks that begin with PREFIX: owners, and who waits",
+     "--limit --prefix --json", 0, 1, command_locks, false},
+    {"elect", "NAME -- COMMAND ...", "leader election: run a program on one of several machines",
+     "--ttl --client", 2, REPL_WORDS_MAX, command_elect, false, true},
+    {"token", "ACTION [ID]", "access tokens: create ID (--read, --write, ...), list, delete ID",
+     "--read --write --cluster --tokens --all --json", 1, 2, command_token, false, true,
+     "create list delete"},
+    {"backup", "FILE", "save a snapshot of the cluster to a file (-: standard output)", "--json", 1,
+     1, command_backup, false},
+    {"status", "", "show the status of a node", "--json", 0, 0, command_status, false},
+    {"members", "", "list the members of the cluster and how far each one lags", "--json", 0, 0,
      command_members, false},
-    {"top", "", "show the load and the state of all nodes, until q or Ctrl-C", 0, 0, command_top,
+    {"top", "", "show the load and the state of all nodes, until q or Ctrl-C", "", 0, 0,
+     command_top, false},
+    {"join", "ID ADDR", "add the node ID with the raft address ADDR to the cluster", "--json", 2, 2,
+     command_change, false, true},
+    {"remove", "ID", "remove a node from the cluster", "--json", 1, 1, command_change, false, true},
+    {"transfer", "[ID]", "transfer leadership to another node", "--json", 0, 1, command_change,
+     false, true},
+    {"finish-upgrade", "", "enable all features of this release; rules out a downgrade", "--json",
+     0, 0, command_change, false, true},
+    {"help", "[COMMAND]", "show the commands, or the options of one", "", 0, 1, command_help,
      false},
-    {"join", "ID ADDR", "add the node ID with the raft address ADDR to the cluster", 2, 2,
-     command_change, false, true},
-    {"remove", "ID", "remove a node from the cluster", 1, 1, command_change, false, true},
-    {"transfer", "[ID]", "transfer leadership to another node", 0, 1, command_change, false, true},
-    {"finish-upgrade", "", "enable all features of this release; rules out a downgrade", 0, 0,
-     command_change, false, true},
-    {"help", "[COMMAND]", "show the commands", 0, 1, command_help, false},
-    {"exit", "", "leave the shell", 0, 0, command_exit, false},
+    {"exit", "", "leave the shell", "", 0, 0, command_exit, false},
 };
 
 #define COMMANDS_COUNT (sizeof(table) / sizeof(*table))
+
+const struct command *command_row(unsigned index)
+{
+    return index < COMMANDS_COUNT ? &table[index] : NULL;
+}
+
+bool command_accepts(const struct command *command, const struct option_row *option)
+{
+    return option->scope != OPTION_OF_COMMANDS || word_is_listed(option->name, command->options);
+}
 
 const char *const *command_names(void)
 {
@@ -116,7 +122,7 @@ static const struct alias *alias_find(const struct word *name)
     return NULL;
 }
 
-static const struct command *command_find(const struct word *typed)
+const struct command *command_find(const struct word *typed)
 {
     const struct alias *alias = alias_find(typed);
     struct word name = *typed;
@@ -146,23 +152,15 @@ static int fail_unknown(const struct invocation *invocation, const struct word *
         near ? ": did you mean " : "", near ? near : "", near ? "?" : " (see help)");
 }
 
-static void append_usage(const struct command *command, struct buffer *into)
-{
-    size_t name_bytes = strlen(command->name);
-    int usage_width = name_bytes > 8 ? 28 - (int)name_bytes : 20;
-    buffer_printf(into, "  %-8s %-*s  %s\n", command->name, usage_width, command->usage,
-                  command->help);
-}
-
 void command_append_help(struct buffer *into)
 {
     for (size_t i = 0; i < COMMANDS_COUNT; i++)
-        append_usage(&table[i], into);
+        help_append_usage(&table[i], into);
     buffer_printf(into,
                   "Keys and values may be quoted. Within \"...\" and outside of quotes, \\xNN "
                   "\\n \\r \\t \\\\ \\\" \\' and\n'\\ ' stand for one byte each; within '...' "
-                  "every byte stands for itself.\nOptions (see --help) may follow a "
-                  "command.\nAliases:");
+                  "every byte stands for itself.\nOptions may follow a command; \"help COMMAND\" "
+                  "lists them.\nAliases:");
     for (size_t i = 0; i < ALIASES_COUNT; i++)
         if (aliases[i].command)
             buffer_printf(into, "%s %s (%s)", i ? "," : "", aliases[i].name, aliases[i].command);
@@ -179,7 +177,7 @@ static int command_help(const struct invocation *invocation)
     const struct command *command = command_find(&invocation->words[1]);
     if (!command)
         return fail_unknown(invocation, &invocation->words[1]);
-    append_usage(command, &text);
+    help_append_command(command, &text);
     return print_result(invocation, &text);
 }
 
@@ -194,45 +192,24 @@ static int run_timed(const struct command *command, const struct invocation *inv
     return exit_code;
 }
 
-/* An option that limits a change, and that this command would ignore: it would then change more than
- * was asked for. NULL if there is none. */
-static const char *find_ignored(const struct command *command, const struct options *options)
-{
-    bool imports = command->fn == command_import, reverts = command->fn == command_revert;
-    if (!command->changes)
-        return NULL;
-    if (options->dry_run && !imports && !reverts)
-        return "--dry-run";
-    if (options->if_absent && !imports)
-        return "--if-absent";
-    if (options->limit && options->prefix)
-        return "--limit";
-    if (options->delimiter || options->search)
-        return options->search ? "--search" : "--delimiter";
-    if (imports && (options->ttl || options->lease))
-        return options->ttl ? "--ttl" : "--lease";
-    return NULL;
-}
-
 int command_run(const struct invocation *invocation)
 {
     const struct command *command = command_find(&invocation->words[0]);
     unsigned operands = invocation->words_count - 1;
-    const char *ignored;
     if (!command)
         return fail_unknown(invocation, &invocation->words[0]);
     if (invocation->options->help) {
         struct buffer text = {0};
-        append_usage(command, &text);
+        help_append_command(command, &text);
         return print_result(invocation, &text);
     }
     if (operands < command->operands_min || operands > command->operands_max)
         return session_fail(invocation->session, NULL, EXIT_CODE_USAGE, "usage: %s%s%s",
                             command->name, command->usage[0] ? " " : "", command->usage);
-    if ((ignored = find_ignored(command, invocation->options)))
-        return FAIL(invocation, EXIT_CODE_USAGE,
-                    "%s is not possible with this command; nothing was changed", ignored);
-    return run_timed(command, invocation);
+    if (command->fn == command_get && options_contain(invocation->options->typed, "--prefix"))
+        command = command_find(&(struct word){.bytes = "scan", .length = 4});
+    int exit_code = misuse_check(command, invocation);
+    return exit_code ? exit_code : run_timed(command, invocation);
 }
 
 static int run_words(struct session *session)

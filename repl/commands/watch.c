@@ -2,9 +2,11 @@
  * same or another server after the last complete event, whose id it sends as Last-Event-ID. */
 #include "repl/commands/functions.h"
 
+#include "common/text.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -140,6 +142,16 @@ int command_watch(const struct invocation *invocation)
                                      .header = watcher.header,
                                      .on_data = lines_on_data,
                                      .on_data_context = &lines};
+    const char *at = invocation->options->at;
+    char from[32] = "";
+    uint64_t revision = 0;
+    if (at && (!text_read_number(at, strlen(at), &revision) || !revision))
+        return FAIL(
+            invocation, EXIT_CODE_USAGE,
+            "--at: a watch begins at a revision from 1, not at a time; \"log KEY\" shows both");
+    if (at) /* Last-Event-ID takes precedence */
+        snprintf(from, sizeof(from), "&from=%" PRIu64, revision);
+    request.query = from;
     if (invocation->words_count > 1)
         request.operand = invocation->words[1];
     while (

@@ -2,7 +2,7 @@ foreach name : ['test_characters', 'test_folder_path', 'test_word']
   test(name, executable(name, name + '.c', dependencies: [repl_dep, check],
     implicit_include_directories: false), suite: ['unit', 'repl'], timeout: 120)
 endforeach
-foreach name : ['test_export', 'test_members', 'test_revert', 'test_top']
+foreach name : ['test_export', 'test_members', 'test_options', 'test_revert', 'test_top']
   test(name, executable(name, name + '.c', 'fixture.c', dependencies: [repl_dep, check],
     implicit_include_directories: false), suite: ['unit', 'repl'], timeout: 120)
 endforeach

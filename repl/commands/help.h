@@ -1,0 +1,16 @@
+/* The help texts that are derived from the tables of commands and options. */
+#pragma once
+
+#include "repl/commands/command.h"
+
+/* Appends the line of a command in the list of all commands. */
+void help_append_usage(const struct command *command, struct buffer *into);
+
+/* Appends the same, and the options of this command. */
+void help_append_command(const struct command *command, struct buffer *into);
+
+/* Appends all options, each with the commands that accept it. */
+void help_append_options(struct buffer *into);
+
+/* Appends the names of the commands that list the option, with commas between them. */
+void help_append_users(const struct option_row *option, struct buffer *into);
