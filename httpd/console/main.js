@@ -27,7 +27,7 @@ let current = null; // {name, view}
 
 async function showView() {
   const address = parseAddress(location.hash);
-  const name = address.view in views ? address.view : 'keys';
+  const name = Object.hasOwn(views, address.view) ? address.view : 'keys';
   if (current?.name === name) {
     (await current.view)?.show?.(address);
     return;
@@ -105,6 +105,7 @@ access.request = () => {
 document.getElementById('token').addEventListener('click', async () => {
   if (await changeToken('Requests of this tab are sent with this token. Leave it empty to use none.')) {
     notify(access.token ? 'The token is used from now on.' : 'No token is used from now on.');
+    (await current?.view)?.close?.();
     asking = current = null;
     showView();
   }

@@ -15,6 +15,7 @@ console_sources = [
   'core/entries.js',
   'core/events.js',
   'core/folder.js',
+  'core/follow.js',
   'core/formats.js',
   'core/json.js',
   'core/leases.js',

@@ -2,6 +2,7 @@
 foreach name : [
   'test_cluster',
   'test_changes',
+  'test_current',
   'test_editor',
   'test_faults',
   'test_frame',
@@ -17,3 +18,6 @@ endforeach
 
 test('console_test_load', find_program('test_load.py'), suite: ['nightly', 'faults'], timeout: 1200, priority: 10,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+
+test('console_test_current_bench', find_program('test_current.py'), suite: 'bench', is_parallel: false, timeout: 300,
+  args: ['-k', 'next_poll'], depends: binaries, env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_BENCH': '1'})

@@ -13,6 +13,11 @@ from editor_test import EditorTest
 HOSTILE = [b"#%2F, ?b=c&d+e\"'`\\" + b"\n", b"<script>alert(1)</script>", b"..", b"../x", b"//", b"a/", b"a/b",
            b"\0\xff\xfe", "ключ/値".encode(), b"x" * 1012]
 
+RECORD_PROGRESS = """
+window.progress = [];
+new MutationObserver(() => progress.push(document.querySelector('dialog progress + p')?.textContent))
+  .observe(document.body, {childList: true, subtree: true});"""
+
 
 class KeysTest(EditorTest):
     def test_tree_is_used_with_the_keyboard(self):
@@ -50,11 +55,11 @@ class KeysTest(EditorTest):
         self.browser.find("[role=treeitem][aria-level='2']", "a")
 
     def test_tree_shows_changes_of_this_page_at_once(self):
-        # The slower the answers are, the longer the tree rests: now for minutes.
-        conditions = {"offline": False, "downloadThroughput": -1, "uploadThroughput": -1}
-        self.browser.command("Network.enable")
-        self.browser.command("Network.emulateNetworkConditions", latency=200, **conditions)
-        self.addCleanup(self.browser.command, "Network.emulateNetworkConditions", latency=0, **conditions)
+        # The page's pauses of a second or more never end, so it does not poll.
+        script = self.browser.command("Page.addScriptToEvaluateOnNewDocument", source="""
+            const realTimeout = setTimeout;
+            window.setTimeout = (fn, ms, ...rest) => ms >= 1000 ? 0 : realTimeout(fn, ms, ...rest);""")
+        self.addCleanup(self.browser.command, "Page.removeScriptToEvaluateOnNewDocument", **script)
         self.node.put("slow/mine", "")
         self.open("#/keys/slow/mine")
         # Two folders are read, and then both again.
@@ -69,21 +74,24 @@ class KeysTest(EditorTest):
         return json.loads(answer)["count"]
 
     def test_deleted_folder_is_restored(self):
-        for first in range(0, 18000, 1000):  # more than one request can delete
+        for first in range(0, 20000, 1000):  # more than one request can delete
             self.node.ask("POST", "/txn", json.dumps({"then": [
                 {"put": {"key": f"full/{number}", "value": str(number)}} for number in range(first, first + 1000)]}))
         self.open("#/keys/full/")
-        self.browser.find("[role=status]", "18,000 keys")
+        self.browser.find("[role=status]", "20,000 keys")
         self.browser.click(".panel button", "Delete")
-        button = self.browser.find("dialog .danger", "Delete 18,000 keys")
+        button = self.browser.find("dialog .danger", "Delete 20,000 keys")
         self.assertFalse(button.is_enabled())
         self.type("full/", Keys.ENTER)
-        self.browser.find(".notice", "full/ is deleted with 18,000 keys")
+        self.browser.find(".notice", "full/ is deleted with 20,000 keys")
         self.assertEqual(self.count("full/"), 0)
         self.node.put("full/7", "newer")
+        self.browser.driver.execute_script(RECORD_PROGRESS)
         self.browser.click(".notice button", "Undo")
-        self.browser.find(".notice", "Undone: 17,999 keys. Left as it is")
-        self.assertEqual(self.count("full/"), 18000)
+        self.browser.find(".notice", "Undone: 19,999 keys. Left as it is")
+        self.assertIn("10,240 of 20,000 keys", self.browser.driver.execute_script("return progress"))
+        self.browser.find(".panel [role=status]", "20,000 keys")
+        self.assertEqual(self.count("full/"), 20000)
         self.assertEqual((self.node.get("full/7"), self.node.get("full/17999")), ("newer", "17999"))
 
     def test_step_of_a_folder_delete_ends_on_a_longest_key(self):

@@ -33,6 +33,9 @@ export const access = {
 
 let written = 0; // the revision of our latest change
 
+/** Has the event 'change' after each write of this page. */
+export const writes = new EventTarget();
+
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
 function target(path, query) {
@@ -93,6 +96,7 @@ export async function change(method, path, options = {}) {
     try {
       const response = await send(method, path, {...options, headers});
       written = Math.max(written, Number(response.headers.get('X-Conure-Revision') ?? 0));
+      writes.dispatchEvent(new Event('change'));
       return response;
     } catch (error) {
       if (![0, 503, 504].includes(error.status) || Date.now() + ms > end)
@@ -101,9 +105,6 @@ export async function change(method, path, options = {}) {
     }
   }
 }
-
-/** The newest revision that this page has written. */
-export const writtenRevision = () => written;
 
 export async function getJson(path, query = {}, options = {}) {
   return (await send('GET', path, {...options, query})).json();

@@ -17,6 +17,7 @@ export class Folder {
     this.items = []; // {key, isFolder, revision}
     this.after = ''; // the last key before this part; empty: there is none
     this.hasMore = false;
+    this.last = Promise.resolve();
   }
 
   async read(options) {
@@ -25,33 +26,50 @@ export class Folder {
     return {items: items.map(itemOf), more};
   }
 
-  /** Reads the first page, or the one with the key `near`. */
-  async open(near) {
-    this.after = '';
-    await this.refresh();
-    if (!near || !this.hasMore || this.items.some(item => item.key === near))
-      return;
-    const {items} = await this.read({after: near, reverse: true, limit: BEFORE});
-    this.after = items.length === BEFORE ? items.at(-1).key : '';
-    await this.refresh();
+  /* One read at a time, because each begins with the result of the one before. */
+  inTurn(read) {
+    const result = this.last.then(read);
+    this.last = result.catch(() => {});
+    return result;
   }
 
-  /** Reads the same part again. */
-  async refresh() {
-    const {items, more} = await this.read({after: this.after || null, limit: Math.max(PAGE, this.items.length)});
+  async readPart(limit) {
+    const {items, more} = await this.read({after: this.after || null, limit});
     [this.items, this.hasMore] = [items, more];
   }
 
-  async readMore() {
-    const {items, more} = await this.read({after: this.items.at(-1).key});
-    this.items.push(...items);
-    this.hasMore = more;
+  /** Reads the first page, or the one with the key `near`. */
+  open(near) {
+    return this.inTurn(async () => {
+      this.after = '';
+      await this.readPart(Math.max(PAGE, this.items.length));
+      if (!near || !this.hasMore || this.items.some(item => item.key === near))
+        return;
+      const {items} = await this.read({after: near, reverse: true, limit: BEFORE});
+      this.after = items.length === BEFORE ? items.at(-1).key : '';
+      await this.readPart(PAGE);
+    });
   }
 
-  async readEarlier() {
-    const {items, more} = await this.read({after: this.items[0]?.key ?? this.after, reverse: true});
-    this.after = more ? items.pop().key : '';
-    this.items.unshift(...items.reverse());
+  /** Reads the same part again. If it reaches the end of the folder, it has room for new keys. */
+  refresh() {
+    return this.inTurn(() => this.readPart(Math.max(PAGE, this.items.length + (this.hasMore ? 0 : PAGE))));
+  }
+
+  readMore() {
+    return this.inTurn(async () => {
+      const {items, more} = await this.read({after: this.items.at(-1)?.key});
+      this.items.push(...items);
+      this.hasMore = more;
+    });
+  }
+
+  readEarlier() {
+    return this.inTurn(async () => {
+      const {items, more} = await this.read({after: this.items[0]?.key ?? this.after, reverse: true});
+      this.after = more ? items.pop().key : '';
+      this.items.unshift(...items.reverse());
+    });
   }
 }
 

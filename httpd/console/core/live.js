@@ -1,14 +1,20 @@
 /* What is repeated while the page is visible. Nothing keeps a connection open: a browser has only six of them for all
  * tabs of a node, and hidden tabs cost the node nothing. */
 
-/** Calls the function now, and then `ms` after its end, until the returned function is called. */
-export function every(ms, fn) {
-  let timer = null, isEnded = false, isRunning = false;
+const DUE_MS = 250; // the pause during a series of events, such as the writes of an import
+
+/** Calls the function now, and then `ms` after its end, until the returned function is called. The event 'change' of `source`
+ * ends the pause early.
+ * @param {number} ms
+ * @param {() => unknown} fn
+ * @param {EventTarget} [source] */
+export function every(ms, fn, source) {
+  let timer = null, isEnded = false, isRunning = false, isDue = false;
   const run = async () => {
     clearTimeout(timer);
     if (isRunning || isEnded || document.hidden)
       return;
-    isRunning = true;
+    [isRunning, isDue] = [true, false];
     try {
       await fn();
     } catch (error) {
@@ -17,13 +23,19 @@ export function every(ms, fn) {
     }
     isRunning = false;
     if (!isEnded)
-      timer = setTimeout(run, ms);
+      timer = setTimeout(run, isDue ? DUE_MS : ms);
   };
+  const hurry = () => {
+    isDue = true;
+    run();
+  };
+  source?.addEventListener('change', hurry);
   document.addEventListener('visibilitychange', run);
   run();
   return () => {
     isEnded = true;
     clearTimeout(timer);
+    source?.removeEventListener('change', hurry);
     document.removeEventListener('visibilitychange', run);
   };
 }

@@ -1,40 +1,69 @@
 /* Each change can be undone, as long as nobody else has changed the same key since. */
 
-import {lines, readLease} from './api.js';
+import {lines, list, readLease} from './api.js';
 import {bytesOf, keyOf} from './bytes.js';
-import {attempt, notify} from './dialog.js';
+import {attempt, notify, withProgress} from './dialog.js';
 import {writeAll} from './write.js';
 
 const KEYS_MAX = 1024, BYTES_MAX = 4 << 20; // that are read before they are written, so that memory is enough
+const QUICK = 20; // keys that are restored before anybody could read a dialog
 
 export const keysText = count => count === 1 ? '1 key' : `${count.toLocaleString()} keys`;
 
-/** Shows the text with the button Undo, which calls the function. It returns how many keys it has restored, how many stay as
- * they are, because somebody else has changed them, and how many do not expire any more. */
-function offer(text, undo) {
-  notify(text, {action: {text: 'Undo', run: () => attempt(async () => {
-    const {restored, kept, endless} = await undo();
-    notify([
-      `Undone: ${keysText(restored)}.`,
-      kept && `Left as it is, because somebody else has changed it meanwhile: ${keysText(kept)}.`,
-      endless && `The leases of ${keysText(endless)} have ended, so they do not expire any more.`,
-    ].filter(Boolean).join(' '));
-  })}});
+/* Runs undo(write), where write(changes) is writeAll with a count. Returns the text for the user. */
+async function undoAll(total, undo) {
+  let restored = 0, tried = 0, endless = 0;
+  const run = async progress => {
+    const show = () => progress?.show(`${restored.toLocaleString()} of ${keysText(total)}`, restored / total);
+    show();
+    await undo(async changes => {
+      await writeAll(changes, written => {
+        restored += written.length;
+        endless += written.filter(({isEndless}) => isEndless).length;
+        show();
+        progress?.signal.throwIfAborted();
+      });
+      tried += changes.length;
+    });
+  };
+  try {
+    await (total > QUICK ? withProgress('Undoing', run) : run(null));
+  } catch (error) {
+    if (error.name === 'AbortError')
+      return `Stopped. Undone: ${restored.toLocaleString()} of ${keysText(total)}.`;
+    if (restored)
+      notify(`Undone before the error: ${restored.toLocaleString()} of ${keysText(total)}.`);
+    throw error;
+  }
+  return [
+    `Undone: ${keysText(restored)}.`,
+    tried > restored && `Left as it is, because somebody else has changed it meanwhile: ${keysText(tried - restored)}.`,
+    endless && `The leases of ${keysText(endless)} have ended, so they do not expire any more.`,
+  ].filter(Boolean).join(' ');
+}
+
+/** Shows the text with the button Undo, which calls both functions: count() says how many keys undo(write) will write. */
+function offer(text, count, undo) {
+  notify(text, {action: {text: 'Undo', run: () => attempt(async () => notify(await undoAll(await count(), undo)))}});
 }
 
 /** For changes that writeAll has returned: {key, bytes, written}, with `before`, the former value {bytes} or null. */
 export function offerUndo(text, done) {
-  offer(text, async () => {
-    const undone = await writeAll(done.map(({key, bytes, written, before}) =>
-      ({key, bytes: before?.bytes ?? null, revision: bytes ? written : 0, lease: before?.lease})));
-    return {restored: undone.length, kept: done.length - undone.length};
-  });
+  offer(text, () => done.length, write => write(done.map(({key, bytes, written, before}) =>
+    ({key, bytes: before?.bytes ?? null, revision: bytes ? written : 0, lease: before?.lease}))));
+}
+
+async function countDeleted(ranges) {
+  let total = 0;
+  for (const {revision, ...range} of ranges)
+    total += (await list('/kv', {...range, at: revision - 1, count_only: true})).count;
+  return total;
 }
 
 /** For deleted ranges: {prefix} or {start, end}, with the revision that has deleted them. The history still has the keys. */
 export function offerUndoOfRanges(text, ranges) {
-  offer(text, async () => {
-    const result = {restored: 0, kept: 0, endless: 0}, leases = new Map();
+  offer(text, () => countDeleted(ranges), async write => {
+    const leases = new Map();
     const leaseOf = async id => {
       if (id && !leases.has(id))
         leases.set(id, await readLease(id));
@@ -42,9 +71,7 @@ export function offerUndoOfRanges(text, ranges) {
     };
     let batch = [], size = 0;
     const flush = async () => {
-      const done = await writeAll(batch);
-      result.restored += done.length;
-      result.kept += batch.length - done.length;
+      await write(batch);
       [batch, size] = [[], 0];
     };
     for (const {revision, ...range} of ranges)
@@ -52,13 +79,11 @@ export function offerUndoOfRanges(text, ranges) {
         if ('count' in line)
           continue;
         const bytes = bytesOf(line, 'value'), lease = await leaseOf(line.lease);
-        batch.push({key: keyOf(line), bytes, revision: 0, lease});
-        result.endless += lease === null ? 1 : 0;
+        batch.push({key: keyOf(line), bytes, revision: 0, lease, isEndless: lease === null});
         size += bytes.length;
         if (batch.length === KEYS_MAX || size >= BYTES_MAX)
           await flush();
       }
     await flush();
-    return result;
   });
 }

@@ -5,6 +5,7 @@ import {endAfter, readable} from '../core/bytes.js';
 import {ask, attempt, showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {countKeys} from '../core/folder.js';
+import {follow} from '../core/follow.js';
 import {keysText, offerUndoOfRanges} from '../core/undo.js';
 import {exportFolder, importFolder} from './transfer.js';
 
@@ -65,11 +66,15 @@ export function openFolder(place, {key, options}) {
   fill(place, state, h('div', {class: 'bar'},
     button('Export', () => exportFolder(key, options)), !options.at && button('Import …', load),
     key && !options.at && button('Delete this folder', erase, 'danger')));
-  showCount().catch(error => {
+  const refresh = () => showCount().catch(error => {
     if (error.status === 403)
       fill(state); // views/tree.js says it
     else if (error.name !== 'AbortError')
       showProblem(state, error);
   });
+  if (options.at)
+    refresh();
+  else
+    abort.signal.addEventListener('abort', follow({prefix: key}, refresh));
   return {close: () => abort.abort()};
 }

@@ -16,10 +16,14 @@ import {openVersions} from './versions.js';
 /* They are read when they are opened. */
 function openVersionsBelow(place, {key}) {
   const content = h('div');
-  const details = h('details', {ontoggle: () => details.open ? openVersions(content, key) : content.replaceChildren()},
-    h('summary', {}, 'Earlier versions of this key'), content);
+  let versions = null;
+  const details = h('details', {ontoggle: () => {
+    versions?.close();
+    content.replaceChildren();
+    versions = details.open && details.isConnected ? openVersions(content, key) : null;
+  }}, h('summary', {}, 'Earlier versions of this key'), content);
   place.append(details);
-  return {close() {}};
+  return {close: () => versions?.close()};
 }
 
 /* The parts of the panel, one below the other. */

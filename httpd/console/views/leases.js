@@ -10,7 +10,7 @@ import {every} from '../core/live.js';
 import {keysText} from '../core/undo.js';
 import {action, cell, countDown, setText, setTimeLeft, showRows, tableOf, timeLeft} from './rows.js';
 
-const REFRESH_MS = 3000;
+const REFRESH_MS = 1000;
 const PAGE = 100; // there may be ten million
 
 /** The keys of a lease, of which the API names only the first ones. */

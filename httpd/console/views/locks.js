@@ -10,7 +10,7 @@ import {every} from '../core/live.js';
 import {listOfKeys} from './leases.js';
 import {action, cell, countDown, secondsText, setText, setTimeLeft, showRows, tableOf, timeLeft} from './rows.js';
 
-const REFRESH_MS = 3000;
+const REFRESH_MS = 1000;
 
 const clientText = ({client, lease}) => client || `a client without a name (lease ${lease})`;
 

@@ -3,16 +3,14 @@
  * https://www.w3.org/WAI/ARIA/apg/patterns/treeview/ */
 
 import {addressOf, go} from '../core/address.js';
-import {writtenRevision} from '../core/api.js';
 import {keyOfText, readable} from '../core/bytes.js';
 import {ask, attempt} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {chosenBy, countKeys, Folder, foldersOf} from '../core/folder.js';
-import {every} from '../core/live.js';
+import {follow} from '../core/follow.js';
 import {makeSearch} from './search.js';
 
-const REFRESH_MS = 2000;
-const REST = 400; // reading everything again takes at most one part in so many of the time
+const TOGETHER = 2; // requests for folders, and as many for counts: the other connections stay free for the user
 const COUNT_MAX = 1000; // for a row, more keys are not counted
 const TYPING_MS = 700; // letters that follow each other within this time are one word
 
@@ -28,10 +26,20 @@ async function createKey(folder) {
     go('keys', keyOfText(name.value), {key: name.value.endsWith('/')});
 }
 
+/** Empties the set. Items that are added meanwhile are taken, too. */
+async function drain(set, fn) {
+  while (set.size) {
+    const some = [...set].slice(0, TOGETHER);
+    some.forEach(item => set.delete(item));
+    await Promise.all(some.map(fn));
+  }
+}
+
 export function openTree(place, address) {
   const list = h('div', {role: 'tree', 'aria-label': 'Keys', class: 'rows'});
   const folders = new Map(); // the open ones, by their prefix
-  const seen = new Set(); // the elements on the screen
+  const opening = new Set(); // reads of folders that are not among them yet
+  const seen = new Set(), uncounted = new Set(); // the elements on the screen, and those whose count is due
   const rowOf = new WeakMap(); // by their element
   let rows = new Map(); // by their id: {element, item, level}
   let chosen = {}, at;
@@ -112,12 +120,19 @@ export function openTree(place, address) {
       focus(element.nextElementSibling ?? element.previousElementSibling);
     watcher.unobserve(element);
     seen.delete(element);
+    uncounted.delete(element);
     element.remove();
   }
 
   /* ---- folders ---- */
 
-  async function openFolder(prefix, near) {
+  function openFolder(prefix, near) {
+    const read = readFolder(prefix, near).finally(() => opening.delete(read));
+    opening.add(read);
+    return read;
+  }
+
+  async function readFolder(prefix, near) {
     const moment = at, folder = folders.get(prefix) ?? new Folder(prefix, at);
     if (!folders.has(prefix) || near && !folder.items.some(item => item.key === near))
       await folder.open(near);
@@ -199,24 +214,31 @@ export function openTree(place, address) {
     element.lastElementChild.textContent = count.toLocaleString() + (more ? '+' : '');
   }
 
+  let counting = Promise.resolve();
+
+  function countLater(elements) {
+    elements.forEach(element => uncounted.add(element));
+    counting = counting.then(() => drain(uncounted, element => showCount(element).catch(() => {})));
+  }
+
   const watcher = new IntersectionObserver(entries => {
     for (const {target, isIntersecting} of entries) {
       seen[isIntersecting ? 'add' : 'delete'](target);
-      if (isIntersecting)
-        showCount(target).catch(() => {});
+      uncounted.delete(target);
     }
+    countLater(entries.map(({target}) => target).filter(target => seen.has(target)));
   });
 
-  let restUntil = 0, written = 0;
-  const stop = every(REFRESH_MS, async () => {
-    const begin = performance.now();
-    if (at || root === null || begin < restUntil && written === writtenRevision())
+  const stop = follow({prefix: ''}, async touches => {
+    await Promise.allSettled(opening); // they may have been read before the change
+    if (at)
       return;
-    written = writtenRevision();
-    await Promise.all([...folders.values()].map(folder => folder.refresh()));
-    draw();
-    await Promise.all([...seen].map(showCount));
-    restUntil = performance.now() + REST * (performance.now() - begin);
+    if (root === null)
+      await reveal();
+    await drain(new Set([...folders.values()].filter(({prefix}) => touches(prefix))), folder => folder.refresh());
+    if (root !== null)
+      draw();
+    countLater([...seen].filter(element => touches(rowOf.get(element).item.key)));
   });
 
   /* ---- keyboard and mouse ---- */
@@ -294,6 +316,7 @@ export function openTree(place, address) {
     show,
     close() {
       stop();
+      uncounted.clear();
       watcher.disconnect();
     },
   };

@@ -12,7 +12,7 @@ import {plural} from '../core/units.js';
 import {makeDraft, openEditor} from './editor.js';
 import {askToMerge} from './merging.js';
 
-const LOOK_MS = 2000; // how often we look whether somebody else has changed the key
+const LOOK_MS = 1000; // how often we look whether somebody else has changed the key
 
 /* What was typed and not saved, by its key: {base, draft}. It stays here while other keys are shown. */
 const unsaved = new Map();

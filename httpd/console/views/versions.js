@@ -5,6 +5,7 @@ import {brief} from '../core/brief.js';
 import {attempt, showProblem} from '../core/dialog.js';
 import {showDifference} from '../core/diff.js';
 import {fill, h, headOf, keepFocus} from '../core/dom.js';
+import {follow} from '../core/follow.js';
 import {restore} from '../core/restore.js';
 import {ago, timeText} from '../core/time.js';
 
@@ -37,8 +38,6 @@ export function openVersions(place, key) {
     const restoreIt = async () => {
       const now = current.deleted ? null : current;
       await attempt(() => restore([{key, old: {revision, bytes}, now}]));
-      await refresh();
-      keepFocus(table.querySelector('input'));
     };
     return h('tr', {}, radio('old', 'From', index, index === old, chosen => { old = chosen; }),
       radio('now', 'To', index, index === now, chosen => { now = chosen; }),
@@ -47,18 +46,28 @@ export function openVersions(place, key) {
       h('td', {}, index === 0 ? 'current' : !deleted && h('button', {onclick: restoreIt}, 'Restore')));
   }
 
+  /* A pair that the user has chosen stays chosen, and the focus stays in the table. */
+  function show(next) {
+    const pair = [old, now].map(index => next.findIndex(({revision}) => revision === found[index]?.revision));
+    const isKept = (old !== 1 || now !== 0) && pair.every(index => index >= 0 && index < SHOWN_MAX);
+    const focused = table.contains(document.activeElement) && document.activeElement;
+    [old, now] = isKept ? pair : [1, 0];
+    found = next;
+    fill(table, found.slice(0, SHOWN_MAX).map(rowOf));
+    compare();
+    if (focused && found.length)
+      keepFocus(table.querySelector(`[name=${focused.name || 'now'}]:checked`) ?? table.querySelector('input'));
+  }
+
   async function refresh() {
     try {
-      found = await versions(key);
-      [old, now] = [Math.min(1, found.length), 0];
-      fill(table, found.slice(0, SHOWN_MAX).map(rowOf));
-      compare();
+      show(await versions(key));
     } catch (error) {
       showProblem(difference, error);
+      throw error;
     }
   }
 
   fill(place, h('table', {class: 'versions'}, headOf(['From', 'To', 'Time', 'Value']), table), difference);
-  refresh();
-  return {close() {}};
+  return {close: follow({key}, refresh)};
 }

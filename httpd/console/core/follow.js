@@ -1,0 +1,58 @@
+/* Keeps a view current. Each second, a short request asks the node which of the view's keys have changed, so an idle folder
+ * is not read again, however large it is and however busy the rest of the store is. */
+
+import {access, send, textLines, writes} from './api.js';
+import {keyOf} from './bytes.js';
+import {every} from './live.js';
+
+const POLL_MS = 1000; // leaves another second for reading and drawing
+const CHANGES_MAX = 500; // beyond this, reading the view again is cheaper than reading the changes
+
+/** @typedef {{prefix?: string, key?: string, event?: string}} Where */
+
+/** The keys that have changed after a revision, or null if any may have, and the revision of the node.
+ * @param {Where} where
+ * @param {number} after 0: unknown
+ * @returns {Promise<{keys: string[] | null, revision: number}>} */
+async function changedKeys(where, after) {
+  const query = {...where, from: after ? after + 1 : null, until: 'now', keys_only: true};
+  const response = await send('GET', '/watch', {query});
+  const revision = Number(response.headers.get('X-Conure-Applied-Index')), keys = [];
+  let isComplete = false;
+  for await (const line of textLines(response)) {
+    if (revision < after || keys.length > CHANGES_MAX || line === 'event: gone') // a restored node has older revisions
+      return {keys: null, revision};
+    if (line.startsWith('data: '))
+      keys.push(keyOf(JSON.parse(line.slice(6))));
+    if (line)
+      isComplete = line === `id: ${revision}`;
+  }
+  return {keys: after && isComplete ? keys : null, revision};
+}
+
+/** Calls refresh(touches) now, and after the keys of `where` have changed, until the returned function is called.
+ * touches(prefix) says whether a key with this prefix may be among them. Calls do not overlap, and one that throws is
+ * repeated. A write of this page is noticed at once.
+ * @param {Where} where
+ * @param {(touches: (prefix: string) => boolean) => unknown} refresh */
+export function follow(where, refresh) {
+  let reached = 0, isEnded = false;
+  /** @type {string | null} */
+  let refused = null; // this token is not sent again: the node logs refusals, and blocks an address with many
+  const stop = every(POLL_MS, async () => {
+    const {token} = access;
+    if (token === refused)
+      return;
+    const {keys, revision} = await changedKeys(where, reached).catch(error => {
+      refused = [401, 403].includes(error.status) ? token : null;
+      return {keys: null, revision: 0}; // the view shows the problem if it has it, too
+    });
+    if (!isEnded && keys?.length !== 0)
+      await refresh(prefix => keys?.some(key => key.startsWith(prefix)) ?? true);
+    reached = revision;
+  }, writes);
+  return () => {
+    isEnded = true;
+    stop();
+  };
+}
