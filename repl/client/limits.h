@@ -57,6 +57,17 @@
 #define REPL_SILENCE_S_MAX 30u
 /* The pause between two attempts to continue a watch. */
 #define REPL_RETRY_MS 200u
+/* pull and env: changes belong to one group until there is none for REPL_RETRY_MS, but at most for this
+ * time. Later ones begin the next group. */
+#define REPL_FOLLOW_GROUP_MS_MAX 2000u
+/* Their pause between two failed attempts grows up to this time. */
+#define REPL_FOLLOW_PAUSE_MS_MAX 2000u
+/* pull syncs so many files and folders one by one. For more, one sync of the file system is faster. */
+#define REPL_PULL_SYNCS_MAX 64u
+/* env: NAME=VALUE with its NUL, and all variables and arguments. Linux accepts no more, and less with
+ * a small stack. Larger environments are refused. */
+#define REPL_VARIABLE_BYTES_MAX (128u << 10)
+#define REPL_ENVIRONMENT_BYTES_MAX (6u << 20)
 
 /* A line of a script: the largest value with each byte as \xNN, and its key. A longer line stops
  * the script. */

@@ -78,6 +78,14 @@ static int set_all(struct options *options, const char *value, struct error *err
     return code ? code : add_prefix(options, "", true, error);
 }
 
+static int add_allowed(struct options *options, const char *value, struct error *error)
+{
+    if (options->allowed.count == REPL_WORDS_MAX)
+        return error_set(error, -EINVAL, "at most %u names are allowed", REPL_WORDS_MAX);
+    options->allowed.names[options->allowed.count++] = value;
+    return 0;
+}
+
 static int set_duration(const char *value, uint64_t ms_min, const char *allowed, uint64_t *ret_ms,
                         struct error *error)
 {
@@ -170,6 +178,9 @@ static const struct option_row table[] = {
     {"--dry-run", NULL, NULL, "only show what would change", SET(dry_run)},
     {"--csv", NULL, NULL, "the file has two columns, also without the header \"key,value\"",
      SET(csv)},
+    {"--delete", NULL, NULL, "also delete what the source does not have", SET(deletes)},
+    {"--watch", NULL, NULL, "follow changes, and run the command again after each", SET(watch)},
+    {"--allow", NULL, "NAME", "let a key set this protected variable, such as PATH", add_allowed},
     {"--read", NULL, "PREFIX", "allow reading the keys that begin with PREFIX", add_read},
     {"--write", NULL, "PREFIX", "allow writing the keys that begin with PREFIX", add_write},
     {"--cluster", NULL, NULL, "allow membership changes and leadership transfer",

@@ -29,6 +29,7 @@ struct options {
     const char *client;      /* lock, elect: the text that names this client; NULL: not given */
     bool prefix;             /* delete, revert: all keys that begin with the operand */
     bool if_absent, dry_run; /* write only new keys; write nothing */
+    bool deletes;            /* push, pull: also delete what the source lacks */
     bool csv;                /* import: CSV, also without a header */
     bool escapes;            /* the operands on the command line contain escapes */
     bool timing;             /* print how long a command took */
@@ -38,7 +39,12 @@ struct options {
         bool may_write[REPL_PREFIXES_MAX]; /* each prefix: otherwise, read */
         unsigned prefixes_count;
         bool cluster, tokens;
-    } rights; /* token create */
+    } rights;   /* token create */
+    bool watch; /* pull, env: follow changes */
+    struct options_allowed {
+        const char *names[REPL_WORDS_MAX];
+        unsigned count;
+    } allowed; /* env: protected variables that keys may set */
     bool help, version;
     const char *complete; /* the command line to complete; NULL: not given */
     /* One bit for each row of the table: the options in effect, and those of them that were typed

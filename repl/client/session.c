@@ -49,6 +49,7 @@ int session_fail(const struct session *session, const char *command, int exit_co
     va_start(arguments, format);
     (void)vsnprintf(text + at, sizeof(text) - at, format, arguments);
     va_end(arguments);
-    print_error(session, text);
+    if (!session->is_muted)
+        print_error(session, text);
     return exit_code;
 }

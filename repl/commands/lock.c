@@ -13,6 +13,7 @@
 #include "common/clock.h"
 #include "common/config/config.h"
 #include "common/text.h"
+#include "repl/client/child.h"
 #include "repl/client/interrupt.h"
 #include "repl/client/request.h"
 #include "repl/commands/guard.h"
@@ -23,7 +24,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -236,21 +236,6 @@ static struct guard_result run(struct held_lock *lock)
     return guard_run(lock, arguments);
 }
 
-/* Returns the exit code of the program. If a signal has ended the program, it also ends this process,
- * because a shell then knows that its script was interrupted. But a script or a session of commands
- * continues. */
-static int end_like(const struct invocation *invocation, int status)
-{
-    if (WIFEXITED(status))
-        return WEXITSTATUS(status);
-    if (!invocation->session->stdin_is_commands) {
-        (void)prctl(PR_SET_DUMPABLE, 0); /* no second core file */
-        (void)signal(WTERMSIG(status), SIG_DFL);
-        (void)raise(WTERMSIG(status));
-    }
-    return 128 + WTERMSIG(status);
-}
-
 int command_lock(const struct invocation *invocation)
 {
     struct held_lock lock;
@@ -260,7 +245,7 @@ int command_lock(const struct invocation *invocation)
         exit_code = acquire_or_leave(&lock, wait_ms > 0, clock_monotonic_ms() + wait_ms);
     if (!exit_code) {
         struct guard_result result = run(&lock);
-        exit_code = result.is_lost ? EXIT_UNAVAILABLE : end_like(invocation, result.status);
+        exit_code = result.is_lost ? EXIT_UNAVAILABLE : child_end_like(invocation, result.status);
     }
     end(&lock);
     return exit_code;
@@ -277,5 +262,5 @@ int command_elect(const struct invocation *invocation)
             result = run(&lock);
     }
     end(&lock);
-    return exit_code ? exit_code : end_like(invocation, result.status);
+    return exit_code ? exit_code : child_end_like(invocation, result.status);
 }

@@ -250,6 +250,11 @@ test('small_machines', find_program('operation/small_machines.py'), suite: 'inte
 test('local_reads', find_program('clients/local_reads.py'), suite: 'integration', timeout: 300, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})
 
+foreach name : ['Pull', 'Watch', 'Outages', 'Env']
+  test('pull_env_' + name.to_lower(), find_program('clients/pull_env.py'), args: name, suite: 'integration',
+    timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
 foreach name : ['Elapsed', 'Stalls']
   test('lease_times_' + name.to_lower(), find_program('clients/lease_times.py'), args: name, suite: 'integration',
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})

@@ -1,0 +1,37 @@
+/* Follows the keys below a prefix, and yields states that each show one revision.
+ *
+ * A state always comes from a list. The watch only tells when to list again: after a change, and
+ * whenever it ends. So half a revision, trimmed history, a failover and a restored or replaced
+ * cluster need no code of their own. The price is one list for each group of changes. */
+#pragma once
+
+#include "repl/client/session.h"
+
+/* Both are followed by a NUL, and may contain others. */
+struct follower_pair {
+    struct bytes key, value;
+};
+
+struct follower {
+    /* Set by the owner. */
+    const struct invocation *invocation;
+    struct bytes prefix;
+    const char *at;    /* as in listing.h */
+    bool is_patient;   /* also the first state is awaited while the cluster is unavailable */
+    bool needs_repeat; /* the state could not be used: yield the next list, even if it is equal */
+    /* Set here. */
+    struct buffer pairs; /* read them with follower_read */
+    uint64_t keys, revision;
+    bool has_state;
+    bool is_replaced;  /* the revision went back, and the prefix has been empty since */
+    uint64_t pause_ms; /* before the next attempt */
+};
+
+/* Waits for the first state, or for one that differs from the last. Returns an exit code if the first
+ * one cannot be read, or if interrupt_requested is set. Later errors are printed once and retried. */
+int follower_next(struct follower *follower);
+/* Reads the pairs in the order of their keys. *at is 0 at first. False after the last one. */
+bool follower_read(const struct follower *follower, size_t *at, struct follower_pair *ret_pair);
+/* Prints "KEY: reason". */
+void follower_refuse(const struct follower *follower, struct bytes key, const char *reason);
+void follower_free(struct follower *follower);

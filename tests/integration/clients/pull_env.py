@@ -1,0 +1,363 @@
+#!/usr/bin/python3
+"""conure-repl pull and env against real nodes, files, processes and nginx.
+
+usage: CONURE_BIN=BUILD pull_env.py [CLASS[.TEST]]
+
+To show that something did not happen, a test makes a later change and waits for that one.
+"""
+import contextlib
+import fcntl
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+import urllib.parse
+import urllib.request
+
+sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
+import servers  # noqa: E402
+import timing  # noqa: E402
+
+BUILD = os.path.abspath(os.environ["CONURE_BIN"])
+NGINX = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
+servers.READY_S = timing.PATIENCE_S
+wait_for = servers.wait_for
+
+
+def runs(pid):
+    with contextlib.suppress(OSError):
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0] != "Z"
+    return False
+
+
+class Node:
+    def __init__(self, folder, *flags):
+        self.url, self.raft = (f"127.0.0.1:{port}" for port in servers.free_ports(2))
+        self.flags, self.id = flags, "n" + self.raft.split(":")[1]
+        self.data, self.process = folder / self.id, None
+
+    def start(self):
+        with open(f"{self.data}.log", "a") as log:
+            self.process = subprocess.Popen(
+                [f"{BUILD}/conure-launch", "--node-id", self.id, "--data-dir", self.data, "--http-addr", self.url,
+                 "--raft-addr", self.raft, *self.flags], stdout=log, stderr=log)
+        wait_for("ready", lambda: self.get("/readyz"))
+
+    def get(self, path):
+        return servers.fetch(f"http://{self.url}{path}")
+
+    def stop(self):
+        self.process.terminate()
+        self.process.wait()
+
+    def kill(self):
+        for pid in servers.Server.pids_of(self.process):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        self.process.wait()
+
+
+class Case(unittest.TestCase):
+    flags = ()
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="conure-pull-")))
+        self.out, self.nodes = self.folder / "out", []
+        self.node = self.add_node(*self.flags)
+
+    def add_node(self, *flags):
+        node = Node(self.folder, *flags)
+        self.addCleanup(node.stop)
+        self.nodes.append(node)
+        node.start()
+        return node
+
+    def command(self, *words):
+        urls = ",".join(node.url for node in self.nodes)
+        return [f"{BUILD}/conure-repl", "--server", urls, "--timeout", "120s", *words]
+
+    def repl(self, *words, code=0, **options):
+        result = subprocess.run(self.command(*words), cwd=self.folder, capture_output=True, text=True, errors="replace",
+                                timeout=timing.PATIENCE_S, **options)
+        self.assertEqual(result.returncode, code, result.stderr)
+        return result.stdout + result.stderr
+
+    def spawn(self, command, log="log"):
+        with open(self.folder / log, "a") as file:
+            process = subprocess.Popen(command, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=file, stderr=file,
+                                       preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))
+        self.addCleanup(process.wait)
+        self.addCleanup(process.terminate)
+        return process
+
+    def put(self, key, value=b"x"):
+        url = f"http://{self.node.url}/kv?key={urllib.parse.quote(key, safe='')}"
+        urllib.request.urlopen(urllib.request.Request(url, value, method="PUT"), timeout=timing.PATIENCE_S).close()
+
+    def change(self, changes):
+        """One revision. None deletes a key."""
+        operations = [{"delete": {"key": key}} if value is None else {"put": {"key": key, "value": value}}
+                      for key, value in changes.items()]
+        body = json.dumps({"then": operations}).encode()
+        urllib.request.urlopen(f"http://{self.node.url}/txn", body, timing.PATIENCE_S).close()
+
+    def lines(self, name):
+        path = self.folder / name
+        return path.read_text().split("\n")[:-1] if path.exists() else []
+
+    def expect(self, name, lines):
+        wait_for(f"{name} has {lines}", lambda: len(self.lines(name)) >= len(lines))
+        self.assertEqual(self.lines(name), lines)
+
+    def expect_log(self, text):
+        wait_for(text, lambda: any(text in line for line in self.lines("log")))
+
+    def files(self):
+        return {str(path.relative_to(self.out)): path.read_bytes()
+                for path in self.out.rglob("*") if path.is_file() and not path.is_symlink()}
+
+    def watch(self, script="echo $(cat out/*) >> runs", *options):
+        return self.spawn(self.command("pull", "app", "out", "--watch", *options, "--", "sh", "-c", script))
+
+
+class Pull(Case):
+    def test_files(self):
+        files = {"a": b"", "b/c/d": bytes(range(256)), "-n \n*": b"1", "\udcff": b"2", "n" * 255: b"3"}
+        for name, value in files.items():
+            self.put(b"app/" + os.fsencode(name), value)
+        self.put("apple")
+        first = json.loads(self.repl("pull", "app", "out", "--json"))
+        self.assertEqual((self.files(), first["written"]), (files, 5))
+        (self.out / "a").chmod(0o640)
+        before = (self.out / "b/c/d").stat()
+        self.put("app/a", b"new")
+        with open(self.out / "a", "rb") as reader:
+            self.assertIn("1 written, 0 deleted", self.repl("pull", "app/", "out"))
+            self.assertEqual(reader.read(), b"")  # replaced, not overwritten
+        after = (self.out / "b/c/d").stat()
+        self.assertEqual((before.st_ino, before.st_ctime_ns), (after.st_ino, after.st_ctime_ns))
+        self.assertEqual((self.out / "a").stat().st_mode & 0o777, 0o640)
+        self.assertIn("exit code 7", self.repl("pull", "app", "out", "--", "sh", "-c", "exit 7", code=7))
+        self.repl("pull", "app", "out", "--at", str(first["revision"]))
+        self.assertEqual(self.files(), files)
+        self.repl("pull", "app", "out", "true", code=2)
+        self.repl("pull", "app", "out", "--watch", "--at", "1", code=2)
+
+    def test_refused_keys(self):
+        names = ["../escape", "a/../../escape", "/escape", "a//b", "a/", "", ".git/config", "n" * 256, ".conure-pull.1"]
+        self.change({"app/" + name: "x" for name in names + ["good", "nul\0"]})
+        printed = self.repl("pull", "app", "out", code=1)
+        for name in names + ["nul\\x00"]:
+            self.assertIn(f"pull: app/{name}: ", printed)
+        self.change({"app/good/below": "x", "app/good": "new"})
+        self.assertIn("app/good/below: ", self.repl("pull", "app", "out", code=1))
+        self.assertEqual(self.files(), {"good": b"x"})
+        self.assertFalse((self.folder / "escape").exists())
+
+    def test_obstacles_hold_back_the_revision(self):
+        outside = self.folder / "outside"
+        outside.mkdir()
+        self.out.mkdir()
+        (self.out / "folder_link").symlink_to(outside)
+        (self.out / "link").symlink_to(outside / "file")
+        (self.out / "folder").mkdir()
+        (self.out / "file").write_text("own")
+        os.mkfifo(self.out / "pipe")
+        self.put("app/a")
+        for name in ("folder_link/file", "link", "folder", "file/below", "pipe"):
+            self.put("app/" + name)
+            self.assertRegex(self.repl("pull", "app", "out", code=1), f"out/{name}: .* is in the way")
+            self.assertEqual((self.files(), os.listdir(outside)), ({"file": b"own"}, []))
+            self.change({"app/" + name: None})
+
+    def test_delete(self):
+        self.change({"app/a": "1", "app/b/c": "2", "app/old/x": "3"})
+        self.repl("pull", "app", "out")
+        (self.out / ".conure-pull.killed").write_text("")
+        self.change({"app/old/x": None})
+        self.repl("pull", "app", "out")
+        self.assertEqual(self.files(), {"a": b"1", "b/c": b"2", "old/x": b"3"})
+        for kept in (self.out / ".git", self.folder / "outside"):
+            kept.mkdir()
+            (kept / "file").write_text("kept")
+        (self.out / "link").symlink_to(self.folder / "outside")
+        self.assertIn("no key begins with", self.repl("pull", "typo", "out", "--delete", code=3))
+        self.change({"app/a": None, "app/a/b": "4", "app/b/c": None, "app/b": "5"})
+        self.assertIn("2 written, 3 deleted", self.repl("pull", "app", "out", "--delete"))
+        self.assertEqual(self.files(), {"a/b": b"4", "b": b"5", ".git/file": b"kept"})
+        self.assertEqual(sorted(os.listdir(self.out)), [".git", "a", "b", "link"])
+        self.assertTrue((self.out / "link/file").exists())
+
+
+class Watch(Case):
+    def test_changes(self):
+        self.change({"app/a": "1", "app/b": "2"})
+        pull = self.watch("echo $(cat out/?) >> runs; exit 3")
+        self.expect("runs", ["12"])
+        (self.out / "foreign").write_text("kept")
+        self.change({"app/a": "1", "other": "x", "app/../refused": "x"})
+        self.expect_log("app/../refused")
+        self.change({"app/a": None, "app/c": "3"})
+        self.expect("runs", ["12", "23"])
+        (self.out / "x").mkdir()
+        self.change({"app/b": "4", "app/x": "5"})
+        self.expect_log("a folder is in the way")
+        (self.out / "x").rmdir()
+        self.expect("runs", ["12", "23", "435"])
+        self.repl("delete", "app/", "--prefix")
+        self.expect("runs", ["12", "23", "435", ""])
+        self.expect_log("sh failed with exit code 3")
+        pull.terminate()
+        self.assertEqual((pull.wait(), self.files()), (0, {"foreign": b"kept"}))
+
+    def test_pages_show_one_revision(self):
+        """The first and the last key are on different pages, and change together all the time."""
+        self.change({f"app/m{i}": "" for i in range(1000)})
+        self.change({"app/a": "0", "app/z": "0"})
+        self.watch("echo $(cat out/a) $(cat out/z) >> runs")
+        count = 0
+        while len(self.lines("runs")) < 3:
+            count += 1
+            self.change({"app/a": str(count), "app/z": str(count)})
+        wait_for("the last state", lambda: self.lines("runs")[-1] == f"{count} {count}")
+        self.assertEqual([line for line in self.lines("runs") if len(set(line.split())) != 1], [])
+        self.assertEqual(len(self.files()), 1002)
+
+    def test_signal_stops_the_command(self):
+        self.put("app/a")
+        self.out.mkdir()
+        lock = os.open(self.out, os.O_RDONLY)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        pull = self.watch("sleep 600 & echo $! >> pids; wait")
+        self.expect_log("waiting for another pull")
+        os.close(lock)
+        pid, = wait_for("the command", lambda: self.lines("pids"))
+        pull.terminate()
+        self.assertEqual((pull.wait(), runs(pid), os.listdir(self.out)), (0, False, ["a"]))
+
+    def test_refused_token(self):
+        self.put("app/a", b"1")
+        admin = "--data-dir", self.node.data
+        self.repl(*admin, "token", "create", "admin", "--all")
+        (self.folder / "token").write_text(self.repl(*admin, "token", "create", "t", "--read", "app/").split()[0])
+        pull = self.watch("cat out/a >> runs; echo >> runs", "--token-file", "token", "--delete")
+        self.expect("runs", ["1"])
+        self.repl(*admin, "token", "delete", "t")
+        self.repl(*admin, "put", "app/a", "2")
+        self.expect_log("HTTP 401")
+        self.repl("pull", "app", "out", "--watch", "--delete", "--token-file", "token", code=1)
+        self.assertEqual((pull.poll(), self.files(), self.lines("runs")), (None, {"a": b"1"}, ["1"]))
+
+
+class Outages(Case):
+    flags = "--history", "0"
+
+    def test_restart_restore_and_loss(self):
+        self.put("app/a", b"1")
+        self.repl("backup", "backup")
+        self.node.stop()
+        self.repl("pull", "app", "out", "--delete", code=5)
+        self.assertFalse(self.out.exists())
+        pull = self.watch("echo $(cat out/*) >> runs", "--delete")
+        self.expect_log("unavailable")
+        self.node.start()
+        self.expect("runs", ["1"])
+        pull.send_signal(signal.SIGSTOP)  # it misses changes that no history has
+        self.addCleanup(pull.send_signal, signal.SIGCONT)
+        self.node.stop()
+        self.node.start()
+        self.change({"app/a": None, "app/b": "2"})
+        self.node.stop()
+        self.node.start()
+        pull.send_signal(signal.SIGCONT)
+        self.expect("runs", ["1", "2"])
+        self.node.stop()
+        shutil.rmtree(self.node.data)
+        subprocess.run([f"{BUILD}/conure-launch", "restore", self.folder / "backup", "--node-id", self.node.id,
+                        "--data-dir", self.node.data, "--raft-addr", self.node.raft], check=True)
+        self.node.start()
+        self.expect("runs", ["1", "2", "1"])
+        self.node.stop()
+        shutil.rmtree(self.node.data)
+        self.node.start()
+        self.expect_log("has none of the keys")
+        self.assertEqual(self.files(), {"a": b"1"})
+        self.put("app/c", b"3")
+        self.expect("runs", ["1", "2", "1", "3"])
+
+
+class Env(Case):
+    def test_names(self):
+        protected = ["PATH", "ld_preload", "bash/env", "IFS", "pythonpath", "node-options", "conure.token", "all_proxy"]
+        self.change({"app/" + name: "from a key" for name in protected + ["db/host", "1st", "a=b", "a b", "inherited"]})
+        inherited = {"PATH": os.environ["PATH"], "INHERITED": "old", "KEPT": "kept"}
+        printed = self.repl("env", "app", "--allow", "IFS", "--", "env", env=inherited).splitlines()
+        self.assertEqual([line.split("=")[0] for line in printed if line.endswith("=from a key")],
+                         ["DB_HOST", "IFS", "INHERITED"])
+        self.assertEqual(sum("left out" in line for line in printed), 10)
+        self.assertEqual({"KEPT=kept", "INHERITED=old"} & set(printed), {"KEPT=kept"})
+
+    def test_refusals(self):
+        largest = b"x" * (128 * 1024 - len("V=") - 1)
+        self.put("app/v", largest)
+        self.assertEqual(self.repl("env", "app", "--", "printenv", "V"), largest.decode() + "\n")
+        for key, value, reason in (("app/v", largest + b"x", "the limit"), ("app/v", b"a\0b", "NUL"),
+                                   ("app/V", b"", "also has the name V")):
+            self.put("app/v")
+            self.put(key, value)
+            self.assertIn(reason, self.repl("env", "app", "--", "touch", "started", code=1))
+        for i in range(7):
+            self.change({f"large/v{i}_{j}": "x" * 120000 for j in range(8)})
+        self.assertIn("the environment needs", self.repl("env", "large", "--", "touch", "started", code=1))
+        self.assertFalse((self.folder / "started").exists())
+
+    def test_exit_status(self):
+        self.put("app/a")
+        for watch in ((), ("--watch",)):
+            self.repl("env", "app", *watch, "--", "sh", "-c", "exit 7", code=7)
+            self.repl("env", "app", *watch, "--", "sh", "-c", "kill -USR1 $$", code=-signal.SIGUSR1)
+            self.repl("env", "app", *watch, "--", "./missing", code=127)
+            self.assertNotIn("socket:", self.repl("env", "app", *watch, "--", "ls", "-l", "/proc/self/fd",
+                                                  stdin=subprocess.DEVNULL))
+        self.assertEqual(self.repl(input="env app -- printenv A\nget app/a\n"), "x\nx\n")
+
+    def service(self, traps):
+        script = f"{traps}; (setsid sleep 600 & echo $! >> pids); echo $A >> runs; while :; do sleep 0.05; done"
+        return self.spawn(self.command("env", "app", "--watch", "--", "sh", "-c", script))
+
+    def test_restart(self):
+        self.put("app/a", b"1")
+        env = self.service("trap 'echo hup >> runs' HUP; trap 'exit 9' TERM")
+        self.expect("runs", ["1"])
+        self.change({"app/a": None, "app/A": "1", "app/path": "/"})  # the same environment
+        self.expect_log("--allow PATH")
+        self.put("app/b", b"\0")
+        self.expect_log("keeps its environment")
+        env.send_signal(signal.SIGHUP)
+        self.expect("runs", ["1", "hup"])
+        self.change({"app/b": None, "app/A": "2"})
+        self.expect("runs", ["1", "hup", "2"])
+        self.assertEqual([runs(pid) for pid in self.lines("pids")], [False, True])
+        env.terminate()
+        self.assertEqual((env.wait(), [runs(pid) for pid in self.lines("pids")]), (9, [False, False]))
+
+    def test_stubborn_program(self):
+        self.put("app/a", b"1")
+        env = self.service("trap '' TERM")
+        self.addCleanup(env.kill)
+        self.expect("runs", ["1"])
+        self.put("app/a", b"2")
+        self.expect("runs", ["1", "2"])
+        first, second = self.lines("pids")
+        self.assertFalse(runs(first))
+        env.kill()
+        wait_for("the end of the program", lambda: not runs(second))
+
+
+if __name__ == "__main__":
+    unittest.main()
