@@ -130,13 +130,14 @@ static int apply(struct pull *pull)
 {
     const struct invocation *invocation = pull->invocation;
     struct follower *follower = &pull->follower;
-    if (!follower->keys && !pull->has_completed)
-        return FAIL(invocation, EXIT_NOT_FOUND, "no key begins with \"%s\"; %s",
-                    (const char *)follower->prefix.bytes,
-                    follower->is_patient ? "waiting for keys" : "nothing was changed");
     if (!choose_files(pull))
         return FAIL(invocation, EXIT_CODE_FAILURE, "revision %" PRIu64 " was not written",
                     follower->revision);
+    if (!pull->count && !pull->has_completed)
+        return FAIL(invocation, follower->keys ? EXIT_CODE_FAILURE : EXIT_NOT_FOUND,
+                    "no %skey begins with \"%s\"; %s", follower->keys ? "usable " : "",
+                    (const char *)follower->prefix.bytes,
+                    follower->is_patient ? "waiting for keys" : "nothing was changed");
     follower->needs_repeat = write_files(pull) != 0;
     int exit_code = follower->needs_repeat ? EXIT_CODE_FAILURE : complete(pull);
     pull_folder_close(&pull->folder);

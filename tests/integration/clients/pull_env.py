@@ -187,6 +187,8 @@ class Pull(Case):
             (kept / "file").write_text("kept")
         (self.out / "link").symlink_to(self.folder / "outside")
         self.assertIn("no key begins with", self.repl("pull", "typo", "out", "--delete", code=3))
+        self.put("typo/")
+        self.assertIn("no usable key", self.repl("pull", "typo", "out", "--delete", code=1))
         self.change({"app/a": None, "app/a/b": "4", "app/b/c": None, "app/b": "5"})
         self.assertIn("2 written, 3 deleted", self.repl("pull", "app", "out", "--delete"))
         self.assertEqual(self.files(), {"a/b": b"4", "b": b"5", ".git/file": b"kept"})
@@ -239,6 +241,14 @@ class Watch(Case):
         pid, = wait_for("the command", lambda: self.lines("pids"))
         pull.terminate()
         self.assertEqual((pull.wait(), runs(pid), os.listdir(self.out)), (0, False, ["a"]))
+
+    def test_signal_while_writing(self):
+        self.change({f"app/{i}": "x" for i in range(1000)})
+        pull = self.watch("true")
+        wait_for("the first file", lambda: os.listdir(self.out))
+        pull.terminate()
+        self.assertEqual(pull.wait(), 0)
+        self.assertIn(set(os.listdir(self.out)), (set(), {str(i) for i in range(1000)}))
 
     def test_refused_token(self):
         self.put("app/a", b"1")
