@@ -115,8 +115,8 @@ void answer_unavailable(struct request *request, const char *detail)
 static void answer_not_leader(struct request *request, const struct leader_hint *hint)
 {
     const struct front *front = request->front;
-    enum config_follower_mode mode =
-        front->forwards ? FOLLOWER_FORWARD : front->config->follower_mode;
+    bool is_forwarded = front->forwards_for_streamed ? request->head.is_chunked : front->forwards;
+    enum config_follower_mode mode = is_forwarded ? FOLLOWER_FORWARD : front->config->follower_mode;
     char location[LIMIT_URL_BYTES_MAX + LIMIT_HTTP_URI_BYTES_MAX + 1];
     struct problem problem;
     if (!hint || !hint->raft_address[0] || !hint->http_url[0]) {

@@ -134,7 +134,7 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
     unsigned count = append(&text, &list, &last);
     append_end(&text, count, more ? &last : NULL);
     buffer_append(&text, "", 1); /* the end of the text */
-    request_answer(request, HTTP_OK, reply_typed((char *)text.bytes, "application/x-ndjson"));
+    request_answer(request, HTTP_OK, reply_typed((char *)text.bytes, REPLY_TYPE_LINES));
 }
 
 void lease_lists_serve(struct request *request)

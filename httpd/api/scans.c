@@ -269,7 +269,7 @@ static void begin(struct parts *parts)
 {
     struct scan *scan = (struct scan *)parts;
     struct request *request = parts->out.request;
-    const char *type = "application/x-ndjson";
+    const char *type = REPLY_TYPE_LINES;
     bool has_memory = parts->status || budget_reserve(&request->claim, parts->bytes.length, add);
     if (!parts->view || !has_memory)
         views_close(request->front, &read_of(request)->view);

@@ -34,15 +34,23 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
 }
 
 /* raftd answers immediately, because its version is never UINT64_MAX. If the connection is lost, the
- * next question tells it. */
+ * next question tells it. While an earlier call is in flight, question.c holds back the requests that
+ * must be forwarded; its reply causes the turn in which both are sent. */
 void availability_tell_forwarding(struct front *front)
 {
-    bool forwards = front->always_forwards || front->config->follower_mode == FOLLOWER_FORWARD ||
-                    access_is_closed(front) || front->admin_server.connections_count ||
-                    loop_now_ms(front->loop) < front->page_until_ms;
-    if (forwards == front->forwards)
-        return;
+    enum config_follower_mode mode = front->config->follower_mode;
+    bool for_all = front->always_forwards || mode == FOLLOWER_FORWARD || access_is_closed(front) ||
+                   front->admin_server.connections_count ||
+                   loop_now_ms(front->loop) < front->page_until_ms;
+    front->forwards_for_streamed =
+        !for_all && mode == FOLLOWER_REDIRECT && front->server.streamed_count;
+    bool forwards = for_all || front->forwards_for_streamed;
+    if (forwards != front->forwards)
+        front->is_forwarding_untold = true;
     front->forwards = forwards;
+    if (!front->is_forwarding_untold || !question_is_possible(front, PROTO_AVAILABILITY))
+        return;
+    front->is_forwarding_untold = false;
     tell(front, UINT64_MAX, NULL, NULL);
 }
 

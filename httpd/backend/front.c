@@ -113,6 +113,7 @@ static int open_server(struct front *front, struct server *server, int listen_fd
     server->is_still_authorized = access_is_still_valid;
     server->leave_question = question_leave;
     server->expire_question = question_expire;
+    server->on_streamed = availability_tell_forwarding;
     server->is_admin = server == &front->admin_server;
     server->share = server->is_admin ? NULL : share_own();
     (void)gethostname(server->machine_name, sizeof(server->machine_name) - 1);

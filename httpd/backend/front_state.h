@@ -79,7 +79,11 @@ struct front {
      * clients have tokens, which they must not send to another node, or because a web page of this node
      * has sent a write, and browsers do not let it follow a redirect to another one. */
     bool forwards;
-    uint64_t page_until_ms; /* until then, for a web page */
+    /* Or only while there is a streamed request. Its client may be unable to send the body again, and
+     * some then follow a redirect with an empty one. */
+    bool forwards_for_streamed;
+    bool is_forwarding_untold; /* raftd does not know the new value of `forwards` yet */
+    uint64_t page_until_ms;    /* until then, for a web page */
     struct access *access;
     struct audit audit;
     void (*on_tokens)(struct front *front); /* called when tokens were created or deleted */

@@ -246,6 +246,8 @@ static uint64_t pause_end_ms(const struct front *front, const struct question_ro
 
 static bool is_possible(const struct front *front, const struct question_row *row)
 {
+    if (front->is_forwarding_untold && front->forwards && needs_pulse(row))
+        return false;
     return queue_of(front, row)->in_flight < row->calls_max && is_up(front, row) &&
            loop_now_ms(front->loop) >= pause_end_ms(front, row);
 }

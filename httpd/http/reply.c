@@ -220,7 +220,7 @@ struct reply reply_stream_of(struct stream *stream, const char *type, uint64_t a
  * in order to compress it, which no-transform forbids. */
 struct reply reply_events(struct stream *stream, uint64_t applied_index)
 {
-    struct reply reply = reply_for("no-store, no-transform", "text/event-stream", 0);
+    struct reply reply = reply_for("no-store, no-transform", "text/event-stream; charset=utf-8", 0);
     add_number(&reply, HEADER_APPLIED_INDEX, applied_index);
     add_field(&reply, "X-Accel-Buffering", "no");
     return with_stream(reply, stream);

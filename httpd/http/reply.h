@@ -7,6 +7,9 @@
 
 #include <sys/uio.h>
 
+/* Without a charset, some clients guess one. */
+#define REPLY_TYPE_LINES "application/x-ndjson; charset=utf-8"
+
 struct reply {
     struct buffer text;    /* space for the first lines, the header fields, and perhaps the body */
     size_t head_bytes;     /* of `text` before the body */

@@ -27,7 +27,15 @@ static void enter(struct request *request, enum request_state state)
         [REQUEST_DROPPED] = FROM(SERVING),
     };
     assert(allowed[state] & 1u << request->state);
+    bool was_serving = request->state == REQUEST_SERVING;
     request->state = state;
+    if (!request->head.is_chunked)
+        return;
+    struct server *server = request->server;
+    if (was_serving)
+        server->streamed_count--;
+    else if (state == REQUEST_SERVING && server->streamed_count++ == 0 && server->on_streamed)
+        server->on_streamed(server->front);
 }
 
 /* ---- waiting ---- */

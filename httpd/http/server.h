@@ -70,6 +70,8 @@ struct server {
     /* For request.question: the request has ended; the question must end now. */
     void (*leave_question)(struct question *question);
     void (*expire_question)(struct question *question);
+    /* streamed_count is no longer 0. Called before the handler of the request. May be NULL. */
+    void (*on_streamed)(struct front *front);
     bool programs_use_any_name; /* only web pages must use a name of the node (origin.h) */
     bool is_admin; /* the clients are root or the user of the node, and may do everything */
     /* &http2_functions (http2.h), for a server that also serves HTTP/2; NULL: only HTTP/1.1. Such a server also
@@ -79,6 +81,7 @@ struct server {
 
     struct share_part *share; /* has its metrics; NULL for the server of administrators */
     size_t bodies_bytes;      /* of all requests, at most HTTPD_BODIES_BYTES_MAX */
+    unsigned streamed_count;  /* requests that a handler has, with a body of unannounced length */
     bool is_draining;         /* every connection is closed after its current request */
 
     /* For this folder. */

@@ -247,6 +247,9 @@ no_seccomp = executable('integration_no_seccomp', 'no_seccomp.c', dependencies: 
 test('small_machines', find_program('operation/small_machines.py'), suite: 'integration', timeout: 300,
   args: get_option('sanitize') ? ['Seccomp'] : [], depends: [binaries, no_seccomp], env: {'CONURE_BIN': meson.project_build_root()})
 
+test('streamed_bodies', find_program('clients/streamed_bodies.py'), suite: 'integration', timeout: 300, depends: binaries,
+  env: {'CONURE_BIN': meson.project_build_root()})
+
 test('local_reads', find_program('clients/local_reads.py'), suite: 'integration', timeout: 300, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})
 

@@ -96,7 +96,7 @@ static struct lines scan(struct client *client, int step, const char *query)
     snprintf(target, sizeof(target), "/kv?%s", query);
     struct answer answer = client_do(client, "GET", target, NULL, 0, NULL);
     ck_assert_msg(answer.status == 200, "%s: %d %s", query, answer.status, answer.body);
-    ck_assert_str_eq(answer.content_type, "application/x-ndjson");
+    ck_assert_str_eq(answer.content_type, "application/x-ndjson; charset=utf-8");
     return read_lines(answer.body, step);
 }
 

@@ -178,7 +178,8 @@ static void on_availability(struct fixture *fixture, struct bus_request *request
     struct availability_call call;
     ck_assert_int_eq(availability_decode(&request->body, &call), 0);
     fixture->availability_route = request->route;
-    if (call.known_version != fixture->availability.version)
+    fixture->must_forward = call.must_forward;
+    if (call.known_version != fixture->availability.version && !fixture->holds_availability)
         answer_availability(fixture);
 }
 
@@ -218,6 +219,7 @@ static void raftd_request(void *context, struct bus_request *request)
     if (fixture->then)
         loop_before_wait(fixture->front.loop, &fixture->then_task, fixture_then, fixture);
     fixture->last_type = request->type;
+    fixture->last_must_forward = fixture->must_forward;
     fixture->last_route = request->route;
     if (request->type == PROTO_PROPOSE || request->type == PROTO_PROPOSE_SINCE)
         type = answer_propose(fixture, request);

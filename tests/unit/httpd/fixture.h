@@ -54,6 +54,8 @@ struct fixture {
     /* raftd's answer to AVAILABILITY: a member with a leader, until fixture_set_leader. */
     struct availability_reply availability;
     struct bus_route availability_route;
+    bool holds_availability; /* it does not answer */
+    bool must_forward;       /* in the last call */
 
     /* The tokens of the cluster. */
     struct buffer tokens; /* a TOKENS_OK; empty: there are none */
@@ -64,6 +66,7 @@ struct fixture {
     unsigned calls;
     uint16_t last_type;
     bool last_is_optional; /* of a PROPOSE_SINCE */
+    bool last_must_forward;
     struct bus_route last_route;
     unsigned last_count;                 /* commands in the last PROPOSE */
     struct propose_record last_proposed; /* its last command */

@@ -1,10 +1,12 @@
 /* What a node that is not the leader answers in each follower_mode. */
 #include "tests/unit/httpd/fixture.h"
 
+#include "httpd/backend/availability_watch.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 static struct fixture fixture;
 
@@ -147,7 +149,79 @@ START_TEST(test_follower_that_forwards_says_try_again_when_the_leader_changes)
 }
 END_TEST
 
+#define STREAMED(line, chunk)                                                                      \
+    line " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nTransfer-Encoding: "                \
+         "chunked\r\n\r\n" chunk "\r\n0\r\n\r\n"
+static const char *const streamed[] = {
+    STREAMED("PUT /kv/a", "1\r\nv"),
+    STREAMED("POST /txn", "21\r\n{\"then\":[{\"delete\":{\"key\":\"a\"}}]}"),
+    STREAMED("POST /remove", "b\r\n{\"ID\":\"n3\"}"),
+};
+#define STREAMED_COUNT (sizeof(streamed) / sizeof(*streamed))
+
+static void expect_status(struct fixture_answer answer, int status)
+{
+    ck_assert_msg(answer.status == status, "%s", answer.text);
+    fixture_answer_free(&answer);
+}
+
+/* raftd refuses forwarded requests only if the leader has just changed. */
+START_TEST(test_follower_never_redirects_a_streamed_request)
+{
+    for (int is_conflict = 0; is_conflict < 2; is_conflict++) {
+        fixture_open(&fixture, is_conflict ? FOLLOWER_CONFLICT : FOLLOWER_REDIRECT);
+        fixture_follow(&fixture, "http://127.0.0.1:1");
+        for (unsigned i = 0; i < STREAMED_COUNT; i++) {
+            expect_status(fixture_ask(&fixture, streamed[i], strlen(streamed[i])),
+                          is_conflict ? 409 : 503);
+            ck_assert_int_eq(fixture.last_must_forward, !is_conflict);
+            expect_status(fixture_do(&fixture, "PUT /kv/a", NULL, "v"), is_conflict ? 409 : 307);
+        }
+        ck_assert_uint_eq(fixture.front.server.streamed_count, 0);
+        fixture_close(&fixture);
+    }
+}
+END_TEST
+
+START_TEST(test_follower_still_redirects_others_beside_a_streamed_request)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture_follow(&fixture, "http://127.0.0.1:1");
+    fixture.silent = true;
+    int fd = fixture_send(&fixture, streamed[0]);
+    fixture.silent = false;
+    expect_status(fixture_do(&fixture, "PUT /kv/a", NULL, "v"), 307);
+    close(fd);
+    fixture_close(&fixture);
+}
+END_TEST
+
+/* raftd has not answered the previous call, so httpd cannot tell it at once. */
+START_TEST(test_follower_sends_a_streamed_request_after_telling_raftd)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.holds_availability = true;
+    fixture.front.is_forwarding_untold = true;
+    availability_tell_forwarding(&fixture.front);
+    int fd = fixture_begin(&fixture, streamed[0]);
+    while (!fixture.front.server.streamed_count && !fixture.calls)
+        fixture_turn(&fixture, 1);
+    fixture_turn(&fixture, 20);
+    ck_assert_uint_eq(fixture.calls, 0);
+    fixture.holds_availability = false;
+    fixture_set_leader(&fixture, true);
+    while (!fixture.calls)
+        fixture_turn(&fixture, 1);
+    ck_assert(fixture.last_must_forward);
+    close(fd);
+    fixture_close(&fixture);
+}
+END_TEST
+
 UNIT_MAIN("follower", test_follower_redirects_to_the_same_target_at_the_leader,
           test_follower_redirects_a_long_target, test_follower_conflict_names_the_leader,
           test_follower_without_a_leader_says_503_in_every_mode,
-          test_follower_that_forwards_says_try_again_when_the_leader_changes)
+          test_follower_that_forwards_says_try_again_when_the_leader_changes,
+          test_follower_never_redirects_a_streamed_request,
+          test_follower_still_redirects_others_beside_a_streamed_request,
+          test_follower_sends_a_streamed_request_after_telling_raftd)

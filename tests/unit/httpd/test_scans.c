@@ -99,7 +99,7 @@ START_TEST(test_scans_stream_all_chunks_and_a_last_line)
     play(3, 2);
     struct fixture_answer answer = fixture_do(&fixture, "GET /kv?prefix=k", NULL, NULL);
     ck_assert_int_eq(answer.status, 200);
-    ck_assert(fixture_has_line(&answer, "Content-Type: application/x-ndjson"));
+    ck_assert(fixture_has_line(&answer, "Content-Type: application/x-ndjson; charset=utf-8"));
     ck_assert(fixture_has_line(&answer, "X-Content-Type-Options: nosniff"));
     ck_assert(fixture_has_line(&answer, "Transfer-Encoding: chunked"));
     for (unsigned chunk = 0; chunk < 3; chunk++)
@@ -229,7 +229,7 @@ START_TEST(test_scans_that_are_stale_ask_no_leader)
     ck_assert_uint_eq(store.last_open.index_min, 0);
     answer = fixture_do(&fixture, "HEAD /kv?prefix=k&stale=true", NULL, NULL);
     ck_assert_int_eq(answer.status, 200);
-    ck_assert(fixture_has_line(&answer, "Content-Type: application/x-ndjson"));
+    ck_assert(fixture_has_line(&answer, "Content-Type: application/x-ndjson; charset=utf-8"));
     ck_assert_uint_eq(answer.body_bytes, 0);
     ck_assert_uint_eq(store.last_open.keys_max, 1);
     fixture_answer_free(&answer);
