@@ -19,3 +19,11 @@ endforeach
 test('docs_reference', find_program('reference.py'), suite: 'unit', timeout: 60, depends: binaries,
   args: [meson.project_source_root(), meson.project_build_root()])
 test('docs_links', find_program('links.py'), suite: 'unit', timeout: 60, args: [meson.project_source_root()])
+
+# The programs in httpd/docs/examples, and the linter for openapi.json. The nightly ones need npm.
+test('docs_clients_python', find_program('clients.py'), suite: 'integration', timeout: 600, depends: binaries,
+  args: [meson.project_build_root(), 'python'], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+foreach name : ['typescript', 'openapi']
+  test('docs_clients_' + name, find_program('clients.py'), suite: ['nightly', 'programs'], timeout: 1800, depends: binaries,
+    args: [meson.project_build_root(), name], env: downloads + {'PYTHONDONTWRITEBYTECODE': '1'})
+endforeach

@@ -45,12 +45,13 @@ def conda(package, program):
     return need
 
 
-def npm(package):
+def npm(*packages):
     def need(folder):
-        prefix = folder / package
+        prefix = folder / "+".join(packages)
         os.environ["NODE_PATH"] = f"{prefix}/node_modules"
         if not (prefix / "package-lock.json").exists():
-            run(package, "npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefix", prefix, package)
+            run(" ".join(packages), "npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefix", prefix,
+                *packages)
     return need
 
 

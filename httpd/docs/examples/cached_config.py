@@ -1,0 +1,78 @@
+"""Keeps a copy of the keys under a prefix, and prints it after each change.
+
+usage: cached_config.py PREFIX
+"""
+# mypy: disable-error-code="import"
+import json
+import sys
+import time
+from collections.abc import Iterator
+from typing import Any
+
+import requests
+
+from cluster import Unavailable, call
+
+Config = dict[str, str]
+SILENCE_S = 45  # an idle watch gets heartbeats, so a longer silence means that the node hangs
+
+
+def changed(config: Config, changes: list[dict[str, Any]]) -> Config:
+    """Returns a copy, so other threads can read the old one. Keys and values that are not UTF-8 are omitted."""
+    merged = config | {change["key"]: change.get("value") for change in changes if "key" in change}
+    return {key: value for key, value in merged.items() if value is not None}
+
+
+def load(prefix: str) -> tuple[Config, str]:
+    """Returns the keys and their revision."""
+    response = call("GET", "/kv", params={"prefix": prefix})
+    response.raise_for_status()
+    lines = [json.loads(line) for line in response.content.split(b"\n")[:-1]]
+    if not lines or "count" not in lines[-1]:
+        raise Unavailable("the list is truncated")
+    return changed({}, lines), str(lines[-1]["revision"])
+
+
+def events(response: requests.Response) -> Iterator[dict[str, str]]:
+    """Parses server-sent events. The lines are split as bytes, because text would also be split at U+2028."""
+    event: dict[str, str] = {}
+    for line in response.iter_lines(chunk_size=None):
+        if line:
+            name, _, value = line.decode(errors="replace").partition(": ")
+            event[name] = value
+        else:
+            yield event
+            event = {}
+
+
+def follow(prefix: str) -> Iterator[Config]:
+    """Yields the current state, and then that of each later revision. An outage only delays the next one."""
+    revision = None
+    while True:
+        try:
+            if revision is None:
+                config, revision = load(prefix)
+                yield config
+            with call("GET", "/watch", {"Last-Event-ID": revision}, SILENCE_S, params={"prefix": prefix},
+                      stream=True) as response:
+                if response.status_code == 410:  # the history no longer has the revision
+                    revision = None
+                    continue
+                response.raise_for_status()
+                changes = []
+                for event in events(response):  # after the event "gone", the next request gets 410
+                    if event.get("event") in ("put", "delete"):
+                        changes.append(json.loads(event["data"]))
+                    if event.get("id", "").isdigit():  # an id such as 12.3 is inside a transaction
+                        revision = event["id"]
+                        if changes:
+                            config, changes = changed(config, changes), []
+                            yield config
+        except (Unavailable, requests.ConnectionError, requests.exceptions.ChunkedEncodingError) as error:
+            print(f"resuming after: {error}", file=sys.stderr)
+        time.sleep(0.2)
+
+
+if __name__ == "__main__":
+    for state in follow(sys.argv[1]):
+        print(json.dumps(state), flush=True)
