@@ -18,10 +18,10 @@ struct config_unit {
     uint64_t scale;
 };
 
-static const struct config_unit duration_units[] = {
-    {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {NULL, 0}};
-static const struct config_unit time_units[] = {{"", 1000},   {"ms", 1},      {"s", 1000},
-                                                {"m", 60000}, {"h", 3600000}, {NULL, 0}};
+static const struct config_unit duration_units[] = {{"ms", 1},      {"s", 1000},     {"m", 60000},
+                                                    {"h", 3600000}, {"d", 86400000}, {NULL, 0}};
+static const struct config_unit time_units[] = {
+    {"", 1000}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}, {NULL, 0}};
 static const struct config_unit size_units[] = {
     {"", 1}, {"B", 1}, {"KiB", 1u << 10}, {"MiB", 1u << 20}, {"GiB", 1u << 30}, {NULL, 0}};
 
@@ -40,7 +40,7 @@ static int parse_scaled(const char *text, const struct config_unit *units, uint6
 int config_parse_duration_ms(const char *text, uint64_t *ret_ms, struct error *error)
 {
     if (parse_scaled(text, duration_units, ret_ms))
-        return error_set(error, -EINVAL, "use a duration such as 500ms, 3s or 2m");
+        return error_set(error, -EINVAL, "use a duration such as 500ms, 3s, 2m, 1h or 7d");
     return 0;
 }
 
@@ -48,7 +48,7 @@ int config_parse_time_ms(const char *text, uint64_t *ret_ms, struct error *error
 {
     if (parse_scaled(text, time_units, ret_ms))
         return error_set(error, -EINVAL,
-                         "use a duration such as 30s or 2m, or a number of seconds");
+                         "use a duration such as 30s, 2m, 1h or 7d, or a number of seconds");
     return 0;
 }
 
@@ -135,10 +135,27 @@ int config_parse_node_id(const char *text, char into[LIMIT_NODE_ID_BYTES_MAX + 1
     return 0;
 }
 
+/* The largest unit in which the duration is a whole number. */
+static const struct config_unit *unit_of_duration(uint64_t ms)
+{
+    const struct config_unit *unit = duration_units;
+    while (unit[1].name && ms % unit[1].scale == 0)
+        unit++;
+    return unit;
+}
+
+static int fail_duration(const struct config_key *key, struct error *error)
+{
+    const struct config_unit *low = unit_of_duration(key->min), *high = unit_of_duration(key->max);
+    return error_set(error, -EINVAL, "allowed are %llu%s to %llu%s",
+                     (unsigned long long)(key->min / low->scale), low->name,
+                     (unsigned long long)(key->max / high->scale), high->name);
+}
+
 static int set_bounded(uint64_t *into, const struct config_key *key, const char *text,
                        struct error *error)
 {
-    const char *unit = key->kind == KIND_SIZE ? " bytes" : key->kind == KIND_COUNT ? "" : " ms";
+    const char *unit = key->kind == KIND_SIZE ? " bytes" : "";
     uint64_t value = 0; /* not a number: below the minimum */
     int code = 0;
     if (key->kind == KIND_COUNT)
@@ -148,7 +165,10 @@ static int set_bounded(uint64_t *into, const struct config_key *key, const char 
                                                                                        error);
     if (code)
         return code;
-    if (value < key->min || value > key->max)
+    bool is_outside = value < key->min || value > key->max;
+    if (is_outside && key->kind == KIND_DURATION)
+        return fail_duration(key, error);
+    if (is_outside)
         return error_set(error, -EINVAL, "allowed are %llu to %llu%s", (unsigned long long)key->min,
                          (unsigned long long)key->max, unit);
     *into = value;

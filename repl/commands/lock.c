@@ -211,7 +211,7 @@ static int begin(struct held_lock *lock, const struct invocation *invocation)
     if (ttl && (config_parse_time_ms(ttl, &lock->ttl_ms, NULL) || lock->ttl_ms < LIMIT_TTL_MS_MIN ||
                 lock->ttl_ms > LIMIT_TTL_MS_MAX))
         return FAIL(invocation, EXIT_CODE_USAGE,
-                    "--ttl: invalid value \"%.200s\": allowed: 1s to 8784h", ttl);
+                    "--ttl: invalid value \"%.200s\": allowed: 1s to 366d", ttl);
     if (!name->length || name->length > LIMIT_LOCK_NAME_BYTES_MAX)
         return FAIL(invocation, EXIT_CODE_USAGE, "the name of a lock must have 1 to %u bytes",
                     LIMIT_LOCK_NAME_BYTES_MAX);

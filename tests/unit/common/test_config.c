@@ -208,10 +208,11 @@ static const struct {
     {"zzzzzzzz: b\n", ":1: unknown key \"zzzzzzzz\""},
     {"\n\nbootstrap: maybe\n", ":3: bootstrap: invalid value \"maybe\": use true or false"},
     {"barrier_timeout: 3\n", ":1: barrier_timeout: invalid value \"3\": use a duration"},
-    {"barrier_timeout: 1ms\n", "allowed are 10 to 600000 ms"},
+    {"barrier_timeout: 1ms\n", "allowed are 10ms to 10m"},
     {"value_bytes_max: 17MiB\n", "allowed are 1 to 16777216 bytes"},
     {"history: -1\n", ":1: history: invalid value \"-1\": use a size"},
-    {"history_max_age: 0s\n", "allowed are 1000 to 31622400000 ms"},
+    {"history_max_age: 0s\n", "allowed are 1s to 366d"},
+    {"history_max_age: 367d\n", "allowed are 1s to 366d"},
     {"raft_addr: 127.0.0.1\n", ":1: raft_addr: invalid value \"127.0.0.1\": use host:port"},
     {"node_id: [a]\n", ":1: node_id: use a single value"},
     {"raft_addr: [::1]:7001\n", "an IPv6 address needs quotes: \"[::1]:7001\""},
@@ -326,6 +327,8 @@ START_TEST(test_config_values_grammar)
     ck_assert_uint_eq(number, 500);
     ck_assert_int_eq(config_parse_duration_ms("2m", &number, NULL), 0);
     ck_assert_uint_eq(number, 120000);
+    ck_assert_int_eq(config_parse_duration_ms("7d", &number, NULL), 0);
+    ck_assert_uint_eq(number, 604800000);
     static const char *const bad_durations[] = {
         "", "-1s", "3", "s", "1.5s", "3 s", "99999999999999999999s", "18446744073709551615m"};
     for (unsigned i = 0; i < sizeof(bad_durations) / sizeof(*bad_durations); i++)

@@ -28,6 +28,7 @@ START_TEST(test_leases_are_created)
         {"POST /leases?ttl=30s", 30000, "{\"id\":77,\"ttl_s\":30}\n"},
         {"POST /leases?ttl=1500ms", 1500, "{\"id\":77,\"ttl_s\":1.5}\n"},
         {"POST /leases?ttl=45", 45000, "{\"id\":77,\"ttl_s\":45}\n"},
+        {"POST /leases?ttl=366d", LIMIT_TTL_MS_MAX, "{\"id\":77,\"ttl_s\":31622400}\n"},
         {"POST /leases?ttl=8784h", LIMIT_TTL_MS_MAX, "{\"id\":77,\"ttl_s\":31622400}\n"},
     };
     fixture_open(&fixture, FOLLOWER_REDIRECT);
@@ -120,6 +121,7 @@ START_TEST(test_leases_refuse_what_is_wrong)
 {
     static const char *const cases[][2] = {
         {"POST /leases", "missing ttl"},
+        {"POST /leases?ttl=367d", "ttl: must be a duration from 1s to 8784h (366 days)"},
         {"POST /leases?ttl=", "ttl: must be a duration from 1s to 8784h"},
         {"POST /leases?ttl=999ms", "ttl: must be a duration"},
         {"POST /leases?ttl=8785h", "ttl: must be a duration"},
