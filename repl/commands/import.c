@@ -270,6 +270,12 @@ static int read_file(struct import *import)
 static void print_losses(const struct import *import)
 {
     const struct import_losses *losses = &import->json.losses;
+    if (import->csv.spaced)
+        (void)FAIL(import->invocation, EXIT_CODE_OK,
+                   "%" PRIu64 " rows, first line %" PRIu64
+                   ", keep a space beside the separator; with the "
+                   "header \"key, value\", such spaces are removed",
+                   import->csv.spaced, import->csv.spaced_line);
     if (losses->leases)
         (void)FAIL(import->invocation, EXIT_CODE_OK,
                    "%" PRIu64

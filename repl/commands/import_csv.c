@@ -32,13 +32,23 @@ static int append(struct import_csv *csv, int byte, struct error *error)
                : 0;
 }
 
-/* A quoted field may contain separators, line breaks, and each quote twice. */
-static int read_field(struct import_csv *csv, struct error *error)
+static size_t skip_spaces(struct import_csv *csv)
 {
-    bool is_quoted = text_file_peek(csv->file) == '"', is_open = is_quoted;
+    size_t count = 0;
+    for (; text_file_peek(csv->file) == ' '; count++)
+        (void)text_file_take(csv->file);
+    return count;
+}
+
+/* A quoted field may contain separators, line breaks, and each quote twice. */
+static int read_text(struct import_csv *csv, bool is_quoted, struct error *error)
+{
+    bool is_open = is_quoted;
     if (is_quoted)
         (void)text_file_take(csv->file);
     for (;;) {
+        if (is_quoted && !is_open)
+            (void)skip_spaces(csv);
         int byte = text_file_peek(csv->file);
         if (!is_open && is_end_of_field(csv, byte))
             return 0;
@@ -62,6 +72,26 @@ static int read_field(struct import_csv *csv, struct error *error)
     }
 }
 
+static int read_field(struct import_csv *csv, struct error *error)
+{
+    size_t begin = csv->text.length, spaces = skip_spaces(csv);
+    bool is_quoted = text_file_peek(csv->file) == '"';
+    int code = 0;
+    if (csv->count == 1 && spaces && (!is_quoted || !csv->has_begun))
+        csv->row_is_padded = true;
+    for (; !code && spaces && !is_quoted && !csv->is_padded; spaces--)
+        code = append(csv, ' ', error);
+    if (!code)
+        code = read_text(csv, is_quoted, error);
+    while (!is_quoted && csv->text.length > begin && csv->text.bytes[csv->text.length - 1] == ' ') {
+        csv->row_is_padded = csv->row_is_padded || csv->count == 0;
+        if (!csv->is_padded)
+            break;
+        csv->text.length--;
+    }
+    return code;
+}
+
 /* Replaces the escapes of the last field, which begins here. */
 static int unescape(struct import_csv *csv, size_t begin, struct error *error)
 {
@@ -80,6 +110,7 @@ static int read_row(struct import_csv *csv, struct error *error)
         return IMPORT_END;
     csv->line = csv->file->line + 1;
     csv->text.length = csv->count = 0;
+    csv->row_is_padded = false;
     do {
         if (csv->count)
             (void)text_file_take(csv->file);
@@ -91,8 +122,6 @@ static int read_row(struct import_csv *csv, struct error *error)
             return code;
         if (csv->count < 2)
             csv->ends[csv->count] = csv->text.length;
-        else if (csv->text.length > csv->ends[1])
-            return fail(csv, error, "there are more than two columns");
         csv->count++;
     } while (csv->separator && text_file_peek(csv->file) == csv->separator);
     if (csv->count == 1)
@@ -141,14 +170,25 @@ static bool is_header(struct import_csv *csv)
            (is_named(field_of(csv, 0), "key") && is_named(field_of(csv, 1), "value"));
 }
 
+static bool has_third_column(const struct import_csv *csv)
+{
+    size_t end = csv->ends[1];
+    return !is_named((struct json_text){csv->text.bytes + end, csv->text.length - end}, "");
+}
+
 /* Reads the header and the first entry. */
 static int begin(struct import_csv *csv, struct error *error)
 {
     int code = read_filled_row(csv, error);
     if (!code && is_named(field_of(csv, 0), "sep=")) /* Excel */
         code = read_filled_row(csv, error);
-    if (!code && is_header(csv))
+    if (!code && has_third_column(csv) && (is_header(csv) || !csv->may_lack_header))
+        return fail(csv, error, "there are more than two columns: keep only \"key\" and \"value\"");
+    if (!code && is_header(csv)) {
+        csv->is_padded = csv->row_is_padded;
+        csv->has_begun = true;
         return read_filled_row(csv, error);
+    }
     if (!csv->may_lack_header)
         return fail(
             csv, error,
@@ -169,6 +209,12 @@ int import_csv_next(struct import_csv *csv, struct import_entry *ret_entry, stru
         return code;
     if (csv->count < 2)
         return fail(csv, error, "the value is missing");
+    if (has_third_column(csv))
+        return fail(csv, error,
+                    "there are more than two columns: a value that contains the separator must be "
+                    "in double quotes");
+    if (csv->row_is_padded && !csv->is_padded && !csv->spaced++)
+        csv->spaced_line = csv->line;
     *ret_entry = (struct import_entry){.line = csv->line,
                                        .key = field_of(csv, csv->value_is_first),
                                        .value = field_of(csv, !csv->value_is_first),

@@ -79,6 +79,14 @@ class TransferTest(PageTest):
         self.assertEqual(self.node.get("prod/list"), 'a;"b"')
         self.assertIsNone(self.node.get("staging/list"))
 
+    def test_spaces_and_columns_of_csv(self):
+        self.choose("", self.write("noted.csv", "key,value,note\nspaced/a,1,\n"))
+        self.browser.find(".notice.error", "more than two columns: keep only")
+        self.choose("spaced/", self.write("spaced.csv", 'key, value\nspaced/a , blue\nspaced/b, " 1, " \n'))
+        self.browser.click("dialog .primary", "Import 2 keys")
+        self.browser.find(".notice", "Imported: 2 keys")
+        self.assertEqual([self.node.get("spaced/a"), self.node.get("spaced/b")], ["blue", " 1, "])
+
     def test_wrong_and_incomplete_files_are_explained(self):
         self.choose("", self.write("wrong.json", '{"key":"wrong/a","value":"1"}\n{"key":"wrong/b"}\n'))
         self.browser.find(".notice.error", "Line 2: the value is missing")

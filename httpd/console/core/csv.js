@@ -1,16 +1,25 @@
-/* Rows with a key and a value, as spreadsheets save them: with commas, semicolons or tabs (RFC 4180). */
+/* Rows with a key and a value, as spreadsheets save them: with commas, semicolons or tabs (RFC 4180). Spaces
+ * around a field are data, unless the field is in quotes or the header has them, too: "key, value". The shell does the same. */
 
 import {keyOfText} from './bytes.js';
 
-/** The field that begins at `at`: {value, end}. In quotes, it may contain separators, line breaks, and each quote twice. */
-function readField(text, at, separator, fail) {
+function skipSpaces(text, at, step = 1) {
+  while (text[at] === ' ')
+    at += step;
+  return at;
+}
+
+/** The field that begins at `from`: {value, bare, end}; `bare` lacks the spaces around it. In quotes, it may contain separators,
+ * line breaks, and each quote twice. */
+function readField(text, from, separator, fail) {
+  const at = skipSpaces(text, from);
   const ends = separator ? new RegExp(`[${separator}\r\n]|$`, 'g') : /[,;\t\r\n]|$/g;
   if (text[at] !== '"') {
     ends.lastIndex = at;
-    const end = ends.exec(text).index, value = text.slice(at, end);
+    const end = ends.exec(text).index, value = text.slice(from, end);
     if (value.includes('"'))
       throw fail(at, 'a field with quotes must be in quotes, with each of them twice.');
-    return {value, end};
+    return {value, bare: text.slice(at, skipSpaces(text, end - 1, -1) + 1), end};
   }
   for (let value = '', end = at; ;) {
     const begin = end + 1;
@@ -19,29 +28,33 @@ function readField(text, at, separator, fail) {
       throw fail(at, 'the file ends before the closing quote of this field.');
     value += text.slice(begin, end);
     if (text[++end] !== '"') {
-      ends.lastIndex = end;
+      ends.lastIndex = end = skipSpaces(text, end);
       if (ends.exec(text).index !== end)
         throw fail(at, 'a field with quotes must be in quotes, with each of them twice.');
-      return {value, end};
+      return {value, bare: value, end};
     }
     value += '"';
   }
 }
 
-/** The rows that are not empty: {fields, at}. The first character that can separate fields does. */
+/** The rows that are not empty: {fields, bare, isPadded, at}. The first character that can separate fields does. */
 function* rows(text, fail) {
   let separator = '';
   for (let at = 0; at < text.length;) {
-    const begin = at, fields = [];
+    const begin = at, fields = [], bare = [];
+    let isPadded = false;
     for (at--; !fields.length || text[at] === separator;) {
-      const {value, end} = readField(text, at + 1, separator, fail);
-      fields.push(value);
-      at = end;
+      if (fields.length === 1)
+        isPadded = text[at + 1] === ' ' || fields[0] !== bare[0] && fields[0].endsWith(' ');
+      const field = readField(text, at + 1, separator, fail);
+      fields.push(field.value);
+      bare.push(field.bare);
+      at = field.end;
       separator ||= ',;\t'.includes(text[at] ?? '\n') ? text[at] : '';
     }
     at += text.startsWith('\r\n', at) ? 2 : 1;
     if (fields.some(field => field.trim()))
-      yield {fields, at: begin};
+      yield {fields, bare, isPadded, at: begin};
   }
 }
 
@@ -49,18 +62,24 @@ const isNamed = (field, name) => field?.trim().toLowerCase() === name;
 
 /** Calls add({key, bytes}) for each row after the header, which may be key,value or value,key. */
 export function readCsv(text, add, fail) {
-  let order = null;
-  for (const {fields, at} of rows(text, fail)) {
+  let order = null, isPadded = false;
+  for (const row of rows(text, fail)) {
+    const {at} = row, fields = isPadded ? row.bare : row.fields, hasThirdColumn = row.bare.slice(2).some(field => field.trim());
     if (!order && isNamed(fields[0], 'sep=')) // Excel
       continue;
     if (!order) {
+      if (hasThirdColumn)
+        throw fail(at, 'there are more than two columns: keep only "key" and "value".');
+      ({isPadded} = row);
       order = [fields.findIndex(field => isNamed(field, 'key')), fields.findIndex(field => isNamed(field, 'value'))];
       if (order.includes(-1) || Math.max(...order) > 1)
         throw fail(at, 'expected JSON, or CSV with the first line key,value');
       continue;
     }
-    if (fields.length < 2 || fields.slice(2).some(Boolean))
-      throw fail(at, fields.length < 2 ? 'the value is missing.' : 'there are more than two columns.');
+    if (fields.length < 2)
+      throw fail(at, 'the value is missing.');
+    if (hasThirdColumn)
+      throw fail(at, 'there are more than two columns: a value that contains the separator must be in double quotes.');
     try {
       add({key: keyOfText(fields[order[0]]), bytes: new TextEncoder().encode(fields[order[1]])});
     } catch (error) {
