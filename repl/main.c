@@ -5,6 +5,7 @@
 #include "repl/commands/command.h"
 #include "repl/commands/help.h"
 #include "repl/shell/characters.h"
+#include "repl/shell/complete.h"
 #include "repl/shell/prompt.h"
 #include "repl/shell/script.h"
 
@@ -30,6 +31,15 @@ static void show_help(void)
            "Exit codes: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 precondition failed, "
            "5 unavailable or\noutcome unknown. A script returns the code of its last command that "
            "failed.\n");
+}
+
+static int show_completions(const struct options *options)
+{
+    struct buffer lines = {0};
+    complete_for_shell(options, options->complete, &lines);
+    bool is_written = display_write(&lines);
+    buffer_free(&lines);
+    return is_written ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
 }
 
 static int words_of(char **arguments, unsigned count, struct word *words)
@@ -95,6 +105,8 @@ int main(int argc, char **argv)
         return fail_usage("too many arguments");
     if (options_default(&options, &error) || options_parse(&options, words, &count, &error))
         return fail_usage(error.text);
+    if (options.complete)
+        return show_completions(&options);
     bool shows_help = options.help && !(count && command_find(&words[0]));
     if (options.version)
         printf("conure-repl %s\n", CONURE_VERSION);

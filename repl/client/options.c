@@ -191,6 +191,8 @@ static const struct option_row table[] = {
      SET(escapes), .scope = OPTION_GENERAL},
     {"--timing", NULL, NULL, "print how long each command took, on stderr", SET(timing),
      .scope = OPTION_GENERAL},
+    {"--complete", NULL, "LINE", "for bash and zsh: print what can follow this command line",
+     SET(complete), .scope = OPTION_AT_START},
     {"--help", "-h", NULL, "show this help", SET(help), .scope = OPTION_GENERAL},
     {"--version", NULL, NULL, "show the version", SET(version), .scope = OPTION_AT_START},
 };

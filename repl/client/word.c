@@ -2,6 +2,7 @@
 
 #include "repl/client/display.h"
 
+#include <cjson/cJSON.h>
 #include <errno.h>
 #include <string.h>
 
@@ -93,15 +94,40 @@ static bool is_blank(char byte)
     return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n';
 }
 
+static bool begins_json(char byte)
+{
+    return byte == '{' || byte == '[';
+}
+
+/* Copies a JSON object or array unchanged if it is valid and the word ends with it. */
+static void split_json(struct splitter *splitter)
+{
+    const char *begin = splitter->line + splitter->at, *end = NULL;
+    size_t rest = splitter->length - splitter->at;
+    cJSON *json = begins_json(*begin) ? cJSON_ParseWithLengthOpts(begin, rest, &end, false) : NULL;
+    if (json && (end == begin + rest || is_blank(*end))) {
+        size_t length = (size_t)(end - begin);
+        memcpy(splitter->into, begin, length);
+        splitter->into += length;
+        splitter->at += length;
+    }
+    cJSON_Delete(json);
+}
+
 static int split_word(struct splitter *splitter)
 {
     char *begin = splitter->into;
+    bool may_be_json = splitter->line[splitter->at] != '\'';
+    split_json(splitter);
     while (splitter->at < splitter->length && !is_blank(splitter->line[splitter->at])) {
         char byte = splitter->line[splitter->at];
+        bool is_quote = byte == '"' || byte == '\'';
         int code = 0;
+        if (is_quote && may_be_json && splitter->into > begin && begins_json(*begin))
+            splitter->word->is_damaged_json = true;
         if (byte == '\\')
             code = split_escape(splitter);
-        else if (byte == '"' || byte == '\'')
+        else if (is_quote)
             code = split_quoted(splitter);
         else
             *splitter->into++ = splitter->line[splitter->at++];

@@ -2,7 +2,8 @@
  *
  * Words are separated by spaces and tabs. Within "..." and outside of quotes, backslash escapes
  * stand for bytes: \xNN \n \r \t \a \b \\ \" \' and "\ " (a space). Within '...' every byte stands for
- * itself. Adjacent quoted and unquoted text is one word; "" and '' are an empty word. */
+ * itself. Adjacent quoted and unquoted text is one word; "" and '' are an empty word.
+ * A valid JSON object or array is one word as it is, with its quotes, backslashes and spaces. */
 #pragma once
 
 #include "common/buffer.h"
@@ -15,7 +16,8 @@
 struct word {
     const char *bytes; /* followed by a NUL, and may contain others */
     size_t length;
-    bool quoted; /* contains a quote or an escape, so it cannot be an option */
+    bool quoted;          /* contains a quote or an escape, so it cannot be an option */
+    bool is_damaged_json; /* begins like JSON but is not valid, so its quotes were removed */
 };
 
 /* Zero-initialised it is empty. It can be reused for the next line. */

@@ -89,7 +89,7 @@ bool command_accepts(const struct command *command, const struct option_row *opt
     return option->scope != OPTION_OF_COMMANDS || word_is_listed(option->name, command->options);
 }
 
-const char *const *command_names(void)
+static const char *const *command_names(void)
 {
     static const char *names[COMMANDS_COUNT + 1];
     for (size_t i = 0; i < COMMANDS_COUNT; i++)
@@ -138,12 +138,6 @@ const struct command *command_find(const struct word *typed)
     return NULL;
 }
 
-bool command_takes_key(const struct word *name)
-{
-    const struct command *command = command_find(name);
-    return command && command->takes_key;
-}
-
 static int fail_unknown(const struct invocation *invocation, const struct word *name)
 {
     const char *near = config_suggest(name->bytes, command_names());
@@ -163,7 +157,8 @@ void command_append_help(struct buffer *into)
     buffer_printf(into,
                   "Keys and values may be quoted. Within \"...\" and outside of quotes, \\xNN "
                   "\\n \\r \\t \\\\ \\\" \\' and\n'\\ ' stand for one byte each; within '...' "
-                  "every byte stands for itself.\nOptions may follow a command; \"help COMMAND\" "
+                  "every byte stands for itself. JSON objects and arrays need no quotes.\nOptions "
+                  "may follow a command; \"help COMMAND\" "
                   "lists them.\nAliases:");
     for (size_t i = 0; i < ALIASES_COUNT; i++)
         if (aliases[i].command)
@@ -226,6 +221,12 @@ static int run_words(struct session *session)
         return session_fail(session, NULL, EXIT_CODE_USAGE, "%s", error.text);
     if (count == 0)
         return EXIT_CODE_OK;
+    for (unsigned i = 0; i < count; i++)
+        if (words[i].is_damaged_json)
+            (void)session_fail(session, NULL, EXIT_CODE_OK,
+                               "warning: quotes were removed from %.60s, which was not typed as "
+                               "valid JSON; within '...', they are kept",
+                               words[i].bytes);
     struct invocation invocation = {
         .session = session, .options = &options, .words = words, .words_count = count};
     return command_run(&invocation);

@@ -32,11 +32,5 @@ int command_run(const struct invocation *invocation);
  * Returns the exit code, and stores it in the session if it is not 0. */
 int command_run_line(struct session *session, const char *line, size_t length);
 
-/* The names of all commands. The array is static and ends with NULL. */
-const char *const *command_names(void);
-
-/* True if the first operand of this command is a key or a prefix. */
-bool command_takes_key(const struct word *name);
-
 /* Appends the table of all commands. */
 void command_append_help(struct buffer *into);

@@ -5,9 +5,17 @@
 #include "repl/client/request.h"
 #include "repl/commands/command.h"
 
+#include <stdio.h>
 #include <string.h>
 
-/* ---- commands ---- */
+#define KEYS_SHOWN "100"
+
+struct candidates {
+    struct word typed;    /* the beginning that they must have */
+    struct buffer common; /* their common beginning */
+    bool has_one, has_several;
+    struct buffer *lines; /* gets what each one adds to `typed`; NULL: not needed */
+};
 
 /* The length of the common prefix, in complete characters, because two keys may differ within
  * one. */
@@ -24,71 +32,87 @@ static size_t common_prefix(const char *a, size_t a_bytes, const char *b, size_t
     return common;
 }
 
-static bool complete_command(const char *begin, size_t length, struct buffer *rest)
+static void offer(struct candidates *candidates, const char *bytes, size_t length)
 {
-    const char *common = NULL;
-    size_t common_length = 0;
-    unsigned found = 0;
-    for (const char *const *name = command_names(); *name; name++) {
-        if (strncmp(*name, begin, length) != 0)
-            continue;
-        size_t name_length = strlen(*name);
-        common_length =
-            common ? common_prefix(common, common_length, *name, name_length) : name_length;
-        common = *name;
-        found++;
+    struct buffer *common = &candidates->common;
+    size_t typed = candidates->typed.length;
+    if (!length || length < typed || memcmp(bytes, candidates->typed.bytes, typed) != 0)
+        return;
+    if (!candidates->has_one)
+        buffer_append(common, bytes, length);
+    size_t same = common_prefix((const char *)common->bytes, common->length, bytes, length);
+    candidates->has_one = true;
+    candidates->has_several = candidates->has_several || same < length || same < common->length;
+    common->length = same;
+    if (candidates->lines && !memchr(bytes, '\n', length) && !memchr(bytes, '\0', length))
+        buffer_printf(candidates->lines, "%.*s\n", (int)(length - typed), bytes + typed);
+}
+
+/* ---- names ---- */
+
+static void offer_list(struct candidates *candidates, const char *list)
+{
+    while (list && *list) {
+        size_t length = strcspn(list, " ");
+        offer(candidates, list, length);
+        list += length + (list[length] == ' ');
     }
-    if (!found)
-        return false;
-    buffer_append(rest, common + length, common_length - length);
-    if (found == 1)
-        buffer_append(rest, " ", 1);
-    return rest->length > 0;
+}
+
+static void offer_commands(struct candidates *candidates)
+{
+    for (unsigned i = 0; command_row(i); i++)
+        offer_list(candidates, command_row(i)->name);
+}
+
+/* Before the command, which is then NULL, all options are possible. */
+static void offer_options(struct candidates *candidates, const struct command *command)
+{
+    for (unsigned i = 0; options_row(i); i++)
+        if (!command || command_accepts(command, options_row(i))) {
+            offer_list(candidates, options_row(i)->name);
+            offer_list(candidates, options_row(i)->also);
+        }
 }
 
 /* ---- keys ---- */
 
-/* Requests the first or last key that begins with `prefix`; `order` is appended to the query. */
-static bool request_key(const struct invocation *invocation, const struct word *prefix,
-                        const char *order, struct buffer *ret_key)
+static bool offer_page(struct candidates *candidates, const struct invocation *invocation,
+                       const char *query)
 {
     struct error error = {""};
-    struct buffer *body = &invocation->session->client.answer.body;
+    const struct exchange_answer *answer = &invocation->session->client.answer;
     struct client_request request = {.method = "GET",
-                                     .path = "/kv?limit=1&keys_only=true&stale=true&prefix=",
-                                     .operand = *prefix,
-                                     .query = order};
-    bool is_answered = request_send(invocation, &request, &error) == CLIENT_ANSWERED &&
-                       invocation->session->client.answer.status == 200;
-    char *newline = is_answered ? memchr(body->bytes, '\n', body->length) : NULL;
-    struct record record;
-    if (!newline ||
-        !record_parse((char *)body->bytes, (size_t)(newline - (char *)body->bytes), &record) ||
-        !record.has_key)
+                                     .path = "/kv?keys_only=true&stale=true&prefix=",
+                                     .operand = candidates->typed,
+                                     .query = query};
+    if (request_send(invocation, &request, &error) != CLIENT_ANSWERED || answer->status != 200)
         return false;
-    buffer_append(ret_key, record.key.bytes, record.key.length);
+    for (size_t at = 0; at < answer->body.length;) {
+        char *line = (char *)answer->body.bytes + at;
+        const char *newline = memchr(line, '\n', answer->body.length - at);
+        struct record record;
+        if (!newline || !record_parse(line, (size_t)(newline - line), &record) || !record.has_key)
+            break;
+        offer(candidates, (const char *)record.key.bytes, record.key.length);
+        at += (size_t)(newline - line) + 1;
+    }
     return true;
 }
 
 /* What the first and the last of the matching keys have in common, all of them have in common. */
-static bool complete_key(const struct invocation *invocation, const struct word *prefix,
-                         struct buffer *rest)
+static void offer_keys(struct candidates *candidates, struct session *session,
+                       struct options *options)
 {
-    struct buffer first = {0}, last = {0};
-    bool found = request_key(invocation, prefix, "", &first) &&
-                 request_key(invocation, prefix, "&reverse=true", &last);
-    if (found) {
-        size_t common = common_prefix((const char *)first.bytes, first.length,
-                                      (const char *)last.bytes, last.length);
-        if (common > prefix->length)
-            word_escape((const char *)first.bytes + prefix->length, common - prefix->length, rest);
-        if (first.length == last.length && common == first.length)
-            buffer_append(rest, " ", 1);
-    }
-    buffer_free(&first);
-    buffer_free(&last);
-    return rest->length > 0;
+    struct invocation invocation = {.session = session, .options = options};
+    options->timeout_ms = REPL_COMPLETE_MS_MAX;
+    if (!offer_page(candidates, &invocation,
+                    candidates->lines ? "&limit=" KEYS_SHOWN : "&limit=1") ||
+        !offer_page(candidates, &invocation, "&limit=1&reverse=true"))
+        candidates->has_one = false;
 }
+
+/* ---- lines ---- */
 
 /* Splits the line so that the last word is the one at the cursor, even if it is empty: appends a
  * byte to the line and removes it from the word. */
@@ -105,24 +129,84 @@ static bool split(const char *line, size_t length, struct word_list *words)
     return is_valid;
 }
 
-static bool complete_last(struct session *session, const struct word_list *words,
-                          struct buffer *rest)
+/* Finds the name of an operand, from 0, in the usage of a command. */
+static void name_operand(const struct command *command, unsigned index, char into[static 16])
 {
-    const struct word *last = &words->words[words->count - 1];
-    if (words->count == 1)
-        return complete_command(last->bytes, last->length, rest);
-    if (words->count != 2 || !command_takes_key(&words->words[0]))
-        return false;
+    const char *name = command->usage;
+    for (; index && *name; index--) {
+        name += strcspn(name, " ");
+        name += *name == ' ';
+    }
+    name += *name == '[';
+    (void)snprintf(into, 16, "%.*s", (int)strcspn(name, " ]"), name);
+}
+
+/* `words` are those before the cursor's; their options are removed. There are no candidates for the
+ * value of an option, because options_parse then fails. */
+static void collect(struct candidates *candidates, struct session *session, struct word *words,
+                    unsigned count)
+{
     struct options options = session->options;
-    options.timeout_ms = REPL_COMPLETE_MS_MAX;
-    struct invocation invocation = {.session = session, .options = &options};
-    return complete_key(&invocation, last, rest);
+    char operand[16];
+    if (options_parse(&options, words, &count, NULL))
+        return;
+    const struct command *command = count ? command_find(&words[0]) : NULL;
+    const struct word *typed = &candidates->typed;
+    if (typed->length && typed->bytes[0] == '-' && !typed->quoted && !options.dashes_at) {
+        offer_options(candidates, command);
+        return;
+    }
+    if (!count)
+        offer_commands(candidates);
+    if (!command)
+        return;
+    name_operand(command, count - 1, operand);
+    if (!strcmp(command->name, "help") && operand[0])
+        offer_commands(candidates);
+    else if (!strcmp(operand, "ACTION"))
+        offer_list(candidates, command->actions);
+    else if (command->takes_key && word_is_listed(operand, "KEY PREFIX FROM TO"))
+        offer_keys(candidates, session, &options);
 }
 
 bool complete(struct session *session, const char *line, size_t length, struct buffer *rest)
 {
-    struct word_list words = {.count = 0};
-    bool found = split(line, length, &words) && complete_last(session, &words, rest);
-    word_list_free(&words);
-    return found;
+    struct word_list list = {.count = 0};
+    struct candidates candidates = {.lines = NULL};
+    if (split(line, length, &list)) {
+        candidates.typed = list.words[list.count - 1];
+        collect(&candidates, session, list.words, list.count - 1);
+    }
+    size_t typed = candidates.typed.length;
+    if (candidates.has_one && candidates.common.length > typed)
+        word_escape((const char *)candidates.common.bytes + typed, candidates.common.length - typed,
+                    rest);
+    if (candidates.has_one && !candidates.has_several)
+        buffer_append(rest, " ", 1);
+    buffer_free(&candidates.common);
+    word_list_free(&list);
+    return rest->length > 0;
+}
+
+void complete_for_shell(const struct options *defaults, const char *line, struct buffer *lines)
+{
+    static struct session session;
+    struct word_list list = {.count = 0};
+    struct candidates candidates = {.lines = lines};
+    struct options options = *defaults;
+    if (split(line, strlen(line), &list) && list.count > 1) {
+        unsigned count = list.count - 2;
+        struct word words[REPL_WORDS_MAX];
+        candidates.typed = list.words[list.count - 1];
+        memcpy(words, list.words + 1, count * sizeof(*words));
+        /* The session needs the TLS options of the line. */
+        if (!options_parse(&options, words, &count, NULL) && !session_open(&session, &options)) {
+            collect(&candidates, &session, list.words + 1, list.count - 2);
+            session_close(&session);
+        }
+    }
+    if (!candidates.has_one)
+        lines->length = 0;
+    buffer_free(&candidates.common);
+    word_list_free(&list);
 }

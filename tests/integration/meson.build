@@ -227,6 +227,9 @@ endforeach
 test('etcd_monitoring', find_program('clients/etcd_monitoring.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 
+test('completion', find_program('clients/completion.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 test('from_etcd', find_program('operation/from_etcd.py'), suite: ['integration', 'quick'], timeout: 300,
   depends: binaries, args: meson.project_build_root())
 

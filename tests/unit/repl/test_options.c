@@ -81,6 +81,9 @@ static const struct {
     {"put a b --stale", "warning: --stale is ignored: it is for get, scan, ", "PUT /kv?key=a "},
     {"get a --json --hex", "warning: --hex is ignored", "GET /kv?key=a "},
     {"diff a 5 --at 6", "warning: --at is ignored", "GET /kv?key=a "},
+    {"put a {\"b\": \"c\"} --ttl 7d", "", "\r\n\r\n{\"b\": \"c\"}"},
+    {"put a {\"b\":c}", "warning: quotes were removed from {b:c}", "\r\n\r\n{b:c}"},
+    {"lock a --ttl 367d -- true", "allowed: 1s to 366d", NULL},
     {"token list --all", "warning: --all is ignored", "GET /tokens "},
 };
 

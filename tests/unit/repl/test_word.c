@@ -5,6 +5,7 @@
 #include "repl/client/word.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 static const struct {
@@ -23,6 +24,11 @@ static const struct {
     {"put k \"\\n\\t\\\\\\\"\"", 3, "\n\t\\\"", 4},
     {"put k '\\x41'", 3, "\\x41", 4},
     {"put k a\\ b", 3, "a b", 3},
+    {"put k {\\\"a\\\":\\\"b\\\"}", 3, "{\"a\":\"b\"}", 9},
+    {"put k '{\"a\": 1}'", 3, "{\"a\": 1}", 8},
+    {"put k \"{\\\"a\\\":1}\"", 3, "{\"a\":1}", 7},
+    {"put {user} [\"a b\"]c", 3, "[a b]c", 6},
+    {"put [1] [2]", 3, "[2]", 3},
     {"put k 'open", 99, NULL, 0},
     {"put k \"open", 99, NULL, 0},
     {"put k \\x4", 99, NULL, 0},
@@ -46,6 +52,34 @@ START_TEST(test_word_lines_are_split_with_quotes_and_escapes)
         ck_assert_msg(last->length == lines[i].last_bytes, "%s: %zu bytes", lines[i].line,
                       last->length);
         ck_assert_int_eq(memcmp(last->bytes, lines[i].last, last->length), 0);
+    }
+    word_list_free(&list);
+}
+END_TEST
+
+START_TEST(test_word_json_is_kept_as_typed)
+{
+    static const char *const valid[] = {"{\"a\":\"b\"}",
+                                        "[\"a\", \"b c\"]",
+                                        "{ \"a\" : [1,\t{}] }",
+                                        "{\"a\":\"it's\"}",
+                                        "[\"C:\\\\new\\n\\\"\\/\\u00e9\"]",
+                                        "[\"} --ttl ]\"]",
+                                        "[1.0e3, null]"};
+    static const char *const damaged[] = {"{\"a\":b}", "{'a':'b'}", "[\"a\",]", "{\"a\":1",
+                                          "\"{\"a\":\"b\"}\""};
+    static struct word_list list;
+    char line[128];
+    for (unsigned i = 0; i < 2 * sizeof(valid) / sizeof(*valid); i++) {
+        snprintf(line, sizeof(line), "put k %s%s", valid[i / 2], i % 2 ? " --ttl 5s\r" : "");
+        ck_assert_int_eq(word_split(&list, line, strlen(line), NULL), 0);
+        ck_assert_uint_eq(list.count, i % 2 ? 5 : 3);
+        ck_assert_str_eq(list.words[2].bytes, valid[i / 2]);
+        ck_assert(!list.words[2].is_damaged_json);
+    }
+    for (unsigned i = 0; i < sizeof(damaged) / sizeof(*damaged); i++) {
+        ck_assert_int_eq(word_split(&list, damaged[i], strlen(damaged[i]), NULL), 0);
+        ck_assert_msg(list.words[0].is_damaged_json, "%s", damaged[i]);
     }
     word_list_free(&list);
 }
@@ -117,6 +151,6 @@ START_TEST(test_word_escaped_shows_characters)
 END_TEST
 
 UNIT_MAIN("word", test_word_lines_are_split_with_quotes_and_escapes, test_word_escaped_is_read_back,
-          test_word_escaped_shows_characters,
+          test_word_escaped_shows_characters, test_word_json_is_kept_as_typed,
           test_outcome_a_write_is_sent_again_only_if_it_was_not_applied,
           test_url_keys_are_encoded_and_servers_completed)
