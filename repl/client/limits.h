@@ -88,10 +88,16 @@
 #define REPL_IMPORT_KEYS 500u
 #define REPL_IMPORT_BYTES (1u << 20)
 
-/* revert --prefix: keys and bytes of one transaction, the most that a server accepts. Further keys are
- * restored by further transactions, and larger values alone. */
-#define REPL_UNDO_KEYS 1024u
-#define REPL_UNDO_BYTES (LIMIT_VALUE_BYTES_CAP - (64u << 10))
+/* revert --prefix, push, copy, move: keys and bytes of one transaction, the most that a server accepts.
+ * Further keys are written by further transactions, and larger values alone. */
+#define REPL_BATCH_KEYS LIMIT_TXN_OPERATIONS_MAX
+#define REPL_BATCH_BYTES (LIMIT_VALUE_BYTES_CAP - (64u << 10))
+/* push, copy, move: everything is checked before the first write, so it is held in memory. More is
+ * refused. Each key or file counts with REPL_PLAN_KEY_BYTES besides its name and content. */
+#define REPL_PLAN_BYTES_MAX (256u << 20)
+#define REPL_PLAN_KEY_BYTES 128u
+/* push: the program diff runs for so many files. Further ones are only named. */
+#define REPL_PUSH_DIFFS_MAX 100u
 
 /* log: the newest versions of a key, and the beginning of each value. Older ones are not shown. */
 #define REPL_LOG_VERSIONS_MAX 10000u

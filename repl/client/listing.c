@@ -22,6 +22,8 @@ static void append_query(const struct listing *listing, struct buffer *into)
     url_append_parameter(into, "search", listing->search);
     if (listing->keys_only)
         buffer_printf(into, "&keys_only=true");
+    if (listing->leases)
+        buffer_printf(into, "&leases=true");
     if (listing->stale)
         buffer_printf(into, "&stale=true");
     buffer_append(into, "", 1);
@@ -114,6 +116,17 @@ int listing_next(struct listing *listing)
             exit_code = end_page(listing);
     }
     listing->keys += listing->has_record;
+    return exit_code;
+}
+
+int listing_seek(struct listing *listing, struct bytes key, uint64_t *ret_revision)
+{
+    const struct record *record = &listing->record;
+    int exit_code = listing->has_record ? EXIT_CODE_OK : listing_next(listing);
+    while (!exit_code && listing->has_record && bytes_compare(record_key(record), key) < 0)
+        exit_code = listing_next(listing);
+    bool exists = listing->has_record && !bytes_compare(record_key(record), key);
+    *ret_revision = exists ? record->revision : 0;
     return exit_code;
 }
 

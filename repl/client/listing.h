@@ -11,7 +11,7 @@ struct listing {
     struct word prefix;
     const char *at;                 /* the moment to read, as people write it; NULL: now */
     const char *delimiter, *search; /* as in the HTTP API; NULL: none */
-    bool keys_only, stale;
+    bool keys_only, stale, leases;
     bool is_one_moment; /* all pages show the moment of the first one */
     uint64_t limit;     /* of keys; 0: none */
     bool keeps_json;
@@ -34,4 +34,7 @@ struct listing {
 
 /* Moves to the next key, at first to the first one. Returns an exit code after an error was printed. */
 int listing_next(struct listing *listing);
+/* Moves on to the first key that is not before `key`. *ret_revision is that of `key`, or 0 if it does
+ * not exist. */
+int listing_seek(struct listing *listing, struct bytes key, uint64_t *ret_revision);
 void listing_free(struct listing *listing);

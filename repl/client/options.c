@@ -176,6 +176,7 @@ static const struct option_row table[] = {
     {"--prefix", NULL, NULL, "the operand means all keys that begin with it", SET(prefix)},
     {"--if-absent", NULL, NULL, "do not change keys that exist", SET(if_absent)},
     {"--dry-run", NULL, NULL, "only show what would change", SET(dry_run)},
+    {"--overwrite", NULL, NULL, "replace keys that exist", SET(overwrite)},
     {"--csv", NULL, NULL, "the file has two columns, also without the header \"key,value\"",
      SET(csv)},
     {"--delete", NULL, NULL, "also delete what the source does not have", SET(deletes)},

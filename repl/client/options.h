@@ -30,6 +30,7 @@ struct options {
     bool prefix;             /* delete, revert: all keys that begin with the operand */
     bool if_absent, dry_run; /* write only new keys; write nothing */
     bool deletes;            /* push, pull: also delete what the source lacks */
+    bool overwrite;          /* copy, move: replace keys that exist */
     bool csv;                /* import: CSV, also without a header */
     bool escapes;            /* the operands on the command line contain escapes */
     bool timing;             /* print how long a command took */

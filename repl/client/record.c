@@ -31,6 +31,8 @@ static bool read_member(struct json_reader *reader, const struct json_text *name
         record->has_value = true;
     else if (json_text_is(name, "revision"))
         read = json_read_number(reader, &record->revision);
+    else if (json_text_is(name, "lease"))
+        read = json_read_number(reader, &record->lease);
     else if (json_text_is(name, "time"))
         read = json_read_string(reader, &record->time);
     else if (json_text_is(name, "deleted"))

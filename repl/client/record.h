@@ -11,12 +11,23 @@ struct record {
     struct json_text key, value; /* or the name of a folder, which has no value */
     bool has_key, has_value;
     uint64_t revision;
+    uint64_t lease;              /* 0: none, or not requested */
     struct json_text time;       /* when a version was written; empty if that is unknown */
     bool is_deleted, is_expired; /* a version that says that the key was deleted */
     bool is_end;           /* the last line of a scan's page, which has no key but the following: */
     bool more;             /* there is another page, */
     struct json_text next; /* which begins after this key */
 };
+
+static inline struct bytes record_key(const struct record *record)
+{
+    return (struct bytes){record->key.bytes, record->key.length};
+}
+
+static inline struct bytes record_value(const struct record *record)
+{
+    return (struct bytes){record->value.bytes, record->value.length};
+}
 
 /* Decodes the strings inside `text`, which the record then points into. Unknown members are
  * skipped. False if the line is malformed. */

@@ -9,6 +9,8 @@ typedef int command_fn(const struct invocation *invocation);
 command_fn command_put, command_get, command_delete; /* kv.c */
 command_fn command_scan, command_export;             /* scan.c */
 command_fn command_import;                           /* import.c */
+command_fn command_push;                             /* push.c */
+command_fn command_copy, command_move;               /* copy.c */
 command_fn command_watch;                            /* watch.c */
 command_fn command_pull;                             /* pull.c */
 command_fn command_env;                              /* env.c */

@@ -8,6 +8,7 @@
 #include "repl/commands/undo.h"
 
 #include "common/text.h"
+#include "repl/client/batch.h"
 #include "repl/client/listing.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
@@ -21,12 +22,6 @@
 /* The wanted state, and the one that is replaced. */
 enum { PAST, NOW, SIDES };
 
-struct item {
-    size_t key_at, key_bytes, condition_at, condition_bytes, operation_at, operation_bytes;
-    uint64_t revision; /* 0: the key does not exist */
-    bool is_left_out;
-};
-
 struct undo {
     const struct invocation *invocation;
     char revisions[SIDES][24];
@@ -36,9 +31,8 @@ struct undo {
     bool has_read_changes;
     char id[24]; /* of the event that is being read */
     uint64_t differences, written, deleted, left_out;
-    struct buffer text; /* of the items */
-    unsigned count;
-    struct item items[REPL_UNDO_KEYS];
+    size_t count, json_bytes; /* of the changes */
+    struct change changes[REPL_BATCH_KEYS];
 };
 
 static int compare_bytes(const void *a, size_t a_bytes, const void *b, size_t b_bytes)
@@ -226,152 +220,63 @@ static int print_difference(struct undo *undo, const struct record *old,
 
 /* ---- writing ---- */
 
-static const char *text_of(const struct undo *undo, size_t at)
+static void drop_changes(struct undo *undo)
 {
-    return (const char *)undo->text.bytes + at;
+    while (undo->count)
+        change_free(&undo->changes[--undo->count]);
+    undo->json_bytes = 0;
 }
 
-static void append_list(const struct undo *undo, const char *name, bool is_condition,
-                        struct buffer *into)
-{
-    bool is_first = true;
-    buffer_printf(into, "\"%s\":[", name);
-    for (unsigned i = 0; i < undo->count; i++) {
-        const struct item *item = &undo->items[i];
-        if (item->is_left_out)
-            continue;
-        buffer_printf(into, is_first ? "" : ",");
-        is_first = false;
-        if (is_condition)
-            buffer_append(into, text_of(undo, item->condition_at), item->condition_bytes);
-        else
-            buffer_append(into, text_of(undo, item->operation_at), item->operation_bytes);
-    }
-    buffer_printf(into, "]");
-}
-
-static int send_items(const struct undo *undo, bool *ret_succeeded)
-{
-    struct buffer body = {0};
-    buffer_printf(&body, "{");
-    append_list(undo, "if", true, &body);
-    buffer_printf(&body, ",");
-    append_list(undo, "then", false, &body);
-    buffer_printf(&body, "}");
-    return request_transaction(undo->invocation, &body, ret_succeeded);
-}
-
-/* Leaves out the items whose keys have another revision now. Both lists are in the order of the keys.
- * *ret_has_items: there are others. */
-static int leave_out_changed(struct undo *undo, bool *ret_has_items)
+/* Leaves out the changes whose keys have another revision now. Both lists are in the order of the keys. */
+static int leave_out_changed(struct undo *undo)
 {
     struct listing now = listing_of(undo, NULL);
+    int exit_code = EXIT_CODE_OK;
+    size_t kept = 0;
     now.keys_only = true;
-    int exit_code = listing_next(&now);
-    *ret_has_items = false;
-    for (unsigned i = 0; !exit_code && i < undo->count; i++) {
-        struct item *item = &undo->items[i];
-        int order = -1;
-        while (!exit_code && now.has_record &&
-               (order = compare_bytes(now.record.key.bytes, now.record.key.length,
-                                      text_of(undo, item->key_at), item->key_bytes)) < 0)
-            exit_code = listing_next(&now);
-        uint64_t revision = now.has_record && order == 0 ? now.record.revision : 0;
-        item->is_left_out = item->is_left_out || revision != item->revision;
-        *ret_has_items = *ret_has_items || !item->is_left_out;
+    for (size_t i = 0; i < undo->count; i++) {
+        struct change *change = &undo->changes[i];
+        uint64_t revision = 0;
+        if (!exit_code)
+            exit_code = listing_seek(&now, buffer_bytes(&change->key), &revision);
+        if (revision == change->revision)
+            undo->changes[kept++] = *change;
+        else
+            change_free(change);
     }
+    undo->left_out += undo->count - kept;
+    undo->count = kept;
     listing_free(&now);
     return exit_code;
 }
 
-static int write_items(struct undo *undo)
+static int write_changes(struct undo *undo)
 {
-    bool has_succeeded = false, has_items = undo->count;
+    bool has_succeeded = false;
     int exit_code = EXIT_CODE_OK;
-    while (!exit_code && !has_succeeded && has_items) {
-        exit_code = send_items(undo, &has_succeeded);
+    while (!exit_code && !has_succeeded && undo->count) {
+        exit_code = batch_write(undo->invocation, undo->changes, undo->count, &has_succeeded);
         if (!exit_code && !has_succeeded)
-            exit_code = leave_out_changed(undo, &has_items);
+            exit_code = leave_out_changed(undo);
     }
-    for (unsigned i = 0; !exit_code && i < undo->count; i++) {
-        const struct item *item = &undo->items[i];
-        bool is_put = !strncmp(text_of(undo, item->operation_at), "{\"put\"", 6);
-        *(item->is_left_out ? &undo->left_out : is_put ? &undo->written : &undo->deleted) += 1;
-    }
-    undo->count = 0;
-    undo->text.length = 0;
+    for (size_t i = 0; !exit_code && i < undo->count; i++)
+        *(undo->changes[i].is_delete ? &undo->deleted : &undo->written) += 1;
+    drop_changes(undo);
     return exit_code;
-}
-
-/* A value that is too large for a transaction in JSON. */
-static int write_alone(struct undo *undo, const struct record *old, uint64_t revision)
-{
-    struct error error = {""};
-    char condition[64] = "If-None-Match: *";
-    if (revision)
-        snprintf(condition, sizeof(condition), "If-Match: \"%" PRIu64 "\"", revision);
-    struct client_request request = {
-        .method = "PUT",
-        .path = "/kv?key=",
-        .operand = {.bytes = (const char *)old->key.bytes, .length = old->key.length},
-        .body = (const char *)old->value.bytes,
-        .body_bytes = old->value.length,
-        .condition = condition,
-        .is_write = true};
-    enum client_result result = request_send(undo->invocation, &request, &error);
-    bool is_changed =
-        result == CLIENT_ANSWERED && undo->invocation->session->client.answer.status == 412;
-    int exit_code = is_changed ? 0 : request_check(undo->invocation, &request, result, &error);
-    *(is_changed ? &undo->left_out : &undo->written) += !exit_code;
-    return exit_code;
-}
-
-static struct item add_item(struct undo *undo, const struct record *old,
-                            const struct record *current)
-{
-    const struct json_text *key = old ? &old->key : &current->key;
-    struct buffer *text = &undo->text;
-    struct item item = {.key_at = text->length,
-                        .key_bytes = key->length,
-                        .revision = current ? current->revision : 0};
-    buffer_append(text, key->bytes, key->length);
-    item.condition_at = text->length;
-    buffer_printf(text, "{");
-    json_append_bytes(text, "key", key->bytes, key->length);
-    if (current)
-        buffer_printf(text, ",\"revision\":%" PRIu64 "}", current->revision);
-    else
-        buffer_printf(text, ",\"exists\":false}");
-    item.condition_bytes = text->length - item.condition_at;
-    item.operation_at = text->length;
-    buffer_printf(text, old ? "{\"put\":{" : "{\"delete\":{");
-    json_append_bytes(text, "key", key->bytes, key->length);
-    if (old) {
-        buffer_printf(text, ",");
-        json_append_bytes(text, "value", old->value.bytes, old->value.length);
-    }
-    buffer_printf(text, "}}");
-    item.operation_bytes = text->length - item.operation_at;
-    return item;
 }
 
 static int write_difference(struct undo *undo, const struct record *old,
                             const struct record *current)
 {
-    size_t before = undo->text.length;
-    struct item item = add_item(undo, old, current);
-    size_t bytes = undo->text.length - before;
+    const struct record *record = old ? old : current;
+    struct bytes value = record_value(record);
+    struct change change =
+        change_new(record_key(record), old ? &value : NULL, current ? current->revision : 0);
     int exit_code = EXIT_CODE_OK;
-    if (old && bytes > REPL_UNDO_BYTES) {
-        undo->text.length = before;
-        return write_alone(undo, old, item.revision);
-    }
-    if (undo->count == REPL_UNDO_KEYS || undo->text.length > REPL_UNDO_BYTES) {
-        undo->text.length = before;
-        exit_code = write_items(undo);
-        item = add_item(undo, old, current);
-    }
-    undo->items[undo->count++] = item;
+    if (undo->count == REPL_BATCH_KEYS || undo->json_bytes + change.json_bytes > REPL_BATCH_BYTES)
+        exit_code = write_changes(undo);
+    undo->changes[undo->count++] = change;
+    undo->json_bytes += change.json_bytes;
     return exit_code;
 }
 
@@ -409,7 +314,7 @@ static int run(struct undo *undo, const char *at)
         return exit_code;
     exit_code = compare(undo, write_difference);
     if (!exit_code)
-        exit_code = write_items(undo);
+        exit_code = write_changes(undo);
     if (exit_code && undo->written + undo->deleted)
         (void)FAIL(undo->invocation, exit_code,
                    "%" PRIu64 " keys were restored; you can repeat the command with --at %s",
@@ -424,7 +329,7 @@ int undo_prefix(const struct invocation *invocation, const char *at)
     int exit_code = run(undo, at);
     tdestroy(undo->ended, free);
     buffer_free(&undo->output);
-    buffer_free(&undo->text);
+    drop_changes(undo);
     free(undo);
     return exit_code;
 }

@@ -133,7 +133,7 @@ static int find_lease(struct store *store, uint64_t id)
 }
 
 /* The id begins with the index of the entry, which can create several leases. Ids that clients have
- * chosen before are skipped. */
+ * chosen before are skipped. repl/commands/copy.c recognises a key's own lease by this form. */
 static int choose_id(struct store *store, uint64_t index, uint64_t *ret_id)
 {
     int code = 0;

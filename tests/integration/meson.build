@@ -269,6 +269,11 @@ endforeach
 test('etcdctl_members', find_program('cluster/etcd_members.py'), suite: 'integration', timeout: 300, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})
 
+foreach name : ['Push', 'Sizes', 'Copy', 'Tokens']
+  test('push_and_copy_' + name.to_lower(), find_program('clients/push_and_copy.py'), args: name, suite: 'integration',
+    timeout: 600, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
 large_deletes = find_program('clients/large_deletes.py')
 foreach name : ['Atomic', 'Limits', 'FullDisk']
   test('large_deletes_' + name.to_lower(), large_deletes, args: name, suite: 'integration', timeout: 600,

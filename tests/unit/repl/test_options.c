@@ -77,7 +77,7 @@ static const struct {
     {"log a --at 7", "use \"get KEY --at MOMENT\"", NULL},
     {"export --limit 7", "use \"scan PREFIX --json\"", NULL},
     {"token create t --all --ttl 1h", "nothing was changed: a token is valid until", NULL},
-    {"delete a --dry-run", "nothing was changed: it is for import, ", NULL},
+    {"delete a --dry-run", "nothing was changed: it is for copy, move, import, ", NULL},
     {"put a b --stale", "warning: --stale is ignored: it is for get, scan, ", "PUT /kv?key=a "},
     {"get a --json --hex", "warning: --hex is ignored", "GET /kv?key=a "},
     {"diff a 5 --at 6", "warning: --at is ignored", "GET /kv?key=a "},
