@@ -256,7 +256,7 @@ test('streamed_bodies', find_program('clients/streamed_bodies.py'), suite: 'inte
 test('local_reads', find_program('clients/local_reads.py'), suite: 'integration', timeout: 300, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})
 
-foreach name : ['Pull', 'Watch', 'Outages', 'Env']
+foreach name : ['Pull', 'Watch', 'Outages', 'Nginx', 'Env']
   test('pull_env_' + name.to_lower(), find_program('clients/pull_env.py'), args: name, suite: 'integration',
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach

@@ -301,6 +301,63 @@ class Outages(Case):
         self.expect("runs", ["1", "2", "1", "3"])
 
 
+@unittest.skipUnless(NGINX, "skipped: nginx is not installed")
+class Nginx(Case):
+    """The first and the last file of a state depend on each other, so nginx would refuse half of one."""
+    flags = "--election-timeout", "30s"  # only the kill causes an election
+
+    def push(self, state):
+        source, port = self.folder / "source", self.port
+        shutil.rmtree(source, ignore_errors=True)
+        (source / "conf.d").mkdir(parents=True)
+        kinds = "client_body", "proxy", "fastcgi", "uwsgi", "scgi"
+        temporary = "".join(f"{kind}_temp_path {kind}; " for kind in kinds)
+        (source / "nginx.conf").write_text(
+            f"{'' if os.geteuid() else 'user root;'} pid nginx.pid; error_log nginx.log notice; events {{}}\n"
+            f"http {{ access_log off; {temporary} include conf.d/*; }}\n")
+        (source / f"conf.d/a_{state}").write_text(f"map $uri ${state} {{ default {state}; }}\n")
+        for i in range(100):
+            (source / f"conf.d/m{i}").write_text(f"# {state}\n")
+        (source / "conf.d/z").write_text(f"server {{ listen 127.0.0.1:{port}; return 200 '${state} {state}'; }}\n")
+        self.repl("push", "source", "app/", "--delete")
+        return {str(path.relative_to(source)): path.read_bytes() for path in source.rglob("*") if path.is_file()}
+
+    def reloads(self):
+        """Those that nginx has completed."""
+        return sum(line.endswith(": start worker processes") for line in self.lines("nginx.log")) - 1
+
+    def expect_state(self, state, files, reloads):
+        def is_served():
+            served = servers.fetch(f"http://127.0.0.1:{self.port}/")
+            self.assertIn(served, ("blue blue", "green green"))
+            return served == f"{state} {state}" and self.reloads() >= reloads and len(self.lines("runs")) >= reloads
+        wait_for(state, is_served)
+        self.assertEqual((self.files(), self.reloads(), len(self.lines("runs"))), (files, reloads, reloads))
+
+    def test_push_failover_and_revert(self):
+        for _ in range(2):
+            self.add_node(*self.flags, "--seeds", f"http://{self.node.url}")
+        wait_for("three voters", lambda: all(node.get("/raft/config").count('"voter"') == 3 for node in self.nodes))
+        self.port, = servers.free_ports(1)
+        blue = self.push("blue")
+        revision = json.loads(self.repl("pull", "app/", "out", "--json"))["revision"]
+        nginx = [NGINX, "-p", str(self.folder), "-c", str(self.out / "nginx.conf"), "-e", "nginx.log"]
+        self.spawn([*nginx, "-g", "daemon off;"], "nginx.out")
+        self.expect_state("blue", blue, 0)
+        self.assertTrue(json.loads(self.node.get("/status"))["is_leader"])  # it is also the one that pull watches
+        pull = self.spawn(self.command("pull", "app/", "out", "--watch", "--", "sh", "-c",
+                                       '"$@" -s reload; echo $? >> runs', "sh", *nginx))
+        self.expect_state("blue", blue, 1)
+        self.node.kill()
+        wait_for("a new leader", lambda: self.nodes[1].get("/kv/app/nginx.conf"))
+        self.expect_state("green", self.push("green"), 2)
+        self.repl("revert", "app/", "--prefix", "--at", str(revision))
+        self.expect_state("blue", blue, 3)
+        pull.terminate()
+        self.assertEqual((pull.wait(), self.lines("runs"), self.reloads()), (0, ["0"] * 3, 3))
+        self.assertEqual([line for line in self.lines("nginx.log") if "[emerg]" in line], [])
+
+
 class Env(Case):
     def test_names(self):
         protected = ["PATH", "ld_preload", "bash/env", "IFS", "pythonpath", "node-options", "conure.token", "all_proxy"]
