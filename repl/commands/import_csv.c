@@ -150,7 +150,7 @@ static bool is_named(struct json_text field, const char *name)
     while (field.length && field.bytes[field.length - 1] == ' ')
         field.length--;
     return field.length == strlen(name) &&
-           !strncasecmp((const char *)field.bytes, name, field.length);
+           (!field.length || !strncasecmp((const char *)field.bytes, name, field.length));
 }
 
 /* Spreadsheets also save empty rows. */
