@@ -106,8 +106,8 @@ class World(contextlib.ExitStack):
         return self.ask("POST", "/txn", json={"then": steps}).json()["revision"]
 
     @contextlib.contextmanager
-    def without_leader(self):
-        leader = self.cluster.leader()
+    def without_leader(self, leader=None):
+        leader = self.cluster.leader() if leader is None else leader
         self.cluster.kill(leader)
         yield
         self.cluster.revive(leader)
@@ -119,7 +119,9 @@ def cached_config(world):
         return {"app/a": f"ü\u2028: {i}", "app/b": str(i), "app/empty": ""}
 
     world.change(state(0) | {"app/old": "x", "other": "x"})
-    resuming, relisting = programs = [world.start("cached_config", "app/") for _ in range(2)]
+    leader = world.cluster.leader()  # `relisting` must lose its connection, even if another node leads by then
+    resuming, relisting = programs = [world.start("cached_config", "app/", servers=servers)
+                                      for servers in (None, [world.urls[leader]])]
     for program in programs:
         equal(program.read(), state(0) | {"app/old": "x"})
     world.change(state(1) | {"app/old": None, "other": "y"})
@@ -127,7 +129,7 @@ def cached_config(world):
         equal(program.read(), state(1))
         program.pause()
 
-    with world.without_leader():
+    with world.without_leader(leader):
         for i in range(2, 12):
             world.change(state(i) | {"other": str(i)})
         resuming.resume()

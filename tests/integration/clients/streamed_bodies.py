@@ -22,10 +22,11 @@ stores.servers.READY_S = PATIENCE_S
 
 
 def send(method, url, make_body=lambda: None, **options):
-    """A write may time out on a busy machine. All requests of this file can be repeated."""
+    """A request may time out on a busy machine. All requests of this file can be repeated."""
     while True:
         response = requests.request(method, url, data=make_body(), timeout=PATIENCE_S, **options)
-        if response.status_code != 504:
+        is_slow = response.status_code == 503 and any(text in response.text for text in ("overloaded", "too long"))
+        if response.status_code != 504 and not is_slow:
             return response
 
 
