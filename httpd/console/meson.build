@@ -14,6 +14,7 @@ console_sources = [
   'core/dom.js',
   'core/entries.js',
   'core/events.js',
+  'core/expiry.js',
   'core/folder.js',
   'core/follow.js',
   'core/formats.js',

@@ -4,6 +4,7 @@ foreach name : [
   'test_changes',
   'test_current',
   'test_editor',
+  'test_expiry',
   'test_faults',
   'test_frame',
   'test_history',

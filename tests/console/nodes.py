@@ -83,6 +83,17 @@ class Node:
                 return None
             raise
 
+    def grant(self):
+        """The id of a new lease, which outlasts a test."""
+        return json.loads(self.ask("POST", "/leases?ttl=5000s"))["id"]
+
+    def lease_of(self, key):
+        """The lease of a key that exists, or None."""
+        line = self.ask("GET", f"/kv?prefix={urllib.parse.quote(key, safe='')}&leases=true&limit=1").splitlines()[0]
+        found = json.loads(line)
+        assert found.get("key") == key, line
+        return json.loads(self.ask("GET", f"/leases/{found['lease']}")) if "lease" in found else None
+
 
 class Cluster:
     """Nodes with their data in a new folder. Also a context manager. Further flags are those of conure-launch."""

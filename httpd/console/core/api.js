@@ -172,10 +172,11 @@ export async function list(path, query, options) {
   return {...end, items, next: end.more ? keyOf(end, 'next') : null};
 }
 
-/** The lease with this id: {id, ttl_s, remaining_s}, or null if it has ended. */
+/** The lease with this id: {id, ttl_s, remaining_s, end}, or null if it has ended. */
 export async function readLease(id) {
   try {
-    return {...await getJson(`/leases/${id}`), id};
+    const lease = await getJson(`/leases/${id}`);
+    return {...lease, id, end: Date.now() + 1000 * lease.remaining_s};
   } catch (error) {
     if (error.status === 404)
       return null;
@@ -186,20 +187,29 @@ export async function readLease(id) {
 const condition = revision => revision === undefined ? {}
   : revision ? {'If-Match': `"${revision}"`} : {'If-None-Match': '*'};
 
+/** The parameter `ttl` for the time that this lease has left, or for all of it if it has no `end`. */
+export function ttlOf({id, ttl_s: ttl, end}) {
+  if (!ttl)
+    throw new Problem(409, `Nothing was written, because the key would lose its expiry: lease ${id} has ended, or your token may not read it.`);
+  return `${Math.max(1000, Math.round(end ? end - Date.now() : 1000 * ttl))}ms`;
+}
+
 /** Stores a value, and returns its revision. With `revision`, only if the key still has it; 0: only if there is no
- * such key. Otherwise the status of the problem is 412. `lease` is {id, ttl_s}: the key expires like before. */
+ * such key. Otherwise the status of the problem is 412. With `lease` (expiry.js), the key expires. */
 export async function put(key, bytes, {revision, lease} = {}) {
   const write = async query => {
     const response = await change('PUT', '/kv', {query: {key, ...query}, body: bytes, headers: condition(revision)});
     return Number(response.headers.get('X-Conure-Revision'));
   };
+  if (lease && !lease.id)
+    return write({ttl: ttlOf(lease)});
   try {
     return await write({lease: lease?.id});
   } catch (error) {
     if (!lease || error.status !== 404)
       throw error;
     /* The lease was only for this key, or it has expired. */
-    return write({ttl: lease.ttl_s && `${Math.round(1000 * lease.ttl_s)}ms`});
+    return write({ttl: ttlOf(lease)});
   }
 }
 

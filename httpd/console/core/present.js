@@ -1,10 +1,9 @@
 /* The present values of many keys, which are not all of a folder. */
 
-import {list, readLease, send} from './api.js';
-import {bytesOf, bytesOfKey, endAfter, keyOf, memberOf, orderOf} from './bytes.js';
+import {send} from './api.js';
+import {bytesOf, bytesOfKey, keyOf, memberOf} from './bytes.js';
 
 const KEYS_MAX = 1024; // operations of a transaction
-const PAGE = 1000; // keys of a list
 
 /* If the values are too large for one answer, the keys are halved. */
 async function readTogether(keys) {
@@ -27,27 +26,6 @@ export async function readAll(keys, onRead = () => {}) {
     for (const {get} of await readTogether(keys.slice(at, at + KEYS_MAX)))
       if (get.exists)
         found.set(keyOf(get), {bytes: bytesOf(get, 'value'), revision: get.revision});
-  }
-  return found;
-}
-
-/** A Map from each of these keys that has a lease to it: {id, ttl_s}. Only lists show leases. Each page begins at the next key
- * that is looked for, so that a few keys of a large folder need few pages. */
-export async function readLeases(keys) {
-  const sorted = keys.map(key => ({key, order: orderOf(key)})).sort((a, b) => a.order < b.order ? -1 : 1);
-  const wanted = new Set(keys), found = new Map(), known = new Map();
-  for (let next = sorted[0]; next;) {
-    const range = {start: next.key, end: endAfter(sorted.at(-1).key)};
-    const {items, more} = await list('/kv', {...range, keys_only: true, leases: true, limit: PAGE});
-    for (const {lease: id, ...item} of items.filter(({lease}) => lease)) {
-      if (!wanted.has(keyOf(item)))
-        continue;
-      if (!known.has(id))
-        known.set(id, await readLease(id));
-      found.set(keyOf(item), known.get(id));
-    }
-    const last = more && orderOf(keyOf(items.at(-1)));
-    next = more && sorted.find(({order}) => order > last);
   }
   return found;
 }

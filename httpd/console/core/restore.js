@@ -4,6 +4,7 @@ import {readable} from './bytes.js';
 import {ask, notify} from './dialog.js';
 import {showDifference} from './diff.js';
 import {h} from './dom.js';
+import {askForLostTtl, readFormerLeases} from './expiry.js';
 import {keysText, offerUndo} from './undo.js';
 import {writeAll} from './write.js';
 
@@ -39,10 +40,21 @@ function listOf(differences) {
 /** What would happen: a summary, and a list of the keys. `names` may have other words for what happens to them. */
 export const describe = (differences, names = {}) => [summaryOf(differences, names), listOf(differences)];
 
-/** Restores `old`, where the key is still `now`. */
+/* A deleted key joins its lease again. If that has ended, the user decides. */
+async function leasesOfDeleted(differences) {
+  const leases = await readFormerLeases(differences.filter(({old, now}) => old && !now)
+    .map(({key, old}) => ({key, revision: old.revision})));
+  const ended = [...leases.keys()].filter(key => leases.get(key).isEnded);
+  const chosen = ended.length > 0 && await askForLostTtl();
+  ended.forEach(key => leases.set(key, chosen));
+  return leases;
+}
+
+/** Restores `old`, where the key is still `now`. A key that exists keeps its present expiry. */
 export async function restore(differences) {
+  const leases = await leasesOfDeleted(differences);
   const done = await writeAll(differences.map(({key, old, now}) =>
-    ({key, bytes: old?.bytes ?? null, revision: now?.revision ?? 0, before: now})));
+    ({key, bytes: old?.bytes ?? null, revision: now?.revision ?? 0, lease: leases.get(key), before: now})));
   const kept = differences.length - done.length;
   const text = `Restored: ${keysText(done.length)}.` +
     (kept ? ` Left as it is, because somebody else has changed it meanwhile: ${keysText(kept)}.` : '');
@@ -58,9 +70,7 @@ export async function askToRestore(title, differences) {
     notify('There is nothing to restore: everything is as it was.');
     return false;
   }
-  const hint = h('p', {class: 'hint'}, 'Restored keys do not expire, even if they had a lease.');
-  const answer = await ask(title, [describe(differences), hint],
-    [{value: 'restore', text: 'Restore', kind: 'primary'}]);
+  const answer = await ask(title, describe(differences), [{value: 'restore', text: 'Restore', kind: 'primary'}]);
   if (answer)
     await restore(differences);
   return Boolean(answer);

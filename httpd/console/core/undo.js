@@ -1,8 +1,9 @@
 /* Each change can be undone, as long as nobody else has changed the same key since. */
 
-import {lines, list, readLease} from './api.js';
+import {lines, list} from './api.js';
 import {bytesOf, keyOf} from './bytes.js';
 import {attempt, notify, withProgress} from './dialog.js';
+import {askForLostTtl, leaseOf} from './expiry.js';
 import {writeAll} from './write.js';
 
 const KEYS_MAX = 1024, BYTES_MAX = 4 << 20; // that are read before they are written, so that memory is enough
@@ -12,14 +13,13 @@ export const keysText = count => count === 1 ? '1 key' : `${count.toLocaleString
 
 /* Runs undo(write), where write(changes) is writeAll with a count. Returns the text for the user. */
 async function undoAll(total, undo) {
-  let restored = 0, tried = 0, endless = 0;
+  let restored = 0, tried = 0;
   const run = async progress => {
     const show = () => progress?.show(`${restored.toLocaleString()} of ${keysText(total)}`, restored / total);
     show();
     await undo(async changes => {
       await writeAll(changes, written => {
         restored += written.length;
-        endless += written.filter(({isEndless}) => isEndless).length;
         show();
         progress?.signal.throwIfAborted();
       });
@@ -38,7 +38,6 @@ async function undoAll(total, undo) {
   return [
     `Undone: ${keysText(restored)}.`,
     tried > restored && `Left as it is, because somebody else has changed it meanwhile: ${keysText(tried - restored)}.`,
-    endless && `The leases of ${keysText(endless)} have ended, so they do not expire any more.`,
   ].filter(Boolean).join(' ');
 }
 
@@ -64,9 +63,10 @@ async function countDeleted(ranges) {
 export function offerUndoOfRanges(text, ranges) {
   offer(text, () => countDeleted(ranges), async write => {
     const leases = new Map();
-    const leaseOf = async id => {
+    let chosen; // for keys whose lease has ended
+    const leaseFor = async id => {
       if (id && !leases.has(id))
-        leases.set(id, await readLease(id));
+        leases.set(id, await leaseOf(id) ?? await (chosen ??= askForLostTtl()));
       return leases.get(id);
     };
     let batch = [], size = 0;
@@ -78,8 +78,8 @@ export function offerUndoOfRanges(text, ranges) {
       for await (const line of lines('/kv', {...range, at: revision - 1, leases: true})) {
         if ('count' in line)
           continue;
-        const bytes = bytesOf(line, 'value'), lease = await leaseOf(line.lease);
-        batch.push({key: keyOf(line), bytes, revision: 0, lease, isEndless: lease === null});
+        const bytes = bytesOf(line, 'value'), lease = await leaseFor(line.lease);
+        batch.push({key: keyOf(line), bytes, revision: 0, lease});
         size += bytes.length;
         if (batch.length === KEYS_MAX || size >= BYTES_MAX)
           await flush();

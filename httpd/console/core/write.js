@@ -1,9 +1,10 @@
-/* Changes of many keys: {key, bytes, revision}, perhaps with the `lease` of the key (api.js). Without bytes, the key is
- * deleted. A key is changed only if it still has this revision, or 0: if it does not exist. So nothing is overwritten that
- * the user has not seen. */
+/* Changes of many keys: {key, bytes, revision}. Without bytes, the key is deleted. A key is changed only if it still has
+ * this revision, or 0: if it does not exist. So nothing is overwritten that the user has not seen. It keeps its expiry,
+ * unless the change has another `lease` (expiry.js), or null for none. */
 
 import {postJson, put, remove} from './api.js';
 import {bytesOfKey, memberOf} from './bytes.js';
+import {readLeases} from './expiry.js';
 
 const KEYS_MAX = 1024; // operations of a transaction
 const BYTES_MAX = 4 << 20; // a node accepts 16 MiB of JSON, and other clients wait meanwhile
@@ -39,6 +40,16 @@ async function writeTogether(changes) {
   return [...await writeTogether(changes.slice(0, middle)), ...await writeTogether(changes.slice(middle))];
 }
 
+/* `before` gets the lease, too, because Undo needs it after a delete. */
+async function withLeases(changes) {
+  const isOpen = ({revision, lease}) => revision && lease === undefined;
+  const leases = await readLeases(changes.filter(isOpen));
+  return changes.map(change => {
+    const lease = leases.get(change.key), {before} = change;
+    return lease ? {...change, lease, before: before && {...before, lease}} : change;
+  });
+}
+
 /** Makes the changes, and returns those that were made, with the revision `written`. If a request fails, those before it
  * remain: onWritten gets what each of them has done. */
 export async function writeAll(changes, onWritten = () => {}) {
@@ -53,7 +64,7 @@ export async function writeAll(changes, onWritten = () => {}) {
       add(await writeTogether(batch));
     [batch, bytes] = [[], 0];
   };
-  for (const change of changes) {
+  for (const change of await withLeases(changes)) {
     const size = change.bytes?.length ?? 0;
     if (size > BYTES_MAX || change.lease) {
       add(await writeAlone(change));

@@ -5,7 +5,7 @@ import {isEqual, keyOf, readable} from '../core/bytes.js';
 import {ask, notify, withProgress} from '../core/dialog.js';
 import {h} from '../core/dom.js';
 import {readEntries} from '../core/entries.js';
-import {readAll, readLeases} from '../core/present.js';
+import {readAll} from '../core/present.js';
 import {describe} from '../core/restore.js';
 import {keysText, offerUndo} from '../core/undo.js';
 import {writeAll} from '../core/write.js';
@@ -96,13 +96,8 @@ async function compare(entries, {signal, show}) {
     signal.throwIfAborted();
     show(`Comparing with the present values: ${keysText(done)}`, done / entries.size);
   });
-  const differences = [...entries].map(([key, bytes]) => ({key, old: {bytes}, now: now.get(key) ?? null}))
+  return [...entries].map(([key, bytes]) => ({key, old: {bytes}, now: now.get(key) ?? null}))
     .filter(({old, now: present}) => !present || !isEqual(old.bytes, present.bytes));
-  const leases = await readLeases(differences.filter(difference => difference.now).map(({key}) => key));
-  for (const {key, now: present} of differences)
-    if (leases.has(key))
-      present.lease = leases.get(key);
-  return differences;
 }
 
 async function confirm(file, {entries, notes, differences}) {
@@ -117,7 +112,7 @@ async function confirm(file, {entries, notes, differences}) {
 /** Writes the changes, and adds them to `done`. Returns the error if there was one. */
 function write(differences, done) {
   const changes = differences.map(({key, old, now}) =>
-    ({key, bytes: old.bytes, revision: now?.revision ?? 0, lease: now?.lease, before: now}));
+    ({key, bytes: old.bytes, revision: now?.revision ?? 0, before: now}));
   return withProgress('Importing', async ({signal, show}) => {
     let count = 0;
     try {

@@ -1,10 +1,11 @@
 /* One key: its value can be edited and saved. */
 
-import {list, put, read, readLease, remove} from '../core/api.js';
+import {list, put, read, remove} from '../core/api.js';
 import {isEqual, keyOf, readable, textOfBytes} from '../core/bytes.js';
 import {ask, attempt, notify, showProblem} from '../core/dialog.js';
 import {showDifference} from '../core/diff.js';
 import {fill, h, keepFocus} from '../core/dom.js';
+import {leaseOf} from '../core/expiry.js';
 import {formats, guessFormat} from '../core/formats.js';
 import {every} from '../core/live.js';
 import {offerUndo} from '../core/undo.js';
@@ -22,23 +23,12 @@ addEventListener('beforeunload', event => {
     event.preventDefault();
 });
 
-/** The lease, of which a token that may only read learns nothing but the id. */
-async function leaseOf(id) {
-  try {
-    return await readLease(id);
-  } catch (error) {
-    if (error.status === 403)
-      return {id};
-    throw error;
-  }
-}
-
 /** {revision, lease}; the revision 0: there is no such key. */
 async function stateOf(key) {
   const {items: [first]} = await list('/kv', {prefix: key, keys_only: true, leases: true, limit: 1});
   if (!first || keyOf(first) !== key)
     return {revision: 0};
-  return {revision: first.revision, lease: first.lease && await leaseOf(first.lease)};
+  return {revision: first.revision, lease: first.lease ? await leaseOf(first.lease) ?? {id: first.lease} : null};
 }
 
 /** {bytes, revision, lease}, empty and with the revision 0 if there is no such key. */
@@ -141,7 +131,8 @@ export function openValue(place, {key, options}) {
     if (!merged)
       return;
     fill(news);
-    base = theirs;
+    /* A key that has expired while it was edited begins its TTL again. */
+    base = theirs.revision ? theirs : {...theirs, lease: base.lease && {...base.lease, end: undefined}};
     edit(makeDraft(isEqual(merged, theirs.bytes) ? theirs.bytes : merged, draft.name));
   }
 
