@@ -88,9 +88,10 @@ echo "FILE DEBIAN_PACKAGE VERSION SOURCE (see https://snapshot.debian.org/)" > "
 bundle_needed "$top"/bin/.conure-*
 ln -s $loader "$top/lib/ld.so"
 bundle "$sysroot/usr/lib/locale/C.utf8/LC_CTYPE" locale/C.utf8/LC_CTYPE
-embedded=python3-xstatic-js-yaml
-dpkg-query -W -f 'bin/.conure-httpd ${Package} ${Version} ${source:Package}=${source:Version}\n' $embedded >> "$top/licenses/VERSIONS"
-cp /usr/share/doc/$embedded/copyright "$top/licenses/$embedded"
+for embedded in python3-xstatic-js-yaml libjs-codemirror; do
+    dpkg-query -W -f 'bin/.conure-httpd ${Package} ${Version} ${source:Package}=${source:Version}\n' $embedded >> "$top/licenses/VERSIONS"
+    cp /usr/share/doc/$embedded/copyright "$top/licenses/$embedded"
+done
 cp -r "$sysroot/usr/share/common-licenses" "$top/licenses/"
 cp "$here/LICENSE" "$top/"
 

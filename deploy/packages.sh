@@ -9,7 +9,7 @@
 set -eu
 packages="build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev
 libcurl4-openssl-dev libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check
-libcrypt-dev nettle-dev python3-xstatic-js-yaml"
+libcrypt-dev nettle-dev python3-xstatic-js-yaml libjs-codemirror"
 case ${1:-} in test | nightly) packages="$packages curl openssl procps iproute2 util-linux btrfs-progs xfsprogs nginx-light python3-protobuf python3-grpcio python3-requests etcd-client zsh" ;; esac
 [ "${1:-}" = nightly ] && packages="$packages prometheus debootstrap systemd-container"
 [ "${1:-}" = package ] && packages="$packages debhelper"
@@ -43,6 +43,6 @@ echo "installing:$missing" >&2
 $as_root apt-get update -qq
 # A derivative of Debian may lack the console's libraries. The build then warns.
 for package in $missing; do
-    case $package in python3-xstatic-*) apt-cache show "$package" >/dev/null 2>&1 || missing=${missing%%" $package"*}${missing#*" $package"} ;; esac
+    case $package in python3-xstatic-* | libjs-*) apt-cache show "$package" >/dev/null 2>&1 || missing=${missing%%" $package"*}${missing#*" $package"} ;; esac
 done
 $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing >&2

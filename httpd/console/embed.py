@@ -3,7 +3,8 @@
 
 usage: embed.py FILE=PATH ... [--library FILE=PATH] ...
 
-FILE is served as /console/PATH. A library is loaded when it is needed. If its FILE is empty, it only logs a warning.
+FILE is served as /console/PATH. The script of a library is loaded when it is needed, and may consist of several files.
+If its FILE is empty, it only logs a warning.
 
 A browser needs some milliseconds for each file that it requests. So all modules become one file, main.js, and all style
 sheets style.css. There, a module is a function that returns what it exports. This needs the style of this folder: an
@@ -77,14 +78,15 @@ def main():
     for argument in arguments.sources + arguments.library:
         file, path = argument.split("=")
         if not file:
-            files[path] = f"console.warn('this node was built without {path}');\n"
+            if path.endswith(".js"):
+                files[path] = f"console.warn('this node was built without {path}');\n"
             continue
         with open(file, encoding="utf-8") as source:
             text = source.read()
-        if path in libraries:
-            files[path] = text
-        elif path.endswith(".css"):
+        if path.endswith(".css"):
             styles.append(text)
+        elif path in libraries:
+            files[path] = files.get(path, "") + text + "\n"
         elif path.endswith(".js"):
             modules[path] = text
         else:

@@ -28,6 +28,7 @@ console_sources = [
   'core/undo.js',
   'core/units.js',
   'core/write.js',
+  'views/area.js',
   'views/changes.js',
   'views/cluster.css',
   'views/cluster.js',
@@ -60,10 +61,16 @@ console_sources = [
   'views/value.js',
   'views/versions.js',
 ]
-# The libraries that the console loads on demand. Each is in a folder of the option browser_libraries, under its name or
-# under its `path`.
+# The libraries of the console. Each is in a folder of the option browser_libraries: under its name, or as the files
+# `paths`, which are joined. Scripts are loaded on demand.
+codemirror_paths = ['codemirror/lib/codemirror.js']
+foreach mode : ['javascript', 'nginx', 'properties', 'shell', 'toml', 'xml', 'yaml']
+  codemirror_paths += 'codemirror/mode/@0@/@0@.js'.format(mode)
+endforeach
 console_libraries = {
-  'js-yaml.js': {'path': 'js_yaml/data/js-yaml.js', 'package': 'python3-xstatic-js-yaml', 'use': 'validate YAML'},
+  'js-yaml.js': {'paths': ['js_yaml/data/js-yaml.js'], 'package': 'python3-xstatic-js-yaml', 'use': 'validate YAML'},
+  'codemirror.js': {'paths': codemirror_paths, 'package': 'libjs-codemirror', 'use': 'colour values'},
+  'codemirror.css': {'paths': ['codemirror/lib/codemirror.css'], 'package': 'libjs-codemirror', 'use': 'colour values'},
 }
 console_arguments = []
 foreach source : console_sources
@@ -71,20 +78,25 @@ foreach source : console_sources
 endforeach
 library_files = []
 foreach name, library : console_libraries
-  found = ''
+  found = []
   foreach folder : get_option('browser_libraries')
-    foreach path : [folder / name, folder / library['path']]
-      if found == '' and import('fs').is_file(path)
-        found = path
-        library_files += path
+    foreach paths : [[name], library['paths']]
+      if found.length() == 0 and import('fs').is_file(folder / paths[0])
+        foreach path : paths
+          found += folder / path
+        endforeach
       endif
     endforeach
   endforeach
-  if found == ''
+  library_files += found
+  if found.length() == 0
+    found = ['']
     warning('@0@ is missing, so the console cannot @1@: install @2@, or set -Dbrowser_libraries=FOLDER'.format(
       name, library['use'], library['package']))
   endif
-  console_arguments += ['--library', found + '=' + name]
+  foreach path : found
+    console_arguments += ['--library', path + '=' + name]
+  endforeach
 endforeach
 console_files = custom_target('files.inc', output: 'files.inc', capture: true, depend_files: files(console_sources, library_files),
   command: [find_program('embed.py'), console_arguments])

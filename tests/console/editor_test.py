@@ -12,10 +12,14 @@ class EditorTest(PageTest):
     def type(self, *keys):
         self.focused().send_keys(*keys)
 
+    def focus_editor(self):
+        self.browser.find(".editor")
+        self.browser.driver.execute_script("document.querySelector('.CodeMirror').CodeMirror.focus()")
+
     def edit(self, text):
-        area = self.browser.find("textarea")
-        area.send_keys(Keys.CONTROL + "a")
-        area.send_keys(text)
+        self.focus_editor()
+        self.type(Keys.CONTROL + "a")
+        self.type(text)
 
     def save(self):
         self.type(Keys.CONTROL + "s")
@@ -23,7 +27,8 @@ class EditorTest(PageTest):
         self.type(Keys.ENTER)
 
     def value(self):
-        return self.browser.driver.execute_script("return document.querySelector('textarea')?.value ?? ''")
+        return self.browser.driver.execute_script(
+            "return document.querySelector('.CodeMirror')?.CodeMirror.getValue() ?? ''")
 
     def wait_for_value(self, key, value):
         self.browser.wait(lambda: self.node.get(key) == value, f"{key} is {value}")

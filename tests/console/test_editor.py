@@ -17,7 +17,9 @@ class ValueTest(EditorTest):
         self.edit("blue\n")
         self.save()
         self.wait_for_value("edit/color", "blue\n")
-        self.browser.find("textarea").send_keys("green")  # editing continues
+        self.browser.find(".notice", "is saved")
+        self.focus_editor()
+        self.type("green")  # editing continues
         self.save()
         self.wait_for_value("edit/color", "blue\ngreen")
         self.browser.all(".notice button")[-2].click()
@@ -30,7 +32,7 @@ class ValueTest(EditorTest):
         self.browser.find(".panel .danger", "Delete").send_keys(Keys.ENTER)
         self.browser.find(".notice", "is deleted")
         self.browser.wait(lambda: self.focused().get_attribute("aria-label") == "Format", "the focus moves")
-        self.browser.find("textarea").click()
+        self.focus_editor()
         self.type(Keys.TAB)
         self.assertEqual(self.focused().tag_name, "summary")
         self.type(Keys.TAB)
@@ -45,7 +47,26 @@ class ValueTest(EditorTest):
             self.node.put(f"errors/{name}", value)
             self.open(f"#/keys/errors/{name}")
             self.browser.find(".panel .problem", message)
-            self.browser.find(".editor mark", "2")
+            self.browser.find(".editor .wrong", "✗ 2")
+
+    def test_syntax_has_colours(self):
+        for name, value, token in (("a.json", '{"a": 12}', ".cm-number"), ("a.yaml", "a: b # 12", ".cm-comment"),
+                                   ("a.toml", 'a = "12"', ".cm-string")):
+            self.node.put(f"colours/{name}", value)
+            self.open(f"#/keys/colours/{name}")
+            self.assertNotEqual(self.browser.find(token, "12").value_of_css_property("color"),
+                                self.browser.find(".CodeMirror").value_of_css_property("color"))
+
+    def test_text_area_stands_in_for_codemirror(self):
+        self.browser.command("Network.enable")
+        self.browser.command("Network.setBlockedURLs", urls=["*/codemirror.js"])
+        self.addCleanup(self.browser.command, "Network.setBlockedURLs", urls=[])
+        self.node.put("plain", "a\r\nb")
+        self.open("#/keys/plain")
+        self.browser.find(".editor > textarea").send_keys(Keys.CONTROL + Keys.END)
+        self.type("c")
+        self.save()
+        self.wait_for_value("plain", "a\r\nbc")
 
     def test_large_json_is_laid_out_as_a_whole(self):
         value = {f"name {number}": [number] for number in range(5000)}
@@ -102,13 +123,14 @@ class ValueTest(EditorTest):
 
     def test_bytes_stay_as_they_are(self):
         values = {"crlf": b"a\r\nb\r\n", "mixed": b"a\r\nb\nc\rd", "mark": b"\xef\xbb\xbfa\nb",
-                  "nul": b"a\0b", "bad": b"a\xffb"}
+                  "spaces": "a\u00a0\u200b\u2028\t b ".encode(), "nul": b"a\0b", "bad": b"a\xffb"}
         for name, value in values.items():
             self.node.ask("PUT", f"/kv/bytes/{name}", value)
             self.open(f"#/keys/bytes/{name}")
             is_hex = name in ("nul", "bad")
             self.browser.wait(lambda: "a" in self.value() or is_hex and "61" in self.value(), name)
-            self.browser.find("textarea").send_keys(Keys.CONTROL + Keys.HOME)
+            self.focus_editor()
+            self.type(Keys.CONTROL + Keys.HOME)
             self.type("78 " if is_hex else "x")
             self.save()
             expected = b"x" + value if name != "mark" else b"\xef\xbb\xbfxa\nb"

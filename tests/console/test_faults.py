@@ -7,14 +7,11 @@ import unittest
 
 from selenium.webdriver.common.keys import Keys
 
-from page_test import PageTest
+from editor_test import EditorTest
 
 
-class FaultsTest(PageTest):
+class FaultsTest(EditorTest):
     nodes_count = 3
-
-    def type(self, *keys):
-        self.browser.driver.switch_to.active_element.send_keys(*keys)
 
     def versions(self, key):
         lines = self.cluster.leader().ask("GET", f"/kv?key={key}&versions=true").splitlines()
@@ -23,9 +20,9 @@ class FaultsTest(PageTest):
     def save_while(self, key, node, fault):
         self.cluster.leader().put(key, "old")
         self.open(f"#/keys/{key}", node)
-        area = self.browser.find("textarea")
-        self.browser.wait(lambda: area.get_property("value") == "old", "the value")
-        area.send_keys(Keys.END, "er")
+        self.browser.wait(lambda: self.value() == "old", "the value")
+        self.focus_editor()
+        self.type(Keys.END, "er")
         self.type(Keys.CONTROL + "s")
         self.browser.find("dialog[open] .difference")
         fault()

@@ -5,19 +5,13 @@ import time
 import unittest
 from datetime import datetime, timezone
 
-from page_test import PageTest
+from editor_test import EditorTest
 
 
-class HistoryTest(PageTest):
+class HistoryTest(EditorTest):
     def revision(self):
         """The present one."""
         return self.node.ask("GET", "/kv?prefix=&count_only=true").split('"revision":')[1].split("}")[0]
-
-    def value(self):
-        return self.browser.driver.execute_script("return document.querySelector('textarea')?.value ?? ''")
-
-    def wait_for_value(self, key, value):
-        self.browser.wait(lambda: self.node.get(key) == value, f"{key} is {value}")
 
     def test_deleted_folder_is_found_and_restored(self):
         for name in ("a", "b", "c#,%2F"):

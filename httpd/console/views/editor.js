@@ -1,15 +1,23 @@
-/* A text area with line numbers, in which an error can be marked.
+/* Edits the bytes of a value as text (area.js), and marks the first error.
  *
- * Browsers need seconds to show a text of some MiB. So a large value is shown in parts, of which only the current one is
- * in the text area, and bytes that nobody has touched are never converted. */
+ * Browsers need seconds to show a line of some MiB. So a large value is shown in parts, of which only the current one is
+ * in the area, and bytes that nobody has touched are never converted. */
 
 import {fill, h} from '../core/dom.js';
 import {formats} from '../core/formats.js';
+import {openArea} from './area.js';
 
 const TEXT_PART = 64 << 10, HEX_PART = 8 << 10; // bytes
 const LINES_PART = 2000; // a text area needs seconds for 16,000 lines, however short they are
 const CHECK_MAX = 1 << 20; // bytes; checking more would take so long that typing stops
 const CHECK_MS = 250; // after the last key was pressed
+
+/* The colours of a text, by the name of its key. meson.build lists the modes of CodeMirror. */
+const modes = [[/\.toml$/i, 'toml'], [/\.(xml|html|svg)$/i, 'xml'], [/\.sh$/i, 'shell'], [/nginx.*\.conf$/i, 'nginx'],
+  [/\.(ini|properties|env|conf|cfg)$/i, 'properties']];
+
+const modeOf = (key, name) =>
+  ({json: 'application/json', yaml: 'yaml', text: modes.find(([pattern]) => pattern.test(key))?.[1]})[name] ?? null;
 
 /** A part ends with a line, if there is one, and never within a character. */
 function endOfPart(bytes, from, isHex) {
@@ -68,16 +76,16 @@ export function makeDraft(bytes, name) {
 }
 
 /** `onCheck` is called with the first error in the text, or null, whenever it was checked. */
-export function openEditor(place, {isReadOnly, onCheck}) {
-  const area = h('textarea', {'aria-label': 'Value', wrap: 'off', spellcheck: 'false', autocapitalize: 'off',
-                              readonly: isReadOnly});
-  const labels = h('pre', {class: 'labels', 'aria-hidden': 'true'});
-  const notes = h('pre', {class: 'notes', 'aria-hidden': 'true'});
-  const bar = h('div', {class: 'bar parts'});
+export function openEditor(place, {key, isReadOnly, onCheck}) {
+  const bar = h('div', {class: 'bar parts'}), frame = h('div', {class: 'editor'});
   let draft, format, parts, current;
   let shown; // the text before it was edited
-  let found = null, timer; // the first error
-  place.append(bar, h('div', {class: 'editor'}, labels, area, notes));
+  let timer;
+  place.append(bar, frame);
+  const area = openArea(frame, {isReadOnly, onInput() {
+    clearTimeout(timer);
+    timer = setTimeout(check, CHECK_MS);
+  }});
 
   const positionOf = index => parts.slice(0, index).reduce((sum, part) => sum + part.size, 0);
   const textOf = part => part.edited ?? format.show(part.bytes);
@@ -85,10 +93,10 @@ export function openEditor(place, {isReadOnly, onCheck}) {
 
   /* Keeps what the user has typed into the current part. */
   function keep() {
-    const part = parts[current], lines = area.value.split('\n');
-    part.edited = area.value === shown ? null : area.value;
+    const part = parts[current], text = area.text();
+    part.edited = text === shown ? null : text;
     if (part.edited !== null)
-      part.size = lines.reduce((sum, line) => sum + format.lineSize(line), 0) - (format.isStrict ? 0 : 1);
+      part.size = text.split('\n').reduce((sum, line) => sum + format.lineSize(line), 0) - (format.isStrict ? 0 : 1);
   }
 
   /** {index, text}: the first error, and the line in the current part. */
@@ -97,7 +105,7 @@ export function openEditor(place, {isReadOnly, onCheck}) {
     const size = parts.reduce((sum, part) => sum + part.bytes.length, 0);
     if (!format.isStrict && size > CHECK_MAX)
       return null;
-    const found = format.check(format.isStrict ? area.value : parts.map(textOf).join(''));
+    const found = format.check(format.isStrict ? area.text() : parts.map(textOf).join(''));
     const first = format.isStrict ? 0 : positionOf(current);
     return found && {index: found.line - 1 - first, text: `Line ${found.line}: ${found.message}`};
   }
@@ -106,12 +114,8 @@ export function openEditor(place, {isReadOnly, onCheck}) {
 
   function showPart(index) {
     current = draft.current = index;
-    area.value = format.show(parts[index].bytes);
-    shown = area.value; // a text area has other line breaks than the bytes
-    if (parts[index].edited !== null)
-      area.value = parts[index].edited;
-    area.setSelectionRange(0, 0);
-    area.scrollTop = area.scrollLeft = 0;
+    shown = format.show(parts[index].bytes).replace(/\r\n?/g, '\n');
+    area.show(parts[index].edited ?? shown, {mode: modeOf(key, draft.name), explain: format.explain});
     drawBar();
     check();
   }
@@ -134,41 +138,17 @@ export function openEditor(place, {isReadOnly, onCheck}) {
   }
 
   function check() {
-    found = problem();
-    draw();
+    const found = problem(), positions = [positionOf(current)];
+    for (const line of area.text().split('\n'))
+      positions.push(positions.at(-1) + format.lineSize(line));
+    /* Lines that are typed before the next check continue the numbers. */
+    const last = positions.length - 1;
+    area.number(index => format.label(positions[index] ?? positions[last] + index - last), found?.index);
     onCheck(found);
   }
 
-  function draw() {
-    const lines = area.value.split('\n');
-    let position = positionOf(current);
-    const texts = lines.map(line => {
-      const label = format.label(position);
-      position += format.lineSize(line);
-      return label;
-    });
-    area.parentElement.style.setProperty('--lines', lines.length);
-    fill(labels, found && texts[found.index] !== undefined
-      ? [texts.slice(0, found.index).map(text => text + '\n').join(''), h('mark', {}, `✗ ${texts[found.index]}`),
-        '\n' + texts.slice(found.index + 1).join('\n')] : texts.join('\n'));
-    notes.hidden = !format.explain;
-    notes.textContent = format.explain ? lines.map(format.explain).join('\n') : '';
-    scroll();
-  }
-
-  function scroll() {
-    labels.scrollTop = notes.scrollTop = area.scrollTop;
-  }
-
-  area.addEventListener('scroll', scroll);
-  area.addEventListener('input', () => {
-    draw();
-    clearTimeout(timer);
-    timer = setTimeout(check, CHECK_MS);
-  });
-
   return {
-    area,
+    type: area.type,
     problem,
     show(next) {
       draft = next;
@@ -196,12 +176,6 @@ export function openEditor(place, {isReadOnly, onCheck}) {
     isChanged() {
       keep();
       return parts.some(part => part.edited !== null);
-    },
-    /** Replaces the text as if the user had typed it, so that Ctrl+Z brings the old one back. */
-    type(text) {
-      area.focus();
-      area.select();
-      document.execCommand('insertText', false, text);
     },
   };
 }

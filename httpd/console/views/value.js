@@ -10,6 +10,7 @@ import {formats, guessFormat} from '../core/formats.js';
 import {every} from '../core/live.js';
 import {offerUndo} from '../core/undo.js';
 import {plural} from '../core/units.js';
+import {loadArea} from './area.js';
 import {makeDraft, openEditor} from './editor.js';
 import {askToMerge} from './merging.js';
 
@@ -44,7 +45,7 @@ export function openValue(place, {key, options}) {
   const save = h('button', {type: 'button', class: 'primary', title: 'Ctrl+S', onclick: () => attempt(store)}, 'Save');
   const erase = h('button', {type: 'button', class: 'danger', onclick: () => attempt(deleteKey)}, 'Delete');
   const news = h('div', {role: 'status'}), state = h('p', {role: 'status'}), content = h('div');
-  const editor = openEditor(content, {isReadOnly, onCheck: showState});
+  let editor;
   let base, draft; // the value that the user has seen, and what is made of it
   let stop = () => {};
 
@@ -174,8 +175,11 @@ export function openValue(place, {key, options}) {
 
   async function begin() {
     const known = unsaved.get(key);
-    base = !isReadOnly && known ? known.base : await readOrNothing(key, options.at);
+    [base] = await Promise.all([!isReadOnly && known ? known.base : readOrNothing(key, options.at), loadArea()]);
+    if (isClosed)
+      return;
     place.append(news, h('div', {class: 'bar'}, choice, layOut, !isReadOnly && [save, erase]), content, state);
+    editor = openEditor(content, {key, isReadOnly, onCheck: showState});
     edit(!isReadOnly && known ? known.draft : makeDraft(base.bytes, guessFormat(key, base.bytes)));
     if (isReadOnly)
       return;
