@@ -8,7 +8,9 @@ console_sources = [
   'core/api.js',
   'core/brief.js',
   'core/bytes.js',
+  'core/copy.js',
   'core/csv.js',
+  'core/details.js',
   'core/dialog.js',
   'core/diff.js',
   'core/dom.js',
@@ -33,6 +35,9 @@ console_sources = [
   'views/cluster.css',
   'views/cluster.js',
   'views/command.js',
+  'views/contents.css',
+  'views/contents.js',
+  'views/copying.js',
   'views/deleted.js',
   'views/editor.css',
   'views/editor.js',
@@ -61,8 +66,8 @@ console_sources = [
   'views/value.js',
   'views/versions.js',
 ]
-# The libraries of the console. Each is in a folder of the option browser_libraries: under its name, or as the files
-# `paths`, which are joined. Scripts are loaded on demand.
+# The libraries of the console. Each is in a folder of the option browser_libraries or in Debian's: under its name, or as
+# the files `paths`, which are joined. Scripts are loaded on demand.
 codemirror_paths = ['codemirror/lib/codemirror.js']
 foreach mode : ['javascript', 'nginx', 'properties', 'shell', 'toml', 'xml', 'yaml']
   codemirror_paths += 'codemirror/mode/@0@/@0@.js'.format(mode)
@@ -76,10 +81,14 @@ console_arguments = []
 foreach source : console_sources
   console_arguments += meson.current_source_dir() / source + '=' + source
 endforeach
+library_folders = get_option('browser_libraries')
+if library_folders.length() > 0 # an empty option embeds none
+  library_folders += '/usr/share/javascript'
+endif
 library_files = []
 foreach name, library : console_libraries
   found = []
-  foreach folder : get_option('browser_libraries')
+  foreach folder : library_folders
     foreach paths : [[name], library['paths']]
       if found.length() == 0 and import('fs').is_file(folder / paths[0])
         foreach path : paths

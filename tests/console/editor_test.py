@@ -4,8 +4,19 @@ from selenium.webdriver.common.keys import Keys
 
 from page_test import PageTest
 
+# A notice closes after 12 seconds, which a slow machine may need to press its button.
+LASTING_NOTICES = """{
+  const later = setTimeout;
+  window.setTimeout = (fn, ms, ...rest) => ms === 12000 ? 0 : later(fn, ms, ...rest);
+}"""
+
 
 class EditorTest(PageTest):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.browser.command("Page.addScriptToEvaluateOnNewDocument", source=LASTING_NOTICES)
+
     def focused(self):
         return self.browser.driver.switch_to.active_element
 

@@ -6,6 +6,7 @@ foreach name : [
   'test_editor',
   'test_expiry',
   'test_faults',
+  'test_folder',
   'test_frame',
   'test_history',
   'test_keys',

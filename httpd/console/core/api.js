@@ -187,7 +187,8 @@ export async function readLease(id) {
 const condition = revision => revision === undefined ? {}
   : revision ? {'If-Match': `"${revision}"`} : {'If-None-Match': '*'};
 
-/** The parameter `ttl` for the time that this lease has left, or for all of it if it has no `end`. */
+/** The parameter `ttl` for the time that this lease has left, or for all of it if it has no `end`.
+ * @param {{id?: string, ttl_s?: number, end?: number}} lease */
 export function ttlOf({id, ttl_s: ttl, end}) {
   if (!ttl)
     throw new Problem(409, `Nothing was written, because the key would lose its expiry: lease ${id} has ended, or your token may not read it.`);

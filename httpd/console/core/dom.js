@@ -47,6 +47,13 @@ export function keepFocus(element) {
     element.focus({preventScroll: true});
 }
 
+/** Lets the browser save the Blob as a file. */
+export function download(blob, name) {
+  const url = URL.createObjectURL(blob);
+  h('a', {href: url, download: name}).click();
+  setTimeout(() => URL.revokeObjectURL(url), 60000);
+}
+
 /** Replaces the content of an element. */
 export function fill(element, ...children) {
   element.replaceChildren();

@@ -40,6 +40,7 @@ export async function readLeaseIds(versions, at) {
   let left = versions.map(version => ({...version, order: orderOf(version.key)})).sort((a, b) => a.order < b.order ? -1 : 1);
   while (left.length) {
     const range = left.length === 1 ? {prefix: left[0].key} : {start: left[0].key, end: endAfter(left[left.length - 1].key)};
+    /** @type {any} */
     let page;
     try {
       page = await list('/kv', {...range, keys_only: true, leases: true, limit: Math.min(PAGE, left.length), at});

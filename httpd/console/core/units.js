@@ -21,3 +21,15 @@ export function duration(ms) {
   const [length, name] = units.find(([each]) => ms >= each) ?? units.at(-1);
   return plural(Math.max(0, Math.floor(ms / length)), name);
 }
+
+/** '6 d 23 h', '1 h 40 min' or '8 s'. */
+export function secondsText(seconds) {
+  const parts = [[Math.floor(seconds / 86400), 'd'], [Math.floor(seconds / 3600) % 24, 'h'], [Math.floor(seconds / 60) % 60, 'min'],
+    [seconds % 60, 's']];
+  const first = parts.findIndex(([count]) => count);
+  const shown = parts.slice(first, first + 2).filter(([count]) => count);
+  return first < 0 ? '0 s' : shown.map(part => part.join(' ')).join(' ');
+}
+
+/** The same until `end`, a time of Date.now(). */
+export const timeLeftText = end => secondsText(Math.max(0, Math.ceil((end - Date.now()) / 1000)));

@@ -9,10 +9,10 @@ import {readLeases} from './expiry.js';
 const KEYS_MAX = 1024; // operations of a transaction
 const BYTES_MAX = 4 << 20; // a node accepts 16 MiB of JSON, and other clients wait meanwhile
 
-const comparisonOf = ({key, revision}) =>
+export const comparisonOf = ({key, revision}) =>
   ({...memberOf('key', bytesOfKey(key)), ...(revision ? {revision} : {exists: false})});
 
-const operationOf = ({key, bytes}) => bytes
+export const operationOf = ({key, bytes}) => bytes
   ? {put: {...memberOf('key', bytesOfKey(key)), ...memberOf('value', bytes)}}
   : {delete: memberOf('key', bytesOfKey(key))};
 

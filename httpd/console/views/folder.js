@@ -1,4 +1,4 @@
-/* A folder: how many keys it has, and deleting them. */
+/* A folder: what it contains, and what is done with all of its keys. */
 
 import {change} from '../core/api.js';
 import {endAfter, readable} from '../core/bytes.js';
@@ -7,6 +7,8 @@ import {fill, h} from '../core/dom.js';
 import {countKeys} from '../core/folder.js';
 import {follow} from '../core/follow.js';
 import {keysText, offerUndoOfRanges} from '../core/undo.js';
+import {openContents} from './contents.js';
+import {askToCopy} from './copying.js';
 import {exportFolder, importFolder} from './transfer.js';
 
 const DELETED_MAX = 16384, EXPIRING_MAX = 1024; // keys that a node deletes with one request, even on a full disk
@@ -63,14 +65,20 @@ export function openFolder(place, {key, options}) {
     await showCount();
   };
   const button = (text, run, kind) => h('button', {type: 'button', class: kind, onclick: () => attempt(run)}, text);
-  fill(place, state, h('div', {class: 'bar'},
+  const copy = isMove => askToCopy(key, {isFolder: true, isMove});
+  fill(place, h('div', {class: 'bar summary-bar'}, state,
     button('Export', () => exportFolder(key, options)), !options.at && button('Import …', load),
-    key && !options.at && button('Delete this folder', erase, 'danger')));
-  const refresh = () => showCount().catch(error => {
+    key && !options.at && [button('Copy …', () => copy(false)), button('Rename …', () => copy(true)),
+      button('Delete this folder', erase, 'danger')]));
+  const contents = openContents(place, key, options.at);
+  abort.signal.addEventListener('abort', contents.close);
+  const refresh = () => Promise.all([showCount(), contents.refresh()]).catch(error => {
     if (error.status === 403)
       fill(state); // views/tree.js says it
     else if (error.name !== 'AbortError')
       showProblem(state, error);
+    if (!options.at && (error.status === 0 || error.status >= 500))
+      throw error; // so that it is repeated
   });
   if (options.at)
     refresh();

@@ -7,8 +7,9 @@ import {ask, notify, showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {listLocks, revoke} from '../core/leases.js';
 import {every} from '../core/live.js';
+import {secondsText} from '../core/units.js';
 import {listOfKeys} from './leases.js';
-import {action, cell, countDown, secondsText, setText, setTimeLeft, showRows, tableOf, timeLeft} from './rows.js';
+import {action, cell, countDown, setText, setTimeLeft, showRows, tableOf, timeLeft} from './rows.js';
 
 const REFRESH_MS = 1000;
 
@@ -112,6 +113,8 @@ export function open(place, address) {
 
   input.addEventListener('input', () => replaceAddress('locks', keyOfText(input.value)));
   fill(place, h('h1', {}, 'Locks'),
+    h('p', {class: 'hint'}, 'These are native locks. The locks of etcd clients are separate: they are keys below NAME/, and do ' +
+      'not exclude a native lock of the same name.'),
     h('div', {class: 'bar'}, h('label', {for: 'lock-name'}, 'Find a lock'), input), state,
     tableOf(['Lock', 'Held by', 'Time left', 'Waiting, in this order'], body));
   const ends = [every(REFRESH_MS, update), countDown(body)];

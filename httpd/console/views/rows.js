@@ -3,6 +3,7 @@
 import {attempt} from '../core/dialog.js';
 import {h, headOf} from '../core/dom.js';
 import {every} from '../core/live.js';
+import {secondsText} from '../core/units.js';
 
 /** A table with these columns, and one for buttons. */
 export function tableOf(names, body) {
@@ -37,14 +38,6 @@ export function showRows(body, items, {textOf, make, update}) {
   body.replaceChildren(...rows);
   if (focused.isConnected)
     focused.focus({preventScroll: true});
-}
-
-/** For example '1 h 40 min' or '8 s'. */
-export function secondsText(seconds) {
-  const parts = [[Math.floor(seconds / 3600), 'h'], [Math.floor(seconds / 60) % 60, 'min'], [seconds % 60, 's']];
-  const first = parts.findIndex(([count]) => count);
-  const shown = parts.slice(first, first + 2).filter(([count]) => count);
-  return first < 0 ? '0 s' : shown.map(part => part.join(' ')).join(' ');
 }
 
 function showTime(element) {

@@ -3,7 +3,7 @@
 import {lines, Problem} from '../core/api.js';
 import {isEqual, keyOf, readable} from '../core/bytes.js';
 import {ask, notify, withProgress} from '../core/dialog.js';
-import {h} from '../core/dom.js';
+import {download, h} from '../core/dom.js';
 import {readEntries} from '../core/entries.js';
 import {readAll} from '../core/present.js';
 import {describe} from '../core/restore.js';
@@ -43,10 +43,8 @@ async function readLines(prefix, at, {signal, show}) {
 /** Saves the keys that begin with `folder` in a file, perhaps as of the moment `at`. */
 export async function exportFolder(folder, {at} = {}) {
   const parts = await withProgress(`Exporting ${nameOf(folder)}`, progress => readLines(folder, at, progress));
-  const url = URL.createObjectURL(new Blob(parts, {type: 'application/x-ndjson'}));
   const name = nameOf(folder).replace(/[^\p{L}\p{N}.-]+/gu, '_').replace(/^[._]+|_+$/g, '');
-  h('a', {href: url, download: `${name || 'keys'}.ndjson`}).click();
-  setTimeout(() => URL.revokeObjectURL(url), 60000);
+  download(new Blob(parts, {type: 'application/x-ndjson'}), `${name || 'keys'}.ndjson`);
   notify(`Exported: ${keysText(parts.length - 1)}.`);
 }
 

@@ -1,20 +1,22 @@
-/* One key: its value can be edited and saved. */
+/* One key: its value can be edited, saved, downloaded and uploaded, and its expiry changed. */
 
 import {list, put, read, remove} from '../core/api.js';
 import {isEqual, keyOf, readable, textOfBytes} from '../core/bytes.js';
 import {ask, attempt, notify, showProblem} from '../core/dialog.js';
 import {showDifference} from '../core/diff.js';
-import {fill, h, keepFocus} from '../core/dom.js';
-import {leaseOf} from '../core/expiry.js';
+import {download, fill, h, keepFocus} from '../core/dom.js';
+import {askForTtl, leaseOf} from '../core/expiry.js';
 import {formats, guessFormat} from '../core/formats.js';
 import {every} from '../core/live.js';
 import {offerUndo} from '../core/undo.js';
-import {plural} from '../core/units.js';
+import {plural, size, timeLeftText} from '../core/units.js';
 import {loadArea} from './area.js';
+import {askToCopy} from './copying.js';
 import {makeDraft, openEditor} from './editor.js';
 import {askToMerge} from './merging.js';
 
 const LOOK_MS = 1000; // how often we look whether somebody else has changed the key
+const UPLOAD_MAX = 16 << 20; // no node accepts more
 
 /* What was typed and not saved, by its key: {base, draft}. It stays here while other keys are shown. */
 const unsaved = new Map();
@@ -24,11 +26,13 @@ addEventListener('beforeunload', event => {
     event.preventDefault();
 });
 
-/** {revision, lease}; the revision 0: there is no such key. */
-async function stateOf(key) {
+/** {revision, lease}; the revision 0: there is no such key. A lease that is `known` only by its id is not asked for again. */
+async function stateOf(key, known) {
   const {items: [first]} = await list('/kv', {prefix: key, keys_only: true, leases: true, limit: 1});
   if (!first || keyOf(first) !== key)
     return {revision: 0};
+  if (known && !known.ttl_s && known.id === first.lease)
+    return {revision: first.revision, lease: known};
   return {revision: first.revision, lease: first.lease ? await leaseOf(first.lease) ?? {id: first.lease} : null};
 }
 
@@ -38,12 +42,23 @@ async function readOrNothing(key, at) {
   return {...found, lease: at ? null : (await stateOf(key)).lease};
 }
 
+function expiryText({id, ttl_s: ttl, end}) {
+  if (!ttl || id && !end)
+    return `expires with lease ${id}`;
+  return `expires in ${timeLeftText(end ?? Date.now() + 1000 * ttl)}${id ? ` if lease ${id} is not renewed` : ''}`;
+}
+
 export function openValue(place, {key, options}) {
   const isReadOnly = Boolean(options.at);
   const choice = h('select', {'aria-label': 'Format', onchange: () => changeFormat(choice.value)});
   const layOut = h('button', {type: 'button', onclick: tidy}, 'Lay out');
   const save = h('button', {type: 'button', class: 'primary', title: 'Ctrl+S', onclick: () => attempt(store)}, 'Save');
   const erase = h('button', {type: 'button', class: 'danger', onclick: () => attempt(deleteKey)}, 'Delete');
+  const button = (text, run) => h('button', {type: 'button', onclick: () => attempt(run)}, text);
+  const file = h('input', {type: 'file', hidden: true, onchange: () => attempt(upload)});
+  const saveFile = button('Download', () =>
+    download(new Blob([base.bytes], {type: 'application/octet-stream'}), readable(key).split('/').findLast(Boolean) ?? 'value'));
+  const ofStored = [button('TTL …', changeTtl), button('Copy …', () => copy(false)), button('Rename …', () => copy(true))];
   const news = h('div', {role: 'status'}), state = h('p', {role: 'status'}), content = h('div');
   let editor;
   let base, draft; // the value that the user has seen, and what is made of it
@@ -61,14 +76,13 @@ export function openValue(place, {key, options}) {
       unsaved.delete(key);
     save.textContent = isNew ? 'Create' : 'Save';
     save.disabled = !changed && !isNew;
-    erase.hidden = isNew;
+    for (const element of [erase, saveFile, ...ofStored])
+      element.hidden = isNew;
     layOut.hidden = isReadOnly || !formats[draft.name].layOut;
     state.className = problem ? 'problem' : 'hint';
     state.textContent = problem ? `✗ ${problem.text}` : isNew ? 'There is no such key.'
       : [plural(base.bytes.length, 'byte'), `revision ${base.revision}`, changed && 'not saved',
-        base.lease && (base.lease.ttl_s ? `expires in ${Math.ceil(base.lease.remaining_s)} s if lease ${base.lease.id} is not renewed`
-          : `expires with lease ${base.lease.id}`)]
-        .filter(Boolean).join(', ');
+        base.lease && expiryText(base.lease)].filter(Boolean).join(', ');
   }
 
   function edit(next) {
@@ -125,6 +139,43 @@ export function openValue(place, {key, options}) {
       [{key, bytes: base.bytes, written: base.revision, before: before.revision ? before : null}]);
   }
 
+  async function upload() {
+    const [chosen] = file.files;
+    file.value = ''; // the same file can be chosen again
+    if (chosen.size > UPLOAD_MAX) {
+      notify(`${chosen.name} has ${size(chosen.size)}. A value has at most ${size(UPLOAD_MAX)}.`, {isError: true});
+      return;
+    }
+    const bytes = new Uint8Array(await chosen.arrayBuffer());
+    edit(makeDraft(bytes, guessFormat(key, bytes)));
+    await store();
+  }
+
+  /* Writes the stored value again. What was typed stays unsaved. */
+  async function changeTtl() {
+    const before = base;
+    const lease = await askForTtl(`When should ${readable(key)} expire?`,
+      before.lease ? `It ${expiryText(before.lease)}. With a new setting, it leaves this lease.` : 'It does not expire.');
+    if (lease === undefined)
+      return;
+    const revision = await put(key, before.bytes, {revision: before.revision, lease}).catch(error => {
+      if (error.status === 412)
+        error.message = 'The TTL is not set, because somebody else has changed the key meanwhile.';
+      throw error;
+    });
+    if (base === before)
+      base = {bytes: before.bytes, revision, lease: lease && {...lease, end: Date.now() + 1000 * lease.ttl_s}};
+    showState(editor.problem());
+    offerUndo(`${readable(key)} ${lease ? expiryText(lease) : 'does not expire'}.`, [{key, bytes: before.bytes, written: revision, before}]);
+  }
+
+  async function copy(isMove) {
+    if (isChanged())
+      notify('Save your changes first.', {isError: true});
+    else
+      await askToCopy(key, {isFolder: false, isMove});
+  }
+
   /** Somebody else has changed the key. */
   async function meet() {
     const theirs = await readOrNothing(key);
@@ -146,8 +197,11 @@ export function openValue(place, {key, options}) {
   }
 
   async function look() {
-    const {revision, lease} = await stateOf(key);
+    const seen = base, {revision, lease} = await stateOf(key, base.lease);
+    if (base !== seen) // this page has written the key meanwhile
+      return;
     if (revision === base.revision) {
+      fill(news);
       if (lease) {
         base.lease = lease;
         showState(editor.problem());
@@ -159,7 +213,10 @@ export function openValue(place, {key, options}) {
         h('button', {type: 'button', onclick: () => attempt(meet)}, 'Compare')));
       return;
     }
-    base = await readOrNothing(key);
+    const found = await readOrNothing(key);
+    if (base !== seen || isChanged())
+      return;
+    base = found;
     edit(makeDraft(base.bytes, draft.name === 'hex' ? 'hex' : guessFormat(key, base.bytes)));
   }
 
@@ -178,7 +235,9 @@ export function openValue(place, {key, options}) {
     [base] = await Promise.all([!isReadOnly && known ? known.base : readOrNothing(key, options.at), loadArea()]);
     if (isClosed)
       return;
-    place.append(news, h('div', {class: 'bar'}, choice, layOut, !isReadOnly && [save, erase]), content, state);
+    place.append(news, h('div', {class: 'bar tools'}, h('div', {class: 'bar'}, choice, layOut, !isReadOnly && save),
+      h('div', {class: 'bar'}, isReadOnly ? saveFile : [saveFile, button('Upload …', () => file.click()), file, ofStored, erase])),
+    content, state);
     editor = openEditor(content, {key, isReadOnly, onCheck: showState});
     edit(!isReadOnly && known ? known.draft : makeDraft(base.bytes, guessFormat(key, base.bytes)));
     if (isReadOnly)
