@@ -124,7 +124,9 @@ class KeysTest(EditorTest):
                 self.edit("new")
                 self.save()
                 self.browser.wait(lambda: self.node.ask("GET", f"/kv?key={quoted}") == "new", "the key is saved")
-                self.browser.click(".panel .danger", "Delete")
+                self.browser.find(".notice:last-child", "is saved")
+                # The notices of a long key cover the button.
+                self.browser.find(".panel .danger", "Delete").send_keys(Keys.ENTER)
                 self.browser.wait(lambda: self.value() == "", "the key is deleted")
         self.assertEqual(self.count("h/"), 0)
 
