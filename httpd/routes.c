@@ -79,6 +79,7 @@ const struct route routes[] = {
     {"/tokens",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKENS,   no_parameters,     0,                    NULL,                tokens_serve_list, PAGE},
     {"/tokens",       ROUTE_EXACT, METHOD_POST,   ACCESS_TOKENS,   no_parameters,     HTTPD_TOKEN_BYTES_MAX, NULL,               tokens_serve_create},
     {"/tokens/",      ROUTE_BELOW, METHOD_DELETE, ACCESS_TOKENS,   no_parameters,     0,                    tokens_prepare_id,   serve_write},
+    {"/whoami",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                tokens_serve_own, PAGE},
 
     {"/status",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_status},
     {"/nodes",        ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    since_parameter,   0,                    nodes_prepare,       nodes_serve, PAGE},

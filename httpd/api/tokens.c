@@ -11,6 +11,7 @@
 #include "httpd/http/share.h"
 #include "proto/command.h"
 #include "proto/message.h"
+#include "proto/user.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -42,9 +43,8 @@ static void append_prefixes(struct buffer *into, const struct token *token, uint
     buffer_printf(into, "]");
 }
 
-static void append_token(struct buffer *into, const struct token *token)
+static void append_rights(struct buffer *into, const struct token *token)
 {
-    buffer_printf(into, "{\"id\":\"%s\"", token->id);
     append_prefixes(into, token, TOKEN_READ, "read");
     append_prefixes(into, token, TOKEN_WRITE, "write");
     buffer_printf(into, ",\"cluster\":%s,\"tokens\":%s",
@@ -58,12 +58,35 @@ void tokens_serve_list(struct request *request)
     struct buffer body = {0};
     buffer_printf(&body, "{\"tokens\":[");
     for (unsigned i = 0; (token = access_token_at(request->front, i)); i++) {
-        buffer_printf(&body, "%s", i ? "," : "");
-        append_token(&body, token);
+        buffer_printf(&body, "%s{\"id\":\"%s\"", i ? "," : "", token->id);
+        append_rights(&body, token);
         buffer_printf(&body, "}");
     }
     buffer_printf(&body, "]%s}\n",
                   access_accounts(request->front)->state.is_enabled ? ",\"etcd_auth\":true" : "");
+    request_answer(request, HTTP_OK, reply_json(&body));
+}
+
+void tokens_serve_own(struct request *request)
+{
+    static const struct token all = {
+        .rights = TOKEN_CLUSTER | TOKEN_TOKENS,
+        .prefixes_count = 2,
+        .prefixes = {{TOKEN_READ, (const uint8_t *)"", 0}, {TOKEN_WRITE, (const uint8_t *)"", 0}}};
+    const char *name = access_client_name(request);
+    const struct token *token = NULL;
+    struct buffer body = {0};
+    buffer_printf(&body, "{\"id\":");
+    json_append_string(&body, (const uint8_t *)name, strlen(name));
+    if (request->token == TOKEN_ADMIN || (!request->token && !access_is_certain(request)))
+        token = &all;
+    else if (request->token && !user_is_number(request->token))
+        for (unsigned i = 0; (token = access_token_at(request->front, i)); i++)
+            if (!strcmp(token->id, name))
+                break;
+    if (token)
+        append_rights(&body, token);
+    buffer_printf(&body, "}\n");
     request_answer(request, HTTP_OK, reply_json(&body));
 }
 

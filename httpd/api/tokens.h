@@ -10,4 +10,6 @@
 
 int tokens_prepare_id(struct request *request, struct problem *problem);
 void tokens_serve_list(struct request *request);
+/* GET /whoami: the rights of the client. Of an etcd user, it has only the name. */
+void tokens_serve_own(struct request *request);
 void tokens_serve_create(struct request *request);

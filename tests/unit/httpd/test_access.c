@@ -134,6 +134,7 @@ static const struct row {
     {"GET /tokens", NULL, "at"},
     {"POST /tokens", "{\"id\":\"x\"}", "at"},
     {"DELETE /tokens/x", NULL, "at"},
+    {"GET /whoami", NULL, "acnrtw"},
     {"GET /status", NULL, "acnrtw"},
     {"GET /raft/config", NULL, "acnrtw"},
     {"GET /raft/stats", NULL, "acnrtw"},
