@@ -48,7 +48,7 @@ def join_modules(sources, first, libraries):
     def later(module, path):
         """The same for import('...')."""
         file = posixpath.basename(path)
-        return f"import('/console/{file}')" if file in libraries else f"Promise.resolve({exports_of(module, path)})"
+        return f"import('./{file}')" if file in libraries else f"Promise.resolve({exports_of(module, path)})"
 
     def add(path):
         done[path] = None

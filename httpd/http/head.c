@@ -38,6 +38,7 @@ static const struct known_field known_fields[] = {
     {NAME("Sec-Fetch-Site"), KEPT_IN(head.fetch_site)},
     {NAME("Sec-Fetch-Mode"), KEPT_IN(head.fetch_mode)},
     {NAME("Sec-Fetch-Dest"), KEPT_IN(head.fetch_dest)},
+    {NAME("X-Conure-Page"), FIRST_IN(head.page)},
     {NAME("Content-Length"), KEPT_IN(content_length)},
     {NAME("Transfer-Encoding"), KEPT_IN(transfer_encoding)},
     {NAME("Expect"), KEPT_IN(expect)},

@@ -30,6 +30,7 @@ struct head {
     /* Values of fields without the blanks around them; NULL if there is no such field. */
     const char *host, *origin;
     const char *fetch_site, *fetch_mode, *fetch_dest; /* Sec-Fetch-... */
+    const char *page; /* X-Conure-Page, which the console sends (origin.c) */
     const char *accept, *accept_language;
     const char *if_match, *if_none_match; /* all their lines, joined with commas */
     const char *content_range;

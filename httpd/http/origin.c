@@ -10,7 +10,12 @@
  * - Cross-site requests: a page sends a request to the node's own name, for example a POST with a
  *   text/plain body. The page cannot read the answer, but the request would be carried out.
  *   Browsers mark such requests with Sec-Fetch-Site. Older browsers do not, and neither does any
- *   over plain HTTP to other hosts than localhost, but a POST always has Origin. */
+ *   over plain HTTP to other hosts than localhost, but a POST always has Origin.
+ *
+ * A proxy may replace Host, as nginx does by default, so that it differs from the Origin of the
+ * console. A page of another origin cannot send the console's header X-Conure-Page, because that
+ * needs a CORS preflight, which no node grants. After DNS rebinding it can, so Origin must then pass
+ * the check for Host, unless the browser has verified the name with the proxy's certificate. */
 #include "httpd/http/origin.h"
 
 #include "httpd/http/certificate.h"
@@ -70,12 +75,36 @@ static bool is_same_origin(const char *origin, const char *host)
     return authority && host && !strcasecmp(authority + strlen("://"), host);
 }
 
-static bool is_by_other_page(const struct head *head)
+static bool begins_with(const char *text, const char *prefix)
+{
+    return text && !strncmp(text, prefix, strlen(prefix));
+}
+
+/* The name and port in Origin, if the request is the console's. */
+static const char *console_host(const struct head *head)
+{
+    const char *authority = head->page && head->origin ? strstr(head->origin, "://") : NULL;
+    return authority && authority[strlen("://")] ? authority + strlen("://") : NULL;
+}
+
+/* Browsers request scripts with Origin, and a page cannot add a header. These files are public. */
+static bool is_console_file(const struct head *head, const char *method)
+{
+    return !strcmp(method, "GET") && begins_with(head->target, "/console/");
+}
+
+static bool is_by_other_page(const struct head *head, const char *method)
 {
     const char *site = head->fetch_site;
     if (site && strcmp(site, "same-origin") && strcmp(site, "none"))
         return true;
-    return head->origin && !is_same_origin(head->origin, head->host);
+    return head->origin && !is_same_origin(head->origin, head->host) && !console_host(head) &&
+           !is_console_file(head, method);
+}
+
+static bool is_verified_by_tls(const struct head *head)
+{
+    return begins_with(head->origin, "https://") && is_text(head->fetch_site, "same-origin");
 }
 
 /* A person has followed a link on another site, for example to /status from a dashboard or a chat.
@@ -96,18 +125,26 @@ static bool is_by_browser(const struct head *head, const char *method)
            (strcmp(method, "POST") && head->accept_language && !head->fetch_mode);
 }
 
+static int check_name(const struct config *config, const char *machine_name, const char *host,
+                      struct problem *problem)
+{
+    if (!host || is_address(host) || is_own_name(config, machine_name, host))
+        return 0;
+    return problem_set(problem, HTTP_MISDIRECTED_REQUEST,
+                       "this node is not known as '%.*s': add the name to http_hosts in its "
+                       "configuration, or use an IP address",
+                       (int)(name_length(host) < 100 ? name_length(host) : 100), host);
+}
+
 int origin_check(const struct config *config, const char *machine_name, bool programs_use_any_name,
                  const struct head *head, const char *method, struct problem *problem)
 {
-    const char *host = head->host;
     bool is_program = head->program || (programs_use_any_name && !is_by_browser(head, method));
-    if (host && !is_program && !is_address(host) && !is_own_name(config, machine_name, host))
-        return problem_set(problem, HTTP_MISDIRECTED_REQUEST,
-                           "this node is not known as '%.*s': add the name to http_hosts in its "
-                           "configuration, or use an IP address",
-                           (int)(name_length(host) < 100 ? name_length(host) : 100), host);
-    if (is_by_other_page(head) && !is_followed_link(head, method))
+    if (!is_program && check_name(config, machine_name, head->host, problem))
+        return (int)problem->status;
+    if (is_by_other_page(head, method) && !is_followed_link(head, method))
         return problem_set(problem, HTTP_FORBIDDEN,
                            "web pages of another origin may not send requests to this node");
-    return 0;
+    return is_verified_by_tls(head) ? 0
+                                    : check_name(config, machine_name, console_host(head), problem);
 }

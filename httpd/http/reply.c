@@ -160,8 +160,10 @@ struct reply reply_static(const char *text, const char *type)
 
 /* The page may load only files of this node, and no script may turn text into HTML: keys and values may
  * contain anything. No other page may show it in a frame, and so make people click in it. */
+#define PAGE_SCRIPT "'sha256-jj7KEPoBljFgib7rMPZVkBTgpiIYycEhcAbaoyVwi50='" /* in index.html */
 #define PAGE_POLICY                                                                                \
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "              \
+    "default-src 'none'; script-src 'self' " PAGE_SCRIPT "; "                                      \
+    "style-src 'self'; img-src 'self' data:; "                                                     \
     "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "            \
     "require-trusted-types-for 'script'"
 

@@ -231,6 +231,11 @@ static int find_route(struct request *request, struct problem *problem)
     }
     if (request->route)
         return 0;
+    if (!allowed && request->head.accept && strstr(request->head.accept, "text/html"))
+        return problem_set(
+            problem, HTTP_NOT_FOUND,
+            "this path does not exist; the console is at / of http_addr. A proxy must replace "
+            "its sub-path with one slash, in nginx: location /NAME/ { proxy_pass http://NODE/; }");
     if (!allowed)
         return problem_set(problem, HTTP_NOT_FOUND,
                            "this path does not exist; GET /openapi.json lists all paths");

@@ -38,7 +38,8 @@ START_TEST(test_console_allows_only_its_own_scripts)
     const char *policy = strstr(page.text, "Content-Security-Policy: default-src 'none'; ");
     ck_assert(fixture_has_line(&page, "Content-Type: text/javascript"));
     ck_assert_ptr_nonnull(policy);
-    ck_assert_ptr_nonnull(strstr(policy, "script-src 'self';"));
+    ck_assert_ptr_nonnull(
+        strstr(policy, "script-src 'self' 'sha256-jj7KEPoBljFgib7rMPZVkBTgpiIYycEhcAbaoyVwi50=';"));
     ck_assert_ptr_null(strstr(policy, "unsafe"));
     fixture_answer_free(&page);
 }

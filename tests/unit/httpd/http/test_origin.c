@@ -96,6 +96,7 @@ START_TEST(test_origin_advice_survives_a_long_name)
 END_TEST
 
 #define HOST .host = "kv.example.com:8081"
+#define PAGE .page = "1"
 #define LINK .fetch_mode = "navigate", .fetch_dest = "document"
 
 static const struct {
@@ -121,6 +122,20 @@ static const struct {
     {"POST", {HOST, .origin = ""}, 403},
     {"POST", {.origin = "http://kv.example.com"}, 403}, /* HTTP/1.0 without Host */
     {"POST", {HOST, .origin = "http://evil.example", .fetch_site = "same-origin"}, 403},
+    /* through a proxy that replaces Host */
+    {"POST", {HOST, PAGE, .origin = "http://10.0.0.5:8080"}, 0},
+    {"POST", {HOST, PAGE, .origin = "http://console.example.com"}, 0},
+    {"POST", {HOST, PAGE, .origin = "https://proxy.example", .fetch_site = "same-origin"}, 0},
+    {"POST", {HOST, PAGE, .origin = "https://proxy.example", .fetch_site = "same-site"}, 403},
+    {"POST", {HOST, PAGE, .origin = "https://proxy.example"}, 421},
+    {"POST", {HOST, PAGE, .origin = "http://evil.example"}, 421}, /* DNS rebinding */
+    {"POST", {HOST, PAGE, .origin = "http://evil.example", .fetch_site = "same-origin"}, 421},
+    {"POST", {HOST, PAGE, .origin = "null"}, 403},
+    {"POST", {HOST, PAGE, .origin = "http://"}, 403},
+    {"POST", {HOST, .origin = "http://10.0.0.5:8080"}, 403},
+    {"OPTIONS", {HOST, .origin = "http://10.0.0.5:8080"}, 403},
+    {"GET", {HOST, .target = "/console/main.js", .origin = "http://proxy.example"}, 0},
+    {"GET", {HOST, .target = "/kv/console/", .origin = "http://proxy.example"}, 403},
     /* links */
     {"GET", {HOST, .fetch_site = "cross-site", LINK}, 0},
     {"GET", {HOST, .fetch_site = "same-site", LINK}, 0},
