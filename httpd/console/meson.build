@@ -26,6 +26,7 @@ console_sources = [
   'core/merge.js',
   'core/present.js',
   'core/restore.js',
+  'core/scope.js',
   'core/time.js',
   'core/undo.js',
   'core/units.js',

@@ -18,9 +18,9 @@ QUIET = ["--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run", 
 class Browser:
     """Also a context manager. Elements are found by CSS selectors."""
 
-    def __init__(self, width=1280, height=800, is_dark=False):
+    def __init__(self, width=1280, height=800, is_dark=False, flags=()):
         options = webdriver.ChromeOptions()
-        for argument in QUIET + (["--no-sandbox"] if os.geteuid() == 0 else []):
+        for argument in QUIET + list(flags) + (["--no-sandbox"] if os.geteuid() == 0 else []):
             options.add_argument(argument)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         options.binary_location = shutil.which("chromium")

@@ -11,6 +11,9 @@ foreach name : [
   'test_history',
   'test_keys',
   'test_locks',
+  'test_prefixes',
+  'test_properties',
+  'test_proxy',
   'test_tokens',
   'test_transfer',
 ]

@@ -11,11 +11,12 @@ class PageTest(unittest.TestCase):
 
     nodes_count = 1
     flags = ()
+    browser_flags = ()
 
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(cls.nodes_count, *cls.flags))
-        cls.browser = cls.enterClassContext(Browser())
+        cls.browser = cls.enterClassContext(Browser(flags=cls.browser_flags))
         cls.node = cls.cluster.nodes[0]
 
     def tearDown(self):

@@ -62,12 +62,14 @@ class CurrentTest(PageTest):
             self.assertLessEqual(self.browser.driver.execute_async_script(POLLS_UNTIL_ROW, name), 1)
             self.assertFalse(timing.exceeds(time.monotonic() - begin, 2))
 
+        self.node.put("large/0-third", "")
+        self.browser.wait(lambda: self.requests("prefix=large/&delimiter"), "the folder is read again")
         self.wait_until_current("large/")
         self.script("requests.length = 0")
         self.node.put("elsewhere/a", "")
         self.browser.find("[role=treeitem]", "elsewhere/")
         self.wait_until_current("large/")
-        self.assertEqual(self.requests("kv?prefix=large/&delimiter"), [])
+        self.assertEqual(self.requests("prefix=large/&delimiter"), [])
 
         self.fill("burst/", 1000)  # more changes than the page reads
         self.node.put("large/0-after", "")
@@ -81,7 +83,7 @@ class CurrentTest(PageTest):
         self.script("Object.defineProperty(document, 'hidden', {value: true, configurable: true}); requests.length = 0")
         # The timers of the page are due before this one.
         self.browser.driver.execute_async_script("setTimeout(setTimeout, 1000, arguments[0], 1000)")
-        self.assertEqual(self.requests("watch"), [])
+        self.assertEqual(self.requests("watch?prefix"), [])
         self.node.put("hidden/meanwhile", "")
         self.script("delete document.hidden; document.dispatchEvent(new Event('visibilitychange'))")
         self.browser.find("[role=treeitem]", "meanwhile")

@@ -33,6 +33,13 @@ class HistoryTest(EditorTest):
         self.assertIsNone(self.node.get("lost/a"))
         self.assertEqual(self.node.get("lost/b"), "new")
 
+    def test_keys_with_and_without_a_leading_slash_are_listed_together(self):
+        for key in "/a", "b":
+            self.node.put(key, "")
+        self.node.ask("POST", "/txn", '{"then": [{"delete": {"key": "b"}}, {"delete": {"key": "/a"}}]}')
+        self.open("#/keys?show=deleted")
+        self.browser.find("main td", "several folders")
+
     def test_folder_is_restored_as_of_a_time(self):
         for key in ("changed", "deleted", "same"):
             self.node.put(f"config/{key}", "old")

@@ -42,6 +42,11 @@ class KeysTest(EditorTest):
         self.browser.driver.refresh()  # the address contains the search
         self.browser.find("ul.rows a", "search/Needle")
 
+    def test_value_with_many_comments_opens(self):
+        self.node.put("x.conf", "# comment\n\n\n" * 40 + "listen 80;\n")
+        self.open("#/keys/x.conf")
+        self.browser.find("select option:checked", "Text")
+
     def test_phone_shows_the_key_in_place_of_the_tree(self):
         self.node.put("phone/a", "short")
         self.browser.resize(390, 800)

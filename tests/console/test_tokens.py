@@ -56,13 +56,11 @@ class TokensTest(PageTest):
         self.browser.find(".notice.error", "lacks the right 'write'")
 
         self.open_with(part, "#/changes")
-        self.browser.find(".problem", "lacks the right 'read' for all keys")
+        self.browser.find("main li", "app/color")
 
         self.node.ask("PUT", "/kv/app/session?ttl=600s", "ann", token=admin)
         self.open_with(part, "#/keys")
-        self.browser.find("[role=tree] [role=alert]", "may read only some folders")
-        self.browser.find("[role=tree] input").send_keys("app/")
-        self.browser.click("[role=tree] button")
+        self.browser.click("[role=treeitem]", "app/")
         self.browser.click("[role=treeitem]", "session")
         self.browser.find(".panel [role=status]", "expires with lease")
 

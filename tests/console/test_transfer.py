@@ -7,13 +7,13 @@ import subprocess
 import tempfile
 import unittest
 
+from editor_test import EditorTest
 from nodes import BUILD
-from page_test import PageTest
 
 NAMES = ("a", "c#,%2F?", "<img src=x>", "folder/", "ü\n\"")
 
 
-class TransferTest(PageTest):
+class TransferTest(EditorTest):
     def setUp(self):
         folder = tempfile.TemporaryDirectory(prefix="conure-transfer-")
         self.addCleanup(folder.cleanup)
@@ -36,6 +36,10 @@ class TransferTest(PageTest):
         self.browser.click("main button", "Import")
         self.browser.find("#import-file").send_keys(path)
         self.browser.click("dialog .primary")
+
+    def test_keys_with_and_without_a_leading_slash_are_imported(self):
+        self.choose("", self.write("mixed.csv", "key,value\n/a,1\nb,2\n"))
+        self.browser.find("dialog", "2 keys will be created")
 
     def test_export_is_read_by_the_shell_and_the_page(self):
         for name in NAMES:
@@ -106,7 +110,7 @@ class TransferTest(PageTest):
         self.browser.driver.execute_script("""
             const real = fetch;
             let left = 1;
-            window.fetch = (target, options) => target === '/txn' && left-- <= 0
+            window.fetch = (target, options) => target === './txn' && left-- <= 0
               ? Promise.resolve(new Response('{"detail":"the disk is full"}', {status: 507})) : real(target, options);
             window.repair = () => { window.fetch = real; };""")
         self.browser.click("dialog .primary", "Import 5,000 keys")

@@ -21,10 +21,12 @@ export class Problem extends Error {
 
 /* ---- the token ---- */
 
-/* It is kept for this tab only, and is never part of an address. */
+/* It is kept for this tab only, and is never part of an address. Other paths of a proxy may lead to other clusters. */
+const tokenName = () => 'token' + location.pathname.slice(0, -1);
+
 export const access = {
-  get token() { return sessionStorage.getItem('token') ?? ''; },
-  set token(text) { sessionStorage.setItem('token', text); },
+  get token() { return sessionStorage.getItem(tokenName()) ?? ''; },
+  set token(text) { sessionStorage.setItem(tokenName(), text); },
   /** Asks the user for a token, and resolves to whether there is a new one. Set by main.js. */
   request: async () => false,
 };
@@ -38,11 +40,19 @@ export const writes = new EventTarget();
 
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
+/* Relative, because a proxy may serve the node under a sub-path. */
 function target(path, query) {
   const parts = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== false)
     .map(([name, value]) => `${name}=${KEYS.has(name) ? value : encodeURIComponent(value)}`);
-  return parts.length ? `${path}?${parts.join('&')}` : path;
+  return `.${path}${parts.length ? '?' : ''}${parts.join('&')}`;
 }
+
+/* What a proxy means by its own error pages. */
+const proxyProblems = {
+  413: 'A proxy refuses a request of this size. In nginx, set client_max_body_size 17m.',
+  502: 'The proxy cannot reach the node.',
+  504: 'The node has not answered the proxy in time.',
+};
 
 async function problemOf(response) {
   const text = await response.text();
@@ -50,14 +60,14 @@ async function problemOf(response) {
     const fields = JSON.parse(text);
     return new Problem(response.status, fields.detail ?? text, fields);
   } catch {
-    return new Problem(response.status, text || response.statusText);
+    return new Problem(response.status, proxyProblems[response.status] ?? `Status ${response.status} ${response.statusText}`);
   }
 }
 
 async function fetchOnce(method, path, {query = {}, headers = {}, body, signal}) {
-  const authorization = access.token ? {Authorization: `Bearer ${access.token}`} : {};
+  const own = {'X-Conure-Page': '1', ...access.token && {Authorization: `Bearer ${access.token}`}}; // httpd/http/origin.c
   try {
-    return await fetch(target(path, query), {method, body, signal, headers: {...authorization, ...headers}});
+    return await fetch(target(path, query), {method, body, signal, headers: {...own, ...headers}});
   } catch (error) {
     if (error.name === 'AbortError')
       throw error;
@@ -87,7 +97,7 @@ async function sendRead(path, options) {
   }
 }
 
-/** A change. 503 and 504, or no answer, say that it must be repeated. */
+/** A change. 502 to 504, or no answer, say that it must be repeated. */
 export async function change(method, path, options = {}) {
   const end = Date.now() + REPEAT_MS;
   const id = keyOfBytes(crypto.getRandomValues(new Uint8Array(16)));
@@ -99,7 +109,7 @@ export async function change(method, path, options = {}) {
       writes.dispatchEvent(new Event('change'));
       return response;
     } catch (error) {
-      if (![0, 503, 504].includes(error.status) || Date.now() + ms > end)
+      if (![0, 502, 503, 504].includes(error.status) || Date.now() + ms > end)
         throw error;
       await pause(ms);
     }

@@ -46,7 +46,7 @@ export function textOfBytes(bytes) {
 /** The key as people read it. Characters that cannot be seen, and bytes that are not text, appear as \xNN. */
 export function readable(key) {
   const bytes = bytesOfKey(key);
-  const text = textOfBytes(bytes) ?? String.fromCharCode(...bytes).replace(/[\x80-\xff]/g, escapeByte);
+  const text = textOfBytes(bytes) ?? orderOf(key).replace(/[\x80-\xff]/g, escapeByte);
   return text.replace(/[\x00-\x1f\x7f]/g, escapeByte)
     .replace(/[\u0080-\u009f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g,
       letter => '\\u' + letter.charCodeAt(0).toString(16).padStart(4, '0'));

@@ -84,8 +84,8 @@ function* objectsOf(text, at, end) {
   } catch {
     throw problemAt(text, at, 'this is not valid JSON.');
   }
-  for (const entry of object.kvs ?? [])
-    yield {object: entry, at};
+  for (const entry of [object.kvs ?? []].flat())
+    yield {object: Object(entry), at};
   yield {object, at};
 }
 

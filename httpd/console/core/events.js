@@ -2,6 +2,7 @@
 
 import {getJson, list, Problem, send, textLines} from './api.js';
 import {bytesOf, isEqual, keyOf} from './bytes.js';
+import {readableParts} from './scope.js';
 
 const UNAVAILABLE = ': unavailable: '; // the last line if the node no longer learns of changes
 const FIRST_PART = 16; // revisions; each of them may have a thousand changes
@@ -21,10 +22,10 @@ function changeOf(kind, data) {
   };
 }
 
-/** Calls the function for each change, the oldest first: {key, revision, time, isDeleted, isExpired, bytes, previous}.
+/* Calls the function for each change, the oldest first: {key, revision, time, isDeleted, isExpired, bytes, previous}.
  * `previous` is {revision, bytes}, or null if the key did not exist. `query` may have prefix, from, until, event and
  * keys_only. Returns the revision up to which there are no further changes. */
-export async function readChanges(query, fn, {signal} = {}) {
+async function readWatch(query, fn, {signal} = {}) {
   const response = await send('GET', '/watch', {signal, query: {until: 'now', times: true, previous: true, ...query}});
   let id = '', kind = '', reached = 0;
   for await (const line of textLines(response)) {
@@ -49,6 +50,19 @@ export async function readChanges(query, fn, {signal} = {}) {
   return reached;
 }
 
+/** The same for all that the token may read of the prefix. */
+export async function readChanges(query, fn, options) {
+  const parts = query.key ? [undefined] : await readableParts(query.prefix ?? ''), changes = [];
+  if (parts.length === 1)
+    return readWatch({...query, prefix: parts[0]}, fn, options);
+  let until = query.until ?? 'now';
+  for (const prefix of parts)
+    if (until === 'now' || until >= query.from) // otherwise, the first part has shown that there is no new revision
+      until = await readWatch({...query, prefix, until}, change => changes.push(change), options);
+  changes.sort((a, b) => a.revision - b.revision).forEach(change => fn(change));
+  return until;
+}
+
 /** The same back from the present, in parts that become larger: {changes, until}, where `until` is the last revision of
  * the part. So the latest changes are found at once, however long the history is. */
 export async function* readBackwards(query, options) {
@@ -62,7 +76,7 @@ export async function* readBackwards(query, options) {
     } catch (error) {
       if (error.status !== 410)
         throw error;
-      first = error.fields.oldest_revision; // the node has deleted the others meanwhile
+      first = Math.max(error.fields.oldest_revision, from + 1); // the node has deleted the others meanwhile
       continue;
     }
     yield {changes, until};
@@ -79,7 +93,7 @@ export async function firstChange(from, prefix = '') {
     enough.abort();
   };
   try {
-    await readChanges({from, prefix, keys_only: true}, take, {signal: enough.signal});
+    await readWatch({from, prefix, keys_only: true}, take, {signal: enough.signal});
   } catch (error) {
     if (error.name !== 'AbortError')
       throw error;
@@ -89,7 +103,10 @@ export async function firstChange(from, prefix = '') {
 
 /** The revision of a moment, which is a revision or a time. */
 export async function revisionAt(at, prefix = '') {
-  return /^\d+$/.test(at) ? Number(at) : (await list('/kv', {prefix, count_only: true, limit: 1, at})).revision;
+  if (/^\d+$/.test(at))
+    return Number(at);
+  const [part] = await readableParts(prefix);
+  return (await list('/kv', {prefix: part, count_only: true, limit: 1, at})).revision;
 }
 
 const isSame = (a, b) => a && b && (a.revision === b.revision || (a.bytes && b.bytes && isEqual(a.bytes, b.bytes)));

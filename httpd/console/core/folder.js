@@ -1,7 +1,8 @@
 /* What is directly in a folder: keys and further folders. */
 
 import {list} from './api.js';
-import {keyOf} from './bytes.js';
+import {keyOf, orderOf} from './bytes.js';
+import {readableParts} from './scope.js';
 
 const PAGE = 200; // lines that are read at once
 const BEFORE = 30; // lines before the one that was looked for
@@ -20,10 +21,29 @@ export class Folder {
     this.last = Promise.resolve();
   }
 
-  async read(options) {
-    const query = {prefix: this.prefix, delimiter: '/', keys_only: true, limit: PAGE, at: this.at, ...options};
-    const {items, more} = await list('/kv', query);
+  /* The items that begin with `prefix`. If it lies in a subfolder, the token may know only the name of that. */
+  async readBelow(prefix, {after, reverse = false, limit}) {
+    const end = prefix.indexOf('/', this.prefix.length) + 1, first = end ? prefix.slice(0, end) : prefix;
+    const isInside = after?.startsWith(first);
+    if (after && (isInside ? end : orderOf(after) > orderOf(first) !== reverse))
+      return {items: [], more: false};
+    if (end)
+      return {items: [{key: first, isFolder: true}], more: false};
+    const {items, more} = await list('/kv',
+      {prefix, delimiter: '/', keys_only: true, limit, at: this.at, after: isInside ? after : null, reverse});
     return {items: items.map(itemOf), more};
+  }
+
+  async read({after, reverse, limit = PAGE}) {
+    const parts = await readableParts(this.prefix);
+    let items = [];
+    for (const prefix of reverse ? parts.reverse() : parts) {
+      const part = await this.readBelow(prefix, {after, reverse, limit});
+      items = items.concat(part.items.filter(({key}) => key !== items.at(-1)?.key));
+      if (part.more || items.length > limit)
+        return {items: items.slice(0, limit), more: true};
+    }
+    return {items, more: false};
   }
 
   /* One read at a time, because each begins with the result of the one before. */
@@ -76,6 +96,29 @@ export class Folder {
 /** {count, more}: how many keys begin with the prefix, but not more than `limit`. */
 export function countKeys(prefix, {at, limit, signal} = {}) {
   return list('/kv', {prefix, count_only: true, at, limit}, {signal});
+}
+
+/** The same for those of them that the token may read. */
+export async function countReadable(prefix, options) {
+  const sum = {count: 0, more: false};
+  for (const part of await readableParts(prefix)) {
+    const {count, more} = await countKeys(part, options);
+    sum.count += count;
+    sum.more ||= more;
+  }
+  return sum;
+}
+
+/** The innermost folder that contains all these keys. */
+export function commonFolder([first = '', ...others]) {
+  let length = first.length;
+  for (const key of others) {
+    let same = 0;
+    while (same < length && key[same] === first[same])
+      same++;
+    length = same;
+  }
+  return first.slice(0, first.slice(0, length).lastIndexOf('/') + 1);
 }
 
 /** The folders that contain the key, the outermost first: 'a/b/c' is in '', 'a/' and 'a/b/'. The key 'a/' is in the folder

@@ -4,6 +4,7 @@
 import {access, send, textLines, writes} from './api.js';
 import {keyOf} from './bytes.js';
 import {every} from './live.js';
+import {readableParts} from './scope.js';
 
 const POLL_MS = 1000; // leaves another second for reading and drawing
 const CHANGES_MAX = 500; // beyond this, reading the view again is cheaper than reading the changes
@@ -30,6 +31,18 @@ async function changedKeys(where, after) {
   return {keys: after && isComplete ? keys : null, revision};
 }
 
+/** The same for all that the token may read of them. The revision is the earliest one, so no change is missed.
+ * @param {Where} where
+ * @param {number} after */
+async function changedReadableKeys(where, after) {
+  if (where.prefix === undefined)
+    return changedKeys(where, after);
+  const parts = [];
+  for (const prefix of await readableParts(where.prefix))
+    parts.push(await changedKeys({...where, prefix}, after));
+  return {keys: parts.every(({keys}) => keys) ? parts.flatMap(({keys}) => keys ?? []) : null, revision: parts[0].revision};
+}
+
 /** Calls refresh(touches) now, and after the keys of `where` have changed, until the returned function is called.
  * touches(prefix) says whether a key with this prefix may be among them. Calls do not overlap, and one that throws is
  * repeated. A write of this page is noticed at once.
@@ -43,7 +56,7 @@ export function follow(where, refresh) {
     const {token} = access;
     if (token === refused)
       return;
-    const {keys, revision} = await changedKeys(where, reached).catch(error => {
+    const {keys, revision} = await changedReadableKeys(where, reached).catch(error => {
       refused = [401, 403].includes(error.status) ? token : null;
       return {keys: null, revision: 0}; // the view shows the problem if it has it, too
     });

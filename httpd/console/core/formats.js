@@ -95,7 +95,7 @@ const hex = {
   },
   parse: edited => Uint8Array.from(digitsOf(edited).match(/../g) ?? [], pair => parseInt(pair, 16)),
   check(edited) {
-    const index = edited.split('\n').findIndex(line => !/^([\da-f]{2})*$/i.test(digitsOf(line)));
+    const index = edited.split('\n').map(digitsOf).findIndex(digits => digits.length % 2 || /[^\da-f]/i.test(digits));
     return index < 0 ? null : {line: index + 1, message: 'a byte has two digits, 0 to 9 or a to f'};
   },
   isStrict: true, // a text with errors has no bytes
@@ -108,6 +108,9 @@ const hex = {
 
 export const formats = {text, json, yaml, hex};
 
+/* The first complete line that is neither blank nor a comment. */
+const firstStatement = sample => sample.split('\n').slice(0, -1).find(line => /^\s*[^\s#]/.test(line)) ?? '';
+
 /** The name of the format in which most people want to see this value. */
 export function guessFormat(key, bytes) {
   const sample = new TextDecoder().decode(bytes.subarray(0, SAMPLE));
@@ -115,7 +118,7 @@ export function guessFormat(key, bytes) {
     return 'hex';
   if (/\.json$/i.test(key) || /^\s*[{[]/.test(sample) && (bytes.length > SAMPLE || !json.check(sample)))
     return 'json';
-  if (/\.ya?ml$/i.test(key) || /^(\s*(#.*)?\n)*(---|[\w.-]+:)(\s.*)?\n/.test(sample))
+  if (/\.ya?ml$/i.test(key) || /^(---|[\w.-]+:)(\s|$)/.test(firstStatement(sample)))
     return 'yaml';
   return 'text';
 }

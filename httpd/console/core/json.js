@@ -1,9 +1,11 @@
 /* JSON as a list of its parts. So an error has a place, which not every browser tells, and the text can be laid out again
  * without changing numbers that JavaScript cannot represent, or removing keys that appear twice. */
 
-const string = /"(?:[^"\\\x00-\x1f]|\\(?:["\\/bfnrt]|u[\da-fA-F]{4}))*"/;
+const piece = /[^"\\\x00-\x1f]+|\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/y; // of a string
 const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?(?![\w.])/;
-const part = new RegExp(`[{}[\\],:]|${string.source}|${number.source}|(?:true|false|null)(?!\\w)|[ \\t\\r\\n]+`, 'y');
+const part = new RegExp(`[{}[\\],:]|${number.source}|(?:true|false|null)(?!\\w)|[ \\t\\r\\n]+`, 'y');
+
+const INDENT_MAX = 100; // levels; without a limit, the size of the result is the square of the depth
 
 /* What may follow in each state, and the next state. After 'done', this depends on the brackets around the place. */
 const value = {string: 'done', literal: 'done', '{': 'firstName', '[': 'firstValue'};
@@ -20,15 +22,26 @@ const states = {
 
 const kindOf = text => '{}[],:'.includes(text) ? text : text[0] === '"' ? 'string' : 'literal';
 
+/* The part that begins here, or undefined. One expression for a whole string would exhaust the stack if that is long. */
+function partAt(text, at) {
+  part.lastIndex = at;
+  if (text[at] !== '"')
+    return part.exec(text)?.[0];
+  let end = piece.lastIndex = at + 1;
+  while (piece.test(text))
+    end = piece.lastIndex;
+  return text[end] === '"' ? text.slice(at, end + 1) : undefined;
+}
+
 /** Calls take(part, depth) for each part, where depth is the number of brackets around it. Returns null, or the first
  * error: {at, message}. */
 export function readJson(text, take = () => {}) {
   const open = []; // the brackets around the place
   let state = 'value', at = 0;
   const problem = () => ({at, message: `${states[state].says} is expected here`});
-  for (; at < text.length; at = part.lastIndex) {
-    part.lastIndex = at;
-    const found = part.exec(text)?.[0], kind = found && kindOf(found);
+  for (let found; at < text.length; at += found.length) {
+    found = partAt(text, at);
+    const kind = found && kindOf(found);
     if (!found)
       return problem();
     if (!found.trim())
@@ -53,7 +66,7 @@ export function layOut(text) {
   const problem = readJson(text, (found, depth) => {
     const ends = '}]'.includes(found);
     if (last && (ends ? !'{['.includes(last) : '{[,'.includes(last)))
-      parts.push('\n' + '  '.repeat(depth));
+      parts.push('\n' + '  '.repeat(Math.min(depth, INDENT_MAX)));
     parts.push(found === ':' ? ': ' : found);
     last = found;
   });

@@ -1,9 +1,11 @@
 /* The present values of many keys, which are not all of a folder. */
 
-import {send} from './api.js';
-import {bytesOf, bytesOfKey, keyOf, memberOf} from './bytes.js';
+import {list, send} from './api.js';
+import {bytesOf, bytesOfKey, endAfter, keyOf, memberOf, orderOf} from './bytes.js';
+import {readableRuns} from './scope.js';
 
 const KEYS_MAX = 1024; // operations of a transaction
+const PAGE = 1000; // keys of a list
 
 /* If the values are too large for one answer, the keys are halved. */
 async function readTogether(keys) {
@@ -28,4 +30,18 @@ export async function readAll(keys, onRead = () => {}) {
         found.set(keyOf(get), {bytes: bytesOf(get, 'value'), revision: get.revision});
   }
   return found;
+}
+
+/** The lines of a list for those of these keys that exist. Each page begins at the next key that is looked for, so that a few
+ * keys of a large folder need few pages. */
+export async function* listAll(keys) {
+  const wanted = new Set(keys);
+  for (const run of await readableRuns(wanted))
+    for (let next = 0; next < run.length;) {
+      const {items, more} = await list('/kv', {start: run[next], end: endAfter(run.at(-1)), keys_only: true, limit: PAGE});
+      yield* items.filter(item => wanted.has(keyOf(item)));
+      const last = more && orderOf(keyOf(items.at(-1)));
+      while (next < run.length && (!more || orderOf(run[next]) <= last))
+        next++;
+    }
 }

@@ -2,27 +2,24 @@
  * know when it existed. */
 
 import {addressOf} from '../core/address.js';
-import {list} from '../core/api.js';
-import {endAfter, keyOf, keyOfText, orderOf, readable} from '../core/bytes.js';
+import {keyOf, keyOfText, readable} from '../core/bytes.js';
 import {attempt, showProblem} from '../core/dialog.js';
 import {fill, h, headOf, keepFocus} from '../core/dom.js';
 import {readBackwards, readChanges} from '../core/events.js';
+import {commonFolder} from '../core/folder.js';
+import {follow} from '../core/follow.js';
+import {listAll} from '../core/present.js';
 import {askToRestore} from '../core/restore.js';
 import {ago, timeText} from '../core/time.js';
 import {keysText} from '../core/undo.js';
 
 const PAGE = 30;
+const ADDED_MAX = 100000; // keys that are deleted while the list is shown; then it begins again, to free memory
 const TOGETHER_MS = 60e3; // keys of a folder that were deleted one after the other
 
 /* ---- groups: keys that were deleted together ---- */
 
-const folderOf = key => key.slice(0, key.lastIndexOf('/', key.length - 2) + 1);
-
-function commonFolder(a, b) {
-  while (!b.startsWith(a))
-    a = folderOf(a);
-  return a;
-}
+const folderOf = key => commonFolder([key.slice(0, -1)]);
 
 /* A folder is deleted in one step, or by a script that deletes one key after the other. */
 const belongsTo = (group, {key, revision, time}) =>
@@ -36,9 +33,12 @@ function addTo(groups, change) {
     groups.push(group = {folder: folderOf(key), keys: new Set(), last: revision, time});
   group.keys.add(key);
   group.first = revision;
-  group.folder = commonFolder(group.folder, key);
+  group.folder = commonFolder([group.folder, key]);
   group.row = null; // it must be made again
 }
+
+const addAll = (groups, changes) =>
+  changes.reverse().filter(change => !change.isExpired).forEach(change => addTo(groups, change));
 
 function nameOf({folder, keys}) {
   const [first] = keys;
@@ -49,10 +49,10 @@ function nameOf({folder, keys}) {
 
 /* The keys of the group that still do not exist. */
 async function missingKeys({keys}) {
-  const sorted = [...keys].sort((a, b) => orderOf(a) < orderOf(b) ? -1 : 1);
-  const {items} = await list('/kv', {start: sorted[0], end: endAfter(sorted.at(-1)), keys_only: true, limit: 1000});
-  const existing = new Set(items.map(item => keyOf(item)));
-  return new Set(sorted.filter(key => !existing.has(key)));
+  const missing = new Set(keys);
+  for await (const line of listAll(keys))
+    missing.delete(keyOf(line));
+  return missing;
 }
 
 async function restoreGroup(group) {
@@ -83,7 +83,9 @@ export function openDeleted(place, {key: prefix}) {
   const table = h('tbody'), state = h('p', {class: 'hint', role: 'status'});
   const filter = h('input', {type: 'search', placeholder: 'Part of the name', 'aria-label': 'Part of the name'});
   const more = h('button', {hidden: true}, 'Show more');
+  const query = {prefix, event: 'delete', keys_only: true, previous: false};
   let stop, parts, groups, shown, isSearching = false;
+  let started, newest, added; // the first search; the last revision that the groups cover; keys that were added since
 
   function matching() {
     const text = keyOfText(filter.value.trim());
@@ -106,7 +108,8 @@ export function openDeleted(place, {key: prefix}) {
     fill(state, 'Searching the history …');
     while (!isComplete && matching().length <= shown) {
       const {value, done} = await parts.next();
-      value?.changes.reverse().filter(change => !change.isExpired).forEach(change => addTo(groups, change));
+      newest ||= value?.until;
+      addAll(groups, value?.changes ?? []);
       isComplete = done;
       show();
     }
@@ -125,9 +128,33 @@ export function openDeleted(place, {key: prefix}) {
   function restart() {
     stop?.abort();
     stop = new AbortController();
-    parts = readBackwards({prefix, event: 'delete', keys_only: true, previous: false}, {signal: stop.signal});
-    [groups, shown, isSearching] = [[], PAGE, false];
-    begin();
+    parts = readBackwards(query, {signal: stop.signal});
+    [groups, shown, isSearching, newest, added] = [[], PAGE, false, 0, 0];
+    started = begin();
+  }
+
+  async function addLatest() {
+    await started;
+    const {signal} = stop, changes = [], latest = [];
+    if (!newest)
+      return;
+    try {
+      newest = await readChanges({...query, from: newest + 1}, change => changes.push(change), {signal});
+    } catch (error) {
+      if (signal.aborted)
+        return;
+      if (error.status !== 410)
+        throw error;
+      added = Infinity;
+    }
+    addAll(latest, changes);
+    added += changes.length;
+    if (added > ADDED_MAX) {
+      restart();
+    } else if (latest.length) {
+      groups = latest.concat(groups);
+      await (isSearching ? show() : begin());
+    }
   }
 
   filter.addEventListener('input', () => isSearching ? show() : begin());
@@ -135,5 +162,11 @@ export function openDeleted(place, {key: prefix}) {
   fill(place, h('h1', {}, 'Deleted keys'), h('div', {class: 'bar'}, filter), h('table', {},
     headOf(['Folder or key', 'What', 'Deleted']), table), more, state);
   restart();
-  return {close: () => stop.abort()};
+  const end = follow({prefix, event: 'delete'}, addLatest);
+  return {
+    close() {
+      end();
+      stop.abort();
+    },
+  };
 }

@@ -4,7 +4,7 @@ import {change} from '../core/api.js';
 import {endAfter, readable} from '../core/bytes.js';
 import {ask, attempt, showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
-import {countKeys} from '../core/folder.js';
+import {countKeys, countReadable} from '../core/folder.js';
 import {follow} from '../core/follow.js';
 import {keysText, offerUndoOfRanges} from '../core/undo.js';
 import {openContents} from './contents.js';
@@ -50,7 +50,7 @@ export function openFolder(place, {key, options}) {
   const abort = new AbortController();
   const state = h('p', {role: 'status'}, 'Counting …');
   const showCount = async () => {
-    const {count} = await countKeys(key, {at: options.at, signal: abort.signal});
+    const {count} = await countReadable(key, {at: options.at, signal: abort.signal});
     state.textContent = keysText(count);
   };
   const erase = async () => {

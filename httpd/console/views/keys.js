@@ -2,8 +2,10 @@
  * folder, unless the option `key` says that the key itself is meant. With the option `at`, everything is shown as it was
  * at this revision or time, and with show=deleted, what was deleted lately. */
 
+import {replaceAddress} from '../core/address.js';
 import {h} from '../core/dom.js';
-import {chosenBy} from '../core/folder.js';
+import {chosenBy, commonFolder} from '../core/folder.js';
+import {readablePrefixes} from '../core/scope.js';
 import {openDeleted} from './deleted.js';
 import {openFolder} from './folder.js';
 import {openMoment} from './moment.js';
@@ -37,6 +39,13 @@ function partsOf(address) {
 /* On a phone, a key stands in place of the tree. The folders in its title lead back. */
 const isDetail = address => address.options.show === 'deleted' || !chosenBy(address).isFolder;
 
+/* A token for one folder begins there. */
+async function goHome() {
+  const {hash} = location, home = commonFolder(await readablePrefixes());
+  if (home && hash === location.hash)
+    replaceAddress('keys', home);
+}
+
 export function open(place, address) {
   const moment = h('section', {class: 'moment', 'aria-label': 'Moment'});
   const tree = h('section', {class: 'tree', 'aria-label': 'Keys'});
@@ -57,6 +66,8 @@ export function open(place, address) {
     parts = partsOf(next).map(openPart => openPart(panel.appendChild(h('div')), next));
   };
   showPanel(address);
+  if (!address.key && !Object.keys(address.options).length)
+    goHome().catch(() => {}); // the tree shows the problem
   return {
     show(next) {
       above.forEach(part => part.show(next));

@@ -5,6 +5,7 @@ import {lines} from '../core/api.js';
 import {keyOf, readable} from '../core/bytes.js';
 import {showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
+import {readableParts} from '../core/scope.js';
 
 const RESULTS_MAX = 200;
 const TYPING_MS = 300; // after the last letter
@@ -34,15 +35,21 @@ export function makeSearch(onShow) {
   async function find(text, signal) {
     const state = h('p', {class: 'hint', role: 'status'}, 'Searching …'), list = h('ul', {class: 'rows'});
     fill(results, state, list);
-    for await (const line of lines('/kv', {prefix: '', search: text, keys_only: true, limit: RESULTS_MAX, at}, {signal})) {
-      if ('count' in line) {
-        state.textContent = line.more ? `The first ${line.count} keys` : line.count ? `Found: ${line.count}`
-          : 'Nothing was found.';
-        continue;
+    let count = 0, more = false;
+    for (const prefix of await readableParts('')) {
+      more ||= count === RESULTS_MAX;
+      if (more)
+        break;
+      for await (const line of lines('/kv', {prefix, search: text, keys_only: true, limit: RESULTS_MAX - count, at}, {signal})) {
+        if ('count' in line) {
+          [count, more] = [count + line.count, line.more];
+          continue;
+        }
+        const key = keyOf(line), address = addressOf('keys', key, {at, search: text, key: key.endsWith('/')});
+        list.append(h('li', {}, h('a', {href: address}, nameOf(key, text))));
       }
-      const key = keyOf(line), address = addressOf('keys', key, {at, search: text, key: key.endsWith('/')});
-      list.append(h('li', {}, h('a', {href: address}, nameOf(key, text))));
     }
+    state.textContent = more ? `The first ${count} keys` : count ? `Found: ${count}` : 'Nothing was found.';
     markCurrent();
   }
 

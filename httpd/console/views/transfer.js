@@ -5,8 +5,10 @@ import {isEqual, keyOf, readable} from '../core/bytes.js';
 import {ask, notify, withProgress} from '../core/dialog.js';
 import {download, h} from '../core/dom.js';
 import {readEntries} from '../core/entries.js';
+import {commonFolder} from '../core/folder.js';
 import {readAll} from '../core/present.js';
 import {describe} from '../core/restore.js';
+import {readableParts} from '../core/scope.js';
 import {keysText, offerUndo} from '../core/undo.js';
 import {writeAll} from '../core/write.js';
 
@@ -20,12 +22,12 @@ const pause = () => new Promise(resolve => setTimeout(resolve, 20)); // until th
 const isEnd = line => 'count' in line && 'more' in line;
 
 /** All lines, as of one moment. The last one shows a reader that nothing is missing. */
-async function readLines(prefix, at, {signal, show}) {
-  const parts = [];
+async function readLines(folder, at, {signal, show}) {
+  const parts = [], prefixes = await readableParts(folder);
   let count = 0;
   for (let after; ;) {
     let end = null;
-    for await (const line of lines('/kv', {prefix, after, at}, {signal}))
+    for await (const line of lines('/kv', {prefix: prefixes[0], after, at}, {signal}))
       if (isEnd(line))
         end = line;
       else
@@ -34,8 +36,10 @@ async function readLines(prefix, at, {signal, show}) {
       throw new Problem(0, 'The node has interrupted its answer.');
     count += end.count;
     if (!end.more)
+      prefixes.shift();
+    if (!prefixes.length)
       return [...parts, JSON.stringify({count, more: false, next: null, revision: end.revision}) + '\n'];
-    [after, at] = [keyOf(end, 'next'), end.revision];
+    [after, at] = [end.more ? keyOf(end, 'next') : null, end.revision];
     show(keysText(count));
   }
 }
@@ -62,14 +66,6 @@ async function chooseFile(folder) {
   if (file.size > FILE_MAX)
     throw new Problem(413, `This file is too large for a browser. Use: conure-repl import ${file.name}`);
   return file;
-}
-
-function commonFolder(keys) {
-  let common = keys[0];
-  for (const key of keys)
-    while (!key.startsWith(common))
-      common = common.slice(0, common.lastIndexOf('/', common.length - 2) + 1);
-  return common.slice(0, common.lastIndexOf('/') + 1);
 }
 
 /** The entries with the keys that they will have, or null. The file may come from another folder. */

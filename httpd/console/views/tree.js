@@ -6,7 +6,7 @@ import {addressOf, go} from '../core/address.js';
 import {keyOfText, readable} from '../core/bytes.js';
 import {ask, attempt} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
-import {chosenBy, countKeys, Folder, foldersOf} from '../core/folder.js';
+import {chosenBy, countReadable, Folder, foldersOf} from '../core/folder.js';
 import {follow} from '../core/follow.js';
 import {makeSearch} from './search.js';
 
@@ -174,16 +174,15 @@ export function openTree(place, address) {
     row?.element.scrollIntoView({block: 'nearest'});
   }
 
-  /* A token may be limited to some folders, whose names it cannot find out. */
+  /* The node does not tell an etcd user which folders it may read. */
   function askForFolder(error) {
     const name = h('input', {'aria-label': 'Folder', placeholder: 'Folder, for example app/'});
     const open = event => {
       event.preventDefault();
       go('keys', keyOfText(name.value), {at});
     };
-    const isLimited = error.status === 403;
-    fill(list, h('p', {class: isLimited ? 'hint' : 'problem', role: 'alert'},
-      isLimited ? 'Your token may read only some folders. Enter one of them.' : error.message),
+    const isLimited = error.status === 403 && error.message.includes('lacks the right');
+    fill(list, h('p', {class: 'problem', role: 'alert'}, error.message),
       isLimited && h('form', {class: 'bar', onsubmit: open}, name, h('button', {}, 'Open')));
     rows.clear();
   }
@@ -210,7 +209,7 @@ export function openTree(place, address) {
 
   async function showCount(element) {
     const {item} = rowOf.get(element);
-    const {count, more} = await countKeys(item.key, {at, limit: COUNT_MAX});
+    const {count, more} = await countReadable(item.key, {at, limit: COUNT_MAX});
     element.lastElementChild.textContent = count.toLocaleString() + (more ? '+' : '');
   }
 
