@@ -7,7 +7,8 @@
 #define FORMATS "--raw --hex --base64"
 #define RIGHTS "--read --write --cluster --tokens --all"
 
-/* Release 0.3 accepted each of these options with each of these commands. The lists never grow. */
+/* Release 0.3 accepted each of these options with each of these commands, unless limits_change. Its
+ * scripts must keep working, so these pairs only cause a warning. The lists never grow. */
 static const char tolerant_commands[] =
     "put get delete scan export import watch log diff revert lease lock locks elect token backup "
     "status members top join remove transfer finish-upgrade help exit";
@@ -15,31 +16,27 @@ static const char tolerated_options[] =
     "--stale --at --limit --keys --delimiter --search --wait --json -x --ttl --client --lease "
     "--prefix --if-absent --dry-run --csv --cacert --cert --key --version " FORMATS " " RIGHTS;
 
-/* The pairs among them whose result was not what the user had asked for. */
-static const struct refusal {
-    const char *commands, *options;
-    const char *advice; /* NULL: name the commands that accept the option */
-} refusals[] = {
+/* What to do instead. For other pairs, the message names the commands that accept the option. */
+static const struct hint {
+    const char *commands, *options, *advice;
+} hints[] = {
     {"export", "--limit --delimiter", "use \"scan PREFIX --json\""},
     {"watch", "--limit --delimiter --search --keys", "filter its output, or use \"scan PREFIX\""},
     {"log", "--at", "use \"get KEY --at MOMENT\""},
     {"log diff", "--prefix", "use \"watch PREFIX --at REVISION\""},
     {"backup", "--at --prefix --search", "use \"export PREFIX\""},
-    {"put delete import lease locks token status members", "--at", NULL},
-    {"log locks", "--search --delimiter", NULL},
-    {"put import", "--prefix", NULL},
     {"delete scan export watch", "--lease", "use \"lease show ID\" or \"lease delete ID\""},
     {"revert", "--ttl --lease", "a restored key does not expire, so use \"put\""},
     {"token", "--ttl --lease", "a token is valid until \"token delete ID\""},
     {"elect", "--wait", "use \"lock NAME --wait DURATION\""},
 };
 
-static const struct refusal *find_refusal(const struct command *command, const char *option)
+static const struct hint *find_hint(const struct command *command, const char *option)
 {
-    for (size_t i = 0; i < sizeof(refusals) / sizeof(*refusals); i++)
-        if (word_is_listed(command->name, refusals[i].commands) &&
-            word_is_listed(option, refusals[i].options))
-            return &refusals[i];
+    for (size_t i = 0; i < sizeof(hints) / sizeof(*hints); i++)
+        if (word_is_listed(command->name, hints[i].commands) &&
+            word_is_listed(option, hints[i].options))
+            return &hints[i];
     return NULL;
 }
 
@@ -76,10 +73,10 @@ static const char *find_obstacle(const struct command *command, const struct inv
 static int report(const struct command *command, const struct invocation *invocation,
                   const struct option_row *option, int exit_code)
 {
-    const struct refusal *refusal = find_refusal(command, option->name);
+    const struct hint *hint = find_hint(command, option->name);
     struct buffer advice = {0};
-    if (refusal && refusal->advice) {
-        buffer_printf(&advice, "%s", refusal->advice);
+    if (hint) {
+        buffer_printf(&advice, "%s", hint->advice);
     } else {
         buffer_printf(&advice, "it is for ");
         help_append_users(option, &advice);
@@ -100,7 +97,7 @@ static bool is_refused(const struct command *command, const struct options *opti
         return true;
     return options_contain(options->typed, option) &&
            (!word_is_listed(command->name, tolerant_commands) ||
-            !word_is_listed(option, tolerated_options) || find_refusal(command, option));
+            !word_is_listed(option, tolerated_options));
 }
 
 int misuse_check(const struct command *command, const struct invocation *invocation)
