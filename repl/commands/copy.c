@@ -7,6 +7,7 @@
 #include "repl/client/listing.h"
 #include "repl/commands/plan.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -97,12 +98,25 @@ static int add_key(struct copy *copy, const struct record *source)
     return plan_add(&copy->plan, removal, NULL);
 }
 
+/* Whether only `folder` ends with a slash, and the other one with no separator at all. */
+static bool lacks_slash(const struct word *word, const struct word *folder)
+{
+    return folder->bytes[folder->length - 1] == '/' &&
+           isalnum((unsigned char)word->bytes[word->length - 1]);
+}
+
 static int check_operands(const struct invocation *invocation)
 {
     const struct word *from = &invocation->words[1], *to = &invocation->words[2];
     size_t shorter = from->length < to->length ? from->length : to->length;
     if (!shorter)
         return FAIL(invocation, EXIT_CODE_USAGE, "the source or the target is empty");
+    if (invocation->options->prefix && (lacks_slash(from, to) || lacks_slash(to, from)))
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "only one prefix ends with a slash: add the other");
+    if (lacks_slash(from, to))
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "the target ends with a slash: give the whole name of the new key");
     if (memcmp(from->bytes, to->bytes, shorter) != 0)
         return EXIT_CODE_OK;
     if (from->length == to->length)

@@ -340,6 +340,28 @@ class Sizes(Case):
         self.assertIn("larger than 256 MiB", self.push(status=1).stderr)
         self.assertEqual(self.values(), {})
 
+    def test_memory_of_copy_and_move(self):
+        """A stub lists the 256 MiB, which a node would take long to store."""
+        class Lister(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.send_response_only(200)
+                self.end_headers()
+                if "prefix=source" not in self.path:
+                    self.wfile.write(b'{"count":0,"more":false,"revision":1}\n')
+                    return
+                number = int(self.path.partition("after=source")[2][:3] or 0) + 1
+                key = f"source{number:03}"
+                for line in ({"key": key, "value": "x" * MIB, "revision": 1},
+                             {"count": 1, "more": number < 256, "next": key, "revision": 1}):
+                    self.wfile.write(json.dumps(line, separators=(",", ":")).encode() + b"\n")
+
+        stub = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Lister))
+        threading.Thread(target=stub.serve_forever).start()
+        self.addCleanup(stub.shutdown)
+        self.server = f"127.0.0.1:{stub.server_port}"
+        for command in "copy", "move":
+            self.assertIn("exceed 256 MiB", self.shell(command, "source", "target", "--prefix", status=1).stderr)
+
 
 class Copy(Case):
     def run_on(self, command, source, target, *words, status=0):
@@ -370,7 +392,9 @@ class Copy(Case):
             self.assertIn("/b/empty: the key exists", self.run_on("copy", "a/", "b/", "--prefix", status=4).stderr)
             for source, target in ("a/", "a/sub/"), ("a/", ""), ("a", "a2"):
                 self.assertIn("overlap", self.run_on("move", source, target, "--prefix", status=2).stderr)
-            self.assertIn("nnn: the key is longer", self.run_on("move", "a/", "x" * 800, "--prefix", status=1).stderr)
+            self.assertIn("nnn: the key is longer", self.run_on("move", "a/", "_" * 800, "--prefix", status=1).stderr)
+            for words in ("a/", "c", "--prefix"), ("a", "c/", "--prefix"), ("a/empty", "c/"):
+                self.assertIn("slash", self.run_on("move", *words, status=2).stderr)
         self.run_on("copy", "a/", "b/", "--prefix", "--overwrite")
         self.run_on("move", "a/", "c/", "--prefix")
         self.assertEqual(self.values(), {top + name: ODD_FILES[name] for top in (b"b/", b"c/") for name in ODD_FILES})
