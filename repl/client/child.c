@@ -106,15 +106,9 @@ int child_end_like(const struct invocation *invocation, int status)
 
 /* ---- the program ---- */
 
-/* The program must not inherit the sockets of libcurl. */
-static void disconnect(struct client *client)
+void child_disconnect(struct session *session)
 {
-    exchange_free(client->exchange);
-    client->exchange = NULL;
-}
-
-static void reconnect(struct session *session)
-{
+    exchange_free(session->client.exchange);
     session->client.exchange = exchange_new();
     if (!session->client.exchange ||
         !exchange_set_tls(session->client.exchange, &session->options.tls))
@@ -126,7 +120,7 @@ void child_exec(const struct invocation *invocation, unsigned first, char *const
     char *arguments[REPL_WORDS_MAX + 1] = {(char *)(uintptr_t)invocation->words[first].bytes};
     for (unsigned i = first + 1; i < invocation->words_count; i++)
         arguments[i - first] = (char *)(uintptr_t)invocation->words[i].bytes;
-    disconnect(&invocation->session->client);
+    child_disconnect(invocation->session);
     (void)signal(SIGPIPE, SIG_DFL);
     (void)execvpe(arguments[0], arguments, environment);
     int code = errno;
@@ -206,7 +200,7 @@ bool child_start(const struct invocation *invocation, unsigned first, char *cons
 {
     sigset_t all, mask;
     pid_t parent = getpid();
-    disconnect(&invocation->session->client);
+    child_disconnect(invocation->session);
     (void)fflush(stdout);
     sigfillset(&all);
     (void)sigprocmask(SIG_BLOCK, &all, &mask);
@@ -224,7 +218,6 @@ bool child_start(const struct invocation *invocation, unsigned first, char *cons
         (void)FAIL(invocation, 0, "cannot run the command: %s", strerror(errno));
     }
     (void)sigprocmask(SIG_SETMASK, &mask, NULL);
-    reconnect(invocation->session);
     return pid > 0;
 }
 

@@ -22,6 +22,9 @@ void child_catch(enum child_kind kind);
 /* Returns the signal that has asked conure-repl to end, or 0. */
 int child_release(void);
 
+/* Closes the sockets of libcurl, which a program would inherit. The next request connects again. */
+void child_disconnect(struct session *session);
+
 /* Starts the operands from words[first] on. False if such a signal has arrived, or after an error was
  * printed. */
 bool child_start(const struct invocation *invocation, unsigned first, char *const *environment);

@@ -1,5 +1,7 @@
 #include "repl/commands/env_variables.h"
 
+#include "common/text.h"
+
 #include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
@@ -90,12 +92,25 @@ static int compare_variables(const void *a, const void *b)
 
 /* ---- values ---- */
 
+/* Editors add a line ending, and some a byte order mark, to a file with one host name or password.
+ * Longer texts, such as certificates, remain unchanged. */
+static struct bytes trim_single_line(struct bytes value)
+{
+    const uint8_t *newline = memchr(value.bytes, '\n', value.length);
+    size_t begin = 0, end = newline ? (size_t)(newline - value.bytes) : value.length;
+    if (end + 1 < value.length || !text_find_begin((const char *)value.bytes, end, &begin))
+        return value;
+    if (newline && end > begin && value.bytes[end - 1] == '\r')
+        end--;
+    return (struct bytes){value.bytes + begin, end - begin};
+}
+
 /* previous: in the order of names; NULL: there is none. */
 static bool append_variable(const struct follower *follower, const struct variable *variable,
                             const struct variable *previous, struct buffer *into)
 {
     char reason[ERROR_TEXT_BYTES] = "";
-    struct bytes value = variable->pair.value;
+    struct bytes value = trim_single_line(variable->pair.value);
     size_t value_bytes_max = REPL_VARIABLE_BYTES_MAX - strlen(variable->name) - 2;
     if (previous && !compare_variables(previous, variable))
         snprintf(reason, sizeof(reason), "the key %.200s also has the name %.200s",
@@ -110,7 +125,8 @@ static bool append_variable(const struct follower *follower, const struct variab
         return false;
     }
     buffer_printf(into, "%s=", variable->name);
-    buffer_append(into, value.bytes, value.length + 1);
+    buffer_append(into, value.bytes, value.length);
+    buffer_append(into, "", 1);
     return true;
 }
 

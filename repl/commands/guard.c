@@ -25,6 +25,7 @@
 #include "repl/commands/guard.h"
 
 #include "common/clock.h"
+#include "repl/client/child.h"
 #include "repl/client/descendants.h"
 #include "repl/client/interrupt.h"
 
@@ -309,6 +310,7 @@ struct guard_result guard_run(struct held_lock *lock, char *const *arguments)
     if (report == MAP_FAILED)
         memory_fail(sizeof(*report));
     guardian.report = report;
+    child_disconnect(lock->invocation->session);
     sigfillset(&guardian.signals);
     sigdelset(&guardian.signals, SIGPIPE); /* it is ignored */
     (void)signal(SIGCHLD, SIG_DFL);        /* cron and others may have ignored it */

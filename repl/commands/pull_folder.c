@@ -438,12 +438,16 @@ int pull_folder_update(struct pull_folder *folder, const struct pull_file *files
 int pull_folder_open(struct pull_folder *folder, struct error *error)
 {
     char *path = memory_copy_string(folder->name);
-    for (char *slash = path; (slash = strchr(slash, '/')); *slash++ = '/') {
-        *slash = '\0';
-        (void)mkdir(path, 0777);
+    int code = 0; /* of the first folder that cannot be created */
+    for (size_t end = 1; folder->name[end - 1]; end++) {
+        if (path[end] && path[end] != '/')
+            continue;
+        path[end] = '\0';
+        if (mkdir(path, 0777) && errno != EEXIST && !code)
+            code = -errno;
+        path[end] = folder->name[end];
     }
     free(path);
-    int code = mkdir(folder->name, 0777) && errno != EEXIST ? -errno : 0;
     folder->fd = open(folder->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (folder->fd < 0)
         return error_set_errno(error, code ? code : -errno, "%s", folder->name);

@@ -175,6 +175,15 @@ class Pull(Case):
             self.assertEqual((self.files(), os.listdir(outside)), ({"file": b"own"}, []))
             self.change({"app/" + name: None})
 
+    def test_missing_parents(self):
+        self.put("app/a")
+        self.repl("pull", "app", f"{self.out}/x//y/")
+        self.assertEqual(self.files(), {"x/y/a": b"x"})
+        self.out.chmod(0o555)
+        unprivileged = [] if os.geteuid() else ["setpriv", "--bounding-set=-dac_override", "--inh-caps=-all"]
+        self.assertEqual(self.spawn(unprivileged + self.command("pull", "app", "out/new/y")).wait(), 1)
+        self.assertEqual(self.lines("log"), ["conure-repl: pull: out/new/y: Permission denied"])
+
     def test_delete(self):
         self.change({"app/a": "1", "app/b/c": "2", "app/old/x": "3"})
         self.repl("pull", "app", "out")
@@ -389,9 +398,25 @@ class Env(Case):
             self.repl("env", "app", *watch, "--", "sh", "-c", "exit 7", code=7)
             self.repl("env", "app", *watch, "--", "sh", "-c", "kill -USR1 $$", code=-signal.SIGUSR1)
             self.repl("env", "app", *watch, "--", "./missing", code=127)
-            self.assertNotIn("socket:", self.repl("env", "app", *watch, "--", "ls", "-l", "/proc/self/fd",
-                                                  stdin=subprocess.DEVNULL))
         self.assertEqual(self.repl(input="env app -- printenv A\nget app/a\n"), "x\nx\n")
+
+    def test_programs_inherit_only_the_descriptors_of_the_caller(self):
+        self.put("app/a")
+        program = "ls", "/proc/self/fd"
+        with open(os.devnull) as file:
+            passed = {"pass_fds": [fcntl.fcntl(file, fcntl.F_DUPFD, 50)]}
+        self.addCleanup(os.close, *passed["pass_fds"])
+        expected = subprocess.check_output(program, text=True, **passed).splitlines()
+        for words in "env app", "env app --watch", "pull app out", "lock a", "elect a":
+            lines = self.repl(*words.split(), "--", *program, **passed).splitlines()
+            self.assertEqual([line for line in lines if line.isdigit()], expected, words)
+
+    def test_value_of_one_line(self):
+        for value, expected in ((b"a\n", b"a"), (b"\xef\xbb\xbfa \r\n", b"a "), (b"\n", b""), (b"", b""),
+                                (b"a\r", b"a\r"), (b"a\n\n", b"a\n\n"), (b"a\r\nb\r\n", b"a\r\nb\r\n")):
+            self.put("app/v", value)
+            self.repl("env", "app", "--", "sh", "-c", 'printf %s "$V" > value')
+            self.assertEqual((self.folder / "value").read_bytes(), expected)
 
     def service(self, traps):
         script = f"{traps}; (setsid sleep 600 & echo $! >> pids); echo $A >> runs; while :; do sleep 0.05; done"
