@@ -101,7 +101,11 @@ class ValueTest(EditorTest):
         self.browser.wait(lambda: self.value() == "1\n2\n3\n4\n5\n", "the value")
         self.edit("one\n2\n3\n4\nfive\n")
         self.node.put("merge/list", "1\n2\nthree\n4\nFIVE\n")
-        self.browser.click(".notice button", "Compare")
+        button = self.browser.find(".notice button", "Compare")
+        polls = "return performance.getEntriesByType('resource').filter(({name}) => name.includes('leases=')).length"
+        self.browser.driver.execute_script("performance.clearResourceTimings()")
+        self.browser.wait(lambda: self.browser.driver.execute_script(polls) >= 2, "further polls")
+        button.click()  # they have not replaced it
         self.browser.click("dialog fieldset label", "Their lines")
         self.browser.click("dialog button", "Merge both")
         self.browser.wait(lambda: self.value() == "one\n2\nthree\n4\nFIVE\n", "the merged text")

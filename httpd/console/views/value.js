@@ -209,8 +209,9 @@ export function openValue(place, {key, options}) {
       return;
     }
     if (isChanged()) {
-      fill(news, h('p', {class: 'notice'}, h('span', {}, `Somebody else has ${revision ? 'changed' : 'deleted'} this key.`),
-        h('button', {type: 'button', onclick: () => attempt(meet)}, 'Compare')));
+      const text = `Somebody else has ${revision ? 'changed' : 'deleted'} this key.`;
+      if (!news.textContent.startsWith(text)) // a new button would lose the focus, or a click
+        fill(news, h('p', {class: 'notice'}, h('span', {}, text), button('Compare', meet)));
       return;
     }
     const found = await readOrNothing(key);
