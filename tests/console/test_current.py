@@ -5,7 +5,7 @@ import json
 import time
 import unittest
 
-from page_test import PageTest
+from editor_test import EditorTest
 import timing
 
 # Records the requests. Pauses of more than a second never end, so nothing that the tests see can depend on them.
@@ -28,7 +28,7 @@ new MutationObserver(look).observe(tree, {childList: true});
 look();"""
 
 
-class CurrentTest(PageTest):
+class CurrentTest(EditorTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
@@ -93,8 +93,11 @@ class CurrentTest(PageTest):
         self.open("#/keys/color")
         self.browser.click("summary", "Earlier versions")
         self.browser.find(".versions tbody tr:first-child", "red")
-        self.node.put("color", "green")
+        self.edit("green")
+        self.save()
         self.assertIn("current", self.browser.find(".versions tbody tr:first-child", "green").text)
+        self.node.put("color", "blue")
+        self.browser.find(".versions tbody tr:first-child", "blue")
 
 
 if __name__ == "__main__":
