@@ -98,6 +98,19 @@ class FolderTest(EditorTest):
         self.assertIsNotNone(self.node.lease_of("new/sub/own"))
         self.assertIsNone(self.node.lease_of("new/1"))
 
+    def test_copy_takes_at_most_11_mib(self):
+        for number in range(11):
+            self.node.put(f"heavy/{number}", b"\xff" * (1 << 20))
+        self.node.put("heavy/more", "x")
+        self.open("#/keys/heavy/")
+        self.copy("Copy", "twin")
+        self.browser.find(".notice.error", "11 MiB. Use conure-repl")
+        self.assertIsNone(self.node.get("twin/0"))
+        self.node.ask("DELETE", "/kv/heavy/more")
+        self.copy("Copy", "twin")
+        self.browser.find("h1", "twin/")
+        self.assertTrue(all(self.node.get(f"twin/{number}") == "\udcff" * (1 << 20) for number in range(11)))
+
     def test_ttl_is_set_and_removed(self):
         self.node.put("ttl", "stored")
         self.open("#/keys/ttl")
