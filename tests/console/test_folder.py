@@ -10,6 +10,14 @@ from selenium.webdriver.common.keys import Keys
 
 from editor_test import EditorTest
 
+# Runs the statement before each request for the value of a key.
+BEFORE_READS = """
+const send = window.send ??= fetch;
+window.fetch = async (url, options) => {
+  if (url.includes('/kv?key=')) { %s; }
+  return send(url, options);
+};"""
+
 
 class FolderTest(EditorTest):
     def put_all(self, keys):
@@ -49,6 +57,27 @@ class FolderTest(EditorTest):
         self.node.ask("DELETE", "/kv/table/binary")
         self.wait_for_row("text", "other")
         self.browser.wait(lambda: len(self.rows()) == 5, "the table without the deleted key")
+
+    def test_table_shows_a_key_that_changes_all_the_time(self):
+        self.node.put("busy/a", "first")
+        self.open("#/keys/busy/")
+        self.wait_for_row("first")
+        self.browser.driver.execute_script(BEFORE_READS % "await send('kv/busy/a', {method: 'PUT', body: 'latest'})")
+        self.node.put("busy/a", "second")
+        self.wait_for_row("latest", "6 bytes")
+        self.browser.driver.execute_script(BEFORE_READS % "await new Promise(() => {})")
+        self.put_all(["busy/a", "busy/new"])
+        self.wait_for_row("new")
+        self.assertIn("bytes", self.rows()[0])  # not blank until the new value arrives
+
+    def test_undo_of_a_rename_shows_the_old_name(self):
+        self.node.put("name/before", "kept")
+        self.open("#/keys/name/before")
+        self.copy("Rename", "name/after")
+        self.browser.find("h1", "after")
+        self.browser.click(".notice button", "Undo")
+        self.browser.find("h1", "before")
+        self.browser.wait(lambda: self.value() == "kept", "the value")
 
     def test_large_folder_has_pages(self):
         for first in range(0, 100000, 1000):

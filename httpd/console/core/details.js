@@ -18,18 +18,21 @@ function previewOf(bytes) {
   return {kind: bytes.length ? '' : 'empty', text: text.replace(/\s+/g, ' ').trim()};
 }
 
-/** Resolves to null if the key has changed, which the next list shows.
+/** Of this version or a later one, because a busy key changes between two requests. Null if there is none.
  * @param {Version} version
  * @param {{at?: string, signal: AbortSignal}} options */
 export async function readPreview({key, revision}, {at, signal}) {
-  const request = {query: at ? {key, at} : {key, stale: true}, headers: {'If-Match': `"${revision}"`}, signal};
+  const request = {query: at ? {key, at} : {key, stale: true}, signal};
   try {
-    const size = Number((await send('HEAD', '/kv', request)).headers.get('Content-Length') ?? NaN);
-    if (!(size <= PREVIEW_BYTES_MAX)) // a proxy may not tell
-      return {size, kind: 'too large for a preview', text: ''};
-    return {size, ...previewOf(new Uint8Array(await (await send('GET', '/kv', request)).arrayBuffer()))};
+    const head = await send('HEAD', '/kv', request), size = Number(head.headers.get('Content-Length') ?? NaN);
+    const response = size <= PREVIEW_BYTES_MAX ? await send('GET', '/kv', request) : head; // a proxy may not tell the size
+    const bytes = new Uint8Array(await response.arrayBuffer()), found = Number(response.headers.get('X-Conure-Revision'));
+    if (found < revision)
+      return null;
+    return response === head ? {revision: found, size, kind: 'too large for a preview', text: ''}
+      : {revision: found, size: bytes.length, ...previewOf(bytes)};
   } catch (error) {
-    if ([404, 412].includes(/** @type {any} */ (error).status))
+    if (/** @type {any} */ (error).status === 404)
       return null;
     throw error;
   }

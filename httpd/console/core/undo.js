@@ -46,10 +46,11 @@ function offer(text, count, undo) {
   notify(text, {action: {text: 'Undo', run: () => attempt(async () => notify(await undoAll(await count(), undo)))}});
 }
 
-/** For changes that writeAll has returned: {key, bytes, written}, with `before`, the former value {bytes} or null. */
-export function offerUndo(text, done) {
+/** For changes that writeAll has returned: {key, bytes, written}, with `before`, the former value {bytes} or null.
+ * onUndone is called after an Undo. */
+export function offerUndo(text, done, onUndone = () => {}) {
   offer(text, () => done.length, write => write(done.map(({key, bytes, written, before}) =>
-    ({key, bytes: before?.bytes ?? null, revision: bytes ? written : 0, lease: before?.lease}))));
+    ({key, bytes: before?.bytes ?? null, revision: bytes ? written : 0, lease: before?.lease}))).then(onUndone));
 }
 
 async function countDeleted(ranges) {

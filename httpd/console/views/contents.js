@@ -40,9 +40,10 @@ async function readDetails(row, options) {
     return;
   fill(value, preview.kind && h('span', {class: 'faint'}, `${preview.kind} `), h('span', {class: 'mono'}, preview.text));
   fill(bytes, preview.size === 1 ? '1 byte' : preview.size >= 0 && size(preview.size));
-  row.time = await readTime(row, options);
-  changed.title = `${row.time ? `${timeText(row.time)}, ` : ''}revision ${row.revision}`;
-  fill(changed, row.time ? ago(row.time) : `revision ${row.revision}`);
+  const {revision} = preview;
+  row.time = await readTime({key: row.key, revision}, options);
+  changed.title = `${row.time ? `${timeText(row.time)}, ` : ''}revision ${revision}`;
+  fill(changed, row.time ? ago(row.time) : `revision ${revision}`);
   row.isRead = true;
 }
 
@@ -68,10 +69,15 @@ export function openContents(place, prefix, at) {
     const page = starts, {items, more} = await new Folder(prefix, at).read({after: page[page.length - 1], limit: PAGE});
     if (page !== starts)
       return;
-    const known = new Map(rows.map(row => [`${row.key} ${row.revision}`, row]));
-    rows = items.map((/** @type {Item} */ item) => known.get(`${item.key} ${item.revision}`) ?? makeRow(prefix, item, at));
+    const known = new Map(rows.map(row => [row.key, row]));
+    rows = items.map((/** @type {Item} */ item) => {
+      const row = known.get(item.key);
+      if (!row || row.isFolder !== item.isFolder)
+        return makeRow(prefix, item, at);
+      return row.isFolder || row.revision === item.revision ? row : {...item, element: row.element}; // no blank cells meanwhile
+    });
     showRows(body, rows, {
-      textOf: (/** @type {Row} */ row) => `${row.key} ${row.revision}`, make: (/** @type {Row} */ row) => row.element, update() {},
+      textOf: (/** @type {Row} */ row) => `${row.key} ${row.isFolder}`, make: (/** @type {Row} */ row) => row.element, update() {},
     });
     [table.hidden, pages.hidden, back.disabled, next.disabled] = [!rows.length, !more && !starts.length, !starts.length, !more];
     setText(number, `Page ${starts.length + 1}`);

@@ -44,6 +44,12 @@ export async function askToCopy(from, {isFolder, isMove}) {
   if (taken.length && !await ask(`Overwrite ${isFolder ? `${keysText(taken.length)} in ` : ''}${readable(to)}?`, describe(taken),
     [{value: 'overwrite', text: 'Overwrite', kind: 'danger'}]))
     return;
-  offerUndo(`${readable(from)} is ${isMove ? 'renamed' : 'copied'} to ${readable(to)}.`, await writeCopies(copies, isMove));
-  go('keys', to, {key: !isFolder && to.endsWith('/')});
+  const done = await writeCopies(copies, isMove);
+  const show = (/** @type {string} */ key) => go('keys', key, {key: !isFolder && key.endsWith('/')});
+  show(to);
+  const {hash} = location;
+  offerUndo(`${readable(from)} is ${isMove ? 'renamed' : 'copied'} to ${readable(to)}.`, done, () => {
+    if (location.hash === hash)
+      show(from);
+  });
 }
