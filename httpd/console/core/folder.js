@@ -34,7 +34,7 @@ export class Folder {
     return {items: items.map(itemOf), more};
   }
 
-  async read({after, reverse, limit = PAGE}) {
+  async read({after, reverse = false, limit = PAGE}) {
     const parts = await readableParts(this.prefix);
     let items = [];
     for (const prefix of reverse ? parts.reverse() : parts) {
