@@ -79,6 +79,28 @@ class FolderTest(EditorTest):
         self.browser.find("h1", "before")
         self.browser.wait(lambda: self.value() == "kept", "the value")
 
+    def test_undo_of_a_rename_keeps_a_value_whose_old_name_is_taken(self):
+        self.put_all(["from/free", "from/taken"])
+        self.open("#/keys/from/")
+        self.copy("Rename", "to")
+        self.browser.find("h1", "to/")
+        self.node.put("from/taken", "other")
+        self.browser.click(".notice button", "Undo")
+        self.browser.find(".notice", "somebody else")
+        self.assertEqual([self.node.get(key) for key in ("from/free", "from/taken", "to/free", "to/taken")],
+                         ["from/free", "other", None, "from/taken"])
+
+    def test_cancelled_upload_keeps_what_was_typed(self):
+        self.node.put("draft", "stored")
+        self.open("#/keys/draft")
+        self.edit("typed")
+        self.browser.all("input[type=file]")[0].send_keys(str(pathlib.Path(__file__).resolve()))
+        self.browser.click("dialog button", "Cancel")
+        self.browser.wait(lambda: self.value() == "typed", "the typed text")
+        self.focus_editor()
+        self.save()
+        self.wait_for_value("draft", "typed")
+
     def test_large_folder_has_pages(self):
         for first in range(0, 100000, 1000):
             self.put_all(f"many/{number:05}" for number in range(first, first + 1000))

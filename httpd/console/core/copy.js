@@ -81,6 +81,6 @@ export async function writeCopies(copies, isMove) {
     throw new Problem(412, 'Nothing was written, because somebody else has changed one of the keys meanwhile.');
   return [
     ...isMove ? copies.map(({source}) => ({key: source.key, bytes: null, written, before: source})) : [],
-    ...copies.map(({source, key, before}) => ({key, bytes: source.bytes, written, before})),
+    ...copies.map(({source, key, before}) => ({key, bytes: source.bytes, written, before, movedFrom: isMove && source.key})),
   ];
 }

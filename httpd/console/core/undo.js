@@ -18,12 +18,13 @@ async function undoAll(total, undo) {
     const show = () => progress?.show(`${restored.toLocaleString()} of ${keysText(total)}`, restored / total);
     show();
     await undo(async changes => {
-      await writeAll(changes, written => {
+      const done = await writeAll(changes, written => {
         restored += written.length;
         show();
         progress?.signal.throwIfAborted();
       });
       tried += changes.length;
+      return done;
     });
   };
   try {
@@ -47,10 +48,15 @@ function offer(text, count, undo) {
 }
 
 /** For changes that writeAll has returned: {key, bytes, written}, with `before`, the former value {bytes} or null.
- * onUndone is called after an Undo. */
+ * A change with `movedFrom` is undone only after that key is back, so that its value is not lost. onUndone is called last. */
 export function offerUndo(text, done, onUndone = () => {}) {
-  offer(text, () => done.length, write => write(done.map(({key, bytes, written, before}) =>
-    ({key, bytes: before?.bytes ?? null, revision: bytes ? written : 0, lease: before?.lease}))).then(onUndone));
+  const reverse = ({key, bytes, written, before}) =>
+    ({key, bytes: before?.bytes ?? null, revision: bytes ? written : 0, lease: before?.lease});
+  offer(text, () => done.length, async write => {
+    const back = new Set((await write(done.filter(({movedFrom}) => !movedFrom).map(reverse))).map(({key}) => key));
+    await write(done.filter(({movedFrom}) => back.has(movedFrom)).map(reverse));
+    onUndone();
+  });
 }
 
 async function countDeleted(ranges) {

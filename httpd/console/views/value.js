@@ -112,7 +112,7 @@ export function openValue(place, {key, options}) {
 
   /* ---- changes ---- */
 
-  async function store() {
+  async function store(onCancel = () => {}) {
     const problem = editor.problem();
     if (isReadOnly || save.disabled && !isChanged() || formats[draft.name].isStrict && problem)
       return;
@@ -121,8 +121,10 @@ export function openValue(place, {key, options}) {
       problem && h('p', {class: 'problem'}, `✗ ${problem.text}`),
       showDifference(before.revision ? before.bytes : null, taken.bytes),
     ], [{value: 'save', text: 'Save', kind: 'primary'}]);
-    if (answer !== 'save')
+    if (answer !== 'save') {
+      onCancel();
       return;
+    }
     try {
       base = {bytes: taken.bytes, revision: await put(key, taken.bytes, before), lease: before.lease};
     } catch (error) {
@@ -146,9 +148,10 @@ export function openValue(place, {key, options}) {
       notify(`${chosen.name} has ${size(chosen.size)}. A value has at most ${size(UPLOAD_MAX)}.`, {isError: true});
       return;
     }
-    const bytes = new Uint8Array(await chosen.arrayBuffer());
+    const bytes = new Uint8Array(await chosen.arrayBuffer()), former = draft;
+    showState(editor.problem()); // the draft gets what was typed last
     edit(makeDraft(bytes, guessFormat(key, bytes)));
-    await store();
+    await store(() => edit(former));
   }
 
   /* Writes the stored value again. What was typed stays unsaved. */
