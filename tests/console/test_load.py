@@ -9,7 +9,7 @@ import unittest
 
 from page_test import PageTest
 
-VIEWS = "keys", "keys/app/1", "changes", "cluster", "locks", "leases", "tokens"
+VIEWS = "keys", "keys/app/", "keys/app/1", "changes", "cluster", "locks", "leases", "tokens"
 MEASURED_S = 30
 PART_MAX = 0.005  # of a core
 ROWS = 3000
