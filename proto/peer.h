@@ -18,8 +18,6 @@
 #define PEER_REASON_BYTES_MAX 400u
 /* The refusal of a HELLO begins with this if its sender must never run again (raftd/peers/peers.h). */
 #define PEER_KNOWN_COPY "known copy: "
-/* The refusal of a HELLO for a removed member whose node has a new number. It is expected, so not logged. */
-#define PEER_FORMER_MEMBER "the removed member has returned as a new one"
 
 /* Two members have one connection for each of the channels CONTROL and BULK; a new connection
  * replaces an old one. For an invitation, HELLO and WELCOME contain only `hello` and the channel;

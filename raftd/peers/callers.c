@@ -71,8 +71,6 @@ static int check_caller(const struct peers *peers, const struct peer_hello *call
             events_on_claimed(peers->options.raftd, caller);
         return error_set(error, -EPROTO, "%s belongs to another cluster", self->node_id);
     }
-    if (caller->expected_number != self->number && !caller->is_listed)
-        return error_set(error, -EPROTO, PEER_FORMER_MEMBER);
     if (caller->expected_number != self->number)
         return error_set(error, -EPROTO,
                          "%s is not the expected member: its disk was replaced or wiped",
@@ -198,8 +196,7 @@ static void on_refused(void *context, const char *text)
     char shown[sizeof(peers->refusal)], reason[sizeof(peers->refusal) * 4 + 8];
     uint64_t since_ms = loop_now_ms(peers->options.loop) - peers->refusal_ms;
     snprintf(shown, sizeof(shown), "%s", text);
-    if (!strcmp(text, PEER_FORMER_MEMBER) ||
-        since_ms < (strcmp(shown, peers->refusal) ? REFUSALS_LOG_MS : REFUSAL_LOG_MS))
+    if (since_ms < (strcmp(shown, peers->refusal) ? REFUSALS_LOG_MS : REFUSAL_LOG_MS))
         return;
     memcpy(peers->refusal, shown, sizeof(shown));
     peers->refusal_ms = loop_now_ms(peers->options.loop);

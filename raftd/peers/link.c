@@ -55,8 +55,6 @@ static void on_refused(void *context, const char *text)
     if (!strcmp(shown, peer->refusal))
         return;
     memcpy(peer->refusal, shown, sizeof(shown));
-    if (!strcmp(text, PEER_FORMER_MEMBER))
-        return;
     logger_warning("member_refuses", "node_id=%s address=%s reason=%s", peer->id, peer->address,
                    logger_quoted(reason, sizeof(reason), shown));
     if (!strncmp(text, PEER_KNOWN_COPY, strlen(PEER_KNOWN_COPY)))

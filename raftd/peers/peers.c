@@ -262,14 +262,6 @@ void peers_set_self(struct peers *peers, const struct peers_self *self)
     }
 }
 
-/* A node that has a new number finds its old one in the membership until it has caught up. */
-static bool is_self(const struct peers_self *self, uint64_t number,
-                    const struct raft_server *server)
-{
-    return number == self->number || (!strcmp(server->id, self->node_id) &&
-                                      !strcmp(server->raft_address, self->raft_address));
-}
-
 void peers_set_members(struct peers *peers, const struct membership *membership)
 {
     for (uint32_t i = 0; i < PEERS_MAX; i++) {
@@ -285,7 +277,7 @@ void peers_set_members(struct peers *peers, const struct membership *membership)
     peers->lacks_slot = false;
     peers->version_min = membership->version_min;
     for (uint32_t i = 0; i < membership->count; i++)
-        if (!is_self(&peers->self, membership->numbers[i], &membership->servers[i]))
+        if (membership->numbers[i] != peers->self.number)
             peer_set_member(peers, membership->numbers[i], &membership->servers[i],
                             membership->former_addresses[i]);
 }

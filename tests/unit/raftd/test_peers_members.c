@@ -56,26 +56,6 @@ START_TEST(test_peers_replaced_disk_is_refused)
 }
 END_TEST
 
-/* n1 dials the old number for a while, as with every removed member, and n2's membership still has it. */
-START_TEST(test_peers_returned_node_causes_no_warning)
-{
-    output_capture();
-    nodes_start(2);
-    node_set_members(&nodes[0], 1);
-    peers_set_members(nodes[0].peers, &nodes[0].members);
-    node_close(&nodes[1]);
-    WAIT_FOR(!node_is_connected(0, 1));
-    nodes[1].self.number = FIRST_NUMBER + 50;
-    node_open(&nodes[1]);
-    WAIT_FOR(peers_counters(nodes[0].peers, FIRST_NUMBER + 1).is_refused);
-    WAIT_FOR(node_is_connected(1, 0));
-    ck_assert(!peers_counters(nodes[1].peers, FIRST_NUMBER + 1).is_refused);
-    ck_assert_uint_eq(output_count("event=member_refuses"), 0);
-    ck_assert_uint_eq(output_count("event=caller_refused"), 0);
-    nodes_stop();
-}
-END_TEST
-
 /* The log of the cluster contains commands that n2 cannot apply. */
 START_TEST(test_peers_member_of_an_earlier_release_is_refused)
 {
@@ -338,7 +318,6 @@ END_TEST
 
 UNIT_MAIN("peers: members", test_peers_other_cluster_is_refused_with_the_reason_once,
           test_peers_member_of_an_earlier_release_is_refused, test_peers_replaced_disk_is_refused,
-          test_peers_returned_node_causes_no_warning,
           test_peers_same_node_id_and_own_address_are_refused,
           test_peers_copied_disk_is_refused_while_the_member_is_connected,
           test_peers_connections_to_an_old_identity_are_closed,
