@@ -8,6 +8,17 @@ from selenium.webdriver.common.keys import Keys
 
 from editor_test import EditorTest
 
+# The worst moment: the page has just listed the key, and is about to read its lease.
+DELETE_BEFORE_LEASE_IS_READ = """
+  const send = fetch;
+  window.fetch = async (address, options) => {
+    if (String(address).includes('leases/')) {
+      window.fetch = send;
+      await send('kv/late', {method: 'DELETE'});
+    }
+    return send(address, options);
+  };"""
+
 
 class ExpiryTest(EditorTest):
     def test_key_in_a_typed_address_is_saved(self):
@@ -72,7 +83,7 @@ class ExpiryTest(EditorTest):
         self.open("#/keys/late")
         self.browser.find(".panel [role=status]", "expires in")
         self.edit("b")
-        self.node.ask("DELETE", "/kv/late")
+        self.browser.driver.execute_script(DELETE_BEFORE_LEASE_IS_READ)
         self.browser.click(".notice button", "Compare")
         self.browser.click("dialog button", "Keep mine")
         self.browser.click(".panel button", "Create")

@@ -205,7 +205,7 @@ export function openValue(place, {key, options}) {
       return;
     if (revision === base.revision) {
       fill(news);
-      if (lease) {
+      if (lease?.ttl_s) { // of a lease that has just ended, only the id is known
         base.lease = lease;
         showState(editor.problem());
       }
