@@ -340,10 +340,14 @@ static int on_call(struct peers *peers, uint64_t from, struct bus_request *reque
     return events_on_call(peers->options.raftd, from, request);
 }
 
-/* A node that was removed from the cluster does not serve its clients any more. */
+/* A node that was removed from the cluster does not serve its clients any more. They get the error of
+ * a node without a leader, after which they try another one. */
 static int on_forward(struct peers *peers, uint64_t from, struct bus_request *request)
 {
-    return peers_is_member(peers, from) ? on_call(peers, from, request) : -EPROTO;
+    if (peers_is_member(peers, from))
+        return on_call(peers, from, request);
+    bus_refuse(&request->route, PROTO_STATUS_NOT_LEADER, "the caller is not a member");
+    return 0;
 }
 
 static peers_handler *const handlers[PROTO_NUMBERS_END] = {

@@ -56,6 +56,33 @@ START_TEST(test_peers_replaced_disk_is_refused)
 }
 END_TEST
 
+static void on_forward_refused(void *status, enum bus_end end, uint16_t type,
+                               struct wire_reader *body)
+{
+    ck_assert_int_eq(end, BUS_REPLIED);
+    ck_assert_uint_eq(type, PROTO_REFUSED);
+    *(uint16_t *)status = wire_get_u16(body);
+}
+
+/* n2 does not know yet that it was removed. Its clients must be told to try another node. */
+START_TEST(test_peers_removed_member_has_no_leader)
+{
+    struct buffer body = {0};
+    uint16_t status = PROTO_STATUS_OK;
+    nodes_start(2);
+    node_set_members(&nodes[0], 1);
+    peers_set_members(nodes[0].peers, &nodes[0].members);
+    peer_forward_encode(&body, &(struct peer_forward){.type = PROTO_READ_INDEX});
+    ck_assert_int_eq(peers_call_small(nodes[1].peers, nodes[0].self.number, PROTO_FORWARD, &body,
+                                      clock_monotonic_ms() + 120000, on_forward_refused, &status),
+                     0);
+    WAIT_FOR(status != PROTO_STATUS_OK);
+    ck_assert_uint_eq(status, PROTO_STATUS_NOT_LEADER);
+    buffer_free(&body);
+    nodes_stop();
+}
+END_TEST
+
 /* The log of the cluster contains commands that n2 cannot apply. */
 START_TEST(test_peers_member_of_an_earlier_release_is_refused)
 {
@@ -318,6 +345,7 @@ END_TEST
 
 UNIT_MAIN("peers: members", test_peers_other_cluster_is_refused_with_the_reason_once,
           test_peers_member_of_an_earlier_release_is_refused, test_peers_replaced_disk_is_refused,
+          test_peers_removed_member_has_no_leader,
           test_peers_same_node_id_and_own_address_are_refused,
           test_peers_copied_disk_is_refused_while_the_member_is_connected,
           test_peers_connections_to_an_old_identity_are_closed,
