@@ -425,8 +425,9 @@ START_TEST(test_upgrade_new_command_needs_all_nodes_and_ends_downgrades)
     for (unsigned i = 0; i < PROGRAMS; i++)
         install(older, programs[i], previous_release());
     node_launch(&cluster.nodes[0]);
+    /* With the new command, conure.db has also got the new format. */
     CLUSTER_WAIT(&cluster,
-                 node_log_count(older, "event=storaged_refused", "earlier release", NULL) > 0,
+                 node_log_count(older, "event=start_failed", "has format version 4", NULL) > 0,
                  CLUSTER_SETTLE_MS);
     CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, 1), SERVES_MS_MAX);
     node_kill_all(&cluster.nodes[0]);
