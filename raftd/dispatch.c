@@ -249,13 +249,16 @@ static struct standing standing_of(const struct raftd *raftd)
                                                       consensus_identity(raftd->consensus)->number);
     uint64_t cluster;
     memcpy(&cluster, consensus_identity(raftd->consensus)->cluster_id, sizeof(cluster));
+    /* A node that was removed keeps its id. */
+    const struct standing *sent = &raftd->standing.sent;
+    uint64_t former_id = sent->cluster == be64toh(cluster) ? sent->member_id : 0;
     return (struct standing){.cluster = be64toh(cluster),
                              .term = consensus_hard_state(raftd->consensus)->raft.term,
                              .applied_index = feed_applied_index(raftd->feed),
                              .version_min = consensus_membership(raftd->consensus)->version_min,
                              .key_budget = raftd->key_budget,
                              .is_behind = catch_up_is_behind(&raftd->catch_up),
-                             .member_id = own ? own->traits.member_id : 0,
+                             .member_id = own ? own->traits.member_id : former_id,
                              .stays_learner = own && own->traits.stays_learner,
                              .is_full = raftd_health(raftd) == PROTO_STATUS_NO_SPACE};
 }

@@ -126,6 +126,22 @@ START_TEST(test_encoding_of_traits_never_changes)
 }
 END_TEST
 
+/* Its watches still deliver the last events, whose headers have this id. */
+START_TEST(test_removed_node_keeps_its_member_id)
+{
+    world_start(3);
+    struct membership changed = *current();
+    changed.servers[0].traits.member_id = 77;
+    ck_assert_int_eq(consensus_propose_members(raftd.consensus, &changed), RAFT_DONE);
+    world_settle();
+    ck_assert_uint_eq(raftd.standing.sent.member_id, 77);
+    EXPECT_OK(call_remove(1));
+    ck_assert_uint_eq(current()->count, 2);
+    ck_assert_uint_eq(raftd.standing.sent.member_id, 77);
+    world_stop();
+}
+END_TEST
+
 UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_keeps_the_quorum,
           test_unstarted_members_reserve_places, test_traits_are_version_gated,
-          test_encoding_of_traits_never_changes)
+          test_encoding_of_traits_never_changes, test_removed_node_keeps_its_member_id)
