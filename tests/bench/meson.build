@@ -13,3 +13,6 @@ executable('measure_store', 'measure_store.c', dependencies: [storaged_dep, thre
 bench_load = executable('bench_load', 'bench_load.c', 'dialect.c', dependencies: [common_dep, tests_dep],
   implicit_include_directories: false)
 bench_responder = executable('bench_responder', 'bench_responder.c', implicit_include_directories: false)
+
+test('bench_kubernetes', find_program('kubernetes/test.py'), suite: ['nightly', 'programs'], timeout: 900, depends: binaries,
+  args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})

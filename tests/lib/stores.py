@@ -105,6 +105,7 @@ class ConureCluster(Cluster):
 
 class EtcdCluster(Cluster):
     name = "etcd-cluster"
+    program = "etcd"
 
     def start(self):
         members = ",".join(f"n{i}=http://{peer}" for i, peer in enumerate(self.peers))
@@ -117,8 +118,8 @@ class EtcdCluster(Cluster):
             restores = [subprocess.Popen(["etcdctl", "snapshot", "restore", self.snapshot, *node]) for node in nodes]
             assert not any([each.wait() for each in restores]), "etcd refuses the snapshot"
         for node, url, peer in zip(nodes, self.urls, self.peers):
-            self.spawn("etcd", *node, *self.flags, f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
-                       f"--listen-peer-urls=http://{peer}")
+            self.spawn(self.program, *node, *self.flags, f"--listen-client-urls={url}",
+                       f"--advertise-client-urls={url}", f"--listen-peer-urls=http://{peer}")
 
 
 @contextlib.contextmanager

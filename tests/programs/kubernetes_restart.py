@@ -39,8 +39,8 @@ def cache_loads(api):
 
 
 def has_cache(api):
-    """Until the cache is loaded, this list gets 429. Reading the metrics so often would slow the server down."""
-    return api.request("GET", f"{MAPS}?resourceVersion=0&labelSelector=none") and cache_loads(api)
+    """Until the cache is loaded, this list gets 429."""
+    return api.request("GET", f"{MAPS}?resourceVersion=0&labelSelector=none")
 
 
 def check_items(what, items, created):
@@ -90,8 +90,10 @@ def steps(api, count):
     yield f"create {count} ConfigMaps"
     api.restart()
     servers.wait_for("the watch cache is loaded", lambda: has_cache(api))
+    yield "restart until the watch cache serves a list"
+    assert cache_loads(api), "the list did not come from the cache"
     servers.wait_for("kube-apiserver is ready again", lambda: api.text("GET", "/readyz"))
-    yield "restart until ready, with the cache loaded"
+    yield "ready again"
     check_lists(api, created)
     yield "four lists"
     check_watches(api, created)

@@ -1,0 +1,135 @@
+"""The processes of the benchmark: the stores, the client, and the resources that they use."""
+import json
+import os
+import pathlib
+import select
+import socket
+import subprocess
+import sys
+import time
+from typing import Any, Optional
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path += [str(HERE.parent), str(HERE.parents[1] / "lib")]
+import servers  # noqa: E402
+import stores  # noqa: E402
+from pki import Pki  # noqa: E402
+
+Figures = dict[str, Any]  # or only "error"
+GO = {"GOPATH": "/usr/share/gocode", "GO111MODULE": "off"}
+SAMPLE_S = 0.05
+RESERVE_MIB = 1024  # with less available memory, a store is killed before the kernel picks a process
+servers.READY_S = 300
+
+
+def build_go(name: str, folder: pathlib.Path) -> pathlib.Path:
+    program = folder / "programs" / name
+    subprocess.run(["go", "build", "-buildvcs=false", "-o", program], cwd=HERE / name, env=os.environ | GO, check=True)
+    return program
+
+
+def cpu_s(pids: list[int]) -> float:
+    """Reads the clocks of clock_getcpuclockid(3), which include the threads that have ended."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
+
+
+def available_mib() -> float:
+    return int(pathlib.Path("/proc/meminfo").read_text().split("MemAvailable:")[1].split()[0]) / 1024
+
+
+def make_pki(folder: pathlib.Path) -> Pki:
+    return Pki(folder, stores.Cluster.HOSTS)
+
+
+class Ceiling(stores.Cluster):
+    name = "ceiling"
+    REVISIONS = {"first": 1, "old": 1}
+
+    def start(self) -> None:
+        tls = [self.pki.ca, self.pki.server_cert, self.pki.server_key] if self.pki else []
+        self.spawn(self.program, self.addresses[0], f"{self.folder}/entries", *self.flags, *tls)
+
+    def wait_until_healthy(self) -> None:
+        servers.wait_for("the ceiling", lambda: socket.create_connection((self.HOSTS[0], self.ports[0])))
+
+
+KINDS = {"conure": stores.ConureCluster, "etcd": stores.EtcdCluster, "ceiling": Ceiling}
+
+
+def start(name: str, nodes: int, program: Optional[pathlib.Path], *arguments: Any, **options: Any) -> stores.Cluster:
+    """The remaining arguments are those of stores.Cluster."""
+    settings = {"name": name, "HOSTS": stores.Cluster.HOSTS[:nodes], "program": program}
+    return type(name, (KINDS[name],), settings)(*arguments, **options)
+
+
+def recover(store: stores.Cluster) -> None:
+    """Starts the nodes that have ended, so that one failure does not spoil the remaining workloads."""
+    ended = [node for node, child in enumerate(store.children) if child.poll() is not None]
+    for node in ended:
+        store.revive(node)
+    if ended:
+        store.wait_until_healthy()
+
+
+def kill_largest(candidates: set[stores.Cluster]) -> stores.Cluster:
+    """It need not be the store that is measured, because an idle one keeps its memory for a while."""
+    alive = [store for store in candidates if all(child.poll() is None for child in store.children)]
+    largest = max(alive, key=lambda store: store.memory_kib()[1])
+    for node in range(largest.nodes):
+        largest.kill(node)
+    return largest
+
+
+class Client:
+    """The program in load/. After a failure, the next command starts it again."""
+
+    def __init__(self, program: pathlib.Path) -> None:
+        self.program = program
+        self.child: Any = None
+        self.stores: set[stores.Cluster] = set()
+
+    def close(self) -> None:
+        if self.child:
+            self.child.kill()
+            self.child.communicate()
+        self.child = None
+
+    def send(self, command: Figures) -> None:
+        self.child = self.child or subprocess.Popen([self.program], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                                    bufsize=0, env=os.environ | {"GOMEMLIMIT": "4GiB"})
+        self.child.stdin.write(json.dumps(command).encode() + b"\n")
+
+    def receive(self) -> Figures:
+        if line := self.child.stdout.readline():
+            return json.loads(line)
+        raise RuntimeError("the client has ended")
+
+    def observe(self, store: stores.Cluster, command: Figures) -> Figures:
+        pids = list(store.pids())
+        store_s, client_s = cpu_s(pids), cpu_s([self.child.pid]) if self.child else 0
+        self.send(command)
+        samples = [store.memory_kib()]
+        while not select.select([self.child.stdout], [], [], SAMPLE_S)[0]:
+            if available_mib() < RESERVE_MIB and kill_largest(self.stores) is store:
+                raise RuntimeError("out of memory")
+            if any(child.poll() is not None for child in store.children):
+                raise RuntimeError("a node has ended")
+            samples.append(store.memory_kib())
+        figures = self.receive()
+        if list(store.pids()) != pids:
+            raise RuntimeError("a process of the store has ended")
+        resident, anonymous = map(max, zip(store.memory_kib(), *samples))
+        return figures | {"cpu_s": cpu_s(pids) - store_s, "client_cpu_s": cpu_s([self.child.pid]) - client_s,
+                          "rss_mib": resident / 1024, "anonymous_mib": anonymous / 1024}
+
+    def run(self, store: stores.Cluster, do: str, **command: Any) -> Figures:
+        """The result of a command, with the CPU time and the peak memory of all processes of the store."""
+        tls = {"ca": store.pki.ca, "cert": store.pki.cert, "key": store.pki.key} if store.pki else {}
+        self.stores.add(store)
+        try:
+            recover(store)
+            figures = self.observe(store, {"do": do, "endpoints": store.urls, **tls, **command})
+        except (OSError, RuntimeError, ValueError) as error:
+            self.close()
+            figures = {"error": str(error)}
+        return {"error": figures["error"]} if "error" in figures else figures
