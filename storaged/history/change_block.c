@@ -36,9 +36,11 @@ static uint64_t get_number(struct wire_reader *reader)
 {
     uint64_t number = 0;
     for (unsigned shift = 0; shift < 64; shift += 7) {
-        uint8_t byte = wire_get_u8(reader);
-        number |= (uint64_t)(byte & 0x7f) << shift;
-        if (!(byte & 0x80))
+        const uint8_t *byte = wire_get_bytes(reader, 1);
+        if (!byte)
+            break;
+        number |= (uint64_t)(*byte & 0x7f) << shift;
+        if (!(*byte & 0x80))
             return number;
     }
     reader->failed = true;

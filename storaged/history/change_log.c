@@ -98,20 +98,31 @@ static int skip_in_block(struct change_cursor *cursor, uint64_t revision, uint32
     return code < 0 ? code : enter_next_block(cursor);
 }
 
+/* Moves to the value of the change if that is a record of its own, and otherwise to its block or to an
+ * earlier value of that block. */
+static int seek_record(struct change_cursor *cursor, const struct view *view,
+                       const struct change_key *key)
+{
+    *cursor = (struct change_cursor){.block = cursor_of_tree(view, TREE_HISTORY)};
+    int code = cursor_seek(&cursor->block, (struct bytes){key->bytes, CHANGE_VALUE_KEY_BYTES},
+                           CURSOR_AT_OR_BEFORE);
+    return code == CURSOR_END ? cursor_first(&cursor->block) : code;
+}
+
+static int seek_in_block(struct change_cursor *cursor, uint64_t revision, uint32_t skip)
+{
+    int code = find_block(&cursor->block, cursor_previous);
+    if (!code)
+        code = enter_block(cursor);
+    return code ? code : skip_in_block(cursor, revision, skip);
+}
+
 int change_cursor_seek(struct change_cursor *cursor, const struct view *view, uint64_t revision,
                        uint32_t skip)
 {
     struct change_key key = change_key_of(revision, skip + 1);
-    *cursor = (struct change_cursor){.block = cursor_of_tree(view, TREE_HISTORY)};
-    int code = cursor_seek(&cursor->block, (struct bytes){key.bytes, CHANGE_KEY_BYTES},
-                           CURSOR_AT_OR_BEFORE);
-    if (code == CURSOR_END)
-        code = cursor_first(&cursor->block);
-    if (!code)
-        code = find_block(&cursor->block, cursor_previous);
-    if (!code)
-        code = enter_block(cursor);
-    return code ? code : skip_in_block(cursor, revision, skip);
+    int code = seek_record(cursor, view, &key);
+    return code ? code : seek_in_block(cursor, revision, skip);
 }
 
 int change_cursor_next(struct change_cursor *cursor, struct change *ret_change)
@@ -144,6 +155,29 @@ int change_cursor_load(struct change_cursor *cursor, struct change *change)
         return code < 0 ? code : -EBADMSG;
     change->old_value = record.value;
     return 0;
+}
+
+int change_log_load(const struct view *view, uint64_t revision, uint32_t ordinal,
+                    uint64_t *ret_revision, struct bytes *ret_value)
+{
+    struct change_key key = change_key_of(revision, ordinal);
+    struct change_cursor cursor;
+    struct tree_record record;
+    struct change change = {0};
+    int code = seek_record(&cursor, view, &key);
+    if (!code)
+        code = cursor_peek(&cursor.block, &record);
+    if (code)
+        return code;
+    if (!node_compare(record.key, (struct bytes){key.bytes, CHANGE_VALUE_KEY_BYTES})) {
+        code = cursor_load(&cursor.block, &record);
+        change = (struct change){.old_revision = record.revision, .old_value = record.value};
+    } else if (!(code = seek_in_block(&cursor, revision, ordinal - 1))) {
+        code = change_cursor_next(&cursor, &change);
+    }
+    *ret_revision = change.old_revision;
+    *ret_value = change.old_value;
+    return !code && change.old_value.length && !change.old_value.bytes ? -EBADMSG : code;
 }
 
 /* ---- times ---- */

@@ -53,3 +53,6 @@ int change_cursor_seek(struct change_cursor *cursor, const struct view *view, ui
 int change_cursor_next(struct change_cursor *cursor, struct change *ret_change);
 /* Reads old_value if it is in an overflow run. The change must be the one that was returned last. */
 int change_cursor_load(struct change_cursor *cursor, struct change *change);
+/* Reads old_revision and old_value of one change. */
+int change_log_load(const struct view *view, uint64_t revision, uint32_t ordinal,
+                    uint64_t *ret_revision, struct bytes *ret_value);

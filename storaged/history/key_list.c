@@ -123,13 +123,18 @@ void key_list_insert(struct key_list *list, struct key_entry *entry)
             (block->count - place.slot) * sizeof(struct key_entry *));
     block->entries[place.slot] = entry;
     block->count++;
+    list->entries++;
+    list->key_bytes += entry->key.length;
 }
 
 static void remove_blocks(struct key_list *list, unsigned from, unsigned count)
 {
     for (unsigned i = from; i < from + count; i++) {
-        for (unsigned k = 0; k < list->blocks[i]->count; k++)
+        for (unsigned k = 0; k < list->blocks[i]->count; k++) {
+            list->key_bytes -= list->blocks[i]->entries[k]->key.length;
             free(list->blocks[i]->entries[k]);
+        }
+        list->entries -= list->blocks[i]->count;
         free(list->blocks[i]);
     }
     list->count -= count;

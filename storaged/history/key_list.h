@@ -14,6 +14,7 @@ struct key_block;
 struct key_list {
     struct key_block **blocks; /* none of them is empty */
     unsigned count, capacity;
+    size_t entries, key_bytes; /* in all blocks */
 };
 
 /* These functions return NULL if there is no such key. */

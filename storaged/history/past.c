@@ -39,17 +39,16 @@ static int find_in_entry(const struct view *view, uint64_t revision, struct byte
 }
 
 int past_find(const struct view *view, struct bytes key, uint64_t revision,
-              struct change *ret_change)
+              struct change *ret_change, struct tree_record *ret_current)
 {
-    struct tree_record record;
     struct cursor cursor;
     unsigned left = FIND_CHANGES_MAX;
-    int code = seek_current(view, key, &cursor, &record);
+    int code = seek_current(view, key, &cursor, ret_current);
     if (code)
         return code < 0 ? code : PAST_IS_UNKNOWN;
-    if (record.revision <= revision)
-        return PAST_IS_CURRENT;
-    for (uint64_t changed = record.revision; changed > revision;
+    if (ret_current->revision <= revision)
+        return (code = cursor_load(&cursor, ret_current)) ? code : PAST_IS_CURRENT;
+    for (uint64_t changed = ret_current->revision; changed > revision;
          changed = ret_change->old_revision) {
         code = find_in_entry(view, changed, key, &left, ret_change);
         if (code)
@@ -61,18 +60,8 @@ int past_find(const struct view *view, struct bytes key, uint64_t revision,
 int past_load(const struct view *view, uint64_t revision, uint32_t ordinal,
               struct tree_record *ret_record)
 {
-    struct change_cursor cursor;
-    struct change change;
-    int code = change_cursor_seek(&cursor, view, revision, ordinal - 1);
-    if (!code)
-        code = change_cursor_next(&cursor, &change);
-    if (!code)
-        code = change_cursor_load(&cursor, &change);
-    if (code)
-        return code < 0 ? code : -EBADMSG;
-    *ret_record = (struct tree_record){
-        .key = change.key, .revision = change.old_revision, .value = change.old_value};
-    return 0;
+    int code = change_log_load(view, revision, ordinal, &ret_record->revision, &ret_record->value);
+    return code > 0 ? -EBADMSG : code;
 }
 
 int past_load_current(const struct view *view, struct bytes key, struct tree_record *ret_record)

@@ -11,13 +11,15 @@ enum past_outcome {
 
 /* Searches the first change of the key after `revision`, which must be available. The function goes
  * back from the current record: each change tells the revision of the record that it replaced. So
- * it is fast, but it does not find anything if the key was deleted since, or changed very often. */
+ * it is fast, but it does not find anything if the key was deleted since, or changed very often. With
+ * PAST_IS_CURRENT, *ret_current is the record, with its value. */
 int past_find(const struct view *view, struct bytes key, uint64_t revision,
-              struct change *ret_change);
+              struct change *ret_change, struct tree_record *ret_current);
 /* Reads the current record. Returns CURSOR_END if there is none. The bytes are valid until the end of the
  * current turn of the event loop. */
 int past_load_current(const struct view *view, struct bytes key, struct tree_record *ret_record);
-/* Reads the record that a change replaced. The change must be available. */
+/* Reads the revision and the value of the record that a change replaced. The change must be
+ * available. */
 int past_load(const struct view *view, uint64_t revision, uint32_t ordinal,
               struct tree_record *ret_record);
 /* All functions can also return -ESTALE or -EBADMSG, as those of a cursor. */

@@ -4,42 +4,25 @@
 #include "storaged/history/past.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
-/* Changes that range_open reads at most. */
-#define OPEN_CHANGES_MAX 512u
 /* Keys that did not exist at the revision, and that range_peek skips at most. */
 #define PEEK_SKIPPED_MAX 2048u
 
-/* A key that was changed after the revision, and its first change. */
-struct changed_key {
-    struct key_entry entry;
-    uint64_t revision;
-    uint32_t ordinal;
-    uint64_t old_revision; /* 0: the key did not exist */
-    struct lineage old_lineage;
-    uint8_t bytes[];
-};
+void range_cache_init(struct range_cache *cache)
+{
+    overlays_init(&cache->overlays);
+    counts_init(&cache->counts);
+}
+
+void range_cache_forget(struct range_cache *cache)
+{
+    overlays_forget(&cache->overlays);
+    counts_forget(&cache->counts);
+}
 
 /* ---- bounds ---- */
-
-static struct bytes bound_bytes(const struct range_bound *bound)
-{
-    return (struct bytes){bound->bytes, bound->length};
-}
-
-static void bound_set(struct range_bound *bound, struct bytes key)
-{
-    bound->length = (uint16_t)key.length;
-    if (key.length)
-        memcpy(bound->bytes, key.bytes, key.length);
-}
-
-static void bound_set_after(struct range_bound *bound, struct bytes key)
-{
-    bound_set(bound, key);
-    bound->bytes[bound->length++] = 0;
-}
 
 /* No key is so long, so all keys that begin with the folder are before this bound, also if the next
  * folder cannot be calculated because all bytes are 0xff. */
@@ -61,75 +44,60 @@ size_t range_folder_bytes(const struct range *range, struct bytes key)
     return found ? (size_t)(found - key.bytes) + delimiter->length : 0;
 }
 
-/* The range continues after `key`, in its direction. */
-static void range_continue_after(struct range *range, struct bytes key)
+/* The span continues after `key`, in its direction. */
+static void continue_after(struct span *span, struct bytes key)
 {
-    if (range->is_reverse)
-        bound_set(&range->end, key);
+    if (span->is_reverse)
+        bound_set(&span->end, key);
     else
-        bound_set_after(&range->start, key);
+        bound_set_after(&span->start, key);
 }
 
-static void range_continue_after_folder(struct range *range, struct bytes folder)
+static void continue_after_folder(struct span *span, struct bytes folder)
 {
-    if (range->is_reverse)
-        bound_set(&range->end, folder);
+    if (span->is_reverse)
+        bound_set(&span->end, folder);
     else
-        bound_set_after_folder(&range->start, folder);
+        bound_set_after_folder(&span->start, folder);
 }
 
-static bool is_before_end(const struct range *range, struct bytes key)
+/* The span may have passed the part already: after a folder, or because a shared overlay has shrunk. */
+static void continue_after_part(struct span *span, const struct span *part)
 {
-    return !range->end.length || node_compare(key, bound_bytes(&range->end)) < 0;
+    if (span->is_reverse && bound_ends_earlier(&part->start, &span->end))
+        span->end = part->start;
+    else if (!span->is_reverse && bound_starts_earlier(&span->start, &part->end))
+        span->start = part->end;
 }
 
-static bool is_within(const struct range *range, struct bytes key)
+/* Whether the span, in its direction, has not ended before the key. */
+static bool reaches(const struct span *span, struct bytes key)
 {
-    return is_before_end(range, key) && node_compare(key, bound_bytes(&range->start)) >= 0;
-}
-
-static bool is_one_key(const struct range *range)
-{
-    return range->end.length == range->start.length + 1 &&
-           range->end.bytes[range->start.length] == 0 &&
-           !memcmp(range->start.bytes, range->end.bytes, range->start.length);
-}
-
-void range_set_revision(struct range *range, uint64_t revision)
-{
-    range->at = revision;
-    range->read_revision = revision + 1;
-}
-
-void range_set_change(struct range *range, uint64_t revision, uint32_t changes)
-{
-    range_set_revision(range, revision - 1);
-    range->read_ordinal = range->at_changes = changes;
+    return span->is_reverse ? bound_is_from(key, &span->start) : bound_is_before(key, &span->end);
 }
 
 /* `after` is a key, or a folder that was returned. It may be outside of the range. */
 static void range_begin_after(struct range *range, struct bytes after)
 {
-    struct range_bound start = range->start;
-    if (range->is_reverse && !is_before_end(range, after))
+    struct span *span = &range->span;
+    struct range_bound start = span->start;
+    if (span->is_reverse && !bound_is_before(after, &span->end))
         return;
     if (range_folder_bytes(range, after) == after.length)
-        range_continue_after_folder(range, after);
+        continue_after_folder(span, after);
     else
-        range_continue_after(range, after);
-    if (node_compare(bound_bytes(&range->start), bound_bytes(&start)) < 0)
-        range->start = start;
+        continue_after(span, after);
+    if (bound_starts_earlier(&span->start, &start))
+        span->start = start;
 }
 
 void range_init(struct range *range, const struct scan_open *open)
 {
     struct bytes after = {open->after, open->after_bytes};
-    *range = (struct range){.tree = TREE_KEYS,
-                            .is_reverse = open->flags & SCAN_REVERSE,
-                            .window_bytes = RANGE_WINDOW_BYTES_MIN};
-    range_set_revision(range, open->at);
-    bound_set(&range->start, (struct bytes){open->start, open->start_bytes});
-    bound_set(&range->end, (struct bytes){open->end, open->end_bytes});
+    *range = (struct range){.span = {.is_reverse = open->flags & SCAN_REVERSE, .at = open->at},
+                            .tree = TREE_KEYS};
+    bound_set(&range->span.start, (struct bytes){open->start, open->start_bytes});
+    bound_set(&range->span.end, (struct bytes){open->end, open->end_bytes});
     bound_set(&range->delimiter, (struct bytes){open->delimiter, open->delimiter_bytes});
     range->delimiter_from = open->delimiter_from;
     if (after.length)
@@ -138,133 +106,42 @@ void range_init(struct range *range, const struct scan_open *open)
 
 void range_free(struct range *range)
 {
-    key_list_free(&range->changed);
+    overlay_release(&range->overlay);
+    free(range->count);
+    range->count = NULL;
 }
 
-/* ---- the keys that were changed after the revision ---- */
-
-/* The window becomes smaller, so that it contains only the nearer half of the changed keys. */
-static void drop_farther_half(struct range *range)
-{
-    struct key_list *changed = &range->changed;
-    struct range_bound *far = range->is_reverse ? &range->start : &range->end;
-    if (!range->has_rest)
-        range->rest = *far;
-    range->has_rest = true;
-    key_list_remove_half(changed, range->is_reverse);
-    if (range->is_reverse)
-        bound_set(far, key_list_first_from(changed, (struct bytes){NULL, 0})->key);
-    else
-        bound_set_after(far, key_list_last_before(changed, (struct bytes){NULL, 0})->key);
-    range->changed_bytes /= 2; /* about */
-}
-
-static void add_changed(struct range *range, const struct change *change)
-{
-    if (key_list_find(&range->changed, change->key))
-        return; /* only the first change counts */
-    struct changed_key *added = memory_new(sizeof(*added) + change->key.length);
-    *added = (struct changed_key){.entry.key = {added->bytes, change->key.length},
-                                  .revision = change->revision,
-                                  .ordinal = change->ordinal,
-                                  .old_revision = change->old_revision,
-                                  .old_lineage = change->old_lineage};
-    memcpy(added->bytes, change->key.bytes, change->key.length);
-    key_list_insert(&range->changed, &added->entry);
-    range->changed_bytes += sizeof(*added) + change->key.length;
-    if (range->changed_bytes > range->window_bytes)
-        drop_farther_half(range);
-}
-
-static void forget_changed(struct range *range)
-{
-    key_list_free(&range->changed);
-    range->changed_bytes = 0;
-    range->read_revision = range->at + 1;
-    range->read_ordinal = range->at_changes;
-}
-
-/* Returns false if the window is the last one. A folder may continue after the window, and then the next
- * one begins after the folder. */
-static bool begin_next_window(struct range *range)
-{
-    if (!range->has_rest)
-        return false;
-    if (range->is_reverse) {
-        if (!is_before_end(range, bound_bytes(&range->start)))
-            range->start = range->end;
-        range->end = range->start;
-        range->start = range->rest;
-    } else {
-        if (is_before_end(range, bound_bytes(&range->start)))
-            range->start = range->end;
-        range->end = range->rest;
-    }
-    range->has_rest = false;
-    if (range->window_bytes < RANGE_WINDOW_BYTES_MAX)
-        range->window_bytes *= 4;
-    forget_changed(range);
-    return true;
-}
-
-/* A range of one key needs only one change. Returns 0 if it was found or does not exist, or
- * PAST_IS_UNKNOWN. */
-static int find_change_of_one_key(struct range *range, const struct view *view)
-{
-    struct change change;
-    int code = past_find(view, bound_bytes(&range->start), range->at, &change);
-    if (!code)
-        add_changed(range, &change);
-    return code == PAST_IS_CURRENT ? 0 : code;
-}
-
-/* Reads the changes since the last call. Returns -EAGAIN if there are more. */
-static int collect_changed(struct range *range, const struct view *view)
-{
-    struct change_cursor cursor;
-    struct change change;
-    bool is_one = is_one_key(range);
-    int code = PAST_IS_UNKNOWN;
-    if (is_one && range->changed.count)
-        return 0;
-    if (is_one && range->read_revision == range->at + 1 && !range->read_ordinal)
-        code = find_change_of_one_key(range, view);
-    if (code != PAST_IS_UNKNOWN)
-        return code;
-    code = change_cursor_seek(&cursor, view, range->read_revision, range->read_ordinal);
-    for (unsigned i = 0; !code && i < OPEN_CHANGES_MAX; i++) {
-        code = change_cursor_next(&cursor, &change);
-        if (code)
-            break;
-        range->read_revision = change.revision;
-        range->read_ordinal = change.ordinal;
-        if (!is_within(range, change.key))
-            continue;
-        add_changed(range, &change);
-        if (is_one)
-            return 0;
-    }
-    return code ? (code == CURSOR_END ? 0 : code) : -EAGAIN;
-}
-
-/* ---- reading ---- */
+/* ---- opening ---- */
 
 static int seek_first(struct range *range)
 {
-    struct bytes start = bound_bytes(&range->start), end = bound_bytes(&range->end);
-    if (range->is_reverse)
-        return end.length ? cursor_seek(&range->cursor, end, CURSOR_BEFORE)
+    struct bytes start = bound_bytes(&range->span.start), end = bound_bytes(&range->span.end);
+    int code;
+    if (range->span.is_reverse)
+        code = end.length ? cursor_seek(&range->cursor, end, CURSOR_BEFORE)
                           : cursor_last(&range->cursor);
-    return start.length ? cursor_seek(&range->cursor, start, CURSOR_AT_OR_AFTER)
-                        : cursor_first(&range->cursor);
+    else
+        code = start.length ? cursor_seek(&range->cursor, start, CURSOR_AT_OR_AFTER)
+                            : cursor_first(&range->cursor);
+    return code < 0 ? code : 0;
 }
 
 static void find_next_changed(struct range *range)
 {
-    struct key_entry *next = range->is_reverse
-                                 ? key_list_last_before(&range->changed, bound_bytes(&range->end))
-                                 : key_list_first_from(&range->changed, bound_bytes(&range->start));
-    range->next_changed = (struct changed_key *)next;
+    const struct span *span = &range->span;
+    const struct key_entry *next = NULL;
+    if (range->overlay)
+        next = span->is_reverse
+                   ? key_list_last_before(&range->overlay->keys, bound_bytes(&span->end))
+                   : key_list_first_from(&range->overlay->keys, bound_bytes(&span->start));
+    range->next_changed =
+        next && reaches(span, next->key) ? (const struct overlay_key *)next : NULL;
+}
+
+uint64_t range_oldest(const struct view *view)
+{
+    uint64_t oldest = change_log_oldest(view);
+    return oldest > 1 ? oldest - 1 : 1;
 }
 
 uint64_t range_oldest_instead(const struct view *view, uint64_t revision)
@@ -275,56 +152,65 @@ uint64_t range_oldest_instead(const struct view *view, uint64_t revision)
     return restored ? restored - 1 : 0;
 }
 
-int range_open(struct range *range, const struct view *view)
+static int begin_part(struct range *range, struct range_cache *cache)
 {
+    const struct span *span = &range->span;
     int code = 0;
-    range->cursor = cursor_of_tree(view, range->tree);
-    range->oldest = range->at ? range_oldest_instead(view, range->at) : 0;
-    if (range->oldest)
-        return -ERANGE;
-    if (range->at)
-        code = collect_changed(range, view);
+    if (span->at && bound_is_before(bound_bytes(&span->start), &span->end))
+        code = overlay_prepare(&cache->overlays, &range->overlay, span, range->cursor.view);
+    else
+        overlay_release(&range->overlay);
     if (code)
         return code;
+    range->part =
+        range->overlay && span_outlasts(span, &range->overlay->span) ? &range->overlay->span : span;
     find_next_changed(range);
-    code = seek_first(range);
-    return code < 0 ? code : 0;
+    return seek_first(range);
 }
+
+int range_open(struct range *range, const struct view *view, struct range_cache *cache)
+{
+    range->cursor = cursor_of_tree(view, range->tree);
+    range->oldest = range->span.at ? range_oldest_instead(view, range->span.at) : 0;
+    return range->oldest ? -ERANGE : begin_part(range, cache);
+}
+
+/* ---- reading ---- */
 
 static int move_cursor(struct range *range)
 {
-    return range->is_reverse ? cursor_previous(&range->cursor) : cursor_next(&range->cursor);
+    int code =
+        range->span.is_reverse ? cursor_previous(&range->cursor) : cursor_next(&range->cursor);
+    return code < 0 ? code : 0;
 }
 
 static int peek_current(struct range *range, struct tree_record *ret_record)
 {
     int code = cursor_peek(&range->cursor, ret_record);
-    if (code)
-        return code;
-    bool is_in_range = range->is_reverse
-                           ? node_compare(ret_record->key, bound_bytes(&range->start)) >= 0
-                           : is_before_end(range, ret_record->key);
-    return is_in_range ? 0 : CURSOR_END;
+    return code || reaches(range->part, ret_record->key) ? code : CURSOR_END;
 }
 
 int range_next(struct range *range, const struct tree_record *record)
 {
-    if (range->at)
-        range_continue_after(range, record->key);
-    if (range->is_old) {
+    const struct overlay_key *changed = range->next_changed;
+    if (range->span.at)
+        continue_after(&range->span, record->key);
+    if (changed && (range->is_old || !node_compare(record->key, changed->entry.key)))
         find_next_changed(range);
-        return 0;
-    }
-    int code = move_cursor(range);
-    return code < 0 ? code : 0;
+    return range->is_old ? 0 : move_cursor(range);
 }
 
 int range_skip_folder(struct range *range, struct bytes folder)
 {
-    range_continue_after_folder(range, folder);
+    continue_after_folder(&range->span, folder);
     find_next_changed(range);
-    int code = seek_first(range);
-    return code < 0 ? code : 0;
+    return seek_first(range);
+}
+
+/* The record is still the one that the change will replace, because the view is older. */
+static bool is_unchanged(const struct tree_record *current, const struct overlay_key *changed)
+{
+    return current->revision == changed->old_revision && changed->revision > changed->old_revision;
 }
 
 /* Returns the nearer one of the current record and the next changed key, which replaces a current
@@ -332,21 +218,24 @@ int range_skip_folder(struct range *range, struct bytes folder)
 static int peek_old(struct range *range, struct tree_record *ret_record)
 {
     for (unsigned i = 0; i < PEEK_SKIPPED_MAX; i++) {
-        const struct changed_key *changed = range->next_changed;
+        const struct overlay_key *changed = range->next_changed;
         int code = peek_current(range, ret_record), order = -1;
         if (code < 0)
             return code;
         if (changed)
             order = code ? 1 : node_compare(ret_record->key, changed->entry.key);
-        if (changed && !code && range->is_reverse)
+        if (changed && !code && range->span.is_reverse)
             order = -order;
-        range->is_old = order >= 0;
-        if (!range->is_old)
-            return code && begin_next_window(range) ? -EAGAIN : code;
-        if (order == 0 && (code = move_cursor(range)) < 0)
+        range->is_old = order > 0 || (order == 0 && !is_unchanged(ret_record, changed));
+        if (!range->is_old && code && range->part != &range->span) {
+            continue_after_part(&range->span, range->part);
+            return -EAGAIN;
+        }
+        if (!range->is_old || (order == 0 && (code = move_cursor(range))))
             return code;
-        *ret_record =
-            (struct tree_record){.key = changed->entry.key, .revision = changed->old_revision};
+        *ret_record = (struct tree_record){.key = changed->entry.key,
+                                           .revision = changed->old_revision,
+                                           .value.length = changed->old_value_bytes};
         if (changed->old_revision)
             return 0;
         (void)range_next(range, ret_record);
@@ -356,15 +245,16 @@ static int peek_old(struct range *range, struct tree_record *ret_record)
 
 int range_peek(struct range *range, struct tree_record *ret_record)
 {
-    return range->at ? peek_old(range, ret_record) : peek_current(range, ret_record);
+    return range->span.at ? peek_old(range, ret_record) : peek_current(range, ret_record);
 }
 
 int range_load(struct range *range, struct tree_record *record)
 {
-    const struct changed_key *changed = range->next_changed;
-    return range->is_old
-               ? past_load(range->cursor.view, changed->revision, changed->ordinal, record)
-               : cursor_load(&range->cursor, record);
+    const struct overlay_key *changed = range->next_changed;
+    if (range->is_old)
+        return past_load(range->cursor.view, changed->revision, changed->ordinal, record);
+    cursor_prefetch(&range->cursor, range->span.is_reverse ? BACKWARD : FORWARD);
+    return cursor_load(&range->cursor, record);
 }
 
 struct lineage range_old_lineage(const struct range *range)
@@ -372,21 +262,37 @@ struct lineage range_old_lineage(const struct range *range)
     return range->next_changed->old_lineage;
 }
 
-int range_count_rest(struct range *range)
+/* ---- counting ---- */
+
+/* Counting the current state is much faster forward. */
+static int turn_forward(struct range *range)
 {
     struct tree_record record;
-    if (!range->is_reverse || range->at)
-        return 0;
     int code = cursor_peek(&range->cursor, &record);
     if (code)
         return code;
-    bound_set_after(&range->end, record.key);
-    range->is_reverse = false;
+    bound_set_after(&range->span.end, record.key);
+    range->span.is_reverse = false;
     return seek_first(range);
 }
 
-uint64_t range_oldest(const struct view *view)
+int range_count_rest(struct range *range, struct range_cache *cache)
 {
-    uint64_t oldest = change_log_oldest(view);
-    return oldest > 1 ? oldest - 1 : 1;
+    struct span *span = &range->span;
+    struct tree_record record;
+    if (span->is_reverse)
+        return span->at ? 0 : turn_forward(range);
+    int code = cache ? range_peek(range, &record) : 0;
+    if (code || !cache)
+        return code;
+    uint64_t revision = span->at ? span->at : view_state(range->cursor.view)->applied_index;
+    range->count = counts_begin(&cache->counts, span, revision, record.key);
+    return span->at ? begin_part(range, cache) : 0;
+}
+
+uint64_t range_counted(struct range *range, struct range_cache *cache, uint64_t counted)
+{
+    struct count *count = range->count;
+    range->count = NULL;
+    return count ? counts_end(&cache->counts, count, counted) : counted;
 }

@@ -12,29 +12,29 @@ static void prepend(struct range_bound *bound, const struct system_key *prefix)
 
 static size_t move_below(struct range *range, const struct system_key *prefix)
 {
-    if (!range->end.length) {
-        range->end.length = LIMIT_KEY_BYTES_CAP + 1;
-        memset(range->end.bytes, 0xff, range->end.length);
+    if (!range->span.end.length) {
+        range->span.end.length = LIMIT_KEY_BYTES_CAP + 1;
+        memset(range->span.end.bytes, 0xff, range->span.end.length);
     }
-    prepend(&range->start, prefix);
-    prepend(&range->end, prefix);
+    prepend(&range->span.start, prefix);
+    prepend(&range->span.end, prefix);
     range->tree = TREE_SYSTEM;
     return prefix->length;
 }
 
 static bool contains(const struct range *range, struct bytes key)
 {
-    struct bytes start = {range->start.bytes, range->start.length};
-    struct bytes end = {range->end.bytes, range->end.length};
+    struct bytes start = {range->span.start.bytes, range->span.start.length};
+    struct bytes end = {range->span.end.bytes, range->span.end.length};
     return node_compare(key, start) >= 0 && (!end.length || node_compare(key, end) < 0);
 }
 
 static void narrow_to(struct range *range, struct bytes key)
 {
-    range->start.length = (uint16_t)key.length;
-    memcpy(range->start.bytes, key.bytes, key.length);
-    range->end = range->start;
-    range->end.bytes[range->end.length++] = 0;
+    range->span.start.length = (uint16_t)key.length;
+    memcpy(range->span.start.bytes, key.bytes, key.length);
+    range->span.end = range->span.start;
+    range->span.end.bytes[range->span.end.length++] = 0;
 }
 
 static size_t init_leases(struct range *range, const struct scan_open *open)

@@ -15,7 +15,7 @@
 /* Changes that one step reads at most. Adding a change to the reply takes as long as reading
  * ADD_CHANGES. */
 #define STEP_CHANGES 512u
-#define ADD_CHANGES 32u
+#define ADD_CHANGES 16u
 /* After this time, the reply contains the changes that were found so far, and the client continues
  * after them. So it gets an answer in time even if few of many changes pass its filter. */
 #define COLLECT_MS_MAX 1000u
@@ -160,32 +160,28 @@ void watch_reply_add(const struct watch_reply *reply, struct buffer *into,
     format_add(into, reply->format, &added);
 }
 
-static int load_current(const struct view *view, struct bytes key, struct tree_record *ret_record,
-                        uint64_t *ret_lease)
+static int load_lease(struct lineages *lineages, const struct tree_record *record,
+                      uint64_t *ret_lease)
 {
-    struct lineages lineages = lineages_of_view(view);
     struct lineage lineage = {0};
-    int code = past_load_current(view, key, ret_record);
-    if (!code)
-        code = lineage_read(&lineages, ret_record, &lineage);
+    int code = lineage_read(lineages, record, &lineage);
     *ret_lease = lineage.lease;
     return code;
 }
 
 /* Reads the record that the change has written, and its lease. All changes of its entry must have been
  * read. Returns PAST_IS_UNKNOWN if more are needed, because the key was deleted since. */
-static int load_new(const struct view *view, const struct position *by, struct change *change,
-                    struct tree_record *ret_record)
+static int load_new(const struct view *view, struct lineages *lineages, const struct position *by,
+                    struct change *change, struct tree_record *ret_record)
 {
     struct change later;
     if (change->kind != WATCH_PUT)
         return 0;
     if (by->revision)
         return past_load(view, by->revision, by->ordinal, ret_record);
-    int code = past_find(view, change->key, change->revision, &later);
+    int code = past_find(view, change->key, change->revision, &later, ret_record);
     if (code)
-        return code == PAST_IS_CURRENT ? load_current(view, change->key, ret_record, &change->lease)
-                                       : code;
+        return code == PAST_IS_CURRENT ? load_lease(lineages, ret_record, &change->lease) : code;
     change->lease = later.old_lineage.lease;
     return past_load(view, later.revision, later.ordinal, ret_record);
 }
@@ -199,12 +195,12 @@ static bool is_last_of_entry(const struct old_watch *watch, unsigned i)
 }
 
 /* Adds the next change to the reply. Returns 0, PAST_IS_UNKNOWN or an error. */
-static int add_to_reply(struct old_watch *watch, const struct view *view)
+static int add_to_reply(struct old_watch *watch, const struct view *view, struct lineages *lineages)
 {
     struct old_change *added = &watch->changes[watch->sent];
     struct change *change = &added->change;
     struct tree_record record = {.revision = 0}, old = {.revision = 0};
-    int code = load_new(view, &added->replaced_by, change, &record);
+    int code = load_new(view, lineages, &added->replaced_by, change, &record);
     if (!code && watch->watch.with_replaced)
         code = past_load(view, change->revision, change->ordinal, &old);
     if (code)
@@ -243,20 +239,31 @@ static bool must_search(const struct old_watch *watch)
            !next->replaced_by.revision && !watch->is_at_end;
 }
 
+/* The size of a value is known only when it is added to the reply. So changes are collected while they
+ * are likely to fit, judging by those that were added. is_last_of_entry needs one more. */
+static bool must_collect(const struct old_watch *watch)
+{
+    size_t ahead = watch->count - watch->sent, bytes = watch->reply.length;
+    return !watch->is_complete &&
+           (ahead < 2 ||
+            (watch->sent && bytes + ahead * (bytes / watch->sent) < watch->watch.bytes_soft));
+}
+
 /* Returns 0 if the reply is complete, -EAGAIN if there is more to do, or an error. */
 static int work(struct old_watch *watch, const struct view *view)
 {
+    struct lineages lineages = lineages_of_view(view);
     struct change_cursor cursor;
     int code = change_cursor_seek(&cursor, view, watch->read.revision, watch->read.ordinal);
     watch->is_at_end = false; /* there may be new changes since the last step */
     for (unsigned i = 0; code >= 0 && i < STEP_CHANGES; i++) {
         if (watch->is_complete && watch->sent == watch->count)
             return 0;
-        if (!watch->is_complete || must_search(watch)) {
+        if (must_collect(watch) || must_search(watch)) {
             code = read_change(watch, &cursor);
             continue;
         }
-        code = add_to_reply(watch, view);
+        code = add_to_reply(watch, view, &lineages);
         watch->is_unknown = code == PAST_IS_UNKNOWN;
         if (watch->is_unknown && watch->is_at_end)
             code = -EBADMSG;

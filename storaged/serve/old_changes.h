@@ -2,8 +2,8 @@
  * memory any more. Owner: storaged.
  *
  * The log contains only replaced values. The new value of a change is the replaced value of the next
- * change of the same key, or the current record. So storaged first collects changes for one reply,
- * and then searches their values, if necessary until the end of the log. */
+ * change of the same key, or the current record. So storaged collects the changes for one reply,
+ * and searches their values, if necessary until the end of the log. */
 #pragma once
 
 #include "common/bus/bus.h"

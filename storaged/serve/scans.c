@@ -47,6 +47,7 @@ struct scan {
     bool is_open;               /* the range has its position in the view */
     uint64_t compacted;         /* lineage_oldest when the view was opened */
     uint64_t keys, keys_max;
+    uint64_t sent_keys;     /* of `keys`, while the rest is counted */
     bool has_more;          /* there are more keys than the limit allows */
     uint64_t last_revision; /* of the last key that the limit allows, if keys are counted */
     size_t last_bytes;
@@ -66,6 +67,9 @@ struct scans {
     struct result_views *result_views;
     TAILQ_HEAD(, scan) list; /* the one that was not continued for the longest time is first */
     uint64_t number_last;
+    struct range_cache cache;
+    unsigned store_number; /* of the cache */
+    struct loop_timer cache_timer;
     struct buffer reply;
 };
 
@@ -139,7 +143,7 @@ static void end_first_above_limit(struct scans *scans, uint64_t front)
 
 static void scan_set_range(struct scan *scan, const struct scan_open *open)
 {
-    scan->keys = scan->next_chunk = 0;
+    scan->keys = scan->sent_keys = scan->next_chunk = 0;
     scan->has_more = scan->is_open = false;
     scan->sizes_only = open->sizes_only;
     scan->flags = open->flags;
@@ -151,10 +155,17 @@ static void scan_set_range(struct scan *scan, const struct scan_open *open)
     else
         range_init(&scan->range, open);
     if (open->is_time) {
-        range_set_revision(&scan->range, 0);
+        scan->range.span.at = 0;
         scan->search.time_ms = open->at;
     }
     text_search_init(&scan->text, (struct bytes){open->search, open->search_bytes});
+}
+
+static void forget_cache(void *context)
+{
+    struct scans *scans = context;
+    range_cache_forget(&scans->cache);
+    scans->store_number = store_replacements(scans->store);
 }
 
 static struct scan *scan_new(struct scans *scans, uint64_t front, const struct scan_open *open)
@@ -163,6 +174,8 @@ static struct scan *scan_new(struct scans *scans, uint64_t front, const struct s
     scan->scans = scans;
     scan->number = ++scans->number_last;
     scan->store_number = store_replacements(scans->store);
+    if (scan->store_number != scans->store_number)
+        forget_cache(scans);
     scan_set_range(scan, open);
     if (!is_short(scan))
         end_first_above_limit(scans, front);
@@ -211,8 +224,7 @@ static int scan_take(struct scan *scan, struct buffer *into, struct tree_record 
     size_t folder_bytes = range_folder_bytes(&scan->range, record->key);
     if (folder_bytes)
         *record = (struct tree_record){.key = {record->key.bytes, folder_bytes}};
-    bool knows_size = scan->sizes_only && !scan->range.is_old;
-    int code = folder_bytes || knows_size || scan->flags & (SCAN_KEYS_ONLY | SCAN_COUNT_ONLY)
+    int code = folder_bytes || scan->sizes_only || scan->flags & (SCAN_KEYS_ONLY | SCAN_COUNT_ONLY)
                    ? 0
                    : range_load(&scan->range, record);
     if (!code && !is_counted)
@@ -285,7 +297,7 @@ static int fill_records(struct scan *scan, struct buffer *into)
 
 static int fill_versions(struct scan *scan, struct buffer *into)
 {
-    const struct range_bound *key = &scan->range.start;
+    const struct range_bound *key = &scan->range.span.start;
     int code =
         versions_read(&scan->versions, scan->view, (struct bytes){key->bytes, key->length}, into);
     scan->keys = scan->versions.count;
@@ -300,26 +312,38 @@ static int fill_or_count(struct scan *scan, struct buffer *into)
     uint64_t left = scan->keys_max - scan->keys;
     if (scan->flags & SCAN_VERSIONS)
         return fill_versions(scan, into);
-    if (!(scan->flags & SCAN_COUNT_ONLY) || range->is_reverse || range->at ||
+    if (!(scan->flags & SCAN_COUNT_ONLY) || range->span.is_reverse || range->span.at ||
         range->delimiter.length || scan->text.length || left <= 2 * LEAF_RECORDS_MAX)
         return fill_records(scan, into);
     left -= LEAF_RECORDS_MAX; /* cursor_count may count one leaf more than requested */
     if (left > LIMIT_SCAN_CHUNK_COUNT_MAX)
         left = LIMIT_SCAN_CHUNK_COUNT_MAX;
-    return cursor_count(&range->cursor, (struct bytes){range->end.bytes, range->end.length}, left,
+    return cursor_count(&range->cursor,
+                        (struct bytes){range->span.end.bytes, range->span.end.length}, left,
                         &scan->keys);
+}
+
+/* A transaction may see only a part of a revision. */
+static int scan_count_rest(struct scan *scan, struct buffer *into)
+{
+    bool is_revision = !scan->is_of_leases && !scan->own_view;
+    scan->flags = (scan->flags | SCAN_COUNT_ONLY) & (uint8_t)~SCAN_COUNT_ALL;
+    scan->keys_max = UINT64_MAX;
+    scan->sent_keys = scan->keys;
+    int code = range_count_rest(&scan->range, is_revision ? &scan->scans->cache : NULL);
+    return code ? code : fill_or_count(scan, into);
 }
 
 /* Fills the next chunk. Returns 0 if there is more, CURSOR_END, or an error. */
 static int scan_fill(struct scan *scan, struct buffer *into)
 {
     int code = fill_or_count(scan, into);
-    if (code != CURSOR_END || !scan->has_more || !(scan->flags & SCAN_COUNT_ALL))
-        return code;
-    scan->flags = (scan->flags | SCAN_COUNT_ONLY) & (uint8_t)~SCAN_COUNT_ALL;
-    scan->keys_max = UINT64_MAX;
-    code = range_count_rest(&scan->range);
-    return code ? code : fill_or_count(scan, into);
+    if (code == CURSOR_END && scan->has_more && scan->flags & SCAN_COUNT_ALL)
+        code = scan_count_rest(scan, into);
+    if (code == CURSOR_END)
+        scan->keys = scan->sent_keys +
+                     range_counted(&scan->range, &scan->scans->cache, scan->keys - scan->sent_keys);
+    return code;
 }
 
 static uint16_t status_of(struct scans *scans, int code)
@@ -347,7 +371,8 @@ static void scan_answer(struct scan *scan, int code)
     const struct view_state *state = view_state(scan->view);
     struct scan_chunk_head head = {.status = status_of(scans, code),
                                    .scan = code ? 0 : scan->number,
-                                   .index = scan->range.at ? scan->range.at : state->applied_index,
+                                   .index = scan->range.span.at ? scan->range.span.at
+                                                                : state->applied_index,
                                    .keys = scan->keys,
                                    .more = scan->has_more};
     if (code == -ERANGE)
@@ -371,7 +396,7 @@ static void answer_status(struct scans *scans, const struct bus_request *request
 
 static bool is_past(const struct scan *scan)
 {
-    return scan->range.at || scan->search.time_ms;
+    return scan->range.span.at || scan->search.time_ms;
 }
 
 /* Determines the revision of a time. The state of a time in the future is not known yet. */
@@ -391,7 +416,7 @@ static int scan_find_revision(struct scan *scan)
         scan->range.oldest = range_oldest(scan->view);
     if (code)
         return code;
-    range_set_revision(&scan->range, search->revision);
+    scan->range.span.at = search->revision;
     search->time_ms = 0;
     return 0;
 }
@@ -399,7 +424,7 @@ static int scan_find_revision(struct scan *scan)
 /* Whether COMPACT has hidden the revision. */
 static bool is_compacted(const struct scan *scan)
 {
-    return has_lineage(scan) && scan->range.at && scan->range.at < scan->compacted;
+    return has_lineage(scan) && scan->range.span.at && scan->range.span.at < scan->compacted;
 }
 
 static int scan_borrow_view(struct scan *scan)
@@ -443,7 +468,7 @@ static int scan_open_view(struct scan *scan)
     if (scan->flags & SCAN_VERSIONS) /* even one chunk may take several turns */
         return scan_retain_view(scan);
     code = scan->search.time_ms ? scan_find_revision(scan) : 0;
-    return code ? code : range_open(&scan->range, scan->view);
+    return code ? code : range_open(&scan->range, scan->view, &scan->scans->cache);
 }
 
 /* More chunks follow, so the scan of the current state must keep its view. */
@@ -492,10 +517,14 @@ static bool scan_read_chunk(void *context)
 
 static void scan_request_chunk(struct scan *scan, const struct bus_request *request)
 {
+    struct scans *scans = scan->scans;
     scan->format = reply_format(request);
     scan->route = request->route;
-    scan->asked_ms = loop_now_ms(scan->scans->loop);
-    steps_begin(scan->scans->steps, &scan->work, scan_read_chunk, scan);
+    scan->asked_ms = loop_now_ms(scans->loop);
+    if (is_past(scan) && !loop_timer_is_set(&scans->cache_timer))
+        loop_timer_set(scans->loop, &scans->cache_timer, scan->asked_ms + SCANS_CACHE_MS_MAX,
+                       forget_cache, scans);
+    steps_begin(scans->steps, &scan->work, scan_read_chunk, scan);
 }
 
 /* ---- messages ---- */
@@ -523,8 +552,10 @@ static void scan_enter_entry(struct scan *scan, const struct scan_entry *entry)
     scan->own_view = scan->own_view ? scan->own_view : scan->view;
     scan->view = kept ? kept : scan->own_view;
     scan->compacted = 0;
-    if (!kept && !scan->range.at)
-        range_set_change(&scan->range, entry->index, entry->changes);
+    if (!kept && !scan->range.span.at) {
+        scan->range.span.at = entry->index - 1;
+        scan->range.span.at_changes = entry->changes;
+    }
     if (!view_is_expired(scan->view))
         scan->lineages = lineages_of_view(scan->view);
 }
@@ -541,7 +572,7 @@ static int scan_pin(struct scan *scan, const struct scan_entry *entry)
     }
     if (entry->index)
         scan_enter_entry(scan, entry);
-    uint64_t newest = scan->range.at + (scan->range.at_changes > 0);
+    uint64_t newest = scan->range.span.at + (scan->range.span.at_changes > 0);
     return newest > view_state(scan->view)->applied_index ? -ESTALE : 0;
 }
 
@@ -643,7 +674,13 @@ struct scans *scans_new(struct loop *loop, struct wait_queue *wait_queue, struct
     scans->store = store;
     scans->result_views = result_views;
     TAILQ_INIT(&scans->list);
+    range_cache_init(&scans->cache);
     return scans;
+}
+
+struct range_cache *scans_cache(struct scans *scans)
+{
+    return &scans->cache;
 }
 
 void scans_free(struct scans *scans)
@@ -652,6 +689,8 @@ void scans_free(struct scans *scans)
         return;
     while (!TAILQ_EMPTY(&scans->list))
         scan_end(TAILQ_FIRST(&scans->list));
+    loop_timer_cancel(scans->loop, &scans->cache_timer);
+    range_cache_forget(&scans->cache);
     buffer_free(&scans->reply);
     free(scans);
 }

@@ -9,14 +9,19 @@
 
 #include "common/bus/bus.h"
 #include "common/loop.h"
+#include "storaged/history/range.h"
 #include "storaged/serve/steps.h"
 #include "storaged/serve/wait_queue.h"
 #include "storaged/store/result_views.h"
+
+/* The cache of earlier revisions is emptied after this time, so that an idle node keeps none. */
+#define SCANS_CACHE_MS_MAX 60000u
 
 struct scans;
 
 struct scans *scans_new(struct loop *loop, struct wait_queue *wait_queue, struct steps *steps,
                         struct store *store, struct result_views *result_views);
+struct range_cache *scans_cache(struct scans *scans);
 void scans_free(struct scans *scans);
 /* Return 0, or -EPROTO if the body cannot be decoded. */
 int scans_on_open(struct scans *scans, struct bus_request *request);

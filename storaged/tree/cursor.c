@@ -163,6 +163,13 @@ int cursor_peek(struct cursor *cursor, struct tree_record *ret_record)
                 : position_peek(cursor->is_recent ? &cursor->recent : &cursor->tree, ret_record);
 }
 
+void cursor_prefetch(struct cursor *cursor, enum direction direction)
+{
+    struct tree_position *at = &cursor->tree;
+    if (!check(cursor) && !cursor->is_recent && at->is_on_record)
+        tree_prefetch_value(&at->tree, &at->path, direction == FORWARD ? 1 : -1);
+}
+
 int cursor_walk(const struct view *view, enum tree_kind kind, cursor_visit_fn *fn, void *context)
 {
     struct cursor cursor = cursor_of_tree(view, kind);
@@ -173,6 +180,19 @@ int cursor_walk(const struct view *view, enum tree_kind kind, cursor_visit_fn *f
     return code == CURSOR_END ? 0 : code;
 }
 
+/* Whether the memtable has no key from the current record to `until`. */
+static bool is_only_in_tree(struct cursor *cursor, struct bytes until)
+{
+    struct tree_record recent;
+    if (!has_recent(cursor))
+        return true;
+    if (cursor->is_recent || cursor->direction != FORWARD)
+        return false;
+    return !cursor->recent.is_on_record ||
+           (until.length && !position_peek(&cursor->recent, &recent) &&
+            node_compare(recent.key, until) >= 0);
+}
+
 /* Complete leaves can be counted only if no record of the memtable hides one of theirs. */
 int cursor_count(struct cursor *cursor, struct bytes until, uint64_t records_max, uint64_t *count)
 {
@@ -180,7 +200,7 @@ int cursor_count(struct cursor *cursor, struct bytes until, uint64_t records_max
     int code = check(cursor);
     if (cursor->hides_log && !until.length)
         until = log_begin;
-    if (!has_recent(cursor))
+    if (code || is_only_in_tree(cursor, until))
         return code ? code : position_count(&cursor->tree, until, records_max, count);
     for (; !code && records_max > 0; records_max--) {
         code = cursor_peek(cursor, &record);

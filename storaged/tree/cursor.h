@@ -39,6 +39,8 @@ int cursor_previous(struct cursor *cursor);
  * cursor_peek does not read overflow values (value.bytes is NULL). */
 int cursor_load(struct cursor *cursor, struct tree_record *ret_record);
 int cursor_peek(struct cursor *cursor, struct tree_record *ret_record);
+/* The large value of the next record in this direction will be read soon. */
+void cursor_prefetch(struct cursor *cursor, enum direction direction);
 
 /* Calls `fn` for every record of the tree in the order of the keys, until it returns something
  * other than 0, which cursor_walk then returns. */

@@ -159,12 +159,18 @@ const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t
 
 void pager_prefetch(const struct pager *pager, struct page_ref ref)
 {
+    pager_prefetch_value(pager, ref, PREFETCH_BYTES);
+}
+
+/* The processor notices by itself that the further pages of a run follow. */
+void pager_prefetch_value(const struct pager *pager, struct page_ref ref, size_t bytes)
+{
     const uint8_t *page = NULL;
     if (ref.transaction > pager->committed && ref.number < pager->freemap.pages)
         page = pager->frames[ref.number];
     else if (ref.number < pager->file_pages)
         page = pager->map + ref.number * PAGE_BYTES;
-    for (unsigned at = 0; page && at < PREFETCH_BYTES; at += CACHE_LINE_BYTES)
+    for (unsigned at = 0; page && at < bytes && at < PAGE_BYTES; at += CACHE_LINE_BYTES)
         __builtin_prefetch(page + at);
 }
 

@@ -55,6 +55,7 @@ const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t
 /* Tells the processor that this page will be read next, so that it loads the beginning in
  * advance. */
 void pager_prefetch(const struct pager *pager, struct page_ref ref);
+void pager_prefetch_value(const struct pager *pager, struct page_ref ref, size_t bytes);
 /* "page 17 of conure.db: ...", or "" if all pages were correct so far. */
 const char *pager_damage(const struct pager *pager);
 /* Whether the current transaction made the page, and may change it. */

@@ -154,6 +154,20 @@ int tree_load(struct tree *tree, const struct tree_path *path, struct tree_recor
     return tree_load_value(tree, at, ret_record);
 }
 
+void tree_prefetch_value(struct tree *tree, const struct tree_path *path, int distance)
+{
+    const uint8_t *page = pager_read(tree->pager, path->refs[tree->depth - 1], PAGE_LEAF);
+    unsigned slot = path->slots[tree->depth - 1] + (unsigned)distance;
+    struct tree_record record;
+    if (!page || slot >= node_count(page))
+        return;
+    const uint8_t *at = node_record(page, slot);
+    if (!(wire_load_u16(at) & LEAF_OVERFLOW))
+        return;
+    record_decode(at, &record);
+    pager_prefetch_value(tree->pager, record_run(at), record.value.length);
+}
+
 static void mark_run(uint8_t *bits, uint64_t number, uint32_t pages)
 {
     for (uint64_t at = number; at < number + pages; at++)

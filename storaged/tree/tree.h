@@ -56,6 +56,10 @@ int tree_peek(struct tree *tree, const struct tree_path *path, struct tree_recor
 /* Reads the record with its value. */
 int tree_load(struct tree *tree, const struct tree_path *path, struct tree_record *ret_record);
 
+/* Begins to fetch the overflow value of the record `distance` slots away from the memory, if that is in
+ * the same leaf. Each value has a page of its own, so the processor cannot guess the next one. */
+void tree_prefetch_value(struct tree *tree, const struct tree_path *path, int distance);
+
 /* Stores the record. `path` is the result of tree_search for its key. */
 int tree_put(struct tree *tree, struct tree_path *path, const struct tree_record *record);
 /* Removes the record at the end of the path, which must exist. */

@@ -77,3 +77,17 @@ UNUSED static uint64_t caller_apply(struct caller *caller, struct buffer *comman
     buffer_free(command);
     return result.revision;
 }
+
+UNUSED static struct overlays *caller_overlays(struct caller *caller)
+{
+    return &scans_cache(caller->harness.storaged.scans)->overlays;
+}
+
+/* So that some thousand changed keys need several overlays. */
+UNUSED static void caller_shrink_overlays(struct caller *caller)
+{
+    struct overlays *overlays = caller_overlays(caller);
+    overlays->each_bytes_min = 32u << 10;
+    overlays->each_bytes_max = 64u << 10;
+    overlays->all_bytes_max = 256u << 10;
+}

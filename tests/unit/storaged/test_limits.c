@@ -413,9 +413,47 @@ START_TEST(test_limits_of_the_index_and_term_of_a_backup)
 }
 END_TEST
 
-UNIT_MAIN("limits", test_limits_of_a_chunk, test_limits_of_ranges_with_the_longest_keys,
-          test_limits_of_tokens, test_limits_of_held_pages_grow_with_the_store,
-          test_limits_of_the_file, test_limits_of_a_dump, test_limits_of_waiting_requests,
+/* The changed keys are more than the largest overlay holds. */
+START_TEST(test_limits_overlays_are_bounded_and_freed_when_idle)
+{
+    enum { KEYS = OVERLAY_BYTES_MAX / LIMIT_KEY_BYTES_CAP };
+    uint8_t key[LIMIT_KEY_BYTES_CAP] = {0};
+    struct scan_chunk_head head;
+    struct message_list list;
+    struct answer other = {0};
+    caller_open(&caller);
+    struct store *store = caller_store(&caller);
+    for (uint32_t i = 0; i < 2 * KEYS; i++) {
+        wire_store_u32(key, htobe32(i % KEYS));
+        (void)(i < KEYS ? put(store, key, sizeof(key), "", 0) : del(store, key, sizeof(key)));
+    }
+    caller_send(&caller, PROTO_SCAN_OPEN,
+                scan_open_message(&(struct scan_open){.at = KEYS, .flags = SCAN_COUNT_ONLY}));
+    harness_call(&caller.harness, caller.client, PROTO_STORE_STATUS, &(struct buffer){0}, &other);
+    tick_us = 100;
+    HARNESS_UNTIL(&caller.harness, other.is_there);
+    ck_assert(!caller.answer.is_there);
+    tick_us = 1;
+    HARNESS_UNTIL(&caller.harness, caller.answer.is_there);
+    struct wire_reader reply = answer_body(&caller.answer, PROTO_SCAN_CHUNK);
+    ck_assert_uint_le(caller_overlays(&caller)->bytes, OVERLAY_BYTES_MAX);
+    for (uint32_t chunk = 1; !scan_chunk_decode(&reply, &head, &list) && head.scan; chunk++)
+        reply =
+            caller_call(&caller, PROTO_SCAN_NEXT,
+                        scan_next_message(&(struct scan_next){head.scan, chunk}), PROTO_SCAN_CHUNK);
+    ck_assert_uint_eq(head.keys, KEYS);
+    ck_assert_uint_eq(caller_overlays(&caller)->unused_count, 2);
+    pass(SCANS_CACHE_MS_MAX);
+    ck_assert_uint_eq(caller_overlays(&caller)->bytes, 0);
+    answer_free(&other);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("limits", test_limits_overlays_are_bounded_and_freed_when_idle, test_limits_of_a_chunk,
+          test_limits_of_ranges_with_the_longest_keys, test_limits_of_tokens,
+          test_limits_of_held_pages_grow_with_the_store, test_limits_of_the_file,
+          test_limits_of_a_dump, test_limits_of_waiting_requests,
           test_limits_of_the_time_for_a_snapshot, test_limits_of_the_time_for_a_reply,
           test_limits_of_growth, test_limits_of_the_pause_between_useless_compactions,
           test_limits_of_disk_reads_with_huge_pages, test_limits_of_the_index_and_term_of_a_backup)

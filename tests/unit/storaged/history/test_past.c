@@ -132,6 +132,9 @@ static void check_count(const struct wanted *wanted, int i)
     ck_assert_int_eq(next_wanted(wanted, &i) != NULL, head.more);
 }
 
+static unsigned all_chunks;
+static void (*between_chunks)(void); /* may run other scans */
+
 /* Reads a complete scan while entries are applied between the chunks. Returns false if the revision
  * is not available any more. */
 static bool check_scan(const struct wanted *wanted, unsigned entries_between)
@@ -152,7 +155,11 @@ static bool check_scan(const struct wanted *wanted, unsigned entries_between)
             check_records(wanted, &i, &keys);
         if (!head.scan)
             break;
+        struct scan_chunk_head own = head;
         apply_random(entries_between);
+        if (between_chunks)
+            between_chunks();
+        head = own;
         next_chunk(chunks);
     }
     if (wanted->flags & SCAN_COUNT_ONLY) {
@@ -165,6 +172,7 @@ static bool check_scan(const struct wanted *wanted, unsigned entries_between)
         ck_assert_uint_eq(head.keys, keys);
     }
     ck_assert_uint_eq(views_open(store_pager(caller_store(&caller))), 0);
+    all_chunks += chunks;
     return true;
 }
 
@@ -445,7 +453,8 @@ START_TEST(test_past_of_many_keys_is_read_in_windows)
                                     SCAN_KEYS_ONLY | SCAN_REVERSE};
     uint8_t key[LIMIT_KEY_BYTES_CAP];
     caller_open(&caller);
-    forget_everything(60000);
+    caller_shrink_overlays(&caller);
+    forget_everything(20000);
     for (unsigned i = 0; i < keys_count; i += 2)
         (void)put(caller_store(&caller), key, key_of(i, key), model_add(i, WATCH_PUT, 10), 10);
     uint64_t at = store_applied_index(caller_store(&caller));
@@ -456,8 +465,137 @@ START_TEST(test_past_of_many_keys_is_read_in_windows)
             (void)put(caller_store(&caller), key, key_of(i, key), model_add(i, WATCH_PUT, 20), 20);
     for (unsigned i = 0; i < sizeof(flags); i++) {
         struct wanted wanted = {.at = at - i, .until = keys_count, .after = -1, .flags = flags[i]};
+        uint64_t before = caller_overlays(&caller)->changes_read;
         ck_assert(check_scan(&wanted, 0));
+        ck_assert_uint_gt(caller_overlays(&caller)->changes_read - before, 4 * keys_count);
+        ck_assert_uint_le(caller_overlays(&caller)->bytes, caller_overlays(&caller)->all_bytes_max);
     }
+    caller_close(&caller);
+}
+END_TEST
+
+/* ---- lists in pages ---- */
+
+/* Skips keys of the revision, as if other nodes had served them. false: the list has ended. */
+static bool turn_pages(struct wanted *page, uint64_t keys)
+{
+    int i = 0;
+    for (; keys > 0 && next_wanted(page, &i); keys--)
+        page->after = i;
+    return next_wanted(page, &i) != NULL;
+}
+
+static struct wanted first_page(uint64_t at, uint64_t keys_max)
+{
+    return (struct wanted){
+        .at = at, .until = keys_count, .after = -1, .flags = SCAN_COUNT_ALL, .keys_max = keys_max};
+}
+
+/* Each page counts all keys that follow it, which would take dozens of chunks. */
+START_TEST(test_past_pages_read_the_log_and_count_the_keys_once)
+{
+    enum { PAGE = 500, LATER = 20000, BETWEEN = 20 };
+    uint8_t key[LIMIT_KEY_BYTES_CAP];
+    random_state = 25;
+    caller_open(&caller);
+    count_versions();
+    forget_everything(40000);
+    has_lineage = true;
+    for (unsigned i = 0; i < keys_count; i++)
+        (void)put(caller_store(&caller), key, key_of(i, key), model_add(i, WATCH_PUT, 10), 10);
+    for (unsigned nodes = 1; nodes <= 3; nodes += 2) {
+        struct wanted page = first_page(store_applied_index(caller_store(&caller)), PAGE);
+        uint64_t read_before = caller_overlays(&caller)->changes_read;
+        int changes_before = changes_count;
+        unsigned pages = 0;
+        apply_random(LATER / nodes / nodes);
+        ck_assert(check_scan(&page, 0));
+        ck_assert_uint_gt(all_chunks, 10);
+        for (all_chunks = 0; turn_pages(&page, nodes * PAGE); pages++) {
+            apply_random(BETWEEN);
+            ck_assert(check_scan(&page, 0));
+        }
+        ck_assert_uint_le(all_chunks, (1 + nodes) * pages);
+        ck_assert_uint_le(caller_overlays(&caller)->changes_read - read_before,
+                          (unsigned)(changes_count - changes_before));
+    }
+    caller_close(&caller);
+}
+END_TEST
+
+/* The first page leaves an overlay for the whole range, which the later changes then shrink. */
+START_TEST(test_past_pages_outlast_their_overlay)
+{
+    random_state = 27;
+    caller_open(&caller);
+    caller_shrink_overlays(&caller);
+    count_versions();
+    forget_everything(3000);
+    apply_random(4000);
+    has_lineage = true;
+    for (uint8_t flags = 0; flags <= SCAN_REVERSE; flags++) {
+        struct wanted page = first_page(store_applied_index(caller_store(&caller)), 10);
+        page.flags = flags;
+        ck_assert(check_scan(&page, 0));
+        for (unsigned i = 0; i < 1000; i++)
+            put_random(3 * i);
+        page.after = flags ? 200 : 2800;
+        ck_assert(check_scan(&page, 0));
+    }
+    caller_close(&caller);
+}
+END_TEST
+
+static uint64_t shared_revisions[4];
+
+static void check_other_scan(void)
+{
+    struct wanted wanted = random_scan(1);
+    wanted.at = shared_revisions[random_next() % 4];
+    between_chunks = NULL;
+    ck_assert(check_scan(&wanted, 0));
+    between_chunks = check_other_scan;
+    has_lineage = true;
+}
+
+/* More lists than the cache has counts and overlays for. Many show the same revision, so they take over
+ * the counts of others, and shrink overlays that others are reading. */
+START_TEST(test_past_lists_compete_for_the_cache)
+{
+    static struct wanted pages[2 * COUNTS_MAX];
+    enum { LISTS = sizeof(pages) / sizeof(*pages) };
+    const struct range_cache *cache;
+    unsigned most_counts = 0;
+    random_state = 26;
+    caller_open(&caller);
+    caller_shrink_overlays(&caller);
+    cache = scans_cache(caller.harness.storaged.scans);
+    count_versions();
+    forget_everything(2500);
+    for (unsigned i = 0; i < 4; i++) {
+        apply_random(i ? 700 : 4000);
+        shared_revisions[i] = store_applied_index(caller_store(&caller));
+    }
+    for (unsigned i = 0; i < LISTS; i++) {
+        pages[i] = first_page(shared_revisions[i % 4] - (i % 3 ? i : 0), 1 + random_next() % 100);
+        pages[i].until -= i % 5 ? 0 : 100;
+    }
+    between_chunks = check_other_scan;
+    has_lineage = true;
+    for (unsigned i = 0; i < 3 * LISTS / 2; i++) {
+        struct wanted *page = &pages[i < LISTS ? i : LISTS - 1 - random_next() % 40];
+        ck_assert(check_scan(page, 1));
+        (void)turn_pages(page, page->keys_max * (1 + random_next() % 3));
+        ck_assert_uint_le(cache->overlays.bytes, cache->overlays.all_bytes_max);
+        most_counts = cache->counts.count > most_counts ? cache->counts.count : most_counts;
+    }
+    between_chunks = NULL;
+    ck_assert_uint_eq(most_counts, COUNTS_MAX);
+    for (unsigned i = 0; i <= OVERLAYS_UNUSED_MAX; i++) {
+        struct wanted small = {.at = shared_revisions[0] - i, .until = 5, .after = -1};
+        ck_assert(check_scan(&small, 0));
+    }
+    ck_assert_uint_eq(cache->overlays.unused_count, OVERLAYS_UNUSED_MAX);
     caller_close(&caller);
 }
 END_TEST
@@ -479,7 +617,9 @@ START_TEST(test_past_ends_if_the_store_is_replaced)
     next_chunk(1);
     ck_assert_uint_eq(head.status, PROTO_STATUS_TIMEOUT);
     wanted.flags = SCAN_KEYS_ONLY;
+    uint64_t read_before = caller_overlays(&caller)->changes_read;
     ck_assert(check_scan(&wanted, 0)); /* the history belongs to the snapshot */
+    ck_assert_uint_eq(caller_overlays(&caller)->changes_read, 2 * read_before);
     capture_free(capture);
     caller_close(&caller);
 }
@@ -488,4 +628,6 @@ END_TEST
 UNIT_MAIN("past", test_past_is_like_the_model,
           test_past_of_a_time_ends_with_the_last_change_until_then,
           test_past_ends_where_the_history_begins, test_past_of_many_keys_is_read_in_windows,
-          test_past_ends_if_the_store_is_replaced)
+          test_past_pages_outlast_their_overlay,
+          test_past_pages_read_the_log_and_count_the_keys_once,
+          test_past_lists_compete_for_the_cache, test_past_ends_if_the_store_is_replaced)

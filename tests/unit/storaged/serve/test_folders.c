@@ -255,6 +255,7 @@ START_TEST(test_folders_are_those_of_a_loop_over_all_keys)
                                            "A/a", ".",  "\xff/", "not there"};
     random_state = 21;
     caller_open(&caller);
+    caller_shrink_overlays(&caller);
     fill();
     for (unsigned i = 0; i < 400; i++) {
         const char *delimiter = delimiters[random_next() % 8];

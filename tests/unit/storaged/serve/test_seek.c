@@ -138,6 +138,27 @@ START_TEST(test_seek_ignores_later_writes_and_compaction)
 }
 END_TEST
 
+/* Both scans use one overlay, which then has changes that the pinned view does not. */
+START_TEST(test_seek_ignores_later_changes_that_another_scan_has_collected)
+{
+    uint64_t first = begin();
+    put(store, "\xff", 1, "", 0);
+    assert_passes(first, 0);
+    write_round(1);
+    del(store, "\1", 1);
+    put(store, "\2new", 4, "", 0);
+    for (uint8_t flags = 0; flags <= SCAN_REVERSE; flags++) {
+        struct scan_open other = {.at = first, .flags = flags | SCAN_COUNT_ONLY};
+        struct wire_reader reply = caller_call(&caller, PROTO_RECORDS_OPEN,
+                                               records_open_message(&other), PROTO_RECORDS_CHUNK);
+        ck_assert_int_eq(records_chunk_decode(&reply, &head, &list), 0);
+        ck_assert_uint_eq(head.keys, KEYS);
+    }
+    assert_passes(first, 0);
+    caller_close(&caller);
+}
+END_TEST
+
 START_TEST(test_seek_pins_a_scan_that_has_begun)
 {
     begin();
@@ -207,5 +228,6 @@ START_TEST(test_seek_outlasts_a_slow_client_but_expires)
 END_TEST
 
 UNIT_MAIN("seek", test_seek_ignores_later_writes_and_compaction,
+          test_seek_ignores_later_changes_that_another_scan_has_collected,
           test_seek_pins_a_scan_that_has_begun, test_seek_refuses_revisions_outside_its_view,
           test_seek_continues_after_a_lease, test_seek_outlasts_a_slow_client_but_expires)

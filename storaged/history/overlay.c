@@ -1,0 +1,244 @@
+#include "storaged/history/overlay.h"
+
+#include "common/buffer.h"
+#include "storaged/history/past.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* Changes that one step reads at most. Adding a key takes as long as reading ADD_CHANGES. */
+#define STEP_CHANGES 2048u
+#define ADD_CHANGES 8u
+
+/* ---- spans ---- */
+
+bool span_outlasts(const struct span *span, const struct span *part)
+{
+    return span->is_reverse ? bound_starts_earlier(&span->start, &part->start)
+                            : bound_ends_earlier(&part->end, &span->end);
+}
+
+static bool covers_beginning(const struct span *part, const struct span *span)
+{
+    if (part->at != span->at || part->at_changes != span->at_changes ||
+        part->is_reverse != span->is_reverse)
+        return false;
+    if (span->is_reverse)
+        return !bound_ends_earlier(&part->end, &span->end) &&
+               bound_is_before(bound_bytes(&part->start), &span->end);
+    return !bound_starts_earlier(&span->start, &part->start) &&
+           bound_is_before(bound_bytes(&span->start), &part->end);
+}
+
+static bool is_one_key(const struct span *span)
+{
+    return span->end.length == span->start.length + 1 && span->end.bytes[span->start.length] == 0 &&
+           !memcmp(span->start.bytes, span->end.bytes, span->start.length);
+}
+
+/* ---- memory ---- */
+
+static size_t bytes_of(const struct overlay *overlay)
+{
+    return overlay->keys.entries * sizeof(struct overlay_key) + overlay->keys.key_bytes;
+}
+
+static void overlay_free(struct overlay *overlay)
+{
+    struct overlays *overlays = overlay->owner;
+    TAILQ_REMOVE(&overlays->list, overlay, link);
+    overlays->unused_count--;
+    overlays->bytes -= bytes_of(overlay);
+    key_list_free(&overlay->keys);
+    free(overlay);
+}
+
+/* Frees unused overlays while a limit is exceeded. */
+static void trim(struct overlays *overlays)
+{
+    struct overlay *overlay = TAILQ_FIRST(&overlays->list), *next;
+    for (; overlays->unused_count > OVERLAYS_UNUSED_MAX ||
+           (overlays->unused_count && overlays->bytes > overlays->all_bytes_max);
+         overlay = next) {
+        next = TAILQ_NEXT(overlay, link);
+        if (!overlay->users)
+            overlay_free(overlay);
+    }
+}
+
+static void drop_farther_half(struct overlay *overlay)
+{
+    struct key_list *keys = &overlay->keys;
+    struct span *span = &overlay->span;
+    size_t bytes = bytes_of(overlay);
+    key_list_remove_half(keys, span->is_reverse);
+    overlay->owner->bytes -= bytes - bytes_of(overlay);
+    if (span->is_reverse)
+        bound_set(&span->start, key_list_first_from(keys, (struct bytes){0})->key);
+    else
+        bound_set_after(&span->end, key_list_last_before(keys, (struct bytes){0})->key);
+}
+
+static bool is_too_large(const struct overlay *overlay)
+{
+    const struct overlays *overlays = overlay->owner;
+    size_t bytes = bytes_of(overlay);
+    return overlay->keys.count > 1 && bytes > overlays->each_bytes_min &&
+           (bytes > overlays->each_bytes_max || overlays->bytes > overlays->all_bytes_max);
+}
+
+/* ---- collecting ---- */
+
+static void add(struct overlay *overlay, const struct change *change)
+{
+    struct overlay_key *added = memory_new(sizeof(*added) + change->key.length);
+    *added = (struct overlay_key){.entry.key = {added->bytes, change->key.length},
+                                  .revision = change->revision,
+                                  .ordinal = change->ordinal,
+                                  .old_value_bytes = (uint32_t)change->old_value.length,
+                                  .old_revision = change->old_revision,
+                                  .old_lineage = change->old_lineage};
+    memcpy(added->bytes, change->key.bytes, change->key.length);
+    key_list_insert(&overlay->keys, &added->entry);
+    overlay->owner->bytes += sizeof(*added) + change->key.length;
+    trim(overlay->owner);
+    if (is_too_large(overlay))
+        drop_farther_half(overlay);
+}
+
+/* Whether it is the first change of a key in the span. The revision of the replaced record mostly
+ * tells this without a search. */
+static bool is_first(const struct overlay *overlay, const struct change *change)
+{
+    const struct span *span = &overlay->span;
+    if (change->old_revision > span->at + (span->at_changes > 0) ||
+        !bound_is_before(change->key, &span->end) || !bound_is_from(change->key, &span->start))
+        return false;
+    return (change->old_revision && change->old_revision <= span->at) ||
+           !key_list_find(&overlay->keys, change->key);
+}
+
+/* One key needs only one change. Returns 0 if it was found or does not exist, or PAST_IS_UNKNOWN. */
+static int find_one_key(struct overlay *overlay, const struct view *view)
+{
+    struct change change;
+    struct tree_record current;
+    if (overlay->keys.entries)
+        return 0;
+    if (overlay->read_ordinal)
+        return PAST_IS_UNKNOWN;
+    int code =
+        past_find(view, bound_bytes(&overlay->span.start), overlay->span.at, &change, &current);
+    if (!code)
+        add(overlay, &change);
+    return code == PAST_IS_CURRENT ? 0 : code;
+}
+
+/* Reads the changes since the last call. Returns -EAGAIN if there are more. */
+static int collect(struct overlay *overlay, const struct view *view)
+{
+    struct change_cursor cursor;
+    struct change change;
+    bool is_one = is_one_key(&overlay->span);
+    int code = is_one ? find_one_key(overlay, view) : PAST_IS_UNKNOWN;
+    if (code != PAST_IS_UNKNOWN)
+        return code;
+    code = change_cursor_seek(&cursor, view, overlay->read_revision, overlay->read_ordinal);
+    for (unsigned cost = 0; !code && cost < STEP_CHANGES; cost++) {
+        code = change_cursor_next(&cursor, &change);
+        if (code)
+            break;
+        overlay->read_revision = change.revision;
+        overlay->read_ordinal = change.ordinal;
+        overlay->owner->changes_read++;
+        if (!is_first(overlay, &change))
+            continue;
+        add(overlay, &change);
+        cost += ADD_CHANGES;
+        if (is_one)
+            return 0;
+    }
+    return code ? (code == CURSOR_END ? 0 : code) : -EAGAIN;
+}
+
+/* ---- users ---- */
+
+/* The one that reaches farthest, or NULL. */
+static struct overlay *find(const struct overlays *overlays, const struct span *span)
+{
+    struct overlay *overlay, *best = NULL;
+    TAILQ_FOREACH(overlay, &overlays->list, link)
+    {
+        if (overlay->is_shared && covers_beginning(&overlay->span, span) &&
+            (!best || span_outlasts(&overlay->span, &best->span)))
+            best = overlay;
+    }
+    return best;
+}
+
+/* The overlay of a single key is cheap to make, and must not displace others. */
+static struct overlay *hold(struct overlays *overlays, const struct span *span)
+{
+    bool is_shared = !is_one_key(span);
+    struct overlay *overlay = is_shared ? find(overlays, span) : NULL;
+    if (overlay) {
+        overlays->unused_count -= !overlay->users++;
+        return overlay;
+    }
+    overlay = memory_new(sizeof(*overlay));
+    *overlay = (struct overlay){.span = *span,
+                                .owner = overlays,
+                                .users = 1,
+                                .is_shared = is_shared,
+                                .read_revision = span->at + 1,
+                                .read_ordinal = span->at_changes};
+    TAILQ_INSERT_TAIL(&overlays->list, overlay, link);
+    return overlay;
+}
+
+/* An overlay that was made for this span always keeps its beginning, so every scan makes progress. */
+int overlay_prepare(struct overlays *overlays, struct overlay **held, const struct span *span,
+                    const struct view *view)
+{
+    if (*held && !covers_beginning(&(*held)->span, span))
+        overlay_release(held);
+    if (!*held)
+        *held = hold(overlays, span);
+    return collect(*held, view);
+}
+
+void overlay_release(struct overlay **held)
+{
+    struct overlay *overlay = *held;
+    *held = NULL;
+    if (!overlay || --overlay->users)
+        return;
+    struct overlays *overlays = overlay->owner;
+    overlays->unused_count++;
+    if (!overlay->is_shared) {
+        overlay_free(overlay);
+        return;
+    }
+    TAILQ_REMOVE(&overlays->list, overlay, link);
+    TAILQ_INSERT_TAIL(&overlays->list, overlay, link);
+    trim(overlays);
+}
+
+void overlays_init(struct overlays *overlays)
+{
+    *overlays = (struct overlays){.each_bytes_min = OVERLAY_BYTES_MIN,
+                                  .each_bytes_max = OVERLAY_BYTES_MAX,
+                                  .all_bytes_max = OVERLAYS_ALL_BYTES_MAX};
+    TAILQ_INIT(&overlays->list);
+}
+
+void overlays_forget(struct overlays *overlays)
+{
+    struct overlay *overlay = TAILQ_FIRST(&overlays->list), *next;
+    for (; overlay; overlay = next) {
+        next = TAILQ_NEXT(overlay, link);
+        overlay->is_shared = false;
+        if (!overlay->users)
+            overlay_free(overlay);
+    }
+}

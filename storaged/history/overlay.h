@@ -1,0 +1,77 @@
+/* What distinguishes an earlier state from the current one: the keys that were changed since, each
+ * with its first change, which has replaced the record of that state. Owner: storaged.
+ *
+ * Collecting them takes one pass over the later part of the change log. The pages of a list are separate
+ * requests for the same state, so an overlay outlives its scan, and other scans share it. Each of them
+ * only adds the changes that are new.
+ *
+ * If too many keys were changed, an overlay covers only the nearer part of its range. */
+#pragma once
+
+#include "storaged/history/bound.h"
+#include "storaged/history/change_log.h"
+#include "storaged/history/key_list.h"
+
+#include <sys/queue.h>
+
+/* An overlay may always have MIN. It may grow to MAX, about 150,000 keys, while all together fit
+ * into ALL after the unused ones were freed. Beyond that, it covers less, and the rest of the range
+ * needs another pass over the log. */
+#define OVERLAY_BYTES_MIN (1u << 20)
+#define OVERLAY_BYTES_MAX (16u << 20)
+#define OVERLAYS_ALL_BYTES_MAX (64u << 20)
+#define OVERLAYS_UNUSED_MAX 64u /* then the least recently used one is freed */
+
+struct overlay_key {
+    struct key_entry entry;
+    uint64_t revision;
+    uint32_t ordinal;
+    uint32_t old_value_bytes;
+    uint64_t old_revision; /* 0: the key did not exist */
+    struct lineage old_lineage;
+    uint8_t bytes[];
+};
+
+/* Keys of one state, and the direction in which they are read. */
+struct span {
+    struct range_bound start, end; /* `end` is not included */
+    bool is_reverse;
+    uint64_t at;         /* revision; 0: that of the view */
+    uint32_t at_changes; /* the state includes so many changes of the revision after `at` */
+};
+
+struct overlay {
+    /* Both are valid until another scan takes a step. The keys may include changes that are newer
+     * than the view of this scan. */
+    struct span span;
+    struct key_list keys;
+
+    TAILQ_ENTRY(overlay) link;
+    struct overlays *owner;
+    unsigned users;
+    bool is_shared;
+    uint64_t read_revision; /* the last change that was read */
+    uint32_t read_ordinal;
+};
+
+struct overlays {
+    TAILQ_HEAD(, overlay) list; /* the least recently used one first */
+    size_t bytes;
+    unsigned unused_count;
+    size_t each_bytes_min, each_bytes_max, all_bytes_max;
+    uint64_t changes_read; /* so far */
+};
+
+void overlays_init(struct overlays *overlays);
+/* Frees the unused overlays. The others are no longer shared, and end with their last user. */
+void overlays_forget(struct overlays *overlays);
+
+/* Makes *held, which is NULL at first, an overlay with all changes of the view. It begins with `span`,
+ * which must not be empty, or earlier; then it may also have ended before. Returns 0, -EAGAIN if this
+ * must be called again, now or with a later view, -ESTALE or -EBADMSG. */
+int overlay_prepare(struct overlays *overlays, struct overlay **held, const struct span *span,
+                    const struct view *view);
+void overlay_release(struct overlay **held);
+
+/* Whether `span` continues after `part`, in its direction. */
+bool span_outlasts(const struct span *span, const struct span *part);
