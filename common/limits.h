@@ -186,7 +186,7 @@
 /* One message of a scan. It ends with the record that exceeds the size, or after this many records,
  * so that it occupies storaged for less than a millisecond. Counting keys is faster, because it
  * counts complete pages. */
-#define LIMIT_SCAN_CHUNK_BYTES_SOFT (128u << 10)
+#define LIMIT_SCAN_CHUNK_BYTES_SOFT (256u << 10)
 #define LIMIT_SCAN_CHUNK_RECORDS_MAX 2048u
 #define LIMIT_SCAN_CHUNK_COUNT_MAX 65536u
 

@@ -12,12 +12,15 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 /* Enough for the records of a turn. Larger frames get as much as they need. */
 #define RECEIVE_BYTES (64u << 10)
-/* Fits into the buffer of a socket that is nearly empty. */
-#define QUICK_BYTES_MAX (64u << 10)
+#define COPIED_BYTES_MAX (64u << 10) /* a larger body is sent from its own buffer */
+/* What is written without nng's threads, which would cost two more wake-ups. It has room for a chunk of
+ * a scan or a watch, and fits into the buffer of a Unix socket under the default of net.core.wmem_max. */
+#define QUICK_BYTES_MAX (320u << 10)
 #define KEEP_BYTES_MAX (2u * LIMIT_BATCH_BYTES_SOFT) /* memory that an idle stream may keep */
 
 int bus_errno(int nng_code)
@@ -423,9 +426,13 @@ static void stream_watch_socket(struct bus_stream *stream)
 {
     stream->has_received = true;
     stream->socket_fd = bus_descriptor_dup(stream->options.connection, stream->options.is_callee);
-    if (stream->socket_fd >= 0)
-        (void)loop_watch(stream->options.loop, stream->socket_fd, EPOLLIN, stream_on_socket, stream,
-                         &stream->socket);
+    if (stream->socket_fd < 0)
+        return;
+    (void)loop_watch(stream->options.loop, stream->socket_fd, EPOLLIN, stream_on_socket, stream,
+                     &stream->socket);
+    if (bus_stream_peer_pid(stream)) /* TCP adjusts its buffer by itself */
+        (void)setsockopt(stream->socket_fd, SOL_SOCKET, SO_SNDBUF, &(int){QUICK_BYTES_MAX},
+                         sizeof(int));
 }
 
 /* Called for the first bytes from a client, which must use one of the keys. */
@@ -544,7 +551,7 @@ void bus_stream_send(struct bus_stream *stream, const struct frame *frame, struc
     frame_encode_header(frame, buffer_reserve(into, FRAME_HEADER_BYTES));
     into->length += FRAME_HEADER_BYTES;
     bool is_owned = body && body->capacity > 0;
-    if (is_owned && frame->body_bytes > QUICK_BYTES_MAX && into == &stream->queued.first) {
+    if (is_owned && frame->body_bytes > COPIED_BYTES_MAX && into == &stream->queued.first) {
         struct buffer empty = stream->queued.rest;
         stream->queued.rest = *body;
         *body = empty;

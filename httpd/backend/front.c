@@ -28,11 +28,12 @@ static void each_server(struct front *front, void (*fn)(struct server *server))
 }
 
 /* The requests of this turn must not wait for the long answers of others, so their messages leave
- * first. */
+ * first. So does the request for the next chunk, which storaged reads while this one is sent. */
 static void run_streams(struct front *front, unsigned us_max)
 {
     if (TAILQ_EMPTY(&front->server.streaming) && TAILQ_EMPTY(&front->admin_server.streaming))
         return;
+    questions_at_turn_end(front);
     edge_flush(front, EDGE_RAFTD);
     edge_flush(front, EDGE_STORAGED);
     server_run_streams(&front->server, us_max);

@@ -7,6 +7,7 @@
 #include <gnutls/x509.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -22,6 +23,7 @@ struct channel_tls {
     gnutls_session_t session;
     struct certificate *certificate; /* the session may use it until its end */
     int fd;
+    bool has_more;   /* another record follows at once, so both can share a segment */
     bool has_unsent; /* GnuTLS keeps a record because the socket was full */
     /* GnuTLS reads the length of a record before its content. Both are received together, and these
      * are the bytes that it has not read yet. */
@@ -34,7 +36,7 @@ struct channel_tls {
 static ssize_t on_push(gnutls_transport_ptr_t context, const void *bytes, size_t length)
 {
     const struct channel_tls *tls = context;
-    return send(tls->fd, bytes, length, MSG_NOSIGNAL);
+    return send(tls->fd, bytes, length, MSG_NOSIGNAL | (tls->has_more ? MSG_MORE : 0));
 }
 
 static ssize_t on_pull(gnutls_transport_ptr_t context, void *into, size_t length)
@@ -225,11 +227,18 @@ static size_t fill_record(uint8_t *record, size_t bytes_max, const struct iovec 
 static ssize_t tls_send(struct channel_tls *tls, const struct iovec *parts, unsigned count)
 {
     static uint8_t record[RECORD_BYTES_MAX];
-    size_t bytes_max = gnutls_record_get_max_size(tls->session), length = 0;
-    if (!tls->has_unsent)
-        length = fill_record(record, bytes_max < sizeof(record) ? bytes_max : sizeof(record), parts,
-                             count);
-    ssize_t sent = gnutls_record_send(tls->session, tls->has_unsent ? NULL : record, length);
+    size_t bytes_max = MIN(gnutls_record_get_max_size(tls->session), sizeof(record)), length = 0;
+    const void *bytes = NULL;
+    tls->has_more = !tls->has_unsent && parts->iov_len > bytes_max;
+    if (tls->has_more) {
+        bytes = parts->iov_base;
+        length = bytes_max;
+    } else if (!tls->has_unsent) {
+        bytes = record;
+        length = fill_record(record, bytes_max, parts, count);
+    }
+    ssize_t sent = gnutls_record_send(tls->session, bytes, length);
+    tls->has_more = false;
     tls->has_unsent = must_wait(sent);
     return sent >= 0 ? sent : must_wait(sent) ? -EAGAIN : -EPROTO;
 }

@@ -80,9 +80,10 @@
  * taken them. */
 #define HTTPD_STREAM_WINDOW_BYTES (256u << 10)
 #define HTTPD_CONNECTION_WINDOW_BYTES (4u << 20)
-/* What is sent at once, and how often in a row before others have their turn. */
-#define HTTPD_OUTPUT_BYTES_SOFT (64u << 10)
-#define HTTPD_OUTPUTS_MAX 4u
+/* What is sent at once, and how often in a row before others have their turn. Each write wakes the
+ * client, and one of this size fills two TCP segments of 64 KiB. */
+#define HTTPD_OUTPUT_BYTES_SOFT (112u << 10)
+#define HTTPD_OUTPUTS_MAX 3u
 /* Requests that a client may cancel at once, and for each further second. More end the connection. All
  * watches of a client may end together. */
 #define HTTPD_RESETS_MAX (2 * HTTPD_STREAMS_MAX)
@@ -238,6 +239,9 @@
  * read again while it is sent. A message of RangeStream stays below what clients accept by default. */
 #define ETCD_RANGE_KEPT_BYTES_SOFT (4u << 20)
 #define ETCD_RANGE_MESSAGE_BYTES_SOFT (1u << 20)
+/* Free memory that malloc keeps. By default, it would return the pieces of each response to the kernel,
+ * and the next page of a list would spend a third of its time in page faults. */
+#define ETCD_HEAP_SPARE_BYTES (2 * ETCD_RANGE_KEPT_BYTES_SOFT)
 /* A range that is not sorted by key is read once for each window of about this size. */
 #define ETCD_SORT_WINDOW_BYTES (16u << 20)
 /* The largest message of gRPC. Larger ranges fail, and must be read in pages or with RangeStream. */

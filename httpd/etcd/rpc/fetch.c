@@ -209,6 +209,15 @@ static void ask_pass(struct fetch_range *range, uint8_t flags, struct question_o
 }
 
 static void ask_chunk(struct fetch *fetch);
+static void reserve_and_ask(struct fetch *fetch);
+
+/* While memory is spare, storaged stays one chunk ahead of the client. */
+static bool may_read_ahead(const struct fetch *fetch)
+{
+    const struct selection *selection = &fetch->current->selection;
+    return fetch->is_sending && fetch->chunk && !selection->pieces &&
+           budget_has_spare(&fetch->request->claim, selection_step_bytes(selection));
+}
 
 /* The scan goes on until there is something to send, or its range needs another pass. */
 static void use_chunk(struct fetch *fetch, struct chunk *chunk)
@@ -217,13 +226,15 @@ static void use_chunk(struct fetch *fetch, struct chunk *chunk)
     enum selection_state state = range->selection.state;
     unsigned status = take(range, chunk);
     fetch->chunk = chunk->head.scan && state == range->selection.state ? fetch->chunk + 1 : 0;
-    if (!status && fetch->chunk && !(fetch->is_sending && range->selection.text.length)) {
+    if (!status && fetch->chunk && !(fetch->is_sending && selection_has_text(&range->selection))) {
         ask_chunk(fetch);
         return;
     }
     if (state != SELECTION_KEEPING)
         budget_release(&fetch->request->claim);
     count_memory(range);
+    if (!status && may_read_ahead(fetch))
+        reserve_and_ask(fetch);
     if (status || fetch->is_sending)
         report(fetch, status);
     else
@@ -348,19 +359,12 @@ void fetch_begin(struct fetch *fetch, const struct fetch_options *options)
 enum stream_outcome fetch_read(struct fetch *fetch, size_t index, struct buffer *into)
 {
     struct fetch_range *range = &fetch->ranges[index];
-    struct buffer *text = &range->selection.text;
-    bool has_text = text->length > 0 && !fetch->status;
-    if (has_text && !into->length) {
-        buffer_free(into);
-        *into = *text;
-        *text = (struct buffer){0};
-    } else if (has_text) {
-        buffer_append(into, text->bytes, text->length);
-        buffer_free(text);
-    }
-    budget_hold(&fetch->request->claim, &range->held, 0);
+    bool has_text = selection_has_text(&range->selection) && !fetch->status;
+    if (has_text)
+        selection_give_text(&range->selection, into);
+    count_memory(range);
     bool has_rest = range->selection.state == SELECTION_SENDING;
-    if (has_rest && !fetch->status && !fetch->question &&
+    if (has_rest && !fetch->status && !fetch->question && !selection_has_text(&range->selection) &&
         (!has_text || budget_has_spare(&fetch->request->claim, into->length))) {
         fetch->current = range;
         reserve_and_ask(fetch);

@@ -2,6 +2,7 @@
 
 #include "httpd/etcd/rpc/keys.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* ---- the request ---- */
@@ -84,6 +85,60 @@ struct scan_open selection_begin_pass(struct selection *selection, uint8_t *end)
     if (range->limit > 0 && !has_filter(range) && !range->count_only)
         open.keys_max = wanted(selection);
     return open;
+}
+
+/* ---- the text ---- */
+
+/* Protobuf is a little shorter than the chunk, unless records are left out. */
+static void begin_piece(struct selection *selection, size_t chunk_bytes)
+{
+    if (!chunk_bytes || selection->state == SELECTION_MEASURING || selection_is_full(selection) ||
+        selection_is_sorted(selection) || has_filter(&selection->range))
+        return;
+    if (selection->text.length) {
+        struct selection_piece *piece = memory_new(sizeof(*piece));
+        size_t length = selection->text.length; /* the budget counts no more */
+        *piece =
+            (struct selection_piece){.text = {.bytes = memory_resize(selection->text.bytes, length),
+                                              .length = length,
+                                              .capacity = length}};
+        *(selection->pieces ? &selection->last_piece->next : &selection->pieces) = piece;
+        selection->last_piece = piece;
+        selection->pieces_bytes += piece->text.length;
+        selection->text = (struct buffer){0};
+    }
+    (void)buffer_reserve(&selection->text, chunk_bytes);
+}
+
+static struct buffer take_piece(struct selection *selection)
+{
+    struct selection_piece *piece = selection->pieces;
+    struct buffer text = piece ? piece->text : selection->text;
+    if (!piece) {
+        selection->text = (struct buffer){0};
+        return text;
+    }
+    selection->pieces = piece->next;
+    selection->pieces_bytes -= text.length;
+    free(piece);
+    return text;
+}
+
+bool selection_has_text(const struct selection *selection)
+{
+    return selection->pieces || selection->text.length;
+}
+
+void selection_give_text(struct selection *selection, struct buffer *into)
+{
+    struct buffer text = take_piece(selection);
+    if (into->length) {
+        buffer_append(into, text.bytes, text.length);
+        buffer_free(&text);
+    } else {
+        buffer_free(into);
+        *into = text;
+    }
 }
 
 /* ---- records ---- */
@@ -189,6 +244,7 @@ bool selection_take(struct selection *selection, const struct scan_chunk_head *h
 {
     struct etcd_key_value record = {0};
     struct scan_record found;
+    begin_piece(selection, records->left ? records->reader.left : 0);
     while (records_chunk_next(records, &found)) {
         record = (struct etcd_key_value){.key = {found.key, found.key_bytes},
                                          .value = {found.value, found.value_bytes},
@@ -222,7 +278,10 @@ void selection_measure_rest(struct selection *selection)
 
 void selection_reset(struct selection *selection)
 {
-    buffer_free(&selection->text);
+    while (selection->pieces || selection->text.bytes) {
+        struct buffer text = take_piece(selection);
+        buffer_free(&text);
+    }
     window_clear(&selection->window);
     record_free(&selection->position.last);
     record_free(&selection->mark.last);
@@ -257,7 +316,7 @@ struct etcd_key_value selection_record(struct bytes key, const struct read_recor
 
 size_t selection_held_bytes(const struct selection *selection)
 {
-    return selection->text.length + selection->window.bytes;
+    return selection->pieces_bytes + selection->text.length + selection->window.bytes;
 }
 
 /* A window and its text exist together for a moment. Base64 adds a third. */

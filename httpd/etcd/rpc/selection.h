@@ -1,7 +1,7 @@
 /* What a RangeRequest selects from the records that storaged returns: filters, order and limit. It does no
  * I/O; fetch.c gives it the chunks.
  *
- *   KEEPING --+--> DONE                               all records are in `text`
+ *   KEEPING --+--> DONE                               all records are encoded
  *             +--> MEASURING --> SENDING --> DONE     the rest is read twice: its size, then its text
  *
  * Each state needs one pass over the range; a sorted range needs one for each window (window.h). */
@@ -18,6 +18,11 @@ struct selection_position {
     struct etcd_key_value last; /* a copy; the next pass continues after it. Without a key: none */
     uint64_t count;             /* records that were selected */
     uint64_t seen;              /* the same with those that a filter has left out */
+};
+
+struct selection_piece {
+    struct selection_piece *next;
+    struct buffer text;
 };
 
 struct selection {
@@ -38,7 +43,10 @@ struct selection {
     uint64_t bytes; /* of all selected records (gap.bytes) */
 
     enum selection_state state;
-    struct buffer text; /* encoded records, which the owner takes */
+    /* Encoded records. Each chunk has a buffer of its own, because a growing one would be copied. */
+    struct buffer text;                          /* the last piece */
+    struct selection_piece *pieces, *last_piece; /* those before it */
+    size_t pieces_bytes;
     struct window window;
     struct selection_position position, mark; /* SENDING begins at `mark` */
     uint64_t skipped;                         /* position.seen when the pass began */
@@ -57,7 +65,10 @@ bool selection_take(struct selection *selection, const struct scan_chunk_head *h
                     struct message_list *records);
 /* Whether further chunks of the pass can only count keys. */
 bool selection_is_full(const struct selection *selection);
-/* Keeps `text`, and measures what follows. */
+bool selection_has_text(const struct selection *selection);
+/* Appends the first piece of the encoded records, and forgets it. */
+void selection_give_text(struct selection *selection, struct buffer *into);
+/* Keeps the text, and measures what follows. */
 void selection_measure_rest(struct selection *selection);
 /* Frees its memory. It is as the owner has set it, and can begin again. */
 void selection_reset(struct selection *selection);
