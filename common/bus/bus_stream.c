@@ -18,7 +18,7 @@
 /* Enough for the records of a turn. Larger frames get as much as they need. */
 #define RECEIVE_BYTES (64u << 10)
 #define COPIED_BYTES_MAX (64u << 10) /* a larger body is sent from its own buffer */
-/* What is written without nng's threads, which would cost two more wake-ups. It has room for a chunk of
+/* What is written without nng's threads, which would cost two more wake-ups. It has space for a chunk of
  * a scan or a watch, and fits into the buffer of a Unix socket under the default of net.core.wmem_max. */
 #define QUICK_BYTES_MAX (320u << 10)
 #define KEEP_BYTES_MAX (2u * LIMIT_BATCH_BYTES_SOFT) /* memory that an idle stream may keep */

@@ -130,7 +130,7 @@ START_TEST(test_versions_are_complete_while_keys_are_written)
     caller_open(&caller);
     random_state = 7;
     ck_assert_uint_eq(open_versions("k", 0, &list).keys, 0);
-    change_keys(CHANGES);
+    change_keys(2 * CHANGES);
     unsigned count = versions_count;
     ck_assert_uint_gt(count, 100);
     ck_assert_uint_eq(check_versions(500, &chunks), count);
