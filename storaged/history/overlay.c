@@ -9,6 +9,8 @@
 /* Changes that one step reads at most. Adding a key takes as long as reading ADD_CHANGES. */
 #define STEP_CHANGES 2048u
 #define ADD_CHANGES 8u
+/* Without the key, but with malloc's header and the place in the list. */
+#define ENTRY_BYTES (sizeof(struct overlay_key) + 32)
 
 /* ---- spans ---- */
 
@@ -40,7 +42,7 @@ static bool is_one_key(const struct span *span)
 
 static size_t bytes_of(const struct overlay *overlay)
 {
-    return overlay->keys.entries * sizeof(struct overlay_key) + overlay->keys.key_bytes;
+    return overlay->keys.entries * ENTRY_BYTES + overlay->keys.key_bytes;
 }
 
 static void overlay_free(struct overlay *overlay)
@@ -51,19 +53,6 @@ static void overlay_free(struct overlay *overlay)
     overlays->bytes -= bytes_of(overlay);
     key_list_free(&overlay->keys);
     free(overlay);
-}
-
-/* Frees unused overlays while a limit is exceeded. */
-static void trim(struct overlays *overlays)
-{
-    struct overlay *overlay = TAILQ_FIRST(&overlays->list), *next;
-    for (; overlays->unused_count > OVERLAYS_UNUSED_MAX ||
-           (overlays->unused_count && overlays->bytes > overlays->all_bytes_max);
-         overlay = next) {
-        next = TAILQ_NEXT(overlay, link);
-        if (!overlay->users)
-            overlay_free(overlay);
-    }
 }
 
 static void drop_farther_half(struct overlay *overlay)
@@ -79,12 +68,43 @@ static void drop_farther_half(struct overlay *overlay)
         bound_set_after(&span->end, key_list_last_before(keys, (struct bytes){0})->key);
 }
 
-static bool is_too_large(const struct overlay *overlay)
+/* NULL: none can shrink. */
+static struct overlay *find_largest(const struct overlays *overlays)
 {
-    const struct overlays *overlays = overlay->owner;
-    size_t bytes = bytes_of(overlay);
-    return overlay->keys.count > 1 && bytes > overlays->each_bytes_min &&
-           (bytes > overlays->each_bytes_max || overlays->bytes > overlays->all_bytes_max);
+    struct overlay *overlay, *largest = NULL;
+    size_t bytes = overlays->each_bytes_min;
+    TAILQ_FOREACH(overlay, &overlays->list, link)
+    {
+        if (bytes_of(overlay) > bytes && overlay->keys.count > 1) {
+            largest = overlay;
+            bytes = bytes_of(overlay);
+        }
+    }
+    return largest;
+}
+
+static void free_least_recent(struct overlays *overlays)
+{
+    struct overlay *overlay = TAILQ_FIRST(&overlays->list);
+    while (overlay->users)
+        overlay = TAILQ_NEXT(overlay, link);
+    overlay_free(overlay);
+}
+
+/* An unused overlay is mostly that of a list between two pages. If it were freed, lists would take turns
+ * in reading the whole log for each page. So all get an equal share. */
+static void limit_memory(struct overlay *grown)
+{
+    struct overlays *overlays = grown->owner;
+    if (bytes_of(grown) > overlays->each_bytes_max && grown->keys.count > 1)
+        drop_farther_half(grown);
+    if (overlays->bytes <= overlays->all_bytes_max)
+        return;
+    struct overlay *largest = find_largest(overlays);
+    if (largest)
+        drop_farther_half(largest);
+    else if (overlays->unused_count)
+        free_least_recent(overlays);
 }
 
 /* ---- collecting ---- */
@@ -100,10 +120,8 @@ static void add(struct overlay *overlay, const struct change *change)
                                   .old_lineage = change->old_lineage};
     memcpy(added->bytes, change->key.bytes, change->key.length);
     key_list_insert(&overlay->keys, &added->entry);
-    overlay->owner->bytes += sizeof(*added) + change->key.length;
-    trim(overlay->owner);
-    if (is_too_large(overlay))
-        drop_farther_half(overlay);
+    overlay->owner->bytes += ENTRY_BYTES + change->key.length;
+    limit_memory(overlay);
 }
 
 /* Whether it is the first change of a key in the span. The revision of the replaced record mostly
@@ -221,7 +239,8 @@ void overlay_release(struct overlay **held)
     }
     TAILQ_REMOVE(&overlays->list, overlay, link);
     TAILQ_INSERT_TAIL(&overlays->list, overlay, link);
-    trim(overlays);
+    if (overlays->unused_count > OVERLAYS_UNUSED_MAX)
+        free_least_recent(overlays);
 }
 
 void overlays_init(struct overlays *overlays)

@@ -14,9 +14,9 @@
 
 #include <sys/queue.h>
 
-/* An overlay may always have MIN. It may grow to MAX, about 150,000 keys, while all together fit
- * into ALL after the unused ones were freed. Beyond that, it covers less, and the rest of the range
- * needs another pass over the log. */
+/* An overlay may always have MIN, and at most MAX, about 120,000 keys. While all together exceed ALL,
+ * the largest one shrinks. It then covers less, and the rest of its range needs another pass over the
+ * log. */
 #define OVERLAY_BYTES_MIN (1u << 20)
 #define OVERLAY_BYTES_MAX (16u << 20)
 #define OVERLAYS_ALL_BYTES_MAX (64u << 20)

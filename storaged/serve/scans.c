@@ -481,7 +481,7 @@ static int scan_keep_view(struct scan *scan)
     return scan_retain_view(scan);
 }
 
-/* Whether to send the chunk, although the next window of the range must be prepared. */
+/* Whether to send the chunk, although the next overlay of the range must be prepared. */
 static bool is_chunk_due(const struct scan *scan, size_t records_bytes)
 {
     return records_bytes ||

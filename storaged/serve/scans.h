@@ -14,7 +14,7 @@
 #include "storaged/serve/wait_queue.h"
 #include "storaged/store/result_views.h"
 
-/* The cache of earlier revisions is emptied after this time, so that an idle node keeps none. */
+/* The cache of earlier revisions is emptied after this time, so that an idle node keeps no overlays. */
 #define SCANS_CACHE_MS_MAX 60000u
 
 struct scans;

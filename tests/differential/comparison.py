@@ -9,7 +9,7 @@ from generator import EVERYTHING, KEYS
 from replay import Replay
 
 Difference = collections.namedtuple("Difference", "steps number expected actual")
-LARGE_BYTES = 128 * 1024  # above this size, ConureDB streams a result
+LARGE_BYTES = 256 * 1024  # above this size, ConureDB streams a result
 # Each watch that can get events gets a last one, so no earlier event is still in transit.
 ENDING = [("Txn", {"success": [{"request_put": {"key": key}} for key in [b"\0", *KEYS]]}), ("DeleteRange", EVERYTHING)]
 

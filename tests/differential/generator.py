@@ -4,7 +4,7 @@ import random
 # At most 12, up to which etcd's sort is stable.
 KEYS = [b"a", b"a\0", b"a/1", b"a/2", b"a0", b"b", b"c" * 1024, b"\xff"]
 VALUES = [b"", b"x", b"y", b"xy", b"\0\xff"]
-LARGE_VALUES = [b"L" * 40_000, b"L" * 70_000, b"K" * 135_000]
+LARGE_VALUES = [b"L" * 40_000, b"L" * 70_000, b"K" * 270_000]
 LEASES = [7_000_000_001, 7_000_000_002, -7_000_000_003]
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 FILTERS = ["min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"]

@@ -215,8 +215,10 @@ static void reserve_and_ask(struct fetch *fetch);
 static bool may_read_ahead(const struct fetch *fetch)
 {
     const struct selection *selection = &fetch->current->selection;
-    return fetch->is_sending && fetch->chunk && !selection->pieces &&
-           budget_has_spare(&fetch->request->claim, selection_step_bytes(selection));
+    size_t bytes = selection_step_bytes(selection);
+    return fetch->is_sending && fetch->chunk &&
+           selection_held_bytes(selection) < 3 * LIMIT_SCAN_CHUNK_BYTES_SOFT / 2 &&
+           budget_has_spare(&fetch->request->claim, bytes);
 }
 
 /* The scan goes on until there is something to send, or its range needs another pass. */

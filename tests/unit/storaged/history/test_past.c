@@ -523,6 +523,34 @@ START_TEST(test_past_pages_read_the_log_and_count_the_keys_once)
 }
 END_TEST
 
+/* Together, they want more memory than the cache has. Each still reads the log only once for many
+ * pages. */
+START_TEST(test_past_pages_of_several_revisions_take_turns)
+{
+    enum { LISTS = 7, PAGE = 20, PAGES = 100 };
+    struct wanted pages[LISTS];
+    random_state = 28;
+    caller_open(&caller);
+    caller_shrink_overlays(&caller);
+    caller_overlays(&caller)->each_bytes_max = caller_overlays(&caller)->all_bytes_max = 600u << 10;
+    count_versions();
+    forget_everything(PAGE * PAGES);
+    has_lineage = true;
+    for (unsigned i = 0; i < 2 * keys_count; i++)
+        put_random(i % keys_count);
+    for (unsigned i = 0; i < LISTS; i++) {
+        pages[i] = first_page(keys_count + 1 + i, PAGE);
+        pages[i].flags = 0;
+    }
+    for (unsigned i = 0; i < LISTS * PAGES; i++) {
+        ck_assert(check_scan(&pages[i % LISTS], 0));
+        (void)turn_pages(&pages[i % LISTS], PAGE);
+    }
+    ck_assert_uint_lt(caller_overlays(&caller)->changes_read, LISTS * PAGES / 4 * keys_count);
+    caller_close(&caller);
+}
+END_TEST
+
 /* The first page leaves an overlay for the whole range, which the later changes then shrink. */
 START_TEST(test_past_pages_outlast_their_overlay)
 {
@@ -628,6 +656,6 @@ END_TEST
 UNIT_MAIN("past", test_past_is_like_the_model,
           test_past_of_a_time_ends_with_the_last_change_until_then,
           test_past_ends_where_the_history_begins, test_past_of_many_keys_is_read_in_windows,
-          test_past_pages_outlast_their_overlay,
+          test_past_pages_of_several_revisions_take_turns, test_past_pages_outlast_their_overlay,
           test_past_pages_read_the_log_and_count_the_keys_once,
           test_past_lists_compete_for_the_cache, test_past_ends_if_the_store_is_replaced)
