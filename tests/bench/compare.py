@@ -183,6 +183,8 @@ def run(arguments, folder):
     steps, step = len(cases) * arguments.rounds, 0
     for nodes in sorted({case.nodes for case in cases}):
         made = start(nodes, os.path.join(folder, str(nodes)), arguments.build, arguments.peers)
+        if arguments.previous:
+            made.append(servers.Previous(os.path.join(folder, str(nodes)), nodes, arguments.previous))
         try:
             for server in made:
                 if not server.is_ceiling:
@@ -197,7 +199,7 @@ def run(arguments, folder):
         finally:
             for server in made:
                 server.stop()
-    order = [kind.name for kind in servers.ALL]
+    order = [kind.name for kind in (*servers.ALL, servers.Previous)]
     return {case: {peer: each[peer] for peer in order if peer in each} for case, each in results.items()}, syncs_us
 
 
@@ -211,6 +213,7 @@ def main():
     parser.add_argument("--peers", default=".*", help="only servers whose name is this pattern")
     parser.add_argument("--cores", type=int, help="of each server, each core a tenth of a real one (cores.py)")
     parser.add_argument("--folder", help="where the servers' data goes (a new folder on the disk of the build)")
+    parser.add_argument("--previous", type=os.path.abspath, help="another build folder, as the server `previous`")
     arguments = parser.parse_args()
     arguments.build = os.path.abspath(arguments.build)
     if arguments.cores:

@@ -175,6 +175,10 @@ class Conure(Server):
                 "messages": now["conure_http_backend_calls_total"] + now.get("conure_raft_peer_messages_sent_total", 0)}
 
 
+class Previous(Conure):
+    name = "previous"
+
+
 class Etcd(Server):
     """One program behind two dialects: etcd2 (v2 HTTP), etcd3 (v3 JSON gateway)."""
 
