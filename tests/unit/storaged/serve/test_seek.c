@@ -147,8 +147,8 @@ START_TEST(test_seek_ignores_later_changes_that_another_scan_has_collected)
     write_round(1);
     del(store, "\1", 1);
     put(store, "\2new", 4, "", 0);
-    for (uint8_t flags = 0; flags <= SCAN_REVERSE; flags++) {
-        struct scan_open other = {.at = first, .flags = flags | SCAN_COUNT_ONLY};
+    for (unsigned flags = 0; flags <= SCAN_REVERSE; flags++) {
+        struct scan_open other = {.at = first, .flags = (uint8_t)(flags | SCAN_COUNT_ONLY)};
         struct wire_reader reply = caller_call(&caller, PROTO_RECORDS_OPEN,
                                                records_open_message(&other), PROTO_RECORDS_CHUNK);
         ck_assert_int_eq(records_chunk_decode(&reply, &head, &list), 0);
