@@ -37,6 +37,15 @@ def available_mib() -> float:
     return int(pathlib.Path("/proc/meminfo").read_text().split("MemAvailable:")[1].split()[0]) / 1024
 
 
+def warm(store: stores.Cluster) -> None:
+    """Reads its database files into the page cache, from which some virtual machines evict idle pages."""
+    with open(os.devnull, "wb") as nowhere:
+        for path in pathlib.Path(store.folder).glob("n*/*/**/*db"):
+            with open(path, "rb") as file:
+                while os.sendfile(nowhere.fileno(), file.fileno(), None, 1 << 30):
+                    pass
+
+
 def make_pki(folder: pathlib.Path) -> Pki:
     return Pki(folder, stores.Cluster.HOSTS)
 

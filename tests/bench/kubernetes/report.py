@@ -24,6 +24,11 @@ def ratio(row: Row, peer: str = "etcd", name: str = "per_second") -> Optional[fl
     return row["ratios"].get(peer, {}).get(name)
 
 
+def least_ratio(row: Row) -> float:
+    """For a list, which has one client, that etcd did not finish in time."""
+    return row["stores"]["conure"]["per_second"] * row["stores"]["etcd"]["longer_than_s"]
+
+
 # ---- text ----
 
 def heading(row: Row) -> str:
@@ -74,6 +79,8 @@ def ratio_cell(peer: str, name: str = "per_second") -> Cell:
     def cell(row: Row) -> str:
         if "error" in row["stores"].get("conure", {}):
             return "fails"
+        if peer == "etcd" and "longer_than_s" in row["stores"].get(peer, {}) and "object_us" in row["stores"]["conure"]:
+            return f">{number(least_ratio(row))}" if name == "per_second" else "–"
         if "error" in row["stores"].get(peer, {}):
             return f"{peer}-fails"
         value = ratio(row, peer, name)
@@ -158,7 +165,7 @@ def chart(rows: list[Row]) -> Iterator[str]:
         return top + line * workloads.index(workload) + line // 2
     yield (f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {bottom + 24}" font-family="sans-serif" '
            f'font-size="12" fill="{GREY}" text-anchor="middle">')
-    yield '<text x="4" y="20" font-size="15" text-anchor="start">Throughput of ConureDB relative to etcd</text>'
+    yield '<text x="4" y="20" font-size="15" text-anchor="start">Throughput relative to etcd (▶: at least)</text>'
     for i, workload in enumerate(workloads):
         yield f'<text x="{left - 8}" y="{y(workload) + 4}" text-anchor="end">{workload}</text>'
         if i % 2 == 0:
@@ -179,7 +186,9 @@ def chart(rows: list[Row]) -> Iterator[str]:
                 level = y(row["workload"]) + 5 * rank - 5 * (len(sizes) - 1) // 2
                 if value := ratio(row):
                     yield f'<circle cx="{x(i, value)}" cy="{level}" r="4"/>'
-                elif "fails" in (text := ratio_cell("etcd")(row)):
+                elif (text := ratio_cell("etcd")(row)).startswith(">"):
+                    yield f'<path d="M{x(i, least_ratio(row))} {level - 4}l9 4l-9 4z"/>'
+                elif "fails" in text:
                     edge = math.exp(low if text == "fails" else high)
                     yield (f'<text x="{x(i, edge)}" y="{level + 3}" font-size="9" '
                            f'text-anchor="{"start" if text == "fails" else "end"}">{text.replace("-", " ")}</text>')

@@ -14,6 +14,7 @@ import signal
 import statistics
 import sys
 import tempfile
+import time
 from typing import Any, Iterator
 
 import debian_etcd
@@ -23,6 +24,7 @@ from processes import Figures, stores
 
 LIMIT_MS = 100  # for the p99 of writes and of watch delivery in the mixed workload
 RESOLUTION = 1.15
+WORKLOAD_S_MAX = 60  # then no further round begins
 ETCD_QUOTA = 16 << 30
 COMPARED = ("per_second", "p99_ms", "cpu_us", "anonymous_mib", "rss_mib")
 
@@ -65,7 +67,11 @@ class Benchmark:
     def measure(self, store: stores.Cluster, contents: Figures, workload: Figures) -> Figures:
         if "error" in contents:
             return {"error": f"filling: {contents['error']}"}
-        figures = self.client.run(store, "measure", workload=workload["name"], seconds=self.options.seconds, **contents)
+        processes.warm(store)
+        figures = self.client.run(store, "measure", workload=workload["name"], seconds=self.options.seconds,
+                                  patience=self.options.patience, **contents)
+        if figures.get("error") == "timed out":
+            figures["longer_than_s"] = self.options.patience
         if "error" not in figures:
             figures["cpu_us"] = figures["cpu_s"] * 1e6 / figures["operations"]
             if "list" in workload["tags"]:
@@ -76,7 +82,10 @@ class Benchmark:
         """Each round begins with another store. A store that has failed takes no further turn."""
         order = [store for store in filled if store.name != "ceiling" or "contended" not in workload["tags"]]
         rounds: dict[str, list[Figures]] = {store.name: [] for store in order}
+        until = time.monotonic() + WORKLOAD_S_MAX
         for _ in range(self.options.rounds):
+            if time.monotonic() > until:
+                break
             for store in order:
                 if not any("error" in each for each in rounds[store.name]):
                     rounds[store.name].append(self.measure(store, filled[store], workload))
@@ -168,6 +177,7 @@ def parse() -> argparse.Namespace:
     add("--only", default="", help="the workloads whose names contain this text")
     add("--rounds", type=int, default=3)
     add("--seconds", type=float, default=0.7, help="for each workload, store and round (0.7)")
+    add("--patience", type=float, default=20, help="seconds after which an operation has failed (20)")
     add("--mixed", action="store_true", help="instead, search for the largest cluster that each store carries")
     add("--cluster", nargs=3, type=int, default=[250, 4000, 256000], metavar=("LEAST", "FIRST", "MOST"),
         help="simulated nodes in that search (250 4000 256000)")

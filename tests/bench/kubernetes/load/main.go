@@ -18,13 +18,14 @@ import (
 	"go.uber.org/zap"
 )
 
-const patience = 2 * time.Minute // beyond the planned duration of a measurement
+const patience = 2 * time.Minute // for a write, and beyond the planned duration of a mixed step
 
 type command struct {
 	Do            string
 	Endpoints     []string
 	CA, Cert, Key string
 	Seconds       float64
+	Patience      float64 // seconds, for the last operations of a measurement
 	Workload      string
 	Nodes         int // of the simulated cluster
 	contents
