@@ -19,14 +19,12 @@
 
 /* ---- the core ---- */
 
-static int load_configuration(struct consensus *consensus, uint64_t index,
-                              struct membership *membership,
-                              struct raft_configuration *configuration, struct error *error)
+static int load_members(struct consensus *consensus, uint64_t index, struct membership *membership,
+                        struct error *error)
 {
     if (consensus_load_membership(consensus, index, membership))
         return error_set(error, -EBADMSG, "the configuration at log index %llu is invalid",
                          (unsigned long long)index);
-    membership_to_core(membership, configuration);
     return 0;
 }
 
@@ -47,14 +45,17 @@ static int start_core(struct consensus *consensus, struct error *error)
         .commit_index = consensus->hard_state.compacted_index,
         .random = consensus_random(consensus),
     };
-    int code = load_configuration(consensus, log_configuration_before_index(consensus->log),
-                                  &before, &start.configuration_before, error);
+    int code =
+        load_members(consensus, log_configuration_before_index(consensus->log), &before, error);
     if (!code)
-        code = load_configuration(consensus, log_configuration_index(consensus->log),
-                                  &consensus->membership, &start.configuration, error);
-    if (!code)
-        raft_init(&consensus->raft, &start);
-    return code;
+        code = load_members(consensus, log_configuration_index(consensus->log),
+                            &consensus->membership, error);
+    if (code)
+        return code;
+    membership_to_core(&before, &start.configuration_before);
+    membership_to_core(&consensus->membership, &start.configuration);
+    raft_init(&consensus->raft, &start);
+    return 0;
 }
 
 /* ---- creating a cluster ---- */
@@ -300,7 +301,7 @@ static bool has_log_files(void)
 }
 
 /* If a replacement of the store was interrupted, the log is opened after storaged has reported its
- * status. */
+ * status. The members are known before that, because the front ends ask for them. */
 static int open_state(struct consensus *consensus, struct error *error)
 {
     int code = hard_state_load(&consensus->hard_state, consensus->options.config->node_id, error);
@@ -309,7 +310,14 @@ static int open_state(struct consensus *consensus, struct error *error)
     if (code)
         return code == -ENOENT ? 0 : code;
     consensus->phase = PHASE_WAITING;
-    return consensus->hard_state.install.is_pending ? 0 : consensus_open_log(consensus, error);
+    if (consensus->hard_state.install.is_pending) {
+        consensus->membership = consensus->hard_state.install.membership;
+        return 0;
+    }
+    code = consensus_open_log(consensus, error);
+    return code ? code
+                : load_members(consensus, log_configuration_index(consensus->log),
+                               &consensus->membership, error);
 }
 
 int consensus_open(struct consensus **ret_consensus, const struct consensus_options *options,

@@ -142,6 +142,31 @@ START_TEST(test_removed_node_keeps_its_member_id)
 }
 END_TEST
 
+/* The front ends connect, and answer with these facts, before storaged has reported its status. */
+START_TEST(test_restarted_node_knows_its_members_at_once)
+{
+    static struct raft_status status;
+    world_start(3);
+    struct membership changed = *current();
+    changed.servers[0].traits.member_id = 77;
+    ck_assert_int_eq(consensus_propose_members(raftd.consensus, &changed), RAFT_DONE);
+    world_settle();
+    struct standing before = raftd.standing.sent;
+    storaged.hangs = true;
+    world_restart();
+    world_settle();
+    ck_assert(consensus_is_starting(raftd.consensus));
+    ck_assert_uint_eq(raftd.standing.sent.member_id, 77);
+    ck_assert_uint_eq(raftd.standing.sent.version_min, before.version_min);
+    raftd_fill_status(&raftd, &status);
+    ck_assert_uint_eq(status.servers_count, 3);
+    ck_assert_uint_eq(status.term, before.term);
+    storaged_resume();
+    world_stop();
+}
+END_TEST
+
 UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_keeps_the_quorum,
           test_unstarted_members_reserve_places, test_traits_are_version_gated,
-          test_encoding_of_traits_never_changes, test_removed_node_keeps_its_member_id)
+          test_encoding_of_traits_never_changes, test_removed_node_keeps_its_member_id,
+          test_restarted_node_knows_its_members_at_once)
