@@ -24,18 +24,24 @@ static void *memory_or_fail(void *memory, size_t bytes)
     return memory;
 }
 
+/* Not inlined, so that the usual case of buffer_reserve saves no registers. */
+__attribute__((noinline)) static uint8_t *grow(struct buffer *buffer, size_t wanted)
+{
+    size_t capacity = buffer->capacity ? buffer->capacity / 2 * 3 : BUFFER_BYTES_MIN;
+    if (capacity < wanted)
+        capacity = wanted;
+    buffer->bytes = memory_resize(buffer->bytes, capacity);
+    buffer->capacity = capacity;
+    return buffer->bytes + buffer->length;
+}
+
 uint8_t *buffer_reserve(struct buffer *buffer, size_t more)
 {
     size_t wanted;
     if (__builtin_add_overflow(buffer->length, more, &wanted))
         memory_fail(more);
-    if (wanted > buffer->capacity || !buffer->bytes) {
-        size_t capacity = buffer->capacity ? buffer->capacity / 2 * 3 : BUFFER_BYTES_MIN;
-        if (capacity < wanted)
-            capacity = wanted;
-        buffer->bytes = memory_resize(buffer->bytes, capacity);
-        buffer->capacity = capacity;
-    }
+    if (wanted > buffer->capacity || !buffer->bytes)
+        return grow(buffer, wanted);
     return buffer->bytes + buffer->length;
 }
 

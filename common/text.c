@@ -16,6 +16,16 @@ bool text_read_number(const void *bytes, size_t length, uint64_t *ret_number)
     return length > 0;
 }
 
+char *text_write_number(char *into, uint64_t number)
+{
+    char digits[TEXT_NUMBER_BYTES], *end = digits + sizeof(digits), *at = end;
+    *--at = '\0';
+    do
+        *--at = (char)('0' + number % 10);
+    while (number /= 10);
+    return (char *)mempcpy(into, at, (size_t)(end - at)) - 1;
+}
+
 /* Our files begin with ASCII, of which every second byte is 0 in UTF-16, also without a mark. */
 bool text_find_begin(const void *bytes, size_t length, size_t *ret_at)
 {

@@ -7,6 +7,9 @@
 
 /* Parses an integer from 0 to 2^64 - 1, which consists only of decimal digits. */
 bool text_read_number(const void *bytes, size_t length, uint64_t *ret_number);
+/* Writes the decimal digits and a NUL, several times faster than printf. Returns the place of the NUL. */
+#define TEXT_NUMBER_BYTES 21u
+char *text_write_number(char *into, uint64_t number);
 
 /* Every file that a person may have saved with an editor is read with this function. `bytes` is its
  * beginning. *ret_at: where the text begins, after the byte order mark that some editors write. False if

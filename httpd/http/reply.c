@@ -1,7 +1,8 @@
 #include "httpd/http/reply.h"
 
+#include "common/text.h"
+
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -34,8 +35,8 @@ static void add_field(struct reply *reply, const char *name, const char *value)
 
 static void add_number(struct reply *reply, const char *name, uint64_t value)
 {
-    char digits[24];
-    snprintf(digits, sizeof(digits), "%llu", (unsigned long long)value);
+    char digits[TEXT_NUMBER_BYTES];
+    text_write_number(digits, value);
     add_field(reply, name, digits);
 }
 
@@ -59,7 +60,8 @@ static struct reply reply_new(const char *type, size_t more_bytes)
 
 void reply_format_etag(uint64_t revision, char into[REPLY_ETAG_BYTES])
 {
-    snprintf(into, REPLY_ETAG_BYTES, "\"%llu\"", (unsigned long long)revision);
+    into[0] = '"';
+    memcpy(text_write_number(into + 1, revision), "\"", 2);
 }
 
 static void add_etag(struct reply *reply, uint64_t revision)
@@ -282,17 +284,16 @@ const char *reply_date(void)
 static size_t format_first_lines(const struct reply *reply, const struct reply_options *options,
                                  char into[SPACE_BYTES])
 {
-    char length[48] = "";
+    char *at = text_write_number(stpcpy(into, "HTTP/1.1 "), options->status);
+    at = stpcpy(stpcpy(at, " "), http_status_reason(options->status));
+    at = stpcpy(stpcpy(at, "\r\nDate: "), reply_date());
+    if (options->closes || options->keeps_open)
+        at = stpcpy(stpcpy(at, "\r\nConnection: "), options->closes ? "close" : "keep-alive");
     if (!reply->stream && !reply->has_no_length)
-        snprintf(length, sizeof(length), "Content-Length: %zu\r\n", reply->body_bytes);
-    int bytes = snprintf(into, SPACE_BYTES, "HTTP/1.1 %u %s\r\nDate: %s\r\n%s%s%s", options->status,
-                         http_status_reason(options->status), reply_date(),
-                         options->closes       ? "Connection: close\r\n"
-                         : options->keeps_open ? "Connection: keep-alive\r\n"
-                                               : "",
-                         length, options->has_chunks ? "Transfer-Encoding: chunked\r\n" : "");
-    assert(bytes > 0 && (unsigned)bytes < SPACE_BYTES); /* the longest reason fits */
-    return (size_t)bytes;
+        at = text_write_number(stpcpy(at, "\r\nContent-Length: "), reply->body_bytes);
+    at = stpcpy(at, options->has_chunks ? "\r\nTransfer-Encoding: chunked\r\n" : "\r\n");
+    assert(at < into + SPACE_BYTES); /* the longest reason fits */
+    return (size_t)(at - into);
 }
 
 void reply_begin(struct reply *reply, const struct reply_options *options,

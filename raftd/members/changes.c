@@ -517,11 +517,12 @@ static bool all_have(const struct changes *changes, uint16_t version)
 uint16_t changes_require(struct changes *changes, const struct propose_head *head)
 {
     struct consensus *consensus = changes->options.consensus;
-    struct membership changed = *consensus_membership(consensus);
-    if (changed.version_min >= head->since || !consensus_is_leader(consensus))
+    if (consensus_membership(consensus)->version_min >= head->since ||
+        !consensus_is_leader(consensus))
         return PROTO_STATUS_OK;
     if (head->is_optional || !all_have(changes, head->since))
         return PROTO_STATUS_BAD_REQUEST;
+    struct membership changed = *consensus_membership(consensus);
     changed.version_min = head->since;
     if (!membership_fits(&changed) || changes_is_inviting(changes) ||
         consensus_propose_members(consensus, &changed) != RAFT_DONE)

@@ -190,12 +190,8 @@ static void put_text(struct buffer *into, const char *text)
 
 static void put_decimal(struct buffer *into, uint64_t number)
 {
-    char digits[20];
-    size_t at = sizeof(digits);
-    do
-        digits[--at] = (char)('0' + number % 10);
-    while (number /= 10);
-    buffer_append(into, digits + at, sizeof(digits) - at);
+    char digits[TEXT_NUMBER_BYTES];
+    buffer_append(into, digits, (size_t)(text_write_number(digits, number) - digits));
 }
 
 static const char *name_of(const struct field *field, uint64_t number)

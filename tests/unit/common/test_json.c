@@ -3,6 +3,7 @@
 
 #include "tests/unit/unit.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static char room[4096];
@@ -226,6 +227,18 @@ START_TEST(test_text_durations_are_short)
 }
 END_TEST
 
+START_TEST(test_text_numbers_are_those_of_printf)
+{
+    static const uint64_t numbers[] = {0, 9, 10, 4294967296, UINT64_MAX};
+    for (unsigned i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
+        char text[TEXT_NUMBER_BYTES], expected[TEXT_NUMBER_BYTES];
+        int length = snprintf(expected, sizeof(expected), "%llu", (unsigned long long)numbers[i]);
+        ck_assert_ptr_eq(text_write_number(text, numbers[i]), text + length);
+        ck_assert_str_eq(text, expected);
+    }
+}
+END_TEST
+
 START_TEST(test_text_times_are_in_utc)
 {
     char text[32];
@@ -237,4 +250,5 @@ END_TEST
 
 UNIT_MAIN("json", test_json_strings_are_decoded_to_their_bytes, test_json_numbers_are_integers,
           test_json_any_value_is_skipped, test_json_written_bytes_are_read_back, test_text_base64,
-          test_text_durations_are_short, test_text_times_are_in_utc)
+          test_text_durations_are_short, test_text_numbers_are_those_of_printf,
+          test_text_times_are_in_utc)
