@@ -80,9 +80,9 @@ class Relay:
     """Forwards one connection. After the first bytes of the server, it pauses or is slow until `resume` is set."""
     STEP_BYTES = 32768
 
-    def __init__(self, address, bytes_per_s=0):
+    def __init__(self, address, bytes_per_s=0, first_bytes=STEP_BYTES):
         self.is_paused, self.resume = threading.Event(), threading.Event()
-        self.bytes_per_s = bytes_per_s
+        self.bytes_per_s, self.first_bytes = bytes_per_s, first_bytes
         listener = socket.create_server(("127.0.0.1", 0))
         self.address = f"127.0.0.1:{listener.getsockname()[1]}"
         threading.Thread(target=self.serve, args=(listener, address), daemon=True).start()
@@ -101,7 +101,7 @@ class Relay:
             while part := source.recv(self.STEP_BYTES):
                 target.sendall(part)
                 copied += len(part)
-                if is_slow and copied >= self.STEP_BYTES:
+                if is_slow and copied >= self.first_bytes:
                     self.is_paused.set()
                     self.resume.wait(len(part) / self.bytes_per_s if self.bytes_per_s else None)
         with contextlib.suppress(OSError):

@@ -9,6 +9,9 @@
 
 #include <stdlib.h>
 
+/* More than the text of one chunk and less than that of two. A filter makes the texts shorter. */
+#define READ_AHEAD_BYTES_SOFT (3 * LIMIT_SCAN_CHUNK_BYTES_SOFT / 2)
+
 struct fetch_range {
     struct selection selection;
     struct fetch *fetch;
@@ -217,7 +220,7 @@ static bool may_read_ahead(const struct fetch *fetch)
     const struct selection *selection = &fetch->current->selection;
     size_t bytes = selection_step_bytes(selection);
     return fetch->is_sending && fetch->chunk &&
-           selection_held_bytes(selection) < 3 * LIMIT_SCAN_CHUNK_BYTES_SOFT / 2 &&
+           selection_held_bytes(selection) < READ_AHEAD_BYTES_SOFT &&
            budget_has_spare(&fetch->request->claim, bytes);
 }
 

@@ -281,6 +281,19 @@ class Shortage(Case):
         servers.wait_for("a second round of aborts", lambda: self.metric("limit_reached_total") >= 140)
         self.assert_range(finish(), prefix(b"a/"))
 
+    @not_on_etcd
+    def test_a_paused_range_is_not_read_ahead(self):
+        self.fill(b"a/", 48)
+        for request in (prefix(b"a/"), prefix(b"a/", min_mod_revision=self.revision - 24)):
+            relay = Relay(self.server.address, first_bytes=6 * MIB)  # after the part that is kept in memory
+            self.addCleanup(relay.resume.set)
+            call = Grpc(relay.address).start("Range", **request)
+            self.assertTrue(relay.is_paused.wait(TIMEOUT_S))
+            self.check(prefix(b"a/"), clients=[Grpc])
+            servers.wait_for("little memory", lambda: self.metric("http_response_bytes") < 2 * MIB)
+            relay.resume.set()
+            self.assert_range(call.result(), request)
+
     def test_more_ranges_than_views(self):
         request = prefix(b"a/", limit=20)
         clients = [Grpc(self.server.address) for _ in range(18)]
