@@ -209,11 +209,9 @@ static void wait_durable(struct round *round, struct log *log)
     }
 }
 
-static void run_append(struct round *round, struct log *log, struct disk *disk)
+static void run_append(struct round *round, struct log *log, struct disk *disk, unsigned count)
 {
     static uint8_t data[DATA_BYTES_MAX];
-    unsigned count = 1 + random_below(round->random, 12);
-    round->term += random_below(round->random, 8) == 0;
     for (unsigned i = 0; i < count; i++) {
         line_add(line_now(round), round->term);
         log_append(log, round->term, ENTRY_COMMAND, data,
@@ -242,9 +240,9 @@ static bool run_save(struct round *round, struct disk *disk, struct hard hard)
     return !code;
 }
 
-static bool run_cut(struct round *round, struct log *log, struct disk *disk)
+static bool run_cut(struct round *round, struct log *log, struct disk *disk, uint64_t keep)
 {
-    uint64_t term = 0, keep = random_below(round->random, 30);
+    uint64_t term = 0;
     uint64_t place =
         log_compactable_index(log, round->durable > keep ? round->durable - keep : 0, &term);
     log_release(log, round->durable);
@@ -283,13 +281,36 @@ static bool run_step(struct round *round, struct log *log, struct disk *disk)
         return run_save(round, disk, round->hards[round->now.hard_most]);
     case 2:
     case 3:
-        return run_cut(round, log, disk);
+        return run_cut(round, log, disk, random_below(round->random, 30));
     case 4:
         return run_truncate(round, log, disk);
     default:
-        run_append(round, log, disk);
+        round->term += random_below(round->random, 8) == 0;
+        run_append(round, log, disk, 1 + random_below(round->random, 12));
         return !round->failed;
     }
+}
+
+/* Each entry takes a segment of its own. Its term decides its size. */
+static void run_large(struct round *round, struct log *log, struct disk *disk, size_t kibibytes)
+{
+    static uint8_t data[DATA_BYTES_MAX];
+    for (unsigned i = 0; i < 3; i++) {
+        while (data_make(data, log_last_index(log) + 1, round->term) >> 10 != kibibytes)
+            round->term++;
+        run_append(round, log, disk, 1);
+    }
+}
+
+/* Uses segments again and fills them less than before, so that old records follow the new ones.
+ * Random steps rarely do this. */
+static bool run_reuse(struct round *round, struct log *log, struct disk *disk)
+{
+    run_large(round, log, disk, 15);
+    if (!run_cut(round, log, disk, 0))
+        return false;
+    run_large(round, log, disk, 13);
+    return !round->failed;
 }
 
 /* ---- replaying ---- */
@@ -348,6 +369,8 @@ static bool run_and_crash(struct round *round, unsigned steps)
         round->term = (round->durable ? line_now(round)->terms[round->durable - 1] : 0) + 1;
         legal_note(round, disk);
     }
+    if (good && !round->depth)
+        good = run_reuse(round, log, disk);
     for (unsigned i = 0; i < steps && good; i++)
         good = run_step(round, log, disk);
     log_close(log);

@@ -38,12 +38,8 @@ test('crash_log_nightly', crash_log, args: ['--seed', 'random', '--states', '150
   timeout: 1800)
 # Not tested: the syncs of log.repair and log.compact. Another sync follows before anything depends on them.
 test('crash_log_mutants', find_program('mutants.sh'),
-  args: [crash_log, '20000', 'log.sync', 'log.rename', 'log.truncate', 'hard_state.save'],
+  args: [crash_log, '20000', 'log.sync', 'log.rename', 'log.truncate', 'log.create', 'hard_state.save'],
   suite: 'crash', timeout: 300)
-
-# Segments that were used before are rare, so this needs more states.
-test('crash_log_mutants_nightly', find_program('mutants.sh'), args: [crash_log, '150000', 'log.create'],
-  suite: ['nightly', 'mutants'], timeout: 1200)
 
 crash_faults = executable('crash_faults', 'crash_faults.c', 'mapping.c', 'store_round.c',
   link_args: ['-Wl,--wrap=mmap64,--wrap=munmap,--wrap=malloc,--wrap=calloc,--wrap=realloc'],
