@@ -45,7 +45,7 @@ def test_failures(build: str, folder: pathlib.Path) -> None:
         contents = {"objects": OBJECTS} | client.run(store, "fill", objects=OBJECTS)
 
         def error(workload: str, **changes: int) -> str:
-            return client.run(store, "measure", workload=workload, **contents | changes).get("error", "")
+            return client.run(store, "measure", workload=workload, patience=120, **contents | changes).get("error", "")
         for workload in ("paged list", "keys only", "count", "first key", "unpaged list"):
             assert "instead of" in error(workload, objects=OBJECTS + 1), workload
         assert "in a read at revision" in error("paged list", old=1 << 40), "the updates seem to be lost"
