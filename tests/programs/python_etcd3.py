@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import queue
+import threading
 
 import harness
 import install
@@ -81,10 +82,14 @@ def test(store, _):
         equal(servers.wait_for("the client reconnects", reconnected)[0], b"2")
 
     node = store.leader()
-    client = etcd3.client(*store.addresses[node].split(":"), timeout=harness.TIMEOUT_S)
-    for step in (keys, transactions, restart_of_its_node, leases, locks, watches):
-        step(client)
-        yield step.__name__
+    threads = set(threading.enumerate())
+    with etcd3.client(*store.addresses[node].split(":"), timeout=harness.TIMEOUT_S) as client:
+        for step in (keys, transactions, restart_of_its_node, leases, locks, watches):
+            step(client)
+            yield step.__name__
+        # The library's watch thread ends only with an exception. If it still runs at the exit, gRPC may crash.
+        threading.excepthook = lambda _: None
+    servers.wait_for("the threads of the client end", lambda: set(threading.enumerate()) <= threads)
 
 
 harness.main(test, install.debian)
