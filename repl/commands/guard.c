@@ -46,8 +46,8 @@
 
 /* What the guardian tells the front, in shared memory. */
 struct report {
-    _Atomic pid_t program; /* 0: it does not run */
-    atomic_bool is_stopped;
+    _Atomic pid_t program;   /* 0: it does not run */
+    atomic_int stop_signal;  /* 0 while the program runs */
     atomic_bool is_complete; /* `result` is set */
     struct guard_result result;
 };
@@ -100,7 +100,7 @@ static bool reap(struct guardian *guardian)
         if (pid != guardian->program)
             continue;
         bool is_stopped = WIFSTOPPED(status);
-        atomic_store(&guardian->report->is_stopped, is_stopped);
+        atomic_store(&guardian->report->stop_signal, is_stopped ? WSTOPSIG(status) : 0);
         if (!is_stopped && !WIFCONTINUED(status))
             on_program_ended(guardian, status);
         if (getppid() == guardian->front)
@@ -254,15 +254,18 @@ static void be_guardian(struct guardian *guardian, char *const *arguments, const
 
 /* ---- the front ---- */
 
-/* If the program continues in the meantime, SIGCONT from the guardian removes the pending SIGTSTP. */
-static void stop_like_program(const struct report *report)
+/* Shells tell the signals apart: bash leaves a running loop when a job stops with SIGTSTP. If the program
+ * continues in the meantime, SIGCONT from the guardian removes the pending signal. */
+static void stop_like_program(const struct report *report, int stop_signal)
 {
     const struct timespec none = {0};
     sigset_t stop;
+    if (stop_signal == SIGSTOP) /* it cannot be pending */
+        stop_signal = SIGTSTP;
     sigemptyset(&stop);
-    sigaddset(&stop, SIGTSTP);
-    (void)raise(SIGTSTP);
-    if (atomic_load(&report->is_stopped)) {
+    sigaddset(&stop, stop_signal);
+    (void)raise(stop_signal);
+    if (atomic_load(&report->stop_signal)) {
         (void)sigprocmask(SIG_UNBLOCK, &stop, NULL); /* it stops here */
         (void)sigprocmask(SIG_BLOCK, &stop, NULL);
     } else {
@@ -283,9 +286,10 @@ static void relay(const struct report *report, pid_t guardian, const sigset_t *s
             continue;
         bool is_sent = info.si_code <= 0; /* by a process, not by the kernel */
         pid_t program = atomic_load(&report->program);
+        int stop_signal = atomic_load(&report->stop_signal);
         /* SIGTSTP of the guardian may have been merged with that of the terminal. */
-        if (signal_number == SIGTSTP && atomic_load(&report->is_stopped))
-            stop_like_program(report);
+        if (signal_number == SIGTSTP && stop_signal)
+            stop_like_program(report, stop_signal);
         else if (is_sent ? info.si_pid != guardian : signal_number == SIGHUP && is_first)
             (void)kill(program > 0 ? program : guardian, signal_number);
     }

@@ -384,6 +384,7 @@ static const struct {
     /* In the background, it stops when it reads. */
     {"$REPL lock job -- sh -c 'read a; echo 3-$a; exit 7' &\r", "[0]> "},
     {"until jobs | grep Stop[p]ed; do sleep 0.1; done\r", "[0]> "},
+    {"jobs -l | grep 'tty input'\r", "[0]> "},
     {"fg\r", "exit 7'\r\n"},
     {"three\n", "3-three\r\n"},
     {"\r", "[7]> "},
