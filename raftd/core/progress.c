@@ -40,12 +40,20 @@ void progress_on_sent(struct progress *progress, uint64_t last_index, uint32_t c
     }
 }
 
-void progress_on_arrival(struct progress *progress, uint64_t index)
+static void progress_on_arrival(struct progress *progress, uint64_t index)
 {
     if (index <= progress->arrived)
         return;
     progress->arrived = index;
     progress->lag_ms = 0;
+}
+
+/* A member that has restarted may have lost the entries that were not durable. */
+void progress_on_verified(struct progress *progress, uint64_t index)
+{
+    if (index < progress->arrived)
+        progress->arrived = index > progress->match ? index : progress->match;
+    progress_on_arrival(progress, index);
 }
 
 bool progress_on_match(struct progress *progress, uint64_t index)

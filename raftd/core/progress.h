@@ -48,8 +48,8 @@ bool progress_on_match(struct progress *progress, uint64_t index);
 /* The member rejected an APPEND after `rejected`; the logs may match up to `index`. Returns false
  * if the reply is old. */
 bool progress_on_reject(struct progress *progress, uint64_t rejected, uint64_t index);
-/* The member has received the entries up to `index`, which may not be durable yet. */
-void progress_on_arrival(struct progress *progress, uint64_t index);
+/* The member now has the entries up to `index`, which may not be durable yet. */
+void progress_on_verified(struct progress *progress, uint64_t index);
 /* `last_index` is that of the leader's log. */
 void progress_on_tick(struct progress *progress, uint64_t elapsed_ms, uint64_t stall_ms_max,
                       uint64_t last_index);

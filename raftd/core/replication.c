@@ -79,7 +79,7 @@ void raft_on_heartbeat_reply(struct raft *raft, const struct raft_event *event,
         progress->has_lost_entries = true;
     if (progress->has_lost_entries)
         return; /* it may also have forgotten a vote, so it cannot confirm that this node leads */
-    progress_on_arrival(progress, message->index);
+    progress_on_verified(progress, message->index);
     if (message->round > progress->round)
         progress->round = message->round;
     if (progress->state == PROGRESS_REPLICATE && message->index < progress->match)

@@ -494,7 +494,45 @@ START_TEST(test_quorum_of_one_to_seven)
 }
 END_TEST
 
-UNIT_MAIN("core", test_core_single_voter_leads_at_once_in_a_new_term,
+static void receive(struct raft_message message)
+{
+    message.from = 2;
+    message.to = 1;
+    message.ok = true;
+    step((struct raft_event){.type = RAFT_ON_MESSAGE, .message = &message});
+}
+
+/* Heartbeats arrive, but entries do not arrive again, for example because of a wrong MTU. */
+START_TEST(test_core_leader_steps_down_if_received_entries_are_lost_for_good)
+{
+    static struct raft_start begin;
+    begin = (struct raft_start){.self = 1, .timing = {1000, 100, 4000}};
+    terms_reset(&begin.terms, 0, 0);
+    begin.configuration.members_count = 2;
+    begin.configuration.members[0] = (struct raft_member){1, true};
+    begin.configuration.members[1] = (struct raft_member){2, true};
+    begin.configuration_before = begin.configuration;
+    raft_init(&raft, &begin);
+    tick(2000);
+    receive((struct raft_message){.type = RAFT_PREVOTE_REPLY, .term = 1});
+    receive((struct raft_message){.type = RAFT_VOTE_REPLY, .term = 1});
+    persist(1);
+    for (unsigned i = 0; i < 100; i++) {
+        ck_assert_int_eq(raft.role, RAFT_LEADER);
+        receive((struct raft_message){.type = RAFT_HEARTBEAT_REPLY, .term = 1, .index = 1});
+        tick(100);
+    }
+    for (unsigned i = 0; i < 40; i++) { /* it has restarted before the entry was durable */
+        ck_assert_int_eq(raft.role, RAFT_LEADER);
+        receive((struct raft_message){.type = RAFT_HEARTBEAT_REPLY, .term = 1});
+        tick(100);
+    }
+    ck_assert_int_eq(raft.role, RAFT_FOLLOWER);
+}
+END_TEST
+
+UNIT_MAIN("core", test_core_leader_steps_down_if_received_entries_are_lost_for_good,
+          test_core_single_voter_leads_at_once_in_a_new_term,
           test_core_leader_counts_itself_only_when_persisted,
           test_core_leads_after_more_terms_than_it_remembers,
           test_core_reads_wait_for_the_terms_first_commit, test_core_reads_are_bounded,
