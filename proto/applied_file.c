@@ -13,9 +13,14 @@
 #define PATH DATADIR_RUN_PATH "/applied"
 #define FLAGS (O_CLOEXEC | O_NOFOLLOW)
 
+struct content {
+    struct applied_entry applied, acknowledged;
+    uint64_t cluster; /* of `acknowledged` */
+};
+
 /* A system call for each batch would slow down writes by a twentieth. But through a mapping, a full disk
  * is a signal, on a copy-on-write file system also for a block that exists. */
-static volatile struct applied_entry *mapped;
+static volatile struct content *mapped;
 static sigjmp_buf write_failed;
 static struct sigaction other_action;
 
@@ -51,25 +56,57 @@ int applied_file_write(const struct applied_entry *entry)
 {
     if (sigsetjmp(write_failed, 0))
         return -ENOSPC;
-    *mapped = *entry;
+    mapped->applied = *entry;
+    return 0;
+}
+
+/* The process may be killed after any of these stores. The old index with the new term is true, too. */
+int applied_file_write_acknowledged(uint64_t cluster, const struct applied_entry *entry)
+{
+    if (!mapped)
+        return -EBADF;
+    if (sigsetjmp(write_failed, 0))
+        return -ENOSPC;
+    if (mapped->cluster != cluster) {
+        mapped->acknowledged.index = 0;
+        mapped->cluster = cluster;
+    }
+    if (entry->index > mapped->acknowledged.index) {
+        mapped->acknowledged.term = entry->term;
+        mapped->acknowledged.index = entry->index;
+    }
     return 0;
 }
 
 void applied_file_unmap(void)
 {
+    if (!mapped)
+        return;
     (void)sigaction(SIGBUS, &other_action, NULL);
     (void)munmap((void *)(uintptr_t)mapped, sizeof(*mapped));
+    mapped = NULL;
+}
+
+static struct content read_content(void)
+{
+    struct content content = {0};
+    int fd = open(PATH, O_RDONLY | FLAGS);
+    if (fd < 0)
+        return content;
+    bool has_entry = pread(fd, &content, sizeof(content), 0) >= (ssize_t)sizeof(content.applied);
+    (void)close(fd);
+    return has_entry ? content : (struct content){0};
 }
 
 struct applied_entry applied_file_read(void)
 {
-    struct applied_entry entry = {0};
-    int fd = open(PATH, O_RDONLY | FLAGS);
-    if (fd < 0)
-        return entry;
-    bool is_whole = pread(fd, &entry, sizeof(entry), 0) == sizeof(entry);
-    (void)close(fd);
-    return is_whole ? entry : (struct applied_entry){0};
+    return read_content().applied;
+}
+
+struct applied_entry applied_file_read_acknowledged(uint64_t cluster)
+{
+    struct content content = read_content();
+    return content.cluster == cluster ? content.acknowledged : (struct applied_entry){0};
 }
 
 int applied_file_clear(void)

@@ -26,7 +26,7 @@ const struct format standing_format = {
     MEMBERS(MEMBER(standing, cluster), MEMBER(standing, term), MEMBER(standing, applied_index),
             MEMBER(standing, is_full), MEMBER(standing, version_min), MEMBER(standing, key_budget),
             MEMBER(standing, is_behind), MEMBER(standing, member_id),
-            MEMBER(standing, stays_learner))};
+            MEMBER(standing, stays_learner), MEMBER(standing, acknowledged_index))};
 
 bool availability_is_behind(const struct availability_state *state)
 {

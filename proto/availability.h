@@ -52,7 +52,7 @@ struct availability_reply {
 MESSAGE_FORMAT(availability_ok, availability_reply)
 
 /* raftd sends STANDING without a call: after WELCOME, when it first knows an applied index, and whenever
- * another member of the struct changes. */
+ * a member of the struct other than the indexes changes. */
 #define STANDING_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added it */
 struct standing {
     uint64_t cluster; /* the first 8 bytes of its id, as a big-endian number; 0: none */
@@ -64,6 +64,7 @@ struct standing {
     bool is_behind;         /* catch_up_is_behind in raftd */
     uint64_t member_id;     /* these two: of this node, as in struct member_traits */
     bool stays_learner;
+    uint64_t acknowledged_index; /* at least; see applied_file.h */
 };
 MESSAGE_FORMAT(standing, standing)
 

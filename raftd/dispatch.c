@@ -11,7 +11,6 @@
 #include "proto/process.h"
 #include "proto/status.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <string.h>
 
@@ -247,12 +246,11 @@ static struct standing standing_of(const struct raftd *raftd)
 {
     const struct raft_server *own = membership_server(consensus_membership(raftd->consensus),
                                                       consensus_identity(raftd->consensus)->number);
-    uint64_t cluster;
-    memcpy(&cluster, consensus_identity(raftd->consensus)->cluster_id, sizeof(cluster));
+    uint64_t cluster = consensus_cluster_number(raftd->consensus);
     /* A node that was removed keeps its id. */
     const struct standing *sent = &raftd->standing.sent;
-    uint64_t former_id = sent->cluster == be64toh(cluster) ? sent->member_id : 0;
-    return (struct standing){.cluster = be64toh(cluster),
+    uint64_t former_id = sent->cluster == cluster ? sent->member_id : 0;
+    return (struct standing){.cluster = cluster,
                              .term = consensus_hard_state(raftd->consensus)->raft.term,
                              .applied_index = feed_applied_index(raftd->feed),
                              .version_min = consensus_membership(raftd->consensus)->version_min,

@@ -3,6 +3,8 @@
 #include "common/buffer.h"
 #include "common/clock.h"
 #include "common/limits.h"
+#include "common/logger.h"
+#include "proto/applied_file.h"
 #include "proto/members.h"
 #include "proto/message.h"
 #include "proto/peer.h"
@@ -10,6 +12,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/queue.h>
 
 /* From this MESSAGES_VERSION on, a leader appends forwarded commands only in the term of FORWARD. */
@@ -128,19 +131,22 @@ static void forwarded_free(struct forwarded *forwarded)
 }
 
 /* Local reads wait for these entries (invariant 21), and the leader may fail before it announces that they
- * are committed. */
+ * are committed. On a full disk, they do not wait, and a write to the file may take long to fail. */
 static void learn_commit(const struct forwarded *forwarded, struct wire_reader body)
 {
     static struct result_head head;
     struct message_list list;
     struct result_record record;
-    uint64_t index = 0;
+    struct raftd *raftd = forwarded->forward->raftd;
+    struct applied_entry last = {.term = forwarded->term};
     if (result_decode(&body, &head, &list))
         return;
     while (result_next(&list, &record))
-        if (record.status == PROTO_STATUS_OK)
-            index = record.index;
-    consensus_on_committed(forwarded->forward->raftd->consensus, index, forwarded->term);
+        if (record.status == PROTO_STATUS_OK && record.index > last.index)
+            last.index = record.index;
+    if (raftd_health(raftd) != PROTO_STATUS_NO_SPACE)
+        (void)applied_file_write_acknowledged(consensus_cluster_number(raftd->consensus), &last);
+    consensus_on_committed(raftd->consensus, last.index, last.term);
 }
 
 static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
@@ -274,6 +280,9 @@ struct forward *forward_new(struct raftd *raftd)
 {
     struct forward *forward = memory_new_zeroed(1, sizeof(*forward));
     forward->raftd = raftd;
+    int code = applied_file_map();
+    if (code)
+        logger_warning("catch_up_skipped", "reason=\"run/applied: %s\"", strerror(-code));
     return forward;
 }
 
@@ -281,6 +290,7 @@ void forward_free(struct forward *forward)
 {
     while (forward && !LIST_EMPTY(&forward->pending))
         forwarded_free(LIST_FIRST(&forward->pending));
+    applied_file_unmap();
     free(forward);
 }
 

@@ -29,6 +29,7 @@ void standing_flush(struct standing_sender *sender, struct bus_server *server, s
     uint64_t target = now.applied_index && !now.is_full ? applied_file_read().index : 0;
     if (target > now.applied_index)
         now.applied_index = target;
+    now.acknowledged_index = applied_file_read_acknowledged(now.cluster).index;
     unsigned kept = 0;
     for (unsigned i = 0; i < sender->count; i++)
         if (bus_server_cast(server, sender->fronts[i], PROTO_STANDING, standing_message(&now)))

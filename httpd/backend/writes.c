@@ -357,9 +357,10 @@ void writes_at_turn_end(struct writes *writes)
 uint64_t writes_acknowledged(const struct front *front)
 {
     const struct standing *standing = &front->standing;
-    return standing->cluster && !standing->is_full
-               ? share_mark(SHARE_ACKNOWLEDGED, standing->cluster)
-               : 0;
+    if (!standing->cluster || standing->is_full)
+        return 0;
+    uint64_t index = share_mark(SHARE_ACKNOWLEDGED, standing->cluster);
+    return index > standing->acknowledged_index ? index : standing->acknowledged_index;
 }
 
 bool writes_are_pending(const struct writes *writes)

@@ -7,6 +7,7 @@
 #include "common/logger.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -560,6 +561,13 @@ const uint8_t *consensus_cluster_id(const struct consensus *consensus)
 {
     const struct hard_state *state = &consensus->hard_state;
     return state->install.is_pending ? state->install.cluster_id : state->identity.cluster_id;
+}
+
+uint64_t consensus_cluster_number(const struct consensus *consensus)
+{
+    uint64_t big_endian;
+    memcpy(&big_endian, consensus_identity(consensus)->cluster_id, sizeof(big_endian));
+    return be64toh(big_endian);
 }
 
 const struct membership *consensus_membership(const struct consensus *consensus)

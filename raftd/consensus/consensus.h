@@ -122,6 +122,8 @@ void consensus_own_server(const struct config *config, struct raft_server *serve
 const struct identity *consensus_identity(const struct consensus *consensus);
 /* The cluster that this node belongs to, or is entering now. */
 const uint8_t *consensus_cluster_id(const struct consensus *consensus);
+/* The first 8 bytes of the id in its identity, as a big-endian number; 0: it has no cluster. */
+uint64_t consensus_cluster_number(const struct consensus *consensus);
 const struct membership *consensus_membership(const struct consensus *consensus);
 /* Empty if there is no leader, or it is not a member. */
 void consensus_fill_hint(const struct consensus *consensus, struct leader_hint *ret_hint);

@@ -248,6 +248,9 @@ static int start_running(struct consensus *consensus, uint64_t stored_index, str
     consensus->members_changed = true;
     consensus->tick_ms = loop_now_ms(consensus->options.loop);
     consensus_step(consensus, (struct raft_event){.type = RAFT_ON_STORED, .index = stored_index});
+    struct applied_entry acknowledged =
+        applied_file_read_acknowledged(consensus_cluster_number(consensus));
+    consensus_on_committed(consensus, acknowledged.index, acknowledged.term);
     consensus_step(consensus, (struct raft_event){.type = RAFT_ON_TICK});
     consensus_start_timer(consensus);
     consensus_answer_again(consensus);

@@ -162,6 +162,16 @@ class LocalReads(unittest.TestCase):
                     concurrent.futures.wait(reads, 0.3)
                     os.kill(storaged, signal.SIGCONT)
 
+    def test_acknowledged_write_after_a_restart_without_quorum(self):
+        leader, follower = self.pair()
+        servers.wait_for("two voters", lambda: follower.http("/raft/config").read().count(b'"voter"') == 2)
+        os.kill(follower.pid("storaged"), signal.SIGSTOP)
+        revision = max(follower.put() for _ in range(20))
+        leader.kill()
+        follower.kill()
+        follower.start()
+        self.check(follower, revision)
+
     def test_leader_fails_after_acknowledging(self):
         leader, follower = self.pair()
         raftd = leader.pid("raftd")

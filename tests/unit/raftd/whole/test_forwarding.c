@@ -1,6 +1,8 @@
 /* Requests that wait for the leader or are forwarded to it. */
 #include "tests/unit/raftd/whole/world.h"
 
+#include "proto/applied_file.h"
+
 static void start_follower(void)
 {
     world_start(3);
@@ -121,6 +123,32 @@ START_TEST(test_follower_learns_the_commit_index_from_a_result)
 }
 END_TEST
 
+/* Reads wait for the entry in any case, but only the leader's own entry may be applied without it. */
+START_TEST(test_follower_remembers_a_result_after_a_restart)
+{
+    static const struct {
+        bool is_missing, has_other_term;
+    } rows[] = {{false}, {.has_other_term = true}, {.is_missing = true}};
+    world_start(3);
+    for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        members_lead(core()->hard_state.term + 1);
+        uint64_t index = receive_entry() + rows[i].is_missing;
+        members_lead(core()->hard_state.term + rows[i].has_other_term);
+        ck_assert_uint_eq(status_of(call_propose(1, 1)), PENDING);
+        storaged.hangs = true;
+        reply_result(PROTO_STATUS_OK, index);
+        world_restart();
+        storaged_resume();
+        world_settle();
+        uint64_t cluster = raftd.standing.sent.cluster;
+        ck_assert_uint_eq(applied_file_read_acknowledged(cluster).index, index);
+        ck_assert_uint_eq(applied_file_read_acknowledged(cluster + 1).index, 0);
+        ck_assert_int_eq(core()->commit_index >= index, i == 0);
+    }
+    world_stop();
+}
+END_TEST
+
 START_TEST(test_calls_of_all_front_ends_are_held)
 {
     const unsigned count = 2 * LIMIT_FRONTS_MAX * LIMIT_BUS_CALLS_MAX;
@@ -219,7 +247,7 @@ END_TEST
 UNIT_MAIN("forwarding", test_leader_appends_forwarded_commands_only_in_their_term,
           test_follower_repeats_a_refused_write_but_not_a_lost_one,
           test_follower_learns_the_commit_index_from_a_result,
-          test_calls_of_all_front_ends_are_held,
+          test_follower_remembers_a_result_after_a_restart, test_calls_of_all_front_ends_are_held,
           test_held_calls_keep_their_slots_when_they_are_repeated,
           test_calls_are_held_for_two_election_timeouts,
           test_calls_are_not_held_until_the_front_end_gives_up,
