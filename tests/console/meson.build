@@ -22,7 +22,11 @@ foreach name : [
 endforeach
 
 test('console_test_load', find_program('test_load.py'), suite: ['nightly', 'faults'], timeout: 1200, priority: 10,
-  depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+  args: ['-k', 'open_page'], depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+
+# Busy neighbours lengthen the browser's CPU time, so its bounds need an idle machine.
+test('console_test_load_bench', find_program('test_load.py'), suite: 'bench', is_parallel: false, timeout: 300,
+  args: ['-k', '100000_keys'], depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 
 test('console_test_current_bench', find_program('test_current.py'), suite: 'bench', is_parallel: false, timeout: 300,
   args: ['-k', 'next_poll'], depends: binaries, env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_BENCH': '1'})

@@ -1,6 +1,5 @@
 #!/usr/bin/python3
-"""What the page costs a node and the browser. The limits are CPU time, which depends little on what
-else the machine does."""
+"""What the page costs a node and the browser. The limits are CPU time."""
 
 import json
 import os
