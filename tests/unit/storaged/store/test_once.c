@@ -259,8 +259,12 @@ static void begin_leadership(uint64_t leadership)
     expired_encode(&body, leadership);
     caller_send(&caller, PROTO_EXPIRED, &body);
     buffer_free(&body);
-    uint64_t until_ms = clock_monotonic_ms() + 50;
-    HARNESS_UNTIL(&caller.harness, clock_monotonic_ms() > until_ms);
+    /* EXPIRED has no reply yet, but calls are served in order. */
+    struct answer status;
+    harness_call(&caller.harness, caller.client, PROTO_STORE_STATUS, &body, &status);
+    loop_again(caller.harness.storaged.loop);
+    HARNESS_UNTIL(&caller.harness, status.is_there);
+    answer_free(&status);
 }
 
 static void pass_minutes(unsigned minutes)
