@@ -124,6 +124,7 @@ static void crash_during_installation(bool is_new)
     begin_install(1000, 5);
     crash_and_reopen();
     ck_assert(!consensus_is_running(consensus));
+    ck_assert_uint_eq(consensus_membership(consensus)->count, 2); /* before storaged has reported */
     ck_assert_int_eq(place(is_new ? 1000 : 2, 5), CONSENSUS_FEED);
     ck_assert(consensus_is_running(consensus));
     check_log(is_new ? 1000 : 3);
