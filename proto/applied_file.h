@@ -19,7 +19,8 @@ struct applied_entry {
 /* For storaged, after its own handler of SIGBUS was set, and for raftd. They return 0 or a negative errno. */
 int applied_file_map(void);
 int applied_file_write(const struct applied_entry *entry);
-/* `term`: of the leader that has reported the entry as committed. An earlier entry of the cluster is ignored. */
+/* `term`: of the leader that has reported the entry as committed; 0: unknown. An earlier entry of the cluster
+ * is ignored. */
 int applied_file_write_acknowledged(uint64_t cluster, const struct applied_entry *entry);
 void applied_file_unmap(void);
 

@@ -160,7 +160,7 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
         forwarded_free(forwarded);
         return;
     }
-    if (end == BUS_REPLIED && type == PROTO_RESULT && forwarded->term)
+    if (end == BUS_REPLIED && type == PROTO_RESULT)
         learn_commit(forwarded, *body);
     if (end == BUS_REPLIED && !may_repeat) {
         struct buffer reply = {.bytes = (uint8_t *)body->at, .length = body->left};
@@ -282,7 +282,8 @@ struct forward *forward_new(struct raftd *raftd)
     forward->raftd = raftd;
     int code = applied_file_map();
     if (code)
-        logger_warning("catch_up_skipped", "reason=\"run/applied: %s\"", strerror(-code));
+        logger_warning("acknowledged_index_not_kept", "reason=\"run/applied: %s\"",
+                       strerror(-code));
     return forward;
 }
 

@@ -540,7 +540,7 @@ const struct raft *consensus_raft(const struct consensus *consensus)
 void consensus_on_committed(struct consensus *consensus, uint64_t index, uint64_t term)
 {
     const struct raft *raft = &consensus->raft;
-    if (consensus->phase == PHASE_RUNNING && raft->role == RAFT_FOLLOWER &&
+    if (consensus->phase == PHASE_RUNNING && raft->role == RAFT_FOLLOWER && term &&
         index > raft->commit_index && index <= raft->terms.last_index &&
         terms_at(&raft->terms, index) == term)
         consensus_step(consensus, (struct raft_event){.type = RAFT_ON_STORED, .index = index});

@@ -115,7 +115,7 @@ void consensus_on_removed(struct consensus *consensus, const struct peer_removed
 int consensus_create_cluster(struct consensus *consensus, struct error *error);
 /* Entries up to this index are committed, and durable on this node. */
 uint64_t consensus_apply_index(const struct consensus *consensus);
-/* Another node has applied this entry. Nothing happens if the log does not contain it. */
+/* Another node has applied this entry. Nothing happens if the log does not contain it, or `term` is 0. */
 void consensus_on_committed(struct consensus *consensus, uint64_t index, uint64_t term);
 /* The node with this configuration as a voter. */
 void consensus_own_server(const struct config *config, struct raft_server *server);

@@ -127,10 +127,11 @@ END_TEST
 START_TEST(test_follower_remembers_a_result_after_a_restart)
 {
     static const struct {
-        bool is_missing, has_other_term;
-    } rows[] = {{false}, {.has_other_term = true}, {.is_missing = true}};
+        bool is_missing, has_other_term, has_old_leader;
+    } rows[] = {{false}, {.has_other_term = true}, {.has_old_leader = true}, {.is_missing = true}};
     world_start(3);
     for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        members.version = rows[i].has_old_leader ? 6 : MESSAGES_VERSION;
         members_lead(core()->hard_state.term + 1);
         uint64_t index = receive_entry() + rows[i].is_missing;
         members_lead(core()->hard_state.term + rows[i].has_other_term);
