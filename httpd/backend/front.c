@@ -40,13 +40,14 @@ static void run_streams(struct front *front, unsigned us_max)
     server_run_streams(&front->admin_server, us_max);
 }
 
-/* Earlier requests wait: they would be refused until the tokens are known. A node that waits for its
- * cluster cannot get the initial token, and must answer the other nodes. */
+/* Earlier requests wait: they would be refused until the tokens and the node's membership are known. A node
+ * that waits for its cluster cannot get the initial token, and must answer the other nodes. */
 static void release_if_ready(struct front *front)
 {
-    bool expects_token =
-        access_awaits_token(front) && front->availability.state.kind != AVAILABILITY_WAITING;
-    if (edge_is_up(front, EDGE_RAFTD) && access_version(front) && !expects_token)
+    uint8_t kind = front->availability.state.kind;
+    bool expects_token = access_awaits_token(front) && kind != AVAILABILITY_WAITING;
+    if (edge_is_up(front, EDGE_RAFTD) && kind != AVAILABILITY_UNKNOWN && access_version(front) &&
+        !expects_token)
         each_server(front, server_release);
 }
 

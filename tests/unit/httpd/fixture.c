@@ -295,7 +295,7 @@ static void start_storaged(struct fixture *fixture)
 
 /* ---- the node ---- */
 
-void fixture_open(struct fixture *fixture, enum config_follower_mode mode)
+void fixture_start(struct fixture *fixture, enum config_follower_mode mode)
 {
     struct error error = {""};
     struct front *front = &fixture->front;
@@ -319,6 +319,12 @@ void fixture_open(struct fixture *fixture, enum config_follower_mode mode)
                   error.text);
     ck_assert_msg(!lifecycle_start(front, fixture->listen_fd, fixture->admin_fd, &error), "%s",
                   error.text);
+}
+
+void fixture_open(struct fixture *fixture, enum config_follower_mode mode)
+{
+    struct front *front = &fixture->front;
+    fixture_start(fixture, mode);
     uint64_t until_ms = clock_monotonic_ms() + ANSWER_MS_MAX;
     while (!edge_is_up(front, EDGE_RAFTD) || !edge_is_up(front, EDGE_STORAGED) ||
            !availability_allows_local_reads(front) || !access_version(front)) {

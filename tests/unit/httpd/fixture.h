@@ -85,6 +85,8 @@ struct fixture_answer {
 };
 
 void fixture_open(struct fixture *fixture, enum config_follower_mode mode);
+/* The same, but does not wait until httpd is connected. */
+void fixture_start(struct fixture *fixture, enum config_follower_mode mode);
 void fixture_close(struct fixture *fixture);
 /* Replaces the tokens of the cluster, and waits until httpd knows them. `count` is at most 8. The
  * secret of each token consists only of the first letter of its id. */

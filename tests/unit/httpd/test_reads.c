@@ -4,6 +4,7 @@
 
 #include "tests/unit/unit.h"
 
+#include "httpd/backend/access.h"
 #include "httpd/http/limits.h"
 #include "proto/read.h"
 
@@ -304,6 +305,26 @@ START_TEST(test_reads_of_large_values_wait_for_memory_without_a_timeout)
 }
 END_TEST
 
+/* httpd has just started, and does not know yet whether the node is a member. */
+START_TEST(test_reads_of_local_state_wait_for_the_first_answer_of_raftd)
+{
+    struct front *front = &fixture.front;
+    fixture_start(&fixture, FOLLOWER_REDIRECT);
+    fixture.on_storaged = on_storaged;
+    fixture.holds_availability = true;
+    applied = 5;
+    loop_timer_cancel(front->loop, &front->server.hold_timer); /* a busy machine needs longer */
+    int fd = fixture_begin(&fixture, "GET /kv/a?stale=true HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    while (!fixture.availability_route.server || !access_version(front))
+        fixture_turn(&fixture, 1);
+    fixture_turn(&fixture, 20);
+    fixture.holds_availability = false;
+    fixture_set_leader(&fixture, true);
+    expect_on(fd, "at 5");
+    fixture_close(&fixture);
+}
+END_TEST
+
 UNIT_MAIN("reads", test_reads_of_large_values_wait_for_memory_without_a_timeout,
           test_reads_ahead_count_if_the_index_was_applied,
           test_reads_ahead_of_an_older_state_are_read_again,
@@ -312,4 +333,5 @@ UNIT_MAIN("reads", test_reads_of_large_values_wait_for_memory_without_a_timeout,
           test_reads_of_returning_clients_share_a_read_index,
           test_reads_ahead_of_a_former_leader_are_not_answered,
           test_reads_and_writes_end_with_their_connections,
-          test_reads_and_writes_wait_in_any_number)
+          test_reads_and_writes_wait_in_any_number,
+          test_reads_of_local_state_wait_for_the_first_answer_of_raftd)
