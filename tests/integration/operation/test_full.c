@@ -32,6 +32,7 @@ static char value[LARGE_VALUE_BYTES];
 static size_t value_bytes = VALUE_BYTES;
 static bool is_there[KEYS_MAX]; /* acknowledged */
 static unsigned keys_count;
+static uint64_t full_ms; /* when fill sent its last PUT, which was refused */
 
 static bool begin_on_disk(const char *type, unsigned mebibytes)
 {
@@ -90,6 +91,7 @@ static void fill(void)
 {
     uint64_t refused_since_ms = 0;
     while (!refused_since_ms || now_ms() - refused_since_ms < REFUSED_MS) {
+        full_ms = now_ms();
         int status = put(keys_count);
         ck_assert_msg(status == 200 || status == 503, "PUT: %d", status);
         if (status == 503 && !refused_since_ms)
@@ -143,10 +145,11 @@ static unsigned reports(const char *event)
     return node_log_count(&node, event, NULL, NULL);
 }
 
-/* The disk has had space since `since_ms`. The log reports that it is full again only if it has
- * reported the space, for which it waits DISK_SPACE_STABLE_MS. */
-static void fill_again(uint64_t since_ms)
+/* The disk may have had space since the last fill, even before a delete. The log reports that it is full
+ * again only if it has reported the space, for which it waits DISK_SPACE_STABLE_MS. */
+static void fill_again(void)
 {
+    uint64_t since_ms = full_ms;
     unsigned before = reports("event=disk_full");
     fill();
     bool was_stable = now_ms() - since_ms >= DISK_SPACE_STABLE_MS + REFUSED_MS;
@@ -169,13 +172,11 @@ START_TEST(test_full_disk_refuses_only_puts)
     TIMING_BOUND(answer.ms, <, 2000);
     ck_assert_str_ne(answer.retry_after, "");
     check_all();
-    uint64_t since_ms = now_ms();
     delete_every(4);
     put_when_there_is_space();
     check_all();
     for (unsigned round = 0; round < 3; round++) {
-        fill_again(since_ms);
-        since_ms = now_ms();
+        fill_again();
         delete_every(round + 1);
         put_when_there_is_space();
     }
