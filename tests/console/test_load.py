@@ -37,6 +37,10 @@ new MutationObserver((_, observer) => {
   requestAnimationFrame(() => setTimeout(() => done(count())));
 }).observe(document.querySelector('[role=tree]'), {childList: true});"""
 
+TABLE_IS_READ = """
+const rows = [...document.querySelectorAll('.contents tbody tr')];
+return rows.length > 0 && rows.every(row => row.cells[3].textContent);"""
+
 
 class LoadTest(PageTest):
     def node_ms(self):
@@ -79,6 +83,8 @@ class LoadTest(PageTest):
         self.browser.command("Performance.enable", timeDomain="threadTicks")
         self.open("#/keys/flat/")
         self.browser.find("[aria-level='2']", "000000")
+        # Until then, each response for the folder's table causes a frame, which is not a cost of the tree.
+        self.browser.wait(lambda: self.browser.driver.execute_script(TABLE_IS_READ), "the details of the table")
         before, count, pages = self.page_ms(), 0, 0
         while count < ROWS:
             count = self.browser.driver.execute_async_script(READ_MORE)
