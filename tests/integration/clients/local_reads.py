@@ -100,6 +100,7 @@ class LocalReads(unittest.TestCase):
         node = Node(self.enterContext(tempfile.TemporaryDirectory()), *flags)
         self.addCleanup(node.stop)
         servers.wait_for("ready", lambda: node.http("/readyz").read() or True)
+        servers.wait_for("etcd's API", lambda: revision_of(node.v3("kv/range", key=KEY)))  # /readyz is httpd's
         return node
 
     def pair(self):
