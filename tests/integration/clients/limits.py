@@ -233,11 +233,15 @@ class BackPressure(NodeTest):
         self.assertLess(self.figure("response_bytes"), 5 * MIB)
         self.assertEqual(self.counts(), {})
 
+    def begun_or_waiting(self, clients):
+        """Unlike the gauge, the sum stays the same when stalled responses are aborted and waiting ones begin."""
+        return len(select.select(clients, [], [], 0)[0]) + self.figure("response_waits")
+
     def leave_unread(self):
         fill(self.node, "k", 1, 8 * MIB)
         clients = [self.send(self.http, head("GET /kv/k000000000")) for _ in range(60)]
         servers.wait_for("waiting requests", lambda: self.figure("response_bytes") >= 128 * MIB
-                         and self.figure("response_waits") + len(select.select(clients, [], [], 0)[0]) == 60)
+                         and self.begun_or_waiting(clients) == 60)
         return clients
 
     def test_unread_http1_responses_have_a_common_limit(self):
@@ -250,10 +254,9 @@ class BackPressure(NodeTest):
 
     def test_etcdd_waits_for_the_memory_that_httpd_holds(self):
         clients = self.leave_unread()
-        waits = self.figure("response_waits")
         client = Http2(self.send(self.etcd), 1 << 30)
         call = client.call(RANGE, message("k000000000"))
-        servers.wait_for("the wait of etcdd", lambda: self.figure("response_waits") > waits)
+        servers.wait_for("the wait of etcdd", lambda: self.begun_or_waiting(clients) > len(clients))
         for each in clients:
             each.close()
         client.read_until(lambda: call in client.ended)
