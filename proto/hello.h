@@ -14,7 +14,7 @@
 /* Increases by one with each release, even if no message changes (deploy/CHANGELOG.md). Tests build
  * daemons that claim to be older. */
 #ifndef MESSAGES_VERSION
-#define MESSAGES_VERSION 7u
+#define MESSAGES_VERSION 8u
 #endif
 
 struct hello {

@@ -133,7 +133,7 @@ binaries += executable('integration_intruder', 'intruder.c', dependencies: [test
 binaries += executable('integration_propose', 'propose.c', dependencies: [tests_dep, proto_dep, bus_dep],
   implicit_include_directories: false)
 binaries += executable('integration_older_storaged', '../../storaged/main.c', '../../proto/hello.c',
-  c_args: '-DMESSAGES_VERSION=6u', dependencies: storaged_dep, implicit_include_directories: false)
+  c_args: '-DMESSAGES_VERSION=7u', dependencies: storaged_dep, implicit_include_directories: false)
 refusing_httpd = meson.current_source_dir() / 'lib/refusing_httpd.py' # the same in test_doctor
 fs = import('fs')
 integration = {}
