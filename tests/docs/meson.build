@@ -16,6 +16,8 @@ foreach name, document : {
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
     timeout: 120, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])
 endforeach
+test('docs_move_back', find_program('move_back.py'), suite: 'integration', timeout: 600, depends: binaries,
+  args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('docs_reference', find_program('reference.py'), suite: 'unit', timeout: 60, depends: binaries,
   args: [meson.project_source_root(), meson.project_build_root()])
 test('docs_links', find_program('links.py'), suite: 'unit', timeout: 60, args: [meson.project_source_root()])
