@@ -46,8 +46,8 @@
 #define LIMIT_BATCH_RECORDS_MAX 4096u
 
 /* Calls of one client in flight. Further calls fail with BUS_FULL, and the caller keeps its records
- * for a later batch. */
-#define LIMIT_BUS_CALLS_MAX 36u
+ * for a later batch. It exceeds the sum of the limits in httpd/backend/question.c. */
+#define LIMIT_BUS_CALLS_MAX 72u
 /* Replies that a client has not read. The server accepts no further calls from it until it has read
  * some. */
 #define LIMIT_BUS_ANSWERS_BYTES_MAX LIMIT_FRAME_BODY_BYTES_MAX

@@ -12,7 +12,8 @@
 
 /* ---- the table ---- */
 
-/* All questions to a process together fit into the LIMIT_BUS_CALLS_MAX of its connection. */
+/* All rows of a process together fit into the LIMIT_BUS_CALLS_MAX of its connection, whichever of
+ * them a front end uses. */
 #define RAFTD(call, reply) PROTO_##call, PROTO_##reply, EDGE_RAFTD
 #define STORAGED(call, reply) PROTO_##call, PROTO_##reply, EDGE_STORAGED
 #define CHANGES true
@@ -25,7 +26,7 @@
 static const struct question_row rows[] = {
     /* call and reply, in flight, time, what it does */
     {RAFTD(PROPOSE, RESULT),                            HTTPD_PROPOSE_CALLS_MAX,    WRITE_MS,                 CHANGES},
-    {RAFTD(PROPOSE_SINCE, RESULT),                      HTTPD_PROPOSE_CALLS_MAX,    WRITE_MS,                 CHANGES},
+    {RAFTD(PROPOSE_SINCE, RESULT),                      HTTPD_PROPOSE_CALLS_MAX,    WRITE_MS,                 CHANGES, .counts_as = PROTO_PROPOSE},
     {RAFTD(READ_INDEX, READ_INDEX_OK),                  HTTPD_READ_INDEX_CALLS_MAX, GIVEN,                    READS},
     {RAFTD(RAFT_STATUS, RAFT_STATUS_OK),                1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(JOIN, MEMBERS_OK),                           HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
@@ -69,7 +70,7 @@ static const struct question_row rows[] = {
 #define ROWS_COUNT (sizeof(rows) / sizeof(*rows))
 _Static_assert(ROWS_COUNT <= SHARE_CALLS_MAX, "each row has a counter");
 
-/* The questions of one row. */
+/* The questions of one row, and of the rows that count as it. */
 struct queue {
     TAILQ_HEAD(, question) waiting;
     unsigned in_flight;
@@ -109,7 +110,7 @@ static const struct question_row *row_of(uint16_t type)
 
 static struct queue *queue_of(const struct front *front, const struct question_row *row)
 {
-    return &front->questions->queues[row - rows];
+    return &front->questions->queues[(row->counts_as ? row_of(row->counts_as) : row) - rows];
 }
 
 /* ---- the end ---- */

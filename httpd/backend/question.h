@@ -61,6 +61,7 @@ struct question_row {
     unsigned pace_ms;   /* while writes wait for their results, only one is sent in this time */
     unsigned
         busy_ms; /* if the reply begins with BUSY, the question is sent again after this time */
+    uint16_t counts_as; /* a call whose queue and limit it shares; 0: it has its own */
 };
 /* `index` is also that in share_figures.backend_calls. NULL: there is none. */
 const struct question_row *question_row_at(unsigned index);

@@ -45,45 +45,32 @@ START_TEST(test_question_sends_nothing_the_message_table_forbids)
 }
 END_TEST
 
-/* A front end that needs the lineage of records asks with other messages. */
-static bool is_asked(uint16_t call, bool needs_lineage)
+static const struct question_row *row_of(uint16_t call)
 {
-    static const uint16_t calls[][2] = {{PROTO_READ, PROTO_LOOKUP},
-                                        {PROTO_SCAN_OPEN, PROTO_RECORDS_OPEN},
-                                        {PROTO_SCAN_NEXT, PROTO_RECORDS_NEXT},
-                                        {PROTO_LIST_OPEN, PROTO_RECORDS_SEEK},
-                                        {PROTO_NODES, PROTO_RAFT_METRICS},
-                                        {PROTO_LOCK_WAIT, PROTO_FOLLOW},
-                                        {PROTO_BACKUP, PROTO_EXPORT},
-                                        {PROTO_BACKUP_CLOSE, PROTO_EXPORT_CLOSE},
-                                        {PROTO_SCAN_OPEN_TIME, PROTO_EVALUATE},
-                                        {PROTO_WATCH, PROTO_EVENTS}};
-    for (unsigned i = 0; i < sizeof(calls) / sizeof(*calls); i++)
-        if (calls[i][!needs_lineage] == call)
-            return false;
-    return true;
+    const struct question_row *row;
+    for (unsigned i = 0; (row = question_row_at(i)); i++)
+        if (row->call == call)
+            return row;
+    ck_abort_msg("no row for message %u", call);
+    return NULL;
 }
 
-/* Otherwise, many questions of one kind would delay others, such as those for the status. */
-static void check_limits(bool needs_lineage)
+/* Otherwise, many questions of one kind would delay others, such as those for the status. A front
+ * end can ask only what the table has, so the sum of all rows holds for each of them. */
+START_TEST(test_question_limits_fit_into_a_connection)
 {
     const struct question_row *row;
     unsigned calls[EDGES_COUNT] = {[EDGE_RAFTD] = 1}; /* of backend/pulse.c */
     for (unsigned i = 0; (row = question_row_at(i)); i++) {
+        const struct question_row *owner = row->counts_as ? row_of(row->counts_as) : row;
         ck_assert_uint_gt(row->calls_max, 0);
-        if (row->call == PROTO_HISTORY_STATUS)
-            continue; /* api/node_status.c sends it only while the call of ARCHIVE_STATUS is free */
-        if (is_asked(row->call, needs_lineage))
+        ck_assert_uint_eq(row->calls_max, owner->calls_max);
+        ck_assert(row->peer == owner->peer && !owner->counts_as);
+        if (row == owner)
             calls[row->peer] += row->calls_max;
     }
     for (unsigned peer = 0; peer < EDGES_COUNT; peer++)
         ck_assert_uint_le(calls[peer], LIMIT_BUS_CALLS_MAX);
-}
-
-START_TEST(test_question_limits_fit_into_a_connection)
-{
-    check_limits(false);
-    check_limits(true);
 }
 END_TEST
 
