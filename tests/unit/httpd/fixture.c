@@ -55,9 +55,12 @@ static int raftd_hello(void *context, struct wire_reader *body, uint32_t *ret_pe
                        struct buffer *welcome, struct error *error)
 {
     struct hello own = hello_of(PROTO_ROLE_RAFTD, 7, "node2"), peer;
-    (void)context, (void)error;
+    struct fixture *fixture = context;
+    (void)error;
     ck_assert_int_eq(hello_decode(body, &peer), 0);
     *ret_peer = (uint32_t)peer.role;
+    bus_server_name_client(fixture->raftd, peer.boot_epoch);
+    fixture->has_sent_standing = false;
     hello_encode(welcome, &own);
     return 0;
 }
@@ -156,7 +159,7 @@ static uint16_t answer_change(struct fixture *fixture, struct bus_request *reque
     if (request->type == PROTO_JOIN)
         ck_assert_int_eq(join_decode(&request->body, &fixture->last_join), 0);
     else if (request->type == PROTO_MEMBER_EDIT)
-        ck_assert_int_eq(member_edit_decode(&request->body, &(struct member_edit){0}), 0);
+        ck_assert_int_eq(member_edit_decode(&request->body, &fixture->last_edit), 0);
     else if (request->type == PROTO_REMOVE)
         ck_assert_int_eq(remove_decode(&request->body, &fixture->last_name), 0);
     else
@@ -171,6 +174,24 @@ static void answer_availability(struct fixture *fixture)
     availability_ok_encode(&body, &fixture->availability);
     bus_reply(&fixture->availability_route, PROTO_AVAILABILITY_OK, &body);
     buffer_free(&body);
+}
+
+static void send_standing(struct fixture *fixture)
+{
+    fixture->has_sent_standing =
+        bus_server_cast(fixture->raftd, fixture->front.hello.boot_epoch, PROTO_STANDING,
+                        standing_message(&fixture->standing));
+}
+
+void fixture_require_version(struct fixture *fixture, uint16_t version)
+{
+    uint64_t until_ms = clock_monotonic_ms() + ANSWER_MS_MAX;
+    fixture->standing.version_min = version;
+    send_standing(fixture);
+    while (fixture->front.standing.version_min != version) {
+        ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
+        loop_turn(fixture->front.loop, 10);
+    }
 }
 
 static void on_availability(struct fixture *fixture, struct bus_request *request)
@@ -200,13 +221,20 @@ static void raftd_request(void *context, struct bus_request *request)
 {
     struct fixture *fixture = context;
     uint16_t type;
+    if (!fixture->has_sent_standing) /* before any reply, as in raftd */
+        send_standing(fixture);
     if (request->type == PROTO_RAFT_STATUS && fixture->raft_status) {
         raft_status_encode(&fixture->reply, fixture->raft_status);
         bus_reply(&request->route, PROTO_RAFT_STATUS_OK, &fixture->reply);
         return;
     }
-    if (request->type == PROTO_RAFT_STATUS || request->type == PROTO_RAFTD_PROCESS ||
-        request->type == PROTO_NODES) {
+    if (request->type == PROTO_MEMBER_STATUS && fixture->raft_status) {
+        member_status_encode(&fixture->reply, fixture->raft_status);
+        bus_reply(&request->route, PROTO_MEMBER_STATUS_OK, &fixture->reply);
+        return;
+    }
+    if (request->type == PROTO_RAFT_STATUS || request->type == PROTO_MEMBER_STATUS ||
+        request->type == PROTO_RAFTD_PROCESS || request->type == PROTO_NODES) {
         /* no other test needs an answer */
         bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "no");
         return;

@@ -41,7 +41,7 @@ struct fixture {
     const struct listed_lease *listed;   /* for LEASE_LIST */
     unsigned listed_count;
     bool listed_more;
-    const struct raft_status *raft_status; /* for RAFT_STATUS; NULL: it refuses the message */
+    const struct raft_status *raft_status; /* also for MEMBER_STATUS; NULL: it refuses both */
     bool silent;                           /* it does not answer */
     bool refuses;                          /* it answers that the message is invalid */
     /* Called at the end of a turn in which raftd received one of these messages. */
@@ -56,6 +56,10 @@ struct fixture {
     struct bus_route availability_route;
     bool holds_availability; /* it does not answer */
     bool must_forward;       /* in the last call */
+
+    /* raftd sends it on each connection. For etcdd, etcd/front.c fills it in. */
+    struct standing standing;
+    bool has_sent_standing;
 
     /* The tokens of the cluster. */
     struct buffer tokens; /* a TOKENS_OK; empty: there are none */
@@ -75,6 +79,7 @@ struct fixture {
     struct lease_list last_lease_list;
     struct join last_join;
     struct member_name last_name;
+    struct member_edit last_edit;
 };
 
 struct fixture_answer {
@@ -93,6 +98,8 @@ void fixture_close(struct fixture *fixture);
 void fixture_set_tokens(struct fixture *fixture, const struct token *tokens, unsigned count);
 /* Makes raftd say whether there is a leader. */
 void fixture_set_leader(struct fixture *fixture, bool has_leader);
+/* Makes raftd say which MESSAGES_VERSION the members need, and waits until the front end knows it. */
+void fixture_require_version(struct fixture *fixture, uint16_t version);
 /* Ends raftd, and starts it again. */
 void fixture_end_raftd(struct fixture *fixture);
 void fixture_start_raftd(struct fixture *fixture);

@@ -8,6 +8,7 @@
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/codec/messages.h"
 #include "proto/eval.h"
+#include "proto/key_budget.h"
 #include "proto/read.h"
 #include "proto/scan.h"
 #include "proto/txn.h"
@@ -142,13 +143,23 @@ static void open_fixture(void)
     fixture.on_storaged = play_storaged;
     fixture.index = APPLIED;
     fixture.lease.ttl_ms = 5000;
-    txn_result_begin(&txn_result, &(struct txn_result_head){.index = APPLIED, .succeeded = true});
-    txn_result_add(&txn_result, &(struct txn_result_record){.kind = TXN_PUT, .revision = APPLIED});
+    eval_result_begin(&txn_result, &(struct eval_result){.entry = APPLIED});
+    eval_result_add(&txn_result, &(struct eval_outcome){.count = 1});
+    eval_result_add(&txn_result, &(struct eval_outcome){.count = 1});
     fixture.txn_result = &txn_result;
     held_type = scan_status = 0;
     is_held = false;
     opened = closed = 0;
     events_end = events_sent = 0;
+}
+
+/* Until an upgrade from release 0.3 is finished, transactions take txn/legacy/. */
+static void use_legacy(void)
+{
+    fixture.standing.key_budget = 0;
+    fixture_require_version(&fixture, EVAL_SINCE - 1);
+    txn_result_begin(&txn_result, &(struct txn_result_head){.index = APPLIED, .succeeded = true});
+    txn_result_add(&txn_result, &(struct txn_result_record){.kind = TXN_PUT, .revision = APPLIED});
 }
 
 static void close_fixture(void)
@@ -167,6 +178,9 @@ static void close_fixture(void)
 #define COMPARE                                                                                    \
     "{\"compare\":[{\"key\":\"YQ==\",\"target\":\"VERSION\",\"version\":1}],\"success\":[{"        \
     "\"request_range\":" RANGE "}]}"
+#define PUT_AND_PAST                                                                               \
+    "{\"success\":[{\"request_put\":" PUT                                                          \
+    "},{\"request_range\":{\"key\":\"YQ==\",\"revision\":5}}]}"
 #define KEYS_A_AND_B "\"count\":\"2\""
 
 static void expect(const char *path, const char *body, int status, const char *part)
@@ -194,6 +208,7 @@ static int begin(const char *path, const char *body)
 static const struct {
     const char *path, *body;
     uint16_t type;
+    bool is_legacy;
 } steps[] = {
     {"kv/range", "{\"key\":\"YQ==\"}", 0},
     {"kv/range", "{\"key\":\"YQ==\"}", PROTO_LOOKUP},
@@ -201,8 +216,13 @@ static const struct {
     {"kv/range", RANGE, PROTO_RECORDS_NEXT},
     {"kv/put", PUT, 0},
     {"kv/put", PUT_PREV, 0},
-    {"kv/put", PUT_PREV, PROTO_RECORDS_OPEN},
+    {"kv/put", PUT_PREV, PROTO_RECORDS_SEEK},
     {"kv/put", PUT_PREV, PROTO_RECORDS_NEXT},
+    {"kv/put", PUT_PREV, 0, true},
+    {"kv/put", PUT_PREV, PROTO_RECORDS_OPEN, true},
+    {"kv/put", PUT_PREV, PROTO_RECORDS_NEXT, true},
+    {"kv/txn", PUT_AND_PAST, 0},
+    {"kv/txn", PUT_AND_PAST, PROTO_EVALUATE},
     {"kv/txn", COMPARE, 0},
     {"kv/txn", COMPARE, PROTO_EVALUATE},
     {"kv/txn", COMPARE, PROTO_RECORDS_SEEK},
@@ -224,6 +244,8 @@ static void begin_step(unsigned step)
 {
     char path[64];
     unsigned calls = fixture.calls;
+    if (steps[step].is_legacy)
+        use_legacy();
     held_type = steps[step].type;
     fixture.silent = !held_type;
     snprintf(path, sizeof(path), "/v3/%s", steps[step].path);
@@ -335,6 +357,23 @@ START_TEST(test_etcd_write_without_a_reply_has_an_unknown_outcome)
 }
 END_TEST
 
+START_TEST(test_etcd_transactions_use_the_command_that_all_members_know)
+{
+    struct with_key_budget wrapper;
+    const struct buffer *command = &fixture.last_command;
+    open_fixture();
+    expect("kv/put", PUT_PREV, 200, "\"prev_kv\"");
+    ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE_SINCE);
+    ck_assert_int_eq(with_key_budget_decode(command->bytes, command->length, &wrapper), 0);
+    ck_assert_int_eq(eval_decode(wrapper.command, wrapper.command_bytes, &(struct eval){0}), 0);
+    use_legacy();
+    expect("kv/put", PUT_PREV, 200, "\"prev_kv\"");
+    ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE);
+    ck_assert_int_eq(txn_decode(command->bytes, command->length, &(struct txn){0}), 0);
+    close_fixture();
+}
+END_TEST
+
 START_TEST(test_etcd_keep_alives_in_one_stream)
 {
     static char body[KEEP_ALIVES * 8 + 1];
@@ -379,6 +418,8 @@ START_TEST(test_etcd_watch_of_a_slow_reader)
     static const char body[] = "{\"create_request\":{\"key\":\"YQ==\"}}";
     static const char part[] = "\"mod_revision\":\"";
     uint64_t sent = 1, revision = APPLIED;
+    char last[64];
+    snprintf(last, sizeof(last), "%s%u", part, APPLIED + EVENTS_COUNT);
     open_fixture();
     http2_client_open(&client, &fixture, 0);
     http2_call_begin(&call, &client, "POST", "/v3/watch", NULL, body);
@@ -392,7 +433,8 @@ START_TEST(test_etcd_watch_of_a_slow_reader)
     }
     ck_assert_uint_lt(events_sent, EVENTS_COUNT / 2);
     client.is_deaf = false;
-    HTTP2_WAIT_FOR(&client, call.answer.length > (size_t)EVENTS_COUNT * EVENT_BYTES * 4 / 3);
+    HTTP2_WAIT_FOR(&client, call.answer.length > (size_t)EVENTS_COUNT * EVENT_BYTES * 4 / 3 &&
+                                memmem(call.answer.bytes, call.answer.length, last, strlen(last)));
     buffer_append(&call.answer, "", 1);
     for (const char *at = (const char *)call.answer.bytes; (at = strstr(at, part)); at++)
         ck_assert_uint_eq(strtoull(at + strlen(part), NULL, 10), ++revision);
@@ -492,5 +534,6 @@ END_TEST
 UNIT_MAIN("etcd_faults", test_etcd_clients_may_leave_at_each_step, test_etcd_may_end_at_each_step,
           test_etcd_reads_begin_again_with_another_storaged, test_etcd_errors_of_storaged,
           test_etcd_write_without_a_reply_has_an_unknown_outcome,
+          test_etcd_transactions_use_the_command_that_all_members_know,
           test_etcd_keep_alives_in_one_stream, test_etcd_watch_has_a_chunk_for_each_message,
           test_etcd_watch_of_a_slow_reader, test_etcd_answers_requests_with_random_bytes)

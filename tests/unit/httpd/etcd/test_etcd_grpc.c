@@ -4,8 +4,8 @@
 #include "httpd/backend/front.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "httpd/http/share.h"
+#include "proto/eval.h"
 #include "proto/scan.h"
-#include "proto/txn.h"
 #include "tests/unit/injected_clock.h"
 
 #include <stdio.h>
@@ -58,8 +58,9 @@ static void begin(void)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.on_storaged = play_storaged;
     fixture.lease.ttl_ms = 5000;
-    txn_result_begin(&txn_result, &(struct txn_result_head){.index = 77});
-    txn_result_add(&txn_result, &(struct txn_result_record){.kind = TXN_PUT, .revision = 77});
+    eval_result_begin(&txn_result, &(struct eval_result){.entry = 77});
+    eval_result_add(&txn_result, &(struct eval_outcome){0}); /* the lease has no key yet */
+    eval_result_add(&txn_result, &(struct eval_outcome){.count = 1});
     fixture.txn_result = &txn_result;
     is_watching = false;
     http2_client_open(&client, &fixture, 0);

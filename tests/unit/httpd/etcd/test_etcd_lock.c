@@ -2,8 +2,8 @@
 #include "tests/unit/httpd/fixture.h"
 
 #include "common/clock.h"
+#include "proto/eval.h"
 #include "proto/scan.h"
-#include "proto/txn.h"
 #include "proto/watch.h"
 #include "tests/unit/unit.h"
 
@@ -80,8 +80,9 @@ static void open_fixture(void)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.on_storaged = play_storaged;
     applied = 77; /* the index of what raftd proposes */
-    txn_result_begin(&txn_result, &(struct txn_result_head){.index = 77});
-    txn_result_add(&txn_result, &(struct txn_result_record){.kind = TXN_PUT, .revision = 77});
+    eval_result_begin(&txn_result, &(struct eval_result){.entry = 77});
+    eval_result_add(&txn_result, &(struct eval_outcome){0}); /* the lease has no key yet */
+    eval_result_add(&txn_result, &(struct eval_outcome){.count = 1});
     fixture.txn_result = &txn_result;
     reads = 0;
     watch_from = 0;

@@ -97,15 +97,12 @@ START_TEST(test_etcd_members_update_and_promote_say_what_etcd_would)
 }
 END_TEST
 
-START_TEST(test_etcd_members_remove)
+static void check_remove(uint16_t type, const char *sent_id)
 {
     char id[32];
-    open_fixture();
-    expect_for("cluster/member/remove", "node4", "", 404, "member not found");
-    ck_assert_uint_ne(fixture.last_type, PROTO_REMOVE);
     expect_for("cluster/member/remove", "node3", "", 200, "\"name\":\"node1\"");
-    ck_assert_uint_eq(fixture.last_type, PROTO_REMOVE);
-    ck_assert_str_eq(fixture.last_name.id, "node3");
+    ck_assert_uint_eq(fixture.last_type, type);
+    ck_assert_str_eq(sent_id, "node3");
     fixture.members_status = PROTO_STATUS_REFUSED;
     fixture.reason = "it is the last member";
     expect_for("cluster/member/remove", "node3", "", 400, "it is the last member");
@@ -118,6 +115,28 @@ START_TEST(test_etcd_members_remove)
     struct fixture_answer answer = fixture_do(&fixture, "POST /v3/cluster/member/remove", NULL, id);
     ck_assert_ptr_null(strstr(answer.body, "node3")); /* although raftd does not know it yet */
     fixture_answer_free(&answer);
+}
+
+/* The leader may know a member that this node has not heard of yet. */
+START_TEST(test_etcd_members_remove)
+{
+    open_fixture();
+    check_remove(PROTO_MEMBER_EDIT, fixture.last_edit.id);
+    fixture.members_status = PROTO_STATUS_NOT_FOUND;
+    expect_for("cluster/member/remove", "node4", "", 404, "member not found");
+    ck_assert_uint_eq(fixture.last_edit.kind, MEMBER_REMOVE);
+    ck_assert_uint_eq(fixture.last_edit.member_id, identity_of_member("node4"));
+    fixture_close(&fixture);
+}
+END_TEST
+
+START_TEST(test_etcd_members_remove_with_an_older_leader)
+{
+    open_fixture();
+    fixture_require_version(&fixture, MEMBER_TRAITS_SINCE - 1);
+    expect_for("cluster/member/remove", "node4", "", 404, "member not found");
+    ck_assert_uint_ne(fixture.last_type, PROTO_REMOVE);
+    check_remove(PROTO_REMOVE, fixture.last_name.id);
     fixture_close(&fixture);
 }
 END_TEST
@@ -155,4 +174,5 @@ END_TEST
 
 UNIT_MAIN("etcd_members", test_etcd_members_add_checks_the_urls,
           test_etcd_members_update_and_promote_say_what_etcd_would, test_etcd_members_remove,
-          test_etcd_ids_have_16_hex_digits, test_etcd_members_only_the_leader_moves)
+          test_etcd_members_remove_with_an_older_leader, test_etcd_ids_have_16_hex_digits,
+          test_etcd_members_only_the_leader_moves)
