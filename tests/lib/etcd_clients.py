@@ -56,10 +56,24 @@ class RangeStream(Grpc):
 
     def call(self, name, /, **fields):
         merged = TYPES[f"{name}Response"]()
-        for part in self.parts(**fields):
-            assert not merged.HasField("header"), "only the last message has a header"
+        for number, part in enumerate(self.parts(**fields)):
+            assert not (merged.HasField("header") or merged.more or merged.count), "only the last message has these"
+            assert part.range_response.kvs or not number, "only an empty result has a message without keys"
             merged.MergeFrom(part.range_response)
+        assert merged.header.revision, "the last message has a header"
         return merged
+
+    def page(self, **fields):
+        """Reads like the API server of Kubernetes: it stops as soon as it has `limit` keys, and takes the revision,
+        `more` and `count` from the message at which it stops."""
+        kvs, parts = [], self.parts(**fields)
+        for part in parts:
+            kvs += part.range_response.kvs
+            if len(kvs) >= fields["limit"]:
+                break
+        parts.cancel()
+        last = part.range_response
+        return TYPES["RangeResponse"](header=last.header, kvs=kvs, more=last.more, count=last.count)
 
 
 class Json:

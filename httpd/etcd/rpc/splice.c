@@ -13,21 +13,23 @@ struct splice {
     struct stream out; /* first */
     struct call *call;
     bool is_in_parts;
-    struct buffer frame; /* the message without its records */
-    size_t held;         /* its size in the budget */
-    size_t sent;         /* of `frame` */
-    size_t next, count;  /* gaps */
+    struct etcd_range_response last; /* of the parts, without its records */
+    struct buffer frame;             /* the message without its records */
+    size_t held;                     /* its size in the budget */
+    size_t sent;                     /* of `frame` */
+    size_t next, count;              /* gaps */
     struct gap gaps[];
 };
 
 /* ---- the text ---- */
 
-/* Nothing follows the gap in such a message. */
+/* The records are appended to the other fields, because protobuf allows any order. */
 static enum stream_outcome read_part(struct splice *splice)
 {
     struct buffer records = {0};
-    struct etcd_range_response part = {0};
     enum stream_outcome outcome = fetch_read(splice->call->fetch, 0, &records);
+    uint64_t left_bytes = splice->gaps[0].bytes -= records.length;
+    struct etcd_range_response part = left_bytes ? (struct etcd_range_response){0} : splice->last;
     if (records.length)
         (void)frame_with_gaps(ENCODING_PROTOBUF, true, &etcd_range_stream_response_schema,
                               &(struct etcd_range_stream_response){&part},
@@ -145,13 +147,16 @@ void splice_answer(struct call *call, const struct schema *schema, const void *r
     splice_free(&splice->out);
 }
 
-/* The only gap is in front of the last message. */
+/* The only gap counts the records that are left. Without any, the frame is the only message. */
 void splice_answer_in_parts(struct call *call, const struct etcd_range_response *response)
 {
     struct splice *splice = splice_new(call);
     splice->is_in_parts = true;
-    (void)frame_with_gaps(ENCODING_PROTOBUF, true, &etcd_range_stream_response_schema,
-                          &(struct etcd_range_stream_response){response}, splice->gaps, 0,
-                          &splice->frame);
+    splice->last = *response;
+    splice->gaps[0].bytes = fetch_selection(call->fetch, 0)->bytes;
+    if (!splice->gaps[0].bytes)
+        (void)frame_with_gaps(ENCODING_PROTOBUF, true, &etcd_range_stream_response_schema,
+                              &(struct etcd_range_stream_response){response}, splice->gaps, 0,
+                              &splice->frame);
     answer_with_stream(splice);
 }

@@ -6,5 +6,6 @@
 
 /* As call_answer, which it calls if there is no fetch. Each selection has its `member`. */
 void splice_answer(struct call *call, const struct schema *schema, const void *response);
-/* For RangeStream: messages with only records, and then one with the rest of `response`. */
+/* For RangeStream: messages with records. The last one also has the rest of `response`, because
+ * Kubernetes stops reading when it has enough records. */
 void splice_answer_in_parts(struct call *call, const struct etcd_range_response *response);

@@ -8,6 +8,7 @@ usage: etcd_ranges.py BUILD|--etcd [CLASS[.TEST] ...]
 import collections
 import concurrent.futures
 import http.client
+import itertools
 import os
 import pathlib
 import random
@@ -173,6 +174,34 @@ class Results(Case):
         self.delete(b"a/0025")
         for option in options:
             self.check(prefix(b"a/", revision=revision, **option), state, [Grpc])
+
+    @not_on_etcd
+    def test_a_stream_is_complete_at_its_last_key(self):
+        client, revision = RangeStream(self.server.address), self.revision
+        ends = list(itertools.accumulate(len(part.range_response.kvs) for part in client.parts(**prefix(b"a/"))))
+        self.assertGreater(len(ends), 8)
+        limits = {end + more for end in ends[:6] + ends[-2:] for more in (-1, 0, 1) if end + more}
+        requests = [prefix(b"a/", limit=limit) for limit in limits]
+        requests += [prefix(b"a/", **{"limit": 100, **option}) for option in self.options()]
+        requests += [prefix(b"none/", limit=1), {"key": b"a/00007", "limit": 1}, {"key": b"none", "limit": 1}]
+        for request in requests:
+            with self.subTest(**request):
+                page = client.page(**request)
+                self.assert_range(page, request)
+                self.assertEqual(page.header.revision, revision)
+
+    @not_on_etcd
+    def test_pages_of_streams_keep_the_first_revision(self):
+        client, state, request, found = RangeStream(self.server.address), dict(self.state), prefix(b"a/", limit=96), []
+        while True:
+            page = client.page(**request)
+            self.assertEqual(page.count, len(state) - len(found))
+            found += records_of(page.kvs)
+            if not page.more:
+                break
+            request = {"revision": page.header.revision, **request, "key": page.kvs[-1].key + b"\0"}
+            self.fill(b"a/002", 1)
+        self.assert_records(found, select(state, prefix(b"a/"))[0])
 
     def test_above_64_mib(self):
         self.fill(b"a/", 66)
