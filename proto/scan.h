@@ -32,7 +32,7 @@ enum scan_flags {
     SCAN_REVERSE = 1,
     SCAN_KEYS_ONLY = 2,  /* values are empty */
     SCAN_COUNT_ONLY = 4, /* no records except the last one, if there are more keys */
-    SCAN_SHORT = 8,      /* BUSY if the result does not fit into one chunk */
+    SCAN_SHORT = 8,      /* BUSY if the result needs more than one chunk or call */
     SCAN_VERSIONS = 16,  /* all known versions of the first key, the oldest first */
     /* Only in RECORDS_OPEN: */
     SCAN_COUNT_ALL = 32, /* also count the keys that follow after the limit */

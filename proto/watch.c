@@ -31,6 +31,18 @@ bool watch_accepts(const struct watch *watch, const uint8_t *key, size_t key_byt
     return !watch->key_bytes || !memcmp(key, watch->key, watch->key_bytes);
 }
 
+struct watch watch_copy(const struct watch *watch, uint8_t *into)
+{
+    struct watch copy = *watch;
+    copy.key = into;
+    copy.end = into + watch->key_bytes;
+    if (watch->key_bytes)
+        memcpy(into, watch->key, watch->key_bytes);
+    if (watch->end_bytes)
+        memcpy(into + watch->key_bytes, watch->end, watch->end_bytes);
+    return copy;
+}
+
 static bool change_is_valid(const void *value)
 {
     const struct watch_change *change = value;

@@ -2,7 +2,8 @@
  *
  * storaged answers WATCH when the first index has been applied, or after the time to wait. The
  * status of WATCH_OK is OK, or GAP if not all changes since the first index are available any
- * more.
+ * more. If storaged has to search the history, a reply may have no change although some follow, and
+ * may even continue where the call began. The next call then continues the search.
  *
  * EVENTS is the same call with any range of keys, and EVENTS_OK also contains the lineage of the
  * records before and after each change. FOLLOW is EVENTS for watches that have begun: COMPACT hides
@@ -32,7 +33,7 @@ struct watch {
     uint8_t filter;
     bool with_replaced;  /* also return the values that the changes replaced */
     uint32_t wait_ms;    /* how long to wait for the first index */
-    uint32_t bytes_soft; /* where the reply ends; it has at least one change if there is any */
+    uint32_t bytes_soft; /* where the reply ends; one change fits any limit */
     const uint8_t *key;  /* or prefix, or the first key of the range */
     size_t key_bytes;
     const uint8_t *end; /* of the range, which does not contain it; empty: all further keys */
@@ -43,6 +44,8 @@ MESSAGE_FORMAT(events, watch)
 #define WATCH_FOLLOW_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added FOLLOW */
 /* Whether the key passes the filter. */
 bool watch_accepts(const struct watch *watch, const uint8_t *key, size_t key_bytes);
+/* A copy whose keys are in `into`, which has space for `key_bytes` and `end_bytes`. */
+struct watch watch_copy(const struct watch *watch, uint8_t *into);
 
 struct watch_head {
     uint16_t status;

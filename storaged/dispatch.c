@@ -368,6 +368,8 @@ static void storaged_on_disconnected(void *context, uint32_t peer, uint64_t link
 {
     struct storaged *storaged = context;
     (void)peer;
+    wait_queue_on_gone(storaged->wait_queue, link);
+    old_changes_on_gone(storaged->old_changes, link);
     scans_on_gone(storaged->scans, link);
     backups_on_gone(storaged->backups, link);
     exports_on_gone(storaged->exports, link);

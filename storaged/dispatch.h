@@ -33,6 +33,7 @@ struct storaged {
     struct reads *reads;
     struct eval_readers readers;
     struct scans *scans;
+    struct old_changes *old_changes;
     struct watches *watches;
     struct snapshots *snapshots;
     struct backups *backups;

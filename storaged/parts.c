@@ -23,7 +23,8 @@ int storaged_create_parts(struct storaged *storaged,
     storaged->readers.views = result_views_new();
     storaged->scans = scans_new(storaged->loop, storaged->wait_queue, storaged->steps,
                                 storaged->store, storaged->readers.views);
-    storaged->watches = watches_new(storaged->wait_queue, storaged->steps, storaged->store);
+    storaged->old_changes = old_changes_new(storaged->loop, storaged->steps, storaged->store);
+    storaged->watches = watches_new(storaged->wait_queue, storaged->old_changes, storaged->store);
     storaged->snapshots = snapshots_new(storaged->loop, storaged->store);
     storaged->backups = backups_new(storaged->loop, storaged->store);
     storaged->exports = exports_new(storaged->loop, storaged->store);
@@ -51,6 +52,7 @@ void storaged_free_parts(struct storaged *storaged)
     scans_free(storaged->scans);
     result_views_free(storaged->readers.views);
     watches_free(storaged->watches);
+    old_changes_free(storaged->old_changes);
     reads_free(storaged->reads);
     steps_free(storaged->steps);
     store_close(storaged->store);

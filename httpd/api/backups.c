@@ -87,6 +87,6 @@ void backups_serve(struct request *request)
         struct backup *backup = memory_new_zeroed(1, sizeof(*backup));
         backup->parts.kind = &backup_kind;
         request_set_timeout(request, HTTPD_BACKUP_PART_MS_MAX, on_timeout);
-        parts_open(&backup->parts, request, PROTO_BACKUP, next_message(0, 0), 0);
+        parts_open(&backup->parts, request, PROTO_BACKUP, next_message(0, 0), PARTS_OPEN_MS_MAX);
     }
 }

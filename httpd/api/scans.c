@@ -15,6 +15,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* How long the response for a range at an earlier revision waits for its first key. Until then, a time
+ * that the history does not have gets a status instead of an error line. */
+#define PAST_BEGIN_MS_MAX 1000u
+
 struct scans {
     struct front *front;
     struct request_list future; /* read a revision that storaged has not applied yet */
@@ -120,6 +124,7 @@ static unsigned read_chunk(struct parts *parts)
     struct wire_reader reader = wire_reader_of(parts->bytes.bytes, parts->bytes.length);
     bool is_damaged = format_decode_list(&reader, scan->format, &scan->head, &scan->records);
     parts->view = is_damaged ? 0 : scan->head.scan;
+    parts->is_empty = !scan->records.left;
     return is_damaged ? PROTO_STATUS_UNAVAILABLE : scan->head.status;
 }
 
@@ -259,8 +264,9 @@ static void answer_failure(struct request *request, const struct scan *scan)
         answer_gone(request, scan->head.oldest);
     } else if (status == PROTO_STATUS_BAD_REQUEST && read_of(request)->at_ms) {
         answer_future(request);
-    } else {
-        answer_status(request, status, NULL);
+    } else { /* NOT_FOUND means the scan, not the key */
+        answer_status(request, status == PROTO_STATUS_NOT_FOUND ? PROTO_STATUS_TIMEOUT : status,
+                      NULL);
     }
 }
 
@@ -319,7 +325,7 @@ static void open_view(struct scan *scan, struct request *request, const struct s
 }
 
 /* Without a free view, storaged answers only if the scan fits into one chunk, and otherwise with
- * BUSY. If a given revision is not applied yet, it answers immediately, so that such requests
+ * BUSY. A single value needs a view only for a long search. If a given revision is not applied yet, it answers immediately, so that such requests
  * cannot use all calls. HEAD is answered like GET, but without lines. */
 static void add(struct request *request)
 {
@@ -330,8 +336,12 @@ static void add(struct request *request)
         open.at ? HTTPD_PAST_READ_MS_MAX : request->front->config->barrier_timeout_ms;
     open.wait_ms = read->at ? 0 : (uint32_t)wait_ms;
     open.is_time = read->at_ms;
-    if (is_for_value(request) || !views_take(&read->view, request)) /* a single value always fits */
+    if (is_for_value(request) ? !read->view.is_taken : !views_take(&read->view, request))
         open.flags |= SCAN_SHORT;
+    if (open.at)
+        scan->parts.begin_by_ms = is_for_value(request)
+                                      ? UINT64_MAX
+                                      : loop_now_ms(request->front->loop) + PAST_BEGIN_MS_MAX;
     if (request->method == METHOD_HEAD && !is_for_value(request)) {
         open.flags |= SCAN_KEYS_ONLY;
         open.keys_max = 1;

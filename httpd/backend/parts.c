@@ -89,6 +89,36 @@ static void take_bytes(struct parts *parts, const struct wire_reader *body)
     parts->number++;
 }
 
+static void on_part(void *context, unsigned status, struct wire_reader *body);
+
+static void ask_part(struct parts *parts)
+{
+    const struct parts_kind *kind = parts->kind;
+    ask(parts, (struct question_options){.type = kind->next,
+                                         .body = kind->next_message(parts->view, parts->number),
+                                         .on_end = on_part});
+}
+
+/* A client that has closed its connection looks like one that has only stopped sending, until something
+ * is sent to it. */
+static void note_silence(struct parts *parts)
+{
+    struct request *request = parts->out.request;
+    uint64_t now_ms = loop_now_ms(parts->front->loop);
+    if (!parts->is_empty || !parts->silent_since_ms)
+        parts->silent_since_ms = now_ms;
+    if (now_ms < parts->silent_since_ms + PARTS_SILENT_MS_MAX || request->waits_long)
+        return;
+    request->waits_long = true;
+    request_wake(request);
+}
+
+static bool must_wait_to_begin(const struct parts *parts)
+{
+    return !parts->has_begun && !parts->status && parts->view && parts->is_empty &&
+           loop_now_ms(parts->front->loop) < parts->begin_by_ms;
+}
+
 static void on_part(void *context, unsigned status, struct wire_reader *body)
 {
     struct parts *parts = context;
@@ -104,6 +134,14 @@ static void on_part(void *context, unsigned status, struct wire_reader *body)
         parts->status = status;
     if (parts->status)
         close_view(parts);
+    if (request)
+        note_silence(parts);
+    if (request && must_wait_to_begin(parts)) {
+        drop_bytes(parts);
+        request_restart_timeout(request);
+        ask_part(parts);
+        return;
+    }
     if (request && !parts->has_begun)
         parts->kind->begin(parts);
     if (!request || !parts->has_begun) {
@@ -122,13 +160,10 @@ static void on_memory(struct request *request)
 
 static void ask_next(struct parts *parts)
 {
-    const struct parts_kind *kind = parts->kind;
     if (!has_view(parts))
         abort_answer(parts, PROTO_STATUS_UNAVAILABLE);
     else if (budget_reserve(&parts->out.request->claim, parts->expected, on_memory))
-        ask(parts, (struct question_options){.type = kind->next,
-                                             .body = kind->next_message(parts->view, parts->number),
-                                             .on_end = on_part});
+        ask_part(parts);
 }
 
 /* ---- the answer ---- */

@@ -10,13 +10,19 @@
 #include "httpd/backend/front_state.h"
 #include "httpd/http/stream.h"
 
+/* As long as storaged keeps the view of a backup. */
+#define PARTS_OPEN_MS_MAX 3600000u
+/* If there was nothing to send for this long, a client that has closed its side of the connection counts
+ * as gone. */
+#define PARTS_SILENT_MS_MAX HTTPD_PAST_READ_MS_MAX
+
 struct parts;
 
 struct parts_kind {
     uint16_t next, close; /* messages; their replies are a part, and nothing */
     struct buffer *(*next_message)(uint64_t view, uint32_t number);
     struct buffer *(*close_message)(uint64_t view);
-    /* Reads the part in `bytes`: sets `view`, and returns the status. */
+    /* Reads the part in `bytes`: sets `view` and `is_empty`, and returns the status. */
     unsigned (*read)(struct parts *parts);
     /* The first part has arrived, or `status` says why not: answers the request, with parts_answer if
      * the answer consists of parts. */
@@ -36,7 +42,9 @@ struct parts {
     const struct parts_kind *kind;
     bool is_single;    /* storaged answers with one part or an error, and keeps no view */
     bool has_trailers; /* `end` has put the error there, so the answer does not break off */
-    /* Set here, except `view`. */
+    /* Until then, the answer does not begin with an empty part, so that it can still be an error. */
+    uint64_t begin_by_ms;
+    /* Set here, except `view` and `is_empty`. */
     struct front *front;
     TAILQ_ENTRY(parts) link;
     uint64_t view;       /* in storaged; 0: none, because this is the last part */
@@ -46,12 +54,15 @@ struct parts {
     size_t held;         /* its size in the budget */
     size_t expected;     /* the size of the last part, as an estimate for the next one */
     uint64_t deadline_ms;
-    unsigned status; /* PROTO_STATUS: not OK if no more parts follow */
-    bool is_asked;   /* a question is in flight */
+    uint64_t silent_since_ms; /* all later parts were empty */
+    unsigned status;          /* PROTO_STATUS: not OK if no more parts follow */
+    bool is_empty;            /* the part only says that storaged is still searching */
+    bool is_asked;            /* a question is in flight */
     bool has_begun, has_ended;
 };
 
-/* Asks storaged for the first part. `parts` was allocated, and is freed here. */
+/* Asks storaged for the first part. `parts` was allocated, and is freed here. Only the reply names the
+ * view that must be closed, so `ms_max` may exceed the timeout of the request. */
 void parts_open(struct parts *parts, struct request *request, uint16_t type, struct buffer *message,
                 uint64_t ms_max);
 /* `reply` has parts->out as its stream. */

@@ -106,7 +106,7 @@ static void on_read(struct request *request, const struct read_record *record, u
     download->parts.kind = &kind;
     download->encoding = call->encoding;
     request_set_timeout(request, HTTPD_BACKUP_PART_MS_MAX, on_timeout);
-    parts_open(&download->parts, request, PROTO_EXPORT, next_message(0, 0), 0);
+    parts_open(&download->parts, request, PROTO_EXPORT, next_message(0, 0), PARTS_OPEN_MS_MAX);
 }
 
 /* A local read of any key waits until storaged has all writes that this node has acknowledged. */

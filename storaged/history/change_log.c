@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* Goes on from the value of a change to the next block, or back to its own block. */
 static int find_block(struct cursor *cursor, int (*move)(struct cursor *))
@@ -182,6 +183,9 @@ int change_log_load(const struct view *view, uint64_t revision, uint32_t ordinal
 
 /* ---- times ---- */
 
+/* The size of the blocks that one step reads. A block counts as at least a quarter full. */
+#define SEARCH_STEP_BYTES (64u << 10)
+
 /* Finds the last change of the block at or before the time, and determines the revision before the next
  * change. Returns 0, -EAGAIN if there is none, or -EBADMSG. */
 static int search_block(struct change_search *search, const struct tree_record *block)
@@ -217,13 +221,20 @@ int change_search_step(struct change_search *search, const struct view *view)
                    ? cursor_seek(&cursor, (struct bytes){search->before.bytes, CHANGE_KEY_BYTES},
                                  CURSOR_BEFORE)
                    : cursor_last(&cursor);
-    if (!code)
+    for (size_t bytes = 0; !code && bytes < SEARCH_STEP_BYTES;) {
         code = find_block(&cursor, cursor_previous);
-    if (!code)
-        code = cursor_peek(&cursor, &block);
-    if (code)
-        return code == CURSOR_END ? -ERANGE : code;
-    memcpy(search->before.bytes, block.key.bytes, CHANGE_KEY_BYTES);
-    search->has_begun = true;
-    return search_block(search, &block);
+        if (!code)
+            code = cursor_peek(&cursor, &block);
+        if (code)
+            break;
+        memcpy(search->before.bytes, block.key.bytes, CHANGE_KEY_BYTES);
+        search->has_begun = true;
+        code = search_block(search, &block);
+        search->is_found = !code;
+        if (code != -EAGAIN)
+            return code;
+        bytes += MAX(block.value.length, CHANGE_BLOCK_BYTES_MAX / 4);
+        code = cursor_previous(&cursor);
+    }
+    return !code ? -EAGAIN : code == CURSOR_END ? -ERANGE : code;
 }

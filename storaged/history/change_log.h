@@ -34,11 +34,11 @@ uint64_t change_log_after_skipped(const struct view *view, uint64_t revision);
 struct change_search {
     uint64_t time_ms;  /* since 1970 */
     uint64_t revision; /* the result */
-    bool has_begun;
+    bool has_begun, is_found;
     struct change_key before; /* the block that was read last */
     uint64_t later;           /* the revision of the first change that was read; 0: none */
 };
-/* Reads one block. Returns 0 with the revision whose state was the current one at this time, -EAGAIN if
+/* Reads some blocks. Returns 0 with the revision whose state was the current one at this time, -EAGAIN if
  * this must be called again, now or with a later view, -ERANGE if the history does not go back that
  * far, -ESTALE or -EBADMSG. If clocks were wrong, earlier changes may have later times. */
 int change_search_step(struct change_search *search, const struct view *view);

@@ -145,8 +145,9 @@ static int find_one_key(struct overlay *overlay, const struct view *view)
         return 0;
     if (overlay->read_ordinal)
         return PAST_IS_UNKNOWN;
-    int code =
-        past_find(view, bound_bytes(&overlay->span.start), overlay->span.at, &change, &current);
+    unsigned cost = 0;
+    int code = past_find(view, bound_bytes(&overlay->span.start), overlay->span.at, &change,
+                         &current, &cost);
     if (!code)
         add(overlay, &change);
     return code == PAST_IS_CURRENT ? 0 : code;
@@ -188,17 +189,18 @@ static struct overlay *find(const struct overlays *overlays, const struct span *
     TAILQ_FOREACH(overlay, &overlays->list, link)
     {
         if (overlay->is_shared && covers_beginning(&overlay->span, span) &&
+            is_one_key(&overlay->span) == is_one_key(span) &&
             (!best || span_outlasts(&overlay->span, &best->span)))
             best = overlay;
     }
     return best;
 }
 
-/* The overlay of a single key is cheap to make, and must not displace others. */
+/* The overlay of a single key is mostly cheap to make, and must not displace others. It is shared only
+ * if it needs a long search, which the next call then continues. */
 static struct overlay *hold(struct overlays *overlays, const struct span *span)
 {
-    bool is_shared = !is_one_key(span);
-    struct overlay *overlay = is_shared ? find(overlays, span) : NULL;
+    struct overlay *overlay = find(overlays, span);
     if (overlay) {
         overlays->unused_count -= !overlay->users++;
         return overlay;
@@ -207,7 +209,7 @@ static struct overlay *hold(struct overlays *overlays, const struct span *span)
     *overlay = (struct overlay){.span = *span,
                                 .owner = overlays,
                                 .users = 1,
-                                .is_shared = is_shared,
+                                .is_shared = !is_one_key(span),
                                 .read_revision = span->at + 1,
                                 .read_ordinal = span->at_changes};
     TAILQ_INSERT_TAIL(&overlays->list, overlay, link);
@@ -222,7 +224,10 @@ int overlay_prepare(struct overlays *overlays, struct overlay **held, const stru
         overlay_release(held);
     if (!*held)
         *held = hold(overlays, span);
-    return collect(*held, view);
+    int code = collect(*held, view);
+    if (code == -EAGAIN && is_one_key(span))
+        (*held)->is_shared = true;
+    return code;
 }
 
 void overlay_release(struct overlay **held)

@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-/* Changes that past_find reads at most, which takes less than 100 microseconds. */
+/* Changes that past_find reads at most. If each needs a search, this takes about a millisecond. */
 #define FIND_CHANGES_MAX 512u
 
 static bool is_equal(struct bytes a, struct bytes b)
@@ -28,7 +28,8 @@ static int find_in_entry(const struct view *view, uint64_t revision, struct byte
 {
     struct change_cursor cursor;
     int code = change_cursor_seek(&cursor, view, revision, 0);
-    while (!code && (*left)-- > 0) {
+    while (!code && *left > 0) {
+        --*left;
         code = change_cursor_next(&cursor, ret_change);
         if (!code && ret_change->revision != revision)
             break;
@@ -39,7 +40,7 @@ static int find_in_entry(const struct view *view, uint64_t revision, struct byte
 }
 
 int past_find(const struct view *view, struct bytes key, uint64_t revision,
-              struct change *ret_change, struct tree_record *ret_current)
+              struct change *ret_change, struct tree_record *ret_current, unsigned *cost)
 {
     struct cursor cursor;
     unsigned left = FIND_CHANGES_MAX;
@@ -50,7 +51,9 @@ int past_find(const struct view *view, struct bytes key, uint64_t revision,
         return (code = cursor_load(&cursor, ret_current)) ? code : PAST_IS_CURRENT;
     for (uint64_t changed = ret_current->revision; changed > revision;
          changed = ret_change->old_revision) {
+        unsigned before = left;
         code = find_in_entry(view, changed, key, &left, ret_change);
+        *cost += PAST_SEEK_COST + before - left;
         if (code)
             return code;
     }

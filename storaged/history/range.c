@@ -7,7 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Keys that did not exist at the revision, and that range_peek skips at most. */
+/* Keys that did not exist at the revision, and that range_peek skips at most after each
+ * range_open. */
 #define PEEK_SKIPPED_MAX 2048u
 
 void range_cache_init(struct range_cache *cache)
@@ -171,6 +172,7 @@ static int begin_part(struct range *range, struct range_cache *cache)
 int range_open(struct range *range, const struct view *view, struct range_cache *cache)
 {
     range->cursor = cursor_of_tree(view, range->tree);
+    range->skipped = 0;
     range->oldest = range->span.at ? range_oldest_instead(view, range->span.at) : 0;
     return range->oldest ? -ERANGE : begin_part(range, cache);
 }
@@ -217,7 +219,7 @@ static bool is_unchanged(const struct tree_record *current, const struct overlay
  * record with the same key. */
 static int peek_old(struct range *range, struct tree_record *ret_record)
 {
-    for (unsigned i = 0; i < PEEK_SKIPPED_MAX; i++) {
+    for (; range->skipped < PEEK_SKIPPED_MAX; range->skipped++) {
         const struct overlay_key *changed = range->next_changed;
         int code = peek_current(range, ret_record), order = -1;
         if (code < 0)

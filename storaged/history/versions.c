@@ -1,16 +1,13 @@
 #include "storaged/history/versions.h"
 
-#include "common/clock.h"
 #include "common/limits.h"
 #include "proto/scan.h"
 #include "storaged/history/past.h"
 
 #include <errno.h>
 
-/* Changes of any key that are read at once, which takes less than 100 microseconds. */
-#define READ_CHANGES_MAX 512u
-/* After this time, the client gets what was found so far, so that it does not give up. */
-#define CHUNK_MS_MAX 1000u
+/* Changes of any key that are read at once, which takes about 100 microseconds. */
+#define READ_CHANGES_MAX 2048u
 
 void versions_free(struct versions *versions)
 {
@@ -63,12 +60,6 @@ static int add_current(struct versions *versions, const struct view *view, struc
     return code < 0 ? code : CURSOR_END;
 }
 
-static void begin_chunk(struct versions *versions)
-{
-    scan_chunk_begin(&versions->chunk, NULL);
-    versions->chunk_until_ms = clock_monotonic_ms() + CHUNK_MS_MAX;
-}
-
 static bool is_full(const struct versions *versions)
 {
     return versions->chunk.length >= LIMIT_SCAN_CHUNK_BYTES_SOFT;
@@ -90,15 +81,15 @@ static int read_changes(struct versions *versions, const struct view *view, stru
     return code;
 }
 
-int versions_read(struct versions *versions, const struct view *view, struct bytes key,
+int versions_read(struct versions *versions, const struct view *view, struct bytes key, bool is_due,
                   struct buffer *into)
 {
     if (!versions->chunk.length)
-        begin_chunk(versions);
+        scan_chunk_begin(&versions->chunk, NULL);
     int code = read_changes(versions, view, key);
     if (code == CURSOR_END)
         code = add_current(versions, view, key);
-    if (!code && !is_full(versions) && clock_monotonic_ms() < versions->chunk_until_ms)
+    if (!code && !is_full(versions) && !is_due)
         return -EAGAIN;
     struct buffer chunk = versions->chunk;
     versions->chunk = *into;

@@ -11,12 +11,12 @@ struct versions {
     uint64_t time_ms;    /* of the last change of the key that was read; 0: there was none */
     uint64_t count;      /* of the versions that were read */
     struct buffer chunk; /* a SCAN_CHUNK (proto/scan.h) that is not full yet */
-    uint64_t chunk_until_ms;
 };
 
 void versions_free(struct versions *versions);
-/* Reads some changes. Returns -EAGAIN if this must be called again for the next chunk. Otherwise,
+/* Reads some changes. Returns -EAGAIN if this must be called again for the next chunk, but never if
+ * that `is_due`. Otherwise,
  * `into` is replaced by the chunk, which may be empty, and the function returns 0, CURSOR_END after
  * the last version, -ESTALE or -EBADMSG. */
-int versions_read(struct versions *versions, const struct view *view, struct bytes key,
+int versions_read(struct versions *versions, const struct view *view, struct bytes key, bool is_due,
                   struct buffer *into);

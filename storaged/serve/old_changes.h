@@ -2,14 +2,20 @@
  * memory any more. Owner: storaged.
  *
  * The log contains only replaced values. The new value of a change is the replaced value of the next
- * change of the same key, or the current record. So storaged collects the changes for one reply,
- * and searches their values, if necessary until the end of the log. */
+ * change of the same key, or the current record. If the search for it outlasts the call
+ * (steps.h), the reply ends before the change, and the next call finds the search in a lookahead. */
 #pragma once
 
 #include "common/bus/bus.h"
 #include "proto/watch.h"
+#include "storaged/history/lookahead.h"
 #include "storaged/serve/steps.h"
 #include "storaged/store/store.h"
+
+/* A lookahead that has taken long is kept for further calls and other watches. One whose call ran out of
+ * steps is kept longer: thousands of watches may take turns in the few calls of a front end. */
+#define OLD_CHANGES_KEPT_MS 60000u
+#define OLD_CHANGES_SEARCH_KEPT_MS 600000u
 
 /* Where the reply goes, and what it is: WATCH_OK or EVENTS_OK. */
 struct watch_reply {
@@ -26,8 +32,11 @@ void watch_reply_add(const struct watch_reply *reply, struct buffer *into,
 
 struct old_changes;
 
-struct old_changes *old_changes_new(struct steps *steps, struct store *store);
+struct old_changes *old_changes_new(struct loop *loop, struct steps *steps, struct store *store);
+struct lookaheads *old_changes_lookaheads(struct old_changes *old);
 void old_changes_free(struct old_changes *old);
 /* Replies, in a later turn if this takes long. `watch->from` must have been applied. */
 void old_changes_answer(struct old_changes *old, const struct watch_reply *reply,
                         const struct watch *watch);
+/* The client has disconnected. */
+void old_changes_on_gone(struct old_changes *old, uint64_t link);

@@ -66,7 +66,8 @@ static bool read_next_keys(struct reads *reads, const struct format *format,
     unsigned count = 0;
     while (count < MEMTABLE_LOADS_MAX && read_next(list, &key))
         loads[count++].key = (struct bytes){key.key, key.key_bytes};
-    store_get_many(reads->store, loads, count);
+    if (reads->reply.length <= LIMIT_BATCH_BYTES_SOFT) /* otherwise read_fill says AGAIN */
+        store_get_many(reads->store, loads, count);
     for (unsigned i = 0; i < count; i++) {
         struct read_record record;
         read_fill(reads, &loads[i], &record);

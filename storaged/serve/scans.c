@@ -1,13 +1,13 @@
 #include "storaged/serve/scans.h"
 
 #include "common/buffer.h"
-#include "common/clock.h"
 #include "common/limits.h"
 #include "proto/message.h"
 #include "proto/scan.h"
 #include "storaged/history/range.h"
 #include "storaged/history/versions.h"
 #include "storaged/serve/lease_ranges.h"
+#include "storaged/serve/scan_times.h"
 #include "storaged/serve/text_search.h"
 #include "storaged/store/lineage.h"
 
@@ -21,12 +21,8 @@
  * reading so many current records. */
 #define OLD_RECORD_COST 4u
 #define FOLDER_COST 8u
-/* The same for searching so many bytes of a value. */
-#define SEARCH_BYTES_PER_RECORD 512u
-/* After this time, the chunk is sent even if it is empty, so that the client does not give up. */
-#define CHUNK_MS_SOFT 1000u
-/* A time may be so much later than the clock of this node, which may be wrong. */
-#define FUTURE_MS_MAX (10u * 60 * 1000)
+/* The same for so much work of a text search. */
+#define SEARCH_WORK_PER_RECORD 512u
 
 struct scan {
     TAILQ_ENTRY(scan) link;
@@ -35,7 +31,7 @@ struct scan {
     struct view *view;
     struct view *own_view; /* while `view` is that of a transaction (result_views.h); else NULL */
     struct range range;
-    struct change_search search; /* until the revision of a time is known; time_ms 0: it is */
+    struct change_search search; /* for the revision of a time; time_ms 0: none was given */
     struct text_search text;     /* that the records must contain */
     struct versions versions;    /* only with SCAN_VERSIONS */
     struct lineages lineages;    /* of the view, only for RECORDS_CHUNK */
@@ -55,7 +51,6 @@ struct scan {
     uint32_t next_chunk;
     const struct format *format; /* of the chunk that is being read */
     struct bus_route route;      /* of the request for it */
-    uint64_t asked_ms;           /* when it arrived */
     struct steps_work work;
 };
 
@@ -68,6 +63,7 @@ struct scans {
     TAILQ_HEAD(, scan) list; /* the one that was not continued for the longest time is first */
     uint64_t number_last;
     struct range_cache cache;
+    struct scan_times times;
     unsigned store_number; /* of the cache */
     struct loop_timer cache_timer;
     struct buffer reply;
@@ -165,6 +161,7 @@ static void forget_cache(void *context)
 {
     struct scans *scans = context;
     range_cache_forget(&scans->cache);
+    scans->times = (struct scan_times){.next = 0};
     scans->store_number = store_replacements(scans->store);
 }
 
@@ -278,8 +275,9 @@ static int fill_records(struct scan *scan, struct buffer *into)
         if (!code && scan->text.length) {
             if (is_full)
                 return 0; /* the next chunk searches this record */
+            scan->text.work = 0;
             code = scan_search(scan, &record, &is_found);
-            cost += record.value.length / SEARCH_BYTES_PER_RECORD;
+            cost += scan->text.work / SEARCH_WORK_PER_RECORD;
         }
         if (code)
             return code;
@@ -298,8 +296,8 @@ static int fill_records(struct scan *scan, struct buffer *into)
 static int fill_versions(struct scan *scan, struct buffer *into)
 {
     const struct range_bound *key = &scan->range.span.start;
-    int code =
-        versions_read(&scan->versions, scan->view, (struct bytes){key->bytes, key->length}, into);
+    int code = versions_read(&scan->versions, scan->view, bound_bytes(key),
+                             steps_is_due(&scan->work), into);
     scan->keys = scan->versions.count;
     return code;
 }
@@ -399,26 +397,14 @@ static bool is_past(const struct scan *scan)
     return scan->range.span.at || scan->search.time_ms;
 }
 
-/* Determines the revision of a time. The state of a time in the future is not known yet. */
 static int scan_find_revision(struct scan *scan)
 {
-    struct store *store = scan->scans->store;
-    struct change_search *search = &scan->search;
-    int code = 0;
-    if (search->time_ms >= store_clock_ms(store) && store_clock_ms(store)) {
-        if (search->time_ms > clock_wall_ms() + FUTURE_MS_MAX)
-            return -EINVAL;
-        search->revision = store_applied_index(store);
-    } else {
-        code = change_search_step(search, scan->view);
-    }
+    int code = scan_times_find(&scan->scans->times, &scan->search, scan->scans->store, scan->view);
     if (code == -ERANGE)
         scan->range.oldest = range_oldest(scan->view);
-    if (code)
-        return code;
-    scan->range.span.at = search->revision;
-    search->time_ms = 0;
-    return 0;
+    if (!code)
+        scan->range.span.at = scan->search.revision;
+    return code;
 }
 
 /* Whether COMPACT has hidden the revision. */
@@ -474,18 +460,13 @@ static int scan_open_view(struct scan *scan)
 /* More chunks follow, so the scan of the current state must keep its view. */
 static int scan_keep_view(struct scan *scan)
 {
-    if (is_short(scan))
+    if (is_short(scan)) {
+        scan_times_keep(&scan->scans->times, &scan->search);
         return -EBUSY;
+    }
     if (is_past(scan) || scan->next_chunk || scan->flags & SCAN_VERSIONS)
         return 0;
     return scan_retain_view(scan);
-}
-
-/* Whether to send the chunk, although the next overlay of the range must be prepared. */
-static bool is_chunk_due(const struct scan *scan, size_t records_bytes)
-{
-    return records_bytes ||
-           (!is_short(scan) && loop_now_ms(scan->scans->loop) >= scan->asked_ms + CHUNK_MS_SOFT);
 }
 
 /* Reads and sends the next chunk. Returns true if this takes several steps. */
@@ -498,7 +479,7 @@ static bool scan_read_chunk(void *context)
     int code = scan_open_view(scan);
     if (!code)
         code = scan_fill(scan, reply);
-    if (code == -EAGAIN && is_chunk_due(scan, reply->length - empty_bytes))
+    if (code == -EAGAIN && (reply->length > empty_bytes || steps_is_due(&scan->work)))
         code = 0;
     if (!code)
         code = scan_keep_view(scan);
@@ -520,10 +501,9 @@ static void scan_request_chunk(struct scan *scan, const struct bus_request *requ
     struct scans *scans = scan->scans;
     scan->format = reply_format(request);
     scan->route = request->route;
-    scan->asked_ms = loop_now_ms(scans->loop);
     if (is_past(scan) && !loop_timer_is_set(&scans->cache_timer))
-        loop_timer_set(scans->loop, &scans->cache_timer, scan->asked_ms + SCANS_CACHE_MS_MAX,
-                       forget_cache, scans);
+        loop_timer_set(scans->loop, &scans->cache_timer,
+                       loop_now_ms(scans->loop) + SCANS_CACHE_MS_MAX, forget_cache, scans);
     steps_begin(scans->steps, &scan->work, scan_read_chunk, scan);
 }
 

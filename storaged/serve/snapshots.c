@@ -60,6 +60,9 @@ static struct snapshot *free_slot(struct snapshots *snapshots)
 int snapshots_open(struct snapshots *snapshots, uint32_t live_ms, uint64_t link,
                    struct snapshot_opened *ret_opened)
 {
+    for (unsigned i = 0; link && i < SNAPSHOTS_MAX && !find(snapshots, 0); i++)
+        if (view_is_expired(snapshots->list[i].view))
+            snapshot_end(&snapshots->list[i]);
     if (link && !find(snapshots, 0))
         return -EBUSY;
     struct snapshot *snapshot = free_slot(snapshots);

@@ -10,6 +10,7 @@ struct steps {
     struct loop *loop;
     struct loop_timer timer; /* set while there is work */
     TAILQ_HEAD(, steps_work) queue;
+    uint64_t done;
 };
 
 struct steps *steps_new(struct loop *loop)
@@ -31,6 +32,8 @@ void steps_free(struct steps *steps)
 
 static void do_step(struct steps *steps, struct steps_work *work)
 {
+    steps->done++;
+    work->count++;
     if (!work->fn(work->context))
         return;
     work->is_queued = true;
@@ -60,7 +63,8 @@ static void do_steps(void *context)
 
 void steps_begin(struct steps *steps, struct steps_work *work, steps_fn *fn, void *context)
 {
-    *work = (struct steps_work){.fn = fn, .context = context};
+    *work = (struct steps_work){
+        .fn = fn, .context = context, .due_ms = loop_now_ms(steps->loop) + STEPS_CALL_MS_SOFT};
     do_step(steps, work);
     continue_in_next_turn(steps);
 }
@@ -70,4 +74,14 @@ void steps_remove(struct steps *steps, struct steps_work *work)
     if (work->is_queued)
         TAILQ_REMOVE(&steps->queue, work, link);
     work->is_queued = false;
+}
+
+bool steps_is_due(const struct steps_work *work)
+{
+    return work->count >= STEPS_OF_CALL_MAX || clock_monotonic_ms() >= work->due_ms;
+}
+
+uint64_t steps_done(const struct steps *steps)
+{
+    return steps->done;
 }

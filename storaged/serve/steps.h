@@ -1,6 +1,9 @@
 /* Requests that cannot be answered within one turn of the event loop without blocking it. They are
- * worked on in short steps, one request after the other, for at most STEPS_US in each turn. Owner:
- * storaged. */
+ * worked on in short steps, one request after the other, for at most STEPS_US in each turn.
+ *
+ * A call gets only a limited number of steps. Then it is answered with what there is, and its caller
+ * continues with another call. So the work ends when the caller has left, and a long read does not
+ * occupy one of the few calls of a front end (invariant 25). Owner: storaged. */
 #pragma once
 
 #include "common/loop.h"
@@ -9,6 +12,9 @@
 #include <sys/queue.h>
 
 #define STEPS_US 1000u
+#define STEPS_OF_CALL_MAX 128u
+/* If storaged is busy or its disk slow, the reply is due earlier, before the caller gives up. */
+#define STEPS_CALL_MS_SOFT 1000u
 
 struct steps;
 
@@ -22,6 +28,8 @@ struct steps_work {
     bool is_queued;
     steps_fn *fn;
     void *context;
+    unsigned count; /* of steps, including the current one */
+    uint64_t due_ms;
 };
 
 struct steps *steps_new(struct loop *loop);
@@ -30,3 +38,7 @@ void steps_free(struct steps *steps);
 /* Does the first step at once, and the others in later turns. */
 void steps_begin(struct steps *steps, struct steps_work *work, steps_fn *fn, void *context);
 void steps_remove(struct steps *steps, struct steps_work *work);
+/* During a step: whether it must be the last one of the call. */
+bool steps_is_due(const struct steps_work *work);
+/* How many steps were done so far: for tests. */
+uint64_t steps_done(const struct steps *steps);

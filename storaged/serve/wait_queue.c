@@ -122,3 +122,16 @@ void wait_queue_on_applied(struct wait_queue *queue)
     if (is_smaller)
         wait_queue_clear(queue);
 }
+
+void wait_queue_on_gone(struct wait_queue *queue, uint64_t link)
+{
+    for (struct waiting **at = &queue->waiting; *at;) {
+        struct waiting *waiting = *at;
+        if (waiting->request.route.link != link) {
+            at = &waiting->next;
+            continue;
+        }
+        *at = waiting->next;
+        waiting_free(waiting);
+    }
+}

@@ -32,3 +32,5 @@ void wait_queue_add(struct wait_queue *wait_queue, struct bus_request request,
  * was replaced. If the applied index has become smaller, the store belongs to another cluster; all
  * requests are then answered as if their time were over. */
 void wait_queue_on_applied(struct wait_queue *wait_queue);
+/* The client has disconnected: its requests end without a call of their function. */
+void wait_queue_on_gone(struct wait_queue *wait_queue, uint64_t link);

@@ -5,7 +5,6 @@
 #include "proto/watch.h"
 #include "storaged/history/past.h"
 #include "storaged/history/recent.h"
-#include "storaged/serve/old_changes.h"
 #include "storaged/store/lineage.h"
 
 #include <errno.h>
@@ -22,12 +21,13 @@ struct watches {
     struct buffer reply;
 };
 
-struct watches *watches_new(struct wait_queue *wait_queue, struct steps *steps, struct store *store)
+struct watches *watches_new(struct wait_queue *wait_queue, struct old_changes *old,
+                            struct store *store)
 {
     struct watches *watches = memory_new_zeroed(1, sizeof(*watches));
     watches->wait_queue = wait_queue;
     watches->store = store;
-    watches->old = old_changes_new(steps, store);
+    watches->old = old;
     return watches;
 }
 
@@ -35,7 +35,6 @@ void watches_free(struct watches *watches)
 {
     if (!watches)
         return;
-    old_changes_free(watches->old);
     buffer_free(&watches->reply);
     free(watches);
 }

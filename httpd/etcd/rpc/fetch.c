@@ -1,5 +1,6 @@
 #include "httpd/etcd/rpc/fetch.h"
 
+#include "httpd/backend/parts.h"
 #include "httpd/backend/question.h"
 #include "httpd/backend/views.h"
 #include "httpd/etcd/rpc/call.h"
@@ -246,6 +247,15 @@ static void use_chunk(struct fetch *fetch, struct chunk *chunk)
         go_on(fetch);
 }
 
+/* Nothing is sent before the sizes are known, so only this tells that a client of HTTP/1.1 has left. */
+static bool has_client_left(const struct fetch *fetch)
+{
+    uint64_t since_ms = fetch->request->started_us / 1000;
+    return !fetch->is_sending &&
+           loop_now_ms(fetch->front->loop) >= since_ms + PARTS_SILENT_MS_MAX &&
+           request_is_disconnected(fetch->request);
+}
+
 static void on_chunk(void *context, unsigned status, struct wire_reader *body)
 {
     struct fetch *fetch = context;
@@ -262,6 +272,8 @@ static void on_chunk(void *context, unsigned status, struct wire_reader *body)
         report(fetch, PROTO_STATUS_UNKNOWN);
     } else if (status) {
         report(fetch, !body && status == PROTO_STATUS_TIMEOUT ? PROTO_STATUS_UNKNOWN : status);
+    } else if (chunk.head.scan && has_client_left(fetch)) {
+        report(fetch, PROTO_STATUS_UNKNOWN);
     } else {
         use_chunk(fetch, &chunk);
     }

@@ -164,7 +164,8 @@ void backend_open(void)
     storaged.steps = steps_new(storaged.loop);
     storaged.wait_queue = wait_queue_new(storaged.loop, storaged.store);
     storaged.reads = reads_new(storaged.wait_queue, storaged.store);
-    storaged.watches = watches_new(storaged.wait_queue, storaged.steps, storaged.store);
+    storaged.old_changes = old_changes_new(storaged.loop, storaged.steps, storaged.store);
+    storaged.watches = watches_new(storaged.wait_queue, storaged.old_changes, storaged.store);
     storaged.backups = backups_new(storaged.loop, storaged.store);
     storaged.exports = exports_new(storaged.loop, storaged.store);
     storaged.lock_waits = lock_waits_new(storaged.store);

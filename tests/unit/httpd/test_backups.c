@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "proto/backup.h"
+#include "tests/unit/injected_clock.h"
 
 #include <string.h>
 #include <sys/socket.h>
@@ -14,7 +15,9 @@ static struct fixture fixture;
 
 /* storaged: a backup of three parts. */
 static struct {
-    bool hangs; /* it does not answer after the first part */
+    bool hangs;   /* it does not answer after the first part */
+    bool is_late; /* nor the first one, whose route is kept */
+    struct bus_route route;
     unsigned parts, closes;
 } store;
 
@@ -38,7 +41,8 @@ static void play_storaged(struct fixture *which, struct bus_request *request)
                                              .view = 77,
                                              .part = (const uint8_t *)texts[wanted.part],
                                              .part_bytes = strlen(texts[wanted.part])});
-    if (!wanted.part || !store.hangs)
+    store.route = request->route;
+    if (!store.is_late && (!wanted.part || !store.hangs))
         bus_reply(&request->route, PROTO_BACKUP_PART, &fixture.reply);
 }
 
@@ -106,6 +110,25 @@ START_TEST(test_backups_close_the_view_when_the_client_has_its_answer)
 }
 END_TEST
 
-UNIT_MAIN("backups", test_backups_consist_of_all_parts,
+START_TEST(test_backups_close_a_view_that_was_opened_too_late)
+{
+    char answer[4096] = "";
+    open_fixture(false);
+    store.is_late = true;
+    int fd = fixture_begin(&fixture, "GET /backup HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    wait_until(&store.parts, 1);
+    clock_advance_us((uint64_t)HTTPD_BACKUP_PART_MS_MAX * 1000);
+    WAIT_UNTIL(recv(fd, answer, sizeof(answer) - 1, MSG_DONTWAIT) > 0, fixture_turn(&fixture, 1));
+    ck_assert_msg(strstr(answer, " 503 "), "%s", answer);
+    backup_part_encode(&fixture.reply, &(struct backup_part){.view = 77});
+    bus_reply(&store.route, PROTO_BACKUP_PART, &fixture.reply);
+    wait_until(&store.closes, 1);
+    close(fd);
+    fixture_close(&fixture);
+}
+END_TEST
+
+UNIT_MAIN("backups", test_backups_close_a_view_that_was_opened_too_late,
+          test_backups_consist_of_all_parts,
           test_backups_close_the_view_when_the_client_has_its_answer,
           test_backups_end_when_the_client_may_not_read_any_more)

@@ -5,8 +5,10 @@
 
 #include "common/clock.h"
 #include "httpd/backend/edges.h"
+#include "httpd/backend/parts.h"
 #include "httpd/http/limits.h"
 #include "proto/scan.h"
+#include "tests/unit/injected_clock.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -253,6 +255,69 @@ END_TEST
 
 /* An error before the first line has its own status. Later, it is the last line, and the end of the
  * body is missing. */
+/* The search needs `store.chunks` calls, which is too many for a scan without a view. */
+static void play_search(struct fixture *which, struct bus_request *request)
+{
+    struct bus_request unread = *request;
+    struct scan_open open = {0};
+    if (request->type == PROTO_SCAN_OPEN)
+        ck_assert_int_eq(scan_open_decode(&unread.body, &open), 0);
+    store.records = request->type == PROTO_SCAN_NEXT && store.nexts + 2 == store.chunks;
+    if (open.flags & SCAN_SHORT) {
+        scan_chunk_begin(&fixture.reply, &(struct scan_chunk_head){.status = PROTO_STATUS_BUSY});
+        bus_reply(&request->route, PROTO_SCAN_CHUNK, &fixture.reply);
+    } else {
+        play_storaged(which, request);
+    }
+}
+
+START_TEST(test_scans_of_an_old_value_wait_for_a_long_search)
+{
+    static const struct {
+        uint16_t last_status;
+        int status;
+    } cases[] = {{PROTO_STATUS_OK, 200}, {PROTO_STATUS_GAP, 410}, {PROTO_STATUS_NOT_FOUND, 503}};
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        play(5, 0);
+        fixture.on_storaged = play_search;
+        store.last_status = cases[i].last_status;
+        struct fixture_answer answer = fixture_do(&fixture, "GET /kv/k?at=5", NULL, NULL);
+        ck_assert_int_eq(answer.status, cases[i].status);
+        ck_assert(answer.status != 200 || !strcmp(answer.body, "v"));
+        ck_assert_uint_eq(store.opens, 1);
+        ck_assert_uint_eq(store.nexts, 4);
+        fixture_answer_free(&answer);
+    }
+    fixture_close(&fixture);
+}
+END_TEST
+
+/* Nothing is sent that could fail: the client of the range has already read the headers. */
+START_TEST(test_scans_that_find_nothing_end_when_the_client_leaves)
+{
+    char head[4096];
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    for (unsigned is_range = 0; is_range < 2; is_range++) {
+        play(UINT32_MAX, 0);
+        fixture.on_storaged = play_search;
+        int fd = fixture_begin(&fixture,
+                               is_range ? "GET /kv?prefix=k HTTP/1.1\r\nHost: localhost\r\n\r\n"
+                                        : "GET /kv/k?at=5 HTTP/1.1\r\nHost: localhost\r\n\r\n");
+        WAIT_UNTIL(store.nexts > 2, fixture_turn(&fixture, 1));
+        ck_assert_int_eq(recv(fd, head, sizeof(head), MSG_DONTWAIT) > 0, is_range);
+        close(fd);
+        for (unsigned seconds = 0; !store.closes; seconds++) {
+            unsigned nexts = store.nexts;
+            ck_assert_uint_le(seconds, PARTS_SILENT_MS_MAX / 1000 + 1);
+            clock_advance_us(1000000);
+            WAIT_UNTIL(store.nexts > nexts + 2 || store.closes, fixture_turn(&fixture, 1));
+        }
+    }
+    fixture_close(&fixture);
+}
+END_TEST
+
 START_TEST(test_scans_errors_are_reported)
 {
     static const struct {
@@ -477,6 +542,8 @@ UNIT_MAIN("scans", test_scans_need_no_other_event_to_disconnect_the_slowest_clie
           test_scans_stream_all_chunks_and_a_last_line, test_scans_that_are_stale_ask_no_leader,
           test_scans_of_a_follower_are_the_leaders, test_scans_errors_are_reported,
           test_scans_end_when_storaged_disconnects,
+          test_scans_of_an_old_value_wait_for_a_long_search,
+          test_scans_that_find_nothing_end_when_the_client_leaves,
           test_scans_end_when_the_client_may_not_read_any_more,
           test_scans_large_values_are_complete, test_scans_yield_to_writes,
           test_scans_continue_after_the_requests_of_others)

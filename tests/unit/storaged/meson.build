@@ -20,6 +20,7 @@ names = [
   'serve/test_lease_times',
   'serve/test_leases',
   'serve/test_locks',
+  'serve/test_long_reads',
   'test_limits',
   'store/test_memory',
   'test_node',
@@ -70,7 +71,7 @@ endforeach
 # The same in a store with a memtable (storaged/tree/memtable.h), except tests without a store and
 # those that choose the format themselves.
 foreach name : programs.keys()
-  if name in ['test_countdowns', 'test_freemap', 'test_history', 'test_key_filter', 'test_memtable', 'test_node',
+  if name in ['test_countdowns', 'test_freemap', 'test_history', 'test_key_filter', 'test_long_reads', 'test_memtable', 'test_node',
               'test_memory', 'test_pager', 'test_slow_clients', 'test_text_search', 'test_tree']
     continue
   endif

@@ -365,6 +365,50 @@ START_TEST(test_past_is_like_the_model)
 }
 END_TEST
 
+/* Watches with the same filter take turns. They share lookaheads, which shrink while they are used. */
+START_TEST(test_past_watches_compete_for_lookaheads)
+{
+    enum { WATCHES = 12 };
+    static const uint8_t prefix[3] = {0};
+    struct watch watches[WATCHES];
+    int next[WATCHES] = {0};
+    random_state = 29;
+    caller_open(&caller);
+    struct lookaheads *lookaheads = old_changes_lookaheads(caller.harness.storaged.old_changes);
+    lookaheads->each_bytes_max = 128u << 10;
+    lookaheads->all_bytes_max = 192u << 10;
+    count_versions();
+    forget_everything(1500);
+    apply_random(4000);
+    for (unsigned i = 0; i < WATCHES; i++) {
+        watches[i] = (struct watch){.from = 1 + random_next() % 1000,
+                                    .filter = WATCH_PREFIX,
+                                    .with_replaced = i % 3 == 0,
+                                    .bytes_soft = 16u << 10,
+                                    .key = prefix,
+                                    .key_bytes = i % 2 * sizeof(prefix)};
+        while (changes[next[i]].revision < watches[i].from)
+            next[i]++;
+    }
+    for (unsigned turn = 0, ended = 0; ended < WATCHES; turn++) {
+        unsigned i = turn % WATCHES;
+        apply_random(turn < 300);
+        forget_memory();
+        has_lineage = random_next() % 2;
+        send_watch(&watches[i]);
+        ck_assert_uint_eq(watch_head.status, PROTO_STATUS_OK);
+        ck_assert_uint_le(lookaheads->bytes, lookaheads->all_bytes_max);
+        next[i] = check_changes(&watches[i], next[i]);
+        watches[i].from = watch_head.next;
+        watches[i].skip = watch_head.next_skip;
+        ended = next_watched(&watches[i], next[i]) == changes_count ? ended + 1 : 0;
+        ck_assert_uint_lt(turn, 100000);
+    }
+    ck_assert_uint_gt(lookaheads->bytes, 0);
+    caller_close(&caller);
+}
+END_TEST
+
 /* The revision before the first change that follows the last one at or before the time. */
 static uint64_t revision_of(uint64_t time_ms)
 {
@@ -653,7 +697,7 @@ START_TEST(test_past_ends_if_the_store_is_replaced)
 }
 END_TEST
 
-UNIT_MAIN("past", test_past_is_like_the_model,
+UNIT_MAIN("past", test_past_is_like_the_model, test_past_watches_compete_for_lookaheads,
           test_past_of_a_time_ends_with_the_last_change_until_then,
           test_past_ends_where_the_history_begins, test_past_of_many_keys_is_read_in_windows,
           test_past_pages_of_several_revisions_take_turns, test_past_pages_outlast_their_overlay,

@@ -57,4 +57,33 @@ START_TEST(test_text_search_finds_what_a_simple_search_finds)
 }
 END_TEST
 
-UNIT_MAIN("text_search", test_text_search_finds_what_a_simple_search_finds)
+/* Nearly every place begins and ends like the text. */
+START_TEST(test_text_search_in_runs_of_a_letter_needs_linear_work)
+{
+    static struct text_search search;
+    static uint8_t in[3000], text[200];
+    unsigned found = 0, rounds = 2000;
+    srand(6);
+    for (unsigned i = 0; i < rounds; i++) {
+        struct bytes wanted = {text, 1 + (size_t)rand() % sizeof(text)};
+        fill(in, sizeof(in), 2);
+        fill(text, sizeof(text), 2);
+        for (unsigned k = 0; k < 2; k++)
+            text[(size_t)rand() % wanted.length] = 'z';
+        for (unsigned k = 0; k < 20; k++)
+            in[sizeof(in) - 1 - (size_t)rand() % 400] = 'Z';
+        text_search_init(&search, wanted);
+        search.work = 0;
+        bool expected = contains((struct bytes){in, sizeof(in)}, wanted);
+        found += expected;
+        ck_assert_int_eq(text_search_finds(&search, (struct bytes){in, sizeof(in)}), expected);
+        ck_assert_uint_le(search.work, sizeof(in) + TEXT_SEARCH_BYTE_WORK *
+                                                        (3 * sizeof(in) + 32 * wanted.length));
+    }
+    ck_assert_uint_gt(found, rounds / 20);
+    ck_assert_uint_lt(found, rounds / 10 * 9);
+}
+END_TEST
+
+UNIT_MAIN("text_search", test_text_search_finds_what_a_simple_search_finds,
+          test_text_search_in_runs_of_a_letter_needs_linear_work)
