@@ -25,7 +25,7 @@ struct passed {
     struct passed *next;
     struct snapshot_in *in;
     struct bus_route route;
-    bool is_end;
+    uint16_t type;
 };
 
 static int answer(const struct bus_route *route, uint16_t status, const char *reason)
@@ -58,7 +58,12 @@ static void on_answered(void *context, enum bus_end end, uint16_t type, struct w
                                   .reason = "storaged does not answer"};
     bool is_answer =
         end == BUS_REPLIED && type == PROTO_INSTALL_OK && !install_ok_decode(body, &reply);
-    if (passed->is_end) {
+    if (passed->type == PROTO_INSTALL_BEGIN && reply.status == PROTO_STATUS_OK)
+        logger_info("snapshot_receiving", "index=%llu term=%llu", (unsigned long long)in->index,
+                    (unsigned long long)in->term);
+    if (passed->type == PROTO_INSTALL_BEGIN && reply.status == PROTO_STATUS_NO_SPACE)
+        in->from = 0;
+    if (passed->type == PROTO_INSTALL_END) {
         if (is_answer)
             memcpy(in->end_reason, reply.reason, sizeof(in->end_reason));
         feed_request_status(in->options.feed);
@@ -82,8 +87,7 @@ static int pass_on(struct snapshot_in *in, const struct bus_route *route, uint16
 {
     struct bus_client *client = feed_storaged(in->options.feed);
     struct passed *passed = memory_new_zeroed(1, sizeof(*passed));
-    *passed = (struct passed){
-        .next = in->passed, .in = in, .route = *route, .is_end = type == PROTO_INSTALL_END};
+    *passed = (struct passed){.next = in->passed, .in = in, .route = *route, .type = type};
     in->passed = passed;
     if (!bus_call(client, type, body, loop_now_ms(in->options.loop) + ms_max, on_answered, passed))
         return 0;
@@ -124,8 +128,6 @@ static int on_begin(struct snapshot_in *in, uint64_t from, struct bus_request *r
     in->from = from;
     in->index = begin.index;
     in->term = begin.term;
-    logger_info("snapshot_receiving", "index=%llu term=%llu", (unsigned long long)begin.index,
-                (unsigned long long)begin.term);
     install_begin_encode(&body, &(struct install_begin){.index = begin.index, .term = begin.term});
     code = pass_or_refuse(in, &request->route, PROTO_INSTALL_BEGIN, &body);
     buffer_free(&body);

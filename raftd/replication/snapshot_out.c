@@ -1,6 +1,7 @@
 #include "raftd/replication/snapshot_out.h"
 
 #include "common/buffer.h"
+#include "common/crc32c.h"
 #include "common/logger.h"
 #include "proto/message.h"
 #include "proto/snapshot.h"
@@ -26,11 +27,17 @@ struct stream {
     uint64_t records, bytes, began_ms; /* for the log */
 };
 
+/* After a failed transfer. The other members do not wait for it. */
+struct pause {
+    uint64_t member, until_ms;
+    uint32_t reason_crc; /* a refusal that only repeats the last one is not logged */
+};
+
 struct snapshot_out {
     struct snapshot_out_options options;
     struct stream *stream; /* NULL: none */
     struct stream *all;    /* also those that are over and wait for their calls */
-    uint64_t next_ms;      /* no transfer begins before that */
+    struct pause pauses[RAFT_MEMBERS_MAX];
     uint64_t keep_after_index, keep_until_ms;
 };
 
@@ -110,14 +117,31 @@ static void stream_log(const struct stream *stream, const char *event, const cha
                 logger_quoted(quoted, sizeof(quoted), reason));
 }
 
+/* If the member has none, it gets the slot of the pause that ends first. */
+static struct pause *pause_of(struct snapshot_out *out, uint64_t member)
+{
+    struct pause *first = out->pauses;
+    for (struct pause *pause = out->pauses; pause < out->pauses + RAFT_MEMBERS_MAX; pause++) {
+        if (pause->member == member)
+            return pause;
+        first = pause->until_ms < first->until_ms ? pause : first;
+    }
+    *first = (struct pause){.member = member};
+    return first;
+}
+
 static void stream_fail(struct stream *stream, const char *reason)
 {
     struct snapshot_out *out = stream->out;
     if (stream->is_over)
         return;
-    stream_log(stream, "snapshot_failed", reason);
+    struct pause *pause = pause_of(out, stream->member);
+    uint32_t reason_crc = crc32c(0, reason, strlen(reason));
+    if (stream->chunks_read || reason_crc != pause->reason_crc)
+        stream_log(stream, "snapshot_failed", reason);
     stream_close(stream);
-    out->next_ms = loop_now_ms(out->options.loop) + SNAPSHOT_OUT_PAUSE_MS;
+    pause->reason_crc = reason_crc;
+    pause->until_ms = stream_now_ms(stream) + SNAPSHOT_OUT_PAUSE_MS;
     consensus_snapshot_sent(out->options.consensus, stream->member, stream->end.index, false);
 }
 
@@ -125,6 +149,7 @@ static void stream_succeed(struct stream *stream)
 {
     struct snapshot_out *out = stream->out;
     stream_log(stream, "snapshot_sent", "");
+    pause_of(out, stream->member)->reason_crc = 0;
     stream_close(stream);
     out->keep_after_index = stream->end.index;
     out->keep_until_ms = loop_now_ms(out->options.loop) + SNAPSHOT_OUT_KEEP_MS;
@@ -269,8 +294,10 @@ static void on_begin_accepted(void *context, enum bus_end end, uint16_t type,
                               struct wire_reader *body)
 {
     struct stream *stream = context;
-    if (stream_accepted(stream, end, type, body))
+    if (stream_accepted(stream, end, type, body)) {
+        stream_log(stream, "snapshot_begin", "");
         stream_pump(stream);
+    }
     stream_unref(stream);
 }
 
@@ -284,8 +311,6 @@ static void stream_begin(struct stream *stream)
     if (stream_ask_member(stream, PROTO_SNAPSHOT_BEGIN_TO, &body, SNAPSHOT_OUT_CHUNK_MS_MAX,
                           on_begin_accepted))
         stream_fail(stream, "the member is not connected");
-    else
-        stream_log(stream, "snapshot_begin", "");
     buffer_free(&body);
 }
 
@@ -316,7 +341,7 @@ static void on_opened(void *context, enum bus_end end, uint16_t type, struct wir
 void snapshot_out_begin(struct snapshot_out *out, uint64_t member)
 {
     struct buffer body = {0};
-    if (out->stream || loop_now_ms(out->options.loop) < out->next_ms)
+    if (out->stream || loop_now_ms(out->options.loop) < pause_of(out, member)->until_ms)
         return;
     struct stream *stream = memory_new_zeroed(1, sizeof(*stream));
     stream->out = out;

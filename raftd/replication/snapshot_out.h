@@ -10,7 +10,7 @@
  *   4. the member verifies the snapshot and makes it durable
  *
  * Every error ends the transfer, also a member that is too slow. Then the core requests a new one,
- * which begins after SNAPSHOT_OUT_PAUSE_MS. */
+ * which begins after SNAPSHOT_OUT_PAUSE_MS. Meanwhile, another member can get its snapshot. */
 #pragma once
 
 #include "raftd/peers/peers.h"

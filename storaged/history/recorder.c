@@ -107,7 +107,7 @@ int recorder_add(struct recorder *recorder, const struct change *change,
 /* ---- beginning and ending ---- */
 
 /* The key is greater than that of any change. */
-static int stop(struct recorder *recorder)
+int recorder_stop(struct recorder *recorder)
 {
     static const uint8_t key[CHANGE_KEY_BYTES] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
                                                   0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
@@ -127,7 +127,7 @@ int recorder_begin_entry(struct recorder *recorder, uint64_t index, bool has_spa
     if (may_record == recorder->is_on)
         return 0;
     if (!may_record)
-        return stop(recorder);
+        return recorder_stop(recorder);
     if (!recorder->tree->root.number) {
         begin_block(recorder, index, 1);
         recorder->is_on = true;
@@ -285,7 +285,7 @@ int recorder_open(struct recorder *recorder, struct tree *tree, uint64_t applied
     recorder->written_bytes = recorder->deleted_bytes = recorder->opened_ms = 0;
     int code = tree->root.number ? read_ends(recorder) : 0;
     begin_block(recorder, applied + 1, 1);
-    return code == 1 ? stop(recorder) : code;
+    return code == 1 ? recorder_stop(recorder) : code;
 }
 
 void recorder_free(struct recorder *recorder)

@@ -52,6 +52,8 @@ int recorder_begin_entry(struct recorder *recorder, uint64_t index, bool has_spa
  * belongs to the history. */
 int recorder_add(struct recorder *recorder, const struct change *change,
                  const struct tree_record *old);
+/* Gives up the history, which recorder_trim then deletes. */
+int recorder_stop(struct recorder *recorder);
 int recorder_flush(struct recorder *recorder);
 /* Deletes about `bytes` of the oldest changes while the history exceeds a limit. Returns 1 if nothing
  * more has to be deleted. */

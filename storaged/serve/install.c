@@ -5,6 +5,8 @@
 #include "common/logger.h"
 #include "proto/message.h"
 #include "proto/snapshot.h"
+#include "storaged/history/change_block.h"
+#include "storaged/serve/install_space.h"
 #include "storaged/store/view_chunks.h"
 
 #include <errno.h>
@@ -25,6 +27,7 @@ struct step {
     struct install_begin begun; /* for the log */
     uint32_t chunk;
     enum bulk_format format; /* of the present store */
+    bool has_cut_history;    /* for the log */
 };
 
 /* The snapshot that is being received. Only the worker thread uses it while a step is running. */
@@ -32,11 +35,14 @@ struct incoming {
     struct bulk *bulk; /* NULL: no snapshot is being received */
     struct install_begin begun;
     uint32_t next_chunk;
+    bool has_cut_history; /* its older part did not fit the disk */
+    bool skips_values;    /* of the history, because their block was dropped */
 };
 
 struct install {
     struct install_options options;
     struct incoming incoming;
+    struct install_space space;
     struct step steps[INSTALL_STEPS_MAX];
     struct worker_job retire;
     struct pager *retired; /* the pager of the previous store, until it is closed */
@@ -63,11 +69,15 @@ static int step_refuse(struct step *step, uint16_t status, const char *reason)
     return 0;
 }
 
+static bool is_full(int code)
+{
+    return code == -ENOSPC || code == -EDQUOT;
+}
+
 /* A system call for the disk failed. */
 static int step_fail(struct step *step, int code, const char *reason)
 {
-    bool is_full = code == -ENOSPC || code == -EDQUOT;
-    (void)step_refuse(step, is_full ? PROTO_STATUS_NO_SPACE : PROTO_STATUS_REFUSED, reason);
+    (void)step_refuse(step, is_full(code) ? PROTO_STATUS_NO_SPACE : PROTO_STATUS_REFUSED, reason);
     return code == -EIO ? code : 0;
 }
 
@@ -92,6 +102,34 @@ static int step_refuse_chunk(struct step *step, int code)
                : step_refuse(step, PROTO_STATUS_BAD_REQUEST, "invalid chunk");
 }
 
+/* A history is complete from any of its blocks on. So if `code` says that the disk is full, the
+ * changes so far are dropped for the newer ones. Returns `code` if that does not help. */
+static int incoming_cut_history(struct incoming *incoming, int code)
+{
+    if (!is_full(code) || bulk_tree(incoming->bulk) != TREE_HISTORY)
+        return code;
+    incoming->has_cut_history = incoming->skips_values = true;
+    return bulk_drop_history(incoming->bulk);
+}
+
+static int incoming_add(struct incoming *incoming, struct tree_record record)
+{
+    if (incoming->skips_values && record.key.length != CHANGE_KEY_BYTES)
+        return 0;
+    incoming->skips_values = false;
+    return incoming_cut_history(incoming, bulk_add(incoming->bulk, record));
+}
+
+/* The history leaves as much space as in a running store. */
+static int incoming_limit_history(struct incoming *incoming)
+{
+    uint64_t free_bytes;
+    bool is_short = bulk_tree(incoming->bulk) == TREE_HISTORY &&
+                    !file_free_bytes("install.space", DATADIR_STORE_PATH, &free_bytes) &&
+                    free_bytes < LIMIT_DISK_HISTORY_BYTES;
+    return is_short ? incoming_cut_history(incoming, -ENOSPC) : 0;
+}
+
 static int step_add_records(struct step *step, const struct install_chunk *chunk)
 {
     struct install_records records;
@@ -106,13 +144,14 @@ static int step_add_records(struct step *step, const struct install_chunk *chunk
         return code ? step_fail(step, code, strerror(-code)) : 0;
     }
     while (view_chunks_next_record(&records, &record)) {
-        code = bulk_add(step->install->incoming.bulk, record);
+        code = incoming_add(&step->install->incoming, record);
         if (code == BULK_OUT_OF_ORDER)
             return step_refuse(step, PROTO_STATUS_REFUSED, "the keys are out of order");
         if (code)
             return step_fail(step, code, strerror(-code));
     }
-    return 0;
+    code = incoming_limit_history(&step->install->incoming);
+    return code ? step_fail(step, code, strerror(-code)) : 0;
 }
 
 static int step_run_chunk(struct step *step, struct wire_reader *body)
@@ -154,10 +193,14 @@ static int step_run_end(struct step *step, struct wire_reader *body)
     const char *reason = incoming_error(incoming, &end);
     if (reason)
         return step_refuse(step, PROTO_STATUS_REFUSED, reason);
+    int code = incoming_cut_history(incoming, bulk_end_tree(incoming->bulk));
+    if (code)
+        return step_fail(step, code, strerror(-code));
+    step->has_cut_history = incoming->has_cut_history;
     struct bulk_end last = {.applied_index = end.index,
                             .applied_term = end.term,
                             .configuration = {end.configuration, end.configuration_bytes}};
-    int code = bulk_finish(incoming->bulk, &last, &error);
+    code = bulk_finish(incoming->bulk, &last, &error);
     incoming->bulk = NULL; /* freed by bulk_finish */
     incoming_abandon(incoming);
     return code ? step_fail(step, code, error.text) : 0;
@@ -244,9 +287,9 @@ static int install_replace_store(struct install *install, const struct step *ste
     install->retire =
         (struct worker_job){.run = install_retire, .done = install_on_retired, .context = install};
     worker_submit(options->worker, &install->retire);
-    logger_info("store_replaced", "index=%llu term=%llu chunks=%u",
+    logger_info("store_replaced", "index=%llu term=%llu chunks=%u history=%s",
                 (unsigned long long)step->begun.index, (unsigned long long)step->begun.term,
-                step->chunk);
+                step->chunk, step->has_cut_history ? "cut" : "complete");
     return 0;
 }
 
@@ -273,6 +316,11 @@ static void step_on_success(struct step *step)
     bool is_ok = step->reply.status == PROTO_STATUS_OK;
     if (!is_ok)
         step_log_refusal(step);
+    if (step->reply.status == PROTO_STATUS_NO_SPACE) {
+        install_space_on_full(&install->space, install->options.store,
+                              loop_now_ms(install->options.loop));
+        checkpointer_check(install->options.checkpointer);
+    }
     if (step->type == PROTO_INSTALL_END) {
         install_on_end_done(install, step);
     } else if (step->type != TYPE_ABANDON) {
@@ -343,10 +391,26 @@ static int install_refuse(const struct bus_request *request, const char *reason)
     return 0;
 }
 
+/* The empty snapshot, with index 0, needs no space. */
+static bool install_has_no_space(struct install *install, const struct bus_request *request)
+{
+    struct wire_reader body = request->body;
+    struct install_begin begin;
+    if (request->type != PROTO_INSTALL_BEGIN || install_begin_decode(&body, &begin) || !begin.index)
+        return false;
+    struct install_reply reply = install_space_check(&install->space, install->options.store,
+                                                     loop_now_ms(install->options.loop));
+    if (reply.status != PROTO_STATUS_OK)
+        install_answer(&request->route, &reply);
+    return reply.status != PROTO_STATUS_OK;
+}
+
 int install_on_request(struct install *install, struct bus_request *request)
 {
     if (install->is_ending)
         return install_refuse(request, "another snapshot is being installed");
+    if (install_has_no_space(install, request))
+        return 0;
     if (!install_submit(install, request->type, request))
         return install_refuse(request, "the disk is too slow");
     if (request->type == PROTO_INSTALL_END) {

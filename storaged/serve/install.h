@@ -12,6 +12,9 @@
  * is paused from then on. So the old store never writes to the new file. Until the end, reads and
  * writes use the old store. Then its views expire, and waiting reads get the data of the new one.
  *
+ * History is dropped on a full disk: first the oldest changes in the snapshot, which come after the
+ * keys, and then those of the old store (install_space.h).
+ *
  * After a crash, conure.db is either the old or the new file, both complete. INSTALL_TEMPORARY_PATH
  * may remain and is removed at the next start. A snapshot is abandoned if a message is refused, if
  * another BEGIN arrives, if raftd connects again, or after INSTALL_MS_MAX without a message. A

@@ -56,7 +56,8 @@ static uint16_t store_health(const struct store *store)
 {
     if (store_damage(store)[0])
         return PROTO_STATUS_DAMAGED;
-    return store->no_space || store_free_bytes(store) < LIMIT_DISK_RESERVE_BYTES
+    return store->no_space || store->has_small_disk ||
+                   store_free_bytes(store) < LIMIT_DISK_RESERVE_BYTES
                ? PROTO_STATUS_NO_SPACE
                : PROTO_STATUS_OK;
 }
@@ -93,6 +94,8 @@ void store_fill_status(struct store *store, struct store_status *status)
     memcpy(status->state_hash, store->state_hash, sizeof(status->state_hash));
     if (status->health == PROTO_STATUS_DAMAGED)
         strncpy(status->health_text, damage, sizeof(status->health_text) - 1);
+    else if (store->has_small_disk)
+        strcpy(status->health_text, STORE_SMALL_DISK_TEXT);
     else if (status->health == PROTO_STATUS_NO_SPACE)
         strcpy(status->health_text,
                store->no_space ? "the disk is too full for a checkpoint"
@@ -194,6 +197,10 @@ int store_reserve_leaves(struct store *store, uint64_t leaves)
  * history. */
 int store_reserve(struct store *store, uint64_t bytes, uint64_t entries)
 {
+    if (entries) {
+        pager_set_tight(store->pager, false);
+        store->has_small_disk = false;
+    }
     uint64_t pages = bytes / PAGE_BYTES * 5 / 4 + entries * store_leaves_of_key(store, false) +
                      pages_of_commit(store);
     if (store->recorder.is_on && !pager_is_short_of_space(store->pager))
@@ -221,7 +228,7 @@ static bool store_may_shrink(const struct store *store)
     uint64_t used = freemap_used(map);
     return store->shrink_commits > 0 &&
            (map->unused_count > used / COMPACT_SHARE + SHRINK_PAGES_MIN ||
-            pager_may_shrink(store->pager));
+            pager_is_tight(store->pager) || pager_may_shrink(store->pager));
 }
 
 bool store_has_changes(const struct store *store)
@@ -338,6 +345,31 @@ void store_use_memtable(struct store *store)
     pager_begin_plain_runs(store->pager);
     store->must_use_memtable = true;
     store_limit_memtable(store);
+}
+
+/* ---- space for a snapshot ---- */
+
+void store_shrink(struct store *store)
+{
+    if (recorder_flush(&store->recorder) || recorder_stop(&store->recorder))
+        store->is_half_applied = true;
+    pager_set_tight(store->pager, true);
+    store->shrink_commits = SHRINK_COMMITS;
+}
+
+/* A store that cannot write its checkpoints will not shrink. */
+enum store_shrink_state store_shrink_state(const struct store *store)
+{
+    if (!pager_is_tight(store->pager))
+        return STORE_SHRINK_NONE;
+    return store->shrink_commits && !store->no_space && !store_damage(store)[0]
+               ? STORE_SHRINK_RUNNING
+               : STORE_SHRINK_DONE;
+}
+
+void store_report_small_disk(struct store *store)
+{
+    store->has_small_disk = true;
 }
 
 /* ---- checkpoints ---- */

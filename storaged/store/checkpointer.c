@@ -9,6 +9,7 @@
 
 #define STEP_LEAVES 64u
 #define COMPACT_PAUSE_MS 2u
+#define SHRINK_WAIT_MS 20u    /* after the last step of a compaction for which a snapshot waits */
 #define MEMORY_KEEP_MS 30000u /* after the last checkpoint, because new memory costs time */
 #define RELEASE_PAGES 512u    /* memory returned to the system in one step */
 #define STEP_PAGES 2048u /* frames released in one turn of the event loop; takes 0.1 to 0.2 ms */
@@ -53,12 +54,11 @@ static void checkpointer_retry(void *context)
         worker_submit(checkpointer->options.worker, &checkpointer->write);
 }
 
-static void checkpointer_wait_for(struct checkpointer *checkpointer)
+static void checkpointer_wait_for(struct checkpointer *checkpointer, unsigned ms)
 {
     checkpointer->is_releasing_memory = false;
-    loop_timer_set(checkpointer->loop, &checkpointer->timer,
-                   loop_now_ms(checkpointer->loop) + CHECKPOINT_WAIT_MS, checkpointer_begin,
-                   checkpointer);
+    loop_timer_set(checkpointer->loop, &checkpointer->timer, loop_now_ms(checkpointer->loop) + ms,
+                   checkpointer_begin, checkpointer);
 }
 
 void checkpointer_check(struct checkpointer *checkpointer)
@@ -68,8 +68,10 @@ void checkpointer_check(struct checkpointer *checkpointer)
         return;
     if (store_wants_checkpoint(checkpointer->store))
         checkpointer_begin(checkpointer);
+    else if (store_shrink_state(checkpointer->store) == STORE_SHRINK_RUNNING)
+        checkpointer_wait_for(checkpointer, SHRINK_WAIT_MS);
     else if (!loop_timer_is_set(&checkpointer->timer) || checkpointer->is_releasing_memory)
-        checkpointer_wait_for(checkpointer);
+        checkpointer_wait_for(checkpointer, CHECKPOINT_WAIT_MS);
 }
 
 static void checkpointer_release_memory(void *context);

@@ -61,6 +61,7 @@ struct store {
     bool is_expiring;        /* keys are being deleted because their lease has expired */
     uint64_t checkpoints;
     bool no_space;
+    bool has_small_disk;      /* store_report_small_disk */
     bool needs_space;         /* an entry waits until a checkpoint has freed pages */
     uint64_t disk_free_bytes; /* when it was determined last, which is not done for each entry */
     bool is_half_applied;     /* the last entry failed, so the state in memory is invalid */

@@ -135,6 +135,18 @@ void store_fill_status(struct store *store, struct store_status *status);
 void store_fill_applied(const struct store *store, struct applied_head *head);
 /* Whether the disk was too full for the last checkpoint. */
 void store_set_no_space(struct store *store, bool no_space);
+/* A snapshot needs the disk: the next checkpoints delete the history and make the file as short as
+ * possible. It stays so until further entries arrive, which shows that no snapshot is needed. */
+void store_shrink(struct store *store);
+enum store_shrink_state { STORE_SHRINK_NONE, STORE_SHRINK_RUNNING, STORE_SHRINK_DONE };
+enum store_shrink_state store_shrink_state(const struct store *store);
+/* The snapshot does not fit even then. The status shows a full disk, with this text, until the
+ * store is replaced or entries arrive. */
+void store_report_small_disk(struct store *store);
+#define STORE_SMALL_DISK_TEXT                                                                      \
+    "the leader's keys do not fit the disk, even without history: add disk space, or replace "     \
+    "this "                                                                                        \
+    "node to free its old copy"
 /* Reserves space in the file for `entries` entries with `bytes` bytes in total, before they are
  * applied. Returns the same as pager_reserve. */
 int store_reserve(struct store *store, uint64_t bytes, uint64_t entries);

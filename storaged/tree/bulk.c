@@ -37,6 +37,7 @@ struct bulk {
     unsigned levels_count;
     struct level levels[TREE_DEPTH_MAX];
     enum tree_kind tree; /* to which records are being added */
+    uint64_t tree_page;  /* its first page; those before are on the disk */
     struct meta meta;    /* contains the roots of the complete trees */
     uint64_t keys;
     uint8_t state_hash[STATE_HASH_BYTES];
@@ -270,14 +271,37 @@ static int bulk_close_tree(struct bulk *bulk)
     }
 }
 
+int bulk_end_tree(struct bulk *bulk)
+{
+    int code = bulk->meta.trees[bulk->tree].depth ? 0 : bulk_close_tree(bulk);
+    return code || !bulk->out.length ? code : bulk_flush(bulk);
+}
+
 int bulk_next_tree(struct bulk *bulk)
 {
     if (bulk->tree + 1 == TREES_COUNT)
         return BULK_OUT_OF_ORDER;
-    int code = bulk_close_tree(bulk);
+    int code = bulk_end_tree(bulk);
     bulk->tree++;
+    bulk->tree_page = bulk->pages;
     bulk_begin_tree(bulk);
     return code;
+}
+
+enum tree_kind bulk_tree(const struct bulk *bulk)
+{
+    return bulk->tree;
+}
+
+int bulk_drop_history(struct bulk *bulk)
+{
+    assert(bulk->tree == TREE_HISTORY);
+    bool has_pages = bulk->pages > bulk->tree_page;
+    bulk->pages = bulk->written_pages = bulk->tree_page;
+    bulk->out.length = 0;
+    bulk->meta.trees[TREE_HISTORY] = (struct tree_root){0};
+    bulk_begin_tree(bulk);
+    return has_pages ? file_resize("bulk.shrink", bulk->fd, bulk->pages * PAGE_BYTES) : 0;
 }
 
 static int bulk_write_meta(struct bulk *bulk, const struct bulk_end *end)
@@ -302,9 +326,7 @@ static int bulk_write_meta(struct bulk *bulk, const struct bulk_end *end)
 int bulk_finish(struct bulk *bulk, const struct bulk_end *end, struct error *error)
 {
     assert(end->configuration.length <= LIMIT_CONFIGURATION_BYTES_MAX);
-    int code = bulk_close_tree(bulk);
-    if (!code)
-        code = bulk_flush(bulk);
+    int code = bulk_end_tree(bulk);
     if (!code)
         code = bulk_write_meta(bulk, end);
     if (!code)

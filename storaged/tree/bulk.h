@@ -33,6 +33,13 @@ int bulk_add(struct bulk *bulk, struct tree_record record);
 /* The records that follow belong to the next tree (enum tree_kind). The first one is that of the
  * keys. Returns 0, BULK_OUT_OF_ORDER if there is no further tree, or a negative errno. */
 int bulk_next_tree(struct bulk *bulk);
+/* Writes the rest of the current tree, as bulk_next_tree and bulk_finish do anyway. Returns 0 or a
+ * negative errno. */
+int bulk_end_tree(struct bulk *bulk);
+enum tree_kind bulk_tree(const struct bulk *bulk);
+/* Only in TREE_HISTORY: removes its records so far, and frees their space on the disk. Further ones
+ * can be added, even if a write has failed for lack of space. Returns 0 or a negative errno. */
+int bulk_drop_history(struct bulk *bulk);
 
 struct bulk_end {
     uint64_t applied_index, applied_term;

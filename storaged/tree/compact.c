@@ -140,8 +140,8 @@ static bool compact_begin(struct compact *compact, struct pager *pager)
 {
     const struct freemap *map = pager_freemap(pager);
     uint64_t used = freemap_used(map) + views_held_pages(pager);
-    if (map->spare_count < used / COMPACT_SHARE + SPARE_PAGES_MIN ||
-        !compact_is_due(compact, pager))
+    uint64_t share = pager_is_tight(pager) ? COMPACT_TIGHT_SHARE : COMPACT_SHARE;
+    if (map->spare_count < used / share + SPARE_PAGES_MIN || !compact_is_due(compact, pager))
         return false;
     /* Pages that were made a moment ago may have to move, too. */
     (void)pager_seal_transaction(pager);

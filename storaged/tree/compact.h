@@ -13,6 +13,7 @@
 
 /* A round begins if the free pages are more than this fraction (1/4) of the used pages. */
 #define COMPACT_SHARE 4u
+#define COMPACT_TIGHT_SHARE 32u /* the same in a tight file (pager_set_tight) */
 
 struct compact {
     bool active;

@@ -129,6 +129,10 @@ int pager_write(struct pager *pager);
 bool pager_thaw(struct pager *pager, size_t pages);
 /* Returns about `pages` pages of unused memory to the system. Returns true if none is left. */
 bool pager_release_memory(struct pager *pager, size_t pages);
+/* A tight file is kept as short as possible, because another file needs the disk: it has hardly
+ * any reserve, and few free pages cause a compaction. */
+void pager_set_tight(struct pager *pager, bool is_tight);
+bool pager_is_tight(const struct pager *pager);
 /* The file is longer than necessary; one of the next commits will truncate it. */
 bool pager_may_shrink(const struct pager *pager);
 /* Makes sure that `pages` more pages fit the file, and grows it if necessary. A transaction that

@@ -50,17 +50,17 @@ static bool is_no_space(int code)
 _Static_assert(FREEMAP_CLUSTER_PAGES *PAGE_BYTES == FILE_WRITEBACK_BYTES,
                "sent to the disk at once");
 
-static uint64_t growth_of(uint64_t pages)
+static uint64_t growth_of(const struct pager *pager, uint64_t pages)
 {
-    uint64_t step = pages / 8;
+    uint64_t step = pager->is_tight ? 0 : pages / 8;
     if (step < GROW_PAGES_MIN)
         return GROW_PAGES_MIN;
     return step > GROW_PAGES_MAX ? GROW_PAGES_MAX : step;
 }
 
-static bool has_excess_pages(uint64_t file_pages, uint64_t pages)
+static bool has_excess_pages(const struct pager *pager, uint64_t pages)
 {
-    return file_pages > pages + 2 * growth_of(pages);
+    return pager->file_pages > pager_file_length(pages + 2 * growth_of(pager, pages));
 }
 
 /* If the file is much longer than both meta pages need, it is truncated to this length plus a
@@ -71,10 +71,10 @@ static void pager_plan_truncation(struct pager *pager)
     uint64_t is_retained =
         frozen->pages > pager->committed_pages ? frozen->pages : pager->committed_pages;
     frozen->truncated_pages = 0;
-    if (!has_excess_pages(pager->file_pages, is_retained))
+    if (!has_excess_pages(pager, is_retained))
         return;
     pager->file_pages = frozen->truncated_pages =
-        pager_file_length(is_retained + growth_of(is_retained));
+        pager_file_length(is_retained + growth_of(pager, is_retained));
 }
 
 void pager_freeze(struct pager *pager, struct meta *meta)
@@ -200,7 +200,7 @@ static int grow_file(const struct pager *pager, uint64_t *file_pages, uint64_t p
 
 int pager_reserve(struct pager *pager, uint64_t pages, bool retry_reserve)
 {
-    uint64_t used = pager->freemap.pages, growth = growth_of(used), needed = used + pages;
+    uint64_t used = pager->freemap.pages, growth = growth_of(pager, used), needed = used + pages;
     pager->freemap.may_grow = needed + growth / 2 <= pager->file_pages;
     if (pager->freemap.may_grow) {
         pager->is_short_of_space = false;
@@ -219,9 +219,19 @@ int pager_reserve(struct pager *pager, uint64_t pages, bool retry_reserve)
     return is_no_space(code) && has_space ? 0 : code;
 }
 
+void pager_set_tight(struct pager *pager, bool is_tight)
+{
+    pager->is_tight = is_tight;
+}
+
+bool pager_is_tight(const struct pager *pager)
+{
+    return pager->is_tight;
+}
+
 bool pager_may_shrink(const struct pager *pager)
 {
-    return has_excess_pages(pager->file_pages, pager->freemap.pages);
+    return has_excess_pages(pager, pager->freemap.pages);
 }
 
 static int pager_truncate(struct pager *pager)

@@ -82,6 +82,7 @@ struct pager {
     uint64_t committed_pages; /* length of the file according to the newest meta page on disk */
     uint64_t file_pages;      /* real length of the file */
     bool is_short_of_space;
+    bool is_tight;              /* pager_set_tight */
     uint32_t longest_run_pages; /* of an overflow run; 0: none was made yet */
     uint32_t version;           /* of the format */
     uint8_t store_id[16];

@@ -83,6 +83,7 @@ whole = [
   'cluster/test_links',
   'cluster/test_nodes',
   'cluster/test_seed_limits',
+  'cluster/test_small_disk',
   'operation/test_doctor',
   'operation/test_idle',
   'operation/test_installed',

@@ -412,7 +412,24 @@ START_TEST(test_snapshot_out_pause_and_kept_entries_end)
 }
 END_TEST
 
-UNIT_MAIN("snapshot_out", test_snapshot_out_pause_and_kept_entries_end,
-          test_snapshot_out_sends_everything_in_order, test_snapshot_out_sends_large_chunks_alone,
+/* Otherwise, a member with a full disk would keep all that follow it from catching up. */
+START_TEST(test_snapshot_out_pause_concerns_only_one_member)
+{
+    begin(6, 100);
+    world.fault_at = 2;
+    world.fault = BAD_STATUS;
+    snapshot_out_begin(out, MEMBER);
+    run(false);
+    ck_assert_uint_eq(world.sent_failed, 1);
+    snapshot_out_begin(out, MEMBER);
+    snapshot_out_begin(out, MEMBER + 1);
+    ck_assert(snapshot_out_is_sending(out, MEMBER + 1));
+    end();
+}
+END_TEST
+
+UNIT_MAIN("snapshot_out", test_snapshot_out_pause_concerns_only_one_member,
+          test_snapshot_out_pause_and_kept_entries_end, test_snapshot_out_sends_everything_in_order,
+          test_snapshot_out_sends_large_chunks_alone,
           test_snapshot_out_any_failure_ends_the_transfer_once,
           test_snapshot_out_sends_nothing_after_it_was_stopped)

@@ -18,6 +18,9 @@
 #include <errno.h>
 
 #define HARNESS_WAIT_MS TIMING_PATIENCE_MS
+#ifndef HARNESS_TURN_MS
+#define HARNESS_TURN_MS 20 /* each call may wait this long before it is sent */
+#endif
 
 struct harness {
     struct storaged storaged;
@@ -64,7 +67,7 @@ UNUSED static void harness_ignore(void *context)
 }
 
 #define HARNESS_UNTIL(harness, condition)                                                          \
-    WAIT_UNTIL(condition, loop_turn((harness)->storaged.loop, 20))
+    WAIT_UNTIL(condition, loop_turn((harness)->storaged.loop, HARNESS_TURN_MS))
 
 typedef void harness_cast_fn(void *context, uint16_t type, struct wire_reader *body);
 

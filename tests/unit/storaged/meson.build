@@ -15,6 +15,7 @@ names = [
   'serve/test_folders',
   'serve/test_fronts',
   'serve/test_install',
+  'serve/test_install_space',
   'store/test_lease_records',
   'serve/test_lease_pages',
   'serve/test_lease_times',
@@ -53,6 +54,7 @@ if get_option('fault_points')
 endif
 fs = import('fs')
 wraps = {'test_limits': '-Wl,--wrap=clock_gettime,--wrap=getrusage', 'test_space': '-Wl,--wrap=statvfs64',
+  'test_install_space': '-Wl,--wrap=statvfs64',
   'test_archive_limits': '-Wl,--wrap=clock_wall_ms'}
 programs = {}
 foreach path : names
@@ -75,7 +77,8 @@ foreach name : programs.keys()
               'test_memory', 'test_pager', 'test_slow_clients', 'test_text_search', 'test_tree']
     continue
   endif
-  is_long = name in ['test_archive_faults', 'test_folders', 'test_install', 'test_install_faults', 'test_past']
+  is_long = name in ['test_archive_faults', 'test_folders', 'test_install', 'test_install_faults',
+                     'test_install_space', 'test_past']
   test(name + '_memtable', programs[name], suite: is_long ? ['nightly', 'models'] : ['unit', 'storaged'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_MEMTABLE': '1'})
 endforeach
