@@ -56,6 +56,9 @@ static void add_size_of_operation(struct txn_size *size, const struct etcd_reque
     size->reads += operation_returns_records(op);
     size->past_ranges += op->request_range && op->request_range->revision > 0;
     size->stale_ranges += op->request_range && op->request_range->serializable;
+    if (op->request_delete_range)
+        size->long_keys += op->request_delete_range->key.length > LIMIT_KEY_BYTES_CAP ||
+                           op->request_delete_range->range_end.length > LIMIT_KEY_BYTES_CAP;
     if (op->request_txn)
         add_size(size, op->request_txn);
 }
@@ -63,8 +66,10 @@ static void add_size_of_operation(struct txn_size *size, const struct etcd_reque
 static void add_size(struct txn_size *size, const struct etcd_txn_request *txn)
 {
     size->comparisons += txn->compare_count;
-    for (size_t i = 0; i < txn->compare_count; i++)
+    for (size_t i = 0; i < txn->compare_count; i++) {
         size->range_comparisons += !keys_are_one(txn->compare[i].range_end);
+        size->long_keys += txn->compare[i].key.length > LIMIT_KEY_BYTES_CAP;
+    }
     for (size_t i = 0; i < txn->success_count; i++)
         add_size_of_operation(size, &txn->success[i]);
     for (size_t i = 0; i < txn->failure_count; i++)

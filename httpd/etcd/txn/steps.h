@@ -19,6 +19,7 @@ struct txn_size {
     size_t past_ranges;  /* with a revision */
     size_t stale_ranges; /* serializable ones */
     size_t range_comparisons;
+    size_t long_keys; /* compares and deletes that exceed the longest key; legacy/ refuses them */
 };
 
 struct txn_call;
