@@ -20,6 +20,21 @@ const struct format lease_revoke_format = {
     sizeof(struct lease_revoke),
     MEMBERS(TAG(COMMAND_REVOKE_LEASE), MEMBER(lease_revoke, id), MEMBER(lease_revoke, is_expired))};
 
+uint64_t lease_named_by(const uint8_t *command, size_t length)
+{
+    enum { GRANT_BYTES = 17, REVOKE_BYTES = 10 };
+    const uint8_t *end = command + length;
+    struct lease_grant_as grant;
+    struct lease_revoke revoke;
+    if (length >= GRANT_BYTES && end[-GRANT_BYTES] == COMMAND_GRANT_LEASE_AS &&
+        !lease_grant_as_decode(end - GRANT_BYTES, GRANT_BYTES, &grant))
+        return grant.id;
+    if (length >= REVOKE_BYTES && end[-REVOKE_BYTES] == COMMAND_REVOKE_LEASE &&
+        !lease_revoke_decode(end - REVOKE_BYTES, REVOKE_BYTES, &revoke))
+        return revoke.id;
+    return 0;
+}
+
 static bool deadlines_are_whole(const void *value)
 {
     return ((const struct save_deadlines *)value)->deadlines_bytes % LEASE_DEADLINE_BYTES == 0;

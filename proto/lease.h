@@ -8,7 +8,7 @@
  * LEASE goes from httpd to the leader's raftd, which confirms that it is still the leader and sends
  * LEASE_USE to its storaged. LEASE_OK and LEASE_USED have the same format.
  * If the deadline of the lease is saved in the log, a renewal gets the status GAP: raftd then
- * proposes CLEAR_DEADLINE and repeats LEASE_USE.
+ * proposes CLEAR_DEADLINE and repeats LEASE_USE. renewal.h has the same for many renewals at once.
  *
  * LEASE_POLL: raftd asks its storaged for commands to propose. LEASE_POLLED has the format of
  * PROPOSE (propose.h): a REVOKE for each expired lease, SAVE_DEADLINES, and a FORGET if stored
@@ -44,6 +44,10 @@ struct lease_revoke {
     bool is_expired; /* otherwise a client deletes it */
 };
 COMMAND_FORMAT(lease_revoke, lease_revoke)
+
+/* The lease that a command grants with a chosen id, or revokes; 0: none. Commands that contain
+ * another one end with it, so only the last bytes are read. They may be those of a value. */
+uint64_t lease_named_by(const uint8_t *command, size_t length);
 
 /* Advances the lease clock, and saves when these leases expire on it (storaged/serve/lease_times.h). */
 #define LEASE_DEADLINES_MAX 1024u

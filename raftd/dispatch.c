@@ -26,6 +26,7 @@ bool raftd_accepts_proposals(const struct raftd *raftd)
 
 static int raftd_on_propose(struct raftd *raftd, struct bus_request *request)
 {
+    const struct bus_request whole = *request;
     size_t body_bytes = request->body.left;
     struct propose_head head;
     struct message_list list;
@@ -33,6 +34,10 @@ static int raftd_on_propose(struct raftd *raftd, struct bus_request *request)
     int code = propose_decode_any(request->type, &request->body, &head, &list);
     if (code || list.left == 0)
         return -EPROTO;
+    if (!leases_admit(raftd->leases, list)) {
+        forward_return(raftd->forward, &whole);
+        return 0;
+    }
     uint16_t status = raftd_accepts_proposals(raftd) ? changes_require(raftd->changes, &head)
                                                      : PROTO_STATUS_UNAVAILABLE;
     consensus_fill_hint(raftd->consensus, &hint);
@@ -65,6 +70,15 @@ static int raftd_on_read_index(struct raftd *raftd, struct bus_request *request)
 static int raftd_on_lease(struct raftd *raftd, struct bus_request *request)
 {
     return leases_on_request(raftd->leases, request, 0, 0);
+}
+
+static int raftd_on_barrier(struct raftd *raftd, struct bus_request *request)
+{
+    struct barrier answer;
+    int code = barrier_decode(&request->body, &answer);
+    if (!code)
+        lease_barrier_on_front(raftd->lease_barrier, bus_route_name(&request->route), &answer);
+    return code;
 }
 
 static int raftd_on_availability(struct raftd *raftd, struct bus_request *request)
@@ -178,6 +192,7 @@ static raftd_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_LEASE_LIST] = raftd_on_lease,      [PROTO_SAMPLE] = raftd_on_sample,
     [PROTO_NODES] = raftd_on_nodes,           [PROTO_RAFT_METRICS] = raftd_on_metrics,
     [PROTO_MEMBER_EDIT] = raftd_on_edit,      [PROTO_MEMBER_STATUS] = raftd_on_members,
+    [PROTO_RENEW] = raftd_on_lease,           [PROTO_BARRIER_PASSED] = raftd_on_barrier,
 };
 
 bool raftd_handles(uint16_t type)
@@ -231,6 +246,7 @@ static int raftd_on_hello(void *context, struct wire_reader *body, uint32_t *ret
     if (peer.version_max >= APPLY_AND_ANSWER_SINCE)
         bus_server_name_client(raftd->server, peer.boot_epoch);
     standing_on_hello(&raftd->standing, &peer);
+    lease_barrier_on_hello(raftd->lease_barrier, &peer);
     hello_encode(welcome, &raftd->hello);
     return 0;
 }

@@ -220,6 +220,11 @@ void events_on_samples(struct raftd *raftd, uint64_t from, struct message_list s
     nodes_on_samples(raftd->nodes, from, samples);
 }
 
+void events_on_barrier(struct raftd *raftd, uint64_t from, const struct barrier *message)
+{
+    lease_barrier_on_member(raftd->lease_barrier, from, message);
+}
+
 void events_on_diverged(struct raftd *raftd, uint64_t from, uint64_t index)
 {
     if (from == consensus_raft(raftd->consensus)->leader)

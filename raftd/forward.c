@@ -18,6 +18,10 @@
 /* From this MESSAGES_VERSION on, a leader appends forwarded commands only in the term of FORWARD. */
 #define SAME_TERM_SINCE 7u
 
+/* RENEW in flight to the leader. Further ones are held, so that reads and PING, which use the same
+ * connection, always find a free call. */
+#define RENEWS_MAX (LIMIT_BUS_CALLS_MAX / 2)
+
 /* A request that was sent to the leader. Its body is kept for another attempt. */
 struct forwarded {
     struct forward *forward;
@@ -83,6 +87,7 @@ static const struct forwardable {
     {PROTO_PROPOSE_SINCE, peers_call, LIMIT_WRITE_MS_MAX, false, false, answer_propose},
     {PROTO_READ_INDEX, peers_call_small, LIMIT_WRITE_MS_MAX, true, false, answer_read_index},
     {PROTO_LEASE, peers_call, LIMIT_WRITE_MS_MAX, true, true, answer_lease},
+    {PROTO_RENEW, peers_call_small, LIMIT_WRITE_MS_MAX, true, true, answer_lease},
     {PROTO_LEASE_LIST, peers_call, LIMIT_WRITE_MS_MAX, true, true, answer_lease},
     {PROTO_JOIN, peers_call_small, LIMIT_MEMBERS_MS_MAX, false, false, answer_members},
     {PROTO_REMOVE, peers_call_small, LIMIT_MEMBERS_MS_MAX, false, false, answer_members},
@@ -200,11 +205,34 @@ bool forward_is_needed(const struct forward *forward, const struct bus_request *
            availability_may_serve(raftd->availability);
 }
 
+/* Returns false if the RENEW was refused or is held. */
+static bool admit_renew(struct forward *forward, const struct bus_request *request,
+                        uint64_t arrived_us)
+{
+    struct raftd *raftd = forward->raftd;
+    uint16_t version = peers_version(raftd->peers, consensus_raft(raftd->consensus)->leader);
+    const struct forwarded *other;
+    unsigned count = 0;
+    if (version && version < RENEW_SINCE) {
+        leases_refuse(&request->route, request->type, PROTO_STATUS_BAD_REQUEST);
+        return false;
+    }
+    LIST_FOREACH(other, &forward->pending, others)
+    {
+        count += other->request.type == PROTO_RENEW && !other->is_repeated;
+    }
+    if (count >= RENEWS_MAX && !held_repeat(raftd->held, request, arrived_us))
+        leases_refuse(&request->route, request->type, PROTO_STATUS_BUSY);
+    return count < RENEWS_MAX;
+}
+
 void forward_send(struct forward *forward, const struct bus_request *request, uint64_t arrived_us)
 {
     struct raftd *raftd = forward->raftd;
     const struct raft *raft = consensus_raft(raftd->consensus);
     const struct forwardable *kind = forwardable_of(request->type);
+    if (request->type == PROTO_RENEW && !admit_renew(forward, request, arrived_us))
+        return;
     struct forwarded *forwarded = forwarded_new(forward, request);
     forwarded->kind = kind;
     forwarded->arrived_us = arrived_us;
@@ -258,7 +286,7 @@ int forward_receive(struct forward *forward, uint64_t from, struct bus_request *
         forward_return(forward, request);
     else if (message.type == PROTO_READ_INDEX)
         raftd_read_index(raftd, &request->route, from, message.term);
-    else if (message.type == PROTO_LEASE || message.type == PROTO_LEASE_LIST)
+    else if (forwardable_of(message.type)->answer == answer_lease)
         return leases_on_request(raftd->leases, request, from, message.term);
     else
         raftd_handle(raftd, request);

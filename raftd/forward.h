@@ -40,6 +40,6 @@ void forward_send(struct forward *forward, const struct bus_request *request, ui
 void forward_on_role(struct forward *forward);
 /* FORWARD from another member. 0 or -EPROTO. */
 int forward_receive(struct forward *forward, uint64_t from, struct bus_request *request);
-/* A request for the leader that this node cannot answer because it is not the leader any more.
- * Nothing was done. */
+/* A request for the leader that this node cannot handle now, usually because it is not the leader
+ * any more. Nothing was done, and the request is repeated after a moment. */
 void forward_return(struct forward *forward, const struct bus_request *request);

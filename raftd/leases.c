@@ -6,9 +6,13 @@
 #include "proto/lease.h"
 #include "proto/lease_list.h"
 #include "proto/message.h"
+#include "proto/renewal.h"
+#include "proto/token.h"
 #include "raftd/raftd.h"
 
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 
 _Static_assert(LEASES_PENDING_MAX + FEED_CALLS_MAX < LIMIT_BUS_CALLS_MAX,
                "APPLY is always possible");
@@ -21,12 +25,18 @@ struct pending_lease {
     struct leases *leases;
     uint64_t read;          /* 0: free */
     struct bus_route route; /* zeros: the next leader responds */
-    uint16_t type;          /* PROTO_LEASE or PROTO_LEASE_LIST */
+    uint16_t type;          /* PROTO_LEASE, PROTO_LEASE_LIST or PROTO_RENEW */
     union {
         struct lease_request request;
         struct lease_list list;
+        struct renew_head renew;
     };
+    struct buffer body; /* as it has arrived */
 };
+
+/* The ids that commands have named are a Bloom filter. A false match delays an expiry by up to a
+ * second. */
+#define NAMED_BITS_LOG 18u
 
 /* Polls that have not ended: one for this leadership, the others for earlier ones. */
 #define POLLS_MAX 4u
@@ -41,12 +51,18 @@ struct leases {
     struct raftd *raftd;
     uint64_t read_last;
     struct pending_lease pending[LEASES_PENDING_MAX];
-    unsigned uses;       /* calls of LEASE_USE and LEASE_LIST_USE in flight */
-    uint64_t probe_ms;   /* one of them should end by then */
-    uint64_t poll_read;  /* confirms the leader for the next poll; 0: none */
-    uint64_t asked_term; /* of the poll that is under way; 0: there is none */
-    uint64_t ask_ms;     /* no poll begins before */
-    uint64_t ask_index;  /* nor before storaged has applied this entry */
+    unsigned uses;         /* calls of LEASE_USE and LEASE_LIST_USE in flight */
+    uint64_t probe_ms;     /* one of them should end by then */
+    uint64_t poll_read;    /* confirms the leader for the next poll; 0: none */
+    uint64_t asked_term;   /* of the poll that is under way; 0: there is none */
+    uint64_t ask_ms;       /* no poll begins before */
+    uint64_t ask_index;    /* nor before storaged has applied this entry */
+    uint64_t report_epoch; /* of the storaged whose commands end there */
+
+    uint8_t named[(1u << NAMED_BITS_LOG) / 8]; /* since the last poll was sent */
+    bool has_named;
+    uint64_t doubted_id;          /* storaged is asked again whether it has expired; 0: none */
+    struct buffer doubted_revoke; /* a PROPOSE */
 };
 
 static const struct bus_route nobody;
@@ -71,13 +87,17 @@ static bool may_save(const struct raftd *raftd)
 
 static uint16_t reply_type(uint16_t type)
 {
-    return type == PROTO_LEASE_LIST ? PROTO_LEASE_LISTED : PROTO_LEASE_OK;
+    return type == PROTO_RENEW        ? PROTO_RENEWED
+           : type == PROTO_LEASE_LIST ? PROTO_LEASE_LISTED
+                                      : PROTO_LEASE_OK;
 }
 
 void leases_refuse(const struct bus_route *route, uint16_t type, uint16_t status)
 {
     struct buffer body = {0};
-    if (type == PROTO_LEASE_LIST)
+    if (type == PROTO_RENEW)
+        renewed_begin(&body, &(struct renewed_head){status});
+    else if (type == PROTO_LEASE_LIST)
         lease_listed_begin(&body, &(struct lease_listed_head){.status = status});
     else
         lease_ok_begin(&body, &(struct lease_reply){.status = status});
@@ -85,12 +105,16 @@ void leases_refuse(const struct bus_route *route, uint16_t type, uint16_t status
     buffer_free(&body);
 }
 
-static int decode(struct bus_request *request, struct pending_lease *ret_pending)
+static int decode(const struct bus_request *request, struct pending_lease *ret_pending)
 {
+    struct wire_reader body = request->body;
+    struct message_list renewals;
     ret_pending->route = request->route;
     ret_pending->type = request->type;
-    return request->type == PROTO_LEASE_LIST ? lease_list_decode(&request->body, &ret_pending->list)
-                                             : lease_decode(&request->body, &ret_pending->request);
+    if (request->type == PROTO_RENEW)
+        return renew_decode(&body, &ret_pending->renew, &renewals);
+    return request->type == PROTO_LEASE_LIST ? lease_list_decode(&body, &ret_pending->list)
+                                             : lease_decode(&body, &ret_pending->request);
 }
 
 static struct pending_lease *find(struct leases *leases, uint64_t read)
@@ -116,6 +140,9 @@ int leases_on_request(struct leases *leases, struct bus_request *request, uint64
     }
     if (pending) {
         asked.read = ++leases->read_last | READ_FLAG;
+        asked.body = pending->body;
+        asked.body.length = 0;
+        buffer_append(&asked.body, request->body.at, request->body.left);
         *pending = asked;
         /* The index may come before this returns. */
         outcome = consensus_read(leases->raftd->consensus, pending->read, forwarder, term);
@@ -131,67 +158,95 @@ int leases_on_request(struct leases *leases, struct bus_request *request, uint64
 /* The request is repeated, by this leader or the next one. */
 static void give_back(struct pending_lease *pending)
 {
-    struct buffer body = {0};
-    if (pending->type == PROTO_LEASE_LIST)
-        lease_list_encode(&body, &pending->list);
-    else
-        lease_encode(&body, &pending->request);
     struct bus_request request = {.route = pending->route,
                                   .type = pending->type,
-                                  .body = wire_reader_of(body.bytes, body.length)};
+                                  .body =
+                                      wire_reader_of(pending->body.bytes, pending->body.length)};
     pending->route = nobody;
     if (request.route.server)
         forward_return(pending->leases->raftd->forward, &request);
-    buffer_free(&body);
 }
 
-static bool propose_clear(struct raftd *raftd, uint64_t id)
+static void add_clear(struct buffer *into, uint64_t id)
 {
-    struct buffer command = {0}, body = {0};
+    struct buffer command = {0};
     clear_deadline_encode(&command, &(struct clear_deadline){id});
-    propose_begin(&body);
-    propose_take(&body, &command, true);
-    bool is_proposed = may_save(raftd) && propose(raftd, wire_reader_of(body.bytes, body.length));
-    buffer_free(&body);
-    return is_proposed;
+    propose_take(into, &command, true);
 }
 
-static void use(struct pending_lease *pending, uint64_t commit_index);
+/* Adds a command to a PROPOSE for each saved deadline that the reply must wait for. */
+static void add_clears(struct buffer *into, const struct pending_lease *pending,
+                       struct wire_reader reply)
+{
+    struct wire_reader body = wire_reader_of(pending->body.bytes, pending->body.length);
+    struct message_list renewals, results;
+    struct renew_record renewal;
+    struct renewed_record result;
+    if (pending->type == PROTO_LEASE && wire_get_u16(&reply) == PROTO_STATUS_GAP)
+        add_clear(into, pending->request.id);
+    if (pending->type != PROTO_RENEW || !pending->renew.clears_deadlines ||
+        renew_decode(&body, &(struct renew_head){0}, &renewals) ||
+        renewed_decode(&reply, &(struct renewed_head){0}, &results))
+        return;
+    while (renew_next(&renewals, &renewal) && renewed_next(&results, &result))
+        if (result.status == PROTO_STATUS_GAP)
+            add_clear(into, renewal.id);
+}
+
+static void use(struct pending_lease *pending, uint64_t index_min);
 
 static void on_used(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
     struct pending_lease *pending = context;
     struct raftd *raftd = pending->leases->raftd;
+    struct buffer clears = {0};
     pending->leases->uses--;
     pending->leases->probe_ms = loop_now_ms(raftd->loop) + LEASES_PROBE_MS;
     pending->read = 0;
-    if (end != BUS_REPLIED || (type != PROTO_LEASE_USED && type != PROTO_LEASE_LIST_USED)) {
+    if (end != BUS_REPLIED ||
+        (type != PROTO_LEASE_USED && type != PROTO_LEASE_LIST_USED && type != PROTO_RENEWED)) {
         leases_refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
         return;
     }
     struct buffer reply = {.bytes = (uint8_t *)(uintptr_t)body->at, .length = body->left};
-    if (pending->type != PROTO_LEASE || wire_get_u16(body) != PROTO_STATUS_GAP)
+    propose_begin(&clears);
+    add_clears(&clears, pending, *body);
+    if (!format_count(&clears, &propose_format))
         bus_reply(&pending->route, reply_type(pending->type), &reply);
-    else if (pending->route.server && propose_clear(raftd, pending->request.id))
-        use(pending, consensus_raft(raftd->consensus)->commit_index);
+    else if (pending->route.server && may_save(raftd) &&
+             propose(raftd, wire_reader_of(clears.bytes, clears.length)))
+        use(pending, consensus_raft(raftd->consensus)->terms.last_index);
     else
         give_back(pending);
+    buffer_free(&clears);
 }
 
-/* All actions except LEASE_SHOW wait for the entries that this node has proposed: one of them may
- * delete the lease, although storaged has been restarted since it reported the lease as expired. */
-static uint64_t index_for(const struct raft *raft, const struct pending_lease *pending,
-                          uint64_t commit_index)
+/* storaged remembers which expiries and deadlines it has reported. After a restart it does not, so a
+ * renewal must wait until they are applied. A lease is ended only after the whole log, which may
+ * give it a lock. */
+static uint64_t index_for(const struct pending_lease *pending, uint64_t commit_index)
 {
-    return pending->type == PROTO_LEASE_LIST || pending->request.action == LEASE_SHOW
-               ? commit_index
-               : raft->terms.last_index;
+    const struct leases *leases = pending->leases;
+    enum lease_action action = pending->type == PROTO_RENEW   ? LEASE_RENEW
+                               : pending->type == PROTO_LEASE ? pending->request.action
+                                                              : LEASE_SHOW;
+    bool has_restarted =
+        feed_storaged_hello(leases->raftd->feed)->boot_epoch != leases->report_epoch;
+    if (action == LEASE_END || action == LEASE_LEAVE)
+        return consensus_raft(leases->raftd->consensus)->terms.last_index;
+    return action == LEASE_RENEW && has_restarted ? MAX(commit_index, leases->ask_index)
+                                                  : commit_index;
 }
 
 /* Returns the type of the message. */
 static uint16_t encode_use(struct buffer *into, const struct pending_lease *pending,
                            uint64_t leadership, uint64_t index_min)
 {
+    if (pending->type == PROTO_RENEW) {
+        renew_use_encode(into, &(struct renew_use){leadership, index_min, pending->body.bytes,
+                                                   pending->body.length});
+        return PROTO_RENEW_USE;
+    }
     if (pending->type == PROTO_LEASE_LIST) {
         lease_list_use_encode(into, &(struct lease_list_use){leadership, index_min, pending->list});
         return PROTO_LEASE_LIST_USE;
@@ -200,18 +255,21 @@ static uint16_t encode_use(struct buffer *into, const struct pending_lease *pend
     return PROTO_LEASE_USE;
 }
 
-static void use(struct pending_lease *pending, uint64_t commit_index)
+static void use(struct pending_lease *pending, uint64_t index_min)
 {
     struct leases *leases = pending->leases;
-    const struct raft *raft = consensus_raft(leases->raftd->consensus);
+    struct feed *feed = leases->raftd->feed;
     uint64_t now_ms = loop_now_ms(leases->raftd->loop);
     struct buffer body = {0};
-    uint16_t type =
-        encode_use(&body, pending, raft->hard_state.term, index_for(raft, pending, commit_index));
+    uint16_t type = encode_use(
+        &body, pending, consensus_raft(leases->raftd->consensus)->hard_state.term, index_min);
+    bool is_unknown = type == PROTO_RENEW_USE && feed_is_up(feed) &&
+                      feed_storaged_hello(feed)->version_max < RENEW_SINCE;
     pending->read = READ_CONFIRMED;
-    if (bus_call(feed_storaged(leases->raftd->feed), type, &body, now_ms + LIMIT_WRITE_MS_MAX,
-                 on_used, pending)) {
-        leases_refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
+    if (is_unknown ||
+        bus_call(feed_storaged(feed), type, &body, now_ms + LIMIT_WRITE_MS_MAX, on_used, pending)) {
+        leases_refuse(&pending->route, pending->type,
+                      is_unknown ? PROTO_STATUS_BAD_REQUEST : PROTO_STATUS_UNAVAILABLE);
         pending->read = 0;
     } else if (!leases->uses++) {
         leases->probe_ms = now_ms + LEASES_PROBE_MS;
@@ -219,64 +277,140 @@ static void use(struct pending_lease *pending, uint64_t commit_index)
     buffer_free(&body);
 }
 
+/* ---- ids that storaged may not have seen ---- */
+
+static uint32_t bit_of(uint64_t id)
+{
+    return (uint32_t)(id * 0x9e3779b97f4a7c15u >> (64 - NAMED_BITS_LOG));
+}
+
+static bool was_named(const struct leases *leases, uint64_t id)
+{
+    return leases->named[bit_of(id) / 8] >> bit_of(id) % 8 & 1;
+}
+
+bool leases_admit(struct leases *leases, struct message_list commands)
+{
+    struct propose_record record;
+    while (propose_next(&commands, &record)) {
+        uint64_t id = lease_named_by(record.command, record.command_bytes);
+        if (!id)
+            continue;
+        if (id == leases->doubted_id)
+            return false;
+        leases->named[bit_of(id) / 8] |= (uint8_t)(1u << bit_of(id) % 8);
+        leases->has_named = true;
+    }
+    return true;
+}
+
 /* ---- polling ---- */
 
 static void poll_later(struct leases *leases)
 {
-    leases->asked_term = 0;
+    leases->asked_term = leases->doubted_id = 0;
     leases->ask_ms = loop_now_ms(leases->raftd->loop) + LEASES_RETRY_MS;
 }
 
-/* A call of an earlier leadership may end after this node has become the leader again. Meanwhile,
- * clients may have renewed these leases through another leader. */
-static void on_polled(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
+/* Returns false if the reply is useless. A call of an earlier leadership may end after this node has
+ * become the leader again. Meanwhile, clients may have renewed these leases through another leader. */
+static bool end_call(struct poll_call *call, enum bus_end end, uint16_t type, uint16_t wanted)
 {
-    struct poll_call *slot = context, call = *slot;
-    struct raftd *raftd = call.leases->raftd;
-    struct message_list commands;
-    slot->term = 0;
-    if (call.term != call.leases->asked_term)
-        return;
-    if (end != BUS_REPLIED || (type != PROTO_LEASE_POLLED && type != PROTO_EXPIRED_OK)) {
-        poll_later(call.leases);
-        return;
-    }
-    struct wire_reader report = *body;
-    call.leases->asked_term = 0;
-    if (!propose_decode(body, &commands) && commands.left && propose(raftd, report))
-        call.leases->ask_index = consensus_raft(raftd->consensus)->terms.last_index;
+    struct leases *leases = call->leases;
+    bool is_current = call->term == leases->asked_term;
+    call->term = 0;
+    if (!is_current)
+        return false;
+    leases->asked_term = leases->doubted_id = 0;
+    if (end != BUS_REPLIED || type != wanted)
+        poll_later(leases);
+    return end == BUS_REPLIED && type == wanted;
 }
 
-/* Returns the type of the message. */
-static uint16_t encode_poll(const struct raftd *raftd, struct buffer *into)
+static void begin_call(struct leases *leases, uint16_t type, struct buffer *body, bus_reply_fn *fn)
 {
-    const struct raft *raft = consensus_raft(raftd->consensus);
-    if (feed_storaged_hello(raftd->feed)->version_max < LEASE_POLL_SINCE) {
-        expired_encode(into, raft->hard_state.term);
-        return PROTO_EXPIRED;
+    struct raftd *raftd = leases->raftd;
+    struct poll_call *call = leases->polls;
+    while (call->term && ++call < leases->polls + POLLS_MAX)
+        ;
+    if (call < leases->polls + POLLS_MAX &&
+        !bus_call(feed_storaged(raftd->feed), type, body,
+                  loop_now_ms(raftd->loop) + LEASES_POLL_MS_MAX, fn, call))
+        *call = (struct poll_call){leases, leases->asked_term};
+    else
+        poll_later(leases);
+}
+
+static void propose_report(struct leases *leases, const struct buffer *report)
+{
+    struct raftd *raftd = leases->raftd;
+    if (!format_count(report, &propose_format) ||
+        !propose(raftd, wire_reader_of(report->bytes, report->length)))
+        return;
+    leases->ask_index = consensus_raft(raftd->consensus)->terms.last_index;
+    leases->report_epoch = feed_storaged_hello(raftd->feed)->boot_epoch;
+}
+
+/* storaged does not find a lease that it has reported, but finds a new one with that id. */
+static void on_shown(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
+{
+    struct poll_call *call = context;
+    if (end_call(call, end, type, PROTO_LEASE_USED) && wire_get_u16(body) == PROTO_STATUS_NOT_FOUND)
+        propose_report(call->leases, &call->leases->doubted_revoke);
+}
+
+static void ask_again(struct leases *leases, uint64_t id)
+{
+    const struct raft *raft = consensus_raft(leases->raftd->consensus);
+    struct lease_use show = {.leadership = raft->hard_state.term,
+                             .index_min = raft->terms.last_index,
+                             .request = {.action = LEASE_SHOW, .id = id, .token = TOKEN_ADMIN}};
+    leases->asked_term = raft->hard_state.term;
+    leases->doubted_id = id;
+    begin_call(leases, PROTO_LEASE_USE, lease_use_message(&show), on_shown);
+}
+
+/* One doubt is resolved at a time. storaged reports the other leases again. */
+static void on_polled(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
+{
+    struct leases *leases = ((struct poll_call *)context)->leases;
+    struct message_list commands;
+    struct propose_record record;
+    struct buffer certain = {0};
+    uint64_t doubted_id = 0;
+    if (!end_call(context, end, type, PROTO_LEASE_POLLED) || propose_decode(body, &commands))
+        return;
+    propose_begin(&certain);
+    while (propose_next(&commands, &record)) {
+        /* Only a REVOKE or FORGET may use the reserve; deadlines could look like a REVOKE. */
+        uint64_t id =
+            record.may_use_reserve ? lease_named_by(record.command, record.command_bytes) : 0;
+        if (!id || !was_named(leases, id)) {
+            propose_add(&certain, &record);
+        } else if (!doubted_id) {
+            doubted_id = id;
+            propose_begin(&leases->doubted_revoke);
+            propose_add(&leases->doubted_revoke, &record);
+        }
     }
-    lease_poll_encode(into, &(struct lease_poll){.leadership = raft->hard_state.term,
-                                                 .index_min = raft->terms.last_index,
-                                                 .may_save = may_save(raftd),
-                                                 .key_budget = raftd->key_budget});
-    return PROTO_LEASE_POLL;
+    propose_report(leases, &certain);
+    buffer_free(&certain);
+    if (doubted_id)
+        ask_again(leases, doubted_id);
 }
 
 static void send_poll(struct leases *leases)
 {
-    struct raftd *raftd = leases->raftd;
-    struct poll_call *call = leases->polls;
-    struct buffer body = {0};
-    uint16_t type = encode_poll(raftd, &body);
-    while (call->term && ++call < leases->polls + POLLS_MAX)
-        ;
-    if (call < leases->polls + POLLS_MAX &&
-        !bus_call(feed_storaged(raftd->feed), type, &body,
-                  loop_now_ms(raftd->loop) + LEASES_POLL_MS_MAX, on_polled, call))
-        *call = (struct poll_call){leases, leases->asked_term};
-    else
-        poll_later(leases);
-    buffer_free(&body);
+    const struct raftd *raftd = leases->raftd;
+    const struct raft *raft = consensus_raft(raftd->consensus);
+    struct lease_poll poll = {.leadership = raft->hard_state.term,
+                              .index_min = raft->terms.last_index,
+                              .may_save = may_save(raftd),
+                              .key_budget = raftd->key_budget};
+    if (leases->has_named)
+        memset(leases->named, 0, sizeof(leases->named));
+    leases->has_named = false;
+    begin_call(leases, PROTO_LEASE_POLL, lease_poll_message(&poll), on_polled);
 }
 
 void leases_flush(struct leases *leases)
@@ -307,7 +441,7 @@ bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index)
         return false;
     struct pending_lease *pending = find(leases, read);
     if (pending)
-        use(pending, index);
+        use(pending, index_for(pending, index));
     else if (read == leases->poll_read)
         send_poll(leases);
     return true;
@@ -317,7 +451,7 @@ bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index)
 void leases_on_leadership_lost(struct leases *leases)
 {
     leases->ask_index = 0; /* the entry may be truncated */
-    leases->asked_term = leases->poll_read = 0;
+    leases->asked_term = leases->poll_read = leases->doubted_id = 0;
     for (unsigned i = 0; i < LEASES_PENDING_MAX; i++) {
         struct pending_lease *pending = &leases->pending[i];
         if (pending->read)
@@ -338,5 +472,10 @@ struct leases *leases_new(struct raftd *raftd)
 
 void leases_free(struct leases *leases)
 {
+    if (!leases)
+        return;
+    for (unsigned i = 0; i < LEASES_PENDING_MAX; i++)
+        buffer_free(&leases->pending[i].body);
+    buffer_free(&leases->doubted_revoke);
     free(leases);
 }

@@ -3,7 +3,8 @@
  *
  *   LEASE --a majority confirms the leader--> LEASE_USE to storaged --> LEASE_OK
  *
- * LEASE_LIST (proto/lease_list.h) takes the same way in LEASE_LIST_USE.
+ * LEASE_LIST (proto/lease_list.h) takes the same way in LEASE_LIST_USE, and RENEW (proto/renewal.h)
+ * in RENEW_USE. Like a read, a renewal waits only for entries that are committed.
  *
  * Without the confirmation, a former leader could renew a lease that the new leader lets expire.
  *
@@ -11,10 +12,16 @@
  * reply contains commands, for example to delete expired leases. They are proposed like those of
  * httpd, but nobody receives the results: storaged repeats a command that was not applied. The next
  * call follows after these entries have been applied, so that storaged does not repeat commands that
- * are still on their way. Owner: raftd. */
+ * are still on their way.
+ *
+ * A REVOKE names only an id, and storaged has not seen the end of the log, where clients may have
+ * revoked the lease and granted the id again. So raftd notes the ids that commands name after each
+ * poll, and does not propose the expiry of such a lease. Instead, it holds back further commands for
+ * this id, and asks storaged again when the log is applied. Owner: raftd. */
 #pragma once
 
 #include "common/bus/bus.h"
+#include "proto/format.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -33,11 +40,14 @@ struct leases;
 
 struct leases *leases_new(struct raftd *raftd);
 void leases_free(struct leases *leases);
-/* A LEASE or LEASE_LIST. `forwarder` and `term`: as for consensus_read. Returns 0 or -EPROTO. */
+/* A LEASE, LEASE_LIST or RENEW. `forwarder` and `term`: as for consensus_read. Returns 0 or
+ * -EPROTO. */
 int leases_on_request(struct leases *leases, struct bus_request *request, uint64_t forwarder,
                       uint64_t term);
 /* Nothing was done. `type` is that of the request. */
 void leases_refuse(const struct bus_route *route, uint16_t type, uint16_t status);
+/* Must see the commands of each PROPOSE before they are appended. False: they have to wait. */
+bool leases_admit(struct leases *leases, struct message_list commands);
 /* False: this is not a read of this module. */
 bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index);
 /* This node is not the leader any more: its waiting requests are answered by the next one. */

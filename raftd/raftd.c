@@ -147,6 +147,13 @@ int raftd_open(struct raftd *raftd, struct error *error)
         return code;
     open_replication(raftd);
     open_scaling(raftd);
+    raftd->lease_barrier =
+        lease_barrier_new(&(struct lease_barrier_options){.loop = raftd->loop,
+                                                          .consensus = raftd->consensus,
+                                                          .feed = raftd->feed,
+                                                          .peers = raftd->peers,
+                                                          .server = &raftd->server,
+                                                          .first_number = raftd->instance});
     raftd->catch_up = (struct catch_up){.loop = raftd->loop,
                                         .consensus = raftd->consensus,
                                         .peers = raftd->peers,
@@ -219,6 +226,7 @@ void raftd_flush(struct raftd *raftd)
     transfer_if_unable(raftd, health);
     changes_flush(raftd->changes);
     raftd->key_budget = key_budget_of(raftd, health);
+    lease_barrier_flush(raftd->lease_barrier);
     leases_flush(raftd->leases);
     consensus_keep_after(raftd->consensus, snapshot_out_keep_after(raftd->snapshot_out));
     int code = replicate_flush(raftd->replicate);
@@ -270,6 +278,7 @@ void raftd_close(struct raftd *raftd)
     reads_free(raftd->reads);
     held_free(raftd->held);
     forward_free(raftd->forward);
+    lease_barrier_free(raftd->lease_barrier);
     leases_free(raftd->leases);
     nodes_free(raftd->nodes);
     buffer_free(&raftd->reply);

@@ -14,6 +14,7 @@
  *   scaling        makes the members follow members_file        (scaling.h)
  *   availability   whether this node may answer for keys        (availability.h)
  *   catch_up       whether this node is ready                   (catch_up.h)
+ *   lease_barrier  keeps leases alive while renewals wait       (lease_barrier.h)
  *   held, forward  requests that wait for the leader, or are sent to it
  *   nodes          how all nodes are doing                      (nodes.h)
  *   dispatch       receives the messages of httpd               (dispatch.c)
@@ -32,6 +33,7 @@
 #include "raftd/disk/disk_space.h"
 #include "raftd/forward.h"
 #include "raftd/held.h"
+#include "raftd/lease_barrier.h"
 #include "raftd/leases.h"
 #include "raftd/members/availability.h"
 #include "raftd/members/changes.h"
@@ -64,6 +66,7 @@ struct raftd {
     struct held *held;
     struct forward *forward;
     struct leases *leases;
+    struct lease_barrier *lease_barrier;
     struct nodes *nodes;
     struct peers *peers;
     struct changes *changes;

@@ -267,6 +267,8 @@ PASS_TO(expiry, expiry_on_expired)
 PASS_TO(expiry, expiry_on_poll)
 PASS_TO(expiry, expiry_on_use)
 PASS_TO(expiry, expiry_on_list)
+PASS_TO(expiry, expiry_on_renew)
+PASS_TO(expiry, expiry_on_due)
 PASS_TO(lock_waits, lock_waits_on_request)
 PASS_TO(token_calls, token_calls_on_request)
 
@@ -299,6 +301,8 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_LEASE_POLL] = pass_to_expiry_on_poll,
     [PROTO_LEASE_USE] = pass_to_expiry_on_use,
     [PROTO_LEASE_LIST_USE] = pass_to_expiry_on_list,
+    [PROTO_RENEW_USE] = pass_to_expiry_on_renew,
+    [PROTO_LEASE_DUE] = pass_to_expiry_on_due,
     [PROTO_LOCK_WAIT] = pass_to_lock_waits_on_request,
     [PROTO_TOKENS] = pass_to_token_calls_on_request,
     [PROTO_BACKUP] = pass_to_backups_on_request,

@@ -5,6 +5,7 @@
 #include "httpd/api/ttl.h"
 #include "httpd/backend/access.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/renewals.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "proto/message.h"
@@ -110,7 +111,7 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
     struct message_list keys;
     if (!status)
         status = lease_ok_decode(body, &reply, &keys) ? PROTO_STATUS_UNKNOWN : reply.status;
-    if (status == PROTO_STATUS_UNKNOWN && !is_renewal(request))
+    if (status == PROTO_STATUS_UNKNOWN)
         status = PROTO_STATUS_UNAVAILABLE; /* nothing was to be changed */
     if (status)
         answer_failure(request, status);
@@ -118,13 +119,44 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
         ((const struct lease_data *)request->data)->answer(request, &reply, &keys);
 }
 
+static void on_renewed(void *context, const struct renewed_record *result)
+{
+    struct lease_reply reply = {
+        .ttl_ms = result->ttl_ms, .remaining_ms = result->ttl_ms, .keys_count = result->keys_count};
+    if (result->status)
+        answer_failure(context, result->status);
+    else
+        answer_lease(context, &reply, &(struct message_list){.left = 0});
+}
+
+static void on_renewal_timeout(struct request *request)
+{
+    renewal_expire(((struct lease_data *)request->data)->renewal);
+}
+
+static void renew(struct request *request)
+{
+    struct lease_data *data = request->data;
+    request_stop_waiting(request);
+    request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_renewal_timeout); /* also ends a drain */
+    renewals_add(request->front,
+                 &(struct renewal_options){.record = {data->lease.id, request->token},
+                                           .on_end = on_renewed,
+                                           .context = request,
+                                           .slot = &data->renewal});
+}
+
 void leases_serve_use(struct request *request)
 {
     const struct lease_data *data = request->data;
-    struct lease_request use = {.action = is_renewal(request) ? LEASE_RENEW : LEASE_SHOW,
+    struct lease_request use = {.action = LEASE_SHOW,
                                 .id = data->lease.id,
                                 .token = request->token,
                                 .lock_bytes = data->lock_bytes};
+    if (is_renewal(request)) {
+        renew(request);
+        return;
+    }
     if (data->lock_bytes)
         memcpy(use.lock, data->lock, data->lock_bytes);
     question_ask_for(request, (struct question_options){.type = PROTO_LEASE,
@@ -133,6 +165,13 @@ void leases_serve_use(struct request *request)
 }
 
 /* ---- the request ---- */
+
+static void free_data(void *context)
+{
+    struct lease_data *data = context;
+    renewal_leave(data->renewal);
+    free(data);
+}
 
 static struct key_lease *set_data(struct request *request, const struct write_kind *kind)
 {
@@ -143,7 +182,7 @@ static struct key_lease *set_data(struct request *request, const struct write_ki
     if (request->method == METHOD_DELETE)
         data->write.since = access_key_check_since(request);
     data->answer = answer_lease;
-    request_set_data(request, data, free);
+    request_set_data(request, data, free_data);
     request->write = &data->write;
     return &data->lease;
 }

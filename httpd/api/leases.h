@@ -1,5 +1,5 @@
-/* The paths /leases and /leases/ID. Creating and deleting a lease are writes (writes.h). To renew or
- * show one, httpd asks raftd with LEASE (proto/lease.h).
+/* The paths /leases and /leases/ID. Creating and deleting a lease are writes (writes.h). To show
+ * one, httpd asks raftd with LEASE (proto/lease.h). Renewals are sent in batches (renewals.h).
  *
  * Invariant 8: a renewal that was sent and not answered is reported as unknown (504). */
 #pragma once
@@ -14,9 +14,10 @@
 struct lease_data {
     struct write write; /* to create or delete it */
     struct key_lease lease;
-    const uint8_t *lock;    /* its name, in the target of the request */
-    size_t lock_bytes;      /* 0: the request is for a lease */
-    struct lock_wait *wait; /* for the lock (lock_waits.h); NULL: the client does not wait now */
+    const uint8_t *lock;     /* its name, in the target of the request */
+    size_t lock_bytes;       /* 0: the request is for a lease */
+    struct lock_wait *wait;  /* for the lock (lock_waits.h); NULL: the client does not wait now */
+    struct renewal *renewal; /* that is under way, or NULL */
     /* Answers with a successful LEASE_OK. */
     void (*answer)(struct request *request, const struct lease_reply *reply,
                    struct message_list *keys);

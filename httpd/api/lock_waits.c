@@ -7,6 +7,7 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/renewals.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
 #include "proto/lease.h"
@@ -23,6 +24,7 @@ struct lock_wait {
     uint64_t token;            /* of the client */
     enum lease_action action;  /* of the next LEASE */
     struct question *question; /* the LEASE that was asked, or NULL */
+    struct renewal *renewal;   /* the same for LEASE_RENEW */
     struct loop_timer timer;   /* when the next one is due */
     bool has_key;              /* an Idempotency-Key */
     bool only_confirms;
@@ -55,22 +57,31 @@ static void set_timer(struct lock_wait *wait, uint64_t ms)
 
 static void on_used(void *context, unsigned status, struct wire_reader *body);
 
+static void on_result(void *context, const struct renewed_record *result);
+
 static void ask(struct lock_wait *wait)
 {
-    struct lock_waits *waits = wait->waits;
+    struct front *front = wait->waits->front;
     struct lease_request use = {.action = wait->action, .id = wait->lease, .token = wait->token};
-    question_ask(waits->front, &(struct question_options){.type = PROTO_LEASE,
-                                                          .body = lease_message(&use),
-                                                          .on_end = on_used,
-                                                          .context = wait,
-                                                          .slot = &wait->question});
+    renewal_leave(wait->renewal);
+    if (wait->action == LEASE_RENEW)
+        renewals_add(front, &(struct renewal_options){.record = {wait->lease, wait->token},
+                                                      .on_end = on_result,
+                                                      .context = wait,
+                                                      .slot = &wait->renewal});
+    else
+        question_ask(front, &(struct question_options){.type = PROTO_LEASE,
+                                                       .body = lease_message(&use),
+                                                       .on_end = on_used,
+                                                       .context = wait,
+                                                       .slot = &wait->question});
     set_timer(wait, wait->ttl_ms / 3);
 }
 
 static void on_due(void *context)
 {
     struct lock_wait *wait = context;
-    if (wait->question)
+    if (wait->question || wait->renewal)
         set_timer(wait, wait->ttl_ms / 3);
     else
         ask(wait);
@@ -83,6 +94,7 @@ static void wait_free(struct lock_wait *wait)
     loop_timer_cancel(wait->waits->front->loop, &wait->timer);
     if (wait->question)
         question_leave(wait->question);
+    renewal_leave(wait->renewal);
     TAILQ_REMOVE(&wait->waits->list, wait, others);
     free(wait);
 }
@@ -169,21 +181,26 @@ static void on_ended(struct lock_wait *wait, unsigned status)
         answer_status(request, status, NULL);
 }
 
-static void on_used(void *context, unsigned status, struct wire_reader *body)
+static void on_result(void *context, const struct renewed_record *result)
 {
-    static struct lease_reply reply;
     struct lock_wait *wait = context;
-    struct message_list keys;
-    if (status || lease_ok_decode(body, &reply, &keys))
-        reply.status = PROTO_STATUS_UNAVAILABLE;
-    if (reply.status == PROTO_STATUS_NOT_FOUND || access_is_refusal(reply.status))
-        on_ended(wait, reply.status);
-    else if (reply.status == PROTO_STATUS_OK && wait->request)
-        on_renewed(wait, reply.fence);
-    else if (reply.status == PROTO_STATUS_OK && wait->action == LEASE_LEAVE && reply.fence)
+    if (result->status == PROTO_STATUS_NOT_FOUND || access_is_refusal(result->status))
+        on_ended(wait, result->status);
+    else if (result->status == PROTO_STATUS_OK && wait->request)
+        on_renewed(wait, result->fence);
+    else if (result->status == PROTO_STATUS_OK && wait->action == LEASE_LEAVE && result->fence)
         wait_free(wait);
     else /* also until the lease that has ended is gone */
         set_timer(wait, HTTPD_LOCK_RETRY_MS);
+}
+
+static void on_used(void *context, unsigned status, struct wire_reader *body)
+{
+    struct lease_reply reply = {0};
+    struct message_list keys;
+    if (status || lease_ok_decode(body, &reply, &keys))
+        reply.status = PROTO_STATUS_UNAVAILABLE;
+    on_result(context, &(struct renewed_record){.status = reply.status, .fence = reply.fence});
 }
 
 /* ---- LOCK_WAIT ---- */

@@ -5,6 +5,7 @@
 #include "httpd/backend/access.h"
 #include "proto/apply.h"
 #include "proto/message.h"
+#include "proto/renewal.h"
 
 static const struct {
     const char *url;
@@ -86,6 +87,11 @@ static void on_cast(void *context, uint16_t type, struct wire_reader *body)
     const struct edge *edge = context;
     struct call_result call;
     struct standing standing;
+    struct barrier barrier;
+    if (edge->peer == EDGE_RAFTD && type == PROTO_BARRIER && !barrier_decode(body, &barrier)) {
+        edge->front->on_barrier(edge->front->renewals, barrier.number);
+        return;
+    }
     if (edge->peer == EDGE_RAFTD && type == PROTO_STANDING && !standing_decode(body, &standing)) {
         edge->front->standing = standing;
         return;

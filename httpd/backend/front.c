@@ -13,6 +13,7 @@
 #include "httpd/backend/question.h"
 #include "httpd/backend/reads.h"
 #include "httpd/backend/reconnect.h"
+#include "httpd/backend/renewals.h"
 #include "httpd/backend/views.h"
 #include "httpd/backend/writes.h"
 #include "httpd/http/server.h"
@@ -75,6 +76,7 @@ static void at_turn_end(void *context)
     views_at_turn_end(front);
     if (front->at_turn_end)
         front->at_turn_end(front);
+    renewals_at_turn_end(front->renewals);
     questions_at_turn_end(front);
     each_server(front, server_finish_turn);
     figures_publish(front);
@@ -126,12 +128,14 @@ int front_open(struct front *front, int listen_fd, int admin_fd, struct error *e
 {
     front->on_edge_up = on_edge_up;
     front->on_tokens = on_tokens;
+    front->on_barrier = renewals_on_barrier;
     TAILQ_INIT(&front->disconnected);
     TAILQ_INIT(&front->parts);
     front->questions = questions_new();
     front->views = views_new();
     front->writes = writes_new(front);
     front->reads = reads_new(front, front->read_call);
+    front->renewals = renewals_new(front);
     front->gather = gather_new(front->loop);
     front->changes = changes_new(front, front->watch_call);
     front->liveness = liveness_new(front);
@@ -182,6 +186,7 @@ void front_free(struct front *front)
     views_end(front);
     writes_free(front->writes);
     reads_free(front->reads);
+    renewals_free(front->renewals);
     gather_free(front->gather);
     changes_free(front->changes);
     liveness_free(front->liveness);

@@ -91,5 +91,7 @@ struct front {
     struct request_list disconnected; /* reconnect.h */
     struct writes *writes;
     struct reads *reads;
+    struct renewals *renewals;
+    void (*on_barrier)(struct renewals *renewals, uint64_t number); /* raftd has sent BARRIER */
     struct gather *gather;
 };

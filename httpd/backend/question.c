@@ -36,6 +36,7 @@ static const struct question_row rows[] = {
     {RAFTD(MEMBER_STATUS, MEMBER_STATUS_OK),            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS},
     {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS},
+    {RAFTD(RENEW, RENEWED),                             HTTPD_RENEW_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES},
     {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS},
     {RAFTD(RAFT_METRICS, RAFT_METRICS_OK),              1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(RAFTD_PROCESS, RAFTD_PROCESS_OK),            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},

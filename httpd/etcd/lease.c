@@ -2,6 +2,7 @@
 
 #include "httpd/backend/access.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/renewals.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/counted.h"
 #include "httpd/etcd/rpc/duplex.h"
@@ -276,98 +277,119 @@ void lease_serve_leases(struct request *request)
 
 /* ---- keeping leases alive ---- */
 
-/* The next message is read after the answer to the one before. */
-struct keep_alive {
-    struct duplex duplex; /* first */
-    struct question *question;
-    int64_t id;              /* of the lease in the question */
-    uint64_t since_ms;       /* when it was asked first */
-    struct loop_timer pause; /* until it is asked again, or raftd is checked */
-};
-
-/* A renewal without an answer is repeated after this time: a daemon may be restarting. */
-#define REPEAT_MS 20u
+/* etcd's client renews all its leases on one stream. So messages are read while earlier ones wait for
+ * their responses, up to this number for one stream and for all streams. Then a stream continues after
+ * its next response. */
+#define KEEP_ALIVES_OF_STREAM_MAX 16384u
+#define KEEP_ALIVES_MAX (8 * KEEP_ALIVES_OF_STREAM_MAX)
 /* While it waits, the stream ends if raftd hangs, so that the client renews at another node in time. */
 #define CHECK_MS 100u
 
-static void renew(void *context);
+/* A message without a response. */
+struct keep_alive {
+    struct keep_alives *stream;
+    int64_t id;
+    struct renewal *renewal; /* NULL: it has its result, and waits for earlier messages */
+    uint16_t status;
+    uint64_t ttl_ms;
+    STAILQ_ENTRY(keep_alive) link;
+};
 
-static void repeat(struct keep_alive *stream, unsigned status)
+struct keep_alives {
+    struct duplex duplex; /* first */
+    STAILQ_HEAD(, keep_alive) messages;
+    unsigned count;
+    struct loop_timer check;
+};
+
+static unsigned keep_alives_count; /* of all streams */
+
+static void remove_first(struct keep_alives *stream)
 {
-    struct loop *loop = stream->duplex.front->loop;
-    uint64_t now_ms = loop_now_ms(loop);
-    bool is_lost = status == PROTO_STATUS_UNAVAILABLE || status == PROTO_STATUS_UNKNOWN;
-    if (is_lost && !stream->duplex.front->pulse.is_lost &&
-        now_ms < stream->since_ms + HTTPD_RECONNECT_MS_MAX)
-        loop_timer_set(loop, &stream->pause, now_ms + REPEAT_MS, renew, stream);
-    else
-        duplex_end(&stream->duplex, etcd_error_of_status(status));
+    struct keep_alive *first = STAILQ_FIRST(&stream->messages);
+    STAILQ_REMOVE_HEAD(&stream->messages, link);
+    stream->count--;
+    keep_alives_count--;
+    renewal_leave(first->renewal);
+    free(first);
 }
 
 /* Without a TTL, the client knows that the lease has expired. */
-static void on_renewed(void *context, unsigned status, struct wire_reader *body)
+static void respond(struct duplex *duplex, const struct keep_alive *message)
 {
-    struct keep_alive *stream = context;
-    struct message_list keys;
-    struct lease_reply reply;
-    loop_timer_cancel(stream->duplex.front->loop, &stream->pause);
-    status = read_use(status, body, &reply, &keys);
-    bool is_gone = status == PROTO_STATUS_NOT_FOUND || status == PROTO_STATUS_NO_LEASE;
-    if (status && !is_gone) {
-        repeat(stream, status);
+    bool is_gone =
+        message->status == PROTO_STATUS_NOT_FOUND || message->status == PROTO_STATUS_NO_LEASE;
+    if (message->status && !is_gone) {
+        duplex_end(duplex, etcd_error_of_status(message->status));
         return;
     }
-    struct etcd_response_header header = identity_header(stream->duplex.front, 0);
-    duplex_send(&stream->duplex,
+    struct etcd_response_header header = identity_header(duplex->front, 0);
+    duplex_send(duplex,
                 &(struct etcd_lease_response){.header = &header,
-                                              .ID = stream->id,
-                                              .TTL = is_gone ? 0 : seconds_of(reply.ttl_ms)});
+                                              .ID = message->id,
+                                              .TTL = is_gone ? 0 : seconds_of(message->ttl_ms)});
+}
+
+/* Responses have the order of the messages. */
+static void on_renewed(void *context, const struct renewed_record *result)
+{
+    struct keep_alive *message = context;
+    struct keep_alives *stream = message->stream;
+    message->status = result->status;
+    message->ttl_ms = result->ttl_ms;
+    while (stream->count && !STAILQ_FIRST(&stream->messages)->renewal) {
+        respond(&stream->duplex, STAILQ_FIRST(&stream->messages));
+        remove_first(stream);
+    }
+    if (!stream->count)
+        loop_timer_cancel(stream->duplex.front->loop, &stream->check);
 }
 
 static void check_raftd(void *context)
 {
-    struct keep_alive *stream = context;
+    struct keep_alives *stream = context;
     struct front *front = stream->duplex.front;
-    if (front->pulse.is_lost && stream->question)
-        question_expire(stream->question);
+    if (front->pulse.is_lost)
+        duplex_end(&stream->duplex, etcd_error_of_status(PROTO_STATUS_UNAVAILABLE));
     else
-        loop_timer_set(front->loop, &stream->pause, loop_now_ms(front->loop) + CHECK_MS,
+        loop_timer_set(front->loop, &stream->check, loop_now_ms(front->loop) + CHECK_MS,
                        check_raftd, stream);
 }
 
-static void renew(void *context)
+static void on_keep_alive(struct duplex *duplex, const void *lease)
 {
-    struct keep_alive *stream = context;
-    const struct request *request = stream->duplex.out.request;
-    struct buffer *message = use_message(request, LEASE_RENEW, stream->id);
-    check_raftd(stream);
-    question_ask(stream->duplex.front, &(struct question_options){.type = PROTO_LEASE,
-                                                                  .body = message,
-                                                                  .on_end = on_renewed,
-                                                                  .context = stream,
-                                                                  .slot = &stream->question});
-}
-
-static void on_keep_alive(struct duplex *duplex, const void *message)
-{
-    struct keep_alive *stream = (struct keep_alive *)duplex;
-    stream->id = ((const struct etcd_lease *)message)->ID;
-    stream->since_ms = loop_now_ms(duplex->front->loop);
-    renew(stream);
+    struct keep_alives *stream = (struct keep_alives *)duplex;
+    struct keep_alive *message = memory_new(sizeof(*message));
+    *message = (struct keep_alive){.stream = stream, .id = ((const struct etcd_lease *)lease)->ID};
+    STAILQ_INSERT_TAIL(&stream->messages, message, link);
+    keep_alives_count++;
+    renewals_add(duplex->front, &(struct renewal_options){
+                                    .record = {(uint64_t)message->id, duplex->out.request->token},
+                                    .on_end = on_renewed,
+                                    .context = message,
+                                    .slot = &message->renewal,
+                                    .is_repeated = true});
+    if (!stream->count++)
+        check_raftd(stream);
 }
 
 static bool is_busy(const struct duplex *duplex)
 {
-    const struct keep_alive *stream = (const struct keep_alive *)duplex;
-    return stream->question || loop_timer_is_set(&stream->pause);
+    return ((const struct keep_alives *)duplex)->count > 0;
 }
 
-static void free_keep_alive(struct duplex *duplex)
+static bool reads_ahead(const struct duplex *duplex)
 {
-    struct keep_alive *stream = (struct keep_alive *)duplex;
-    if (stream->question)
-        question_leave(stream->question);
-    loop_timer_cancel(duplex->front->loop, &stream->pause);
+    return ((const struct keep_alives *)duplex)->count < KEEP_ALIVES_OF_STREAM_MAX &&
+           keep_alives_count < KEEP_ALIVES_MAX;
+}
+
+static void free_keep_alives(struct duplex *duplex)
+{
+    struct keep_alives *stream = (struct keep_alives *)duplex;
+    while (stream->count)
+        remove_first(stream);
+    loop_timer_cancel(duplex->front->loop, &stream->check);
 }
 
 void lease_serve_keep_alive(struct request *request)
@@ -376,6 +398,9 @@ void lease_serve_keep_alive(struct request *request)
                                             .response = &etcd_lease_response_schema,
                                             .on_message = on_keep_alive,
                                             .is_busy = is_busy,
-                                            .free = free_keep_alive};
-    duplex_answer(duplex_new(request, &kind, sizeof(struct keep_alive)));
+                                            .reads_ahead = reads_ahead,
+                                            .free = free_keep_alives};
+    struct duplex *duplex = duplex_new(request, &kind, sizeof(struct keep_alives));
+    STAILQ_INIT(&((struct keep_alives *)duplex)->messages);
+    duplex_answer(duplex);
 }

@@ -335,6 +335,15 @@ static int on_samples(struct peers *peers, uint64_t from, struct bus_request *re
     return code;
 }
 
+static int on_barrier(struct peers *peers, uint64_t from, struct bus_request *request)
+{
+    struct barrier message;
+    int code = barrier_decode(&request->body, &message);
+    if (!code && peers_is_member(peers, from))
+        events_on_barrier(peers->options.raftd, from, &message);
+    return code;
+}
+
 static int on_call(struct peers *peers, uint64_t from, struct bus_request *request)
 {
     return events_on_call(peers->options.raftd, from, request);
@@ -367,6 +376,7 @@ static peers_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_SNAPSHOT_END_TO] = on_call,
     [PROTO_FORWARD] = on_forward,
     [PROTO_MEMBER_LIST] = on_call,
+    [PROTO_MEMBER_BARRIER] = on_barrier,
 };
 
 bool peers_handles(uint16_t type)

@@ -405,6 +405,13 @@ void peers_send_state(struct peers *peers, uint64_t number, const struct peer_st
     cast_control(peers, number, PROTO_STATE, &body);
 }
 
+void peers_send_barrier(struct peers *peers, uint64_t number, const struct barrier *message)
+{
+    struct buffer body = {0};
+    barrier_encode(&body, message);
+    cast_control(peers, number, PROTO_MEMBER_BARRIER, &body);
+}
+
 void peers_send_diverged(struct peers *peers, uint64_t number, uint64_t index)
 {
     struct buffer body = {0};

@@ -43,6 +43,7 @@
 #include "common/config/config.h"
 #include "common/histogram.h"
 #include "proto/peer.h"
+#include "proto/renewal.h"
 #include "raftd/core/raft.h"
 #include "raftd/disk/membership.h"
 
@@ -115,6 +116,8 @@ void events_on_state(struct raftd *raftd, uint64_t from, const struct peer_state
 void events_on_diverged(struct raftd *raftd, uint64_t from, uint64_t index);
 /* The clock of this member shows this time now. */
 void events_on_clock(struct raftd *raftd, uint64_t from, uint64_t time_ms);
+/* The message MEMBER_BARRIER. */
+void events_on_barrier(struct raftd *raftd, uint64_t from, const struct barrier *message);
 /* The message SAMPLES. */
 void events_on_samples(struct raftd *raftd, uint64_t from, struct message_list samples);
 /* A leader reports that this node is not a member any more. */
@@ -166,6 +169,7 @@ int peers_call(struct peers *peers, uint64_t number, uint16_t type, const struct
 int peers_call_small(struct peers *peers, uint64_t number, uint16_t type, const struct buffer *body,
                      uint64_t deadline_ms, bus_reply_fn *fn, void *context);
 void peers_send_state(struct peers *peers, uint64_t number, const struct peer_state *state);
+void peers_send_barrier(struct peers *peers, uint64_t number, const struct barrier *message);
 void peers_send_diverged(struct peers *peers, uint64_t number, uint64_t index);
 void peers_send_removed(struct peers *peers, uint64_t number, const struct peer_removed *removed);
 /* Sends SAMPLES on `bulk`. Returns false if it was not sent. */

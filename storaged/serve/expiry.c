@@ -5,6 +5,7 @@
 #include "common/limits.h"
 #include "proto/message.h"
 #include "proto/propose.h"
+#include "proto/renewal.h"
 #include "storaged/serve/lease_pages.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"
@@ -43,21 +44,48 @@ struct expiry {
     bool has_old_results; /* to be reported */
     struct bus_route route;
     struct buffer reply;
+
+    struct bus_route due_route; /* of the last LEASE_DUE */
+    bool waits_for_due;         /* it has no reply yet */
+    uint64_t passed_ms;         /* in it */
+    struct loop_timer barrier_timer;
 };
 
 /* ---- reporting ---- */
 
 static void report(void *context);
 
+/* Answers LEASE_DUE as soon as a lease needs a barrier. */
+static void request_barrier(void *context)
+{
+    struct expiry *expiry = context;
+    uint64_t due_ms = expiry->waits_for_due ? lease_times_barrier_ms(expiry->times) : UINT64_MAX;
+    if (due_ms <= clock_monotonic_ms()) {
+        expiry->waits_for_due = false;
+        bus_reply(&expiry->due_route, PROTO_LEASE_DUE_OK,
+                  lease_due_message(lease_times_now_ms(expiry->times)));
+    } else if (due_ms != UINT64_MAX) {
+        loop_timer_set(expiry->loop, &expiry->barrier_timer, due_ms, request_barrier, expiry);
+    }
+}
+
 /* Call this when a lease may be due earlier than before. */
 static void schedule(struct expiry *expiry)
 {
-    if (!expiry->report_type)
-        return;
-    uint64_t report_ms = lease_times_schedule(expiry->times, expiry->report_ms);
-    if (report_ms != expiry->report_ms)
-        loop_timer_set(expiry->loop, &expiry->due_timer, report_ms, report, expiry);
-    expiry->report_ms = report_ms;
+    if (expiry->report_type) {
+        uint64_t report_ms = lease_times_schedule(expiry->times, expiry->report_ms);
+        if (report_ms != expiry->report_ms)
+            loop_timer_set(expiry->loop, &expiry->due_timer, report_ms, report, expiry);
+        expiry->report_ms = report_ms;
+    }
+    request_barrier(expiry);
+}
+
+/* The raftd that polls has barriers if it has sent LEASE_DUE. */
+static void note_barrier(struct expiry *expiry)
+{
+    bool has_barriers = expiry->due_route.server && expiry->due_route.link == expiry->route.link;
+    lease_times_on_barrier(expiry->times, has_barriers ? expiry->passed_ms : UINT64_MAX);
 }
 
 static void on_poll(struct expiry *expiry, uint16_t report_type, bool may_save)
@@ -65,6 +93,7 @@ static void on_poll(struct expiry *expiry, uint16_t report_type, bool may_save)
     expiry->report_type = report_type;
     expiry->report_ms = UINT64_MAX;
     lease_times_on_poll(expiry->times, may_save);
+    note_barrier(expiry);
     schedule(expiry);
 }
 
@@ -89,6 +118,7 @@ static void report(void *context)
     else
         bus_reply(&expiry->route, type, &expiry->reply);
     buffer_clear(&expiry->reply, LIMIT_BATCH_BYTES_SOFT);
+    request_barrier(expiry);
 }
 
 static void report_nothing(struct expiry *expiry, const struct bus_route *route)
@@ -149,6 +179,7 @@ void expiry_reset(struct expiry *expiry)
         report_nothing(expiry, &expiry->route);
     expiry->report_type = 0;
     loop_timer_cancel(expiry->loop, &expiry->due_timer);
+    loop_timer_cancel(expiry->loop, &expiry->barrier_timer);
     loop_timer_cancel(expiry->loop, &expiry->load_timer);
     loop_timer_cancel(expiry->loop, &expiry->minute_timer);
     loop_timer_cancel(expiry->loop, &expiry->forget_timer);
@@ -242,6 +273,18 @@ int expiry_on_expired(struct expiry *expiry, struct bus_request *request)
     return code;
 }
 
+int expiry_on_due(struct expiry *expiry, struct bus_request *request)
+{
+    int code = lease_due_decode(&request->body, &expiry->passed_ms);
+    if (code)
+        return code;
+    expiry->due_route = request->route;
+    expiry->waits_for_due = true;
+    note_barrier(expiry);
+    schedule(expiry);
+    return 0;
+}
+
 static void add_key(void *context, struct bytes key)
 {
     lease_ok_add(context, &(struct lease_key){key.bytes, key.length});
@@ -260,24 +303,30 @@ static bool use_lease(struct expiry *expiry, const struct lease_info *lease,
         lease_times_begin(expiry->times, lease->id, 0);
     if (!is_expired && action == LEASE_RENEW && !lease_times_renew(expiry->times, lease))
         reply->status = PROTO_STATUS_GAP;
-    schedule(expiry);
     reply->ttl_ms = lease->ttl_ms;
     reply->remaining_ms = lease_times_remaining_ms(expiry->times, lease);
     return !is_expired;
 }
 
-static void fill_lease(struct expiry *expiry, const struct lease_request *request)
+static struct lease_reply use_as(struct expiry *expiry, uint64_t token, uint64_t id,
+                                 enum lease_action action)
 {
-    int allowed = leases_check_token(expiry->store, request->token, request->id);
+    int allowed = leases_check_token(expiry->store, token, id);
     struct lease_reply reply = {.status = tokens_status(allowed)};
     struct lease_info lease;
     if (reply.status != PROTO_STATUS_OK)
-        ; /* the client may not use the lease */
-    else if (leases_find(expiry->store, request->id, &lease) || lease.id != request->id ||
-             !use_lease(expiry, &lease, request->action, &reply))
-        reply = (struct lease_reply){.status = PROTO_STATUS_NOT_FOUND};
-    else
-        reply.keys_count = lease.keys_count;
+        return reply; /* the client may not use the lease */
+    if (leases_find(expiry->store, id, &lease) || lease.id != id ||
+        !use_lease(expiry, &lease, action, &reply))
+        return (struct lease_reply){.status = PROTO_STATUS_NOT_FOUND};
+    reply.keys_count = lease.keys_count;
+    return reply;
+}
+
+static void fill_lease(struct expiry *expiry, const struct lease_request *request)
+{
+    struct lease_reply reply = use_as(expiry, request->token, request->id, request->action);
+    schedule(expiry);
     lease_ok_begin(&expiry->reply, &reply);
     if (reply.status == PROTO_STATUS_OK && request->action == LEASE_SHOW)
         (void)leases_walk_keys(expiry->store, request->id, LEASE_KEYS_SHOWN_MAX, add_key,
@@ -325,6 +374,40 @@ int expiry_on_use(struct expiry *expiry, struct bus_request *request)
     int code = lease_use_decode(&body, &use);
     if (!code)
         when_applied(expiry, request, use.index_min, answer_use);
+    return code;
+}
+
+static void answer_renew(void *context, struct bus_request *request, bool in_time)
+{
+    struct expiry *expiry = context;
+    struct renew_use use;
+    struct renew_record renewal;
+    struct message_list renewals;
+    if (renew_use_decode(&request->body, &use))
+        return; /* it was checked when it arrived */
+    struct wire_reader body = wire_reader_of(use.renew, use.renew_bytes);
+    bool is_served = in_time && !renew_decode(&body, &(struct renew_head){0}, &renewals);
+    if (is_served)
+        set_leadership(expiry, use.leadership);
+    renewed_begin(&expiry->reply,
+                  &(struct renewed_head){is_served ? PROTO_STATUS_OK : PROTO_STATUS_UNAVAILABLE});
+    while (is_served && renew_next(&renewals, &renewal)) {
+        struct lease_reply reply = use_as(expiry, renewal.token, renewal.id, LEASE_RENEW);
+        renewed_add(&expiry->reply, &(struct renewed_record){reply.status, reply.ttl_ms,
+                                                             reply.fence, reply.keys_count});
+    }
+    bus_reply(&request->route, PROTO_RENEWED, &expiry->reply);
+    buffer_clear(&expiry->reply, LIMIT_BATCH_BYTES_SOFT);
+    schedule(expiry);
+}
+
+int expiry_on_renew(struct expiry *expiry, struct bus_request *request)
+{
+    struct wire_reader body = request->body;
+    struct renew_use use;
+    int code = renew_use_decode(&body, &use);
+    if (!code)
+        when_applied(expiry, request, use.index_min, answer_renew);
     return code;
 }
 

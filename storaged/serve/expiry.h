@@ -2,8 +2,9 @@
  * results (once.h) are old. The first call of a leadership loads the times of all leases
  * (lease_times.h).
  *
- * An expired lease is reported to raftd, which proposes its REVOKE. From then on it cannot be renewed,
- * even if the REVOKE is still on its way.
+ * When a lease is due, raftd first passes a barrier (proto/renewal.h), unless it is of release 0.4 and
+ * sends no LEASE_DUE. If the lease is still due then, it is reported to raftd, which proposes its
+ * REVOKE. From then on it cannot be renewed, even if the REVOKE is still on its way.
  *
  * Stored results: every minute, the applied index is noted. Results of entries up to the index that
  * was noted EXPIRY_RESULT_MINUTES ago are old, and raftd proposes FORGET until there are none. A
@@ -32,5 +33,8 @@ int expiry_on_poll(struct expiry *expiry, struct bus_request *request);
 int expiry_on_expired(struct expiry *expiry, struct bus_request *request);
 int expiry_on_use(struct expiry *expiry, struct bus_request *request);
 int expiry_on_list(struct expiry *expiry, struct bus_request *request);
+/* The same for RENEW_USE and LEASE_DUE (proto/renewal.h). */
+int expiry_on_renew(struct expiry *expiry, struct bus_request *request);
+int expiry_on_due(struct expiry *expiry, struct bus_request *request);
 /* Notes the applied index. Called by a timer every minute, and by tests. */
 void expiry_on_minute(void *expiry);

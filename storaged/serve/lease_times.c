@@ -45,6 +45,8 @@ struct lease_times {
     uint64_t stopped_ms; /* for how long it has stood still */
     uint64_t logged_ms;  /* of this time */
 
+    uint64_t passed_ms; /* leases that were due by then may expire */
+
     bool may_save;
     uint64_t offset_ms;  /* the lease clock minus now_ms, modulo 2^64 */
     uint64_t tick_ms;    /* when the lease clock is saved next */
@@ -218,6 +220,33 @@ static void add_save(struct lease_times *times, uint64_t time_ms, struct buffer 
     propose_take(into, &command, false);
 }
 
+/* ---- barriers ---- */
+
+uint64_t lease_times_now_ms(const struct lease_times *times)
+{
+    return now_ms(times);
+}
+
+void lease_times_on_barrier(struct lease_times *times, uint64_t passed_ms)
+{
+    times->passed_ms = passed_ms;
+}
+
+static bool needs_barrier(const struct lease_times *times, const struct countdown *countdown)
+{
+    return (countdown->state == SAVED || countdown->state == BRIEF) &&
+           countdown->due_ms > times->passed_ms;
+}
+
+uint64_t lease_times_barrier_ms(const struct lease_times *times)
+{
+    const struct countdown *first = countdowns_first(times->countdowns);
+    if (!first || !needs_barrier(times, first))
+        return UINT64_MAX;
+    uint64_t due_ms = first->due_ms + times->stopped_ms;
+    return due_ms <= times->stop_ms ? due_ms : UINT64_MAX;
+}
+
 /* ---- reports ---- */
 
 void lease_times_on_poll(struct lease_times *times, bool may_save)
@@ -268,7 +297,7 @@ void lease_times_report(struct lease_times *times, uint32_t key_budget, struct b
     unsigned count = 0;
     for (; count < REPORT_LEASES_MAX && keys < REPORT_KEYS_SOFT; count++) {
         const struct countdown *first = countdowns_first(times->countdowns);
-        if (!first || first->due_ms > time_ms)
+        if (!first || first->due_ms > time_ms || needs_barrier(times, first))
             break;
         keys += add_due(times, *first, time_ms, key_budget, into);
     }
@@ -282,8 +311,9 @@ uint64_t lease_times_schedule(struct lease_times *times, uint64_t latest_ms)
 {
     const struct countdown *first = countdowns_first(times->countdowns);
     if (first) {
-        uint64_t time_ms = now_ms(times), due_ms = first->due_ms;
-        uint64_t poll_ms = MIN(until(time_ms, due_ms) / 4, LEASE_TIMES_STEP_MS);
+        uint64_t time_ms = now_ms(times);
+        uint64_t due_ms = needs_barrier(times, first) ? UINT64_MAX : first->due_ms;
+        uint64_t poll_ms = MIN(until(time_ms, first->due_ms) / 4, LEASE_TIMES_STEP_MS);
         const uint64_t events_ms[] = {time_ms + MAX(poll_ms, POLL_MS_MIN), next_tick_ms(times),
                                       next_repair_ms(times)};
         for (size_t i = 0; i < sizeof(events_ms) / sizeof(*events_ms); i++)
@@ -314,6 +344,7 @@ void lease_times_reset(struct lease_times *times)
                                   .step_ms = times->step_ms,
                                   .countdowns = countdowns_new(),
                                   .stop_ms = clock_monotonic_ms() + POLL_LATE_MS,
+                                  .passed_ms = UINT64_MAX,
                                   .sent = times->sent};
 }
 

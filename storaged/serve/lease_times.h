@@ -12,6 +12,7 @@
  *
  * No lease expires early (invariant 23), because
  *  - the lease clock never advances faster than the clock of the leader;
+ *  - a lease that is due expires only after a barrier, which renewals that wait have passed first;
  *  - a lease without a saved deadline gets its full time from the next leader;
  *  - a renewal is acknowledged only if no deadline is saved, or on its way into the log. */
 #pragma once
@@ -43,6 +44,15 @@ void lease_times_remove(struct lease_times *times, uint64_t id);
 /* Whether it has been reported as expired. Then it cannot be renewed any more. */
 bool lease_times_is_expired(const struct lease_times *times, uint64_t id);
 uint64_t lease_times_remaining_ms(const struct lease_times *times, const struct lease_info *lease);
+
+/* ---- barriers (proto/renewal.h) ---- */
+
+/* The monotonic time at which a lease needs a barrier. UINT64_MAX: not before the next report. */
+uint64_t lease_times_barrier_ms(const struct lease_times *times);
+/* The time that a barrier covers if it begins now. It never decreases, even with a reset. */
+uint64_t lease_times_now_ms(const struct lease_times *times);
+/* A barrier has covered this time. UINT64_MAX: leases expire without one. */
+void lease_times_on_barrier(struct lease_times *times, uint64_t passed_ms);
 
 /* ---- reports to raftd ---- */
 

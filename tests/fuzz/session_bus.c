@@ -190,6 +190,14 @@ uint64_t bus_route_name(const struct bus_route *route)
     return link && link->server == route->server ? link->name : 0;
 }
 
+bool bus_server_has_client(const struct bus_server *server, uint64_t name)
+{
+    for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++)
+        if (links[i].server == server && links[i].is_greeted && links[i].name == name)
+            return true;
+    return false;
+}
+
 bool bus_server_cast(struct bus_server *server, uint64_t name, uint16_t type, struct buffer *body)
 {
     for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++) {

@@ -22,6 +22,10 @@ integration_lib = static_library('integration',
 binaries += shared_module('wall_clock_preload', 'lib/wall_clock_preload.c', name_prefix: '',
   implicit_include_directories: false)
 
+# Preloaded into the daemons by clients/renewals.py.
+binaries += shared_module('slow_sync_preload', 'lib/slow_sync_preload.c', name_prefix: '',
+  implicit_include_directories: false)
+
 # Preloaded into the daemons by clients/test_copies.c.
 binaries += shared_module('copies_preload', 'lib/copies_preload.c', name_prefix: '',
   c_args: ['-fno-builtin', '-U_FORTIFY_SOURCE'], implicit_include_directories: false)
@@ -271,6 +275,16 @@ endforeach
 foreach name : ['Elapsed', 'Stalls']
   test('lease_times_' + name.to_lower(), find_program('clients/lease_times.py'), args: name, suite: 'integration',
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
+renewals = find_program('clients/renewals.py')
+foreach name : ['Distant', 'Queues', 'SameId']
+  test('renewals_' + name.to_lower(), renewals, args: name, suite: 'integration', timeout: 300, depends: binaries,
+    env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+foreach api : ['http', 'etcd']
+  test('renewals_nightly_' + api, renewals, args: 'Distant.test_' + api, suite: 'nightly', timeout: 900,
+    is_parallel: false, depends: binaries, env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
 endforeach
 
 test('etcdctl_members', find_program('cluster/etcd_members.py'), suite: 'integration', timeout: 300, depends: binaries,

@@ -21,6 +21,7 @@
 #include "proto/propose.h"
 #include "proto/raft_metrics.h"
 #include "proto/read.h"
+#include "proto/renewal.h"
 #include "proto/scan.h"
 #include "proto/snapshot.h"
 #include "proto/status.h"

@@ -92,12 +92,14 @@ static void run_scheduled(struct cluster *cluster, const struct scheduled *sched
         [DELIVERY] = node_on_delivery,
         [DISK_DONE] = node_on_disk_done,
         [CLIENT_REQUEST] = node_on_request,
-        [STREAM_END] = node_on_stream_end,
+        [SNAPSHOT_SENT] = node_on_stream_end,
         [BYTES_ARRIVED] = node_on_bytes_arrived,
         [CRASH_NOTICED] = node_on_crash_noticed,
         [CHANGE] = node_on_change,
         [RAFTD_TURN] = node_on_raftd_turn,
         [STORAGED_TURN] = node_on_storaged_turn,
+        [FRONT_CALL] = node_on_front_call,
+        [MEMBER_BARRIER] = node_on_barrier,
     };
     struct node *node = &cluster->nodes[scheduled->node];
     if (scheduled->kind == CLIENT_TURN) {

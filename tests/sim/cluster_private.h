@@ -38,7 +38,7 @@ enum scheduled_kind {
     CLIENT_TURN,
     CLIENT_REQUEST,
     CLIENT_ANSWER,
-    STREAM_END,
+    SNAPSHOT_SENT,
     FAULT,
     REPLACEMENT,
     BYTES_ARRIVED,
@@ -46,6 +46,8 @@ enum scheduled_kind {
     CHANGE,
     RAFTD_TURN,
     STORAGED_TURN,
+    FRONT_CALL,
+    MEMBER_BARRIER,
 };
 
 struct packet {
@@ -107,6 +109,7 @@ struct node {
     uint64_t hanging_ms; /* it is the leader, and its disk does nothing */
     struct waiting puts[WAITING_MAX], reads[WAITING_MAX];
     bool stream_is_open[NODES];
+    uint64_t unreachable_ms; /* when a leader could last have taken it for failed */
     struct daemons *daemons; /* NULL: without leases */
 };
 
@@ -202,6 +205,10 @@ void node_restore_older_copy(struct cluster *cluster, struct node *node);
 /* A member that has lost entries gets a new number: its successor begins with an empty disk. */
 uint64_t node_successor(const struct node *node);
 void node_replace(struct cluster *cluster, uint64_t number);
+/* A follower forwards a request to its leader, and says in which term it is. False: this node must
+ * handle it. */
+bool node_forward(struct cluster *cluster, const struct node *node,
+                  const struct scheduled *scheduled);
 /* The node may crash here. */
 void node_crash_point(struct cluster *cluster, struct node *node);
 /* Prints the state of the node if --verbose is given. */
@@ -249,7 +256,11 @@ void daemons_on_lease(struct node *node, uint32_t operation, uint64_t forwarder,
 void daemons_on_read(struct node *node, uint64_t read, uint64_t index);
 void daemons_on_leadership_lost(struct node *node);
 void daemons_flush(struct node *node);
-node_fn node_on_raftd_turn, node_on_storaged_turn;
+/* Whether the command of a client may be appended now. */
+bool daemons_admit(struct node *node, const struct model_command *command);
+/* A renewal arrives at the front end of the node. */
+void front_renew(struct node *node, uint32_t operation, uint64_t id);
+node_fn node_on_raftd_turn, node_on_storaged_turn, node_on_front_call, node_on_barrier;
 
 /* promises.c */
 struct buffer;
@@ -265,6 +276,10 @@ void promises_on_stall(struct cluster *cluster, uint64_t since_ms, uint64_t term
 bool promises_call(struct cluster *cluster, uint32_t client);
 const struct model_entry *promises_command(const struct cluster *cluster, uint32_t operation);
 void promises_lease(const struct cluster *cluster, uint32_t operation, struct buffer *into);
+/* The request has reached a node. Returns the id of the lease if the front end renews it in a batch;
+ * otherwise 0, and it is sent in LEASE, as by release 0.4. */
+uint64_t promises_on_arrival(struct cluster *cluster, uint32_t operation, const struct node *node);
+void promises_on_status(struct cluster *cluster, uint32_t operation, uint16_t status);
 /* The reply to a LEASE. */
 void promises_on_reply(struct cluster *cluster, uint32_t operation, const struct buffer *body);
 void promises_on_refusal(struct cluster *cluster, uint32_t operation);

@@ -85,7 +85,9 @@ void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body
     struct daemons *daemons = (void *)route->server;
     if (!daemons || route->link != daemons->connection)
         return;
-    if (type == PROTO_LEASE_OK)
+    if (type == PROTO_RENEWED && route->correlation & CORRELATION_OF_FRONT)
+        front_on_reply(daemons->cluster, route->correlation & ~CORRELATION_OF_FRONT, body);
+    else if (type == PROTO_LEASE_OK)
         promises_on_reply(daemons->cluster, (uint32_t)route->correlation, body);
     else
         daemons_post(daemons, &daemons->to_raftd, type, route->correlation, body);

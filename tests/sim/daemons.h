@@ -1,6 +1,6 @@
-/* The code of a node that deals with leases and locks. raftd/leases.c and the store, leases, locks
- * and expiry of storaged are the real ones. The simulator replaces what surrounds them: the clock,
- * the bus, and the modules of raftd that raftd/leases.c calls.
+/* The code of a node that deals with leases and locks. The renewals of a front end, raftd/leases.c,
+ * raftd/lease_barrier.c, and the store, leases, locks and expiry of storaged are the real ones. The
+ * simulator replaces what surrounds them: the clock, the bus, and the modules that they call.
  *
  * storaged applies entries some time after raftd has committed them. Messages between the two
  * processes take time, but stay in order. storaged can hang, and it can crash alone.
@@ -15,6 +15,8 @@
 #include "proto/message.h"
 
 #include <sys/queue.h>
+
+#define CORRELATION_OF_FRONT (1ull << 63) /* in the route of a RENEW */
 
 /* A message between raftd and storaged. */
 struct letter {
@@ -34,6 +36,8 @@ struct daemons {
     bool is_about_to_crash;  /* storaged, just after it has reported an expired lease */
     uint64_t stuck_until_ms; /* raftd receives no messages before */
     uint64_t applied_index;  /* by storaged */
+    bool has_work;           /* a follower needs a turn of its event loop */
+    struct front_daemon *front;
     struct raftd_daemon *raftd;
     struct storaged_daemon *storaged;
 };
@@ -45,7 +49,20 @@ void daemons_post(struct daemons *daemons, struct letters *to, uint16_t type, ui
 struct bus_route daemons_route(struct daemons *daemons, uint64_t correlation);
 void letters_remove_first(struct letters *letters);
 
+/* front.c */
+void front_start(struct daemons *daemons, struct loop *loop);
+void front_end(struct daemons *daemons);
+void front_turn(struct daemons *daemons);
+void front_on_barrier(struct daemons *daemons, uint64_t number);
+/* RENEWED, from the raftd of any node. */
+void front_on_reply(struct cluster *cluster, uint64_t correlation, const struct buffer *body);
+
 /* raftd.c */
+/* A LEASE or RENEW. */
+void raftd_receive(struct daemons *daemons, uint16_t type, const struct buffer *body,
+                   uint64_t correlation, uint64_t forwarder, uint64_t term);
+/* Begins a turn of the event loop, which the front end shares. */
+void raftd_update_time(struct daemons *daemons);
 void raftd_start(struct daemons *daemons);
 void raftd_end(struct daemons *daemons);
 

@@ -19,7 +19,7 @@ import sys
 
 # The files that are copied and changed. The libraries contain the other ones.
 MUTATED = ["raftd/core/*.[ch]", "raftd/leases.c", "storaged/serve/expiry.c", "storaged/store/leases.c", "storaged/store/locks.c",
-           "storaged/serve/lease_times.c", "tests/sim/*.[ch]"]
+           "storaged/serve/lease_times.c", "raftd/lease_barrier.c", "httpd/backend/renewals.c", "tests/sim/*.[ch]"]
 
 # Known mistakes in implementations of Raft, and the rules of the paper. There is a bug for each.
 HAZARDS = {
@@ -61,6 +61,8 @@ LEASE_HAZARDS = {
     "late": "each leader restarts the time of a lease",
     "stall": "a lease expires while it cannot be renewed",
     "renewal": "a renewal races with a revocation",
+    "queue": "a lease expires while its renewal waits, or renewals wait for writes",
+    "same id": "a late expiry deletes a new lease with the same id",
     "revoked twice": "a lease that is revoked twice",
     "fence": "a repeated fence number, or two owners of a lock",
     "flood": "commands are repeated faster than they are applied",
@@ -423,9 +425,7 @@ MUTANTS = [
          "    if (client->is_busy)\n"),
     ]),
     ("a call of an earlier leadership ends a lease", "early", [
-        ("    if (call.term != call.leases->asked_term)\n"
-         "        return;\n",
-         ""),
+        ("bool is_current = call->term == leases->asked_term;", "bool is_current = true;"),
     ]),
     ("a new leadership continues the countdowns of the one before", "early", [
         ("    expiry_reset(expiry);\n"
@@ -445,10 +445,34 @@ MUTANTS = [
          "                                  consensus_raft(leases->raftd->consensus)->commit_index);\n"),
     ]),
     ("a renewal does not wait until earlier entries are applied", "renewal", [
-        ("index_for(raft, pending, commit_index));", "0);"),
+        ("use(pending, index_for(pending, index));", "use(pending, 0);"),
     ]),
-    ("a renewal waits only for committed entries", "renewal", [
-        ("index_for(raft, pending, commit_index));", "pending->read ? commit_index : raft->terms.last_index);"),
+    ("a renewal waits only for committed entries after a restart of storaged", "renewal", [
+        ("action == LEASE_RENEW && has_restarted ?", "false ?"),
+    ]),
+    ("a renewal waits for the whole log", "queue", [
+        ("if (action == LEASE_END || action == LEASE_LEAVE)", "if (action != LEASE_SHOW)"),
+    ]),
+    ("a lease expires without a barrier", "queue", [
+        ("countdown->due_ms > times->passed_ms;", "false;"),
+    ]),
+    ("a barrier does not wait for the followers", "queue", [
+        ("is_awaited = !leader && name && name != raft->self;", "is_awaited = false;"),
+    ]),
+    ("a barrier ends with the first answer", "queue", [
+        ("&& answer->state == BARRIER_PASSED)", ")"),
+    ]),
+    ("a front end passes the barrier when its renewals are sent", "queue", [
+        ("bool has_passed = !oldest ||", "bool has_passed = !oldest || oldest->is_sent ||"),
+    ]),
+    ("an expiry is proposed although its id was granted again", "same id", [
+        ("if (!id || !was_named(leases, id)) {", "if (true) {"),
+    ]),
+    ("an id can be granted while storaged is asked about it", "same id", [
+        ("if (id == leases->doubted_id) return false;", ""),
+    ]),
+    ("a doubted expiry is proposed whatever storaged says", "same id", [
+        ("&& wire_get_u16(body) == PROTO_STATUS_NOT_FOUND)", ")"),
     ]),
     ("a lease is renewed after its expiration was reported", "renewal", [
         ("|| lease_times_is_expired(expiry->times, lease->id);",
@@ -461,7 +485,7 @@ MUTANTS = [
         ("if (wire_load_u64(times->sent.bytes + at) == lease->id)", "if (false)"),
     ]),
     ("a leader loads deadlines before it has applied its log", "early", [
-        (".index_min = raft->terms.last_index,", ".index_min = 0,"),
+        (".index_min = raft->terms.last_index, .may_save", ".index_min = 0, .may_save"),
     ]),
     ("the lease clock is that of the leader's machine", "early", [
         ("times->offset_ms = times->clock.time_ms - now_ms(times);", "times->offset_ms = 0;"),
@@ -495,7 +519,7 @@ MUTANTS = [
     ("expirations are proposed again while they are replicated", "flood", [
         ("feed_applied_index(raftd->feed) < leases->ask_index ||",
          ""),
-        (".index_min = raft->terms.last_index,", ".index_min = raft->commit_index,"),
+        (".index_min = raft->terms.last_index, .may_save", ".index_min = raft->commit_index, .may_save"),
     ]),
 ]
 

@@ -318,9 +318,8 @@ static struct waiting *waiting_slot(struct waiting *list)
     return NULL;
 }
 
-/* A follower forwards a request to its leader, and says in which term it is. */
-static bool forward(struct cluster *cluster, const struct node *node,
-                    const struct scheduled *scheduled)
+bool node_forward(struct cluster *cluster, const struct node *node,
+                  const struct scheduled *scheduled)
 {
     const struct node *leader = cluster_node(cluster, node->raft.leader);
     struct scheduled forwarded = *scheduled;
@@ -337,8 +336,19 @@ void node_on_request(struct cluster *cluster, struct node *node, const struct sc
 {
     const struct operation *operation = &cluster->history.operations[scheduled->operation];
     bool is_put = operation->kind == OPERATION_PUT;
-    if ((!is_put || cluster->promises) && forward(cluster, node, scheduled))
+    uint64_t renewed =
+        cluster->promises ? promises_on_arrival(cluster, scheduled->operation, node) : 0;
+    if (renewed) {
+        front_renew(node, scheduled->operation, renewed);
         return;
+    }
+    if ((!is_put || cluster->promises) && node_forward(cluster, node, scheduled))
+        return;
+    if (is_put && cluster->promises &&
+        !daemons_admit(node, promises_command(cluster, scheduled->operation)->command)) {
+        promises_on_refusal(cluster, scheduled->operation);
+        return;
+    }
     if (!is_put && cluster->promises) {
         daemons_on_lease(node, scheduled->operation, scheduled->value, scheduled->index);
         return;

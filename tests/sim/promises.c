@@ -2,6 +2,9 @@
  *
  *  - A lease does not expire before its time to live has passed since it was created, and since
  *    each successful renewal was sent.
+ *  - A renewal that reaches a front end in time finds its lease, however long it waits there, unless
+ *    the node seems to have failed. It does not wait for the writes of clients (raftd.c).
+ *  - A lease that gets the id of an earlier one has the same promises.
  *  - Time in which the storaged of the leader hangs does not count, except for its beginning.
  *  - After a lease has ended, it cannot be renewed, and revoking it again changes nothing.
  *  - A lock has one owner. Each owner has asked later than the one before, and has a higher fence
@@ -29,7 +32,8 @@
 #define TTL_MS_MIN LIMIT_TTL_MS_MIN
 #define TTL_MS_MAX (2 * TTL_MS_MIN)
 #define STALL_COUNTED_MS_MAX (TTL_MS_MAX / 4 + 260)
-#define RECENT_MAX 12u /* clients use only so many of the latest leases; the others expire */
+#define UNREACHABLE_MS 1500u /* a barrier may ignore a node for so long after it has recovered */
+#define RECENT_MAX 12u       /* clients use only so many of the latest leases; the others expire */
 
 struct promise {
     uint64_t id, ttl_ms;
@@ -46,7 +50,9 @@ struct lease_call {
     uint64_t until_ms; /* of the lease, when this was sent */
     uint32_t client;
     uint32_t promise; /* of a renewal */
-    bool is_renewal;
+    bool is_renewal, is_batched;
+    const struct node *node; /* at whose front end the renewal has arrived in time; NULL: none */
+    uint64_t arrived_ms;
     struct model_entry entry; /* of a command */
 };
 
@@ -141,8 +147,11 @@ bool promises_call(struct cluster *cluster, uint32_t client)
         lease_revoke_encode(&bytes, &(struct lease_revoke){.id = lease});
     else if (dice < 40)
         add_put(cluster, lease, ttl_ms, &bytes);
+    else if (dice < 45)
+        lease_grant_as_encode(&bytes, &(struct lease_grant_as){ttl_ms, lease});
     else
         call.is_renewal = dice < 95;
+    call.is_batched = call.is_renewal && chance_is(&cluster->chance, 700);
     if (bytes.length)
         call.entry = promises_entry(cluster, bytes.bytes, bytes.length);
     buffer_free(&bytes);
@@ -165,7 +174,27 @@ void promises_lease(const struct cluster *cluster, uint32_t number, struct buffe
                                          .id = cluster->promises->leases[call->promise].id});
 }
 
+uint64_t promises_on_arrival(struct cluster *cluster, uint32_t number, const struct node *node)
+{
+    struct lease_call *call = &cluster->promises->calls[number];
+    if (!call->is_batched)
+        return 0;
+    const struct promise *lease = &cluster->promises->leases[call->promise];
+    call->node = cluster->now_ms < lease->until_ms ? node : NULL;
+    call->arrived_ms = cluster->now_ms;
+    return lease->id;
+}
+
 /* ---- answers ---- */
+
+/* The newest lease with this id. */
+static struct promise *find(struct cluster *cluster, uint64_t id)
+{
+    for (uint32_t i = cluster->promises->leases_count; i-- > 0;)
+        if (cluster->promises->leases[i].id == id)
+            return &cluster->promises->leases[i];
+    return NULL;
+}
 
 static void violate(struct cluster *cluster, const struct promise *lease, const char *what)
 {
@@ -190,25 +219,41 @@ static void on_renewed(struct cluster *cluster, struct promise *lease, uint64_t 
     check_time(cluster, lease);
 }
 
-void promises_on_reply(struct cluster *cluster, uint32_t number, const struct buffer *body)
+static void check_not_found(struct cluster *cluster, const struct lease_call *call,
+                            const struct promise *lease)
+{
+    if (!lease->ended_ms && cluster->now_ms < call->until_ms)
+        violate(cluster, lease, "is not found");
+    if (call->node && (!lease->ended_ms || lease->expired_ms) &&
+        call->node->unreachable_ms + UNREACHABLE_MS < call->arrived_ms)
+        violate(cluster, lease, "has expired while its renewal waited");
+}
+
+void promises_on_status(struct cluster *cluster, uint32_t number, uint16_t status)
 {
     const struct lease_call *call = &cluster->promises->calls[number];
     struct promise *lease = &cluster->promises->leases[call->promise];
+    /* If the id was granted again, either lease may have been found. */
+    bool is_found = status == PROTO_STATUS_OK && find(cluster, lease->id) == lease;
+    if (is_found && lease->ended_ms && lease->ended_ms < call->sent_ms)
+        violate(cluster, lease, "exists after its end");
+    if (status == PROTO_STATUS_NOT_FOUND)
+        check_not_found(cluster, call, lease);
+    cluster->result->reads += status == PROTO_STATUS_OK;
+    if (is_found && call->is_renewal)
+        on_renewed(cluster, lease, call->sent_ms);
+    client_send_answer(cluster, call->client, number,
+                       status == PROTO_STATUS_OK ? OPERATION_DONE : OPERATION_REFUSED, 0);
+}
+
+void promises_on_reply(struct cluster *cluster, uint32_t number, const struct buffer *body)
+{
     struct wire_reader reader = wire_reader_of(body->bytes, body->length);
     struct message_list keys;
     struct lease_reply reply;
     if (lease_ok_decode(&reader, &reply, &keys))
-        violate(cluster, lease, "has an invalid reply");
-    if (reply.status == PROTO_STATUS_OK && lease->ended_ms && lease->ended_ms < call->sent_ms)
-        violate(cluster, lease, "exists after its end");
-    if (reply.status == PROTO_STATUS_NOT_FOUND && !lease->ended_ms &&
-        cluster->now_ms < call->until_ms)
-        violate(cluster, lease, "is not found");
-    cluster->result->reads += reply.status == PROTO_STATUS_OK;
-    if (reply.status == PROTO_STATUS_OK && call->is_renewal)
-        on_renewed(cluster, lease, call->sent_ms);
-    client_send_answer(cluster, call->client, number,
-                       reply.status == PROTO_STATUS_OK ? OPERATION_DONE : OPERATION_REFUSED, 0);
+        cluster_violate(cluster, "request %u has an invalid reply", number);
+    promises_on_status(cluster, number, reply.status);
 }
 
 void promises_on_refusal(struct cluster *cluster, uint32_t number)
@@ -218,14 +263,6 @@ void promises_on_refusal(struct cluster *cluster, uint32_t number)
 }
 
 /* ---- entries ---- */
-
-static struct promise *find(struct cluster *cluster, uint64_t id)
-{
-    for (uint32_t i = cluster->promises->leases_count; i-- > 0;)
-        if (cluster->promises->leases[i].id == id)
-            return &cluster->promises->leases[i];
-    return NULL;
-}
 
 /* The lease that a command revokes; 0: none. */
 static uint64_t revoked_by(const struct model_command *command)
@@ -307,12 +344,18 @@ void promises_on_proposed(struct cluster *cluster, const struct model_command *c
     lease->proposed_in = term;
 }
 
-/* The id of a lease contains the index of its entry. */
-static void check_created(struct cluster *cluster, struct store *store, uint64_t index)
+/* The id of a lease contains the index of its entry, or is that of a lease that has ended. */
+static void check_created(struct cluster *cluster, struct store *store, uint64_t index,
+                          const struct model_command *command)
 {
     struct promises *promises = cluster->promises;
+    struct lease_grant_as grant = {.id = index * LIMIT_TXN_OPERATIONS_MAX};
     struct lease_info lease;
-    if (leases_find(store, index * LIMIT_TXN_OPERATIONS_MAX, &lease))
+    if (command->bytes[0] == COMMAND_GRANT_LEASE_AS &&
+        (lease_grant_as_decode(command->bytes, command->length, &grant) ||
+         !find(cluster, grant.id)->ended_ms))
+        return;
+    if (leases_find(store, grant.id, &lease))
         return;
     cluster->result->leases++;
     promises->leases =
@@ -364,7 +407,7 @@ void promises_check(struct cluster *cluster, struct store *store, uint64_t index
     if (lease && lease->ended_ms && hash != before)
         violate(cluster, lease, "is revoked again, which changes the state");
     check_ended(cluster, store, entry);
-    check_created(cluster, store, index);
+    check_created(cluster, store, index, entry->command);
     for (unsigned i = 0; i < LOCKS; i++)
         check_lock(cluster, store, i);
 }

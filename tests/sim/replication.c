@@ -17,7 +17,7 @@ static void send_snapshot(struct cluster *cluster, struct node *node, struct nod
     node->stream_is_open[place] = true;
     cluster->result->snapshots++;
     timeline_add(cluster, chance_between(&cluster->chance, 20, 400),
-                 (struct scheduled){.kind = STREAM_END,
+                 (struct scheduled){.kind = SNAPSHOT_SENT,
                                     .node = (uint32_t)(node - cluster->nodes),
                                     .incarnation = node->incarnation,
                                     .peer = place,

@@ -80,6 +80,10 @@ static void receive(struct daemons *daemons, const struct letter *letter)
         daemons_must(daemons, expiry_on_poll(expiry, &request));
     } else if (letter->type == PROTO_LEASE_USE) {
         daemons_must(daemons, expiry_on_use(expiry, &request));
+    } else if (letter->type == PROTO_RENEW_USE) {
+        daemons_must(daemons, expiry_on_renew(expiry, &request));
+    } else if (letter->type == PROTO_LEASE_DUE) {
+        daemons_must(daemons, expiry_on_due(expiry, &request));
     } else if (letter->type == PROTO_APPLY) {
         daemons->storaged->commit_index = wire_load_u64(letter->body.bytes);
     } else { /* INSTALL_END */
@@ -127,6 +131,8 @@ void node_on_storaged_turn(struct cluster *cluster, struct node *node,
                            const struct scheduled *scheduled)
 {
     struct daemons *daemons = node->daemons;
+    if (daemons && scheduled->kind == TICK)
+        daemons->has_work = true;
     if (daemons && (scheduled->kind == TICK || daemons->is_about_to_crash))
         cause_fault(daemons);
     if (!daemons || cluster->now_ms < daemons->storaged->hangs_until_ms)

@@ -57,12 +57,17 @@ static bool is_busy(const struct duplex *duplex)
     return duplex->kind->is_busy && duplex->kind->is_busy(duplex);
 }
 
+static bool may_read(const struct duplex *duplex)
+{
+    return !is_busy(duplex) || (duplex->kind->reads_ahead && duplex->kind->reads_ahead(duplex));
+}
+
 /* The client has ended its side, and all its messages were read. */
 static void on_half_close(struct duplex *duplex)
 {
     if (duplex->kind->needs_message && !duplex->has_message)
         duplex_end(duplex, &etcd_not_one_message);
-    else if (duplex->kind->is_busy)
+    else if (duplex->kind->is_busy && !is_busy(duplex))
         duplex_end(duplex, NULL);
 }
 
@@ -71,7 +76,7 @@ static void read_messages(struct duplex *duplex)
 {
     struct request *request = duplex->out.request;
     struct bytes rest = {request->body.bytes, request->body.length}, text;
-    while (!duplex->has_ended && has_space(duplex) && !is_busy(duplex) && !duplex->is_paused) {
+    while (!duplex->has_ended && has_space(duplex) && may_read(duplex) && !duplex->is_paused) {
         struct bytes before = rest;
         const struct etcd_error *error = frame_next(request, duplex->encoding, &rest, &text);
         if (error)

@@ -18,6 +18,8 @@ struct duplex_kind {
     /* Whether the last message has no answer yet. The next one waits for it. After the last answer, the
      * call ends if the client has ended its side. NULL: messages do not wait, and the call goes on. */
     bool (*is_busy)(const struct duplex *duplex);
+    /* Whether the next message is read nevertheless. May be NULL. */
+    bool (*reads_ahead)(const struct duplex *duplex);
     /* If it is not NULL, messages wait until duplex_allow is called with these `bytes`. */
     void (*on_arrival)(struct duplex *duplex, size_t bytes);
     /* The client can receive more: sends what has happened in the meantime. May be NULL. */

@@ -140,6 +140,32 @@ static uint16_t answer_lease(struct fixture *fixture, struct bus_request *reques
     return PROTO_LEASE_OK;
 }
 
+/* A status that concerns the leader is in the head. */
+static uint16_t answer_renew(struct fixture *fixture, struct bus_request *request)
+{
+    const struct lease_reply *lease = &fixture->lease;
+    uint16_t status = fixture->has_old_leader ? PROTO_STATUS_BAD_REQUEST : fixture->status;
+    bool is_refused = status == PROTO_STATUS_BUSY || status == PROTO_STATUS_UNAVAILABLE ||
+                      status == PROTO_STATUS_BAD_REQUEST;
+    struct renew_head head;
+    struct renew_record record;
+    struct message_list list;
+    ck_assert_int_eq(renew_decode(&request->body, &head, &list), 0);
+    renewed_begin(&fixture->reply, &(struct renewed_head){is_refused ? status : 0});
+    while (renew_next(&list, &record)) {
+        bool is_saved = fixture->saved_lease && record.id == fixture->saved_lease;
+        fixture->last_lease =
+            (struct lease_request){.action = LEASE_RENEW, .id = record.id, .token = record.token};
+        fixture->renewals++;
+        if (!is_refused)
+            renewed_add(&fixture->reply,
+                        &(struct renewed_record){
+                            is_saved && !head.clears_deadlines ? PROTO_STATUS_GAP : status,
+                            lease->ttl_ms, lease->fence, lease->keys_count});
+    }
+    return PROTO_RENEWED;
+}
+
 static uint16_t answer_lease_list(struct fixture *fixture, struct bus_request *request)
 {
     ck_assert_int_eq(lease_list_decode(&request->body, &fixture->last_lease_list), 0);
@@ -243,6 +269,10 @@ static void raftd_request(void *context, struct bus_request *request)
         on_availability(fixture, request);
         return;
     }
+    if (request->type == PROTO_BARRIER_PASSED) {
+        ck_assert_int_eq(barrier_decode(&request->body, &fixture->barrier), 0);
+        return;
+    }
     fixture->calls++;
     if (fixture->then)
         loop_before_wait(fixture->front.loop, &fixture->then_task, fixture_then, fixture);
@@ -255,6 +285,8 @@ static void raftd_request(void *context, struct bus_request *request)
         type = answer_read_index(fixture);
     else if (request->type == PROTO_LEASE)
         type = answer_lease(fixture, request);
+    else if (request->type == PROTO_RENEW)
+        type = answer_renew(fixture, request);
     else if (request->type == PROTO_LEASE_LIST)
         type = answer_lease_list(fixture, request);
     else

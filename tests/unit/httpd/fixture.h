@@ -12,6 +12,7 @@
 #include "proto/members.h"
 #include "proto/message.h"
 #include "proto/propose.h"
+#include "proto/renewal.h"
 #include "proto/status.h"
 #include "proto/token.h"
 
@@ -75,6 +76,10 @@ struct fixture {
     unsigned last_count;                 /* commands in the last PROPOSE */
     struct propose_record last_proposed; /* its last command */
     struct buffer last_command;          /* a copy of the bytes of this command */
+    uint64_t saved_lease;                /* its deadline must be cleared */
+    bool has_old_leader;                 /* which does not know RENEW */
+    unsigned renewals;                   /* in all RENEW */
+    struct barrier barrier;              /* the last answer to one */
     struct lease_request last_lease;
     struct lease_list last_lease_list;
     struct join last_join;

@@ -68,7 +68,7 @@ START_TEST(test_leases_are_renewed_and_shown)
     fixture.lease =
         (struct lease_reply){.ttl_ms = 30000, .remaining_ms = 12345, .keys_count = 2000};
     expect("POST /leases/5", 200,
-           "{\"id\":5,\"ttl_s\":30,\"remaining_s\":12.345,\"keys_count\":2000}\n");
+           "{\"id\":5,\"ttl_s\":30,\"remaining_s\":30,\"keys_count\":2000}\n");
     ck_assert_uint_eq(fixture.last_lease.id, 5);
     ck_assert_int_eq(fixture.last_lease.action, LEASE_RENEW);
     expect("GET /leases/6", 200,
@@ -142,7 +142,7 @@ END_TEST
 
 /* ---- many clients ---- */
 
-#define CLIENTS (HTTPD_LEASE_CALLS_MAX + 10u)
+#define CLIENTS (HTTPD_RENEW_CALLS_MAX + 10u)
 
 static const char renewal[] = "POST /leases/5 HTTP/1.1\r\nHost: localhost\r\n\r\n";
 
@@ -174,24 +174,119 @@ START_TEST(test_leases_of_many_clients_wait_for_each_other)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     begin_all(fds);
     ck_assert_uint_eq(count_answers(fds, "200"), CLIENTS);
-    ck_assert_uint_eq(fixture.calls, CLIENTS);
+    ck_assert_uint_eq(fixture.renewals, CLIENTS);
     fixture_close(&fixture);
 }
 END_TEST
+
+/* Each call gets one renewal, and no reply. The others wait. */
+static void fill_calls(int fds[CLIENTS])
+{
+    fixture.silent = true;
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        fds[i] = fixture_begin(&fixture, renewal);
+        while (i < HTTPD_RENEW_CALLS_MAX && fixture.calls <= i)
+            fixture_turn(&fixture, 1);
+        fixture_turn(&fixture, 1);
+    }
+    /* It is answered after the earlier requests were read. */
+    expect("GET /leases/x", 400, "the id must be a number");
+    ck_assert_uint_eq(fixture.calls, HTTPD_RENEW_CALLS_MAX);
+}
+
+static void answer_last_call(void)
+{
+    bus_reply(&fixture.last_route, PROTO_RENEWED, &fixture.reply);
+}
 
 /* Invariant 8: the outcome is unknown only for those that were sent. */
 START_TEST(test_leases_without_an_answer_are_unknown)
 {
     int fds[CLIENTS];
     fixture_open(&fixture, FOLLOWER_REDIRECT);
-    fixture.silent = true;
-    begin_all(fds);
-    while (fixture.calls < HTTPD_LEASE_CALLS_MAX)
-        fixture_turn(&fixture, 1);
-    fixture_turn(&fixture, 50);
-    ck_assert_uint_eq(fixture.calls, HTTPD_LEASE_CALLS_MAX);
+    fill_calls(fds);
     fixture_end_raftd(&fixture);
-    ck_assert_uint_eq(count_answers(fds, "504"), HTTPD_LEASE_CALLS_MAX);
+    ck_assert_uint_eq(count_answers(fds, "504"), HTTPD_RENEW_CALLS_MAX);
+    fixture_close(&fixture);
+}
+END_TEST
+
+START_TEST(test_renewals_that_wait_share_a_call)
+{
+    int fds[CLIENTS];
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fill_calls(fds);
+    fixture.silent = false;
+    answer_last_call();
+    while (fixture.renewals < CLIENTS)
+        fixture_turn(&fixture, 1);
+    ck_assert_uint_eq(fixture.calls, HTTPD_RENEW_CALLS_MAX + 1);
+    expect("POST /leases/5", 200, "{\"id\":5,");
+    fixture_end_raftd(&fixture);
+    ck_assert_uint_eq(count_answers(fds, "200"), CLIENTS - HTTPD_RENEW_CALLS_MAX + 1);
+    fixture_close(&fixture);
+}
+END_TEST
+
+START_TEST(test_renewal_with_a_saved_deadline_is_sent_again)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.saved_lease = 5;
+    expect("POST /leases/6", 200, "{\"id\":6,");
+    ck_assert_uint_eq(fixture.calls, 1);
+    expect("POST /leases/5", 200, "{\"id\":5,");
+    ck_assert_uint_eq(fixture.calls, 3);
+    fixture_close(&fixture);
+}
+END_TEST
+
+START_TEST(test_renewals_are_sent_alone_to_an_earlier_release)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture.has_old_leader = true;
+    fixture.lease.ttl_ms = 30000;
+    expect("POST /leases/5", 200, "{\"id\":5,\"ttl_s\":30,");
+    ck_assert_uint_eq(fixture.last_type, PROTO_LEASE);
+    ck_assert_int_eq(fixture.last_lease.action, LEASE_RENEW);
+    fixture.front.edges[EDGE_RAFTD].version_max = RENEW_SINCE - 1;
+    expect("POST /leases/6", 200, "{\"id\":6,\"ttl_s\":30,");
+    ck_assert_uint_eq(fixture.renewals, 1); /* an older raftd gets no RENEW */
+    fixture_close(&fixture);
+}
+END_TEST
+
+static enum barrier_state ask_barrier(uint64_t number)
+{
+    fixture.barrier.number = 0;
+    ck_assert(bus_server_cast(fixture.raftd, fixture.front.hello.boot_epoch, PROTO_BARRIER,
+                              barrier_message(&(struct barrier){number, BARRIER_ASKED})));
+    while (fixture.barrier.number != number)
+        fixture_turn(&fixture, 1);
+    return fixture.barrier.state;
+}
+
+START_TEST(test_barrier_waits_only_for_earlier_renewals)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    expect("POST /leases/5", 200, "{\"id\":5,");
+    ck_assert_int_eq(ask_barrier(1), BARRIER_PASSED);
+    fixture.silent = true;
+    int earlier = fixture_begin(&fixture, renewal);
+    while (fixture.calls < 2)
+        fixture_turn(&fixture, 1);
+    struct bus_route route = fixture.last_route;
+    ck_assert_int_eq(ask_barrier(2), BARRIER_WAITING);
+    int later = fixture_begin(&fixture, renewal);
+    while (fixture.calls < 3)
+        fixture_turn(&fixture, 1);
+    ck_assert_int_eq(ask_barrier(2), BARRIER_WAITING);
+    bus_reply(&route, PROTO_RENEWED, &fixture.reply);
+    while (fixture.barrier.state != BARRIER_PASSED)
+        fixture_turn(&fixture, 1);
+    ck_assert_int_eq(ask_barrier(2), BARRIER_PASSED);
+    ck_assert_int_eq(ask_barrier(3), BARRIER_WAITING);
+    close(earlier);
+    close(later);
     fixture_close(&fixture);
 }
 END_TEST
@@ -200,4 +295,7 @@ UNIT_MAIN("leases", test_leases_are_created, test_leases_are_deleted,
           test_leases_are_renewed_and_shown, test_leases_errors_have_their_status,
           test_leases_are_sent_again_if_raftd_is_busy, test_leases_refuse_what_is_wrong,
           test_leases_of_many_clients_wait_for_each_other,
-          test_leases_without_an_answer_are_unknown)
+          test_leases_without_an_answer_are_unknown, test_renewals_that_wait_share_a_call,
+          test_renewal_with_a_saved_deadline_is_sent_again,
+          test_renewals_are_sent_alone_to_an_earlier_release,
+          test_barrier_waits_only_for_earlier_renewals)

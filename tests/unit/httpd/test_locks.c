@@ -248,7 +248,8 @@ static void expect_answer(int fd, const char *first, const char *second)
 /* The leader gets this LEASE for the lease of the client. */
 static void expect_use(enum lease_action action)
 {
-    while (fixture.last_type != PROTO_LEASE || fixture.last_lease.action != action)
+    uint16_t type = action == LEASE_RENEW ? PROTO_RENEW : PROTO_LEASE;
+    while (fixture.last_type != type || fixture.last_lease.action != action)
         fixture_turn(&fixture, 1);
     ck_assert_uint_eq(fixture.last_lease.id, 5);
 }

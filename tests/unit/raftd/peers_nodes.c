@@ -149,6 +149,11 @@ void events_on_unlisted(struct raftd *raftd, uint64_t number)
     (void)raftd, (void)number;
 }
 
+void events_on_barrier(struct raftd *raftd, uint64_t from, const struct barrier *message)
+{
+    (void)raftd, (void)from, (void)message;
+}
+
 void events_on_samples(struct raftd *raftd, uint64_t from, struct message_list samples)
 {
     struct node_sample sample;

@@ -373,7 +373,7 @@ START_TEST(test_renewal_does_not_wait_for_a_hung_raftd)
     fixture.silent = true;
     clock_stop_after_ms(0);
     send_call("/etcdserverpb.Lease/LeaseKeepAlive", "", EMPTY, false);
-    HTTP2_WAIT_FOR(&client, fixture.last_type == PROTO_LEASE);
+    HTTP2_WAIT_FOR(&client, fixture.last_type == PROTO_RENEW);
     fixture.front.pulse.is_lost = true;
     clock_advance_us(200000);
     expect_status(14);

@@ -1,0 +1,256 @@
+#!/usr/bin/python3
+"""Leases that are renewed in time do not expire, and an expiry ends only the lease that was due.
+
+usage: CONURE_BIN=BUILD renewals.py [CLASS[.TEST]]
+
+With CONURE_NIGHTLY=1, the class Distant renews 10,000 leases for five minutes through each API.
+"""
+import asyncio
+import collections
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import sys
+import tempfile
+import time
+import unittest
+import unittest.mock
+from typing import Coroutine
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
+from lease_times import Cluster, grant, lease  # noqa: E402
+from local_reads import Node, frozen, servers  # noqa: E402
+from renewal_load import GrpcClient, HttpClient, Stream, grpc_message, slow_link  # noqa: E402
+from timing import PATIENCE_S  # noqa: E402
+
+IS_NIGHTLY = os.environ.get("CONURE_NIGHTLY") == "1"
+LEASES, SECONDS = (10000, 300) if IS_NIGHTLY else (1500, 9)
+TTL_S, PERIOD_S, STEPS = 6, 3, 30  # in each step of a period, a part of the leases is renewed
+DELAY_S = 0.1  # between two nodes, in each direction
+
+
+class DistantNode(Node):
+    def __init__(self, stack: contextlib.ExitStack, *flags: str) -> None:
+        self.stack = stack
+        super().__init__(stack.enter_context(tempfile.TemporaryDirectory()), *flags)
+        stack.callback(self.stop)
+
+    def start(self) -> None:
+        port = self.stack.enter_context(slow_link(int(self.raft.split(":")[1]), DELAY_S))
+        self.flags += ("--raft-advertise-addr", f"127.0.0.1:{port}")
+        slow_sync = {"LD_PRELOAD": f"{self.build}/tests/integration/slow_sync_preload.so",
+                     "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        with unittest.mock.patch.dict(os.environ, slow_sync):
+            super().start()
+
+
+class Load:
+    """Renews each lease at one node, with one keep-alive stream for each node like etcd's client."""
+
+    def __init__(self, nodes: list[Node], apis: list[str]) -> None:
+        self.http = [HttpClient(node.address) for node in nodes]
+        self.etcd = [GrpcClient(node.etcd) for node in nodes]
+        self.leader, self.apis, self.counts, self.late_s = nodes[0], apis, collections.Counter(), []
+        self.streams: dict[int, Stream] = {}
+        self.sent_at: dict[int, float] = {}  # of each lease that was granted
+        self.neglected: set[int] = set()  # by this process, because the machine was slow
+        self.tasks: set[asyncio.Task] = set()
+
+    def start(self, work: Coroutine) -> None:
+        task = asyncio.create_task(work)
+        self.tasks.add(task)
+        task.add_done_callback(self.on_done)
+
+    def on_done(self, task: asyncio.Task) -> None:
+        self.tasks.remove(task)
+        if not task.cancelled():
+            self.counts["exceptions"] += bool(task.exception())
+            task.result()  # prints it
+
+    async def write(self, client: HttpClient) -> None:
+        while True:
+            self.counts.update(writes=int(await client.call("PUT", "/kv/a", "1") == b"OK\n"))
+
+    async def abandon(self) -> None:
+        """Shows that time passes, and makes the leader expire leases all the time."""
+        granted = json.loads(await self.http[0].call("POST", f"/leases?ttl={TTL_S}s"))
+        due_at = time.monotonic() + TTL_S
+        await asyncio.sleep(TTL_S)
+        while "id" in granted and b'"status":404' not in await self.http[0].call("GET", f"/leases/{granted['id']}"):
+            await asyncio.sleep(0.1)
+        self.late_s.append(time.monotonic() - due_at)
+
+    async def grant(self, number: int) -> None:
+        began = time.monotonic()
+        if await self.etcd[number % 3].grant(number, TTL_S):
+            self.sent_at[number] = began
+
+    async def renew_by_http(self, number: int) -> None:
+        self.counts.update(http=int(b'"ttl_s"' in await self.http[number % 3].call("POST", f"/leases/{number}")))
+
+    async def renew(self, number: int) -> None:
+        if time.monotonic() - self.sent_at[number] > TTL_S - 1:
+            self.neglected.add(number)
+        self.sent_at[number] = time.monotonic()
+        self.counts["sent"] += 1
+        node = number % 3
+        if self.apis[number % len(self.apis)] == "http":
+            self.start(self.renew_by_http(number))
+            return
+        if node not in self.streams or self.streams[node].has_ended:
+            self.streams[node] = await self.etcd[node].keep_alive(
+                TTL_S, lambda _, renewed, lost: self.counts.update(etcd=renewed))
+        self.streams[node].send(grpc_message(number))
+
+    async def keep_renewing(self) -> None:
+        began = time.monotonic()
+        for step in range(sys.maxsize):
+            await asyncio.sleep(began + step * PERIOD_S / STEPS - time.monotonic())
+            for number in range(1 + step % STEPS, LEASES + 1, STEPS):
+                if step < STEPS:
+                    self.start(self.grant(number))
+                elif number in self.sent_at:
+                    await self.renew(number)
+            if step % 10 == 0:
+                self.start(self.abandon())
+
+    async def run(self) -> set[int]:
+        """Returns the leases that exist at the end."""
+        for client in 2 * self.http:
+            self.start(self.write(client))
+        self.start(self.keep_renewing())
+        await asyncio.sleep(SECONDS)
+        while len(self.late_s) < PERIOD_S + 1:  # then the last lease would have expired without renewals
+            await asyncio.sleep(0.1)
+        listed = await asyncio.to_thread(self.leader.v3, "lease/leases")
+        for task in self.tasks:
+            task.cancel()
+        for client in self.http + self.etcd:
+            client.close()
+        return {int(each["ID"]) for each in listed.get("leases", [])}
+
+
+class Distant(unittest.TestCase):
+    """Three nodes, 100 ms apart, whose syncs take 20 ms, with six writers."""
+
+    def check(self, *apis: str) -> None:
+        stack, nodes = self.enterContext(contextlib.ExitStack()), []
+        for _ in range(3):
+            nodes.append(DistantNode(stack, *(["--seeds", f"http://{nodes[0].address}"] if nodes else [])))
+            servers.wait_for("ready", lambda: nodes[-1].http("/readyz").read() or True)
+        load = Load(nodes, list(apis))
+        found = asyncio.run(asyncio.wait_for(load.run(), SECONDS + PATIENCE_S))
+        renewed = set(load.sent_at) - load.neglected
+        print(f"{len(renewed - found)} of {len(renewed)} leases expired; renewals and writes: {dict(load.counts)}; "
+              f"{len(load.late_s)} leases without renewals were up to {max(load.late_s):.1f} s late; "
+              f"load average {os.getloadavg()[1]:.1f}")
+        self.assertEqual((len(renewed - found), load.counts["exceptions"]), (0, 0))
+        self.assertGreaterEqual(len(renewed), LEASES if IS_NIGHTLY else 1)
+        self.assertTrue(all(load.counts[name] for name in (*apis, "writes")))
+        if IS_NIGHTLY:  # some are still in flight
+            self.assertGreaterEqual(sum(load.counts[api] for api in apis), 0.99 * load.counts["sent"])
+
+    @unittest.skipIf(IS_NIGHTLY, "the others take its place")
+    def test_both(self) -> None:
+        self.check("http", "etcd")
+
+    @unittest.skipUnless(IS_NIGHTLY, "it takes five minutes")
+    def test_http(self) -> None:
+        self.check("http")
+
+    @unittest.skipUnless(IS_NIGHTLY, "it takes five minutes")
+    def test_etcd(self) -> None:
+        self.check("etcd")
+
+
+class Queues(Cluster):
+    def renew_in_frozen(self, leader: Node, node: Node, daemon: str) -> bool | None:
+        """The renewal arrives before the deadline, and is read after it. None: the machine was too slow."""
+        began = time.monotonic()
+        path = grant(leader, "1s")
+        address, target, body = ((node.etcd, "/v3/lease/keepalive", json.dumps({"ID": path[1:]})) if daemon == "etcdd"
+                                 else (node.address, "/leases" + path, None))
+        with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE_S)) as connection:
+            connection.request("GET", "/health" if daemon == "etcdd" else "/healthz")
+            connection.getresponse().read()
+            time.sleep(max(0, began + 0.7 - time.monotonic()))  # so that the node does not count as failed
+            with frozen(node.pid(daemon)):
+                connection.request("POST", target, body)
+                is_in_time = time.monotonic() - began < 1
+                time.sleep(max(0, began + 1.4 - time.monotonic()))  # the length of the fault
+            if not is_in_time or time.monotonic() - began > 1.7:
+                return None
+            return b"ttl" in connection.getresponse().read().lower()
+
+    def test_a_renewal_that_waits_at_any_node_keeps_its_lease(self) -> None:
+        leader, follower, _ = self.nodes(3)
+        for node, daemon in (leader, "httpd"), (follower, "etcdd"), (follower, "raftd"):
+            outcome = servers.wait_for("an attempt in time", lambda: {self.renew_in_frozen(leader, node, daemon)} - {None})
+            self.assertEqual(outcome, {True}, daemon)
+
+    def test_hung_processes_do_not_keep_a_lease(self) -> None:
+        leader, first, second = self.nodes(3)
+        with frozen(leader.pid("etcdd")), frozen(first.pid("httpd")), frozen(second.pid("raftd")):
+            path = grant(leader, "1s")
+            servers.wait_for("expiry", lambda: not lease(leader, path))
+
+    def test_responses_of_one_stream_have_the_order_of_its_messages(self) -> None:
+        node, = self.nodes(1)
+        numbers = [1 + i % 3 for i in range(40000)]  # more than a stream may have in flight
+
+        async def renew() -> bytes:
+            with contextlib.closing(GrpcClient(node.etcd)) as client:
+                self.assertTrue(await client.grant(1, 100) and await client.grant(3, 120))
+                return await client.call("LeaseKeepAlive", b"".join(map(grpc_message, numbers)))
+        data, at = asyncio.run(asyncio.wait_for(renew(), PATIENCE_S)), 0
+        for number in numbers:
+            at += 5 + data[at + 4]
+            self.assertTrue(data.endswith({1: b"\x10\x01\x18d", 2: b"\x10\x02", 3: b"\x10\x03\x18x"}[number], 0, at))
+        self.assertEqual(at, len(data))
+
+
+class SameId(Cluster):
+    def test_a_late_expiry_spares_the_new_lease(self) -> None:
+        with contextlib.ExitStack() as stack:
+            nodes = [DistantNode(stack)]
+            servers.wait_for("ready", lambda: nodes[0].http("/readyz").read() or True)
+            nodes.append(DistantNode(stack, "--seeds", f"http://{nodes[0].address}"))
+            servers.wait_for("ready", lambda: nodes[1].http("/readyz").read() or True)
+            granted = asyncio.run(asyncio.wait_for(self.replace_all(nodes[0]), PATIENCE_S))
+            path = grant(nodes[0], "1s")
+            servers.wait_for("a later expiry", lambda: not lease(nodes[0], path))
+            self.assertTrue(granted)
+            self.assertEqual([number for number in granted if not lease(nodes[0], f"/{number}")], [])
+
+    async def replace_all(self, node: Node) -> list[int]:
+        """Leases are replaced at many moments around their expiry, while each commit takes long."""
+        async def replace(number: int) -> bool:
+            await client.grant(number, 1)
+            await asyncio.sleep(0.7 + number / 100)
+            revoke = client.call("LeaseRevoke", grpc_message(number))
+            return (await asyncio.gather(revoke, client.grant(number, 3600)))[1]
+        with contextlib.closing(GrpcClient(node.etcd)) as client:
+            numbers = range(1, 201)
+            return [number for number, ok in zip(numbers, await asyncio.gather(*map(replace, numbers))) if ok]
+
+    def test_attempts_to_grant_its_id_do_not_keep_a_lease(self) -> None:
+        node, = self.nodes(1)
+        node.v3("lease/grant", ID=7, TTL=1)
+
+        def grant_again(_: int) -> None:
+            until = time.monotonic() + PATIENCE_S
+            while not winners and time.monotonic() < until:
+                with contextlib.suppress(OSError):  # the lease exists
+                    winners.append(node.v3("lease/grant", ID=7, TTL=3600))
+        winners: list[dict] = []
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            list(pool.map(grant_again, range(4)))
+        self.assertEqual(len(winners), 1)
+        self.assertEqual(lease(node, "/7")["ttl_s"], 3600)
+
+
+if __name__ == "__main__":
+    unittest.main()
