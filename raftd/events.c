@@ -243,6 +243,11 @@ void events_on_applied(struct raftd *raftd, const struct peer_state *state)
     state_check_on_applied(raftd->state_check, state);
 }
 
+bool events_is_current(struct raftd *raftd)
+{
+    return raftd->catch_up.is_done && !snapshot_in_is_installing(raftd->snapshot_in);
+}
+
 void events_on_failed(struct raftd *raftd, int code, const struct error *error)
 {
     char reason[ERROR_TEXT_BYTES + 8];

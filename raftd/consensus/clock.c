@@ -6,12 +6,14 @@
  * majority, so the leader uses its own clock.
  *
  * The time in the log never decreases. So after a time that was wrong for a majority, too, the
- * following entries have the same time until it is over. */
+ * following entries have the same time until it is over. An idle leader, too, writes an entry at the
+ * beginning and the end of this, from which a restore learns of it (storaged/archive/timeline.h). */
 #include "raftd/consensus/private.h"
 
 #include "common/clock.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* The clocks of machines that are synchronized differ less, even if a message was on its way for a
  * while. So the leader usually writes its own time, which is exact. */
@@ -69,11 +71,25 @@ static uint64_t time_of_majority(const struct consensus *consensus, uint64_t own
     return own_ms > high_ms + CLOCK_DIFFERENCE_MS_MAX ? high_ms : own_ms;
 }
 
+static uint64_t time_of_log(const struct consensus *consensus)
+{
+    return MAX(consensus->store_clock_ms, consensus->log ? log_clock_ms(consensus->log) : 0);
+}
+
 uint64_t consensus_time_ms(const struct consensus *consensus)
 {
     uint64_t time_ms = time_of_majority(consensus, clock_wall_ms());
-    uint64_t last_ms = consensus->store_clock_ms;
-    if (consensus->log && log_clock_ms(consensus->log) > last_ms)
-        last_ms = log_clock_ms(consensus->log);
-    return time_ms > last_ms ? time_ms : last_ms;
+    return MAX(time_ms, time_of_log(consensus));
+}
+
+bool consensus_is_time_behind(const struct consensus *consensus)
+{
+    uint64_t tolerance_ms = consensus->repeats_clock ? 0 : CLOCK_DIFFERENCE_MS_MAX;
+    return time_of_majority(consensus, clock_wall_ms()) + tolerance_ms <= time_of_log(consensus);
+}
+
+bool consensus_is_own_clock_fast(const struct consensus *consensus)
+{
+    uint64_t own_ms = clock_wall_ms();
+    return time_of_majority(consensus, own_ms) < own_ms;
 }

@@ -92,14 +92,17 @@ static void consensus_truncate(struct consensus *consensus, uint64_t index)
 static void consensus_append_clock(struct consensus *consensus)
 {
     uint8_t data[8];
-    consensus->clock_ms = consensus_time_ms(consensus);
+    uint64_t time_ms = consensus_time_ms(consensus);
+    consensus->repeats_clock =
+        time_ms == consensus->clock_ms && consensus_is_time_behind(consensus);
+    consensus->clock_ms = time_ms;
     consensus->clock_written_ms = clock_monotonic_ms();
     wire_store_u64(data, consensus->clock_ms);
     log_append(consensus->log, consensus->raft.hard_state.term, ENTRY_CLOCK, data, sizeof(data));
 }
 
 /* While the clock is earlier than the last entry, the same time is written again and again, because a
- * restore recognizes by this that the time is wrong (archive/restore.c). */
+ * restore recognizes by this that the time is wrong (archive/timeline.h). */
 static bool consensus_is_clock_old(const struct consensus *consensus)
 {
     uint64_t time_ms = consensus_time_ms(consensus);
@@ -200,6 +203,7 @@ static void consensus_on_tick(void *context)
     if (consensus->phase == PHASE_RUNNING)
         consensus_step(consensus,
                        (struct raft_event){.type = RAFT_ON_TICK, .elapsed_ms = elapsed_ms});
+    consensus_check_clock(consensus);
     consensus_expire_invitation(consensus);
     consensus_start_timer(consensus);
 }
@@ -223,6 +227,19 @@ void consensus_start_timer(struct consensus *consensus)
 }
 
 /* ---- proposals and reads ---- */
+
+void consensus_check_clock(struct consensus *consensus)
+{
+    struct raft_event event = {.type = RAFT_ON_PROPOSE, .count = 1};
+    if (consensus->phase != PHASE_RUNNING || consensus->raft.role != RAFT_LEADER ||
+        consensus_is_time_behind(consensus) == consensus->repeats_clock ||
+        !consensus_is_clock_old(consensus) || log_is_disk_full(consensus->log))
+        return;
+    consensus_begin_step(consensus, &event);
+    if (consensus->update.outcome == RAFT_DONE)
+        consensus_append_clock(consensus);
+    consensus_end_step(consensus);
+}
 
 enum raft_outcome consensus_propose(struct consensus *consensus, const struct bytes *commands,
                                     uint32_t count, uint64_t *ret_first_index)

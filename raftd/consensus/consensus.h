@@ -137,6 +137,11 @@ struct log *consensus_log(const struct consensus *consensus);
  * It never decreases, except in entries that an earlier release has written. It is only information:
  * the clocks of most members may be wrong (consensus/clock.c). */
 #define CONSENSUS_CLOCK_MS 100u
+/* A leader appends the time if the clocks have fallen behind the log, or have caught up with it. A
+ * leader without other members has no timer that does this. */
+void consensus_check_clock(struct consensus *consensus);
+/* Whether most members have an earlier time than this node. */
+bool consensus_is_own_clock_fast(const struct consensus *consensus);
 
 /* Appends the commands to the log, as consecutive entries from *ret_first_index on. If the last
  * ENTRY_CLOCK is at least CONSENSUS_CLOCK_MS old, a new one precedes them. So an idle cluster writes

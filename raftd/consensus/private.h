@@ -34,6 +34,7 @@ struct consensus {
     uint64_t tick_ms;          /* when the core last received RAFT_ON_TICK */
     uint64_t clock_ms;         /* the time in the last ENTRY_CLOCK that this node wrote as leader */
     uint64_t clock_written_ms; /* when, on CLOCK_MONOTONIC */
+    bool repeats_clock;        /* it was written again, because the clocks were set back */
     uint64_t store_clock_ms;   /* storaged has applied an entry of this time */
     struct member_clock clocks[RAFT_MEMBERS_MAX];
     struct raft_message last_append; /* without its entries; its type is 0 if there was none */
@@ -48,6 +49,8 @@ struct consensus {
 void consensus_step(struct consensus *consensus, struct raft_event event);
 /* consensus/clock.c: the time for the next ENTRY_CLOCK, at least that of the last one. */
 uint64_t consensus_time_ms(const struct consensus *consensus);
+/* Whether the clocks were set back, and have not reached the time in the log again. */
+bool consensus_is_time_behind(const struct consensus *consensus);
 uint64_t consensus_random(struct consensus *consensus);
 /* Starts the timer for RAFT_ON_TICK if this node needs it. */
 void consensus_start_timer(struct consensus *consensus);

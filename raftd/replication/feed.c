@@ -397,8 +397,10 @@ static void feed_report_idle(void *context)
     struct consensus *consensus = feed->options.consensus;
     loop_timer_set(feed->options.loop, &feed->idle_timer,
                    loop_now_ms(feed->options.loop) + feed->options.idle_ms, feed_report_idle, feed);
+    consensus_check_clock(consensus);
     if (feed->state != FEED_FEEDING || feed->calls_count > 0 || !consensus_is_running(consensus) ||
-        !consensus_raft(consensus)->leader || feed->next_index <= consensus_apply_index(consensus))
+        !events_is_current(feed->options.raftd) || consensus_is_own_clock_fast(consensus) ||
+        feed->next_index <= consensus_apply_index(consensus))
         return;
     feed_begin_apply(feed);
     (void)feed_call(feed);

@@ -34,8 +34,8 @@ struct feed_options {
     const struct hello *hello;
     struct consensus *consensus;
     struct proposals *proposals;
-    /* If set, storaged gets an APPLY without entries so often while there is a leader and everything
-     * is applied. So it knows until when its state was the latest, for the continuous backup. */
+    /* If set, storaged gets an APPLY without entries so often while this node is current and its clock
+     * is not fast. So it knows until when its state was the latest, for the continuous backup. */
     uint64_t idle_ms;
     struct raftd *raftd; /* receives the events */
 };
@@ -46,6 +46,8 @@ struct feed_options {
 void events_on_applied(struct raftd *raftd, const struct peer_state *state);
 /* storaged has greeted. */
 void events_on_storaged(struct raftd *raftd);
+/* Whether this node has caught up with a leader, and does not wait for a snapshot. */
+bool events_is_current(struct raftd *raftd);
 /* The process must exit: conure.db and raft/ do not belong together (-EBADMSG), or consensus cannot
  * start. */
 void events_on_failed(struct raftd *raftd, int code, const struct error *error);

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define BLOCK_BYTES (1u << 20) /* so many bytes are written without waiting */
 /* Of a base copy. Clients wait for about 0.2 ms while a chunk is read. */
@@ -180,7 +181,9 @@ static void begin_base(struct archive *archive)
     step->begins_base = true;
     step->base_index = state->applied_index;
     step->base_format = bulk_format_of(view_pager(archive->view));
-    step->base_time_ms = store_clock_ms(store) ? store_clock_ms(store) : clock_wall_ms();
+    /* Without the entries before it, nothing would show that the time of the last one was slow. */
+    bool begins_range = !archive->has_base || !store_clock_ms(store);
+    step->base_time_ms = MAX(store_clock_ms(store), begins_range ? clock_wall_ms() : 0);
 }
 
 static void read_chunk(struct archive *archive)

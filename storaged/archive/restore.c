@@ -2,18 +2,19 @@
 
 #include "common/buffer.h"
 #include "common/file.h"
+#include "storaged/archive/archive.h"
 #include "storaged/archive/folder.h"
 #include "storaged/archive/log.h"
 #include "storaged/store/store.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define COMPACT_LEAVES 1024u
-/* Synchronized clocks differ less. */
-#define CLOCK_DIFFERENCE_MS_MAX 1000u
 #define EMPTY_LOG_BYTES_MAX 128u /* a longer file had entries, although its beginning is damaged */
 
 /* ---- reading the log files one after the other ---- */
@@ -83,81 +84,6 @@ static int chain_begin(struct chain *chain, const char *folder, const struct arc
     return chain_open_next(chain);
 }
 
-/* Until when the state at the end of the block was the latest one: the clocks of this node and of the
- * leader may differ. `time_ms` is the result for the block before. */
-static uint64_t end_of_block(struct archive_block block, uint64_t time_ms)
-{
-    struct apply_entry entry;
-    if (block.time_ms > time_ms)
-        time_ms = block.time_ms;
-    while (apply_next(&block.entries, &entry))
-        if (entry.kind == ENTRY_CLOCK && entry.data_bytes == 8 &&
-            wire_load_u64(entry.data) > time_ms)
-            time_ms = wire_load_u64(entry.data);
-    return time_ms;
-}
-
-/* ---- searching a time ---- */
-
-/* The state of a time ends with the last entry that was written until then. Usually, the entries are in
- * the order of their times. If a clock was set back, or a leader's clock was wrong, entries that are
- * earlier may follow. Then several states may be meant, and only a person can choose one. */
-struct search {
-    uint64_t wanted_ms;
-    bool is_found, is_ambiguous;
-    uint64_t chosen;               /* the last entry that is not later */
-    uint64_t first;                /* if ambiguous: the first one that may be meant */
-    uint64_t later_ms;             /* the latest time since `chosen`; 0: none was later */
-    uint64_t clock_ms, clock_term; /* the last ENTRY_CLOCK */
-    uint64_t time_ms;              /* of the entries that follow */
-};
-
-static void search_add(struct search *search, uint64_t index)
-{
-    if (search->time_ms > search->wanted_ms) {
-        search->later_ms = search->time_ms > search->later_ms ? search->time_ms : search->later_ms;
-        return;
-    }
-    if (!search->is_ambiguous && search->later_ms > search->wanted_ms + CLOCK_DIFFERENCE_MS_MAX) {
-        search->is_ambiguous = true;
-        search->first = search->chosen;
-    }
-    search->later_ms = 0;
-    search->chosen = index;
-    search->is_found = true;
-}
-
-/* A leader whose clock is earlier than the log repeats the last time (consensus.c). Then the clock of the
- * node that wrote the backup tells more, unless it says nearly the same. */
-static void search_read_clock(struct search *search, const struct apply_entry *entry,
-                              uint64_t written_ms)
-{
-    uint64_t time_ms = wire_load_u64(entry->data);
-    bool is_repeated = time_ms == search->clock_ms && entry->term == search->clock_term;
-    search->clock_ms = time_ms;
-    search->clock_term = entry->term;
-    if (!is_repeated)
-        search->time_ms = time_ms;
-    else if (written_ms + CLOCK_DIFFERENCE_MS_MAX < time_ms)
-        search->time_ms = written_ms;
-}
-
-static void search_block(struct search *search, struct archive_block block, uint64_t last_index)
-{
-    struct apply_entry entry;
-    if (!search->time_ms) { /* the first block has the time of the base copy */
-        search->time_ms = block.time_ms;
-        search_add(search, last_index);
-    }
-    for (uint64_t index = block.first_index; apply_next(&block.entries, &entry); index++) {
-        if (index <= last_index)
-            continue;
-        if (entry.kind == ENTRY_CLOCK && entry.data_bytes == 8)
-            search_read_clock(search, &entry, block.time_ms);
-        search_add(search, index);
-    }
-}
-
 /* ---- ranges ---- */
 
 static uint64_t last_index(const struct chain *chain, const struct archive_block *block)
@@ -166,20 +92,41 @@ static uint64_t last_index(const struct chain *chain, const struct archive_block
     return last > chain->index ? last : chain->index;
 }
 
-/* `search` gets the entries after the base copy; NULL: only the range is needed. */
+/* The first block has the time of the base copy. That is too late if the node had yet to catch up.
+ * A later block without entries proves that the state was still the latest one. A block with entries
+ * does not, because the node may have been behind. */
+static void range_add_block(struct archive_range *range, struct archive_block block)
+{
+    struct apply_entry entry;
+    if (!range->first.time_ms)
+        range->first.time_ms = block.time_ms;
+    if (!block.entries.left) {
+        range->last.time_ms = MAX(range->last.time_ms, block.time_ms);
+        return;
+    }
+    for (uint64_t index = block.first_index; apply_next(&block.entries, &entry); index++) {
+        uint64_t stamp_ms = index > range->last.index ? timeline_stamp_of(&entry) : 0;
+        if (stamp_ms && !range->stamp_ms)
+            range->first.time_ms = MIN(range->first.time_ms, stamp_ms);
+        range->stamp_ms = MAX(range->stamp_ms, stamp_ms);
+    }
+    if (range->stamp_ms)
+        range->last.time_ms =
+            MAX(range->stamp_ms, MIN(block.time_ms, range->stamp_ms + ARCHIVE_WAIT_MS));
+}
+
+/* `timeline` gets the entries after the base copy; NULL: only the range is needed. */
 static int read_range(const char *folder, const struct archive_files *logs, uint64_t base,
-                      struct archive_range *range, struct search *search)
+                      struct archive_range *range, struct timeline *timeline)
 {
     struct chain chain;
     struct archive_block block;
     *range = (struct archive_range){.first = {.index = base}, .last = {.index = base}};
     int code = chain_begin(&chain, folder, logs, base);
     while (!code && !(code = chain_next(&chain, &block))) {
-        if (!range->first.time_ms)
-            range->first.time_ms = block.time_ms;
-        range->last.time_ms = end_of_block(block, range->last.time_ms);
-        if (search)
-            search_block(search, block, chain.index);
+        range_add_block(range, block);
+        if (timeline)
+            timeline_add_block(timeline, block);
         range->last.index = chain.index = last_index(&chain, &block);
     }
     chain_close(&chain);
@@ -193,12 +140,18 @@ static int read_ranges(const char *folder, const struct archive_files files[ARCH
     unsigned count = 0;
     for (size_t i = 0; i < files[ARCHIVE_BASE].count; i++) {
         uint64_t base = files[ARCHIVE_BASE].list[i].index;
-        if (count && base <= ranges[count - 1].last.index)
+        struct archive_range *before = count ? &ranges[count - 1] : NULL, *range = &ranges[count];
+        if (before && base <= before->last.index)
             continue;
-        int code = read_range(folder, &files[ARCHIVE_LOG], base, &ranges[count], NULL);
+        int code = read_range(folder, &files[ARCHIVE_LOG], base, range, NULL);
         if (code)
             return code;
-        count += ranges[count].first.time_ms != 0; /* 0: its log file is missing */
+        if (!range->first.time_ms)
+            continue; /* its log file is missing */
+        /* The node had missed entries, or its clock was fast. */
+        if (before && before->last.time_ms > range->first.time_ms)
+            before->last.time_ms = MAX(before->first.time_ms, before->stamp_ms);
+        count++;
     }
     *ret_count = count;
     return 0;
@@ -232,37 +185,63 @@ int archive_ranges(const char *folder, struct archive_range **ret_ranges, unsign
 
 /* ---- finding a time ---- */
 
-static int fail_ambiguous(const struct search *search, struct error *error)
+static int read_timeline(const char *folder, const struct archive_range *ranges, unsigned count,
+                         struct timeline *timeline, struct error *error)
 {
+    struct archive_files files[ARCHIVE_KINDS];
+    struct archive_range ignored;
+    int code = list_files(folder, files, error);
+    if (code)
+        return code;
+    for (unsigned i = 0; i < count && !code; i++) {
+        timeline_begin_range(timeline, ranges[i].first.index, ranges[i].first.time_ms);
+        code = read_range(folder, &files[ARCHIVE_LOG], ranges[i].first.index, &ignored, timeline);
+    }
+    archive_files_free(files);
+    return code ? error_set_errno(error, code, "cannot read the log files in %s", folder) : 0;
+}
+
+/* Whether the wanted time is before the first range, or after the end of one. */
+static bool is_outside(const struct timeline *timeline, const struct archive_range *ranges,
+                       unsigned count)
+{
+    if (!timeline->has_earliest && !timeline->likely)
+        return true;
+    for (unsigned i = 0; i < count; i++)
+        if (timeline->latest == ranges[i].last.index)
+            return timeline->wanted_ms > ranges[i].last.time_ms;
+    return false;
+}
+
+static int fail_ambiguous(const struct timeline *timeline, struct error *error)
+{
+    char hint[96] = "";
+    if (timeline->likely > timeline->earliest && timeline->likely < timeline->latest)
+        snprintf(hint, sizeof(hint), " (%llu if the clocks are right now)",
+                 (unsigned long long)timeline->likely);
     return error_set(error, -ERANGE,
                      "the backup does not tell what was stored at this time, because clocks were "
                      "wrong: it is the state of revision %llu, of revision %llu, or of one between "
-                     "them. Restore one with --at REVISION",
-                     (unsigned long long)search->first, (unsigned long long)search->chosen);
+                     "them%s. Restore one with --at REVISION",
+                     (unsigned long long)timeline->earliest, (unsigned long long)timeline->latest,
+                     hint);
 }
 
-/* Determines the last entry at or before a time. Returns 0, ARCHIVE_OUTSIDE or a negative errno with a
- * line. */
-static int find_time(const char *folder, const struct archive_files files[ARCHIVE_KINDS],
-                     uint64_t time_ms, uint64_t *ret_index, struct error *error)
+int archive_find_time(const char *folder, uint64_t time_ms, struct timeline *ret_timeline,
+                      struct error *error)
 {
-    struct search search, found = {0};
-    struct archive_range range = {.last.index = 0};
-    for (size_t i = 0; i < files[ARCHIVE_BASE].count; i++) {
-        uint64_t base = files[ARCHIVE_BASE].list[i].index;
-        if (range.last.index && base <= range.last.index)
-            continue; /* it is in the range before */
-        search = (struct search){.wanted_ms = time_ms, .chosen = base};
-        int code = read_range(folder, &files[ARCHIVE_LOG], base, &range, &search);
-        if (code)
-            return error_set_errno(error, code, "cannot read the log files in %s", folder);
-        if (search.is_found && range.last.time_ms >= time_ms)
-            found = search;
-    }
-    *ret_index = found.chosen;
-    if (!found.is_found)
-        return ARCHIVE_OUTSIDE;
-    return found.is_ambiguous ? fail_ambiguous(&found, error) : 0;
+    struct archive_range *ranges = NULL;
+    unsigned count = 0;
+    *ret_timeline = (struct timeline){.wanted_ms = time_ms};
+    int code = archive_ranges(folder, &ranges, &count, error);
+    if (!code)
+        code = read_timeline(folder, ranges, count, ret_timeline, error);
+    if (!code && is_outside(ret_timeline, ranges, count))
+        code = ARCHIVE_OUTSIDE;
+    if (!code && !ret_timeline->has_earliest)
+        ret_timeline->earliest = ranges[0].first.index;
+    free(ranges);
+    return code || timeline_is_exact(ret_timeline) ? code : fail_ambiguous(ret_timeline, error);
 }
 
 /* ---- applying entries ---- */
@@ -317,8 +296,8 @@ static bool is_after_target(struct replay *replay, const struct apply_entry *ent
     const struct moment *target = replay->target;
     if (target->kind == MOMENT_REVISION && store_applied_index(replay->store) >= target->value)
         return true;
-    if (entry->kind == ENTRY_CLOCK && entry->data_bytes == 8)
-        replay->time_ms = wire_load_u64(entry->data);
+    if (timeline_stamp_of(entry))
+        replay->time_ms = timeline_stamp_of(entry);
     return false;
 }
 
@@ -468,19 +447,25 @@ int archive_restore(const char *folder, const struct moment *target, const char 
 {
     struct archive_files files[ARCHIVE_KINDS];
     struct moment last = *target;
+    struct timeline timeline = {0};
     if (access(path, F_OK) == 0)
         return error_set(error, -EEXIST, "%s already exists", path);
     int code = list_files(folder, files, error);
     if (code)
         return code;
     if (target->kind == MOMENT_TIME) {
-        code = find_time(folder, files, target->value, &last.value, error);
-        last.kind = MOMENT_REVISION;
+        code = archive_find_time(folder, target->value, &timeline, error);
+        last = (struct moment){MOMENT_REVISION, timeline.latest};
     }
     if (!code)
         code = restore_with(folder, files, &last, path, ret_state, error);
     if (code)
         (void)file_unlink("restore.unlink", path);
+    else if (timeline.set_back_ms)
+        snprintf(ret_state->notes, sizeof(ret_state->notes),
+                 "Warning: the clocks were set back by at least %llu s during this backup. If they "
+                 "were wrong at the given time, this is the state of another moment.\n",
+                 (unsigned long long)(timeline.set_back_ms / 1000));
     archive_files_free(files);
     return code;
 }

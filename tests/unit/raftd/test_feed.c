@@ -140,6 +140,12 @@ void events_on_storaged(struct raftd *raftd)
     (void)raftd;
 }
 
+bool events_is_current(struct raftd *raftd)
+{
+    (void)raftd;
+    return true;
+}
+
 void events_on_failed(struct raftd *raftd, int code, const struct error *error)
 {
     (void)raftd;

@@ -4,6 +4,7 @@ names = [
   'archive/test_archive_checkpoint',
   'archive/test_archive_faults',
   'archive/test_archive_limits',
+  'archive/test_archive_model',
   'history/test_change_log',
   'store/test_commands',
   'tree/test_compact',
@@ -55,6 +56,7 @@ endif
 fs = import('fs')
 wraps = {'test_limits': '-Wl,--wrap=clock_gettime,--wrap=getrusage', 'test_space': '-Wl,--wrap=statvfs64',
   'test_install_space': '-Wl,--wrap=statvfs64',
+  'test_archive_model': '-Wl,--wrap=clock_wall_ms',
   'test_archive_limits': '-Wl,--wrap=clock_wall_ms'}
 programs = {}
 foreach path : names
@@ -73,7 +75,7 @@ endforeach
 # The same in a store with a memtable (storaged/tree/memtable.h), except tests without a store and
 # those that choose the format themselves.
 foreach name : programs.keys()
-  if name in ['test_countdowns', 'test_freemap', 'test_history', 'test_key_filter', 'test_long_reads', 'test_memtable', 'test_node',
+  if name in ['test_archive_model', 'test_countdowns', 'test_freemap', 'test_history', 'test_key_filter', 'test_long_reads', 'test_memtable', 'test_node',
               'test_memory', 'test_pager', 'test_slow_clients', 'test_text_search', 'test_tree']
     continue
   endif
@@ -82,6 +84,8 @@ foreach name : programs.keys()
   test(name + '_memtable', programs[name], suite: is_long ? ['nightly', 'models'] : ['unit', 'storaged'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_MEMTABLE': '1'})
 endforeach
+test('test_archive_model_nightly', programs['test_archive_model'], suite: ['nightly', 'models'], timeout: 1800,
+  env: {'CK_TIMEOUT_MULTIPLIER': '30', 'CONURE_NIGHTLY': '1'})
 test('test_main', executable('storaged_test_main', 'test_main.c', dependencies: [storaged_dep, check],
   implicit_include_directories: false), args: [meson.project_build_root() / 'conure-storaged'], depends: binaries, suite: ['unit', 'storaged'], timeout: 120)
 

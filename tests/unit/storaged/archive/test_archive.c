@@ -75,10 +75,17 @@ START_TEST(test_archive_refuses_a_time_that_wrong_clocks_make_ambiguous)
     ck_assert_int_eq(restore(MOMENT_TIME, begin_ms + 2500, &state), -ERANGE);
     ck_assert_ptr_nonnull(strstr(restore_error.text, "revision 10, of revision 30"));
     check_index(30);
-    ck_assert_int_eq(restore(MOMENT_TIME, begin_ms + 1000, &state), 0); /* before all of this */
-    ck_assert_uint_eq(state.index, 10);
-    ck_assert_int_eq(restore(MOMENT_TIME, begin_ms + 65000, &state), 0);
-    ck_assert_uint_eq(state.index, 40);
+    /* If the second clock was fast, its entries may have been written by then. */
+    ck_assert_int_eq(restore(MOMENT_TIME, begin_ms + 1000, &state), -ERANGE);
+    ck_assert_ptr_nonnull(strstr(restore_error.text, "revision 10, of revision 20"));
+    /* If the next two were slow, theirs may be later. */
+    ck_assert_int_eq(restore(MOMENT_TIME, begin_ms + 65000, &state), -ERANGE);
+    ck_assert_ptr_nonnull(strstr(restore_error.text, "revision 20, of revision 40"));
+    ck_assert_int_eq(restore(MOMENT_TIME, begin_ms - 1000, &state), 0); /* before all of this */
+    ck_assert_uint_eq(state.index, 0);
+    ck_assert_int_eq(restore(MOMENT_TIME, begin_ms + 70000, &state), 0);
+    ck_assert_uint_eq(state.index, 50);
+    ck_assert_ptr_nonnull(strstr(state.notes, "set back by at least 58 s"));
     node_end();
 }
 END_TEST
