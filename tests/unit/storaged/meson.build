@@ -86,6 +86,13 @@ foreach name : programs.keys()
 endforeach
 test('test_archive_model_nightly', programs['test_archive_model'], suite: ['nightly', 'models'], timeout: 1800,
   env: {'CK_TIMEOUT_MULTIPLIER': '30', 'CONURE_NIGHTLY': '1'})
+read_work = executable('storaged_test_read_work', 'serve/test_read_work.c', dependencies: [storaged_dep, check],
+  link_args: '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=change_read,--wrap=watch_accepts,' +
+    '--wrap=key_list_first_from,--wrap=key_list_last_before,--wrap=text_search_finds,--wrap=steps_begin',
+  implicit_include_directories: false)
+test('test_read_work', read_work, suite: ['unit', 'storaged'], timeout: 300, env: {'CONURE_MEMTABLE': '1'})
+test('test_read_work_nightly', read_work, suite: ['nightly', 'models'], timeout: 2400,
+  env: {'CONURE_SEED': '0', 'CONURE_TRIES': '4000', 'CONURE_PLAIN_RUNS': '1'})
 test('test_main', executable('storaged_test_main', 'test_main.c', dependencies: [storaged_dep, check],
   implicit_include_directories: false), args: [meson.project_build_root() / 'conure-storaged'], depends: binaries, suite: ['unit', 'storaged'], timeout: 120)
 
