@@ -105,7 +105,7 @@ static void note_silence(struct parts *parts)
 {
     struct request *request = parts->out.request;
     uint64_t now_ms = loop_now_ms(parts->front->loop);
-    if (!parts->is_empty || !parts->silent_since_ms)
+    if (!parts->is_empty)
         parts->silent_since_ms = now_ms;
     if (now_ms < parts->silent_since_ms + PARTS_SILENT_MS_MAX || request->waits_long)
         return;
@@ -193,6 +193,7 @@ void parts_open(struct parts *parts, struct request *request, uint16_t type, str
                 uint64_t ms_max)
 {
     parts->front = request->front;
+    parts->silent_since_ms = request->started_us / 1000;
     parts->out = (struct stream){.render = render, .free = leave};
     TAILQ_INSERT_TAIL(&parts->front->parts, parts, link);
     request_take_slot(request, &parts->out.request);

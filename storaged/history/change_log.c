@@ -184,7 +184,7 @@ int change_log_load(const struct view *view, uint64_t revision, uint32_t ordinal
 /* ---- times ---- */
 
 /* The size of the blocks that one step reads. A block counts as at least a quarter full. */
-#define SEARCH_STEP_BYTES (64u << 10)
+#define SEARCH_STEP_BYTES (16u << 10)
 
 /* Finds the last change of the block at or before the time, and determines the revision before the next
  * change. Returns 0, -EAGAIN if there is none, or -EBADMSG. */

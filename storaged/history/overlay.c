@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 /* Changes that one step reads at most. Adding a key takes as long as reading ADD_CHANGES. */
-#define STEP_CHANGES 2048u
+#define STEP_CHANGES 512u
 #define ADD_CHANGES 8u
 /* Without the key, but with malloc's header and the place in the list. */
 #define ENTRY_BYTES (sizeof(struct overlay_key) + 32)

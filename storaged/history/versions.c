@@ -6,8 +6,8 @@
 
 #include <errno.h>
 
-/* Changes of any key that are read at once, which takes about 100 microseconds. */
-#define READ_CHANGES_MAX 2048u
+/* Changes of any key that are read at once, which takes less than 100 microseconds. */
+#define READ_CHANGES_MAX 512u
 
 void versions_free(struct versions *versions)
 {

@@ -21,6 +21,8 @@ struct old_watch {
     struct log_position next; /* the reply has all changes before it */
     struct lookahead *ahead;
     bool is_unknown;    /* past_find did not find the value of the next change */
+    bool is_under_way;  /* it has found a change, or continues an earlier call */
+    bool has_searched;  /* for such a value, in this call */
     unsigned find_cost; /* of past_find, less the changes that were read ahead for it */
     struct buffer reply;
     struct watch watch;
@@ -141,6 +143,7 @@ static int add_to_reply(struct old_watch *watch, const struct view *view, struct
         code = past_load(view, change->revision, change->ordinal, &old);
     if (code)
         return code;
+    watch->is_under_way = true;
     watch->next = position_of(watch->ahead, index + 1);
     watch_reply_add(&watch->reply_to, &watch->reply, change, record.value, &old,
                     watch->next.revision != change->revision);
@@ -206,6 +209,7 @@ static bool must_read(const struct old_watch *watch, unsigned index)
 static int read_ahead(struct old_watch *watch, const struct view *view)
 {
     watch->find_cost -= MIN(watch->find_cost, LOOKAHEAD_READ_CHANGES);
+    watch->has_searched = watch->has_searched || watch->is_unknown;
     if (watch->is_unknown)
         keep_lookahead(watch, OLD_CHANGES_SEARCH_KEPT_MS);
     int code = lookahead_read(watch->ahead, view);
@@ -218,6 +222,8 @@ static int work(struct old_watch *watch, const struct view *view)
     struct lineages lineages = lineages_of_view(view);
     for (unsigned cost = 0; cost < STEP_COST;) {
         lookahead_hold(&watch->old->lookaheads, &watch->ahead, &watch->watch, watch->next);
+        if (watch->work.count == 1 && watch->ahead->keep_until_ms)
+            watch->is_under_way = true;
         unsigned index = lookahead_find(watch->ahead, watch->next);
         bool is_at_end = watch->ahead->read.revision > view_state(view)->applied_index;
         watch->next = position_of(watch->ahead, index);
@@ -245,6 +251,18 @@ static uint64_t first_available(const struct old_watch *watch, const struct view
     return restored ? restored : oldest;
 }
 
+/* A part of a revision would hold back the other watches of an etcd stream until the search for the rest
+ * ends. The front end itself drops such a part of any revision but the first. */
+static void avoid_part_of_revision(struct old_watch *watch)
+{
+    struct log_position asked = {watch->watch.from, watch->watch.skip};
+    if (!watch->is_unknown || !watch->has_searched || watch->next.revision != asked.revision ||
+        log_position_is_before(asked, watch->ahead->begin))
+        return;
+    format_begin(&watch->reply, watch->reply_to.format, NULL);
+    watch->next = asked;
+}
+
 /* A position in the log is also valid in a newer view, so each step reads the current one. */
 static bool step(void *context)
 {
@@ -256,10 +274,12 @@ static bool step(void *context)
     uint64_t oldest = first_available(watch, view);
     int code = watch->watch.from < oldest ? -ERANGE : work(watch, view);
     view_close(view);
-    if (code == -EAGAIN && !steps_is_due(&watch->work))
+    if (code == -EAGAIN && !steps_is_due(&watch->work, !watch->is_under_way))
         return true;
     if (code == -EAGAIN || (!code && watch->ahead->keep_until_ms))
         keep_lookahead(watch, code ? OLD_CHANGES_SEARCH_KEPT_MS : OLD_CHANGES_KEPT_MS);
+    if (code == -EAGAIN)
+        avoid_part_of_revision(watch);
     if (code == -EBADMSG)
         store_log_damage(store);
     if (code && code != -EAGAIN)

@@ -297,7 +297,7 @@ static int fill_versions(struct scan *scan, struct buffer *into)
 {
     const struct range_bound *key = &scan->range.span.start;
     int code = versions_read(&scan->versions, scan->view, bound_bytes(key),
-                             steps_is_due(&scan->work), into);
+                             steps_is_due(&scan->work, !scan->next_chunk), into);
     scan->keys = scan->versions.count;
     return code;
 }
@@ -479,7 +479,8 @@ static bool scan_read_chunk(void *context)
     int code = scan_open_view(scan);
     if (!code)
         code = scan_fill(scan, reply);
-    if (code == -EAGAIN && (reply->length > empty_bytes || steps_is_due(&scan->work)))
+    if (code == -EAGAIN &&
+        (reply->length > empty_bytes || steps_is_due(&scan->work, !scan->next_chunk)))
         code = 0;
     if (!code)
         code = scan_keep_view(scan);

@@ -76,9 +76,10 @@ void steps_remove(struct steps *steps, struct steps_work *work)
     work->is_queued = false;
 }
 
-bool steps_is_due(const struct steps_work *work)
+bool steps_is_due(const struct steps_work *work, bool is_first_call)
 {
-    return work->count >= STEPS_OF_CALL_MAX || clock_monotonic_ms() >= work->due_ms;
+    return work->count >= (is_first_call ? STEPS_OF_FIRST_CALL_MAX : STEPS_OF_CALL_MAX) ||
+           clock_monotonic_ms() >= work->due_ms;
 }
 
 uint64_t steps_done(const struct steps *steps)

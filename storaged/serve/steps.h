@@ -13,6 +13,8 @@
 
 #define STEPS_US 1000u
 #define STEPS_OF_CALL_MAX 128u
+/* The call that begins a read gets fewer, because short reads of other clients wait behind such calls. */
+#define STEPS_OF_FIRST_CALL_MAX 32u
 /* If storaged is busy or its disk slow, the reply is due earlier, before the caller gives up. */
 #define STEPS_CALL_MS_SOFT 1000u
 
@@ -39,6 +41,6 @@ void steps_free(struct steps *steps);
 void steps_begin(struct steps *steps, struct steps_work *work, steps_fn *fn, void *context);
 void steps_remove(struct steps *steps, struct steps_work *work);
 /* During a step: whether it must be the last one of the call. */
-bool steps_is_due(const struct steps_work *work);
+bool steps_is_due(const struct steps_work *work, bool is_first_call);
 /* How many steps were done so far: for tests. */
 uint64_t steps_done(const struct steps *steps);

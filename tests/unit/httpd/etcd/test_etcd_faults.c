@@ -5,6 +5,7 @@
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
+#include "httpd/backend/parts.h"
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/codec/messages.h"
 #include "proto/eval.h"
@@ -14,6 +15,7 @@
 #include "proto/txn.h"
 #include "proto/watch.h"
 #include "tests/lib/chance.h"
+#include "tests/unit/injected_clock.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -320,6 +322,25 @@ START_TEST(test_etcd_reads_begin_again_with_another_storaged)
 }
 END_TEST
 
+/* With HTTP/1.1, a client that has only shut down its side gets its response, unless that takes long. */
+START_TEST(test_etcd_long_range_ends_when_its_client_has_left)
+{
+    open_fixture();
+    held_type = PROTO_RECORDS_NEXT;
+    int fd = begin("kv/range", RANGE);
+    WAIT_FOR(is_held);
+    close(fd);
+    for (unsigned seconds = 0; !closed; seconds++) {
+        ck_assert_uint_le(seconds, PARTS_SILENT_MS_MAX / 1000);
+        clock_advance_us(1000000);
+        is_held = false;
+        answer_part(&held, "a", false);
+        WAIT_FOR(is_held || closed);
+    }
+    close_fixture();
+}
+END_TEST
+
 START_TEST(test_etcd_errors_of_storaged)
 {
     static const struct {
@@ -534,7 +555,8 @@ START_TEST(test_etcd_answers_requests_with_random_bytes)
 }
 END_TEST
 
-UNIT_MAIN("etcd_faults", test_etcd_clients_may_leave_at_each_step, test_etcd_may_end_at_each_step,
+UNIT_MAIN("etcd_faults", test_etcd_long_range_ends_when_its_client_has_left,
+          test_etcd_clients_may_leave_at_each_step, test_etcd_may_end_at_each_step,
           test_etcd_reads_begin_again_with_another_storaged, test_etcd_errors_of_storaged,
           test_etcd_write_without_a_reply_has_an_unknown_outcome,
           test_etcd_transactions_use_the_command_that_all_members_know,

@@ -3,6 +3,16 @@
 #include "tests/unit/storaged/history/past_model.h"
 
 #include "proto/scan.h"
+#include "tests/unit/injected_clock.h"
+
+/* Only the number of its steps ends the call, however slow the machine is. */
+static struct wire_reader call(uint16_t type, const struct buffer *body, uint16_t reply_type)
+{
+    clock_stop_after_ms(STEPS_CALL_MS_SOFT / 2);
+    struct wire_reader reply = caller_call(&caller, type, body, reply_type);
+    clock_resume();
+    return reply;
+}
 
 /* ---- scans ---- */
 
@@ -23,7 +33,7 @@ static void call_scans(uint16_t type, struct buffer *body)
 {
     const struct format *format = has_lineage ? &records_chunk_format : &scan_chunk_format;
     struct wire_reader reply =
-        caller_call(&caller, type, body, has_lineage ? PROTO_RECORDS_CHUNK : PROTO_SCAN_CHUNK);
+        call(type, body, has_lineage ? PROTO_RECORDS_CHUNK : PROTO_SCAN_CHUNK);
     ck_assert_int_eq(format_decode_list(&reply, format, &head, &list), 0);
     buffer_free(body);
 }
@@ -228,8 +238,8 @@ static void send_watch(const struct watch *watch)
 {
     struct buffer body = {0};
     (has_lineage ? events_encode : watch_encode)(&body, watch);
-    struct wire_reader reply = caller_call(&caller, has_lineage ? PROTO_EVENTS : PROTO_WATCH, &body,
-                                           has_lineage ? PROTO_EVENTS_OK : PROTO_WATCH_OK);
+    struct wire_reader reply = call(has_lineage ? PROTO_EVENTS : PROTO_WATCH, &body,
+                                    has_lineage ? PROTO_EVENTS_OK : PROTO_WATCH_OK);
     ck_assert_int_eq(has_lineage ? events_ok_decode(&reply, &watch_head, &list)
                                  : watch_ok_decode(&reply, &watch_head, &list),
                      0);

@@ -7,7 +7,7 @@
 #include "proto/txn.h"
 #include "tests/unit/injected_clock.h"
 
-enum { ENTRY_KEYS = 1000, LONG_ENTRIES = 600, SHORT_ENTRIES = 150, CALLS_MAX = 10000 };
+enum { ENTRY_KEYS = 1000, LONG_ENTRIES = 150, CALLS_MAX = 1000 };
 
 static struct caller caller;
 static uint64_t all_changes;
@@ -164,11 +164,12 @@ START_TEST(test_long_watches_share_one_search_that_rests_between_calls)
 {
     static const uint16_t types[] = {PROTO_WATCH, PROTO_EVENTS, PROTO_FOLLOW};
     struct watcher watchers[64];
-    open_with_jobs(1, SHORT_ENTRIES);
+    open_with_jobs(1, LONG_ENTRIES);
     for (unsigned i = 0; i < 64; i++)
         watcher_init(&watchers[i], types[i % 3], 0, 1);
     ck_assert(watcher_ask(&watchers[0]));
     ck_assert_uint_eq(watchers[0].events, 0);
+    ck_assert_uint_le(steps_done(storaged()->steps), STEPS_OF_FIRST_CALL_MAX);
     expect_no_work();
     ask_all(watchers, 64);
     ck_assert_uint_eq(lookaheads()->changes_read, all_changes);
@@ -181,7 +182,7 @@ END_TEST
 START_TEST(test_long_watch_finds_the_values_of_many_replies_in_one_pass)
 {
     struct watcher watcher;
-    open_with_jobs(10000, SHORT_ENTRIES);
+    open_with_jobs(10000, LONG_ENTRIES);
     watcher_init(&watcher, PROTO_WATCH, 0, 10000);
     ask_all(&watcher, 1);
     ck_assert_uint_le(lookaheads()->changes_read, all_changes);
@@ -194,7 +195,7 @@ START_TEST(test_long_watches_make_progress_with_little_memory)
 {
     enum { JOBS = 2000, WATCHERS = 40 };
     struct watcher watchers[WATCHERS];
-    open_with_jobs(JOBS, SHORT_ENTRIES);
+    open_with_jobs(JOBS, LONG_ENTRIES);
     lookaheads()->all_bytes_max = 64u << 10;
     for (unsigned i = 0; i < WATCHERS; i++)
         watcher_init(&watchers[i], PROTO_FOLLOW, i, i ? 1 : JOBS);
@@ -204,11 +205,35 @@ START_TEST(test_long_watches_make_progress_with_little_memory)
 }
 END_TEST
 
+START_TEST(test_long_search_does_not_divide_a_revision)
+{
+    static const uint8_t keys[][10] = {"job/00000", "job/00001"};
+    const struct txn_operation puts[] = {{TXN_PUT, keys[0], keys[0], 9, 9},
+                                         {TXN_PUT, keys[1], keys[1], 9, 9}};
+    struct buffer command = {0};
+    struct watcher watcher;
+    open_with_jobs(0, 0);
+    txn_encode(&command, &(struct txn_lists){.thens = puts,
+                                             .thens_count = 2,
+                                             .result_bytes_max = TXN_RESULT_BYTES_MAX});
+    (void)caller_apply(&caller, &command);
+    watcher_init(&watcher, PROTO_FOLLOW, 0, 2);
+    watcher.watch.from = store_applied_index(caller_store(&caller));
+    put_others(LONG_ENTRIES);
+    (void)del(caller_store(&caller), keys[1], 9);
+    watcher.watch.bytes_soft = 200; /* the second event ends the reply */
+    for (unsigned calls = 0; !watcher.events; calls++)
+        ck_assert(calls < CALLS_MAX && watcher_ask(&watcher));
+    ck_assert_uint_eq(watcher.events, 2);
+    caller_close(&caller);
+}
+END_TEST
+
 /* Its revisions may have another meaning afterwards. */
 START_TEST(test_long_watch_searches_again_in_a_replaced_store)
 {
     struct watcher watcher;
-    open_with_jobs(1, SHORT_ENTRIES);
+    open_with_jobs(1, LONG_ENTRIES);
     struct capture *capture = capture_new(&caller.harness);
     watcher_init(&watcher, PROTO_WATCH, 0, 1);
     ck_assert(watcher_ask(&watcher));
@@ -225,16 +250,19 @@ END_TEST
 START_TEST(test_long_call_is_answered_in_time_on_a_busy_node)
 {
     struct watcher watcher;
-    open_with_jobs(1, SHORT_ENTRIES);
+    open_with_jobs(1, LONG_ENTRIES);
     watcher_init(&watcher, PROTO_WATCH, 0, 1);
     struct buffer *body = watch_message(&watcher.watch);
     struct bus_request request = {.type = PROTO_WATCH,
                                   .body = wire_reader_of(body->bytes, body->length)};
+    clock_stop_after_ms(0);
+    loop_turn(storaged()->loop, 0);
     ck_assert_int_eq(watches_on_request(storaged()->watches, &request), 0);
     clock_advance_us((uint64_t)STEPS_CALL_MS_SOFT * 1000);
     HARNESS_UNTIL(&caller.harness, steps_done(storaged()->steps) > 1);
     expect_no_work();
     ck_assert_uint_eq(steps_done(storaged()->steps), 2);
+    clock_resume();
     caller_close(&caller);
 }
 END_TEST
@@ -286,10 +314,10 @@ static unsigned read_first_job(uint16_t type, struct scan_open open)
 START_TEST(test_long_scans_continue_their_search)
 {
     open_with_jobs(1, LONG_ENTRIES);
-    for (uint8_t flags = 0; flags <= SCAN_SHORT; flags += SCAN_SHORT) {
+    for (unsigned flags = 0; flags <= SCAN_SHORT; flags += SCAN_SHORT) {
         overlays_forget(caller_overlays(&caller));
         caller_overlays(&caller)->changes_read = 0;
-        ck_assert_uint_gt(read_first_job(PROTO_SCAN_OPEN, first_job(flags, 2)), 2);
+        ck_assert_uint_gt(read_first_job(PROTO_SCAN_OPEN, first_job((uint8_t)flags, 2)), 2);
         ck_assert_uint_eq(caller_overlays(&caller)->changes_read, all_changes - 1);
     }
     ck_assert_uint_gt(read_first_job(PROTO_SCAN_OPEN, first_job(SCAN_VERSIONS, 0)), 2);
@@ -300,7 +328,7 @@ END_TEST
 START_TEST(test_long_scans_continue_to_search_their_time)
 {
     open_with_jobs(1, 0);
-    for (unsigned i = 0; i < 20000; i++) {
+    for (unsigned i = 0; i < 6000; i++) {
         fill_value(value, 1000, i);
         (void)put(caller_store(&caller), "other", 5, value, 1000);
     }
@@ -319,7 +347,7 @@ START_TEST(test_long_calls_end_with_their_connection)
     struct answer answers[2];
     struct watcher watcher;
     struct buffer body = {0};
-    open_with_jobs(1, SHORT_ENTRIES);
+    open_with_jobs(1, LONG_ENTRIES);
     struct bus_client *leaving = harness_dial_as(&caller.harness, PROTO_ROLE_HTTPD, 9, NULL, NULL);
     uint64_t next = store_applied_index(caller_store(&caller)) + 1;
     records_seek_encode(&body,
@@ -365,6 +393,7 @@ END_TEST
 UNIT_MAIN("long_reads", test_long_watches_share_one_search_that_rests_between_calls,
           test_long_watch_finds_the_values_of_many_replies_in_one_pass,
           test_long_watches_make_progress_with_little_memory,
+          test_long_search_does_not_divide_a_revision,
           test_long_watch_searches_again_in_a_replaced_store,
           test_long_call_is_answered_in_time_on_a_busy_node, test_long_scans_continue_their_search,
           test_long_scans_continue_to_search_their_time, test_long_calls_end_with_their_connection,
