@@ -40,6 +40,7 @@ enum command_operation {
     COMMAND_EVAL = 21,            /* has another format: eval.h */
     COMMAND_WITH_KEY_BUDGET = 22, /* contains another command: key_budget.h */
     COMMAND_CHANGE_AUTH = 25,     /* has another format: user.h */
+    COMMAND_WITH_WORK_LIMIT = 30, /* contains another command: work.h */
 };
 
 /* The MESSAGES_VERSION (hello.h) that has added a command, if only PROPOSE_SINCE may contain it
@@ -52,6 +53,7 @@ enum command_operation {
 #define COMMAND_CHANGE_AUTH_SINCE 7u
 #define COMMAND_WITH_KEY_BUDGET_SINCE 7u
 #define COMMAND_DEADLINES_SINCE 7u
+#define COMMAND_WITH_WORK_LIMIT_SINCE 8u
 
 enum command_condition {
     COMMAND_ALWAYS = 0,

@@ -92,7 +92,10 @@ static inline bool eval_is_write(const struct eval_item *item)
     return item->kind == EVAL_PUT || item->kind == EVAL_DELETE;
 }
 
-/* EVALUATE. For a command with writes, it only determines `oldest`. */
+/* EVALUATE. For a command with writes, it only determines `oldest`. One without writes may be in a
+ * WITH_WORK_LIMIT (work.h). After the status AGAIN, the front end repeats it without a limit in
+ * EVALUATE_LONG, which has a queue of its own in both processes. */
+#define EVALUATE_LONG_SINCE 8u
 struct evaluate {
     uint64_t index_min; /* lowest applied index at which storaged may respond */
     uint32_t wait_ms;   /* how long to wait for this index */
@@ -108,7 +111,7 @@ MESSAGE_FORMAT(evaluate, evaluate)
 struct eval_result {
     /* Except with OK, nothing was changed, and there are no outcomes. NOT_FOUND: a put cannot keep what
      * does not exist. GAP, REFUSED: a revision is compacted, or in the future. TOO_LARGE, NO_LEASE,
-     * FORBIDDEN: as in txn.h. EVALUATE also has TIMEOUT and DAMAGED. */
+     * FORBIDDEN: as in txn.h. EVALUATE also has AGAIN, TIMEOUT and DAMAGED. */
     uint16_t status;
     uint8_t exceeded;       /* enum key_limit */
     bool compares_too_much; /* LIMIT_TXN_COMPARED_KEYS_MAX */

@@ -1,4 +1,4 @@
-proto_lib = static_library('proto',
+proto_sources = files(
   'applied_file.c',
   'apply.c',
   'backup.c',
@@ -29,5 +29,8 @@ proto_lib = static_library('proto',
   'txn.c',
   'user.c',
   'watch.c',
+  'work.c',
+)
+proto_lib = static_library('proto', proto_sources,
   dependencies: common_dep, implicit_include_directories: false)
 proto_dep = declare_dependency(link_with: proto_lib, dependencies: common_dep)

@@ -50,17 +50,17 @@ enum proto_status {
     PROTO_STATUS_OK = 0,
     PROTO_STATUS_NOT_FOUND = 1, /* the key does not exist */
     PROTO_STATUS_CONDITION_FAILED =
-        2,                         /* If-Match or another condition failed; nothing was changed */
-    PROTO_STATUS_TOO_LARGE = 3,    /* a limit was exceeded; nothing was changed */
-    PROTO_STATUS_BUSY = 4,         /* a queue is full; nothing was or will be changed */
-    PROTO_STATUS_NOT_LEADER = 5,   /* nothing was or will be changed; see the leader hint */
-    PROTO_STATUS_UNAVAILABLE = 6,  /* currently not possible; nothing was or will be changed */
-    PROTO_STATUS_UNKNOWN = 7,      /* may or may not have been carried out, or may still be */
-    PROTO_STATUS_BAD_REQUEST = 8,  /* an invalid message or command */
-    PROTO_STATUS_DAMAGED = 9,      /* stored data has a wrong checksum */
-    PROTO_STATUS_AGAIN = 10,       /* omitted because the reply is too large; request it again */
-    PROTO_STATUS_TIMEOUT = 11,     /* a read could not be answered in time */
-    PROTO_STATUS_GAP = 12,         /* APPLY does not continue after the applied index */
+        2,                        /* If-Match or another condition failed; nothing was changed */
+    PROTO_STATUS_TOO_LARGE = 3,   /* a limit was exceeded; nothing was changed */
+    PROTO_STATUS_BUSY = 4,        /* a queue is full; nothing was or will be changed */
+    PROTO_STATUS_NOT_LEADER = 5,  /* nothing was or will be changed; see the leader hint */
+    PROTO_STATUS_UNAVAILABLE = 6, /* currently not possible; nothing was or will be changed */
+    PROTO_STATUS_UNKNOWN = 7,     /* may or may not have been carried out, or may still be */
+    PROTO_STATUS_BAD_REQUEST = 8, /* an invalid message or command */
+    PROTO_STATUS_DAMAGED = 9,     /* stored data has a wrong checksum */
+    PROTO_STATUS_AGAIN = 10,   /* the reply or the work (work.h) is too large; request it again */
+    PROTO_STATUS_TIMEOUT = 11, /* a read could not be answered in time */
+    PROTO_STATUS_GAP = 12,     /* APPLY does not continue after the applied index */
     PROTO_STATUS_NOT_GREETED = 13, /* a call before HELLO */
     PROTO_STATUS_STALE_EPOCH = 14, /* sent to a previous process */
     PROTO_STATUS_NO_SPACE = 15,    /* the disk is full; nothing was stored, but reads work */

@@ -12,6 +12,13 @@ struct grant {
     uint8_t rights;
 };
 
+/* The indexes of the grants with the start and the end of keys that have a right without a gap. */
+struct grant_union {
+    uint32_t first, last;
+};
+
+#define UNIONS_COUNT (TOKEN_READ | TOKEN_WRITE)
+
 /* ---- spans ---- */
 
 struct key_span key_span_of_key(struct bytes key)
@@ -66,6 +73,16 @@ static int compare(const struct key_bound *a, const struct key_bound *b)
     return order;
 }
 
+size_t key_bound_write(const struct key_bound *bound, uint8_t into[LIMIT_KEY_BYTES_CAP + 1])
+{
+    size_t length = 0;
+    if (bound->last > UINT8_MAX)
+        return 0;
+    for (; length <= LIMIT_KEY_BYTES_CAP && byte_at(bound, length) != NO_BYTE; length++)
+        into[length] = (uint8_t)byte_at(bound, length);
+    return length;
+}
+
 /* ---- rights ---- */
 
 static void add(struct rights *rights, struct grant grant)
@@ -74,16 +91,49 @@ static void add(struct rights *rights, struct grant grant)
     buffer_append(&rights->spans, &grant, sizeof(grant));
 }
 
-static int compare_starts(const void *a, const void *b)
+struct progress {
+    void (*on_step)(void *context);
+    void *context;
+};
+
+static void note_step(const struct progress *progress)
 {
+    if (progress->on_step)
+        progress->on_step(progress->context);
+}
+
+static int compare_starts(const void *a, const void *b, void *progress)
+{
+    note_step(progress);
     return compare(&((const struct grant *)a)->span.start, &((const struct grant *)b)->span.start);
 }
 
-static void sort(struct rights *rights)
+/* The grants are added in the order of their starts. */
+static void unite(struct buffer *unions, const struct grant *grants, uint32_t next)
 {
-    if (rights->spans.length)
-        qsort(rights->spans.bytes, rights->spans.length / sizeof(struct grant),
-              sizeof(struct grant), compare_starts);
+    struct grant_union *last =
+        unions->length ? (struct grant_union *)(void *)(unions->bytes + unions->length) - 1 : NULL;
+    const struct key_span *span = &grants[next].span;
+    if (compare(&span->start, &span->end) >= 0)
+        return;
+    if (!last || compare(&grants[last->last].span.end, &span->start) < 0)
+        buffer_append(unions, &(struct grant_union){next, next}, sizeof(struct grant_union));
+    else if (compare(&grants[last->last].span.end, &span->end) < 0)
+        last->last = next;
+}
+
+static void sort(struct rights *rights, struct progress progress)
+{
+    struct grant *grants = (void *)rights->spans.bytes;
+    size_t count = rights->spans.length / sizeof(*grants);
+    if (count)
+        qsort_r(grants, count, sizeof(*grants), compare_starts, &progress);
+    for (uint32_t i = 0; i < count; i++) {
+        note_step(&progress);
+        for (unsigned wanted = 1; wanted <= UNIONS_COUNT; wanted++)
+            if (grants[i].rights & wanted)
+                unite(&rights->unions[wanted - 1], grants, i);
+    }
 }
 
 struct rights rights_of_token(const struct token *token)
@@ -95,11 +145,12 @@ struct rights rights_of_token(const struct token *token)
             (struct grant){key_span_of_prefix((struct bytes){each->prefix, each->prefix_bytes}),
                            each->right});
     }
-    sort(&rights);
+    sort(&rights, (struct progress){0});
     return rights;
 }
 
-int rights_of_user(struct bytes name, rights_get_fn *get, void *context, struct rights *ret_rights)
+int rights_of_user(struct bytes name, rights_get_fn *get, void (*on_step)(void *context),
+                   void *context, struct rights *ret_rights)
 {
     struct bytes value, role;
     struct user user;
@@ -117,26 +168,54 @@ int rights_of_user(struct bytes name, rights_get_fn *get, void *context, struct 
             if (permission.key_bytes) /* from a snapshot; in etcd, it sorts after all keys */
                 add(ret_rights, (struct grant){span_of(&permission), permission.rights});
     }
-    sort(ret_rights);
+    if (code >= 0)
+        sort(ret_rights, (struct progress){on_step, context});
     return code;
+}
+
+size_t rights_bytes(const struct rights *rights)
+{
+    size_t bytes = rights->spans.capacity;
+    for (unsigned i = 0; i < UNIONS_COUNT; i++)
+        bytes += rights->unions[i].capacity;
+    return bytes;
 }
 
 void rights_free(struct rights *rights)
 {
     buffer_free(&rights->spans);
+    for (unsigned i = 0; i < UNIONS_COUNT; i++)
+        buffer_free(&rights->unions[i]);
+}
+
+/* The end of the union that contains `start`, or NULL. */
+static const struct key_bound *find_end(const struct rights *rights, uint8_t wanted,
+                                        const struct key_bound *start)
+{
+    const struct grant *grants = (const void *)rights->spans.bytes;
+    const struct grant_union *unions = (const void *)rights->unions[wanted - 1].bytes;
+    size_t low = 0, high = rights->unions[wanted - 1].length / sizeof(*unions);
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (compare(&grants[unions[middle].first].span.start, start) <= 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    const struct key_bound *end = low ? &grants[unions[low - 1].last].span.end : NULL;
+    return end && compare(end, start) > 0 ? end : NULL;
+}
+
+const struct key_bound *rights_end(const struct rights *rights, uint8_t wanted, struct bytes key)
+{
+    return find_end(rights, wanted, &(struct key_bound){key, NO_BYTE});
 }
 
 /* An empty span needs the right for its start. */
 bool rights_cover(const struct rights *rights, uint8_t wanted, struct key_span span)
 {
-    const struct grant *grants = (const void *)rights->spans.bytes;
-    size_t count = rights->spans.length / sizeof(*grants);
-    for (size_t i = 0; i < count && compare(&grants[i].span.start, &span.start) <= 0; i++) {
-        if (!(grants[i].rights & wanted) || compare(&grants[i].span.end, &span.start) <= 0)
-            continue;
-        span.start = grants[i].span.end;
-        if (compare(&span.start, &span.end) >= 0)
-            return true;
-    }
-    return rights->is_root;
+    if (rights->is_root)
+        return true;
+    const struct key_bound *end = find_end(rights, wanted, &span.start);
+    return end && compare(end, &span.end) >= 0;
 }

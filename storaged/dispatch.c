@@ -8,7 +8,6 @@
 #include "proto/apply.h"
 #include "proto/message.h"
 #include "proto/process.h"
-#include "storaged/serve/evaluations.h"
 
 #include <errno.h>
 #include <string.h>
@@ -237,11 +236,6 @@ static int storaged_on_archive_status(struct storaged *storaged, struct bus_requ
     return 0;
 }
 
-static int storaged_on_evaluate(struct storaged *storaged, struct bus_request *request)
-{
-    return evaluations_on_request(storaged->wait_queue, storaged->store, request);
-}
-
 /* ---- the table of handlers ---- */
 
 /* These handlers only pass the message to a module. */
@@ -251,6 +245,7 @@ static int storaged_on_evaluate(struct storaged *storaged, struct bus_request *r
         return function(storaged->module, request);                                                \
     }
 PASS_TO(reads, reads_on_request)
+PASS_TO(evaluations, evaluations_on_request)
 PASS_TO(scans, scans_on_open)
 PASS_TO(scans, scans_on_next)
 PASS_TO(scans, scans_on_close)
@@ -277,7 +272,8 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_APPLY_AND_ANSWER] = storaged_on_apply,
     [PROTO_READ] = pass_to_reads_on_request,
     [PROTO_LOOKUP] = pass_to_reads_on_request,
-    [PROTO_EVALUATE] = storaged_on_evaluate,
+    [PROTO_EVALUATE] = pass_to_evaluations_on_request,
+    [PROTO_EVALUATE_LONG] = pass_to_evaluations_on_request,
     [PROTO_STORE_STATUS] = storaged_on_store_status,
     [PROTO_SNAPSHOT_OPEN] = pass_to_snapshots_on_open,
     [PROTO_SNAPSHOT_READ] = pass_to_snapshots_on_read,
@@ -375,6 +371,7 @@ static void storaged_on_disconnected(void *context, uint32_t peer, uint64_t link
     wait_queue_on_gone(storaged->wait_queue, link);
     old_changes_on_gone(storaged->old_changes, link);
     scans_on_gone(storaged->scans, link);
+    evaluations_on_gone(storaged->evaluations, link);
     backups_on_gone(storaged->backups, link);
     exports_on_gone(storaged->exports, link);
     lock_waits_on_gone(storaged->lock_waits, link);

@@ -9,6 +9,7 @@
 #include "storaged/serve/answers.h"
 #include "storaged/serve/backups.h"
 #include "storaged/serve/catch_up.h"
+#include "storaged/serve/evaluations.h"
 #include "storaged/serve/expiry.h"
 #include "storaged/serve/exports.h"
 #include "storaged/serve/install.h"
@@ -31,6 +32,7 @@ struct storaged {
     struct wait_queue *wait_queue;
     struct steps *steps;
     struct reads *reads;
+    struct evaluations *evaluations;
     struct eval_readers readers;
     struct scans *scans;
     struct old_changes *old_changes;

@@ -16,6 +16,7 @@ int storaged_create_parts(struct storaged *storaged,
     storaged->steps = steps_new(storaged->loop);
     storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
     storaged->reads = reads_new(storaged->wait_queue, storaged->store);
+    storaged->evaluations = evaluations_new(storaged->loop, storaged->wait_queue, storaged->store);
     storaged->expiry =
         expiry_new(storaged->loop, storaged->store, storaged->wait_queue, LEASE_TIMES_STEP_MS);
     storaged->lock_waits = lock_waits_new(storaged->store);
@@ -53,6 +54,7 @@ void storaged_free_parts(struct storaged *storaged)
     result_views_free(storaged->readers.views);
     watches_free(storaged->watches);
     old_changes_free(storaged->old_changes);
+    evaluations_free(storaged->evaluations);
     reads_free(storaged->reads);
     steps_free(storaged->steps);
     store_close(storaged->store);

@@ -87,7 +87,7 @@ static void forget_rights(struct accounts *accounts)
 {
     for (size_t i = 0; accounts->rights_bytes && i < accounts->count; i++) {
         struct account *record = accounts->records[i];
-        accounts->rights_bytes -= record->has_rights + record->rights.spans.capacity;
+        accounts->rights_bytes -= record->has_rights + rights_bytes(&record->rights);
         rights_free(&record->rights);
         record->has_rights = false;
     }
@@ -109,9 +109,9 @@ const struct rights *accounts_rights(struct accounts *accounts, uint64_t number)
     if (!record->has_rights) {
         if (accounts->rights_bytes > RIGHTS_CACHE_BYTES_MAX)
             forget_rights(accounts);
-        (void)rights_of_user(record->value, get, accounts, &record->rights); /* or fewer */
+        (void)rights_of_user(record->value, get, NULL, accounts, &record->rights); /* or fewer */
         record->has_rights = true;
-        accounts->rights_bytes += 1 + record->rights.spans.capacity;
+        accounts->rights_bytes += 1 + rights_bytes(&record->rights);
     }
     return &record->rights;
 }

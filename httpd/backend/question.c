@@ -44,6 +44,7 @@ static const struct question_row rows[] = {
     {STORAGED(READ, READ_OK),                           2 * HTTPD_READ_CALLS_MAX,   GIVEN,                    READS},
     {STORAGED(LOOKUP, LOOKUP_OK),                       2 * HTTPD_READ_CALLS_MAX,   GIVEN,                    READS},
     {STORAGED(EVALUATE, EVALUATED),                     2,                          GIVEN,                    READS},
+    {STORAGED(EVALUATE_LONG, EVALUATED),                1,                          GIVEN,                    READS},
     {STORAGED(STORE_STATUS, STORE_STATUS_OK),           1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {STORAGED(SCAN_CLOSE, SCAN_CLOSED),                 1,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS},
     {STORAGED(SCAN_NEXT, SCAN_CHUNK),                   2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .pace_ms = HTTPD_SCAN_PACE_MS},

@@ -2,11 +2,13 @@
 
 #include "proto/key_budget.h"
 #include "proto/message.h"
+#include "proto/work.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 void admission_begin(struct admission *admission)
 {
@@ -61,8 +63,15 @@ int admission_add_range(struct store *store, struct admission *admission, struct
     admission->writes++;
     if (admission->status != PROTO_STATUS_OK)
         return 0;
+    /* Where the count stops above its maximum depends on the pages, so no verdict may use it. */
+    uint64_t before = admission->deleted_keys;
+    uint64_t count_max =
+        MIN(limits.deleted, before + store_steps_left(store) / WORK_OF_DELETED_KEY);
     int code =
-        delete_range_count(store, TREE_KEYS, start, end, limits.deleted, &admission->deleted_keys);
+        delete_range_count(store, TREE_KEYS, start, end, count_max, &admission->deleted_keys);
+    if (!code)
+        code = store_spend(store, (MIN(admission->deleted_keys, count_max + 1) - before) *
+                                      WORK_OF_DELETED_KEY);
     if (!code)
         code = leases_count_keys(store, start, end, limits.deleted_leased,
                                  &admission->deleted_leased_keys);
@@ -77,6 +86,7 @@ int admission_add_range(struct store *store, struct admission *admission, struct
 int admission_reserve(struct store *store, const struct admission *admission)
 {
     bool has_leases = store->has_leased_keys || admission->new_leases || admission->leases_count;
+    store->work.limit = 0; /* the writes check their leases again, and must not fail */
     return store_reserve_leaves(store,
                                 store_leaves_of_key(store, has_leases) * admission->writes +
                                     store_leaves_of_leased(store, admission->deleted_leased_keys));

@@ -7,6 +7,7 @@
 #include "proto/message.h"
 #include "proto/txn.h"
 #include "proto/watch.h"
+#include "proto/work.h"
 #include "storaged/store/eval.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
@@ -256,12 +257,18 @@ static int apply_command(struct store *store, const struct apply_entry *entry, u
                          struct command_result *result)
 {
     struct bytes command = {entry->data, entry->data_bytes};
+    store->work = (struct store_work){.limit = work_limit_take(&command.bytes, &command.length)};
     store->key_budget = take_key_budget(&command);
     int code = tokens_admit(store, &command, &result->status);
-    if (code || result->status != PROTO_STATUS_OK)
+    if (!code && result->status == PROTO_STATUS_OK)
+        code = store_apply_bytes(store, command, TXN_RESULT_BYTES_MAX, index, result,
+                                 &store->txn_result);
+    store->work.limit = 0;
+    if (code != -E2BIG)
         return code;
-    return store_apply_bytes(store, command, TXN_RESULT_BYTES_MAX, index, result,
-                             &store->txn_result);
+    *result = (struct command_result){.status = PROTO_STATUS_AGAIN};
+    store->txn_result.length = 0;
+    return 0;
 }
 
 static int apply_entry(struct store *store, const struct apply_entry *entry, uint64_t index,

@@ -2,6 +2,7 @@
 
 #include "proto/message.h"
 #include "proto/txn.h"
+#include "proto/work.h"
 #include "storaged/store/admission.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/eval_keys.h"
@@ -9,6 +10,7 @@
 #include "storaged/store/private.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* An item that was chosen. */
 struct step {
@@ -54,7 +56,7 @@ static int choose(struct evaluation *evaluation)
     struct eval_item item;
     uint64_t compared = 0;
     unsigned begins = 0;
-    int code = 0;
+    int code = store_spend(evaluation->store, (items.left - 1ull) * WORK_OF_OPERATION);
     while (!code && eval_next(&items, &item)) {
         bool holds = true;
         if (item.kind == EVAL_BEGIN)
@@ -90,7 +92,13 @@ static int admit_put(struct evaluation *evaluation, const struct step *step,
             admission->status = PROTO_STATUS_NOT_FOUND;
             return code < 0 ? code : 0;
         }
-        *kept_bytes += put->flags & EVAL_KEEP_VALUE ? old.value.length : 0;
+        size_t bytes = put->flags & EVAL_KEEP_VALUE ? old.value.length : 0;
+        *kept_bytes += bytes;
+        code = *kept_bytes > EVAL_BYTES_MAX
+                   ? 0
+                   : store_spend(evaluation->store, bytes / WORK_COPIED_BYTES);
+        if (code)
+            return code;
     }
     if (*kept_bytes > EVAL_BYTES_MAX)
         admission->status = PROTO_STATUS_TOO_LARGE;
@@ -124,6 +132,7 @@ static int validate(struct evaluation *evaluation)
     for (const struct step *step = evaluation->steps;
          step < evaluation->end && !code && !admission.status; step++) {
         const struct eval_item *item = &step->item;
+        store_note_progress(store);
         if (item->kind == EVAL_PUT)
             code = admit_put(evaluation, step, &admission, &kept_bytes);
         else if (item->kind == EVAL_DELETE && item->flags & EVAL_HAS_END)
@@ -232,6 +241,7 @@ static int apply_step(struct evaluation *evaluation, const struct step *step, st
     struct eval_outcome outcome = {0};
     uint64_t changed = item->kind == EVAL_PUT;
     int code = 0;
+    store_note_progress(evaluation->store);
     if (item->kind == EVAL_RANGE || item->flags & EVAL_PREVIOUS)
         code = read_records(evaluation, step, &outcome);
     if (!code && item->kind == EVAL_PUT)
@@ -255,6 +265,14 @@ static int apply(struct evaluation *evaluation, struct buffer *into)
 
 /* ---- all passes ---- */
 
+/* Reads are not counted, because not every node does them. They stop instead, and the front end reads
+ * the rest in steps. */
+static uint64_t read_keys_max(const struct store *store)
+{
+    uint64_t steps = store->work.limit ? store->work.limit : WORK_MAX;
+    return MIN(steps * WORK_READ_KEYS_PER_STEP, LIMIT_SCAN_CHUNK_COUNT_MAX);
+}
+
 static int evaluate(struct store *store, const struct eval *eval, bool is_wanted,
                     struct result_views *views, struct buffer *into)
 {
@@ -266,7 +284,7 @@ static int evaluate(struct store *store, const struct eval *eval, bool is_wanted
         .steps = steps,
         .end = steps,
         .has_reader = is_wanted || views,
-        .budget = {.bytes = eval->head.records_bytes_max, .keys = LIMIT_SCAN_CHUNK_COUNT_MAX},
+        .budget = {.bytes = eval->head.records_bytes_max, .keys = read_keys_max(store)},
         .views = views};
     int code = choose(&evaluation);
     if (!code && !evaluation.result.status)
@@ -295,9 +313,13 @@ int eval_apply(struct store *store, const struct eval *eval, uint32_t result_byt
     return evaluate(store, eval, store->readers->has_proposer, views_for(store, eval), ret_result);
 }
 
-int eval_read(struct store *store, const struct eval *eval, struct buffer *ret_result)
+int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,
+              struct buffer *ret_result)
 {
-    return evaluate(store, eval, true, views_for(store, eval), ret_result);
+    store->work = (struct store_work){.limit = steps_max};
+    int code = evaluate(store, eval, true, views_for(store, eval), ret_result);
+    store->work.limit = 0;
+    return code;
 }
 
 void eval_set_readers(struct store *store, const struct eval_readers *readers)

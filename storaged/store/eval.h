@@ -25,5 +25,7 @@ void eval_set_readers(struct store *store, const struct eval_readers *readers);
  * is stored (once.h), so it has no records on any node. Errors as in store_apply. */
 int eval_apply(struct store *store, const struct eval *eval, uint32_t result_bytes_max,
                struct buffer *ret_result);
-/* Evaluates a command without writes. Returns 0 or -EBADMSG. */
-int eval_read(struct store *store, const struct eval *eval, struct buffer *ret_result);
+/* Evaluates a command without writes. Returns 0, -EBADMSG, or -E2BIG if it needs more than `steps_max`
+ * (proto/work.h; 0: no limit). */
+int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,
+              struct buffer *ret_result);

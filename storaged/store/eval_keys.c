@@ -1,12 +1,14 @@
 #include "storaged/store/eval_keys.h"
 
 #include "proto/scan.h"
+#include "proto/work.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/private.h"
 #include "storaged/tree/cursor.h"
 
 /* A value that is compared counts as one more key for so many bytes. */
 #define COMPARED_BYTES_PER_KEY 1024u
+#define COUNTED_KEYS_SOFT 64u /* in one step */
 
 static bool contains(const struct eval_item *item, struct bytes key)
 {
@@ -117,9 +119,12 @@ int eval_keys_compare(struct store *store, const struct eval_item *compare, uint
     int code = walk_begin(&walk, store, compare);
     *ret_holds = !code || (!is_of_value && accepts_number(compare, 0));
     while (!code && *ret_holds && *compared <= LIMIT_TXN_COMPARED_KEYS_MAX) {
-        *compared += 1 + (is_of_value ? walk.record.value.length / COMPARED_BYTES_PER_KEY : 0);
+        uint64_t of_value = is_of_value ? walk.record.value.length / COMPARED_BYTES_PER_KEY : 0;
+        *compared += 1 + of_value;
         store_note_progress(store);
-        code = (is_of_value ? compare_value : compare_number)(&walk, ret_holds);
+        code = store_spend(store, ((walk.view ? 1 : 0) + of_value) * WORK_OF_COMPARED_KEY);
+        if (!code)
+            code = (is_of_value ? compare_value : compare_number)(&walk, ret_holds);
         if (!code)
             code = walk_next(&walk);
     }
@@ -156,8 +161,8 @@ static int count_keys(struct walk *walk, uint64_t keys_max, uint64_t *ret_keys)
     *ret_keys = !walk->view;
     int code = walk->view ? cursor_seek(&walk->cursor, eval_key(walk->item), CURSOR_AT_OR_AFTER)
                           : CURSOR_END;
-    while (!code && *ret_keys <= keys_max)
-        code = cursor_count(&walk->cursor, eval_end(walk->item), keys_max + 1, ret_keys);
+    for (; !code && *ret_keys <= keys_max; store_note_progress(walk->store))
+        code = cursor_count(&walk->cursor, eval_end(walk->item), COUNTED_KEYS_SOFT, ret_keys);
     return code;
 }
 
@@ -171,8 +176,9 @@ static int fill_chunk(struct walk *walk, const struct eval_budget *budget,
         head->more = head->keys && head->keys == item->keys_max;
         if (head->more || item->flags & EVAL_COUNT_ONLY)
             return count_keys(walk, budget->keys, &head->keys);
-        if (chunk->length + value_bytes_of(walk) > budget->bytes)
+        if (chunk->length + value_bytes_of(walk) > budget->bytes || head->keys >= budget->keys)
             return 0;
+        store_note_progress(walk->store);
         code = add_record(walk, chunk);
     }
     return code;

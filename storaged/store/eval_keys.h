@@ -19,7 +19,8 @@ bool eval_keys_intersect(const struct eval_item *a, const struct eval_item *b);
 
 /* Both functions return 0 or -EBADMSG. How far they get does not depend on the layout of the pages. */
 
-/* Adds the keys that it visits to *compared, and stops above LIMIT_TXN_COMPARED_KEYS_MAX. */
+/* Adds the keys that it visits to *compared, and stops above LIMIT_TXN_COMPARED_KEYS_MAX. It also
+ * returns the error of store_spend. */
 int eval_keys_compare(struct store *store, const struct eval_item *compare, uint64_t *compared,
                       bool *ret_holds);
 

@@ -2,12 +2,14 @@
 
 #include "proto/key_budget.h"
 #include "proto/message.h"
+#include "proto/work.h"
 #include "storaged/store/delete_range.h"
+#include "storaged/store/lease_access.h"
 #include "storaged/store/locks.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
 #include "storaged/store/tokens.h"
-#include "storaged/store/user_checks.h"
+#include "storaged/tree/position.h"
 
 #include <string.h>
 
@@ -132,16 +134,36 @@ static int find_lease(struct store *store, uint64_t id)
                                     : system_get(store, system_bytes(&key), &record);
 }
 
+/* Counts the leases with so many ids from `first` on, a leaf at a time. */
+static int count_ids(struct store *store, uint64_t first, uint64_t ids, uint64_t *ret_count)
+{
+    uint64_t end = first + ids;
+    struct system_key from = system_key_of('L', &first, NULL), to = system_key_of('L', &end, NULL);
+    struct tree_position position = position_in(&store->trees[TREE_SYSTEM]);
+    int code = position_seek(&position, system_bytes(&from), CURSOR_AT_OR_AFTER);
+    for (*ret_count = 0; !code; store_note_progress(store))
+        code = position_count(&position, system_bytes(&to), 1, ret_count);
+    return code < 0 ? code : 0;
+}
+
 /* The id begins with the index of the entry, which can create several leases. Ids that clients have
- * chosen before are skipped. repl/commands/copy.c recognises a key's own lease by this form. */
+ * chosen before are skipped, in strides, because there may be millions without a gap.
+ * repl/commands/copy.c recognises a key's own lease by this form. */
 static int choose_id(struct store *store, uint64_t index, uint64_t *ret_id)
 {
-    int code = 0;
-    while (!code) {
-        *ret_id = index * LIMIT_TXN_OPERATIONS_MAX + store->new_leases++;
-        code = find_lease(store, *ret_id);
+    uint64_t base = index * LIMIT_TXN_OPERATIONS_MAX, id = base + store->new_leases, count;
+    bool has_found_gap = false;
+    for (uint64_t stride = 1; stride && id <= store->lease_id_max;) {
+        int code = count_ids(store, id, stride, &count);
+        if (code)
+            return code;
+        has_found_gap = has_found_gap || count < stride;
+        id += count < stride ? 0 : stride;
+        stride = has_found_gap ? stride / 2 : stride * 2;
     }
-    return code < 0 ? code : 0;
+    store->new_leases = (uint32_t)(id - base) + 1;
+    *ret_id = id;
+    return 0;
 }
 
 static int check_id(struct store *store, uint64_t id, struct command_result *result)
@@ -210,19 +232,9 @@ static int delete_keys(struct store *store, const struct lease *lease, uint32_t 
     return code < 0 ? code : leases_end_deletes(store);
 }
 
-static int check_token(struct store *store, uint64_t token, const struct lease *lease)
+static struct bytes own_key(const struct lease *lease)
 {
-    return tokens_check_lease(store, token, lease->info.id,
-                              (struct bytes){lease->key, lease->key_bytes});
-}
-
-/* Whether the command that is being applied may delete the lease, or attach a key. */
-static int check_writer(struct store *store, const struct lease *lease)
-{
-    int code = check_token(store, store->token, lease);
-    if (code || !user_is_number(store->token))
-        return code;
-    return user_check_lease_keys(store, store->token, lease->info.id, lease->info.keys_count);
+    return (struct bytes){lease->key, lease->key_bytes};
 }
 
 int leases_check_token(struct store *store, uint64_t token, uint64_t id)
@@ -231,27 +243,7 @@ int leases_check_token(struct store *store, uint64_t token, uint64_t id)
     if (!token && !tokens_are_required(store))
         return 0;
     int code = lease_get(store, id, &lease);
-    return code ? code : check_token(store, token, &lease);
-}
-
-struct key_check {
-    struct store *store;
-    int code;
-};
-
-static void check_key(void *context, struct bytes key)
-{
-    struct key_check *check = context;
-    store_note_progress(check->store);
-    if (!check->code)
-        check->code = tokens_check_key(check->store, key);
-}
-
-static int check_keys(struct store *store, const struct lease_info *lease)
-{
-    struct key_check check = {.store = store};
-    int code = leases_walk_keys(store, lease->id, lease->keys_count, check_key, &check);
-    return code ? code : check.code;
+    return code ? code : lease_access_check(store, token, id, own_key(&lease));
 }
 
 uint16_t leases_revoke_status(int code)
@@ -270,11 +262,14 @@ static int check_revoke(struct store *store, const struct lease *lease, bool is_
 {
     int code = 0;
     if (!is_expired)
-        code = is_ending(lease) ? STORE_NOT_FOUND : check_writer(store, lease);
+        code = is_ending(lease) ? STORE_NOT_FOUND
+                                : lease_access_check_writer(store, lease->info.id, own_key(lease),
+                                                            (struct bytes){0});
     if (!code && !is_expired && is_over_budget(store, lease))
         return STORE_OVER_BUDGET;
     bool checks_keys = store->checks_keys && !user_is_number(store->token);
-    return !code && checks_keys ? check_keys(store, &lease->info) : code;
+    return !code && checks_keys ? lease_access_check_keys(store, lease->info.id, own_key(lease))
+                                : code;
 }
 
 static int mark_ending(struct store *store, struct lease *lease)
@@ -295,7 +290,9 @@ int leases_revoke(struct store *store, const struct lease_revoke *revoke, uint64
         return code;
     bool is_partial = is_over_budget(store, &lease);
     uint32_t count = is_partial ? store->key_budget : lease.info.keys_count;
-    code = store_reserve_leaves(store, store_leaves_of_leased(store, count));
+    code = store_spend(store, (uint64_t)count * WORK_OF_DELETED_KEY);
+    if (!code)
+        code = store_reserve_leaves(store, store_leaves_of_leased(store, count));
     if (!code)
         code = is_partial ? mark_ending(store, &lease) : lease_remove(store, revoke->id);
     if (!code && !is_partial)
@@ -335,7 +332,8 @@ int leases_check(struct store *store, struct bytes key, const struct key_lease *
     }
     int code = lease_get(store, lease->id, &found);
     bool can_have_keys = !code && !found.key_bytes && !is_ending(&found);
-    int allowed = can_have_keys ? check_writer(store, &found) : 0;
+    int allowed =
+        can_have_keys ? lease_access_check_writer(store, lease->id, (struct bytes){0}, key) : 0;
     if (can_have_keys)
         code = lease_of_key(store, key, &id);
     ret_check->is_new = id != lease->id;

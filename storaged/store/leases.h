@@ -34,7 +34,7 @@ int leases_grant(struct store *store, const struct lease_grant_as *grant, uint64
                  struct command_result *result);
 /* Deletes the lease and its keys, and releases its lock. STORE_NOT_FOUND: there is no such lease.
  * STORE_FORBIDDEN, STORE_NO_TOKEN: the client may not use it. STORE_OVER_BUDGET: it has too many keys.
- * Also returns the errors of store_reserve_leaves; then nothing has changed. */
+ * Also returns the errors of store_spend and store_reserve_leaves; then nothing has changed. */
 int leases_revoke(struct store *store, const struct lease_revoke *revoke, uint64_t index);
 /* The status for a client: OK, NO_LEASE, TOO_LARGE, FORBIDDEN or NO_TOKEN. */
 uint16_t leases_revoke_status(int code);

@@ -59,6 +59,15 @@ struct store {
     struct bytes client;     /* in a WITH_CLIENT that is being applied (proto/lock.h) */
     uint64_t admitted_token; /* this token exists; 0: unknown */
     bool is_expiring;        /* keys are being deleted because their lease has expired */
+    /* Of the command that is being applied or evaluated (proto/work.h). */
+    struct store_work {
+        uint32_t limit; /* 0: there is none, or the command has begun to write */
+        uint64_t spent;
+        bool has_paid_rights;   /* client_rights.h */
+        uint32_t checked_count; /* in checked_leases (lease_access.h) */
+    } work;
+    uint64_t checked_leases[LIMIT_TXN_OPERATIONS_MAX];
+    struct client_rights *clients;
     uint64_t checkpoints;
     bool no_space;
     bool has_small_disk;      /* store_report_small_disk */
@@ -84,7 +93,14 @@ int store_apply_command(struct store *store, const struct command *command, uint
 /* Reads the record without its value, of which only the length is known. Returns 0, STORE_NOT_FOUND
  * or -EBADMSG. */
 int store_peek(struct store *store, struct bytes key, struct tree_record *ret_record);
+/* Empties the cache of client_rights.h, because a token, a user or a role has changed. */
+void store_forget_rights(struct store *store);
 void store_tell_lease(struct store *store, uint64_t id, uint64_t ttl_ms);
+/* Counts steps that the command is about to take. -E2BIG: they exceed its limit. So it must be called
+ * before the first change. */
+int store_spend(struct store *store, uint64_t steps);
+/* How many steps store_spend still allows. */
+uint64_t store_steps_left(const struct store *store);
 /* A loop over many keys has handled one key or page. */
 void store_note_progress(struct store *store);
 /* The leaves that change when so many leased keys are deleted. */

@@ -154,6 +154,7 @@ int store_reopen(struct store *store, const char *path, struct pager **ret_old, 
     views_expire_all(store->pager);
     *ret_old = store->pager;
     memtable_free(&store->memtable);
+    store_forget_rights(store);
     *store = fresh;
     store->memtable.keys = &store->trees[TREE_KEYS];
     store->memtable.log = &store->trees[TREE_SYSTEM];
@@ -169,6 +170,7 @@ void store_close(struct store *store)
     history_free(store->history);
     recorder_free(&store->recorder);
     memtable_free(&store->memtable);
+    store_forget_rights(store);
     buffer_free(&store->txn_result);
     free(store);
 }
@@ -186,6 +188,17 @@ void store_on_progress(struct store *store, store_progress_fn *fn, void *context
 {
     store->on_progress = fn;
     store->on_progress_context = context;
+}
+
+int store_spend(struct store *store, uint64_t steps)
+{
+    store->work.spent += steps;
+    return store->work.limit && store->work.spent > store->work.limit ? -E2BIG : 0;
+}
+
+uint64_t store_steps_left(const struct store *store)
+{
+    return store->work.limit ? store->work.limit - store->work.spent : UINT64_MAX;
 }
 
 void store_note_progress(struct store *store)

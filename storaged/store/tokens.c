@@ -3,9 +3,10 @@
 #include "proto/lease.h"
 #include "proto/message.h"
 #include "proto/once.h"
+#include "proto/work.h"
+#include "storaged/store/client_rights.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
-#include "storaged/store/user_checks.h"
 
 #include <errno.h>
 #include <string.h>
@@ -52,6 +53,10 @@ static int find_id(struct store *store, const char *id, uint64_t *ret_number, un
     *ret_number = *ret_count = 0;
     while (!(code = tokens_next(store, next, &record))) {
         next = system_id_in(record.key) + 1;
+        store_note_progress(store);
+        code = store_spend(store, WORK_OF_OPERATION + record.value.length / WORK_COPIED_BYTES);
+        if (code)
+            return code;
         if (token_decode(record.value.bytes, record.value.length, &token))
             return -EBADMSG;
         if (!strcmp(token.id, id))
@@ -65,6 +70,7 @@ static void on_change(struct store *store, uint64_t index)
 {
     store->tokens_index = index;
     store->admitted_token = 0;
+    store_forget_rights(store);
     store->has_tokens = system_has(store, 'P');
 }
 
@@ -127,12 +133,9 @@ static bool is_by_cluster(struct bytes command)
 
 static int check_number(struct store *store, uint64_t number, uint16_t *ret_status)
 {
-    struct system_key key = system_key_of('P', &number, NULL);
-    struct tree_record record;
     if (number == TOKEN_ADMIN || number == store->admitted_token)
         return 0;
-    int code = user_is_number(number) ? user_check_number(store, number)
-                                      : system_get(store, system_bytes(&key), &record);
+    int code = client_exists(store, number);
     if (code)
         *ret_status = PROTO_STATUS_NO_TOKEN;
     else
@@ -163,14 +166,11 @@ int tokens_admit(struct store *store, struct bytes *command, uint16_t *ret_statu
 
 /* ---- leases ---- */
 
-static bool may_write(const struct token *token, const uint8_t *key, size_t key_bytes)
+static bool may_write_all(const struct token *token)
 {
-    for (unsigned i = 0; i < token->prefixes_count; i++) {
-        const struct token_prefix *prefix = &token->prefixes[i];
-        if (prefix->right == TOKEN_WRITE && prefix->prefix_bytes <= key_bytes &&
-            (!prefix->prefix_bytes || !memcmp(prefix->prefix, key, prefix->prefix_bytes)))
+    for (unsigned i = 0; i < token->prefixes_count; i++)
+        if (token->prefixes[i].right == TOKEN_WRITE && !token->prefixes[i].prefix_bytes)
             return true;
-    }
     return false;
 }
 
@@ -180,7 +180,7 @@ int tokens_on_lease_created(struct store *store, uint64_t lease)
     if (!store->token || store->token == TOKEN_ADMIN || user_is_number(store->token))
         return 0;
     int code = token_get(store, 'P', store->token, &token);
-    if (code || may_write(&token, (const uint8_t *)"", 0))
+    if (code || may_write_all(&token))
         return code;
     memset(token.hash, 0, sizeof(token.hash));
     strcpy(token.id, "-");
@@ -195,41 +195,6 @@ int tokens_on_lease_deleted(struct store *store, uint64_t lease)
         return 0;
     int code = system_remove(store, system_bytes(&key));
     return code < 0 ? code : 0;
-}
-
-/* Whether the token may write all keys that the creator of the lease could write. */
-static bool covers(const struct token *token, const struct token *creator)
-{
-    for (unsigned i = 0; i < creator->prefixes_count; i++)
-        if (creator->prefixes[i].right == TOKEN_WRITE &&
-            !may_write(token, creator->prefixes[i].prefix, creator->prefixes[i].prefix_bytes))
-            return false;
-    return true;
-}
-
-int tokens_check_lease(struct store *store, uint64_t number, uint64_t lease, struct bytes key)
-{
-    struct token token, creator;
-    if (number == TOKEN_ADMIN || (!number && !tokens_are_required(store)))
-        return 0;
-    if (user_is_number(number))
-        return user_check_lease(store, number, lease, key);
-    int code = token_get(store, 'P', number, &token);
-    if (code || may_write(&token, key.bytes, key.length))
-        return code == STORE_NOT_FOUND ? STORE_NO_TOKEN : code;
-    code = token_get(store, 'O', lease, &creator);
-    if (code)
-        return code == STORE_NOT_FOUND ? STORE_FORBIDDEN : code;
-    return covers(&token, &creator) ? 0 : STORE_FORBIDDEN;
-}
-
-int tokens_check_key(struct store *store, struct bytes key)
-{
-    struct token token;
-    if (store->token == TOKEN_ADMIN)
-        return 0;
-    int code = token_get(store, 'P', store->token, &token);
-    return code || may_write(&token, key.bytes, key.length) ? code : STORE_FORBIDDEN;
 }
 
 uint16_t tokens_status(int code)

@@ -5,10 +5,7 @@
  *   'P' number    -> token                          a token; the number is the index of its entry
  *   'O' lease id  -> token without a hash or an id  what the token that created the lease may write
  *
- * A lease deletes its keys, so not everyone may use it: only tokens that may write everything that
- * the token of its creator could write. A lease without a record 'O' needs a token that may write all
- * keys, unless it belongs to a single key. A token with more rights can attach other keys, so
- * WITH_KEY_CHECK also checks each key before the lease is deleted. */
+ * lease_access.h has the rules for which 'O' is needed. */
 #pragma once
 
 #include "proto/token.h"
@@ -22,7 +19,7 @@ bool tokens_are_required(const struct store *store);
  * there are tokens and the command of a client has none. Commands of the cluster itself need none. */
 int tokens_admit(struct store *store, struct bytes *command, uint16_t *ret_status);
 
-/* Apply a command. `bytes` is the encoded token. */
+/* Apply a command. These two also return the error of store_spend. */
 int tokens_create(struct store *store, const struct token *token, uint64_t index,
                   struct command_result *result);
 /* Only an administrator may delete the last token, because afterwards no client needs one. */
@@ -35,10 +32,5 @@ int tokens_next(struct store *store, uint64_t number, struct tree_record *ret_re
 /* A lease was created by the command that is being applied, or was deleted. */
 int tokens_on_lease_created(struct store *store, uint64_t lease);
 int tokens_on_lease_deleted(struct store *store, uint64_t lease);
-/* Whether a client with this token may use the lease. `key` is that of a lease that belongs to a
- * single key, otherwise empty. STORE_FORBIDDEN or STORE_NO_TOKEN: no. */
-int tokens_check_lease(struct store *store, uint64_t number, uint64_t lease, struct bytes key);
-/* Whether the token of the command that is being applied may write the key. STORE_FORBIDDEN: no. */
-int tokens_check_key(struct store *store, struct bytes key);
 /* The PROTO_STATUS of a STORE_FORBIDDEN or STORE_NO_TOKEN, and otherwise PROTO_STATUS_OK. */
 uint16_t tokens_status(int code);

@@ -5,6 +5,7 @@
 #include "common/buffer.h"
 #include "proto/message.h"
 #include "proto/txn.h"
+#include "proto/work.h"
 #include "storaged/store/admission.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/private.h"
@@ -38,8 +39,11 @@ static int compare_holds(struct store *store, const struct txn_compare *compare,
 {
     struct bytes key = {compare->key, compare->key_bytes};
     struct tree_record record;
-    int code = compare->kind == TXN_VALUE ? store_get(store, key, &record)
-                                          : store_peek(store, key, &record);
+    int code = store_peek(store, key, &record);
+    /* So the values that are read are no larger than the command. */
+    if (!code && compare->kind == TXN_VALUE && record.value.length == compare->value_bytes)
+        code = store_get(store, key, &record);
+    store_note_progress(store);
     if (code < 0)
         return code;
     bool exists = code != STORE_NOT_FOUND;
@@ -112,7 +116,7 @@ static int measure_get(struct store *store, struct written *written,
 /* What the operations will do, before the first of them is carried out. The value of a key that a
  * range deletes before it is read still counts, so the size of the result may be too high. */
 struct measure {
-    uint64_t result_bytes;
+    uint64_t result_bytes, value_bytes; /* of everything, and of the values that gets return */
     struct admission admission;
 };
 
@@ -120,10 +124,12 @@ static int measure_operation(struct store *store, struct written *written,
                              const struct txn_operation *operation, struct measure *measure)
 {
     uint64_t value_bytes;
+    store_note_progress(store);
     measure->result_bytes += TXN_RESULT_RECORD_BYTES;
     if (operation->kind == TXN_GET) {
         int code = measure_get(store, written, operation, &value_bytes);
         measure->result_bytes += operation->key_bytes + value_bytes;
+        measure->value_bytes += value_bytes;
         return code;
     }
     if (operation->kind == TXN_DELETE_RANGE)
@@ -142,6 +148,7 @@ static int measure_all(struct store *store, struct message_list list, struct mea
     struct txn_operation operation;
     int code = 0;
     ret_measure->result_bytes = TXN_RESULT_HEAD_BYTES;
+    ret_measure->value_bytes = 0;
     admission_begin(&ret_measure->admission);
     while (!code && txn_operation_next(&list, &operation))
         code = measure_operation(store, written, &operation, ret_measure);
@@ -165,6 +172,7 @@ static int apply_get(struct store *store, const struct txn_operation *operation,
     struct txn_result_record result = {
         .kind = TXN_GET, .key = operation->key, .key_bytes = operation->key_bytes};
     struct tree_record record;
+    store_note_progress(store);
     int code = store_get(store, key_of(operation), &record);
     if (code < 0)
         return code;
@@ -239,7 +247,10 @@ int transaction_apply(struct store *store, uint64_t index, struct bytes bytes,
     txn_result_begin(ret_answer, &head);
     if (txn_decode(bytes.bytes, bytes.length, &txn))
         return 0; /* every node must treat an invalid transaction in the same way (invariant 4) */
-    int code = compares_hold(store, txn.compares, &head.succeeded);
+    int code = store_spend(store, (uint64_t)(txn.compares.left + txn.thens.left + txn.elses.left) *
+                                      WORK_OF_OPERATION);
+    if (!code)
+        code = compares_hold(store, txn.compares, &head.succeeded);
     struct message_list list = head.succeeded ? txn.thens : txn.elses;
     if (!code)
         code = measure_all(store, list, &measure);
@@ -251,6 +262,8 @@ int transaction_apply(struct store *store, uint64_t index, struct bytes bytes,
     txn_result_begin(ret_answer, &head);
     if (head.status != PROTO_STATUS_OK)
         return 0;
-    code = admission_reserve(store, &measure.admission);
+    code = store_spend(store, measure.value_bytes / WORK_COPIED_BYTES);
+    if (!code)
+        code = admission_reserve(store, &measure.admission);
     return code ? code : apply_all(store, list, index, ret_answer);
 }

@@ -1,5 +1,6 @@
 #include "storaged/store/users.h"
 
+#include "proto/work.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
 #include "storaged/tree/cursor.h"
@@ -88,13 +89,17 @@ static int get_user(struct edit *edit, struct bytes name, struct user *ret_user)
     int code = users_get(edit->store, RECORD_USER, name, &value);
     if (code)
         return code < 0 ? code : AUTH_NO_USER;
-    return user_decode(value.bytes, value.length, ret_user) ? -EBADMSG : 0;
+    if (user_decode(value.bytes, value.length, ret_user))
+        return -EBADMSG;
+    return store_spend(edit->store, value.length / WORK_PARSED_BYTES);
 }
 
 static int get_role(struct edit *edit, struct bytes *ret_permissions)
 {
     int code = users_get(edit->store, RECORD_ROLE, edit->role, ret_permissions);
-    return code > 0 ? AUTH_NO_ROLE : code;
+    if (code)
+        return code > 0 ? AUTH_NO_ROLE : code;
+    return store_spend(edit->store, ret_permissions->length / WORK_PARSED_BYTES);
 }
 
 static bool is_root(struct bytes name)
@@ -187,7 +192,10 @@ static int update_users(struct edit *edit, const struct bytes *role, update_fn *
     struct system_key key = system_key_of(RECORD_USER, NULL, NULL);
     struct tree_record record;
     struct user user;
-    int code = store_reserve_leaves(edit->store, edit->state.bytes / LEAF_BYTES_MIN);
+    int code = store_spend(edit->store, (uint64_t)edit->state.users * WORK_OF_USER +
+                                            edit->state.bytes / WORK_PARSED_BYTES);
+    if (!code)
+        code = store_reserve_leaves(edit->store, edit->state.bytes / LEAF_BYTES_MIN);
     while (!code) {
         code = system_find(edit->store, system_bytes(&key), &record);
         if (code || record.key.bytes[0] != RECORD_USER)
@@ -405,6 +413,8 @@ static int finish(struct edit *edit)
     store->is_auth_enabled = edit->state.is_enabled;
     store->tokens_index = edit->index;
     store->admitted_token = 0;
+    if (edit->change->action != AUTH_LOG_IN)
+        store_forget_rights(store);
     edit->value.length = 0;
     auth_state_encode(&edit->value, &edit->state);
     return put(edit, RECORD_AUTH, NO_NAME, &edit->value);

@@ -29,6 +29,7 @@
 #include "proto/txn.h"
 #include "proto/user.h"
 #include "proto/watch.h"
+#include "proto/work.h"
 
 #include <errno.h>
 #include <string.h>

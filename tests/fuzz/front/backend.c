@@ -59,7 +59,7 @@ uint64_t backend_apply(struct buffer *command)
     return revision;
 }
 
-static void note_write(const struct propose_record *record)
+static void note_write(const struct propose_record *record, const struct result_record *result)
 {
     const char *mark =
         memmem(record->command, record->command_bytes, WRITE_MARK, strlen(WRITE_MARK));
@@ -68,7 +68,7 @@ static void note_write(const struct propose_record *record)
     struct backend_write *write = &backend_writes[strtoul(mark + strlen(WRITE_MARK), NULL, 10)];
     REQUIRE(!write->is_refused, "a refused write has reached the backend");
     REQUIRE(!write->is_applied, "a write was sent twice");
-    write->is_applied = true;
+    write->is_applied = wire_load_u16(result->result) != PROTO_STATUS_AGAIN;
 }
 
 /* ---- raftd ---- */
@@ -81,8 +81,8 @@ static void on_propose(struct bus_request *request)
     REQUIRE(!propose_decode_any(request->type, &request->body, &head, &list), "invalid PROPOSE");
     result_begin(&reply, &(struct result_head){0});
     while (propose_next(&list, &record)) {
-        note_write(&record);
         struct result_record result = apply(record.command, record.command_bytes);
+        note_write(&record, &result);
         result_add(&reply, &result);
     }
     bus_reply(&request->route, PROTO_RESULT, &reply);
@@ -164,6 +164,7 @@ void backend_open(void)
     storaged.steps = steps_new(storaged.loop);
     storaged.wait_queue = wait_queue_new(storaged.loop, storaged.store);
     storaged.reads = reads_new(storaged.wait_queue, storaged.store);
+    storaged.evaluations = evaluations_new(storaged.loop, storaged.wait_queue, storaged.store);
     storaged.old_changes = old_changes_new(storaged.loop, storaged.steps, storaged.store);
     storaged.watches = watches_new(storaged.wait_queue, storaged.old_changes, storaged.store);
     storaged.backups = backups_new(storaged.loop, storaged.store);

@@ -49,6 +49,7 @@ names = [
   'history/test_versions',
   'tree/test_view',
   'serve/test_watches',
+  'store/test_work',
 ]
 if get_option('fault_points')
   names += ['store/test_checkpointer', 'serve/test_install_faults']

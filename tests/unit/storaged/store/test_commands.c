@@ -11,6 +11,7 @@
 #include "proto/token.h"
 #include "proto/txn.h"
 #include "proto/user.h"
+#include "proto/work.h"
 
 #include <stdio.h>
 
@@ -213,6 +214,23 @@ static void build_revoke_with_key_budget(struct buffer *into)
     build_revoke_with_key_check(into);
 }
 
+/* Its eight compares and operations take 64 steps, although the compares fail. */
+static void build_txn_with_steps(struct buffer *into, uint32_t steps)
+{
+    with_work_limit_encode(into, &(struct with_work_limit){.steps = steps});
+    build_txn(into);
+}
+
+static void build_txn_above_its_limit(struct buffer *into)
+{
+    build_txn_with_steps(into, 63);
+}
+
+static void build_txn_within_its_limit(struct buffer *into)
+{
+    build_txn_with_steps(into, 64);
+}
+
 /* All in hexadecimal: the bytes of the command, its result in APPLIED, and the state hash after
  * it. */
 static const struct row {
@@ -303,6 +321,18 @@ static const struct row {
      "0000000000000000000001", "ed8c18f49f308b1697f13570e2e0428d"},
     {build_add_user, "190200000000000000000003000000616e6e0000000000000000000000000000000000",
      "0000000000000000000000", "fe98289e00026407c8abc1f950607293"},
+    {build_txn_above_its_limit,
+     "1e3f00000003e80300000300000001000000000000000001000000610000000002000000000000000001000000"
+     "780000000003010000000000000001000000610000000005000000050100000064000000000000000000000000"
+     "b80b00000000000001010000006500000000030100000061000000000201000000620000000004010000006500"
+     "00000000000000",
+     "0a00000000000000000000", "fe98289e00026407c8abc1f950607293"},
+    {build_txn_within_its_limit,
+     "1e4000000003e80300000300000001000000000000000001000000610000000002000000000000000001000000"
+     "780000000003010000000000000001000000610000000005000000050100000064000000000000000000000000"
+     "b80b00000000000001010000006500000000030100000061000000000201000000620000000004010000006500"
+     "00000000000000",
+     "000024000000000000000000000000", "fe98289e00026407c8abc1f950607293"},
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 
@@ -390,6 +420,7 @@ static bool is_command(unsigned operation)
     case COMMAND_CLEAR_DEADLINE:
     case COMMAND_EVAL:
     case COMMAND_WITH_KEY_BUDGET:
+    case COMMAND_WITH_WORK_LIMIT:
         return true;
     }
     return false;

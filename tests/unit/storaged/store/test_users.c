@@ -124,7 +124,8 @@ START_TEST(test_users_get_no_right_from_an_empty_key)
     change((struct auth_change){AUTH_GRANT_PERMISSION, APP,
                                 .permission = {TOKEN_READ, NULL, (const uint8_t *)"", 0, 1}});
     ck_assert_int_eq(
-        rights_of_user((struct bytes){(const uint8_t *)"ann", 3}, get_record, store, &rights), 0);
+        rights_of_user((struct bytes){(const uint8_t *)"ann", 3}, get_record, NULL, store, &rights),
+        0);
     struct key_span key = key_span_of_key((struct bytes){(const uint8_t *)"k", 1});
     ck_assert(rights_cover(&rights, TOKEN_WRITE, key));
     ck_assert(!rights_cover(&rights, TOKEN_READ, key));

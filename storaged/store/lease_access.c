@@ -1,0 +1,144 @@
+#include "storaged/store/lease_access.h"
+
+#include "proto/work.h"
+#include "storaged/store/client_rights.h"
+#include "storaged/store/private.h"
+#include "storaged/store/system.h"
+#include "storaged/store/tokens.h"
+
+#include <errno.h>
+#include <string.h>
+
+static bool may_write_prefix(const struct rights *rights, const uint8_t *prefix, size_t length)
+{
+    return rights_cover(rights, TOKEN_WRITE, key_span_of_prefix((struct bytes){prefix, length}));
+}
+
+static bool may_write_key(const struct rights *rights, struct bytes key)
+{
+    return rights_cover(rights, TOKEN_WRITE, key_span_of_key(key));
+}
+
+/* ---- the owner ---- */
+
+static int get_by_id(struct store *store, char kind, uint64_t id, struct tree_record *ret_record)
+{
+    struct system_key key = system_key_of(kind, &id, NULL);
+    return system_get(store, system_bytes(&key), ret_record);
+}
+
+static int check_owner(struct store *store, const struct rights *rights, uint64_t lease)
+{
+    struct tree_record record;
+    struct token owner;
+    int code = get_by_id(store, 'O', lease, &record);
+    if (code)
+        return code < 0 ? code : STORE_FORBIDDEN;
+    if (token_decode(record.value.bytes, record.value.length, &owner))
+        return -EBADMSG;
+    for (unsigned i = 0; i < owner.prefixes_count; i++) {
+        const struct token_prefix *each = &owner.prefixes[i];
+        if (each->right == TOKEN_WRITE &&
+            !may_write_prefix(rights, each->prefix, each->prefix_bytes))
+            return STORE_FORBIDDEN;
+    }
+    return 0;
+}
+
+/* The record 'W' is that of a lock (locks.h). */
+int lease_access_check(struct store *store, uint64_t number, uint64_t lease, struct bytes own_key)
+{
+    const struct rights *rights = NULL;
+    struct tree_record record;
+    bool is_user = user_is_number(number), is_lock = false;
+    if (number == TOKEN_ADMIN || (!number && !tokens_are_required(store)))
+        return 0;
+    int code = 0;
+    if (is_user && !own_key.length) {
+        code = get_by_id(store, 'W', lease, &record);
+        is_lock = !code;
+        if (code == STORE_NOT_FOUND)
+            code = get_by_id(store, 'O', lease, &record);
+        if (code == STORE_NOT_FOUND)
+            return client_exists(store, number);
+    }
+    if (!code)
+        code = client_rights_get(store, number, &rights);
+    if (code)
+        return code;
+    if (own_key.length ? may_write_key(rights, own_key) : may_write_prefix(rights, NULL, 0))
+        return 0;
+    return is_lock || (is_user && own_key.length) ? STORE_FORBIDDEN
+                                                  : check_owner(store, rights, lease);
+}
+
+/* ---- the keys ---- */
+
+/* Visits only the first key of the lease (the records 'K' of leases.h) in each span of the rights. */
+static int check_spans(struct store *store, const struct rights *rights, uint64_t lease)
+{
+    struct system_key at = system_key_of('K', &lease, NULL);
+    size_t prefix = at.length;
+    struct tree_record record;
+    int code;
+    while (!(code = system_find(store, system_bytes(&at), &record))) {
+        if (record.key.length <= prefix || memcmp(record.key.bytes, at.bytes, prefix) != 0)
+            return 0;
+        struct bytes key = {record.key.bytes + prefix, record.key.length - prefix};
+        const struct key_bound *end = rights_end(rights, TOKEN_WRITE, key);
+        if (!end)
+            return STORE_FORBIDDEN;
+        at.length = prefix + key_bound_write(end, at.bytes + prefix);
+        if (at.length == prefix)
+            return 0;
+        store_note_progress(store);
+        code = store_spend(store, WORK_OF_CHECKED_SPAN);
+        if (code)
+            return code;
+    }
+    return code < 0 ? code : 0;
+}
+
+int lease_access_check_keys(struct store *store, uint64_t lease, struct bytes own_key)
+{
+    const struct rights *rights;
+    if (store->token == TOKEN_ADMIN)
+        return 0;
+    int code = client_rights_get(store, store->token, &rights);
+    if (code || rights->is_root)
+        return code;
+    if (own_key.length)
+        return may_write_key(rights, own_key) ? 0 : STORE_FORBIDDEN;
+    return check_spans(store, rights, lease);
+}
+
+/* ---- writers ---- */
+
+static int check_writer(struct store *store, uint64_t lease, struct bytes own_key)
+{
+    int code = lease_access_check(store, store->token, lease, own_key);
+    return code || !user_is_number(store->token) ? code
+                                                 : lease_access_check_keys(store, lease, own_key);
+}
+
+int lease_access_check_writer(struct store *store, uint64_t lease, struct bytes own_key,
+                              struct bytes new_key)
+{
+    const struct rights *rights = NULL;
+    uint32_t *count = &store->work.checked_count, at = 0;
+    if (!store->token || store->token == TOKEN_ADMIN || !new_key.length)
+        return check_writer(store, lease, own_key);
+    while (at < *count && store->checked_leases[at] != lease)
+        at++;
+    int code = at < *count ? 0 : check_writer(store, lease, own_key);
+    if (!code && user_is_number(store->token))
+        code = client_rights_get(store, store->token, &rights);
+    if (code)
+        return code;
+    /* Front ends refuse such a key. It would change the verdict for the next one. */
+    if (rights && !may_write_key(rights, new_key))
+        *count = 0;
+    else if (at == *count && at < LIMIT_TXN_OPERATIONS_MAX)
+        store->checked_leases[(*count)++] = lease;
+    return 0;
+}
