@@ -1,10 +1,12 @@
 #include "raftd/replication/proposals.h"
 
 #include "common/buffer.h"
+#include "common/clock.h"
 #include "common/file.h"
 #include "common/limits.h"
 #include "proto/apply.h"
 #include "proto/message.h"
+#include "raftd/replication/backlog.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -18,11 +20,12 @@ struct proposal {
     uint64_t first_index, last_index; /* of the accepted commands */
     uint64_t next_index;              /* the first of them without a result */
     size_t body_bytes;
-    struct buffer result;        /* the answer, which grows as entries are applied */
-    uint16_t refusal;            /* the status of the refused commands */
+    struct buffer result; /* the answer, which grows as entries are applied */
+    struct backlog_steps steps;
+    uint64_t sent_ms;            /* to storaged, for the first time; 0: it is not committed */
     uint32_t count, count_ended; /* of all commands; how many are in `result` */
     bool is_listed;              /* by proposals_list_calls */
-    uint8_t is_refused[];        /* for each command */
+    uint8_t refusals[];          /* for each command: its status, or OK if it was accepted */
 };
 
 struct proposals {
@@ -31,6 +34,7 @@ struct proposals {
     uint64_t bytes;          /* of all waiting batches: at most LIMIT_UNCOMMITTED_BYTES_MAX */
     uint64_t answered_index; /* as storaged reported it last */
     uint16_t store_health;
+    struct backlog backlog;
 };
 
 struct proposals *proposals_new(struct consensus *consensus)
@@ -40,8 +44,9 @@ struct proposals *proposals_new(struct consensus *consensus)
     return proposals;
 }
 
-static void proposal_free(struct proposal *proposal)
+static void proposal_free(struct proposals *proposals, struct proposal *proposal)
 {
+    backlog_remove(&proposals->backlog, proposal->steps);
     buffer_free(&proposal->result);
     free(proposal);
 }
@@ -53,7 +58,7 @@ static void proposals_drop_first(struct proposals *proposals)
     if (!proposals->first)
         proposals->last = NULL;
     proposals->bytes -= proposal->body_bytes;
-    proposal_free(proposal);
+    proposal_free(proposals, proposal);
 }
 
 void proposals_free(struct proposals *proposals)
@@ -112,19 +117,39 @@ static uint16_t growth_status(const struct proposals *proposals, size_t body_byt
 
 /* ---- proposing ---- */
 
+static struct backlog_batch batch_of(const struct proposals *proposals,
+                                     const struct bus_route *route)
+{
+    uint64_t now_ms = clock_monotonic_ms(),
+             sent_ms = proposals->first ? proposals->first->sent_ms : 0;
+    return (struct backlog_batch){
+        .route = route, .now_ms = now_ms, .behind_ms = sent_ms ? now_ms - sent_ms : 0};
+}
+
 /* Puts the accepted commands into `commands`, which has space for the whole batch. */
-static struct proposal *proposal_new(struct message_list list, bool may_grow,
+static struct proposal *proposal_new(struct proposals *proposals, const struct bus_route *route,
+                                     struct message_list list, size_t body_bytes,
                                      struct bytes *commands, uint32_t *ret_accepted)
 {
     struct proposal *proposal = memory_new_zeroed(1, sizeof(*proposal) + list.left);
+    struct backlog_batch batch = batch_of(proposals, route);
+    uint16_t growth = growth_status(proposals, body_bytes);
+    bool is_leader = consensus_is_leader(proposals->consensus);
     struct propose_record record;
+    proposal->route = *route;
+    proposal->body_bytes = body_bytes;
     proposal->count = list.left;
     *ret_accepted = 0;
     for (uint32_t i = 0; propose_next(&list, &record); i++) {
-        proposal->is_refused[i] = !may_grow && !record.may_use_reserve;
-        if (!proposal->is_refused[i])
-            commands[(*ret_accepted)++] = (struct bytes){record.command, record.command_bytes};
+        struct bytes command = {record.command, record.command_bytes};
+        if (growth != PROTO_STATUS_OK && !record.may_use_reserve)
+            proposal->refusals[i] = (uint8_t)growth;
+        else if (is_leader && !backlog_admit(&proposals->backlog, &batch, command))
+            proposal->refusals[i] = PROTO_STATUS_BUSY;
+        else
+            commands[(*ret_accepted)++] = command;
     }
+    proposal->steps = batch.steps;
     result_begin(&proposal->result, NULL);
     return proposal;
 }
@@ -152,7 +177,7 @@ static uint16_t proposals_propose(struct proposals *proposals, struct proposal *
     /* An ENTRY_CLOCK may precede the commands. */
     uint64_t log_bytes = proposal->body_bytes + (count + 1ull) * (RECORD_HEADER_BYTES + 8ull);
     if (!count)
-        return proposal->refusal;
+        return proposal->refusals[0];
     if (consensus_is_leader(proposals->consensus) &&
         !log_has_space(consensus_log(proposals->consensus), log_bytes))
         return PROTO_STATUS_NO_SPACE;
@@ -170,15 +195,12 @@ void proposals_propose_batch(struct proposals *proposals, const struct bus_route
 {
     struct bytes *commands = memory_new(list.left * sizeof(*commands));
     uint32_t accepted;
-    uint16_t growth = growth_status(proposals, body_bytes);
-    struct proposal *proposal = proposal_new(list, growth == PROTO_STATUS_OK, commands, &accepted);
-    proposal->route = *route;
-    proposal->body_bytes = body_bytes;
-    proposal->refusal = growth;
+    struct proposal *proposal =
+        proposal_new(proposals, route, list, body_bytes, commands, &accepted);
     uint16_t status = proposals_propose(proposals, proposal, commands, accepted, hint);
     if (status != PROTO_STATUS_OK) {
         proposals_refuse(route, list.left, status, hint);
-        proposal_free(proposal);
+        proposal_free(proposals, proposal);
     }
     free(commands);
 }
@@ -187,10 +209,9 @@ void proposals_propose_batch(struct proposals *proposals, const struct bus_route
 
 static void proposal_end_refused(struct proposal *proposal)
 {
-    while (proposal->count_ended < proposal->count && proposal->is_refused[proposal->count_ended]) {
-        result_add(&proposal->result, &(struct result_record){.status = proposal->refusal});
-        proposal->count_ended++;
-    }
+    while (proposal->count_ended < proposal->count && proposal->refusals[proposal->count_ended])
+        result_add(&proposal->result,
+                   &(struct result_record){.status = proposal->refusals[proposal->count_ended++]});
 }
 
 static void proposal_end_one(struct proposal *proposal, const struct result_record *record)
@@ -239,6 +260,8 @@ void proposals_list_calls(struct proposals *proposals, uint64_t first, uint64_t 
          proposal = proposal->next) {
         if (proposal->last_index < first)
             continue;
+        if (!proposal->sent_ms)
+            proposal->sent_ms = clock_monotonic_ms();
         struct waiting_call call = {.front = bus_route_name(&proposal->route),
                                     .correlation = proposal->route.correlation,
                                     .first_index = proposal->first_index,
@@ -299,7 +322,7 @@ void proposals_on_truncated(struct proposals *proposals, uint64_t index)
         struct proposal *next = proposal->next;
         proposal_end_unknown(proposal);
         proposals->bytes -= proposal->body_bytes;
-        proposal_free(proposal);
+        proposal_free(proposals, proposal);
         proposal = next;
     }
 }

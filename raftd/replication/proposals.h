@@ -15,7 +15,8 @@ struct proposals *proposals_new(struct consensus *consensus);
 void proposals_free(struct proposals *proposals);
 
 /* Proposes the commands of a decoded PROPOSE, or refuses the whole batch with one status. On a full
- * disk, only commands that may use the disk reserve are accepted. */
+ * disk, only commands that may use the disk reserve are accepted. Single commands may also be refused
+ * for their work (backlog.h). */
 void proposals_propose_batch(struct proposals *proposals, const struct bus_route *route,
                              struct message_list list, size_t body_bytes,
                              const struct leader_hint *hint);

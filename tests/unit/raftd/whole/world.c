@@ -4,6 +4,7 @@
 #include "common/datadir.h"
 #include "common/file.h"
 #include "proto/lease.h"
+#include "proto/work.h"
 #include "tests/unit/raftd/proxy.h"
 
 #include <stdatomic.h>
@@ -208,6 +209,15 @@ struct call *call_propose(unsigned count, size_t bytes)
     propose_begin(&body);
     for (unsigned i = 0; i < count; i++)
         propose_add(&body, &(struct propose_record){.command = command, .command_bytes = bytes});
+    return send_call(PROTO_PROPOSE, &body);
+}
+
+struct call *call_propose_work(uint32_t steps)
+{
+    struct buffer body = {0}, command = {0};
+    propose_begin(&body);
+    with_work_limit_encode(&command, &(struct with_work_limit){.steps = steps});
+    propose_take(&body, &command, false);
     return send_call(PROTO_PROPOSE, &body);
 }
 

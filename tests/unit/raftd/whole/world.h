@@ -43,6 +43,8 @@ struct call {
     unsigned *in_flight;
 };
 struct call *call_propose(unsigned count, size_t bytes);
+/* One command that declares so many steps. */
+struct call *call_propose_work(uint32_t steps);
 struct call *call_read(void);
 struct call *call_lease(void);
 /* The id is "n" and the number. */
