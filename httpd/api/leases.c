@@ -178,7 +178,8 @@ static struct key_lease *set_data(struct request *request, const struct write_ki
     struct lease_data *data = memory_new_zeroed(1, sizeof(*data));
     data->write = (struct write){.kind = kind,
                                  .may_use_reserve = kind == &revoke_kind,
-                                 .needs_key_budget = kind == &revoke_kind};
+                                 .needs_key_budget = kind == &revoke_kind,
+                                 .is_open_ended = kind == &revoke_kind};
     if (request->method == METHOD_DELETE)
         data->write.since = access_key_check_since(request);
     data->answer = answer_lease;

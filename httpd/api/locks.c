@@ -266,6 +266,7 @@ int locks_prepare(struct request *request, struct problem *problem)
     bool is_release = request->method == METHOD_DELETE;
     data->base.write = (struct write){.kind = is_release ? &release_kind : &acquire_kind,
                                       .needs_key_budget = is_release,
+                                      .is_open_ended = is_release,
                                       .may_use_reserve = is_release,
                                       .since = is_release ? access_key_check_since(request) : 0};
     data->base.answer = answer_by_lease;

@@ -8,6 +8,7 @@
 #include "httpd/http/reply.h"
 #include "proto/message.h"
 #include "proto/once.h"
+#include "proto/work.h"
 
 #include <stdlib.h>
 
@@ -172,6 +173,9 @@ void transaction_serve(struct request *request)
                        .may_use_reserve = !write->transaction.has_puts,
                        .needs_key_budget = uses_lease(lists->thens, lists->thens_count) ||
                                            uses_lease(lists->elses, lists->elses_count),
+                       .steps = (lists->compares_count + lists->thens_count + lists->elses_count) *
+                                WORK_OF_OPERATION,
+                       .is_open_ended = write->transaction.has_gets,
                        .result_bytes_max = write->transaction.lists.result_bytes_max};
     if (budget_reserve(&request->claim, write->write.result_bytes_max, send_write))
         send_write(request);

@@ -241,6 +241,7 @@ static int add_operation(struct reading *reading, const struct record *record, u
     reading->command_bytes += TXN_OPERATION_BYTES + operation.key_bytes + operation.value_bytes +
                               (record->has & (HAS_TTL | HAS_LEASE) ? TXN_LEASE_BYTES : 0);
     reading->into->has_puts = reading->into->has_puts || kind == TXN_PUT;
+    reading->into->has_gets = reading->into->has_gets || kind == TXN_GET;
     return 0;
 }
 

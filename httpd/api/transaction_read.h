@@ -11,7 +11,7 @@ struct transaction {
     struct buffer compares;     /* of struct txn_compare */
     struct buffer thens, elses; /* of struct txn_operation */
     struct txn_lists lists;     /* points into the three buffers and into the body */
-    bool has_puts;
+    bool has_puts, has_gets;
 };
 
 /* Decodes strings in place in `body`, which must exist as long as the lists are used. Returns 0, or

@@ -1,6 +1,6 @@
 /* At most HTTPD_PROPOSE_CALLS_MAX messages are in flight. Until one of them is answered, requests
- * accumulate and are then sent together: the busier raftd is, the larger the batches. Large values have
- * a queue of their own (HTTPD_LARGE_WRITE_BYTES). */
+ * accumulate and are then sent together: the busier raftd is, the larger the batches. There is a queue
+ * for each kind of write that others should not wait for. */
 #include "httpd/backend/writes.h"
 
 #include "common/logger.h"
@@ -12,19 +12,44 @@
 #include "proto/key_budget.h"
 #include "proto/message.h"
 #include "proto/once.h"
+#include "proto/work.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
+
+/* The open-ended writes of a message share FIRST_STEPS in their first attempt, which is enough to delete
+ * 4,000 keys. Each further attempt has FACTOR times the limit. */
+#define FIRST_STEPS (1u << 14)
+#define FIRST_STEPS_MIN 64u
+#define FACTOR 16u
+#define LARGE_STEPS 256u  /* a transaction with more operations counts as a large write */
+#define BUSY_PAUSE_MS 10u /* after the leader has refused a write for its work */
+
+enum queue_kind { SMALL, LARGE, REPEATED, HEAVY, QUEUES_COUNT };
+
+/* All but the first together leave one call free. */
+static const struct {
+    unsigned calls_max;
+    uint32_t steps_soft; /* of a message, which ends with the command that reaches it */
+} queue_limits[QUEUES_COUNT] = {
+    [SMALL] = {HTTPD_PROPOSE_CALLS_MAX, WORK_LIGHT_MAX},
+    [LARGE] = {HTTPD_LARGE_CALLS_MAX, WORK_LIGHT_MAX},
+    [REPEATED] = {1, WORK_LIGHT_MAX},
+    [HEAVY] = {1, 8 * WORK_LIGHT_MAX},
+};
 
 struct queue {
     struct request_list unsent;
     unsigned in_flight; /* messages */
+    uint64_t pause_end_ms;
 };
 
 struct writes {
     struct front *front;
-    struct queue small, large;
-    unsigned added_count; /* in this turn, since something was sent */
+    struct queue queues[QUEUES_COUNT];
+    struct loop_timer timer; /* a turn of the event loop, in which a pause ends */
+    unsigned added_count;    /* in this turn, since something was sent */
     struct buffer message;
 };
 
@@ -37,9 +62,11 @@ struct write_batch {
     struct request *slots[];
 };
 
-/* A key budget is never the reason why a downgrade becomes impossible. */
+/* Neither a work limit nor a key budget is ever the reason why a downgrade becomes impossible. */
 static struct propose_head head_of(const struct write *write)
 {
+    if (write->work_limit && write->since <= COMMAND_WITH_WORK_LIMIT_SINCE)
+        return (struct propose_head){.since = COMMAND_WITH_WORK_LIMIT_SINCE, .is_optional = true};
     if (write->key_budget && write->since < COMMAND_WITH_KEY_BUDGET_SINCE)
         return (struct propose_head){.since = COMMAND_WITH_KEY_BUDGET_SINCE, .is_optional = true};
     return (struct propose_head){.since = write->since,
@@ -67,10 +94,10 @@ static bool send_unstored(struct request *request)
 {
     struct write *write = request->write;
     if (!request->head.idempotency_key || !write->may_use_reserve || write->is_unstored ||
-        write->kind->on_sent) /* the command cannot be encoded again */
+        (write->kind->on_sent && !write->work_limit)) /* the command cannot be encoded again */
         return false;
     write->is_unstored = true;
-    request_move(request, &request->front->writes->small.unsent);
+    request_move(request, &request->front->writes->queues[SMALL].unsent);
     return true;
 }
 
@@ -81,14 +108,44 @@ static bool send_without_addition(struct request *request)
     if (!write->kind->encode_addition || !write->since)
         return false;
     write->since = 0;
-    request_move(request, &request->front->writes->small.unsent);
+    request_move(request, &request->front->writes->queues[SMALL].unsent);
     return true;
 }
 
+static struct queue *send_again(struct request *request)
+{
+    struct queue *queue =
+        &request->front->writes
+             ->queues[request->write->work_limit > WORK_LIGHT_MAX ? HEAVY : REPEATED];
+    request_move(request, &queue->unsent);
+    return queue;
+}
+
+static void send_after_pause(struct request *request)
+{
+    send_again(request)->pause_end_ms = loop_now_ms(request->front->loop) + BUSY_PAUSE_MS;
+}
+
+static void send_with_higher_limit(struct request *request)
+{
+    struct write *write = request->write;
+    if (write->work_limit == WORK_MAX) {
+        request->front->answer_status(request, PROTO_STATUS_TOO_LARGE, NULL);
+        return;
+    }
+    write->work_limit = MIN(write->work_limit * FACTOR, WORK_MAX);
+    (void)send_again(request);
+}
+
 /* Every result begins with a status. */
+static unsigned status_in(const struct result_record *record)
+{
+    return record->result_bytes < 2 ? PROTO_STATUS_OK : wire_load_u16(record->result);
+}
+
 static void answer_result(struct request *request, const struct result_record *record)
 {
-    unsigned status = record->result_bytes < 2 ? PROTO_STATUS_OK : wire_load_u16(record->result);
+    unsigned status = status_in(record);
     if (access_is_refusal(status))
         request->front->answer_status(request, status, NULL);
     else
@@ -115,11 +172,16 @@ static void write_answer(struct request *request, const struct result_record *re
     bool is_refused =
         record->status == PROTO_STATUS_BAD_REQUEST ||
         (record->status == PROTO_STATUS_BUSY && !request->write->kind->addition_is_check);
+    bool has_limit = request->write->work_limit > 0;
     if ((record->status == PROTO_STATUS_NO_SPACE && send_unstored(request)) ||
         (is_refused && send_without_addition(request)))
         return;
-    if (record->status != PROTO_STATUS_OK)
+    if (record->status == PROTO_STATUS_BUSY && has_limit)
+        send_after_pause(request);
+    else if (record->status != PROTO_STATUS_OK)
         request->front->answer_status(request, record->status, hint);
+    else if (has_limit && status_in(record) == PROTO_STATUS_AGAIN)
+        send_with_higher_limit(request);
     else if (request->head.idempotency_key)
         answer_once(request, record);
     else
@@ -183,9 +245,12 @@ static struct once once_of(const struct request *request)
                          .key_bytes = length};
 }
 
-static void encode_command(const struct request *request, struct buffer *into)
+/* Each of them contains the command, which follows. */
+static void encode_wrappers(const struct request *request, struct buffer *into)
 {
-    /* Each of them contains the command, which follows. */
+    if (request->write->work_limit)
+        with_work_limit_encode(into,
+                               &(struct with_work_limit){.steps = request->write->work_limit});
     if (request->write->key_budget)
         with_key_budget_encode(into,
                                &(struct with_key_budget){.budget = request->write->key_budget});
@@ -197,7 +262,6 @@ static void encode_command(const struct request *request, struct buffer *into)
         struct once once = once_of(request);
         once_encode(into, &once);
     }
-    request->write->kind->encode_command(request, into);
 }
 
 /* Deletes may use the reserve of a full disk, but not to store their results. */
@@ -219,7 +283,8 @@ static size_t add_command(const struct request *request, const struct format *fo
     format_add(message, format,
                &(struct propose_record){.may_use_reserve = may_use_reserve(request)});
     size_t start = message->length;
-    encode_command(request, message);
+    encode_wrappers(request, message);
+    request->write->kind->encode_command(request, message);
     wire_end_blob(message, start);
     return start;
 }
@@ -251,30 +316,47 @@ static bool fits_head(const struct writes *writes, const struct write *write,
     return own.since == head.since && own.is_optional == head.is_optional;
 }
 
+/* The steps that each open-ended write gets in its first attempt. */
+static uint32_t first_share(const struct request *first)
+{
+    uint32_t count = 0, seen = 0;
+    for (const struct request *request = first; request && seen < FIRST_STEPS / FIRST_STEPS_MIN;
+         request = TAILQ_NEXT(request, link), seen++)
+        count += request->write->is_open_ended;
+    return FIRST_STEPS / MAX(count, 1);
+}
+
 /* Encodes the oldest unsent requests into one message. Their results must fit into one message,
  * too. Returns their number; they remain in the queue. */
-static unsigned writes_encode(struct writes *writes, const struct queue *queue)
+static unsigned writes_encode(struct writes *writes, enum queue_kind kind)
 {
-    struct request *request = TAILQ_FIRST(&queue->unsent);
+    struct request *request = TAILQ_FIRST(&writes->queues[kind].unsent);
     struct propose_head head = head_of(request->write);
     unsigned count = 0;
     size_t results_bytes = 0;
+    uint32_t steps = 0, share = 0;
     const struct format *format = format_of(request);
     format_begin(&writes->message, format, &head);
-    TAILQ_FOREACH(request, &queue->unsent, link)
+    TAILQ_FOREACH(request, &writes->queues[kind].unsent, link)
     {
-        const struct write *write = request->write;
+        struct write *write = request->write;
         results_bytes +=
             (write->result_bytes_max ? write->result_bytes_max : COMMAND_RESULT_BYTES) +
             ONCE_RESULT_HEAD_BYTES;
         if (!fits_head(writes, write, head) || count == LIMIT_BATCH_RECORDS_MAX ||
             writes->message.length >= LIMIT_BATCH_BYTES_SOFT ||
+            steps >= queue_limits[kind].steps_soft ||
             (count > 0 && results_bytes > HTTPD_RESULTS_BYTES_MAX))
             break;
+        if (write->work_limit && write->is_open_ended && kind < REPEATED) {
+            share = share ? share : first_share(request);
+            write->work_limit = write->steps + share;
+        }
         if (count == 0 && request->body_start)
             use_placed_body(writes, request);
         else
             (void)add_command(request, format, &writes->message);
+        steps += write->work_limit;
         count++;
     }
     return count;
@@ -284,6 +366,8 @@ static void take_sent(struct request *request, struct request **slot)
 {
     const struct write_kind *kind = request->write->kind;
     request_take_slot(request, slot);
+    if (request->write->work_limit)
+        return; /* it may be sent again */
     if (kind->on_sent)
         kind->on_sent(request);
     request_drop_body(request);
@@ -295,10 +379,27 @@ static uint16_t next_type(const struct queue *queue)
     return head_of(TAILQ_FIRST(&queue->unsent)->write).since ? PROTO_PROPOSE_SINCE : PROTO_PROPOSE;
 }
 
-static void writes_send(struct writes *writes, struct queue *queue)
+/* Connections take turns, so that one client cannot fill a queue for all. */
+static void move_to_end(struct queue *queue, const struct connection *connection)
 {
+    struct request_list moved = TAILQ_HEAD_INITIALIZER(moved);
+    struct request *next = NULL;
+    for (struct request *request = TAILQ_FIRST(&queue->unsent); request; request = next) {
+        next = TAILQ_NEXT(request, link);
+        if (request->connection != connection)
+            continue;
+        TAILQ_REMOVE(&queue->unsent, request, link);
+        TAILQ_INSERT_TAIL(&moved, request, link);
+    }
+    TAILQ_CONCAT(&queue->unsent, &moved, link);
+}
+
+static void writes_send(struct writes *writes, enum queue_kind kind)
+{
+    struct queue *queue = &writes->queues[kind];
+    const struct connection *connection = TAILQ_FIRST(&queue->unsent)->connection;
     uint16_t type = next_type(queue);
-    unsigned count = writes_encode(writes, queue);
+    unsigned count = writes_encode(writes, kind);
     struct write_batch *batch = memory_new(sizeof(*batch) + count * sizeof(*batch->slots));
     batch->writes = writes;
     batch->queue = queue;
@@ -311,43 +412,58 @@ static void writes_send(struct writes *writes, struct queue *queue)
                                                            .context = batch});
     for (unsigned i = 0; i < count; i++)
         take_sent(TAILQ_FIRST(&queue->unsent), &batch->slots[i]);
+    move_to_end(queue, connection);
 }
 
-static bool can_send(const struct writes *writes, const struct queue *queue)
+static bool can_send(struct writes *writes, enum queue_kind kind)
 {
-    return !TAILQ_EMPTY(&queue->unsent) && question_is_possible(writes->front, next_type(queue));
+    const struct queue *queues = writes->queues, *queue = &queues[kind];
+    struct loop *loop = writes->front->loop;
+    if (TAILQ_EMPTY(&queue->unsent) || queue->in_flight == queue_limits[kind].calls_max)
+        return false;
+    if (loop_now_ms(loop) < queue->pause_end_ms) {
+        loop_again_at(loop, &writes->timer, queue->pause_end_ms);
+        return false;
+    }
+    unsigned others =
+        queues[LARGE].in_flight + queues[REPEATED].in_flight + queues[HEAVY].in_flight;
+    return (kind == SMALL || others < HTTPD_LARGE_CALLS_MAX) &&
+           question_is_possible(writes->front, next_type(queue));
 }
 
-/* Of the queues that can send, the one with fewer messages in flight, or NULL. */
-static struct queue *next_queue(struct writes *writes)
+/* Of the queues that can send, the first with the fewest messages in flight, or QUEUES_COUNT. */
+static enum queue_kind next_queue(struct writes *writes)
 {
-    struct queue *small = &writes->small, *large = &writes->large;
-    bool has_small = can_send(writes, small);
-    if (!can_send(writes, large) || large->in_flight == HTTPD_LARGE_CALLS_MAX)
-        return has_small ? small : NULL;
-    return has_small && small->in_flight <= large->in_flight ? small : large;
+    enum queue_kind best = QUEUES_COUNT;
+    for (enum queue_kind kind = SMALL; kind < QUEUES_COUNT; kind++)
+        if (can_send(writes, kind) && (best == QUEUES_COUNT || writes->queues[kind].in_flight <
+                                                                   writes->queues[best].in_flight))
+            best = kind;
+    return best;
 }
 
 static void writes_send_all(struct writes *writes)
 {
-    struct queue *queue;
+    enum queue_kind kind;
     writes->added_count = 0;
-    while ((queue = next_queue(writes)))
-        writes_send(writes, queue);
+    while ((kind = next_queue(writes)) != QUEUES_COUNT)
+        writes_send(writes, kind);
 }
 
-static void refuse_all(struct writes *writes, struct queue *queue)
+static void refuse_all(struct writes *writes)
 {
-    while (!TAILQ_EMPTY(&queue->unsent))
-        writes->front->answer_status(TAILQ_FIRST(&queue->unsent), PROTO_STATUS_UNAVAILABLE, NULL);
+    for (const struct queue *queue = writes->queues; queue < writes->queues + QUEUES_COUNT; queue++)
+        while (!TAILQ_EMPTY(&queue->unsent))
+            writes->front->answer_status(TAILQ_FIRST(&queue->unsent), PROTO_STATUS_UNAVAILABLE,
+                                         NULL);
 }
 
 void writes_at_turn_end(struct writes *writes)
 {
-    if (!edge_is_connected(writes->front, EDGE_RAFTD)) {
-        refuse_all(writes, &writes->large);
-        refuse_all(writes, &writes->small);
-    }
+    if (!writes_are_pending(writes))
+        return;
+    if (!edge_is_connected(writes->front, EDGE_RAFTD))
+        refuse_all(writes);
     writes_send_all(writes);
     buffer_clear(&writes->message, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
@@ -365,8 +481,10 @@ uint64_t writes_acknowledged(const struct front *front)
 
 bool writes_are_pending(const struct writes *writes)
 {
-    return writes->small.in_flight || writes->large.in_flight ||
-           !TAILQ_EMPTY(&writes->small.unsent) || !TAILQ_EMPTY(&writes->large.unsent);
+    for (const struct queue *queue = writes->queues; queue < writes->queues + QUEUES_COUNT; queue++)
+        if (queue->in_flight || !TAILQ_EMPTY(&queue->unsent))
+            return true;
+    return false;
 }
 
 static bool has_valid_key(const struct request *request)
@@ -375,6 +493,18 @@ static bool has_valid_key(const struct request *request)
         return true;
     struct once once = once_of(request);
     return once.key_bytes > 0 && once.key_bytes <= ONCE_KEY_BYTES_MAX;
+}
+
+/* storaged checks the rights of a user for each lease that gets a key. */
+static void declare_work(const struct front *front, const struct request *request)
+{
+    struct write *write = request->write;
+    if (write->needs_key_budget && user_is_number(request->token) &&
+        !access_rights(request)->is_root)
+        write->is_open_ended = true;
+    if (front->standing.version_min >= COMMAND_WITH_WORK_LIMIT_SINCE &&
+        (write->is_open_ended || write->steps > WORK_PLAIN))
+        write->work_limit = write->steps + (write->is_open_ended ? FIRST_STEPS_MIN : 0);
 }
 
 void writes_add(struct writes *writes, struct request *request)
@@ -395,9 +525,11 @@ void writes_add(struct writes *writes, struct request *request)
         request->write->since = COMMAND_CHANGE_AUTH_SINCE;
     if (request->write->needs_key_budget)
         request->write->key_budget = writes->front->standing.key_budget;
+    declare_work(writes->front, request);
     gather_stop_expecting(writes->front->gather, request);
-    bool is_large = request->body.length > HTTPD_LARGE_WRITE_BYTES;
-    request_move(request, is_large ? &writes->large.unsent : &writes->small.unsent);
+    bool is_large =
+        request->body.length > HTTPD_LARGE_WRITE_BYTES || request->write->steps > LARGE_STEPS;
+    request_move(request, &writes->queues[is_large ? LARGE : SMALL].unsent);
     request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_timeout);
     if (++writes->added_count == HTTPD_PROPOSE_EARLY_COUNT) {
         writes_send_all(writes);
@@ -409,13 +541,14 @@ struct writes *writes_new(struct front *front)
 {
     struct writes *writes = memory_new_zeroed(1, sizeof(*writes));
     writes->front = front;
-    TAILQ_INIT(&writes->small.unsent);
-    TAILQ_INIT(&writes->large.unsent);
+    for (unsigned i = 0; i < QUEUES_COUNT; i++)
+        TAILQ_INIT(&writes->queues[i].unsent);
     return writes;
 }
 
 void writes_free(struct writes *writes)
 {
+    loop_timer_cancel(writes->front->loop, &writes->timer);
     buffer_free(&writes->message);
     free(writes);
 }

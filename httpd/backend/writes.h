@@ -5,6 +5,10 @@
  * Invariant 8: a write that was sent and has no result is answered with 504, outcome unknown; a
  * write that was not sent, with 503. No write is sent twice, except after a refusal.
  *
+ * A write whose work is not small declares it (proto/work.h). If that depends on the data, the first
+ * attempt has a low limit, which most commands meet, and each further one a higher limit. These wait in
+ * queues of their own, so that cheap writes pass them. They also wait there while the leader is busy.
+ *
  * If the request has an Idempotency-Key, its command is sent within a ONCE (proto/once.h). */
 #pragma once
 
@@ -22,7 +26,7 @@ struct write_kind {
     void (*encode_addition)(const struct request *request, struct buffer *into);
     /* The addition checks rights, so a busy leader is no reason to send the write without it. */
     bool addition_is_check;
-    /* The command was sent: frees what only encode_command needs. May be NULL. */
+    /* The command was sent for the last time: frees what only encode_command needs. May be NULL. */
     void (*on_sent)(struct request *request);
     /* Answers with the result of storaged. */
     void (*answer)(struct request *request, const struct result_record *record);
@@ -37,6 +41,9 @@ struct write {
         since; /* the version that has added the command, if not every release knows it (propose.h) */
     bool needs_key_budget; /* it deletes a range or a lease, or attaches keys to a lease */
     uint32_t key_budget;   /* set by writes_add (proto/key_budget.h) */
+    uint32_t steps;        /* for its operations (proto/work.h); 0: it is not a transaction */
+    bool is_open_ended;    /* its work also depends on the data */
+    uint32_t work_limit;   /* of the latest attempt; 0: it has none */
     bool is_unstored;      /* the disk is too full to store the result for an Idempotency-Key */
     bool is_repeated; /* the result is that of an earlier request with the same Idempotency-Key */
     size_t command_start; /* in the message that writes_place_body has begun */

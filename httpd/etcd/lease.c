@@ -54,8 +54,11 @@ static void begin_write(struct call *call, const struct write_kind *kind, bool i
                         uint16_t since)
 {
     struct problem problem;
-    call->write = (struct write){
-        .kind = kind, .may_use_reserve = is_revoke, .needs_key_budget = is_revoke, .since = since};
+    call->write = (struct write){.kind = kind,
+                                 .may_use_reserve = is_revoke,
+                                 .needs_key_budget = is_revoke,
+                                 .is_open_ended = is_revoke,
+                                 .since = since};
     if (access_check_any(call->request, TOKEN_WRITE, &problem))
         call_fail(call, &etcd_no_permission);
     else

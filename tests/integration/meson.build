@@ -241,11 +241,11 @@ test('from_etcd', find_program('operation/from_etcd.py'), suite: ['integration',
 test('etcd_txn', find_program('clients/etcd_txn.py'), suite: ['integration', 'quick'], timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
-test('etcd_differences', find_program('clients/etcd_differences.py'), suite: 'integration', timeout: 300,
-  depends: binaries, args: meson.project_build_root())
-
-test('long_bounds', find_program('clients/long_bounds.py'), suite: 'integration', timeout: 300, depends: binaries,
-  args: meson.project_build_root())
+expensive = find_program('clients/expensive.py')
+test('expensive', expensive, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Results'])
+test('expensive_floods', expensive, suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
+  args: [meson.project_build_root(), 'Floods'])
 
 test('etcd_contention', find_program('clients/etcd_contention.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: [meson.project_build_root()])

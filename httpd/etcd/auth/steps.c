@@ -134,6 +134,7 @@ void auth_write(struct auth_call *auth, void (*next)(struct auth_call *auth))
     auth->call.write =
         (struct write){.kind = &kind,
                        .since = COMMAND_CHANGE_AUTH_SINCE,
+                       .is_open_ended = true,
                        .may_use_reserve = actions[auth->change.action].may_use_reserve};
     request->head.idempotency_key = NULL; /* a salt differs in each attempt */
     if (auth_change_fits(&auth->change))

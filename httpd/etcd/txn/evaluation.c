@@ -7,6 +7,11 @@
 #include "httpd/etcd/txn/response.h"
 #include "proto/eval.h"
 #include "proto/message.h"
+#include "proto/work.h"
+
+/* The steps that EVALUATE allows a read-only transaction, besides those of its operations. The front end
+ * may have thousands in its queue. */
+#define SHORT_STEPS 1024u
 
 static const struct etcd_error compares_too_much = {
     ETCD_INVALID_ARGUMENT,
@@ -23,6 +28,11 @@ _Static_assert(EVAL_BYTES_MAX >> 20 == 16, "the error names the limit");
 static bool has_writes(const struct txn_call *call)
 {
     return call->size.puts || call->size.deletes;
+}
+
+static uint32_t steps_of_items(const struct txn_call *call)
+{
+    return (uint32_t)(call->size.comparisons + call->size.operations) * WORK_OF_OPERATION;
 }
 
 /* ---- the command ---- */
@@ -158,6 +168,8 @@ static void propose(struct txn_call *call)
         (struct write){.kind = &kind,
                        .since = EVAL_SINCE,
                        .needs_key_budget = true,
+                       .steps = steps_of_items(call),
+                       .is_open_ended = call->size.open_ended > 0,
                        .may_use_reserve = !call->size.puts,
                        .result_bytes_max = EVAL_RESULT_HEAD_BYTES +
                                            (1 + call->size.operations) * EVAL_OUTCOME_BYTES +
@@ -180,6 +192,8 @@ static void take_oldest(struct txn_call *call, struct wire_reader body)
 
 /* ---- at the local storaged ---- */
 
+static void ask(struct txn_call *call, uint16_t type, uint32_t steps_max);
+
 static void on_evaluated(void *context, unsigned status, struct wire_reader *body)
 {
     struct txn_call *call = ((struct request *)context)->data;
@@ -187,23 +201,41 @@ static void on_evaluated(void *context, unsigned status, struct wire_reader *bod
         call_fail(&call->call, &etcd_not_capable);
     else if (status)
         call_fail_status(&call->call, status);
+    else if (body->left >= 2 && wire_load_u16(body->at) == PROTO_STATUS_AGAIN)
+        ask(call, PROTO_EVALUATE_LONG, 0);
     else
         (has_writes(call) ? take_oldest : take_result)(call, *body);
 }
 
-static void on_index(struct request *request, uint64_t index)
+static void ask(struct txn_call *call, uint16_t type, uint32_t steps_max)
 {
+    struct request *request = call->call.request;
     uint64_t wait_ms = request->front->config->barrier_timeout_ms;
     struct buffer message = {0};
-    evaluate_encode(&message, &(struct evaluate){.index_min = index, .wait_ms = (uint32_t)wait_ms});
+    evaluate_encode(&message,
+                    &(struct evaluate){.index_min = call->index, .wait_ms = (uint32_t)wait_ms});
     size_t start = message.length;
+    if (steps_max)
+        with_work_limit_encode(&message, &(struct with_work_limit){.steps = steps_max});
     encode(request, &message);
     wire_end_blob(&message, start);
-    question_ask_for(request, (struct question_options){.type = PROTO_EVALUATE,
+    question_ask_for(request, (struct question_options){.type = type,
                                                         .body = &message,
                                                         .on_end = on_evaluated,
                                                         .ms_max = wait_ms + HTTPD_CALL_SLACK_MS});
     buffer_free(&message);
+}
+
+static void on_index(struct request *request, uint64_t index)
+{
+    struct txn_call *call = request->data;
+    call->index = index;
+    if (has_writes(call) || request->front->edges[EDGE_STORAGED].version_max < EVALUATE_LONG_SINCE)
+        ask(call, PROTO_EVALUATE, 0);
+    else if (steps_of_items(call) > SHORT_STEPS || call->call.body.length > LIMIT_BATCH_BYTES_SOFT)
+        ask(call, PROTO_EVALUATE_LONG, 0);
+    else
+        ask(call, PROTO_EVALUATE, steps_of_items(call) + SHORT_STEPS);
 }
 
 /* ---- begin ---- */

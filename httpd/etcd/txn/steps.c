@@ -46,6 +46,13 @@ bool write_intersects(const struct etcd_request_op *write, const struct etcd_ran
            keys_contain(deletion->key, deletion->range_end, start);
 }
 
+static bool is_open_ended(const struct etcd_request_op *op)
+{
+    return (op->request_range && !keys_are_one(op->request_range->range_end)) ||
+           (op->request_delete_range && !keys_are_one(op->request_delete_range->range_end)) ||
+           (op->request_put && op->request_put->ignore_value);
+}
+
 static void add_size(struct txn_size *size, const struct etcd_txn_request *txn);
 
 static void add_size_of_operation(struct txn_size *size, const struct etcd_request_op *op)
@@ -56,9 +63,7 @@ static void add_size_of_operation(struct txn_size *size, const struct etcd_reque
     size->reads += operation_returns_records(op);
     size->past_ranges += op->request_range && op->request_range->revision > 0;
     size->stale_ranges += op->request_range && op->request_range->serializable;
-    if (op->request_delete_range)
-        size->long_keys += op->request_delete_range->key.length > LIMIT_KEY_BYTES_CAP ||
-                           op->request_delete_range->range_end.length > LIMIT_KEY_BYTES_CAP;
+    size->open_ended += is_open_ended(op);
     if (op->request_txn)
         add_size(size, op->request_txn);
 }
@@ -67,8 +72,9 @@ static void add_size(struct txn_size *size, const struct etcd_txn_request *txn)
 {
     size->comparisons += txn->compare_count;
     for (size_t i = 0; i < txn->compare_count; i++) {
-        size->range_comparisons += !keys_are_one(txn->compare[i].range_end);
-        size->long_keys += txn->compare[i].key.length > LIMIT_KEY_BYTES_CAP;
+        bool is_range = !keys_are_one(txn->compare[i].range_end);
+        size->range_comparisons += is_range;
+        size->open_ended += is_range || txn->compare[i].target == ETCD_COMPARE_VALUE;
     }
     for (size_t i = 0; i < txn->success_count; i++)
         add_size_of_operation(size, &txn->success[i]);

@@ -19,7 +19,7 @@ struct txn_size {
     size_t past_ranges;  /* with a revision */
     size_t stale_ranges; /* serializable ones */
     size_t range_comparisons;
-    size_t long_keys; /* compares and deletes that exceed the longest key; legacy/ refuses them */
+    size_t open_ended; /* items whose work depends on the data: on a range, or on a stored value */
 };
 
 struct txn_call;
@@ -35,6 +35,7 @@ struct txn_call {
     bool is_one_operation;       /* whose response the client gets, so it has the complete header */
     struct txn_size size;
     uint64_t ticket, oldest; /* struct eval_head */
+    uint64_t index;          /* that storaged must have applied */
     struct legacy *legacy;   /* legacy/legacy.h */
     struct txn_step *steps;
     size_t steps_count;

@@ -42,6 +42,7 @@ foreach path : [
   'test_transaction',
   'test_versions',
   'test_watches',
+  'test_write_work',
   'test_writes',
 ]
   name = fs.name(path)

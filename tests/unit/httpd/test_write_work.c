@@ -1,0 +1,113 @@
+/* Writes declare their work, and are repeated with a higher limit (proto/work.h). */
+#include "tests/unit/httpd/fixture.h"
+
+#include "tests/unit/unit.h"
+
+#include "proto/work.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define FIRST (1u << 14) /* the limit of a write that is alone */
+#define PUT "{\"put\":{\"key\":\"a\",\"value\":\"b\"}}"
+
+static struct fixture fixture;
+static const struct command_result done, again = {.status = PROTO_STATUS_AGAIN};
+static uint32_t limits[8];
+static unsigned limits_count;
+
+static uint32_t last_limit(void)
+{
+    struct bytes command = {fixture.last_command.bytes, fixture.last_command.length};
+    return work_limit_take(&command.bytes, &command.length);
+}
+
+static void note_limit(struct fixture *unused)
+{
+    (void)unused;
+    ck_assert_uint_lt(limits_count, sizeof(limits) / sizeof(*limits));
+    limits[limits_count++] = last_limit();
+}
+
+static void begin(uint16_t version_min)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture_require_version(&fixture, version_min);
+    fixture.result = &done;
+    limits_count = 0;
+}
+
+static int status_of(const char *request, const char *body)
+{
+    struct fixture_answer answer = fixture_do(&fixture, request, NULL, body);
+    int status = answer.status;
+    fixture_answer_free(&answer);
+    return status;
+}
+
+START_TEST(test_work_is_declared_once_all_members_know_how)
+{
+    static const struct {
+        const char *request, *body;
+        uint32_t limit;
+    } rows[] = {
+        {"PUT /kv/a", "b", 0},
+        {"PUT /kv/a?lease=5", "b", 0},
+        {"POST /txn", "{\"then\":[" PUT "," PUT "," PUT "," PUT "]}", 0},
+        {"POST /txn", "{\"then\":[" PUT "," PUT "," PUT "],\"else\":[" PUT "," PUT "]}", 40},
+        {"POST /txn", "{\"then\":[{\"get\":{\"key\":\"a\"}}]}", 8 + FIRST},
+        {"DELETE /kv?prefix=a", NULL, FIRST},
+        {"DELETE /leases/5", NULL, FIRST},
+        {"DELETE /locks/a?lease=5", NULL, FIRST},
+    };
+    for (uint16_t older = 0; older < 2; older++) {
+        begin(COMMAND_WITH_WORK_LIMIT_SINCE - older);
+        for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+            unsigned calls = fixture.calls;
+            (void)status_of(rows[i].request, rows[i].body);
+            ck_assert_uint_eq(fixture.calls, calls + 1);
+            ck_assert_msg(last_limit() == (older ? 0 : rows[i].limit), "row %u: %u", i,
+                          last_limit());
+        }
+        fixture_close(&fixture);
+    }
+}
+END_TEST
+
+/* The transaction is encoded again, so its body must still exist. */
+START_TEST(test_work_limit_rises_until_the_highest)
+{
+    begin(COMMAND_WITH_WORK_LIMIT_SINCE);
+    fixture.result = &again;
+    fixture.then = note_limit;
+    ck_assert_int_eq(status_of("POST /txn", "{\"then\":[{\"get\":{\"key\":\"needle\"}}]}"), 413);
+    ck_assert_uint_eq(limits_count, 3);
+    ck_assert_uint_eq(limits[1], 16 * limits[0]);
+    ck_assert_uint_eq(limits[2], WORK_MAX);
+    ck_assert(memmem(fixture.last_command.bytes, fixture.last_command.length, "needle", 6));
+    fixture_close(&fixture);
+}
+END_TEST
+
+static void accept_the_third(struct fixture *unused)
+{
+    note_limit(unused);
+    fixture.status = limits_count < 2 ? PROTO_STATUS_BUSY : PROTO_STATUS_OK;
+}
+
+START_TEST(test_work_waits_for_a_busy_leader)
+{
+    begin(COMMAND_WITH_WORK_LIMIT_SINCE);
+    fixture.status = PROTO_STATUS_BUSY;
+    ck_assert_int_eq(status_of("PUT /kv/a", "b"), 503);
+    fixture.then = accept_the_third;
+    ck_assert_int_eq(status_of("DELETE /leases/5", NULL), 200);
+    ck_assert_uint_eq(limits_count, 3);
+    ck_assert_uint_eq(limits[2], limits[0]);
+    fixture_close(&fixture);
+}
+END_TEST
+
+UNIT_MAIN("work", test_work_is_declared_once_all_members_know_how,
+          test_work_limit_rises_until_the_highest, test_work_waits_for_a_busy_leader)
