@@ -106,7 +106,7 @@ LIST_FORMAT(lease_ok, lease_reply, lease_key)
 #define LEASE_POLL_SINCE 7u /* the MESSAGES_VERSION that has added it */
 struct lease_poll {
     uint64_t leadership;
-    uint64_t index_min;  /* the last entry in the log; storaged must have applied it */
+    uint64_t index_min;  /* covers all earlier reports; storaged must have applied it */
     bool may_save;       /* all members can apply SAVE_DEADLINES */
     uint32_t key_budget; /* key_budget.h */
 };

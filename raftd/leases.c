@@ -56,10 +56,11 @@ struct leases {
     uint64_t poll_read;    /* confirms the leader for the next poll; 0: none */
     uint64_t asked_term;   /* of the poll that is under way; 0: there is none */
     uint64_t ask_ms;       /* no poll begins before */
-    uint64_t ask_index;    /* nor before storaged has applied this entry */
-    uint64_t report_epoch; /* of the storaged whose commands end there */
+    uint64_t poll_index;   /* the end of the log when the last poll began */
+    uint64_t report_index; /* of the last command that storaged has asked for */
+    uint64_t report_epoch; /* of that storaged */
 
-    uint8_t named[(1u << NAMED_BITS_LOG) / 8]; /* since the last poll was sent */
+    uint8_t named[(1u << NAMED_BITS_LOG) / 8]; /* after poll_index */
     bool has_named;
     uint64_t doubted_id;          /* storaged is asked again whether it has expired; 0: none */
     struct buffer doubted_revoke; /* a PROPOSE */
@@ -234,7 +235,7 @@ static uint64_t index_for(const struct pending_lease *pending, uint64_t commit_i
         feed_storaged_hello(leases->raftd->feed)->boot_epoch != leases->report_epoch;
     if (action == LEASE_END || action == LEASE_LEAVE)
         return consensus_raft(leases->raftd->consensus)->terms.last_index;
-    return action == LEASE_RENEW && has_restarted ? MAX(commit_index, leases->ask_index)
+    return action == LEASE_RENEW && has_restarted ? MAX(commit_index, leases->report_index)
                                                   : commit_index;
 }
 
@@ -347,7 +348,7 @@ static void propose_report(struct leases *leases, const struct buffer *report)
     if (!format_count(report, &propose_format) ||
         !propose(raftd, wire_reader_of(report->bytes, report->length)))
         return;
-    leases->ask_index = consensus_raft(raftd->consensus)->terms.last_index;
+    leases->report_index = consensus_raft(raftd->consensus)->terms.last_index;
     leases->report_epoch = feed_storaged_hello(raftd->feed)->boot_epoch;
 }
 
@@ -404,12 +405,9 @@ static void send_poll(struct leases *leases)
     const struct raftd *raftd = leases->raftd;
     const struct raft *raft = consensus_raft(raftd->consensus);
     struct lease_poll poll = {.leadership = raft->hard_state.term,
-                              .index_min = raft->terms.last_index,
+                              .index_min = leases->poll_index,
                               .may_save = may_save(raftd),
                               .key_budget = raftd->key_budget};
-    if (leases->has_named)
-        memset(leases->named, 0, sizeof(leases->named));
-    leases->has_named = false;
     begin_call(leases, PROTO_LEASE_POLL, lease_poll_message(&poll), on_polled);
 }
 
@@ -422,12 +420,14 @@ void leases_flush(struct leases *leases)
         leases->probe_ms = now_ms + LEASES_PROBE_MS;
         feed_probe(raftd->feed);
     }
-    if (leases->asked_term || now_ms < leases->ask_ms ||
-        feed_applied_index(raftd->feed) < leases->ask_index ||
-        !consensus_is_leader(raftd->consensus) || !raft_has_committed_own_term(raft) ||
-        !feed_is_up(raftd->feed))
+    if (leases->asked_term || now_ms < leases->ask_ms || !consensus_is_leader(raftd->consensus) ||
+        !raft_has_committed_own_term(raft) || !feed_is_up(raftd->feed))
         return;
     leases->asked_term = raft->hard_state.term;
+    leases->poll_index = raft->terms.last_index;
+    if (leases->has_named)
+        memset(leases->named, 0, sizeof(leases->named));
+    leases->has_named = false;
     leases->poll_read = ++leases->read_last | READ_FLAG;
     if (consensus_read(raftd->consensus, leases->poll_read, 0, 0) != RAFT_DONE)
         poll_later(leases);
@@ -450,7 +450,7 @@ bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index)
 /* Requests do not go on waiting for storaged, which may hang. */
 void leases_on_leadership_lost(struct leases *leases)
 {
-    leases->ask_index = 0; /* the entry may be truncated */
+    leases->report_index = 0; /* the entry may be truncated */
     leases->asked_term = leases->poll_read = leases->doubted_id = 0;
     for (unsigned i = 0; i < LEASES_PENDING_MAX; i++) {
         struct pending_lease *pending = &leases->pending[i];

@@ -11,8 +11,9 @@
  * While this node is the leader, one LEASE_POLL is always on the same way, or waiting at storaged. Its
  * reply contains commands, for example to delete expired leases. They are proposed like those of
  * httpd, but nobody receives the results: storaged repeats a command that was not applied. The next
- * call follows after these entries have been applied, so that storaged does not repeat commands that
- * are still on their way.
+ * call waits there until these entries are applied, so that storaged does not repeat commands that
+ * are still on their way. They are replicated while the leader is confirmed, because leases do not
+ * age if the call is late.
  *
  * A REVOKE names only an id, and storaged has not seen the end of the log, where clients may have
  * revoked the lease and granted the id again. So raftd notes the ids that commands name after each

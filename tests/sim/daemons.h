@@ -35,7 +35,6 @@ struct daemons {
     struct letters to_raftd, to_storaged;
     bool is_about_to_crash;  /* storaged, just after it has reported an expired lease */
     uint64_t stuck_until_ms; /* raftd receives no messages before */
-    uint64_t applied_index;  /* by storaged */
     bool has_work;           /* a follower needs a turn of its event loop */
     struct front_daemon *front;
     struct raftd_daemon *raftd;

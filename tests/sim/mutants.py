@@ -485,7 +485,7 @@ MUTANTS = [
         ("if (wire_load_u64(times->sent.bytes + at) == lease->id)", "if (false)"),
     ]),
     ("a leader loads deadlines before it has applied its log", "early", [
-        (".index_min = raft->terms.last_index, .may_save", ".index_min = 0, .may_save"),
+        (".index_min = leases->poll_index,", ".index_min = 0,"),
     ]),
     ("the lease clock is that of the leader's machine", "early", [
         ("times->offset_ms = times->clock.time_ms - now_ms(times);", "times->offset_ms = 0;"),
@@ -517,9 +517,7 @@ MUTANTS = [
          "    if (!code)\n"),
     ]),
     ("expirations are proposed again while they are replicated", "flood", [
-        ("feed_applied_index(raftd->feed) < leases->ask_index ||",
-         ""),
-        (".index_min = raft->terms.last_index, .may_save", ".index_min = raft->commit_index, .may_save"),
+        ("leases->poll_index = raft->terms.last_index;", "leases->poll_index = raft->commit_index;"),
     ]),
 ]
 

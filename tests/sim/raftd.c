@@ -238,11 +238,6 @@ const struct membership *consensus_membership(const struct consensus *consensus)
                                                                                            : &after;
 }
 
-uint64_t feed_applied_index(const struct feed *feed)
-{
-    return ((const struct daemons *)(const void *)feed)->applied_index;
-}
-
 void forward_return(struct forward *forward, const struct bus_request *request)
 {
     struct daemons *daemons = (void *)forward;

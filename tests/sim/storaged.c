@@ -42,7 +42,6 @@ static void apply_next_entry(struct daemons *daemons)
                                        .data_bytes = entry->command->length};
     daemons_must(daemons, store_apply(store, &applied, &result));
     promises_check(daemons->cluster, store, index);
-    daemons->applied_index = index;
 }
 
 static void apply_until(struct daemons *daemons, uint64_t index)
