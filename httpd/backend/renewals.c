@@ -42,6 +42,7 @@ struct renewals {
     LIST_HEAD(, batch) batches;
     struct renewal_list open; /* those that have not ended, the oldest first */
     uint64_t number;          /* of the newest one */
+    unsigned open_count;
     struct loop_timer timeout;
     struct buffer message;
 
@@ -67,6 +68,7 @@ static void end(struct renewal *renewal, const struct renewed_record *result)
         return;
     renewal->has_ended = true;
     TAILQ_REMOVE(&renewal->renewals->open, renewal, by_age);
+    renewal->renewals->open_count--;
     renewal_leave(renewal);
     if (options.on_end)
         options.on_end(options.context, result);
@@ -264,10 +266,16 @@ void renewals_add(struct front *front, const struct renewal_options *options)
                                 .arrived_ms = loop_now_ms(front->loop)};
     *options->slot = renewal;
     TAILQ_INSERT_TAIL(&renewals->open, renewal, by_age);
+    renewals->open_count++;
     enqueue(&renewals->first, renewal, 0);
     if (!loop_timer_is_set(&renewals->timeout))
         loop_timer_set(front->loop, &renewals->timeout, renewal->arrived_ms + LIMIT_WRITE_MS_MAX,
                        on_timeout, renewals);
+}
+
+unsigned renewals_count(const struct renewals *renewals)
+{
+    return renewals->open_count;
 }
 
 /* ---- the barrier ---- */

@@ -27,6 +27,8 @@ struct renewal_options {
 };
 
 void renewals_add(struct front *front, const struct renewal_options *options);
+/* Those that have not ended, also of clients that have left. */
+unsigned renewals_count(const struct renewals *renewals);
 /* The client has left: `on_end` will not be called, and the slot is cleared. The lease is renewed
  * nevertheless. `renewal` may be NULL. */
 void renewal_leave(struct renewal *renewal);

@@ -384,7 +384,8 @@ static bool is_busy(const struct duplex *duplex)
 static bool reads_ahead(const struct duplex *duplex)
 {
     return ((const struct keep_alives *)duplex)->count < KEEP_ALIVES_OF_STREAM_MAX &&
-           keep_alives_count < KEEP_ALIVES_MAX;
+           keep_alives_count < KEEP_ALIVES_MAX &&
+           renewals_count(duplex->front->renewals) < KEEP_ALIVES_MAX;
 }
 
 static void free_keep_alives(struct duplex *duplex)
