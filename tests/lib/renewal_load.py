@@ -7,6 +7,7 @@ import collections
 import contextlib
 import multiprocessing
 import resource
+import select
 import socket
 import struct
 from typing import Callable, Iterator
@@ -203,29 +204,56 @@ class GrpcClient:
 
 
 class HttpClient:
-    """Has a connection for each request in flight."""
+    """Has a connection for each request in flight. The body of each response must be one line."""
 
     def __init__(self, address: str) -> None:
         self.host, self.port = address.split(":")
-        self.idle: collections.deque[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = collections.deque()
+        self.idle: collections.deque[socket.socket] = collections.deque()
+        self.busy: dict[int, tuple[socket.socket, bytes, Callable[[bytes], None]]] = {}
+        self.poll = select.epoll()  # asyncio's streams would need several times the CPU time
+        asyncio.get_running_loop().add_reader(self.poll, self.receive)
         resource.setrlimit(resource.RLIMIT_NOFILE, 2 * resource.getrlimit(resource.RLIMIT_NOFILE)[1:])
 
+    def send(self, method: str, path: str, body: str, on_body: Callable[[bytes], None]) -> None:
+        """The body of the response is empty if the connection is closed."""
+        if not self.idle:
+            self.idle.append(socket.socket())
+            self.idle[0].connect((self.host, int(self.port)))
+            self.poll.register(self.idle[0], select.EPOLLIN)
+        connection = self.idle.popleft()
+        self.busy[connection.fileno()] = connection, b"", on_body
+        with contextlib.suppress(OSError):
+            connection.send(f"{method} {path} HTTP/1.1\r\nHost: localhost\r\n"
+                            f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
+
+    def receive(self) -> None:
+        for fd, _ in self.poll.poll(0, 10000):
+            if fd not in self.busy:  # the server has closed it
+                self.idle.remove(closed := next(each for each in self.idle if each.fileno() == fd))
+                closed.close()
+                continue
+            connection, received, on_body = self.busy.pop(fd)
+            try:
+                part = connection.recv(4096)
+            except OSError:
+                part = b""
+            body = (received + part).partition(b"\r\n\r\n")[2]
+            if not part:
+                connection.close()
+                on_body(b"")
+            elif body.endswith(b"\n"):
+                self.idle.append(connection)
+                on_body(body)
+            else:
+                self.busy[fd] = connection, received + part, on_body
+
     async def call(self, method: str, path: str, body: str = "") -> bytes:
-        """The body of the response, which must not be chunked."""
-        while self.idle and self.idle[0][0].at_eof():
-            self.idle.popleft()[1].close()
-        reader, writer = self.idle.popleft() if self.idle else await asyncio.open_connection(self.host, self.port)
-        try:
-            writer.write(f"{method} {path} HTTP/1.1\r\nHost: localhost\r\n"
-                         f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
-            head = await reader.readuntil(b"\r\n\r\n")
-            response = await reader.readexactly(int(head.split(b"Content-Length: ")[1].split(b"\r")[0]))
-        except BaseException:
-            writer.close()
-            raise
-        self.idle.append((reader, writer))
-        return response
+        done = asyncio.get_running_loop().create_future()
+        self.send(method, path, body, lambda response: done.done() or done.set_result(response))
+        return await done
 
     def close(self) -> None:
-        for _, writer in self.idle:
-            writer.close()
+        asyncio.get_running_loop().remove_reader(self.poll)
+        self.poll.close()
+        for connection in [*self.idle, *(each[0] for each in self.busy.values())]:
+            connection.close()

@@ -13,6 +13,7 @@ import http.client
 import json
 import os
 import pathlib
+import statistics
 import sys
 import tempfile
 import time
@@ -24,12 +25,16 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
 from lease_times import Cluster, grant, lease  # noqa: E402
 from local_reads import Node, frozen, servers  # noqa: E402
 from renewal_load import GrpcClient, HttpClient, Stream, grpc_message, slow_link  # noqa: E402
-from timing import PATIENCE_S  # noqa: E402
+from timing import PATIENCE_S, exceeds  # noqa: E402
 
 IS_NIGHTLY = os.environ.get("CONURE_NIGHTLY") == "1"
 LEASES, SECONDS = (10000, 300) if IS_NIGHTLY else (1500, 9)
 TTL_S, PERIOD_S, STEPS = 6, 3, 30  # in each step of a period, a part of the leases is renewed
 DELAY_S = 0.1  # between two nodes, in each direction
+
+
+def leases_of(node: Node) -> set[int]:
+    return {int(each["ID"]) for each in node.v3("lease/leases").get("leases", [])}
 
 
 class DistantNode(Node):
@@ -51,9 +56,9 @@ class Load:
     """Renews each lease at one node, with one keep-alive stream for each node like etcd's client."""
 
     def __init__(self, nodes: list[Node], apis: list[str]) -> None:
-        self.http = [HttpClient(node.address) for node in nodes]
+        self.nodes, self.http = nodes, []
         self.etcd = [GrpcClient(node.etcd) for node in nodes]
-        self.leader, self.apis, self.counts, self.late_s = nodes[0], apis, collections.Counter(), []
+        self.apis, self.counts, self.late_s = apis, collections.Counter(), []
         self.streams: dict[int, Stream] = {}
         self.sent_at: dict[int, float] = {}  # of each lease that was granted
         self.neglected: set[int] = set()  # by this process, because the machine was slow
@@ -76,10 +81,12 @@ class Load:
 
     async def abandon(self) -> None:
         """Shows that time passes, and makes the leader expire leases all the time."""
-        granted = json.loads(await self.http[0].call("POST", f"/leases?ttl={TTL_S}s"))
+        granted = json.loads(await self.http[0].call("POST", f"/leases?ttl={TTL_S}s") or "{}")
         due_at = time.monotonic() + TTL_S
         await asyncio.sleep(TTL_S)
-        while "id" in granted and b'"status":404' not in await self.http[0].call("GET", f"/leases/{granted['id']}"):
+        if "id" not in granted:
+            return
+        while b'"status":404' not in await self.http[0].call("GET", f"/leases/{granted['id']}"):
             await asyncio.sleep(0.1)
         self.late_s.append(time.monotonic() - due_at)
 
@@ -88,8 +95,8 @@ class Load:
         if await self.etcd[number % 3].grant(number, TTL_S):
             self.sent_at[number] = began
 
-    async def renew_by_http(self, number: int) -> None:
-        self.counts.update(http=int(b'"ttl_s"' in await self.http[number % 3].call("POST", f"/leases/{number}")))
+    def on_http_response(self, body: bytes) -> None:
+        self.counts["http"] += b'"ttl_s"' in body
 
     async def renew(self, number: int) -> None:
         if time.monotonic() - self.sent_at[number] > TTL_S - 1:
@@ -98,7 +105,7 @@ class Load:
         self.counts["sent"] += 1
         node = number % 3
         if self.apis[number % len(self.apis)] == "http":
-            self.start(self.renew_by_http(number))
+            self.http[node].send("POST", f"/leases/{number}", "", self.on_http_response)
             return
         if node not in self.streams or self.streams[node].has_ended:
             self.streams[node] = await self.etcd[node].keep_alive(
@@ -119,18 +126,19 @@ class Load:
 
     async def run(self) -> set[int]:
         """Returns the leases that exist at the end."""
+        self.http = [HttpClient(node.address) for node in self.nodes]
         for client in 2 * self.http:
             self.start(self.write(client))
         self.start(self.keep_renewing())
         await asyncio.sleep(SECONDS)
         while len(self.late_s) < PERIOD_S + 1:  # then the last lease would have expired without renewals
             await asyncio.sleep(0.1)
-        listed = await asyncio.to_thread(self.leader.v3, "lease/leases")
+        found = await asyncio.to_thread(leases_of, self.nodes[0])
         for task in self.tasks:
             task.cancel()
         for client in self.http + self.etcd:
             client.close()
-        return {int(each["ID"]) for each in listed.get("leases", [])}
+        return found
 
 
 class Distant(unittest.TestCase):
@@ -145,13 +153,14 @@ class Distant(unittest.TestCase):
         found = asyncio.run(asyncio.wait_for(load.run(), SECONDS + PATIENCE_S))
         renewed = set(load.sent_at) - load.neglected
         print(f"{len(renewed - found)} of {len(renewed)} leases expired; renewals and writes: {dict(load.counts)}; "
-              f"{len(load.late_s)} leases without renewals were up to {max(load.late_s):.1f} s late; "
-              f"load average {os.getloadavg()[1]:.1f}")
+              f"{len(load.late_s)} leases without renewals were {statistics.median(load.late_s):.1f} s late, "
+              f"at most {max(load.late_s):.1f} s; load average {os.getloadavg()[1]:.1f}")
         self.assertEqual((len(renewed - found), load.counts["exceptions"]), (0, 0))
         self.assertGreaterEqual(len(renewed), LEASES if IS_NIGHTLY else 1)
         self.assertTrue(all(load.counts[name] for name in (*apis, "writes")))
         if IS_NIGHTLY:  # some are still in flight
             self.assertGreaterEqual(sum(load.counts[api] for api in apis), 0.99 * load.counts["sent"])
+        self.assertFalse(exceeds(statistics.median(load.late_s), PERIOD_S), "time passed too slowly for this test")
 
     @unittest.skipIf(IS_NIGHTLY, "the others take its place")
     def test_both(self) -> None:
@@ -188,7 +197,8 @@ class Queues(Cluster):
     def test_a_renewal_that_waits_at_any_node_keeps_its_lease(self) -> None:
         leader, follower, _ = self.nodes(3)
         for node, daemon in (leader, "httpd"), (follower, "etcdd"), (follower, "raftd"):
-            outcome = servers.wait_for("an attempt in time", lambda: {self.renew_in_frozen(leader, node, daemon)} - {None})
+            outcome = servers.wait_for("an attempt in time",
+                                       lambda: {self.renew_in_frozen(leader, node, daemon)} - {None})
             self.assertEqual(outcome, {True}, daemon)
 
     def test_hung_processes_do_not_keep_a_lease(self) -> None:
@@ -223,7 +233,7 @@ class SameId(Cluster):
             path = grant(nodes[0], "1s")
             servers.wait_for("a later expiry", lambda: not lease(nodes[0], path))
             self.assertTrue(granted)
-            self.assertEqual([number for number in granted if not lease(nodes[0], f"/{number}")], [])
+            self.assertEqual(set(granted) - leases_of(nodes[0]), set())
 
     async def replace_all(self, node: Node) -> list[int]:
         """Leases are replaced at many moments around their expiry, while each commit takes long."""

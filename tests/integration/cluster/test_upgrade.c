@@ -212,6 +212,7 @@ static const struct {
     {"kv/range", "{\"key\":\"ZQ==\",\"range_end\":\"ZQE=\"}", "\"value\":\"MQ==\""},
     {"kv/deleterange", GET_E, "revision"},
     {"lease/grant", "{\"TTL\":2,\"ID\":\"7000000000%u\"}", "\"ID\":\"7000000000"},
+    {"lease/keepalive", "{\"ID\":\"5\"}", "\"ID\":\"5\""},
     {"lease/leases", "{}", "revision"},
     {"cluster/member/list", "{}", "node3"},
     {"maintenance/status", "{}", "dbSize"},

@@ -2,6 +2,7 @@
 #include "tests/unit/storaged/fixture.h"
 
 #include "common/clock.h"
+#include "proto/key_budget.h"
 #include "storaged/serve/lease_times.h"
 
 #define SECOND 1000ull
@@ -261,9 +262,68 @@ START_TEST(test_time_without_polls_does_not_count)
 }
 END_TEST
 
+START_TEST(test_lease_expires_only_after_a_barrier_that_began_when_it_was_due)
+{
+    set_up();
+    lease_times_on_barrier(times, 0);
+    COMMIT(lease_grant_as, SECOND, 1);
+    COMMIT(lease_grant_as, SECOND, 2);
+    pass(SECOND / 2);
+    ck_assert_uint_gt(lease_times_barrier_ms(times), time_ms);
+    lease_times_on_barrier(times, lease_times_now_ms(times));
+    pass(2 * SECOND);
+    ck_assert_uint_le(lease_times_barrier_ms(times), time_ms);
+    ck_assert_uint_eq(entries, 0);
+    uint64_t began_ms = lease_times_now_ms(times);
+    ck_assert(renew(1));
+    lease_times_on_barrier(times, began_ms);
+    pass(2 * SECOND);
+    ck_assert_uint_eq(lease_of(1).id, 1); /* it is due again, and needs another barrier */
+    ck_assert_uint_eq(lease_of(2).id, 0);
+    tear_down();
+}
+END_TEST
+
+static void attach_keys(uint64_t id, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const uint64_t key[] = {id, i};
+        struct buffer bytes = {0};
+        with_key_budget_encode(&bytes, &(struct with_key_budget){.budget = KEY_BUDGET_MAX});
+        command_encode(&bytes, &(struct command){.operation = COMMAND_PUT,
+                                                 .key = (const uint8_t *)key,
+                                                 .key_bytes = sizeof(key),
+                                                 .lease = {.id = id}});
+        commit(bytes.bytes, bytes.length);
+        buffer_free(&bytes);
+    }
+}
+
+/* raftd asks for the next report when one is applied, so writes wait for at most one of them. */
+START_TEST(test_large_leases_expire_one_at_a_time)
+{
+    enum { LEASES = 3, KEYS = 4096 };
+    set_up();
+    for (uint64_t id = 1; id <= LEASES; id++) {
+        COMMIT(lease_grant_as, SECOND, id);
+        attach_keys(id, KEYS);
+    }
+    lease_times_on_barrier(times, 0);
+    pass(2 * SECOND);
+    lease_times_on_barrier(times, lease_times_now_ms(times));
+    for (unsigned reports = 1; reports <= LEASES; reports++) {
+        commit_report(take_report());
+        ck_assert_uint_eq(entries, reports);
+    }
+    tear_down();
+}
+END_TEST
+
 UNIT_MAIN("lease_times", test_lease_of_30_days_expires_although_the_leader_changes_weekly,
           test_lease_gains_at_most_ten_seconds_from_a_new_leader,
           test_regular_renewals_cause_no_entries, test_renewal_waits_until_the_deadline_is_cleared,
           test_new_lease_with_the_same_id_does_not_get_the_deadline,
           test_deadlines_are_saved_as_soon_as_this_is_possible,
-          test_time_without_polls_does_not_count)
+          test_time_without_polls_does_not_count,
+          test_lease_expires_only_after_a_barrier_that_began_when_it_was_due,
+          test_large_leases_expire_one_at_a_time)
