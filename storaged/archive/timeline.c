@@ -49,18 +49,16 @@ static void add_entry(struct timeline *timeline, uint64_t index, bool is_change)
 }
 
 /* A repeated time is about right if the block was written just afterwards. In a later block, it only
- * shows that the clocks were set back by an unknown amount. The first time after a base copy may be
- * a repeated one. */
+ * shows that the clocks were set back by an unknown amount. */
 static void add_stamp(struct timeline *timeline, uint64_t stamp_ms, uint64_t written_ms)
 {
     bool is_repeated = stamp_ms == timeline->stamp_ms;
     bool is_ahead = written_ms + TIMELINE_TOLERANCE_MS < stamp_ms;
     bool is_late = written_ms > stamp_ms + ARCHIVE_WAIT_MS + TIMELINE_TOLERANCE_MS;
-    bool is_first = !timeline->stamp_ms && timeline->index;
     uint64_t time_ms = stamp_ms;
-    if (is_ahead && (is_repeated || is_first))
+    if (is_repeated && is_ahead)
         time_ms = written_ms;
-    else if (is_late && is_repeated)
+    else if (is_repeated && is_late)
         time_ms -= MIN(stamp_ms, TIMELINE_TOLERANCE_MS + 1);
     if (time_ms != stamp_ms)
         timeline->greatest_ms = MAX(timeline->greatest_ms, stamp_ms);
@@ -74,7 +72,6 @@ void timeline_begin_range(struct timeline *timeline, uint64_t index, uint64_t ti
 {
     add_time(timeline, MAX(time_ms, timeline->greatest_ms), false);
     add_entry(timeline, index, true);
-    timeline->stamp_ms = 0;
 }
 
 void timeline_add_block(struct timeline *timeline, struct archive_block block)

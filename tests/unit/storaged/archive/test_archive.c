@@ -146,6 +146,8 @@ START_TEST(test_archive_contains_times_without_writes)
     begin_ms -= 5000;
     apply_until(100);
     wait_for(100);
+    /* The entries are older than the backup, as on a node that joins. */
+    ck_assert_uint_eq(last_range(&count).first.time_ms, times_ms[1]);
     uint64_t bytes = 0;
     for (unsigned i = 0; i < 10; i++) {
         uint64_t time_ms = last_range(&count).last.time_ms, until_ms = clock_wall_ms() + WAIT_MS;

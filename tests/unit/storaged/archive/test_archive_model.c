@@ -268,10 +268,8 @@ static int64_t random_error(void)
     return between(40 * SECOND_MS, 400 * SECOND_MS) * (chance_is(&world.chance, 500) ? 1 : -1);
 }
 
-/* The first time after a snapshot may be a repeated one, so the write comes first. */
 static void have_wrong_backup_clock(void)
 {
-    write_keys();
     world.backup_ms = random_error();
     write_keys();
     elect();

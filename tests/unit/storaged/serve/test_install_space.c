@@ -217,6 +217,8 @@ START_TEST(test_install_keeps_the_newest_history_that_fits)
         ck_assert_uint_lt(changes, capture->end.index);
         ck_assert(i % 2 || size_of(TREE_FILE) < space_bytes - MIB);
         partial += changes > 0;
+        /* A history that does not begin with a block would be given up. */
+        ck_assert(changes || !store_trees(harness.storaged.store)[TREE_HISTORY].root.number);
         close_follower();
     }
     ck_assert_uint_ge(partial, 4);
