@@ -21,7 +21,7 @@ struct old_watch {
     struct log_position next; /* the reply has all changes before it */
     struct lookahead *ahead;
     bool is_unknown;    /* past_find did not find the value of the next change */
-    bool is_under_way;  /* it has found a change, or continues an earlier call */
+    bool has_changes;   /* until then, the call may be that of a new watch */
     bool has_searched;  /* for such a value, in this call */
     unsigned find_cost; /* of past_find, less the changes that were read ahead for it */
     struct buffer reply;
@@ -143,7 +143,7 @@ static int add_to_reply(struct old_watch *watch, const struct view *view, struct
         code = past_load(view, change->revision, change->ordinal, &old);
     if (code)
         return code;
-    watch->is_under_way = true;
+    watch->has_changes = true;
     watch->next = position_of(watch->ahead, index + 1);
     watch_reply_add(&watch->reply_to, &watch->reply, change, record.value, &old,
                     watch->next.revision != change->revision);
@@ -222,8 +222,6 @@ static int work(struct old_watch *watch, const struct view *view)
     struct lineages lineages = lineages_of_view(view);
     for (unsigned cost = 0; cost < STEP_COST;) {
         lookahead_hold(&watch->old->lookaheads, &watch->ahead, &watch->watch, watch->next);
-        if (watch->work.count == 1 && watch->ahead->keep_until_ms)
-            watch->is_under_way = true;
         unsigned index = lookahead_find(watch->ahead, watch->next);
         bool is_at_end = watch->ahead->read.revision > view_state(view)->applied_index;
         watch->next = position_of(watch->ahead, index);
@@ -274,7 +272,7 @@ static bool step(void *context)
     uint64_t oldest = first_available(watch, view);
     int code = watch->watch.from < oldest ? -ERANGE : work(watch, view);
     view_close(view);
-    if (code == -EAGAIN && !steps_is_due(&watch->work, !watch->is_under_way))
+    if (code == -EAGAIN && !steps_is_due(&watch->work, !watch->has_changes))
         return true;
     if (code == -EAGAIN || (!code && watch->ahead->keep_until_ms))
         keep_lookahead(watch, code ? OLD_CHANGES_SEARCH_KEPT_MS : OLD_CHANGES_KEPT_MS);

@@ -170,6 +170,8 @@ START_TEST(test_long_watches_share_one_search_that_rests_between_calls)
     ck_assert(watcher_ask(&watchers[0]));
     ck_assert_uint_eq(watchers[0].events, 0);
     ck_assert_uint_le(steps_done(storaged()->steps), STEPS_OF_FIRST_CALL_MAX);
+    ck_assert(watcher_ask(&watchers[1]));
+    ck_assert_uint_le(steps_done(storaged()->steps), 2 * (uint64_t)STEPS_OF_FIRST_CALL_MAX);
     expect_no_work();
     ask_all(watchers, 64);
     ck_assert_uint_eq(lookaheads()->changes_read, all_changes);
