@@ -140,6 +140,7 @@ static void finish(struct batch *batch, struct message_list results, struct rene
 {
     for (struct renewal *renewal = TAILQ_FIRST(&batch->list), *next; renewal; renewal = next) {
         next = TAILQ_NEXT(renewal, place);
+        TAILQ_REMOVE(&batch->list, renewal, place);
         (void)renewed_next(&results, &result);
         take_result(batch, renewal, &result);
     }

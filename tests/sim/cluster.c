@@ -100,6 +100,7 @@ static void run_scheduled(struct cluster *cluster, const struct scheduled *sched
         [STORAGED_TURN] = node_on_storaged_turn,
         [FRONT_CALL] = node_on_front_call,
         [MEMBER_BARRIER] = node_on_barrier,
+        [SAME_ID] = node_on_same_id,
     };
     struct node *node = &cluster->nodes[scheduled->node];
     if (scheduled->kind == CLIENT_TURN) {

@@ -48,6 +48,7 @@ enum scheduled_kind {
     STORAGED_TURN,
     FRONT_CALL,
     MEMBER_BARRIER,
+    SAME_ID,
 };
 
 struct packet {
@@ -269,6 +270,10 @@ void promises_begin(struct cluster *cluster);
 void promises_free(struct cluster *cluster);
 /* A LEASE_POLLED. True: a lease in it has expired, and clients now try to renew this one. */
 bool promises_on_report(struct cluster *cluster, const struct buffer *body);
+/* Clients revoke the reported lease at this node, and grant its id again before or just after raftd
+ * receives the report, which takes `delay_ms`. */
+void promises_reuse_id(struct cluster *cluster, const struct node *node, uint64_t delay_ms);
+node_fn node_on_same_id;
 /* The storaged of the leader of this term has had no turn since then. */
 void promises_on_stall(struct cluster *cluster, uint64_t since_ms, uint64_t term);
 /* Chooses the next request, which has the same number as the next operation in the history. True:

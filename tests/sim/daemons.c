@@ -50,6 +50,8 @@ void daemons_post(struct daemons *daemons, struct letters *to, uint16_t type, ui
         if (!daemons->is_about_to_crash && chance_is(&cluster->chance, 500))
             delay_ms = chance_below(&cluster->chance, STUCK_MS_MAX);
         daemons->stuck_until_ms = cluster->now_ms + delay_ms;
+        if (!daemons->is_about_to_crash && chance_is(&cluster->chance, 300))
+            promises_reuse_id(cluster, daemons->node, delay_ms);
     }
     timeline_add(cluster, delay_ms,
                  (struct scheduled){.kind = to == &daemons->to_raftd ? RAFTD_TURN : STORAGED_TURN,

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #define BUSY_MS_MAX 700u
+#define HELD_MS_MAX 400u  /* some calls wait in raftd */
 #define CALL_MS_MAX 1000u /* then the outcome of a call is unknown */
 
 struct front_call {
@@ -70,7 +71,8 @@ void question_ask(struct front *front, const struct question_options *options)
     call->has_reply = false;
     call->body.length = 0;
     buffer_append(&call->body, options->body->bytes, options->body->length);
-    timeline_add(cluster, chance_below(&cluster->chance, 5),
+    timeline_add(cluster,
+                 chance_below(&cluster->chance, chance_is(&cluster->chance, 200) ? HELD_MS_MAX : 5),
                  (struct scheduled){
                      .kind = FRONT_CALL, .node = place, .peer = place, .operation = call->number});
 }

@@ -21,7 +21,7 @@ sim = executable('conure-sim',
   '../../raftd/leases.c',
   # Without bus_dep: daemons.c has a bus of its own.
   link_with: [storaged_lib, proto_lib], dependencies: [common_dep, raft_core_dep, tests_dep], implicit_include_directories: false,
-  c_args: meson.get_compiler('c').get_supported_arguments('-Wno-clobbered'))
+  c_args: ['-Wno-clobbered', '-Wno-unknown-warning-option']) # clang does not know the first
 
 # The core without bugs must pass these seeds, and behave the same when it runs them again.
 test('sim', sim, args: ['--seeds', '5000'], suite: 'sim', timeout: 600,

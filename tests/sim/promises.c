@@ -319,6 +319,32 @@ bool promises_on_report(struct cluster *cluster, const struct buffer *body)
     return true;
 }
 
+void promises_reuse_id(struct cluster *cluster, const struct node *node, uint64_t delay_ms)
+{
+    struct scheduled command = {.kind = SAME_ID,
+                                .node = (uint32_t)(node - cluster->nodes),
+                                .value = cluster->promises->leases[cluster->promises->reported].id};
+    uint64_t grant_ms = chance_is(&cluster->chance, 500) ? delay_ms + 1 : 0;
+    timeline_add(cluster, 0, command);
+    command.outcome = true;
+    timeline_add(cluster, grant_ms, command);
+}
+
+/* `outcome`: the command is the grant. */
+void node_on_same_id(struct cluster *cluster, struct node *node, const struct scheduled *scheduled)
+{
+    struct buffer bytes = {0};
+    if (scheduled->outcome)
+        lease_grant_as_encode(&bytes, &(struct lease_grant_as){TTL_MS_MAX, scheduled->value});
+    else
+        lease_revoke_encode(&bytes, &(struct lease_revoke){.id = scheduled->value});
+    struct model_entry entry = promises_entry(cluster, bytes.bytes, bytes.length);
+    buffer_free(&bytes);
+    if (daemons_admit(node, entry.command))
+        node_step_with(cluster, node, (struct raft_event){.type = RAFT_ON_PROPOSE, .count = 1},
+                       NULL, &entry);
+}
+
 void promises_on_stall(struct cluster *cluster, uint64_t since_ms, uint64_t term)
 {
     uint64_t stopped_ms = since_ms + STALL_COUNTED_MS_MAX;

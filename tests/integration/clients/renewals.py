@@ -94,6 +94,8 @@ class Load:
         began = time.monotonic()
         if await self.etcd[number % 3].grant(number, TTL_S):
             self.sent_at[number] = began
+            if time.monotonic() - began > PERIOD_S - 0.5:  # it may have missed its step
+                await self.renew(number)
 
     def on_http_response(self, body: bytes) -> None:
         self.counts["http"] += b'"ttl_s"' in body
@@ -151,7 +153,7 @@ class Distant(unittest.TestCase):
             servers.wait_for("ready", lambda: nodes[-1].http("/readyz").read() or True)
         load = Load(nodes, list(apis))
         found = asyncio.run(asyncio.wait_for(load.run(), SECONDS + PATIENCE_S))
-        renewed = set(load.sent_at) - load.neglected
+        renewed = set(load.sent_at) - (set() if IS_NIGHTLY else load.neglected)
         print(f"{len(renewed - found)} of {len(renewed)} leases expired; renewals and writes: {dict(load.counts)}; "
               f"{len(load.late_s)} leases without renewals were {statistics.median(load.late_s):.1f} s late, "
               f"at most {max(load.late_s):.1f} s; load average {os.getloadavg()[1]:.1f}")
