@@ -109,7 +109,6 @@ class Client:
             await asyncio.sleep(RETRY_S)
 
     async def record(self, call, fields):
-        call.is_previous = bool(self.node.previous)
         self.history.calls.append(call)
         response = await self.send(call.method, call, **fields)
         if response:

@@ -18,7 +18,6 @@ Operation = collections.namedtuple("Operation", "kind keys value lease prev_kv t
                                    defaults=[b"", b"", 0, False, None])
 Txn = collections.namedtuple("Txn", "compares success failure")
 Hold = collections.namedtuple("Hold", "begun ended key")
-NEW_FEATURES = {"range compare", "range between writes"}  # which release 0.3 lacks
 NOT_CAPABLE = ("UNAVAILABLE", "etcdserver: not capable")
 KEY_NOT_FOUND = ("INVALID_ARGUMENT", "etcdserver: key not found")
 
@@ -64,7 +63,6 @@ class Call:
     method: str
     txn: Txn = None  # Range, Put and DeleteRange are transactions with one operation
     serializable: bool = False
-    is_previous: bool = False  # the node ran the previous release
     begun: float = dataclasses.field(default_factory=time.monotonic)
     ended: float = math.inf
     header: Header = None  # None: the outcome is unknown, or it was refused
@@ -107,7 +105,6 @@ class History:
     snapshots: list = listed()  # (node, begun, ended) of each catch-up
     holds: list = listed()  # of the lock
     missed: list = listed()  # (guarantee, text) for each condition that has timed out
-    upgraded: float = 0  # until this time, NEW_FEATURES may be refused
     complete: int = 0  # `changes` is complete up to this revision
     counts: collections.Counter = dataclasses.field(default_factory=collections.Counter)
 

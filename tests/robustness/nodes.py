@@ -57,12 +57,10 @@ class Conure(Node):
 
     def command(self, nodes):
         launch = (self.previous or self.target) / "conure-launch"
-        has_interval = b"etcd-progress-interval" in subprocess.check_output([launch, "--help"])
         return [launch, "--node-id", self.name, "--data-dir", self.data, "--raft-addr", self.peer, "--insecure",
                 "--http-addr", self.http, "--etcd-addr", self.grpc, "--etcd-processes", "2", "--http-processes", "2",
                 "--seeds", ",".join(f"http://{node.http}" for node in nodes), "--history", "2GiB",
-                "--election-timeout", f"{ELECTION_MS}ms",
-                *(["--etcd-progress-interval", PROGRESS_INTERVAL] if has_interval else [])]
+                "--election-timeout", f"{ELECTION_MS}ms", "--etcd-progress-interval", PROGRESS_INTERVAL]
 
     async def control(self, *words):
         await asyncio.to_thread(subprocess.check_output,

@@ -18,10 +18,10 @@ import corruptions  # noqa: E402
 import etcd_bugs  # noqa: E402
 import faults  # noqa: E402
 import upgrade  # noqa: E402
-from history import NEW_FEATURES, History  # noqa: E402
+from history import History  # noqa: E402
 from network import make_hosts  # noqa: E402
 from nodes import make_nodes  # noqa: E402
-from transactions import OLD_FEATURES  # noqa: E402
+from transactions import FEATURES  # noqa: E402
 from validators import validate  # noqa: E402
 from world import Abort, World  # noqa: E402
 
@@ -33,7 +33,7 @@ MINIMUM = {"Put": 200, "DeleteRange": 20, "Range": 100, "serializable Range": 30
            "Compact": 2, "watch events": 1000, "watch fragment": 1, "watch compacted": 1, "events with prev_kv": 300,
            "progress responses": 30, "progress notifications": 10, "watches from now": 20, "watches from the past": 20,
            "watches from the future": 20, "resumes on another node": 30, "key not found": 5,
-           **dict.fromkeys([*OLD_FEATURES, *NEW_FEATURES], 20)}
+           **dict.fromkeys(FEATURES, 20)}
 NATIVE_MINIMUM = {"native events": 200, "native resumes within a revision": 2}
 
 

@@ -5,7 +5,8 @@ from traffic import LOCK_TTL_S, pause, put
 KEYS = [b"/t/%s/%d" % (group, number) for group in (b"a", b"b") for number in range(2)]
 PREFIXES = [b"/t/", b"/t/a/", b"/t/b/"]
 TARGETS = ["version", "create_revision", "mod_revision", "value", "lease"]
-OLD_FEATURES = [*(f"compare of {target}" for target in TARGETS), "nesting", "prev_kv", "ignore_value", "ignore_lease"]
+FEATURES = [*(f"compare of {target}" for target in TARGETS), "nesting", "prev_kv", "ignore_value", "ignore_lease",
+            "range compare", "range between writes"]
 
 
 class Maker:

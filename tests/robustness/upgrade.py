@@ -1,22 +1,20 @@
 """A rolling upgrade from the previous release, in place of the faults."""
 import asyncio
-import math
 import subprocess
 import time
 
-import watchers
-from history import NEW_FEATURES
-from transactions import OLD_FEATURES
+from transactions import FEATURES
 
-USES = 10  # of each feature in each stage
+WANTED = [*FEATURES, "DeleteRange", "LeaseKeepAlive", "LeaseRevoke", "watches from the past"]
+USES = 10  # of each of them in each stage
 
 
-async def stage(world, wanted):
+async def stage(world):
     await world.settle()
     before = world.history.counts.copy()
 
     def lacking():
-        return [name for name in wanted if world.history.counts[name] < before[name] + USES]
+        return [name for name in WANTED if world.history.counts[name] < before[name] + USES]
     await world.until(lambda: f"{lacking()}", lambda: not lacking(), "exercised")
     await world.read_everything()
 
@@ -35,31 +33,31 @@ async def finish(node):
     return not await asyncio.to_thread(subprocess.call, command)
 
 
-async def exercise(world, previous):
+async def replace(world, node, previous):
     """Each mix of releases runs with a leader of each release."""
-    world.history.upgraded = math.inf
-    old = world.chance.sample(world.nodes, len(world.nodes))
-    for node in old:
+    action = "downgrade" if previous else "upgrade"
+    print(f"{time.monotonic():.3f} revision {world.history.complete}: {action} {node.name}", flush=True)
+    node.process.terminate()
+    await world.until(f"{node.name} to stop", lambda: node.process.poll() is not None)
+    node.previous = previous
+    node.start(world.nodes)
+    leaders = [node, *[other for other in world.nodes if other.previous != previous][:1]]
+    for leader in world.chance.sample(leaders, len(leaders)):
+        await lead(world, leader)
+        await stage(world)
+
+
+async def exercise(world, previous):
+    """Upgrades all nodes, takes one of them back and forth, and finishes the upgrade."""
+    for node in world.nodes:
         node.previous = previous
-    await world.start_nodes()
-    for node in old:
-        world.add_traffic(node)
+    await world.start()
     await world.more_writes(100)
-    while old:
-        node = old.pop()
-        print(f"{time.monotonic():.3f} revision {world.history.complete}: upgrade {node.name}", flush=True)
-        node.process.terminate()
-        await world.until(f"{node.name} to stop", lambda: node.process.poll() is not None)
-        node.previous = None
-        node.start(world.nodes)
-        if world.watchable() == [node]:
-            world.spawn(watchers.reference(world))
-        world.add_demanding_clients(node)
-        for leader in world.chance.sample([node, *old[:1]], 1 + bool(old)):
-            await lead(world, leader)
-            await stage(world, OLD_FEATURES + ["not capable"] * bool(old))
+    for node in world.chance.sample(world.nodes, len(world.nodes)):
+        await replace(world, node, None)
+    node = world.chance.choice(world.nodes)
+    await replace(world, node, previous)
+    await replace(world, node, None)
     await world.until("finish-upgrade", lambda: finish(node))
-    await world.settle()
-    world.history.upgraded = time.monotonic()
-    await stage(world, [*OLD_FEATURES, *NEW_FEATURES])
+    await stage(world)
     await world.finish()

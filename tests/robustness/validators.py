@@ -4,7 +4,7 @@ import collections
 import itertools
 import math
 
-from history import NEW_FEATURES, NOT_CAPABLE, Event, features
+from history import Event
 from model import Model, select
 
 # Something between two moments that has shown a revision or a term.
@@ -44,12 +44,11 @@ def as_seen_by(watch, event):
 class Validators:
     def __init__(self, history):
         self.history, self.model = history, Model(history.changes)
-        # Release 0.3 promises linearizability, but nothing about headers and serializable reads.
-        self.answered = [call for call in history.calls if call.header and not call.is_previous]
+        self.answered = [call for call in history.calls if call.header]
         # The reference lags only if the round was aborted.
         known = [call for call in history.calls
                  if call.header and call.txn and call.header.revision <= history.complete]
-        self.local_reads = [call for call in known if call.serializable and not call.is_previous]
+        self.local_reads = [call for call in known if call.serializable]
         self.linearized = [call for call in known if not call.serializable]
         self.writes = [call for call in self.linearized if has_written(call.txn, call.result)]
         self.responses = [(watch, response) for watch in history.watches for response in watch.responses]
@@ -131,12 +130,12 @@ class Validators:
     def never_back_in_time(self):
         for call in self.local_reads:
             yield from self.wrong_result(call)
-        reads = sights_of(call for call in self.linearized if call.method == "Range" and not call.is_previous)
+        reads = sights_of(call for call in self.linearized if call.method == "Range")
         shown = reads + self.local_sights() + self.watch_sights("events", "fragment", "progress")
         yield from regressions_by_node(shown, self.local_sights())
 
     def shows_acknowledged(self):
-        return regressions_by_node(sights_of(call for call in self.writes if not call.is_previous), self.local_sights())
+        return regressions_by_node(sights_of(self.writes), self.local_sights())
 
     def true_headers(self):
         # etcd has no revision in the response that reports a compaction.
@@ -150,7 +149,7 @@ class Validators:
             if response.events and response.events[-1].record.revision > response.revision:
                 yield f"{response.events[-1]} is newer than its header {response.revision} in {watch}"
         yield from self.above_the_store(sights_of(self.answered) + self.watch_sights("created", "events", "fragment"))
-        terms = sights_of((call for call in self.linearized if not call.is_previous), "term")
+        terms = sights_of(self.linearized, "term")
         statuses = sights_of((call for call in self.answered if call.method == "Status"), "term")
         yield from (f"term {text}" for text in (*regressions(terms, terms), *regressions_by_node(statuses, terms)))
 
@@ -185,8 +184,6 @@ class Validators:
     def justified_refusals(self):
         """A state during the call must explain its refusal. `linearizable` checks that it had no effect."""
         for call in (call for call in self.history.calls if call.refusal):
-            if call.refusal == NOT_CAPABLE and call.begun < self.history.upgraded and features(call.txn) & NEW_FEATURES:
-                continue
             first = max((one.header.revision for one in self.writes if one.ended < call.begun), default=0)
             end = min((one.header.revision for one in self.writes if one.begun > call.ended), default=None)
             if end and all(self.model.execute(call.txn, after)[0] != call.refusal for after in range(first, end)):

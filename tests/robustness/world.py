@@ -54,7 +54,7 @@ class World:
         return [other for other in self.nodes if other is not node]
 
     def watchable(self):
-        return [node for node in self.others(self.reserved) if not node.previous]
+        return self.others(self.reserved)
 
     async def unreserved(self, node):
         while self.reserved is node:
@@ -110,29 +110,21 @@ class World:
     def new_chance(self):
         return random.Random(self.chance.random())
 
-    def add_traffic(self, node):
-        self.workers += [self.spawn(self.repeat(step, node, self.new_chance())) for step in traffic.ALL]
-
-    def add_demanding_clients(self, node):
-        """They would find the bugs of the previous release, so they only use nodes that run this one."""
-        work = [self.repeat(random_transactions, node, self.new_chance())]
+    def add_clients(self, node):
+        work = [self.repeat(step, node, self.new_chance()) for step in (*traffic.ALL, random_transactions)]
         for native in [False, True] if self.is_conure else [False]:
             work += [watchers.patient(self, node, self.new_chance(), native),
                      watchers.restless(self, self.new_chance(), native)]
         self.workers += map(self.spawn, work)
 
-    async def start_nodes(self):
+    async def start(self):
         for node in self.nodes:
             node.start(self.nodes)
         await self.until("all voters", self.has_all_voters)
-
-    async def start(self):
-        await self.start_nodes()
         self.spawn(watchers.reference(self))
         await self.settle()
         for node in self.nodes:
-            self.add_traffic(node)
-            self.add_demanding_clients(node)
+            self.add_clients(node)
 
     async def read_everything(self):
         for node in self.nodes:
