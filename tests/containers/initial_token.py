@@ -162,8 +162,8 @@ class InitialToken(unittest.TestCase):
     @unittest.skipUnless("CONURE_PREVIOUS" in os.environ, "needs the previous release")
     def test_leader_of_the_previous_release(self):
         old, new = Node(self, "old"), Node(self, "new", bootstrap="false")
-        flags = [f"--{key.replace('_', '-')}={value}" for key, value in old.settings.items() if "token" not in key]
-        old.start(*flags, build=pathlib.Path(os.environ["CONURE_PREVIOUS"]))
+        del old.settings["initial_token_file"]
+        old.start(build=pathlib.Path(os.environ["CONURE_PREVIOUS"]))
         wait_for("a write succeeds", lambda: request(old.http, "PUT /kv/a", body="1")[0] == 200)
         new.start()
         old.admin("join", "new", new.raft)

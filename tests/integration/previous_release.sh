@@ -22,7 +22,7 @@ if [ ! -f "$folder/done" ]; then
     git -C "$source" archive "$commit" | tar -x -C "$folder/source"
     # A newer compiler may have new warnings.
     meson setup "$folder/build" "$folder/source" -Dwerror=false > "$folder/log"
-    ninja -C "$folder/build" conure-launch conure-storaged conure-raftd conure-httpd conure-etcdd >> "$folder/log"
+    ninja -C "$folder/build" conure-launch conure-admin conure-storaged conure-raftd conure-httpd conure-etcdd >> "$folder/log"
     touch "$folder/done"
 fi
 shift

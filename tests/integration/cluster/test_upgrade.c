@@ -5,6 +5,9 @@
  * previous_release.sh builds the previous release and sets $CONURE_PREVIOUS to its folder. */
 #include "tests/unit/unit.h"
 
+#include "proto/eval.h"
+#include "proto/hello.h"
+#include "tests/integration/cluster/upgrade_work.h"
 #include "tests/integration/lib/chaos.h"
 #include "tests/integration/lib/clients.h"
 #include "tests/integration/lib/cluster.h"
@@ -56,22 +59,26 @@ static void install(const struct node *node, const char *program, const char *re
     ck_assert_msg(code == 0, "%s", output);
 }
 
+static void install_all(const struct node *node, const char *release)
+{
+    for (unsigned i = 0; i < PROGRAMS; i++)
+        install(node, programs[i], release);
+    install(node, "conure-admin", release);
+}
+
 /* The node gets programs of its own. It must not run yet. */
 static void install_first(struct node *node, const char *release)
 {
     char output[512];
     snprintf(node->programs, sizeof(node->programs), "%s/programs", node->folder);
     ck_assert_int_eq(run_command(output, sizeof(output), "mkdir -p %s", node->programs), 0);
-    for (unsigned i = 0; i < PROGRAMS; i++)
-        install(node, programs[i], release);
-    install(node, "conure-admin", this_release()); /* the previous release has none */
+    install_all(node, release);
 }
 
 static void replace_node(struct cluster *cluster, unsigned node, const char *release)
 {
     fprintf(stderr, "%s: %s\n", cluster->nodes[node].id, name_of(release));
-    for (unsigned i = 0; i < PROGRAMS; i++)
-        install(&cluster->nodes[node], programs[i], release);
+    install_all(&cluster->nodes[node], release);
     node_stop(&cluster->nodes[node]);
     node_start(&cluster->nodes[node]);
     CLUSTER_WAIT(cluster, cluster_is_led(cluster), CLUSTER_SETTLE_MS);
@@ -234,7 +241,7 @@ static void make_leader(struct cluster *cluster, unsigned node)
 }
 
 /* Every node leads once, and receives each of the requests. */
-static void use(struct cluster *cluster)
+static void use_leaders(struct cluster *cluster, bool with_work)
 {
     for (unsigned leader = 0; leader < NODES; leader++) {
         make_leader(cluster, leader);
@@ -243,7 +250,14 @@ static void use(struct cluster *cluster)
         for (unsigned i = 0; i < NODES * CALLS; i++)
             CLUSTER_WAIT(cluster, call_succeeds(&cluster->nodes[i / CALLS], i % CALLS),
                          SERVES_MS_MAX);
+        if (with_work)
+            work_use(cluster, NODES);
     }
+}
+
+static void use(struct cluster *cluster)
+{
+    use_leaders(cluster, true);
 }
 
 /* The node joins with an empty disk, gets the state as a snapshot, and leaves. */
@@ -274,6 +288,7 @@ static struct clients *start(struct cluster *cluster)
     for (unsigned i = 0; i < NODES; i++)
         install_first(&cluster->nodes[i], previous_release());
     cluster_start(cluster);
+    work_prepare(cluster);
     writer_start(cluster);
     return clients_start(cluster, &(struct clients_options){.nodes = NODES, .seed = now_ms()});
 }
@@ -403,41 +418,149 @@ START_TEST(test_upgrade_shell_in_a_mixed_cluster)
 }
 END_TEST
 
+/* ---- the end of the way back ---- */
+
+static unsigned required_count(const struct cluster *cluster, unsigned messages)
+{
+    char text[32];
+    snprintf(text, sizeof(text), "messages=%u ", messages);
+    return cluster_log_count(cluster, "event=release_required", text, NULL);
+}
+
+static int finish_upgrade(struct cluster *cluster, unsigned via)
+{
+    return session_do(&cluster->session, via, "POST", "/finish-upgrade", NULL, 0, NULL).status;
+}
+
 /* A command of this release is refused while a node is older, also if that node leads. After it was
  * applied, a node cannot return to the previous release, and has changed nothing when it is
  * upgraded again. */
 START_TEST(test_upgrade_new_command_needs_all_nodes_and_ends_downgrades)
 {
     static struct cluster cluster;
-    const struct node *older = &cluster.nodes[0];
+    struct node *older = &cluster.nodes[0];
     cluster_new(&cluster, &options);
     for (unsigned i = 0; i < NODES; i++)
         install_first(&cluster.nodes[i], i ? this_release() : previous_release());
     cluster_start(&cluster);
+    work_prepare(&cluster);
     for (unsigned leader = 0; leader < NODES; leader++) {
         make_leader(&cluster, leader);
         CLUSTER_WAIT(&cluster, cluster_proposes(&cluster, 1, COUNT_VERSIONS, "bad_request"),
                      SERVES_MS_MAX);
+        CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 1) == 409, SERVES_MS_MAX);
+        /* The older node finishes only the upgrade to its own release. */
+        CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 0) == 200, SERVES_MS_MAX);
     }
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 0);
     replace_node(&cluster, 0, this_release());
     CLUSTER_WAIT(&cluster, cluster_proposes(&cluster, 1, COUNT_VERSIONS, "ok"), SERVES_MS_MAX);
     use(&cluster);
-    node_stop(&cluster.nodes[0]);
-    for (unsigned i = 0; i < PROGRAMS; i++)
-        install(older, programs[i], previous_release());
-    node_launch(&cluster.nodes[0]);
-    /* With the new command, conure.db has also got the new format. */
-    CLUSTER_WAIT(&cluster,
-                 node_log_count(older, "event=start_failed", "has format version 4", NULL) > 0,
+    node_stop(older);
+    install_all(older, previous_release());
+    node_launch(older);
+    CLUSTER_WAIT(&cluster, node_log_count(older, "event=storaged_refused", NULL, NULL) > 0,
                  CLUSTER_SETTLE_MS);
     CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, 1), SERVES_MS_MAX);
-    node_kill_all(&cluster.nodes[0]);
-    for (unsigned i = 0; i < PROGRAMS; i++)
-        install(older, programs[i], this_release());
-    node_start(&cluster.nodes[0]);
+    CLUSTER_WAIT(
+        &cluster,
+        session_do(&cluster.session, 1, "DELETE", "/kv?prefix=use/", NULL, 0, NULL).status == 200,
+        SERVES_MS_MAX);
+    CLUSTER_CHECK(&cluster, !node_is_ready(older));
+    node_kill_all(older);
+    install_all(older, this_release());
+    node_start(older);
     use(&cluster);
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
     cluster_free(&cluster);
+}
+END_TEST
+
+static void check_entries_of_delete(struct cluster *cluster, unsigned via, uint64_t expected)
+{
+    ck_assert_uint_eq(work_entries_of_delete(cluster, via, false), expected);
+    ck_assert_uint_eq(work_entries_of_delete(cluster, via, true), expected);
+}
+
+/* A large delete takes a second entry only if the first one had a work limit. */
+START_TEST(test_upgrade_work_limits_begin_when_it_is_finished)
+{
+    static struct cluster cluster;
+    struct cluster_options patient = options;
+    patient.more = "follower_mode: forward\n" CLUSTER_PATIENT;
+    cluster_new(&cluster, &patient);
+    for (unsigned i = 0; i < NODES; i++)
+        install_first(&cluster.nodes[i], previous_release());
+    cluster_start(&cluster);
+    for (unsigned i = 0; i < NODES; i++)
+        replace_node(&cluster, i, this_release());
+    for (unsigned i = 0; i < NODES; i++)
+        check_entries_of_delete(&cluster, i, 1);
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 0);
+    CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 1) == 200, SERVES_MS_MAX);
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 1);
+    for (unsigned i = 0; i < NODES; i++)
+        check_entries_of_delete(&cluster, i, 2);
+    /* The leader does not know the release of front ends, so older ones must still work. */
+    struct node *node = &cluster.nodes[0];
+    node_stop(node);
+    install(node, "conure-httpd", previous_release());
+    install(node, "conure-etcdd", previous_release());
+    node_start(node);
+    CLUSTER_WAIT(&cluster, cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
+    check_entries_of_delete(&cluster, 0, 1);
+    work_prepare(&cluster);
+    use(&cluster);
+    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
+    cluster_check_logs(&cluster);
+    cluster_free(&cluster);
+}
+END_TEST
+
+/* The cluster was created by 0.3, and its upgrade to the previous release was never finished. In the
+ * second run, a transaction that 0.3 refused makes up for this, and the way back still remains. */
+static void upgrade_unfinished(bool has_new_transactions)
+{
+    static struct cluster cluster;
+    char output[512];
+    cluster_new(&cluster, &options);
+    const char *data = cluster.nodes[0].data;
+    int code =
+        run_command(output, sizeof(output),
+                    "mkdir -p %s && tar -xf %s -C %s --no-same-owner --strip-components=1 node1",
+                    data, FILES_OF_0_3, data);
+    ck_assert_msg(code == 0, "%s", output);
+    for (unsigned i = 0; i < NODES; i++)
+        install_first(&cluster.nodes[i], previous_release());
+    cluster_start(&cluster);
+    writer_start(&cluster);
+    work_prepare(&cluster);
+    for (unsigned i = 0; i < NODES; i++) {
+        replace_node(&cluster, i, this_release());
+        use_leaders(&cluster, false);
+    }
+    ck_assert_uint_eq(cluster_log_count(&cluster, "event=release_required", NULL, NULL), 0);
+    if (has_new_transactions) {
+        use(&cluster);
+        ck_assert_uint_eq(required_count(&cluster, EVAL_SINCE), 1);
+    }
+    replace_node(&cluster, 0, previous_release());
+    use_leaders(&cluster, has_new_transactions);
+    replace_node(&cluster, 0, this_release());
+    CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 0) == 200, SERVES_MS_MAX);
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 1);
+    use(&cluster);
+    CLUSTER_CHECK(&cluster, cluster_get(&cluster, 2, "last").status == 200); /* from the archive */
+    writer_finish(&cluster);
+    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
+    cluster_check_logs(&cluster);
+    cluster_free(&cluster);
+}
+
+START_TEST(test_upgrade_after_an_unfinished_one)
+{
+    upgrade_unfinished(false);
+    upgrade_unfinished(true);
 }
 END_TEST
 
@@ -544,6 +667,7 @@ END_TEST
 UNIT_MAIN_WITHIN(3600, "upgrade", test_upgrade_nodes_one_at_a_time_and_back,
                  test_upgrade_daemons_one_at_a_time, test_upgrade_shell_in_a_mixed_cluster,
                  test_upgrade_new_command_needs_all_nodes_and_ends_downgrades,
-                 test_upgrade_keeps_what_was_written,
+                 test_upgrade_work_limits_begin_when_it_is_finished,
+                 test_upgrade_after_an_unfinished_one, test_upgrade_keeps_what_was_written,
                  test_upgrade_one_old_node_of_three_under_faults,
                  test_upgrade_two_old_nodes_of_three_under_faults)
