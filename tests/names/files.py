@@ -5,7 +5,8 @@ usage: files.py BUILD                checks all archives in files/
        files.py BUILD --write NAME   creates files/NAME.tar.xz; do this with the build of each release
 
 An archive contains a data directory whose last changes are only in the Raft log, a backup and a continuous backup if
-the release had them, and the responses of the release to some reads. Never replace an archive.
+the release had them, and the responses of the release to some reads. If it has users.json, etcd's auth is enabled
+in all of them (users.py). Never replace an archive.
 """
 import base64
 import contextlib
@@ -21,6 +22,7 @@ import tempfile
 import time
 
 import names
+import users
 
 ARCHIVES = pathlib.Path(__file__).resolve().parent / "files"
 BACKUPS = ("backup", "continuous")
@@ -31,10 +33,10 @@ ETCD = "etcd:"  # such a target is a key that is read with etcd's API
 
 
 @contextlib.contextmanager
-def running(build, folder, **settings):
+def running(build, folder, status=200, **settings):
     node = names.Node(build, folder, "node1", **settings)
     try:
-        node.wait()
+        node.wait(status)
         yield node
     finally:
         node.process.terminate()
@@ -96,8 +98,9 @@ def read(node, target):
 
 
 def back_up(build, node, folder):
-    run(f"{build}/conure-repl", "--server", node.url, "backup", folder / "backup")
-    revision = json.loads(succeed(node, "GET", "/kv?prefix=&count_only=true"))["revision"]
+    shell = [f"{build}/conure-repl", "--data-dir", node.folder]
+    run(*shell, "backup", folder / "backup")
+    revision = json.loads(run(*shell, "put", "backed-up", "1", "--json"))["revision"]
     until = time.monotonic() + WAIT_S
     while f"(revision {revision})" not in names.run(build, "conure-launch", "restore", folder / "continuous", "--list"):
         assert time.monotonic() < until, f"the continuous backup lacks revision {revision}"
@@ -114,6 +117,7 @@ def kill(node):
 
 def write(build, archive, folder):
     has_backups, targets = "backup_dir" in names.keys_of(build), []
+    has_users = "etcd_trust_client_ca" in names.keys_of(build)  # of the same release
     (folder / "continuous").mkdir()
     for prefix in ("checkpointed", "logged"):
         with running(build, folder, backup_dir=folder / "continuous") as node:
@@ -121,12 +125,18 @@ def write(build, archive, folder):
             targets += write_versions(node, prefix) if "etcd_addr" in names.keys_of(build) else []
             if prefix == "logged":
                 (folder / "reads.json").write_text(json.dumps({target: read(node, target) for target in targets}))
+            if has_users:
+                users.write(node, prefix)
+                (folder / "users.json").write_text(json.dumps(users.read(node)))
+            if prefix == "logged":
                 if has_backups:
                     back_up(build, node, folder)
-                succeed(node, "PUT", "/kv?key=last", "1")
+                run(f"{build}/conure-repl", "--data-dir", node.folder, "put", "last", "1")
                 kill(node)
+            elif has_users:
+                users.disable(node)
     run("tar", "-cJf", archive, "-C", folder, "--exclude=node1/run", "node1", "reads.json",
-        *(BACKUPS if has_backups else ()))
+        *(BACKUPS if has_backups else ()), *["users.json"] * has_users)
 
 
 def contains(found, expected):
@@ -146,8 +156,11 @@ def check_counting_continues(build, node, reads):
         assert (new["create_revision"], int(new["version"])) == (old["create_revision"], int(old["version"]) + 1), new
 
 
-def check_node(build, folder, reads):
-    with running(build, folder) as node:
+def check_node(build, folder, reads, known_users):
+    with running(build, folder, 401 if known_users else 200) as node:
+        if known_users:
+            users.check(node, known_users)
+            node.wait()
         for target, expected in reads.items():
             found = read(node, target)
             assert contains(found, expected), f"GET {target}: {found} instead of {expected}"
@@ -159,15 +172,16 @@ def check_node(build, folder, reads):
 def check(build, archive, folder):
     run("tar", "-xf", archive, "-C", folder, "--no-same-owner")
     reads = json.loads((folder / "reads.json").read_text())
+    known_users = json.loads((folder / "users.json").read_text()) if (folder / "users.json").exists() else {}
     print(f"{archive.name}: data directory", flush=True)
-    check_node(build, folder, reads | {"/kv?key=last": "1"})
+    check_node(build, folder, reads | {"/kv?key=last": "1"}, known_users)
     for name in BACKUPS:
         if (folder / name).exists():
             print(f"{archive.name}: {name}", flush=True)
             restored = folder / f"from-{name}"
             restored.mkdir()
             run(f"{build}/conure-launch", "restore", folder / name, "--node-id=node1", f"--data-dir={restored}/node1")
-            check_node(build, restored, reads)
+            check_node(build, restored, reads, known_users)
 
 
 def check_own(build, folder):
@@ -189,6 +203,8 @@ def check_memtable(build):
 def main():
     is_written = "--write" in sys.argv
     archives = [ARCHIVES / f"{sys.argv[3]}.tar.xz"] if is_written else sorted(ARCHIVES.glob("*.tar.xz"))
+    if is_written and archives[0].exists():
+        sys.exit(f"{archives[0]} exists, and must never be replaced")
     for archive in archives:
         with tempfile.TemporaryDirectory(prefix="conure-files-") as folder:
             (write if is_written else check)(sys.argv[1], archive, pathlib.Path(folder))

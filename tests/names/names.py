@@ -199,12 +199,12 @@ class Node:
         headers = {name.lower() for name in answer.headers} - USUAL_HEADERS
         return answer.status, headers, text.decode(errors="replace")
 
-    def wait(self):
-        """Until the node serves clients, without a token."""
+    def wait(self, status=200):
+        """Until the node is ready, and a client without a token gets this status."""
         until = time.monotonic() + START_SECONDS_MAX
         while True:
             try:
-                if self.request("GET", "/readyz")[0] == self.request("GET", "/status")[0] == 200:
+                if self.request("GET", "/readyz")[0] == 200 and self.request("GET", "/status")[0] == status:
                     return
             except OSError:
                 pass
