@@ -16,7 +16,7 @@
  * 12     -    body
  *
  * A complete backup has one BEGIN, any number of RECORDS, and one END (storaged/offline/restore.h). The log files
- * of a continuous backup contain only BLOCKs (storaged/archive/log.h), and the output of conure-raftd
+ * of a continuous backup contain BLOCKs and FENCEs (storaged/archive/log.h), and the output of conure-raftd
  * --entries-after only ENTRIES, as in APPLY. The files contain everything that a cluster knows, including
  * the hashes of its access tokens, so only their owner may read them. */
 #pragma once
@@ -39,6 +39,7 @@ enum backup_kind {
     BACKUP_END = 3,
     BACKUP_ENTRIES = 4,
     BACKUP_BLOCK = 5,
+    BACKUP_FENCE = 6,
 };
 
 struct backup_record {

@@ -4,6 +4,7 @@
 #include "common/file.h"
 #include "common/limits.h"
 #include "common/wire.h"
+#include "proto/work.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,9 +14,12 @@ _Static_assert(ARCHIVE_PENDING_BYTES_MAX + LIMIT_FRAME_BODY_BYTES_MAX + 8 <= BAC
 
 /* ---- writing ---- */
 
-int archive_log_append(int fd, const struct buffer *entries, uint64_t time_ms, uint64_t *bytes)
+static int append_block(int fd, bool has_fence, const struct buffer *entries, uint64_t time_ms,
+                        uint64_t *bytes)
 {
     struct buffer block = {0};
+    if (has_fence)
+        backup_end_record(&block, backup_begin_record(&block, BACKUP_FENCE));
     size_t begin = backup_begin_record(&block, BACKUP_BLOCK);
     wire_put_u64(&block, time_ms);
     buffer_append(&block, entries->bytes, entries->length);
@@ -26,6 +30,34 @@ int archive_log_append(int fd, const struct buffer *entries, uint64_t time_ms, u
     if (!code)
         *bytes += block.length;
     buffer_free(&block);
+    return code;
+}
+
+int archive_log_append(int fd, const struct buffer *entries, uint64_t time_ms, uint64_t *bytes)
+{
+    return append_block(fd, false, entries, time_ms, bytes);
+}
+
+bool archive_needs_fence(const struct buffer *entries)
+{
+    struct wire_reader body = wire_reader_of(entries->bytes, entries->length);
+    struct message_list list;
+    struct apply_entry entry;
+    struct apply_head head;
+    if (apply_decode(&body, &head, &list))
+        return false;
+    while (apply_next(&list, &entry))
+        if (entry.kind == ENTRY_COMMAND && work_limit_take(&entry.data, &entry.data_bytes))
+            return true;
+    return false;
+}
+
+int archive_log_append_fence(int fd, const struct buffer *entries, uint64_t *bytes)
+{
+    struct buffer none = {0};
+    apply_begin(&none, &(struct apply_head){wire_load_u64(entries->bytes)});
+    int code = append_block(fd, true, &none, 0, bytes);
+    buffer_free(&none);
     return code;
 }
 
@@ -89,9 +121,14 @@ int archive_reader_next(struct backup_reader *reader, struct archive_block *ret_
     struct archive_block block;
     struct apply_head head;
     uint64_t end = reader->offset;
-    int code = backup_read_record(reader, &record, &ignored);
-    if (code)
+    int code;
+    do
+        code = backup_read_record(reader, &record, &ignored);
+    while (!code && record.kind == BACKUP_FENCE);
+    if (code) {
+        reader->offset = end;
         return reader_code(code);
+    }
     struct wire_reader body = wire_reader_of(record.body, record.body_bytes);
     block.time_ms = wire_get_u64(&body);
     if (record.kind == BACKUP_BLOCK && !apply_decode(&body, &head, &block.entries)) {

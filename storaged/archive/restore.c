@@ -276,6 +276,8 @@ static int apply_entry(struct store *store, const struct apply_entry *entry)
 {
     struct command_result ignored;
     int code = 0;
+    if (store_needs_later_release(store))
+        return -EPROTONOSUPPORT;
     for (unsigned tries = 0; tries < 4; tries++) {
         if (tries || store_wants_checkpoint(store))
             code = write_checkpoint(store);
@@ -386,6 +388,9 @@ static int restore_from(const char *folder, const struct archive_files files[ARC
                         "%s contains later changes than revision %llu, but some between them are "
                         "missing or damaged. To restore this revision, add --at %llu",
                         folder, (unsigned long long)ret_state->index,
+                        (unsigned long long)ret_state->index);
+    else if (code == -EPROTONOSUPPORT)
+        (void)error_set(error, code, STORE_LATER_RELEASE_TEXT,
                         (unsigned long long)ret_state->index);
     else if (code < 0)
         (void)error_set_errno(error, code, "cannot apply the entry after revision %llu",

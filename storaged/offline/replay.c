@@ -10,6 +10,9 @@ static int apply_list(struct store *store, struct message_list *list, struct err
     struct apply_entry entry;
     struct command_result ignored;
     while (apply_next(list, &entry)) {
+        if (store_needs_later_release(store))
+            return error_set(error, -EPROTONOSUPPORT, STORE_LATER_RELEASE_TEXT,
+                             (unsigned long long)store_applied_index(store));
         int code = store_reserve(store, entry.data_bytes, 1);
         if (!code)
             code = store_apply(store, &entry, &ignored);

@@ -5,6 +5,7 @@
 #include "common/file.h"
 #include "common/limits.h"
 #include "common/logger.h"
+#include "proto/hello.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/system.h"
 
@@ -70,6 +71,11 @@ void store_choose_format(struct store *store)
     if (version_min >= PLAIN_RUNS_SINCE)
         pager_begin_plain_runs(store->pager);
     store->may_write_origins = version_min >= ORIGINS_SINCE || pager_has_origins(store->pager);
+}
+
+bool store_needs_later_release(const struct store *store)
+{
+    return apply_version_min(store->configuration, store->configuration_bytes) > MESSAGES_VERSION;
 }
 
 static int store_load(struct store *store, const char *path, struct error *error)

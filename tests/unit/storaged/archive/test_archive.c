@@ -1,5 +1,9 @@
 #include "tests/unit/storaged/archive/archive_node.h"
 
+#include "proto/hello.h"
+#include "proto/work.h"
+#include "storaged/offline/replay.h"
+
 START_TEST(test_archive_restores_every_kind_of_moment)
 {
     struct restored moment;
@@ -243,7 +247,119 @@ START_TEST(test_archive_has_a_limited_size)
 }
 END_TEST
 
-UNIT_MAIN("archive", test_archive_restores_every_kind_of_moment,
+/* ---- other releases ---- */
+
+static void apply_with_work_limit(void)
+{
+    struct buffer bytes = {0};
+    with_work_limit_encode(&bytes, &(struct with_work_limit){.steps = WORK_MAX});
+    command_encode(&bytes, &(struct command){.operation = COMMAND_PUT,
+                                             .key = (const uint8_t *)"limited",
+                                             .key_bytes = 7});
+    apply_entry(&(struct apply_entry){
+        .term = 1, .kind = ENTRY_COMMAND, .data = bytes.bytes, .data_bytes = bytes.length});
+    buffer_free(&bytes);
+    wait_for(store_applied_index(node.store));
+}
+
+/* Release 0.4 must be able to read the last two records. */
+static unsigned count_fences(void)
+{
+    char path[ARCHIVE_PATH_BYTES_MAX];
+    struct backup_reader reader;
+    struct backup_record record;
+    struct error error;
+    unsigned count = 0, blocks_after = 0;
+    archive_path(path, backup_folder(), ARCHIVE_LOG, 0);
+    ck_assert_int_eq(archive_reader_open(&reader, path), 0);
+    while (!backup_read_record(&reader, &record, &error)) {
+        count += record.kind == BACKUP_FENCE;
+        blocks_after = record.kind == BACKUP_FENCE ? 0 : blocks_after + 1;
+    }
+    archive_reader_close(&reader);
+    ck_assert_uint_ge(blocks_after, 2);
+    return count;
+}
+
+START_TEST(test_archive_has_a_fence_before_work_limits)
+{
+    unsigned count;
+    node_begin(1ull << 30);
+    wait_for(0);
+    apply_until(105);
+    wait_for(105);
+    ck_assert_uint_eq(count_fences(), 0);
+    apply_with_work_limit();
+    ck_assert_uint_eq(count_fences(), 1);
+    apply_with_work_limit();
+    ck_assert_uint_eq(count_fences(), 1);
+    node_close(true);
+    node_open(1ull << 30);
+    apply_with_work_limit();
+    ck_assert_uint_eq(count_fences(), 2);
+    apply_until(200);
+    wait_for(200);
+    ck_assert_uint_eq(last_range(&count).first.index, 0);
+    ck_assert_uint_eq(count, 1);
+    for (uint64_t index = 105; index <= 109; index++)
+        check_index(index);
+    check_time(begin_ms + 150 * STEP_MS + 3);
+    node_end();
+}
+END_TEST
+
+/* Without members. */
+static void apply_version_min_of(uint16_t version)
+{
+    uint8_t configuration[6] = {0};
+    wire_store_u16(configuration + 4, version);
+    apply_entry(&(struct apply_entry){.term = 1,
+                                      .kind = ENTRY_CONFIGURATION,
+                                      .data = configuration,
+                                      .data_bytes = sizeof(configuration)});
+}
+
+/* As conure-launch recover does with the Raft log. */
+static int replay_one_entry(struct error *error)
+{
+    struct buffer file = {0}, entries = {0};
+    apply_begin(&entries, &(struct apply_head){store_applied_index(node.store) + 1});
+    apply_add(&entries, &(struct apply_entry){.term = 1, .kind = ENTRY_COMMAND});
+    backup_put_header(&file);
+    size_t begin = backup_begin_record(&file, BACKUP_ENTRIES);
+    buffer_append(&file, entries.bytes, entries.length);
+    backup_end_record(&file, begin);
+    FILE *in = fmemopen(file.bytes, file.length, "r");
+    int code = replay_entries(node.store, in, error);
+    (void)fclose(in);
+    buffer_free(&file);
+    buffer_free(&entries);
+    return code;
+}
+
+START_TEST(test_archive_does_not_restore_entries_of_a_later_release)
+{
+    struct restored state;
+    struct error error;
+    node_begin(1ull << 30);
+    wait_for(0);
+    apply_version_min_of(MESSAGES_VERSION);
+    apply_until(9);
+    apply_version_min_of(MESSAGES_VERSION + 1);
+    apply_until(20);
+    wait_for(20);
+    ck_assert_int_eq(restore(MOMENT_LATEST, 0, &state), -EPROTONOSUPPORT);
+    ck_assert_ptr_nonnull(strstr(restore_error.text, "after revision 10 need a later release"));
+    check_index(10);
+    ck_assert_int_eq(replay_one_entry(&error), -EPROTONOSUPPORT);
+    ck_assert_ptr_nonnull(strstr(error.text, "after revision 20 need a later release"));
+    node_end();
+}
+END_TEST
+
+UNIT_MAIN("archive", test_archive_has_a_fence_before_work_limits,
+          test_archive_does_not_restore_entries_of_a_later_release,
+          test_archive_restores_every_kind_of_moment,
           test_archive_finds_a_time_although_a_leader_was_a_little_late,
           test_archive_refuses_a_time_that_wrong_clocks_make_ambiguous,
           test_archive_refuses_a_time_while_the_log_repeats_another,
