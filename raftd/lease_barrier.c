@@ -29,7 +29,8 @@ struct lease_barrier {
     uint64_t numbers;           /* that this process has chosen */
     uint64_t due_ms, passed_ms; /* times of storaged: for the open barrier, and for the last one */
     bool is_calling;
-    uint64_t call_ms; /* no LEASE_DUE is sent before */
+    uint64_t call_ms;    /* no LEASE_DUE is sent before */
+    uint64_t call_epoch; /* of the storaged that got the last one */
 };
 
 /* ---- one barrier ---- */
@@ -187,16 +188,21 @@ static void on_due(void *context, enum bus_end end, uint16_t type, struct wire_r
         barrier->call_ms = loop_now_ms(options->loop) + BARRIER_ASK_MS;
 }
 
+/* A restart of storaged cancels the barrier: the new process waits for none until it is called. */
 void lease_barrier_flush(struct lease_barrier *barrier)
 {
     const struct lease_barrier_options *options = &barrier->options;
+    const struct hello *storaged = feed_storaged_hello(options->feed);
     uint64_t now_ms = loop_now_ms(options->loop);
+    if (barrier->is_open && !barrier->leader && storaged->boot_epoch != barrier->call_epoch)
+        barrier->is_open = false;
     if (barrier->is_open)
         advance(barrier);
     if (barrier->is_calling || (barrier->is_open && !barrier->leader) ||
         now_ms < barrier->call_ms || !consensus_is_leader(options->consensus) ||
-        feed_storaged_hello(options->feed)->version_max < RENEW_SINCE)
+        storaged->version_max < RENEW_SINCE)
         return;
+    barrier->call_epoch = storaged->boot_epoch;
     barrier->is_calling = !bus_call(feed_storaged(options->feed), PROTO_LEASE_DUE,
                                     lease_due_message(barrier->passed_ms),
                                     now_ms + BARRIER_POLL_MS_MAX, on_due, barrier);
