@@ -487,7 +487,7 @@ static void refuse(struct request *request, unsigned status)
     const char *reason = liveness_reason(request->front->liveness), *accept = request->head.accept;
     if (is_endless(request->data) && accept && !strcmp(accept, "text/event-stream"))
         refuse_event_source(request, reason);
-    else if (reason)
+    else if (reason && !availability_is_joining(request->front)) /* raftd knows more about that */
         answer_unavailable(request, reason);
     else
         answer_status(request, status, NULL);

@@ -66,6 +66,12 @@ bool availability_allows_local_reads(const struct front *front)
     return front->availability.state.kind == AVAILABILITY_MEMBER;
 }
 
+bool availability_is_joining(const struct front *front)
+{
+    uint8_t kind = front->availability.state.kind;
+    return kind == AVAILABILITY_WAITING || kind == AVAILABILITY_LEARNING;
+}
+
 void availability_explain(const struct front *front, struct problem *problem)
 {
     const char *reason = front->availability.state.reason;

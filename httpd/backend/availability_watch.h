@@ -13,5 +13,7 @@ void availability_watch_on_up(struct front *front);
 void availability_tell_forwarding(struct front *front);
 /* Whether this node may answer from its own data. */
 bool availability_allows_local_reads(const struct front *front);
+/* Whether the node has no cluster yet, or has not caught up with it (invariant 26). */
+bool availability_is_joining(const struct front *front);
 /* Replaces the text of a problem by the reason why this node cannot serve, if it is known. */
 void availability_explain(const struct front *front, struct problem *problem);

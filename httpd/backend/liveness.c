@@ -1,5 +1,6 @@
 #include "httpd/backend/liveness.h"
 
+#include "httpd/backend/availability_watch.h"
 #include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
 #include "proto/message.h"
@@ -26,6 +27,7 @@ static const struct {
     const char *reason;
 } rows[LIVENESS_FAULTS_COUNT] = {
     [LIVENESS_REMOVED] = {LIVENESS_PROBE_MS, 0, "this node was removed from its cluster"},
+    [LIVENESS_JOINING] = {0, 0, "this node has not caught up with a cluster yet"},
     [LIVENESS_NO_STORAGED] = {LIVENESS_RESTART_MS, 0, "storaged is down or hangs on this node"},
     [LIVENESS_NO_RAFTD] = {LIVENESS_RESTART_MS, 0, "raftd is down or hangs on this node"},
     [LIVENESS_NOT_APPLYING] = {LIVENESS_RESTART_MS, 0, "this node does not apply committed writes"},
@@ -117,6 +119,7 @@ void liveness_at_turn_end(struct liveness *liveness)
     bool has_raftd = edge_is_up(front, EDGE_RAFTD), has_leader = has_raftd && !state->reason[0];
     const bool is_present[LIVENESS_FAULTS_COUNT] = {
         [LIVENESS_REMOVED] = state->kind == AVAILABILITY_REMOVED,
+        [LIVENESS_JOINING] = availability_is_joining(front),
         [LIVENESS_NO_STORAGED] = !edge_is_up(front, EDGE_STORAGED) || liveness->is_store_silent,
         [LIVENESS_NO_RAFTD] = !has_raftd,
         [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,

@@ -13,6 +13,7 @@
 /* Causes come before their effects. */
 enum liveness_fault {
     LIVENESS_REMOVED,
+    LIVENESS_JOINING, /* counts at once, because the node does not know yet who may read */
     LIVENESS_NO_STORAGED,
     LIVENESS_NO_RAFTD,
     LIVENESS_NOT_APPLYING,

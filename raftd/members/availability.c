@@ -5,6 +5,7 @@
 #include "common/bus/waiting.h"
 #include "common/logger.h"
 #include "common/revisions.h"
+#include "proto/applied_file.h"
 #include "proto/message.h"
 #include "raftd/core/quorum.h"
 
@@ -28,6 +29,7 @@ struct availability {
     char claim[AVAILABILITY_REASON_BYTES_MAX];
     uint64_t minority_since_ms; /* 0: there is a leader, or a majority can be reached */
     bool is_minority_logged;
+    uint64_t joined_cluster; /* whose state has this node as a member (has_applied_join); 0: none */
 };
 
 /* ---- why there is no leader ---- */
@@ -136,6 +138,36 @@ static void decide_member(struct availability *availability, struct availability
         set(state, AVAILABILITY_MEMBER, "storaged does not answer on this node");
 }
 
+static bool has_role(const struct raft_configuration *configuration, uint64_t number, bool is_voter)
+{
+    for (uint32_t i = 0; i < configuration->members_count; i++)
+        if (configuration->members[i].number == number)
+            return configuration->members[i].voter || !is_voter;
+    return false;
+}
+
+/* A node has the log earlier than its storaged has applied it. Meanwhile, its state may be from a time
+ * without tokens or users, in which everyone could read (invariant 26). Every entry that is committed
+ * before a node gets its role precedes the configuration that gives it, and a node that has lost its data
+ * gets a new number. So it is enough that storaged has applied such a configuration. One that replays
+ * its log after a crash accepts no front end before the entry in run/applied. */
+static bool has_applied_join(struct availability *availability, bool is_voter)
+{
+    const struct consensus *consensus = availability->options.consensus;
+    const struct raft *raft = consensus_raft(consensus);
+    uint64_t cluster = consensus_cluster_number(consensus);
+    if (availability->joined_cluster == cluster)
+        return true;
+    uint64_t needed = has_role(&raft->configuration_before, raft->self, is_voter)
+                          ? raft->configuration_before.index
+                          : consensus_membership(consensus)->index;
+    if (feed_applied_index(*availability->options.feed) < needed &&
+        applied_file_read().index < needed)
+        return false;
+    availability->joined_cluster = cluster;
+    return true;
+}
+
 static void decide(struct availability *availability, struct availability_state *state)
 {
     const struct consensus *consensus = availability->options.consensus;
@@ -153,7 +185,8 @@ static void decide(struct availability *availability, struct availability_state 
         decide_waiting(availability, state);
     else if (is_claimed(availability))
         set(state, AVAILABILITY_DISPLACED, availability->claim);
-    else if (!own || (!own->voter && !own->traits.stays_learner))
+    else if (!own || (!own->voter && !own->traits.stays_learner) ||
+             !has_applied_join(availability, own->voter))
         set(state, AVAILABILITY_LEARNING,
             "this node was added to its cluster and is still catching up");
     else

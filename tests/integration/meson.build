@@ -241,6 +241,9 @@ test('from_etcd', find_program('operation/from_etcd.py'), suite: ['integration',
 test('etcd_txn', find_program('clients/etcd_txn.py'), suite: ['integration', 'quick'], timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+test('joining', find_program('clients/joining.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 expensive = find_program('clients/expensive.py')
 test('expensive', expensive, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'Results'])

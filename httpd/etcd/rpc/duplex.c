@@ -184,13 +184,15 @@ static void check_leader(struct duplex *duplex)
         duplex_end(duplex, &etcd_no_leader);
 }
 
-/* etcd exits if it is removed or loses its store, and its clients resume at another member. They retry
+/* etcd exits if it is removed or loses its store, and does not serve before it has joined. Its clients
+ * resume at another member. They retry
  * without a pause, so a new stream ends only with the next probe. */
 static void check_member(struct duplex *duplex)
 {
     const struct liveness *liveness = duplex->front->liveness;
     if (!duplex->kind->outlives_faults &&
-        (liveness_has(liveness, LIVENESS_REMOVED) || liveness_has(liveness, LIVENESS_NO_STORAGED) ||
+        (liveness_has(liveness, LIVENESS_REMOVED) || liveness_has(liveness, LIVENESS_JOINING) ||
+         liveness_has(liveness, LIVENESS_NO_STORAGED) ||
          liveness_has(liveness, LIVENESS_NOT_APPLYING)))
         duplex_end(duplex, &etcd_stopped);
 }

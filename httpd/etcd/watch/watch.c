@@ -1,6 +1,7 @@
 #include "httpd/etcd/watch/watch.h"
 
 #include "httpd/backend/access.h"
+#include "httpd/backend/availability_watch.h"
 #include "httpd/backend/question.h"
 #include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/keys.h"
@@ -25,7 +26,8 @@ static void wake(void *context)
     duplex_wake(context);
 }
 
-/* If there is no answer, storaged is being restarted or busy, and the requests wait. The feed learns the
+/* If there is no answer, storaged is being restarted or busy, and the requests wait. So they do
+ * while the node may not know who may read (invariant 26). The feed learns the
  * revision before it has the new watches, for which it is no step back, and again to make them idle. */
 static void on_revision(void *context, unsigned status, struct wire_reader *body)
 {
@@ -33,7 +35,8 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
     struct front *front = stream->duplex.front;
     struct watch_head head;
     struct message_list list;
-    if (status || events_ok_decode(body, &head, &list) || head.applied < stream->revision_min) {
+    if (status || events_ok_decode(body, &head, &list) || head.applied < stream->revision_min ||
+        front->availability.state.kind == AVAILABILITY_UNKNOWN || availability_is_joining(front)) {
         loop_timer_set(front->loop, &stream->retry_timer,
                        loop_now_ms(front->loop) + REVISION_PAUSE_MS, wake, stream);
         return;

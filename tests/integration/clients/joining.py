@@ -1,0 +1,95 @@
+#!/usr/bin/python3
+"""A node that replays the log after it has lost its data shows nothing to a client without credentials (invariant 26).
+
+usage: joining.py BUILD [CLASS[.TEST] ...]
+"""
+import concurrent.futures
+import contextlib
+import http.client
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import unittest
+import urllib.request
+
+import grpc
+
+sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
+import servers  # noqa: E402
+import stores  # noqa: E402
+from etcd_clients import METHODS, Grpc, prefix  # noqa: E402
+
+BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
+METHODS.update(AuthUserAdd=("Auth/UserAdd", None), AuthUserGrantRole=("Auth/UserGrantRole", None),
+               AuthEnable=("Auth/AuthEnable", None), Authenticate=("Auth/Authenticate", None))
+NODE = 2
+SECRET = "c2VjcmV0"  # the key "secret"
+
+
+class Joining(unittest.TestCase):
+    def setUp(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-joining-"))
+        subprocess.run([f"{BUILD}/conure-launch", "new-key", f"{folder}/key"], check=True, capture_output=True)
+        cluster = stores.ConureCluster(folder, BUILD, flags=[*stores.STABLE_LEADER, f"--cluster-key-file={folder}/key"])
+        self.cluster = self.enterContext(stores.running(cluster))
+        self.client = Grpc(cluster.addresses[0])
+        cluster.kill(NODE)
+        shutil.rmtree(f"{cluster.folder}/n{NODE}")
+        self.client.call("Put", key=b"secret", value=b"value")
+        # Small entries that take long to apply, so the node has the whole log long before it has applied it.
+        self.client.call("Txn", success=[{"request_put": {"key": b"a/%d" % i}} for i in range(1000)])
+        for _ in range(8):
+            self.client.call("Txn", compare=[prefix(b"a/", target="VERSION", result="GREATER")] * 1000,
+                             success=[{"request_put": {"key": b"done"}}])
+
+    def ask_until(self, done, url, body):
+        """Returns the responses with the status 200 that contain data."""
+        leaks = []
+        while not done.wait(0.005):
+            with contextlib.suppress(OSError, http.client.HTTPException), \
+                    urllib.request.urlopen(url, body and body.encode(), 5) as response:
+                leaks += [(url, line) for line in response if b"value" in line][:1]
+        return leaks
+
+    def join(self, token):
+        web, etcd = (f"http://{addresses[NODE]}" for addresses in (self.cluster.http, self.cluster.addresses))
+        requests = ((f"{web}/kv/secret?stale=true", None), (f"{web}/kv?prefix=s&stale=true", None),
+                    (f"{web}/watch?key=secret&from=1", None),
+                    (f"{etcd}/v3/kv/range", f'{{"key": "{SECRET}", "serializable": true}}'),
+                    (f"{etcd}/v3/watch", f'{{"create_request": {{"key": "{SECRET}", "start_revision": 1}}}}'))
+        done = threading.Event()
+        with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
+            clients = [pool.submit(self.ask_until, done, *request) for request in requests]
+            try:
+                self.cluster.revive(NODE)
+                servers.wait_for("the node is ready", lambda: servers.fetch(f"{web}/readyz"))
+            finally:
+                done.set()
+        self.assertEqual([leak for client in clients for leak in client.result()], [])
+        self.check_stale_read_without_a_quorum(token)
+
+    def check_stale_read_without_a_quorum(self, token):
+        def read():
+            with contextlib.suppress(grpc.RpcError):
+                return Grpc(self.cluster.addresses[NODE], token).call("Range", key=b"secret", serializable=True).kvs
+        for node in range(3):
+            self.cluster.kill(node)
+        self.cluster.revive(NODE)
+        self.assertEqual(servers.wait_for("a stale read", read)[0].value, b"value")
+
+    def test_users(self):
+        self.client.call("AuthUserAdd", name="root", password="secret")
+        self.client.call("AuthUserGrantRole", user="root", role="root")
+        self.client.call("AuthEnable")
+        self.join(self.client.call("Authenticate", name="root", password="secret").token)
+
+    def test_tokens(self):
+        command = [f"{BUILD}/conure-repl", "--data-dir", f"{self.cluster.folder}/n0", "token", "create", "a", "--all"]
+        self.join(subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL).strip())
+
+
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")
