@@ -184,9 +184,22 @@ uint64_t store_leaves_of_leased(const struct store *store, uint64_t keys)
     return MIN(keys * store_leaves_of_key(store, true), used - history);
 }
 
+/* Some file systems need many seconds to allocate gigabytes, and one call cannot report progress. On a
+ * disk that may be too small, the steps would only take its last space. */
+static void grow_in_steps(struct store *store, uint64_t pages)
+{
+    const uint64_t step = LIMIT_DISK_RESERVE_BYTES / PAGE_BYTES / 2;
+    if (pages < 2 * step || store->disk_free_bytes < pages * PAGE_BYTES + LIMIT_DISK_TIGHT_BYTES)
+        return;
+    for (uint64_t part = step; part < pages && !pager_reserve(store->pager, part, false);
+         part += step)
+        store_note_progress(store);
+}
+
 /* The history must not count on space that a large reservation has taken. */
 int store_reserve_leaves(struct store *store, uint64_t leaves)
 {
+    grow_in_steps(store, leaves);
     int code = reserve(store, leaves + pages_of_commit(store));
     if (leaves > LIMIT_DISK_RESERVE_BYTES / PAGE_BYTES)
         store_read_disk_space(store);

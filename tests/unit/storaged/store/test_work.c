@@ -8,7 +8,7 @@
 #include "proto/rights.h"
 #include "proto/txn.h"
 #include "proto/work.h"
-#include "storaged/store/users.h"
+#include "storaged/store/private.h"
 
 #define TEXT(text) (const uint8_t *)(text)
 #define ANN .user = TEXT("ann"), .user_bytes = 3
@@ -238,6 +238,27 @@ START_TEST(test_work_above_the_limit_changes_nothing)
 }
 END_TEST
 
+static void check_growth(void *context)
+{
+    struct stat status;
+    off_t *last_bytes = context;
+    ck_assert_int_eq(stat(TREE_FILE, &status), 0);
+    ck_assert_int_le(status.st_size - *last_bytes, 100 << 20);
+    *last_bytes = status.st_size;
+}
+
+START_TEST(test_work_file_grows_in_steps_for_a_large_delete)
+{
+    off_t bytes = 0;
+    begin();
+    store_on_progress(store, check_growth, &bytes);
+    ck_assert_int_eq(store_reserve_leaves(store, (256 << 20) / PAGE_BYTES), 0);
+    check_growth(&bytes);
+    ck_assert_int_ge(bytes, 256 << 20);
+    end();
+}
+END_TEST
+
 /* ---- rights ---- */
 
 #define LETTERS 3u
@@ -341,5 +362,6 @@ START_TEST(test_work_new_lease_gets_the_first_free_id)
 END_TEST
 
 UNIT_MAIN("work", test_work_above_the_limit_changes_nothing,
+          test_work_file_grows_in_steps_for_a_large_delete,
           test_work_user_needs_the_right_for_each_key_of_a_lease,
           test_work_new_lease_gets_the_first_free_id)
