@@ -43,6 +43,7 @@ struct queue {
     struct request_list unsent;
     unsigned in_flight; /* messages */
     uint64_t pause_end_ms;
+    uint64_t took_ms; /* from the last message to its result */
 };
 
 struct writes {
@@ -58,6 +59,7 @@ struct write_batch {
     struct writes *writes;
     struct queue *queue;
     uint64_t cluster; /* of the node when it was sent */
+    uint64_t sent_ms;
     unsigned count;
     struct request *slots[];
 };
@@ -229,6 +231,7 @@ static void on_result(void *context, unsigned status, struct wire_reader *body)
             (status != PROTO_STATUS_BAD_REQUEST || !send_without_addition(request)))
             request->front->answer_status(request, status ? status : PROTO_STATUS_UNKNOWN, NULL);
     batch->queue->in_flight--;
+    batch->queue->took_ms = loop_now_ms(batch->writes->front->loop) - batch->sent_ms;
     free(batch);
 }
 
@@ -404,6 +407,7 @@ static void writes_send(struct writes *writes, enum queue_kind kind)
     batch->writes = writes;
     batch->queue = queue;
     batch->cluster = writes->front->standing.cluster;
+    batch->sent_ms = loop_now_ms(writes->front->loop);
     batch->count = count;
     queue->in_flight++;
     question_ask(writes->front, &(struct question_options){.type = type,
@@ -450,6 +454,20 @@ static void writes_send_all(struct writes *writes)
         writes_send(writes, kind);
 }
 
+/* The oldest write of a long queue would be sent just before its timeout. It would then cost its work,
+ * and its client would not learn the outcome. */
+static void refuse_late(struct writes *writes, struct queue *queue)
+{
+    uint64_t needed_ms = MIN(2 * queue->took_ms, LIMIT_WRITE_MS_MAX / 2);
+    uint64_t end_ms = loop_now_ms(writes->front->loop) + needed_ms;
+    struct request *next = NULL;
+    for (struct request *request = TAILQ_FIRST(&queue->unsent); request; request = next) {
+        next = TAILQ_NEXT(request, link);
+        if (request->timeout.due_ms < end_ms)
+            writes->front->answer_status(request, PROTO_STATUS_BUSY, NULL);
+    }
+}
+
 static void refuse_all(struct writes *writes)
 {
     for (const struct queue *queue = writes->queues; queue < writes->queues + QUEUES_COUNT; queue++)
@@ -464,6 +482,9 @@ void writes_at_turn_end(struct writes *writes)
         return;
     if (!edge_is_connected(writes->front, EDGE_RAFTD))
         refuse_all(writes);
+    for (enum queue_kind kind = REPEATED; kind <= HEAVY; kind++)
+        if (can_send(writes, kind))
+            refuse_late(writes, &writes->queues[kind]);
     writes_send_all(writes);
     buffer_clear(&writes->message, 2 * LIMIT_BATCH_BYTES_SOFT);
 }

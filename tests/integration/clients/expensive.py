@@ -188,19 +188,20 @@ def revoke_full_lease(address, key_bytes):
 
 
 class Floods(ThreeNodes):
-    def write_during(self, function, *arguments, token=None):
+    def write_during(self, function, *arguments, token=None, may_time_out=False):
         client, latencies = Grpc(self.address, token), []
         with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
             flood = pool.submit(function, self.address, *arguments)
             while not flood.done():
                 began = time.monotonic()
-                client.call("Put", key=b"other")
+                while (call := client.start("Put", key=b"other")).exception():
+                    self.assertTrue(may_time_out and "timed out" in call.details(), call.details())
                 latencies.append(1000 * (time.monotonic() - began))
                 time.sleep(0.01)
         latencies.sort()
         print(f"\n{self.id().split('.')[-1]}: {len(latencies)} writes, median {latencies[len(latencies) // 2]:.0f} ms, "
               f"p99 {latencies[len(latencies) * 99 // 100]:.0f} ms, longest {latencies[-1]:.0f} ms; {flood.result()}")
-        self.assertIn("OK", flood.result())
+        self.assertTrue(may_time_out or "OK" in flood.result())
 
     def compare_long_keys(self, success):
         fill(self.client, b"a/", 976, key_bytes=1024)
@@ -228,7 +229,9 @@ class Floods(ThreeNodes):
         self.write_during(revoke_full_lease, 0)
 
     def test_revoke_of_long_keys(self):
-        self.write_during(revoke_full_lease, 1024)
+        """This one entry can take longer than the write timeout (deploy/docs/limits.md)."""
+        self.write_during(revoke_full_lease, 1024, may_time_out=True)
+        self.assertEqual(self.client.call("Range", **prefix(b"a/", count_only=True)).count, 0)
 
 
 if __name__ == "__main__":

@@ -4,10 +4,13 @@
 #include "tests/unit/unit.h"
 
 #include "proto/work.h"
+#include "tests/lib/timing.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #define FIRST (1u << 14) /* the limit of a write that is alone */
 #define PUT "{\"put\":{\"key\":\"a\",\"value\":\"b\"}}"
@@ -109,5 +112,37 @@ START_TEST(test_work_waits_for_a_busy_leader)
 }
 END_TEST
 
-UNIT_MAIN("work", test_work_is_declared_once_all_members_know_how,
-          test_work_limit_rises_until_the_highest, test_work_waits_for_a_busy_leader)
+/* The second one waits for the first, and would take as long. */
+START_TEST(test_work_is_not_sent_just_before_its_timeout)
+{
+    static const char request[] = "DELETE /leases/5 HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    struct buffer result = {0};
+    char response[16] = "";
+    begin(COMMAND_WITH_WORK_LIMIT_SINCE);
+    fixture.status = PROTO_STATUS_BUSY;
+    int first = fixture_send(&fixture, request);
+    unsigned calls = fixture.calls;
+    fixture.silent = true;
+    WAIT_UNTIL(fixture.calls > calls, fixture_turn(&fixture, 1));
+    struct bus_route held = fixture.last_route;
+    fixture.silent = false;
+    int second = fixture_send(&fixture, request);
+    fixture_turn(&fixture, LIMIT_WRITE_MS_MAX / 2 + 10);
+    calls = fixture.calls;
+    result_begin(&result, NULL);
+    result_add(&result, &(struct result_record){.status = PROTO_STATUS_UNKNOWN});
+    bus_reply(&held, PROTO_RESULT, &result);
+    WAIT_UNTIL(recv(second, response, sizeof(response) - 1, MSG_DONTWAIT) > 0,
+               fixture_turn(&fixture, 1));
+    ck_assert_msg(strstr(response, " 503"), "%s", response);
+    ck_assert_uint_eq(fixture.calls, calls);
+    buffer_free(&result);
+    close(first);
+    close(second);
+    fixture_close(&fixture);
+}
+END_TEST
+
+UNIT_MAIN("work", test_work_is_not_sent_just_before_its_timeout,
+          test_work_is_declared_once_all_members_know_how, test_work_limit_rises_until_the_highest,
+          test_work_waits_for_a_busy_leader)
