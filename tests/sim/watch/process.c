@@ -1,5 +1,6 @@
 /* What the simulated code needs of its process. The linker takes these functions in place of the real ones. */
 #include "httpd/backend/access.h"
+#include "httpd/backend/availability_watch.h"
 #include "httpd/backend/edges.h"
 #include "httpd/backend/liveness.h"
 #include "httpd/backend/question.h"
@@ -270,6 +271,11 @@ bool liveness_has(const struct liveness *liveness, enum liveness_fault fault)
     return false;
 }
 
+bool availability_is_joining(const struct front *front)
+{
+    return false;
+}
+
 bool call_has_access(const struct request *request)
 {
     return true;
@@ -326,6 +332,7 @@ void process_open(void)
     static const struct watch_call call = {PROTO_EVENTS, &events_format, &events_ok_format};
     static const struct config config = {.etcd_progress_interval_ms = NOTIFY_MS};
     struct front *front = &sim.etcd.front;
+    front->availability.state.kind = AVAILABILITY_MEMBER;
     TAILQ_INIT(&sim.etcd.streams);
     TAILQ_INIT(&front->server.streaming);
     front->config = &config;
