@@ -192,9 +192,10 @@
 
 /* ---- HTTP ---- */
 
-/* The path and query of a request. A key of 1 KiB has 3 KiB if every byte is escaped. Longer ones
- * fail with 414. httpd/http/limits.h has the other limits of requests and connections. */
-#define LIMIT_HTTP_URI_BYTES_MAX (8u << 10)
+/* The path and query of a request. A key of 1 KiB has 3 KiB if every byte is escaped, and a page of
+ * a range names three keys. Longer ones fail with 414. httpd/http/limits.h has the other limits of
+ * requests and connections. */
+#define LIMIT_HTTP_URI_BYTES_MAX (10u << 10)
 /* Connections that the kernel queues until httpd accepts them. */
 #define LIMIT_LISTEN_BACKLOG 4096
 

@@ -76,6 +76,11 @@ int delete_range_prepare(struct request *request, struct problem *problem)
     if (prefix && !prefix->value_bytes)
         return problem_set(problem, HTTP_BAD_REQUEST,
                            "the prefix is empty; to delete all keys, use start=&end=");
+    const struct scan_open *keys = &write->range.open;
     int status = range_read(&request->uri, &write->range, problem);
-    return status ? status : access_check_range(request, TOKEN_WRITE, &write->range.open, problem);
+    if (status)
+        return status;
+    if (keys->end_bytes > LIMIT_KEY_BYTES_CAP) /* the end in a TXN is no longer than a key */
+        range_set_end_after(&write->range, (struct bytes){keys->end, LIMIT_KEY_BYTES_CAP});
+    return access_check_range(request, TOKEN_WRITE, keys, problem);
 }

@@ -2,6 +2,7 @@
 
 #include "common/moment.h"
 #include "common/text.h"
+#include "httpd/backend/bounds.h"
 
 #include <string.h>
 
@@ -102,19 +103,21 @@ static int read_text(const struct uri *uri, const char *name, const uint8_t **re
     return read_bytes(uri, name, ret_bytes, ret_length, problem);
 }
 
-/* Sets the end to the first key after all keys that begin with open.start. There is none if all its
- * bytes are 0xff. */
-static void range_set_prefix_end(struct range *range)
+/* Unlike a key, a bound may have any length. */
+static void read_bound(const struct uri *uri, const char *name, const uint8_t **ret_bytes,
+                       size_t *ret_length)
 {
-    size_t length = range->open.start_bytes;
-    while (length > 0 && range->open.start[length - 1] == 0xff)
-        length--;
-    if (length == 0)
+    const struct uri_parameter *parameter = uri_find(uri, name);
+    if (!parameter)
         return;
-    memcpy(range->end, range->open.start, length);
-    range->end[length - 1]++;
-    range->open.end = range->end;
-    range->open.end_bytes = length;
+    *ret_bytes = parameter->value;
+    *ret_length = parameter->value_bytes;
+}
+
+void range_set_end_after(struct range *range, struct bytes prefix)
+{
+    range->open.end_bytes = bounds_after_prefix(prefix, range->end);
+    range->open.end = range->open.end_bytes ? range->end : NULL;
 }
 
 void range_set_key(struct range *range, const uint8_t *key, size_t key_bytes)
@@ -130,12 +133,10 @@ static int read_keys(const struct uri *uri, struct range *range, struct problem 
 {
     struct scan_open *open = &range->open;
     int status = read_bytes(uri, "prefix", &open->start, &open->start_bytes, problem);
-    if (!status)
-        range_set_prefix_end(range);
-    if (!status)
-        status = read_bytes(uri, "start", &open->start, &open->start_bytes, problem);
-    if (!status)
-        status = read_bytes(uri, "end", &open->end, &open->end_bytes, problem);
+    range_set_end_after(range, (struct bytes){open->start, open->start_bytes});
+    read_bound(uri, "start", &open->start, &open->start_bytes);
+    read_bound(uri, "end", &open->end, &open->end_bytes);
+    bounds_shorten(open, range->start);
     if (!status)
         status = read_bytes(uri, "after", &open->after, &open->after_bytes, problem);
     if (!status)

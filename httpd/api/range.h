@@ -13,6 +13,7 @@
 struct range {
     struct scan_open open;                /* without index_min and wait_ms */
     uint8_t end[LIMIT_KEY_BYTES_CAP + 1]; /* for open.end, if it is not in the target */
+    uint8_t start[LIMIT_KEY_BYTES_CAP];   /* the same for open.start */
     bool has_leases;                      /* leases=true: also return the lease of each key */
 };
 
@@ -37,6 +38,8 @@ int range_read_page(const struct uri *uri, struct range *ret_range, struct probl
 int range_read_moment(const struct uri *uri, struct kv_read *read, struct problem *problem);
 /* Sets the range that contains only this key. */
 void range_set_key(struct range *range, const uint8_t *key, size_t key_bytes);
+/* Ends the range after the last key that begins with `prefix`. */
+void range_set_end_after(struct range *range, struct bytes prefix);
 /* These two read a parameter with a number from 1, which is `what`, or with the value true, 1, false or
  * 0. Without the parameter, the result stays the same. */
 int range_read_number(const struct uri *uri, const char *name, const char *what,

@@ -25,7 +25,8 @@ export function bytesOfKey(key) {
     part.length === 3 ? parseInt(part.slice(1), 16) : part.charCodeAt(0));
 }
 
-/** The end of a range whose last key is this one; empty for no bound. An end may not be longer than a key. */
+/** The end of a range whose last key is this one; empty for no bound.
+ * Release 0.4 accepts no end that is longer than a key. */
 export function endAfter(key) {
   const bytes = bytesOfKey(key);
   if (bytes.length < KEY_BYTES_MAX)

@@ -62,9 +62,7 @@ const struct etcd_error *txn_check_put(const struct call *call, const struct etc
         return etcd_key_too_long(config->key_bytes_max);
     if (put->value.length > config->value_bytes_max)
         return &etcd_too_large;
-    const struct etcd_error *error = keys_check(put->key, none);
-    if (!error)
-        error = keys_check_access(call->request, TOKEN_WRITE, put->key, none);
+    const struct etcd_error *error = keys_check_access(call->request, TOKEN_WRITE, put->key, none);
     return error || !(put->prev_kv || put_keeps_old(put))
                ? error
                : keys_check_access(call->request, TOKEN_READ, put->key, none);
@@ -74,11 +72,9 @@ static const struct etcd_error *check_deletion(const struct txn_call *call,
                                                const struct etcd_delete_range_request *deletion)
 {
     struct bytes key = deletion->key, end = deletion->range_end;
-    const struct etcd_error *error = end.length > LIMIT_KEY_BYTES_CAP
-                                         ? etcd_key_too_long(LIMIT_KEY_BYTES_CAP)
-                                         : keys_check(key, end);
-    if (!error)
-        error = keys_check_access(call->call.request, TOKEN_WRITE, key, end);
+    if (!key.length)
+        return &etcd_no_key;
+    const struct etcd_error *error = keys_check_access(call->call.request, TOKEN_WRITE, key, end);
     return error || !deletion->prev_kv
                ? error
                : keys_check_access(call->call.request, TOKEN_READ, key, end);
@@ -115,9 +111,8 @@ static const struct etcd_error *check_parts(const struct txn_call *call,
     const struct etcd_error *error = NULL;
     for (size_t i = 0; i < txn->compare_count && !error; i++) {
         struct bytes key = txn->compare[i].key, end = txn->compare[i].range_end;
-        error = keys_check(key, end);
-        if (!error)
-            error = keys_check_access(call->call.request, TOKEN_READ, key, end);
+        error =
+            key.length ? keys_check_access(call->call.request, TOKEN_READ, key, end) : &etcd_no_key;
     }
     if (!error)
         error = check_list(call, txn->success, txn->success_count);

@@ -11,7 +11,7 @@ const struct etcd_error *range_check(const struct etcd_range_request *range)
 {
     bool is_known = (unsigned)range->sort_order <= ETCD_SORT_DESCEND &&
                     (unsigned)range->sort_target <= ETCD_SORT_VALUE;
-    return is_known ? keys_check(range->key, range->range_end) : &etcd_invalid_sort;
+    return !is_known ? &etcd_invalid_sort : range->key.length ? NULL : &etcd_no_key;
 }
 
 /* ---- the method ---- */
@@ -101,7 +101,8 @@ static void answer_key(struct request *request, const struct read_record *record
 
 static struct read read_for(const struct etcd_range_request *range, bool is_stream)
 {
-    bool is_key = keys_are_one(range->range_end) && !range->revision;
+    bool is_key = keys_are_one(range->range_end) && !range->revision &&
+                  range->key.length <= LIMIT_KEY_BYTES_CAP;
     if (!is_key || is_stream)
         return (struct read){.is_local = range->serializable, .on_index = begin_fetch};
     return (struct read){.is_local = range->serializable,

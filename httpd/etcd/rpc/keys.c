@@ -1,6 +1,7 @@
 #include "httpd/etcd/rpc/keys.h"
 
 #include "httpd/backend/access.h"
+#include "httpd/backend/bounds.h"
 
 bool keys_are_one(struct bytes range_end)
 {
@@ -28,12 +29,15 @@ bool keys_contain(struct bytes key, struct bytes range_end, struct bytes other)
            (keys_are_open_ended(range_end) || bytes_compare(other, range_end) < 0);
 }
 
-const struct etcd_error *keys_check(struct bytes key, struct bytes range_end)
+void keys_shorten(struct bytes *key, struct bytes *range_end, uint8_t space[LIMIT_KEY_BYTES_CAP])
 {
-    return !key.length ? &etcd_no_key
-           : key.length > LIMIT_KEY_BYTES_CAP || range_end.length > LIMIT_KEY_BYTES_CAP + 1
-               ? etcd_key_too_long(LIMIT_KEY_BYTES_CAP)
-               : NULL;
+    if (key->length > LIMIT_KEY_BYTES_CAP && keys_are_one(*range_end))
+        *range_end = *key;
+    struct scan_open range = keys_range(*key, *range_end);
+    bounds_shorten(&range, space);
+    *key = (struct bytes){range.start, range.start_bytes};
+    if (range.end_bytes)
+        *range_end = (struct bytes){range.end, range.end_bytes};
 }
 
 const struct etcd_error *keys_check_access(const struct request *request, uint8_t right,

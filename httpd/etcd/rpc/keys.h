@@ -2,6 +2,7 @@
  * is empty, all keys from `key` on if it is one zero byte, and otherwise those before it. */
 #pragma once
 
+#include "common/limits.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "httpd/http/request.h"
 #include "proto/scan.h"
@@ -11,9 +12,9 @@ bool keys_are_open_ended(struct bytes range_end);
 bool keys_contain(struct bytes key, struct bytes range_end, struct bytes other);
 /* Sets what must be fetched. */
 struct scan_open keys_range(struct bytes key, struct bytes range_end);
+/* Makes both fit into a message (backend/bounds.h). A key that is too long to exist becomes an empty range. */
+void keys_shorten(struct bytes *key, struct bytes *range_end, uint8_t space[LIMIT_KEY_BYTES_CAP]);
 
-/* NULL, or why a request for these keys is refused. */
-const struct etcd_error *keys_check(struct bytes key, struct bytes range_end);
 /* NULL, or that the client lacks TOKEN_READ or TOKEN_WRITE for them. */
 const struct etcd_error *keys_check_access(const struct request *request, uint8_t right,
                                            struct bytes key, struct bytes range_end);

@@ -62,19 +62,21 @@ static uint8_t flags_of(const struct selection *selection)
 }
 
 /* The range of one key ends before the same key with an additional NUL. */
-struct scan_open selection_begin_pass(struct selection *selection, uint8_t *end)
+struct scan_open selection_begin_pass(struct selection *selection, uint8_t *space)
 {
     const struct etcd_range_request *range = &selection->range;
-    struct scan_open open = keys_range(range->key, range->range_end);
+    struct bytes key = range->key, range_end = range->range_end;
+    keys_shorten(&key, &range_end, space);
+    struct scan_open open = keys_range(key, range_end);
     open.at = range->revision > 0 ? (uint64_t)range->revision : 0;
     open.entry = selection->entry;
     open.lease = selection->lease;
     open.flags = flags_of(selection);
     open.sizes_only = needs_only_sizes(selection);
-    if (range->key.length && keys_are_one(range->range_end)) {
-        open.end = memcpy(end, range->key.bytes, range->key.length);
-        end[range->key.length] = 0;
-        open.end_bytes = range->key.length + 1;
+    if (key.length && keys_are_one(range_end)) {
+        open.end = memcpy(space, key.bytes, key.length);
+        space[key.length] = 0;
+        open.end_bytes = key.length + 1;
     }
     selection->window.range = range;
     if (selection_is_sorted(selection))

@@ -58,8 +58,8 @@ bool selection_is_sorted(const struct selection *selection);
 /* Whether the record passes the filters of the request. */
 bool selection_accepts(const struct etcd_range_request *range, const struct etcd_key_value *record);
 
-/* Begins a pass. `end` is space for a key, to which the result may point. */
-struct scan_open selection_begin_pass(struct selection *selection, uint8_t *end);
+/* Begins a pass. The result may point to `space`, which holds a key and one more byte. */
+struct scan_open selection_begin_pass(struct selection *selection, uint8_t *space);
 /* Takes the next chunk of the pass. false: the records are not those that were measured. */
 bool selection_take(struct selection *selection, const struct scan_chunk_head *head,
                     struct message_list *records);

@@ -3,13 +3,21 @@
 #include "httpd/etcd/rpc/keys.h"
 #include "proto/eval.h"
 
+struct items {
+    struct buffer *into;
+    unsigned begins;
+    uint8_t *space; /* for the key of the current item */
+};
+
 static uint8_t flag_if(bool is_set, enum eval_flags flag)
 {
     return is_set ? (uint8_t)flag : 0;
 }
 
-static struct eval_item item_of_keys(enum eval_kind kind, struct bytes key, struct bytes range_end)
+static struct eval_item item_of_keys(const struct items *items, enum eval_kind kind,
+                                     struct bytes key, struct bytes range_end)
 {
+    keys_shorten(&key, &range_end, items->space);
     return (struct eval_item){.kind = (uint8_t)kind,
                               .flags = flag_if(!keys_are_one(range_end), EVAL_HAS_END),
                               .key = key.bytes,
@@ -19,7 +27,8 @@ static struct eval_item item_of_keys(enum eval_kind kind, struct bytes key, stru
 }
 
 /* As in etcd, an unknown operator always holds, and an unknown target is equal. */
-static struct eval_item item_of_compare(const struct etcd_compare *compare)
+static struct eval_item item_of_compare(const struct items *items,
+                                        const struct etcd_compare *compare)
 {
     static const uint8_t orders[] = {[ETCD_COMPARE_EQUAL] = EVAL_EQUAL,
                                      [ETCD_COMPARE_GREATER] = EVAL_GREATER,
@@ -33,7 +42,7 @@ static struct eval_item item_of_compare(const struct etcd_compare *compare)
                    [ETCD_COMPARE_MOD] = {EVAL_MODIFIED, compare->mod_revision},
                    [ETCD_COMPARE_VALUE] = {EVAL_VALUE, 0},
                    [ETCD_COMPARE_LEASE] = {EVAL_LEASE, compare->lease}};
-    struct eval_item item = item_of_keys(EVAL_COMPARE, compare->key, compare->range_end);
+    struct eval_item item = item_of_keys(items, EVAL_COMPARE, compare->key, compare->range_end);
     item.orders =
         (unsigned)compare->result < sizeof(orders) ? orders[compare->result] : EVAL_ANY_ORDER;
     if ((unsigned)compare->target < sizeof(targets) / sizeof(*targets)) {
@@ -46,11 +55,12 @@ static struct eval_item item_of_compare(const struct etcd_compare *compare)
 }
 
 /* It asks for the same records as the first pass of its selection. */
-static struct eval_item item_of_range(const struct etcd_range_request *range)
+static struct eval_item item_of_range(const struct items *items,
+                                      const struct etcd_range_request *range)
 {
     uint8_t end[LIMIT_KEY_BYTES_CAP + 1];
     struct scan_open pass = selection_begin_pass(&(struct selection){.range = *range}, end);
-    struct eval_item item = item_of_keys(EVAL_RANGE, range->key, range->range_end);
+    struct eval_item item = item_of_keys(items, EVAL_RANGE, range->key, range->range_end);
     item.flags |= flag_if(pass.flags & SCAN_REVERSE, EVAL_REVERSE);
     item.flags |= flag_if(pass.flags & SCAN_KEYS_ONLY, EVAL_KEYS_ONLY);
     item.flags |= flag_if(pass.flags & SCAN_COUNT_ONLY, EVAL_COUNT_ONLY);
@@ -59,9 +69,9 @@ static struct eval_item item_of_range(const struct etcd_range_request *range)
     return item;
 }
 
-static struct eval_item item_of_put(const struct etcd_put_request *put)
+static struct eval_item item_of_put(const struct items *items, const struct etcd_put_request *put)
 {
-    struct eval_item item = item_of_keys(EVAL_PUT, put->key, (struct bytes){0});
+    struct eval_item item = item_of_keys(items, EVAL_PUT, put->key, (struct bytes){0});
     item.flags |= flag_if(put->prev_kv, EVAL_PREVIOUS);
     item.flags |= flag_if(put->ignore_value, EVAL_KEEP_VALUE);
     item.flags |= flag_if(put->ignore_lease, EVAL_KEEP_LEASE);
@@ -71,19 +81,15 @@ static struct eval_item item_of_put(const struct etcd_put_request *put)
     return item;
 }
 
-static struct eval_item item_of_delete(const struct etcd_delete_range_request *deletion)
+static struct eval_item item_of_delete(const struct items *items,
+                                       const struct etcd_delete_range_request *deletion)
 {
-    struct eval_item item = item_of_keys(EVAL_DELETE, deletion->key, deletion->range_end);
+    struct eval_item item = item_of_keys(items, EVAL_DELETE, deletion->key, deletion->range_end);
     item.flags |= flag_if(deletion->prev_kv, EVAL_PREVIOUS);
     return item;
 }
 
 /* ---- branches ---- */
-
-struct items {
-    struct buffer *into;
-    unsigned begins;
-};
 
 static void add_item(struct items *items, uint16_t branch, struct eval_item item)
 {
@@ -98,11 +104,11 @@ static void add_operation(struct items *items, uint16_t branch, const struct etc
     if (op->request_txn)
         add_txn(items, branch, op->request_txn);
     else if (op->request_range)
-        add_item(items, branch, item_of_range(op->request_range));
+        add_item(items, branch, item_of_range(items, op->request_range));
     else if (op->request_put)
-        add_item(items, branch, item_of_put(op->request_put));
+        add_item(items, branch, item_of_put(items, op->request_put));
     else
-        add_item(items, branch, item_of_delete(op->request_delete_range));
+        add_item(items, branch, item_of_delete(items, op->request_delete_range));
 }
 
 static void add_txn(struct items *items, uint16_t branch, const struct etcd_txn_request *txn)
@@ -110,7 +116,7 @@ static void add_txn(struct items *items, uint16_t branch, const struct etcd_txn_
     unsigned begin = items->begins++;
     add_item(items, branch, (struct eval_item){.kind = EVAL_BEGIN});
     for (size_t i = 0; i < txn->compare_count; i++)
-        add_item(items, eval_then(begin), item_of_compare(&txn->compare[i]));
+        add_item(items, eval_then(begin), item_of_compare(items, &txn->compare[i]));
     for (size_t i = 0; i < txn->success_count; i++)
         add_operation(items, eval_then(begin), &txn->success[i]);
     for (size_t i = 0; i < txn->failure_count; i++)
@@ -119,5 +125,6 @@ static void add_txn(struct items *items, uint16_t branch, const struct etcd_txn_
 
 void items_encode(const struct etcd_txn_request *txn, struct buffer *into)
 {
-    add_txn(&(struct items){.into = into}, 0, txn);
+    uint8_t space[LIMIT_KEY_BYTES_CAP];
+    add_txn(&(struct items){.into = into, .space = space}, 0, txn);
 }

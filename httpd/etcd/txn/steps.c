@@ -64,6 +64,9 @@ static void add_size_of_operation(struct txn_size *size, const struct etcd_reque
     size->past_ranges += op->request_range && op->request_range->revision > 0;
     size->stale_ranges += op->request_range && op->request_range->serializable;
     size->open_ended += is_open_ended(op);
+    if (op->request_delete_range)
+        size->long_keys += op->request_delete_range->key.length > LIMIT_KEY_BYTES_CAP ||
+                           op->request_delete_range->range_end.length > LIMIT_KEY_BYTES_CAP;
     if (op->request_txn)
         add_size(size, op->request_txn);
 }
@@ -75,6 +78,7 @@ static void add_size(struct txn_size *size, const struct etcd_txn_request *txn)
         bool is_range = !keys_are_one(txn->compare[i].range_end);
         size->range_comparisons += is_range;
         size->open_ended += is_range || txn->compare[i].target == ETCD_COMPARE_VALUE;
+        size->long_keys += txn->compare[i].key.length > LIMIT_KEY_BYTES_CAP;
     }
     for (size_t i = 0; i < txn->success_count; i++)
         add_size_of_operation(size, &txn->success[i]);

@@ -20,6 +20,7 @@ struct txn_size {
     size_t stale_ranges; /* serializable ones */
     size_t range_comparisons;
     size_t open_ended; /* items whose work depends on the data: on a range, or on a stored value */
+    size_t long_keys;  /* compares and deletes that exceed the longest key; legacy/ refuses them */
 };
 
 struct txn_call;

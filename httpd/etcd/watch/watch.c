@@ -119,8 +119,10 @@ static void set_filters(struct etcd_watch *watch, const struct etcd_watch_create
 static void add_watch(struct watch_stream *stream, const struct etcd_watch_create_request *create,
                       struct bytes key)
 {
-    struct etcd_watch *watch =
-        memory_new_zeroed(1, sizeof(*watch) + key.length + create->range_end.length);
+    uint8_t space[LIMIT_KEY_BYTES_CAP];
+    struct bytes range_end = create->range_end;
+    keys_shorten(&key, &range_end, space);
+    struct etcd_watch *watch = memory_new_zeroed(1, sizeof(*watch) + key.length + range_end.length);
     /* As in etcd, a negative revision precedes all others. */
     uint64_t start = create->start_revision < 0 ? 1 : (uint64_t)create->start_revision;
     watch->id = create->watch_id ? create->watch_id : choose_id(stream);
@@ -129,7 +131,7 @@ static void add_watch(struct watch_stream *stream, const struct etcd_watch_creat
     watch->wants_notice = create->progress_notify;
     watch->wants_fragments = create->fragment;
     set_filters(watch, create);
-    set_keys(watch, key, create->range_end);
+    set_keys(watch, key, range_end);
     watch->watcher.watch.from = start ? start : stream->revision + 1;
     watch->watcher.watch.with_replaced = create->prev_kv;
     watch->watcher.is_accepted = watch->watcher.watch.from > stream->revision;
@@ -146,9 +148,7 @@ static void create(struct watch_stream *stream, const struct etcd_watch_create_r
     static const uint8_t zero[] = {0};
     struct bytes key = create->key.length ? create->key : (struct bytes){zero, 1};
     const struct request *request = stream->duplex.out.request;
-    if (keys_check(key, create->range_end))
-        refuse_at(stream, OVERRUN_REQUEST_SIZE, etcd_key_too_long(LIMIT_KEY_BYTES_CAP)->text);
-    else if (keys_check_access(request, TOKEN_READ, key, create->range_end))
+    if (keys_check_access(request, TOKEN_READ, key, create->range_end))
         refuse(stream, etcd_no_permission.text);
     else if (!keys_contain(key, create->range_end, key))
         refuse(stream, "mvcc: watcher range is empty");

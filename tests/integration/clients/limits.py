@@ -138,7 +138,7 @@ class Visibility(NodeTest):
         rows = [
             (None, 404, self.http, head("GET /kv/missing")),
             (None, 400, self.etcd, post("/v3/kv/put", {})),
-            ("header_size", 414, self.http, head("GET /" + "a" * 9000)),
+            ("header_size", 414, self.http, head("GET /" + "a" * 11000)),
             ("header_size", 431, self.http, head("GET /livez", *["A: b"] * 101)),
             ("header_size", 431, self.etcd, head("GET /version", "A: " + "b" * 40000)),
             ("request_size", 413, self.http, head(f"GET /kv/{key}")),

@@ -436,8 +436,8 @@ START_TEST(test_etcd_limits_answer_as_etcd)
     memset(key + 8, 'A', 1368);                                                 /* 1,026 bytes */
     strcpy(key + 8 + 1368, "\"}");
     expect_error(post("kv/put", key), ": a key has at most 1024 bytes\"");
-    expect_error(post("kv/range", key), ": a key has at most 1024 bytes\"");
-    expect_error(post("kv/deleterange", key), ": a key has at most 1024 bytes\"");
+    ck_assert_int_eq(post("kv/range", key).status, 200); /* as for any missing key */
+    ck_assert_int_eq(post("kv/deleterange", key).status, 200);
     close_node();
 }
 END_TEST

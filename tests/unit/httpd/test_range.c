@@ -170,22 +170,22 @@ START_TEST(test_range_names_the_invalid_parameter)
 }
 END_TEST
 
-START_TEST(test_range_bounds_are_no_longer_than_keys)
+START_TEST(test_range_only_bounds_may_be_longer_than_keys)
 {
-    static const char *const names[] = {
-        "prefix=",         "start=&end=", "prefix=&after=", "prefix=&delimiter=",
-        "prefix=&search=", "end=&start="};
+    static const char *const names[] = {"start=&end=",    "end=&start=",        "prefix=",
+                                        "prefix=&after=", "prefix=&delimiter=", "prefix=&search="};
     for (unsigned i = 0; i < 6; i++) {
         snprintf(long_query, sizeof(long_query), "%s%01024d", names[i], 0);
         ck_assert_int_eq(read_query(long_query), 0);
         snprintf(long_query, sizeof(long_query), "%s%01025d", names[i], 0);
-        ck_assert_int_eq(read_query(long_query), 413);
+        bool is_bound = strstr(names[i], "end=");
+        ck_assert_int_eq(read_query(long_query), is_bound ? 0 : 413);
     }
-    ck_assert_ptr_nonnull(strstr(problem.detail, "query parameter start"));
+    ck_assert_ptr_nonnull(strstr(problem.detail, "query parameter search"));
 }
 END_TEST
 
 UNIT_MAIN("range", test_range_is_from_start_to_before_end, test_range_reads_all_parameters,
           test_range_delimiter_counts_after_the_prefix, test_range_of_one_key_has_no_other_key,
           test_range_moment_is_unambiguous, test_range_names_the_invalid_parameter,
-          test_range_bounds_are_no_longer_than_keys)
+          test_range_only_bounds_may_be_longer_than_keys)

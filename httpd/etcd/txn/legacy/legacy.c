@@ -377,7 +377,9 @@ void legacy_begin(struct txn_call *call)
     call->legacy->is_direct = is_direct(call->root.request_txn);
     if (!call->legacy->is_direct)
         add_all_known(call, call->root.request_txn);
-    if (!is_possible(call))
+    if (call->size.long_keys)
+        call_fail(&call->call, etcd_key_too_long(LIMIT_KEY_BYTES_CAP));
+    else if (!is_possible(call))
         evaluation_begin(call);
     else if (call->legacy->is_direct)
         begin_write(call, !call->size.puts);

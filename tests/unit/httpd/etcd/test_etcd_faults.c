@@ -391,6 +391,9 @@ START_TEST(test_etcd_transactions_use_the_command_that_all_members_know)
     expect("kv/put", PUT_PREV, 200, "\"prev_kv\"");
     ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE);
     ck_assert_int_eq(txn_decode(command->bytes, command->length, &(struct txn){0}), 0);
+    char deletion[1500]; /* its end has 1,026 bytes, which only EVAL can express */
+    snprintf(deletion, sizeof(deletion), "{\"key\":\"YQ==\",\"range_end\":\"%01368d\"}", 0);
+    expect("kv/deleterange", deletion, 400, "1024");
     close_fixture();
 }
 END_TEST
