@@ -250,6 +250,9 @@ test('expensive', expensive, suite: 'integration', timeout: 300, depends: binari
 test('expensive_floods', expensive, suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), 'Floods'])
 
+test('etcd_differences', find_program('clients/etcd_differences.py'), suite: 'integration', timeout: 300,
+  depends: binaries, args: meson.project_build_root())
+
 test('long_bounds', find_program('clients/long_bounds.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
