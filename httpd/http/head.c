@@ -214,7 +214,7 @@ static int read_target(struct parser *parser, char *target, size_t length,
     char *path = target;
     if (length > LIMIT_HTTP_URI_BYTES_MAX)
         return refuse(parser, HTTP_URI_TOO_LONG,
-                      "the request target is longer than the limit of 8192 bytes");
+                      "the request target is longer than the limit of 10240 bytes");
     for (size_t i = 0; i < length; i++)
         if ((unsigned char)target[i] <= 0x20 || target[i] == 0x7f || target[i] == '#')
             return refuse(parser, HTTP_BAD_REQUEST,

@@ -192,6 +192,8 @@ START_TEST(test_head_refuses_what_is_too_large)
     snprintf(raw, sizeof(raw), "GET /%.*s HTTP/1.1\r\nHost: a\r\n\r\n",
              (int)LIMIT_HTTP_URI_BYTES_MAX, filler);
     ck_assert_int_eq(check(raw, strlen(raw), &head, &problem), 414);
+    snprintf(raw, sizeof(raw), "limit of %u bytes", LIMIT_HTTP_URI_BYTES_MAX);
+    ck_assert_msg(strstr(problem.detail, raw), "%s", problem.detail);
     snprintf(raw, sizeof(raw), "GET / HTTP/1.1\r\nHost: a\r\nX: %.*s\r\n\r\n",
              (int)HTTPD_HEADER_BYTES_MAX, filler);
     ck_assert_int_eq(check(raw, strlen(raw), &head, &problem), 431);
