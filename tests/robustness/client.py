@@ -15,7 +15,9 @@ OPTIONS = {"use_local_subchannel_pool": 1, "enable_http_proxy": 0, "enable_retri
            "http2.bdp_probe": 0}  # the window stays small, so the server notices a paused client
 SERVICES = {"etcdserverpb.KV": "Range Put DeleteRange Txn Compact", "etcdserverpb.Watch": "Watch",
             "etcdserverpb.Lease": "LeaseGrant LeaseRevoke LeaseKeepAlive", "v3lockpb.Lock": "Lock Unlock",
-            "etcdserverpb.Maintenance": "Status MoveLeader", "etcdserverpb.Cluster": "MemberList MemberRemove"}
+            "etcdserverpb.Maintenance": "Status MoveLeader", "etcdserverpb.Cluster": "MemberList MemberRemove",
+            "etcdserverpb.Auth": "AuthEnable Authenticate UserAdd UserGrantRole UserRevokeRole RoleAdd RoleDelete "
+                                 "RoleGrantPermission RoleRevokePermission"}
 PATHS = {method: f"/{service}/{method}" for service, methods in SERVICES.items() for method in methods.split()}
 OPERATIONS = {"get": ("Range", "range"), "put": ("Put", "put"), "delete": ("DeleteRange", "delete_range"),
               "txn": ("Txn", "txn")}
@@ -32,7 +34,7 @@ MESSAGES = load_messages()
 
 
 def signature(method):
-    name = "Compaction" if method == "Compact" else method
+    name = "Compaction" if method == "Compact" else "Auth" * method.startswith(("User", "Role")) + method
     return (PATHS[method], lambda fields: MESSAGES[f"{name}Request"](**fields).SerializeToString(),
             MESSAGES[f"{name}Response"].FromString)
 
@@ -82,9 +84,12 @@ def digested(txn):
 
 
 class Client:
-    def __init__(self, history, node):
-        self.history, self.node = history, node
-        self.channel = grpc.aio.insecure_channel(node.grpc, [(f"grpc.{k}", v) for k, v in OPTIONS.items()])
+    def __init__(self, history, node, certificate="root", timeout_s=TIMEOUT_S):
+        """The certificate is only used if the node has TLS."""
+        self.history, self.node, self.timeout_s = history, node, timeout_s
+        options = [(f"grpc.{k}", v) for k, v in OPTIONS.items()]
+        self.channel = (grpc.aio.secure_channel(node.grpc, node.tls.for_grpc[certificate], options) if node.tls
+                        else grpc.aio.insecure_channel(node.grpc, options))
         self.error = None  # the status of the last call that failed
 
     async def __aenter__(self):
@@ -99,7 +104,7 @@ class Client:
     async def send(self, method, call=None, **fields):
         """Returns the response, or None after an error. Only a refusal is recorded, in `call`."""
         try:
-            return await self.channel.unary_unary(*signature(method))(fields, timeout=TIMEOUT_S)
+            return await self.channel.unary_unary(*signature(method))(fields, timeout=self.timeout_s)
         except grpc.RpcError as error:
             self.error = error.code()
             status = self.error.name, error.details()

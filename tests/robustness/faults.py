@@ -2,6 +2,7 @@
 import asyncio
 import contextlib
 import functools
+import shutil
 import signal
 import time
 
@@ -184,23 +185,54 @@ async def few_watches(world, node):
     world.reserved = None
 
 
-async def remove_node(world, node):
-    """It is the last fault of a round."""
+async def remove_member(world, node):
     member, client = (await world.status(node)).header.member_id, world.clients[world.others(node)[0]]
 
     async def is_removed():
         await client.send("MemberRemove", ID=member)
         response = await client.send("MemberList")
         return response and all(one.ID != member for one in response.members)
+    await world.until(f"the removal of {node.name}", is_removed)
+
+
+async def remove_node(world, node):
+    """It is the last fault of a round."""
     async with ending(world, node, world.is_conure, "which was removed"):
-        await world.until(f"the removal of {node.name}", is_removed)
+        await remove_member(world, node)
     world.nodes = world.others(node)
+
+
+async def lose_disk(world, node):
+    """The node replays the log, or gets a snapshot if that was truncated. At times, it first remains empty."""
+    async def is_ready():
+        response = await node.as_admin("GET", "/readyz")
+        return response and response.status == 200 and await world.has_all_voters()
+
+    node.kill()
+    shutil.rmtree(node.data)
+    committed = await world.write(world.others(node)[0])
+    world.history.joins.append((node.name, time.monotonic(), committed))
+    node.start(world.nodes)
+    if node.host.can_partition and world.chance.random() < 0.3:
+        with partitioned(world, node):
+            await world.more_writes()
+    await world.until(f"{node.name} to join", is_ready)
+
+
+async def join_again(world, node):
+    """The node goes on running for a while after its removal, and then joins as a new member."""
+    await remove_member(world, node)
+    await world.more_writes()
+    await lose_disk(world, node)
 
 
 def possible(node):
     """The faults for such a node, by name."""
     faults = [kill_node, kill_cluster, freeze_node, snapshot, pause_clients, few_watches]
     faults += [partition] * node.host.can_partition + [freeze_daemon, stop_raftd] * node.is_conure
+    if node.tls:  # the clients of the first three cannot use TLS
+        faults = [fault for fault in faults if fault not in (pause_clients, few_watches, stop_raftd)]
+        faults += [lose_disk, join_again]
     daemons = ["storaged", "raftd", "etcdd", "httpd"] * node.is_conure
     return ({fault.__name__: fault for fault in faults}
             | {f"kill_{daemon}": functools.partial(kill_daemon, daemon) for daemon in daemons})

@@ -96,6 +96,53 @@ class Watch:
 
 
 @dataclasses.dataclass
+class Change:
+    """A grant or a revocation, with all its retries."""
+    begun: float = math.inf
+    ended: float = math.inf
+    revision: float = math.inf  # exact, unless it was retried: then it may have been applied earlier
+    is_retried: bool = False  # so it may also be applied again at any later time
+
+
+@dataclasses.dataclass(eq=False)
+class Right:
+    """It is given and taken at most once. If `holder` is None, the cluster is open to everyone."""
+    holder: str
+    actions: set  # read, write, or log in
+    folders: list
+    given: Change = dataclasses.field(default_factory=Change)
+    taken: Change = dataclasses.field(default_factory=Change)
+
+    def covers(self, attempt):
+        return attempt.action in self.actions and (
+            not self.holder or self.holder == attempt.holder and attempt.folder in self.folders)
+
+
+@dataclasses.dataclass(eq=False)
+class Attempt:
+    """A request of a client with limited rights. A watch that delivers events and is then denied is two of them."""
+    node: str
+    port: str  # etcd or http
+    holder: str  # whose rights it has
+    kind: str  # get, list, stale get, stale list, watch, put or login
+    folder: bytes
+    value: bytes = None  # of a put
+    begun: float = dataclasses.field(default_factory=time.monotonic)
+    ended: float = math.inf
+    outcome: str = None  # allowed, denied, or unavailable for each error that clients retry
+    revision: int = 0  # of the write, of the state that was read, or of the last event
+    error: str = None
+
+    @property
+    def action(self):
+        return {"put": "write", "login": "log in"}.get(self.kind, "read")
+
+    @property
+    def is_local(self):
+        return self.kind.startswith(("stale", "watch"))
+
+
+@dataclasses.dataclass
 class History:
     is_of_etcd: bool = False
     calls: list = listed()
@@ -104,6 +151,9 @@ class History:
     compactions: list = listed()  # (time of the request, revision)
     snapshots: list = listed()  # (node, begun, ended) of each catch-up
     holds: list = listed()  # of the lock
+    rights: list = listed()  # this and the next two are only for the security mode
+    attempts: list = listed()
+    joins: list = listed()  # (node, time, a revision that was committed) of each start with an empty disk
     missed: list = listed()  # (guarantee, text) for each condition that has timed out
     complete: int = 0  # `changes` is complete up to this revision
     counts: collections.Counter = dataclasses.field(default_factory=collections.Counter)

@@ -11,9 +11,11 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "bench"))
 import servers  # noqa: E402
+import web  # noqa: E402
 
 PROGRESS_INTERVAL = "200ms"
 ELECTION_MS = 500
+ADMIN_TIMEOUT_S = 3
 
 
 class Node:
@@ -23,6 +25,7 @@ class Node:
         self.data, self.log = folder / name, folder / f"{name}.log"
         self.process = None
         self.previous = None  # the build folder of the previous release, while the node runs that
+        self.tls = None  # a tls.Tls, in the security mode
 
     def start(self, nodes):
         with self.log.open("a") as log:
@@ -56,11 +59,19 @@ class Conure(Node):
     ballast = (165, 1000_000)  # count and size of entries that exceed LIMIT_LOG_KEPT_BYTES by a segment
 
     def command(self, nodes):
-        launch = (self.previous or self.target) / "conure-launch"
+        launch, scheme = (self.previous or self.target) / "conure-launch", "https" if self.tls else "http"
         return [launch, "--node-id", self.name, "--data-dir", self.data, "--raft-addr", self.peer, "--insecure",
                 "--http-addr", self.http, "--etcd-addr", self.grpc, "--etcd-processes", "2", "--http-processes", "2",
-                "--seeds", ",".join(f"http://{node.http}" for node in nodes), "--history", "2GiB",
-                "--election-timeout", f"{ELECTION_MS}ms", "--etcd-progress-interval", PROGRESS_INTERVAL]
+                "--seeds", ",".join(f"{scheme}://{node.http}" for node in nodes), "--history", "2GiB",
+                "--election-timeout", f"{ELECTION_MS}ms", "--etcd-progress-interval", PROGRESS_INTERVAL,
+                *(self.tls.flags if self.tls else [])]
+
+    async def as_admin(self, method, path, body=b""):
+        """Uses the admin socket, which needs no token. Returns a web.Response, or None if there is none in time."""
+        with contextlib.closing(web.Connection(lambda: asyncio.open_unix_connection(self.data / "run/admin.sock"),
+                                               "localhost")) as connection:
+            response = await connection.ask(method, path, body, ADMIN_TIMEOUT_S)
+            return response if response.is_complete else None
 
     async def control(self, *words):
         await asyncio.to_thread(subprocess.check_output,
@@ -68,9 +79,8 @@ class Conure(Node):
 
     async def has_dropped(self, index):
         """Whether the Raft log no longer has this entry."""
-        with contextlib.suppress(OSError):
-            stats = json.loads(await asyncio.to_thread(servers.fetch, f"http://{self.http}/raft/stats"))
-            return int(stats["first_log_index"]) > index
+        stats = await self.as_admin("GET", "/raft/stats")
+        return stats and stats.status == 200 and int(json.loads(stats.body)["first_log_index"]) > index
 
 
 class Etcd(Node):

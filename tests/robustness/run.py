@@ -14,9 +14,11 @@ import tempfile
 import time
 
 os.environ.update(GRPC_ENABLE_FORK_SUPPORT="0", GRPC_VERBOSITY="NONE", no_proxy="*")
+import access  # noqa: E402
 import corruptions  # noqa: E402
 import etcd_bugs  # noqa: E402
 import faults  # noqa: E402
+import security  # noqa: E402
 import upgrade  # noqa: E402
 from history import History  # noqa: E402
 from network import make_hosts  # noqa: E402
@@ -48,35 +50,38 @@ async def inject(world, name, fault):
     world.history.counts[f"fault {name}"] += 1
 
 
-async def exercise(world, seconds, only):
+async def exercise(world, seconds, options):
     """Injects each fault once, and then random ones until the time is over."""
     def lacking():
-        minimum = MINIMUM | (NATIVE_MINIMUM if world.is_conure else {})
         return {name: count for name, count in minimum.items() if world.history.counts[name] < count}
 
+    minimum = security.MINIMUM if options.security else MINIMUM | (NATIVE_MINIMUM if world.is_conure else {})
     end, possible = time.monotonic() + seconds, faults.possible(world.nodes[0])
-    names = only or list(possible)
+    names = options.fault or list(possible)
     if not set(names) <= set(possible):
         sys.exit(f"--fault: use one of {', '.join(possible)}")
     await world.start()
-    for name in world.chance.sample(names, len(names)):
+    once = world.chance.sample(names, len(names))
+    for name in security.ordered(once) if options.security else once:
         await inject(world, name, possible[name])
     while time.monotonic() < end:
         name = world.chance.choice(names)
         await inject(world, name, possible[name])
     await world.until(lambda: f"the counts {lacking()}", lambda: not lacking(), "exercised")
-    await inject(world, "remove_node", faults.remove_node)
+    if not options.security:
+        await inject(world, "remove_node", faults.remove_node)
     await world.finish()
 
 
 async def record_round(nodes, seed, seconds, options):
-    world = World(History(not nodes[0].is_conure), nodes, seed, options.patience)
+    kind = security.SecureWorld if options.security else World
+    world = kind(History(not nodes[0].is_conure), nodes, seed, options.patience)
     try:
         with contextlib.suppress(Abort):
             if options.upgrade:
                 await upgrade.exercise(world, pathlib.Path(os.environ["CONURE_PREVIOUS"]).resolve())
             else:
-                await exercise(world, seconds, options.fault)
+                await exercise(world, seconds, options)
     finally:
         for node in nodes:
             node.kill()
@@ -95,7 +100,8 @@ def passes(history):
 
 
 async def run_rounds(hosts, target, options):
-    rounds = max(1, round(options.seconds / ROUND_S))
+    rounds = max(1, round(options.seconds / (security.ROUND_S if options.security else ROUND_S)))
+    undetected = access.undetected if options.security else corruptions.undetected
     for seed in range(options.seed, options.seed + rounds):
         folder = pathlib.Path(tempfile.mkdtemp(prefix="conure-robustness-"))
         print(f"seed {seed} in {folder}", flush=True)
@@ -103,7 +109,7 @@ async def run_rounds(hosts, target, options):
         (folder / "history.pickle").write_bytes(pickle.dumps(history))
         if not passes(history):
             return f"seed {seed} has failed; the logs, data and history are in {folder}"
-        if seed == options.seed and (names := list(corruptions.undetected(history))):
+        if seed == options.seed and (names := list(undetected(history))):
             return f"the validators do not detect {names}"
         if not os.environ.get("CONURE_KEEP"):
             shutil.rmtree(folder)
@@ -118,7 +124,9 @@ def main():
     parser.add_argument("--fault", action="append", help="inject only these faults, before a node is removed")
     parser.add_argument("--patience", type=float, default=120, help="seconds to wait for a condition (default 120)")
     parser.add_argument("--loopback", action="store_true", help="use no network namespaces, and skip partitions")
-    parser.add_argument("--upgrade", action="store_true", help="no faults, but a rolling upgrade from $CONURE_PREVIOUS")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--upgrade", action="store_true", help="no faults, but a rolling upgrade from $CONURE_PREVIOUS")
+    mode.add_argument("--security", action="store_true", help="check access control while rights change")
     options = parser.parse_args()
     if options.upgrade and "CONURE_PREVIOUS" not in os.environ:
         parser.error("--upgrade: set CONURE_PREVIOUS to a build folder of the previous release")
@@ -127,6 +135,8 @@ def main():
         parser.error(f"{options.target} does not exist")
     if target.suffix == ".pickle":
         return not passes(pickle.loads(target.read_bytes()))
+    if options.security and not target.is_dir():
+        parser.error("--security: the target must be a build folder")
     signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
     return asyncio.run(run_rounds(make_hosts(3, options.loopback), target, options))
 

@@ -4,6 +4,7 @@ import collections
 import itertools
 import math
 
+from access import Access
 from history import Event
 from model import Model, select
 
@@ -206,8 +207,8 @@ GUARANTEES = ["gapless", "atomic", "exact_progress", "isolated", "live_or_ended"
 
 def validate(history):
     """The violations by guarantee."""
-    validators = Validators(history)
-    found = {name: list(getattr(validators, name)()) for name in GUARANTEES}
+    validators, names = (Access(history), Access.GUARANTEES) if history.rights else (Validators(history), GUARANTEES)
+    found = {name: list(getattr(validators, name)()) for name in names}
     for name, text in history.missed:
         found.setdefault(name, []).append(text)
     return {name: texts for name, texts in found.items() if texts}

@@ -6,7 +6,7 @@ import time
 
 import traffic
 import watchers
-from client import Client
+from client import TIMEOUT_S, Client
 from history import includes
 from transactions import random_transactions
 
@@ -16,11 +16,13 @@ class Abort(Exception):
 
 
 class World:
+    timeout_s = TIMEOUT_S
+
     def __init__(self, history, nodes, seed, patience_s):
         self.history, self.nodes, self.patience_s = history, nodes, patience_s
         self.chance = random.Random(seed)
         self.is_conure = nodes[0].is_conure
-        self.clients = {node: Client(history, node) for node in nodes}
+        self.clients = {node: Client(history, node, timeout_s=self.timeout_s) for node in nodes}
         self.streams, self.tasks, self.workers, self.errors = set(), set(), [], []
         self.recoveries = 0
         self.may_compact = True
@@ -103,7 +105,7 @@ class World:
         return response and sum(not member.isLearner for member in response.members) == len(self.nodes)
 
     async def repeat(self, step, node, chance):
-        async with Client(self.history, node) as client:
+        async with Client(self.history, node, timeout_s=self.timeout_s) as client:
             while True:
                 await step(self, client, chance)
 
