@@ -63,9 +63,8 @@ const struct etcd_error *txn_check_put(const struct call *call, const struct etc
     if (put->value.length > config->value_bytes_max)
         return &etcd_too_large;
     const struct etcd_error *error = keys_check_access(call->request, TOKEN_WRITE, put->key, none);
-    return error || !(put->prev_kv || put_keeps_old(put))
-               ? error
-               : keys_check_access(call->request, TOKEN_READ, put->key, none);
+    return error || !put->prev_kv ? error
+                                  : keys_check_access(call->request, TOKEN_READ, put->key, none);
 }
 
 static const struct etcd_error *check_deletion(const struct txn_call *call,
