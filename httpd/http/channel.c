@@ -3,6 +3,7 @@
 #include "common/buffer.h"
 #include "httpd/http/certificate.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <gnutls/x509.h>
 #include <stdlib.h>
@@ -14,10 +15,17 @@
 /* Most requests are shorter. Longer ones need more system calls. */
 #define RECEIVED_BYTES_MAX 1024u
 #define RECORD_BYTES_MAX (16u << 10) /* the largest one of TLS */
+/* Each search reads the whole subject. A certificate with more, or a longer one, names nobody. */
+#define COMMON_NAMES_MAX 8u
+#define ESCAPED_NAME_BYTES_MAX 1024u
 
 /* TLS 1.0 and 1.1 are broken, but GnuTLS still offers them. With the key exchange of RSA, an attacker
- * who gets the key of the certificate later can read what was recorded earlier. */
-#define PRIORITIES "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2:-RSA"
+ * who gets the key of the certificate later can read what was recorded earlier.
+ *
+ * Kubernetes' guide makes certificates whose key usage lacks digitalSignature, and etcd ignores that.
+ * The last keyword only lets this server sign with such a key; for clients, see on_client_signature. */
+#define PRIORITIES                                                                                 \
+    "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2:-RSA:%DEBUG_ALLOW_KEY_USAGE_VIOLATIONS"
 
 struct channel_tls {
     gnutls_session_t session;
@@ -65,6 +73,18 @@ static bool must_wait(ssize_t gnutls_code)
 
 /* ---- start and end ---- */
 
+/* Only the compatibility mode ignores the key usage of a client. It would also turn off the extended
+ * master secret and encrypt-then-MAC, so it begins after these were negotiated. The signature is still
+ * verified, and channel_check_client checks the chain and the extended key usage. */
+static int on_client_signature(gnutls_session_t session, unsigned type, unsigned when,
+                               unsigned is_incoming, const gnutls_datum_t *message)
+{
+    (void)type, (void)when, (void)message;
+    if (is_incoming)
+        gnutls_session_enable_compatibility_mode(session);
+    return 0;
+}
+
 static int tls_new(struct channel_tls **ret_tls, int fd)
 {
     struct channel_tls *tls = memory_new_zeroed(1, sizeof(*tls));
@@ -81,6 +101,8 @@ static int tls_new(struct channel_tls **ret_tls, int fd)
         return -EIO;
     if (certificate_clients_need_one())
         gnutls_certificate_server_set_request(tls->session, GNUTLS_CERT_REQUEST);
+    gnutls_handshake_set_hook_function(tls->session, GNUTLS_HANDSHAKE_CERTIFICATE_VERIFY,
+                                       GNUTLS_HOOK_PRE, on_client_signature);
     gnutls_transport_set_ptr(tls->session, tls);
     gnutls_transport_set_push_function(tls->session, on_push);
     gnutls_transport_set_pull_function(tls->session, on_pull);
@@ -142,16 +164,36 @@ enum distrust channel_check_client(const struct channel *channel)
     return distrust_of(status);
 }
 
-/* The client's certificate must have exactly one common name, because programs disagree about which of
- * several counts. */
+/* GnuTLS returns a name as in RFC 4514: special characters follow a backslash. Hexadecimal digits stand
+ * for a NUL or a value that is not text, and such a name is refused. */
+static bool unescape_name(const char *text, char *into, size_t bytes_max)
+{
+    size_t length = 0;
+    if (*text == '#')
+        return false;
+    for (; *text && length + 1 < bytes_max; text++) {
+        if (*text == '\\' && !ispunct((unsigned char)*++text) && *text != ' ')
+            return false;
+        into[length++] = *text;
+    }
+    into[length] = '\0';
+    return !*text;
+}
+
+/* As in etcd, the last of several common names counts. */
 static bool read_name(gnutls_x509_crt_t certificate, char *into, size_t bytes_max)
 {
-    size_t length = bytes_max, none = 0;
-    return !gnutls_x509_crt_get_dn_by_oid(certificate, GNUTLS_OID_X520_COMMON_NAME, 0, 0, into,
-                                          &length) &&
-           strlen(into) == length &&
-           gnutls_x509_crt_get_dn_by_oid(certificate, GNUTLS_OID_X520_COMMON_NAME, 1, 0, NULL,
-                                         &none) == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE;
+    const char *oid = GNUTLS_OID_X520_COMMON_NAME;
+    char escaped[ESCAPED_NAME_BYTES_MAX];
+    size_t length = sizeof(escaped);
+    unsigned count = 0;
+    while (gnutls_x509_crt_get_dn_by_oid(certificate, oid, count, 1, NULL, &(size_t){0}) !=
+           GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE)
+        if (++count > COMMON_NAMES_MAX)
+            return false;
+    return count &&
+           !gnutls_x509_crt_get_dn_by_oid(certificate, oid, count - 1, 0, escaped, &length) &&
+           strlen(escaped) == length && unescape_name(escaped, into, bytes_max);
 }
 
 void channel_name_client(const struct channel *channel, char *ret_name, size_t bytes_max)

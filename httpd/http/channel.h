@@ -28,7 +28,7 @@ int channel_greet(struct channel *channel);
 bool channel_greets_by_sending(const struct channel *channel);
 /* DISTRUST_NONE if the client has a certificate that this node trusts, or needs none. */
 enum distrust channel_check_client(const struct channel *channel);
-/* The common name in the client's certificate, trusted or not. "": there is none, or it is longer. */
+/* The last common name in the client's certificate, trusted or not. "": there is none, or it is longer. */
 void channel_name_client(const struct channel *channel, char *ret_name, size_t bytes_max);
 
 /* 0: the client has sent everything. */

@@ -257,7 +257,10 @@ START_TEST(test_channel_reads_the_name_of_the_client)
     expect_name("CN=ci,O=x", true, "ci");
     expect_name("CN=12345678", true, "12345678");
     expect_name("CN=123456789", true, ""); /* longer than the space for it */
-    expect_name("CN=ci,CN=admin", true, "");
+    expect_name("CN=ci,CN=admin", true, "ci"); /* this notation begins with the last one */
+    expect_name("CN=8,CN=7,CN=6,CN=5,CN=4,CN=3,CN=2,CN=1", true, "8");
+    expect_name("CN=9,CN=8,CN=7,CN=6,CN=5,CN=4,CN=3,CN=2,CN=1", true, "");
+    expect_name("CN=123456\\,\\+", true, "123456,+");
     expect_name("O=ci", true, "");
     expect_name("CN=ci", false, ""); /* nobody has checked it */
 }
