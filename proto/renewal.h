@@ -46,7 +46,9 @@ struct renewed_head {
 };
 /* As struct lease_reply. The time that remains is the whole time to live. */
 struct renewed_record {
-    uint16_t status; /* OK, NOT_FOUND, FORBIDDEN, NO_TOKEN or GAP */
+    /* OK, NOT_FOUND, FORBIDDEN, NO_TOKEN, UNAVAILABLE or GAP. BUSY: the call had no time left to check
+     * the client's rights, so the renewal must be sent again. */
+    uint16_t status;
     uint64_t ttl_ms, fence;
     uint32_t keys_count;
 };

@@ -64,6 +64,7 @@ storaged_sources = files(
   'store/eval.c',
   'store/eval_keys.c',
   'store/lease_access.c',
+  'store/lease_verdicts.c',
   'store/leases.c',
   'store/lineage.c',
   'store/locks.c',

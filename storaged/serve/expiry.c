@@ -12,6 +12,7 @@
 #include "storaged/store/once.h"
 #include "storaged/store/tokens.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -309,9 +310,13 @@ static bool use_lease(struct expiry *expiry, const struct lease_info *lease,
 }
 
 static struct lease_reply use_as(struct expiry *expiry, uint64_t token, uint64_t id,
-                                 enum lease_action action)
+                                 enum lease_action action, uint64_t *call_steps)
 {
-    int allowed = leases_check_token(expiry->store, token, id);
+    int allowed = action == LEASE_RENEW ? leases_check_renewal(expiry->store, token, id, call_steps)
+                                        : leases_check_token(expiry->store, token, id);
+    if (allowed < 0)
+        return (struct lease_reply){.status = allowed == -E2BIG ? PROTO_STATUS_BUSY
+                                                                : PROTO_STATUS_UNAVAILABLE};
     struct lease_reply reply = {.status = tokens_status(allowed)};
     struct lease_info lease;
     if (reply.status != PROTO_STATUS_OK)
@@ -325,7 +330,8 @@ static struct lease_reply use_as(struct expiry *expiry, uint64_t token, uint64_t
 
 static void fill_lease(struct expiry *expiry, const struct lease_request *request)
 {
-    struct lease_reply reply = use_as(expiry, request->token, request->id, request->action);
+    struct lease_reply reply =
+        use_as(expiry, request->token, request->id, request->action, &(uint64_t){0});
     schedule(expiry);
     lease_ok_begin(&expiry->reply, &reply);
     if (reply.status == PROTO_STATUS_OK && request->action == LEASE_SHOW)
@@ -383,6 +389,7 @@ static void answer_renew(void *context, struct bus_request *request, bool in_tim
     struct renew_use use;
     struct renew_record renewal;
     struct message_list renewals;
+    uint64_t steps = 0;
     if (renew_use_decode(&request->body, &use))
         return; /* it was checked when it arrived */
     struct wire_reader body = wire_reader_of(use.renew, use.renew_bytes);
@@ -392,7 +399,7 @@ static void answer_renew(void *context, struct bus_request *request, bool in_tim
     renewed_begin(&expiry->reply,
                   &(struct renewed_head){is_served ? PROTO_STATUS_OK : PROTO_STATUS_UNAVAILABLE});
     while (is_served && renew_next(&renewals, &renewal)) {
-        struct lease_reply reply = use_as(expiry, renewal.token, renewal.id, LEASE_RENEW);
+        struct lease_reply reply = use_as(expiry, renewal.token, renewal.id, LEASE_RENEW, &steps);
         renewed_add(&expiry->reply, &(struct renewed_record){reply.status, reply.ttl_ms,
                                                              reply.fence, reply.keys_count});
     }

@@ -122,6 +122,8 @@ void store_forget_rights(struct store *store)
         free_slot(&store->clients->slots[i]);
     free(store->clients);
     store->clients = NULL;
+    free(store->lease_verdicts);
+    store->lease_verdicts = NULL;
 }
 
 static int fill_slot(struct store *store, uint64_t number)

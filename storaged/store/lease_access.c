@@ -2,6 +2,7 @@
 
 #include "proto/work.h"
 #include "storaged/store/client_rights.h"
+#include "storaged/store/lease_verdicts.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
 #include "storaged/store/tokens.h"
@@ -110,6 +111,38 @@ int lease_access_check_keys(struct store *store, uint64_t lease, struct bytes ow
     if (own_key.length)
         return may_write_key(rights, own_key) ? 0 : STORE_FORBIDDEN;
     return check_spans(store, rights, lease);
+}
+
+/* ---- renewals ---- */
+
+static int check_renewing_user(struct store *store, uint64_t user, uint64_t lease,
+                               struct bytes own_key)
+{
+    const struct rights *rights;
+    int code = client_rights_get(store, user, &rights);
+    if (code || rights->is_root)
+        return code;
+    code = own_key.length ? 0 : check_spans(store, rights, lease);
+    return code ? code : lease_access_check(store, user, lease, own_key);
+}
+
+int lease_access_check_renewal(struct store *store, uint64_t number, uint64_t lease,
+                               struct bytes own_key, uint64_t *call_steps)
+{
+    if (!user_is_number(number))
+        return lease_access_check(store, number, lease, own_key);
+    const struct lease_verdict *known = lease_verdicts_find(store->lease_verdicts, lease, number);
+    if (known)
+        return known->is_allowed ? 0 : STORE_FORBIDDEN;
+    /* Unlike a command, a renewal does not pay for rights that are in memory. */
+    store->work = (struct store_work){.limit = *call_steps > WORK_LIGHT_MAX ? WORK_PLAIN : 0,
+                                      .has_paid_rights = true};
+    int code = check_renewing_user(store, number, lease, own_key);
+    store->work.limit = 0;
+    *call_steps += store->work.spent;
+    if (store->work.spent > WORK_PLAIN && (!code || code == STORE_FORBIDDEN))
+        lease_verdicts_add(&store->lease_verdicts, (struct lease_verdict){lease, number, !code});
+    return code;
 }
 
 /* ---- writers ---- */

@@ -13,8 +13,12 @@
 
 #include "storaged/store/store.h"
 
-/* Whether the client with this number may renew or read the lease. */
+/* Whether the client with this number may read the lease. */
 int lease_access_check(struct store *store, uint64_t number, uint64_t lease, struct bytes own_key);
+/* Whether it may renew the lease. `call_steps` adds up the work for the renewals of one call. Above
+ * WORK_LIGHT_MAX, a check that needs more than WORK_PLAIN returns -E2BIG, and belongs in a later call. */
+int lease_access_check_renewal(struct store *store, uint64_t number, uint64_t lease,
+                               struct bytes own_key, uint64_t *call_steps);
 /* Whether the command that is being applied may delete the lease, or attach `new_key` to it. Each lease
  * is checked once in a transaction. */
 int lease_access_check_writer(struct store *store, uint64_t lease, struct bytes own_key,

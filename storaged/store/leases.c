@@ -5,6 +5,7 @@
 #include "proto/work.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/lease_access.h"
+#include "storaged/store/lease_verdicts.h"
 #include "storaged/store/locks.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
@@ -113,6 +114,7 @@ static int lease_remove(struct store *store, uint64_t id)
 {
     struct system_key key = system_key_of('L', &id, NULL);
     uint64_t count;
+    lease_verdicts_forget(store->lease_verdicts, id);
     int code = leases_count(store, &count);
     if (!code)
         code = count_set(store, count - 1);
@@ -246,6 +248,15 @@ int leases_check_token(struct store *store, uint64_t token, uint64_t id)
     return code ? code : lease_access_check(store, token, id, own_key(&lease));
 }
 
+int leases_check_renewal(struct store *store, uint64_t token, uint64_t id, uint64_t *call_steps)
+{
+    struct lease lease;
+    if (!token && !tokens_are_required(store))
+        return 0;
+    int code = lease_get(store, id, &lease);
+    return code ? code : lease_access_check_renewal(store, token, id, own_key(&lease), call_steps);
+}
+
 uint16_t leases_revoke_status(int code)
 {
     if (code == STORE_OVER_BUDGET)
@@ -366,6 +377,7 @@ static int attach_to(struct store *store, struct bytes key, uint64_t id, uint64_
     int code = lease_get(store, id, &lease);
     if (code)
         return code;
+    lease_verdicts_forget(store->lease_verdicts, id);
     lease.info.keys_count++;
     code = lease_put(store, &lease);
     return code ? code : system_put(store, system_bytes(&member), index, (struct bytes){0});
@@ -404,6 +416,7 @@ static int subtract_keys(struct store *store, uint64_t id, uint32_t count)
     int code = count ? lease_get(store, id, &lease) : STORE_NOT_FOUND;
     if (code)
         return code < 0 ? code : 0;
+    lease_verdicts_forget(store->lease_verdicts, id);
     lease.info.keys_count -= count;
     return lease.key_bytes ? lease_remove(store, id) : lease_put(store, &lease);
 }

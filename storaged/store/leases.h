@@ -41,6 +41,8 @@ uint16_t leases_revoke_status(int code);
 /* Whether a client with this token may use the lease. Returns 0, STORE_FORBIDDEN, STORE_NO_TOKEN,
  * STORE_NOT_FOUND or -EBADMSG. */
 int leases_check_token(struct store *store, uint64_t token, uint64_t id);
+/* The same for a renewal, which may also return -E2BIG (lease_access_check_renewal). */
+int leases_check_renewal(struct store *store, uint64_t token, uint64_t id, uint64_t *call_steps);
 
 int leases_count(struct store *store, uint64_t *ret_count);
 

@@ -68,6 +68,7 @@ struct store {
     } work;
     uint64_t checked_leases[LIMIT_TXN_OPERATIONS_MAX];
     struct client_rights *clients;
+    struct lease_verdicts *lease_verdicts;
     uint64_t checkpoints;
     bool no_space;
     bool has_small_disk;      /* store_report_small_disk */
@@ -93,7 +94,7 @@ int store_apply_command(struct store *store, const struct command *command, uint
 /* Reads the record without its value, of which only the length is known. Returns 0, STORE_NOT_FOUND
  * or -EBADMSG. */
 int store_peek(struct store *store, struct bytes key, struct tree_record *ret_record);
-/* Empties the cache of client_rights.h, because a token, a user or a role has changed. */
+/* Forgets all that was derived from tokens, users and roles, because one of them has changed. */
 void store_forget_rights(struct store *store);
 void store_tell_lease(struct store *store, uint64_t id, uint64_t ttl_ms);
 /* Counts steps that the command is about to take. -E2BIG: they exceed its limit. So it must be called

@@ -8,7 +8,10 @@
 #include "proto/rights.h"
 #include "proto/txn.h"
 #include "proto/work.h"
+#include "storaged/store/leases.h"
 #include "storaged/store/private.h"
+
+#include <errno.h>
 
 #define TEXT(text) (const uint8_t *)(text)
 #define ANN .user = TEXT("ann"), .user_bytes = 3
@@ -326,6 +329,8 @@ START_TEST(test_work_user_needs_the_right_for_each_key_of_a_lease)
                 encode_put(each, lease);
                 run();
             }
+            ck_assert_int_eq(leases_check_renewal(store, number_of_ann(), lease, &(uint64_t){0}),
+                             is_allowed ? 0 : STORE_FORBIDDEN);
             lease_revoke_encode(&command, &(struct lease_revoke){.id = lease});
             ck_assert_uint_eq(run_as(number_of_ann()),
                               is_allowed ? PROTO_STATUS_OK : PROTO_STATUS_FORBIDDEN);
@@ -337,6 +342,68 @@ START_TEST(test_work_user_needs_the_right_for_each_key_of_a_lease)
     }
     ck_assert_uint_gt(verdicts[false], 300);
     ck_assert_uint_gt(verdicts[true], 300);
+    end();
+}
+END_TEST
+
+/* ---- renewals ---- */
+
+/* Returns the steps of the check. */
+static uint64_t renew_as_ann(int expected, uint64_t steps_before)
+{
+    uint64_t steps = steps_before;
+    ck_assert_int_eq(leases_check_renewal(store, number_of_ann(), LEASE, &steps), expected);
+    return steps - steps_before;
+}
+
+START_TEST(test_work_renewals_are_checked_once_for_each_change)
+{
+    const struct bytes other = {TEXT("other"), 5};
+    const struct permission permission = {TOKEN_WRITE, other.bytes, NULL, other.length, 0};
+    begin();
+    fill();
+    ck_assert_uint_eq(renew_as_ann(0, 0), RIGHTS_STEPS + KEYS * WORK_OF_CHECKED_SPAN);
+    ck_assert_uint_eq(renew_as_ann(0, 0), 0);
+    for (unsigned round = 0; round < 2; round++) {
+        encode_put(other, LEASE);
+        run();
+        ck_assert_uint_eq(renew_as_ann(STORE_FORBIDDEN, 0), KEYS * WORK_OF_CHECKED_SPAN);
+        ck_assert_uint_eq(renew_as_ann(STORE_FORBIDDEN, 0), 0);
+        encode_put(other, 0);
+        if (round) {
+            buffer_free(&command);
+            auth_change_encode(&command, &(struct auth_change){AUTH_GRANT_PERMISSION, APP,
+                                                               .permission = permission});
+        }
+        run();
+        ck_assert_uint_gt(renew_as_ann(0, 0), 0);
+    }
+    uint64_t old_number = number_of_ann();
+    change((struct auth_change){AUTH_REVOKE_PERMISSION, APP, .permission = permission});
+    ck_assert_int_eq(leases_check_renewal(store, old_number, LEASE, &(uint64_t){0}),
+                     STORE_NO_TOKEN);
+    (void)renew_as_ann(STORE_FORBIDDEN, 0);
+    end();
+}
+END_TEST
+
+START_TEST(test_work_of_the_renewals_in_one_call_is_limited)
+{
+    begin();
+    fill();
+    ck_assert_uint_lt(renew_as_ann(-E2BIG, WORK_LIGHT_MAX + 1), RIGHTS_STEPS + 1);
+    (void)renew_as_ann(0, WORK_LIGHT_MAX);
+    (void)renew_as_ann(0, WORK_LIGHT_MAX + 1);
+    encode_put((struct bytes){TEXT("k0000"), 5}, 0);
+    run();
+    ck_assert_uint_eq(renew_as_ann(-E2BIG, WORK_LIGHT_MAX + 1), WORK_PLAIN + WORK_OF_CHECKED_SPAN);
+    /* With one permission for all keys of the lease, their number does not matter. */
+    change((struct auth_change){AUTH_GRANT_PERMISSION, APP,
+                                .permission = {TOKEN_WRITE, TEXT("k"), TEXT("l"), 1, 1}});
+    (void)renew_as_ann(0, 0);
+    encode_put((struct bytes){TEXT("k0000"), 5}, LEASE);
+    run();
+    ck_assert_uint_eq(renew_as_ann(0, WORK_LIGHT_MAX + 1), WORK_OF_CHECKED_SPAN);
     end();
 }
 END_TEST
@@ -364,4 +431,6 @@ END_TEST
 UNIT_MAIN("work", test_work_above_the_limit_changes_nothing,
           test_work_file_grows_in_steps_for_a_large_delete,
           test_work_user_needs_the_right_for_each_key_of_a_lease,
+          test_work_renewals_are_checked_once_for_each_change,
+          test_work_of_the_renewals_in_one_call_is_limited,
           test_work_new_lease_gets_the_first_free_id)
