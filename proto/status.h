@@ -105,7 +105,7 @@ struct store_status {
     uint64_t checkpoints; /* since this start */
     uint64_t history_bytes;
     uint64_t oldest_revision; /* whose state can still be read */
-    uint8_t state_hash[16];
+    uint8_t state_hash[16];   /* as clients see it (storaged/store/shown_hash.h) */
 };
 MESSAGE_FORMAT(store_status, store_status)
 

@@ -70,6 +70,7 @@ storaged_sources = files(
   'store/locks.c',
   'store/once.c',
   'store/result_views.c',
+  'store/shown_hash.c',
   'store/store.c',
   'store/system.c',
   'store/tokens.c',

@@ -2,6 +2,7 @@
 
 #include "common/wire.h"
 #include "httpd/backend/access.h"
+#include "httpd/backend/hash_access.h"
 #include "httpd/backend/question.h"
 #include "httpd/backend/writes.h"
 #include "httpd/etcd/findings.h"
@@ -102,7 +103,9 @@ static void on_hash(void *context, unsigned code, struct wire_reader *body)
     if (!read_store(call, code, body, &store))
         return;
     int64_t current = (int64_t)store.applied_index;
-    if (message->revision > current)
+    if (!hash_access_is_allowed(request))
+        call_fail(call, &etcd_no_permission);
+    else if (message->revision > current)
         call_fail(call, &etcd_future_revision);
     else if (message->revision && message->revision != current)
         call_fail(call, &etcd_compacted);

@@ -5,6 +5,7 @@
 #include "httpd/api/answer.h"
 #include "httpd/api/former_names.h"
 #include "httpd/backend/access.h"
+#include "httpd/backend/hash_access.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
@@ -56,7 +57,7 @@ static void status_add_raft(cJSON *object, const struct raft_status *raft)
     json_add_number(object, "commit_index", raft->commit_index);
 }
 
-static void status_add_store(cJSON *object, const struct store_status *store)
+static void status_add_store(cJSON *object, const struct store_status *store, bool shows_hash)
 {
     char hash[2 * sizeof(store->state_hash) + 1];
     for (unsigned i = 0; i < sizeof(store->state_hash); i++)
@@ -71,7 +72,8 @@ static void status_add_store(cJSON *object, const struct store_status *store)
     json_add_number(object, "file_bytes", store->file_bytes);
     json_add_number(object, "history_bytes", store->history_bytes);
     json_add_number(object, "oldest_revision", store->oldest_revision);
-    cJSON_AddStringToObject(object, "state_hash", hash);
+    if (shows_hash)
+        cJSON_AddStringToObject(object, "state_hash", hash);
 }
 
 static void status_add_archive(cJSON *object, const struct archive_status *archive)
@@ -131,7 +133,7 @@ static void status_add_busy(cJSON *object, const struct busy_list *busy)
 }
 
 char *pages_render_status(const struct status_findings *findings, const struct config *config,
-                          const struct busy_list *busy)
+                          const struct busy_list *busy, bool shows_hash)
 {
     static const struct raft_status nothing;
     cJSON *object = cJSON_CreateObject();
@@ -145,7 +147,7 @@ char *pages_render_status(const struct status_findings *findings, const struct c
     cJSON_AddBoolToObject(object, "raftd_up", findings->raftd_up);
     cJSON_AddBoolToObject(object, "storaged_up", findings->storaged_up);
     if (findings->storaged_up)
-        status_add_store(object, &findings->store);
+        status_add_store(object, &findings->store, shows_hash);
     if (findings->has_archive)
         status_add_archive(object, &findings->archive);
     if (busy)
@@ -159,7 +161,8 @@ static void answer_status_page(struct request *request, const struct status_find
     const struct busy_list *busy = NULL;
     if (access_may_read_all(request))
         busy = share_busy_prefixes(loop_now_ms(front->loop));
-    char *text = pages_render_status(findings, front->config, busy);
+    char *text =
+        pages_render_status(findings, front->config, busy, hash_access_is_allowed(request));
     request_answer(request, HTTP_OK, reply_typed(text, "application/json"));
 }
 

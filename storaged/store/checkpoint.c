@@ -1,6 +1,7 @@
 /* Checkpoints of the store: how much space changes may use in the file and on the disk, when a
  * checkpoint is due, and what it contains. */
 #include "storaged/store/private.h"
+#include "storaged/store/shown_hash.h"
 
 #include "common/file.h"
 #include "common/limits.h"
@@ -91,7 +92,7 @@ void store_fill_status(struct store *store, struct store_status *status)
         .oldest_revision = range_oldest(view),
     };
     view_close(view);
-    memcpy(status->state_hash, store->state_hash, sizeof(status->state_hash));
+    shown_hash_get(store, status->state_hash);
     if (status->health == PROTO_STATUS_DAMAGED)
         strncpy(status->health_text, damage, sizeof(status->health_text) - 1);
     else if (store->has_small_disk)

@@ -124,6 +124,7 @@ void store_forget_rights(struct store *store)
     store->clients = NULL;
     free(store->lease_verdicts);
     store->lease_verdicts = NULL;
+    store->has_hash_key = false;
 }
 
 static int fill_slot(struct store *store, uint64_t number)

@@ -69,6 +69,8 @@ struct store {
     uint64_t checked_leases[LIMIT_TXN_OPERATIONS_MAX];
     struct client_rights *clients;
     struct lease_verdicts *lease_verdicts;
+    bool has_hash_key; /* shown_hash.h */
+    uint8_t hash_key[32];
     uint64_t checkpoints;
     bool no_space;
     bool has_small_disk;      /* store_report_small_disk */

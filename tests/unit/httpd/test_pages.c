@@ -56,14 +56,14 @@ static const char *string_of(const cJSON *object, const char *name)
 START_TEST(test_pages_status_of_a_leader)
 {
     findings_fill();
-    cJSON *object = parse(pages_render_status(&findings, &config, NULL));
+    cJSON *object = parse(pages_render_status(&findings, &config, NULL, true));
     ck_assert(cJSON_IsTrue(cJSON_GetObjectItem(object, "is_leader")));
     ck_assert_str_eq(string_of(object, "leader"), "127.0.0.1:7001");
     ck_assert_str_eq(string_of(object, "leader_url"), "http://127.0.0.1:8081");
     ck_assert_str_eq(string_of(object, "node_id"), "node1");
     ck_assert_str_eq(string_of(object, "state_hash"), "ab000000000000000000000000000000");
     cJSON_Delete(object);
-    char *text = pages_render_status(&findings, &config, NULL);
+    char *text = pages_render_status(&findings, &config, NULL, true);
     ck_assert_ptr_nonnull(strstr(text, "\"commit_index\":18446744073709551615")); /* no rounding */
     free(text);
 }
@@ -73,7 +73,7 @@ START_TEST(test_pages_status_without_daemons_names_no_leader)
 {
     findings_fill(); /* the earlier answers must not appear */
     findings.raftd_up = findings.storaged_up = false;
-    cJSON *object = parse(pages_render_status(&findings, &config, NULL));
+    cJSON *object = parse(pages_render_status(&findings, &config, NULL, true));
     ck_assert(cJSON_IsFalse(cJSON_GetObjectItem(object, "is_leader")));
     ck_assert_str_eq(string_of(object, "leader"), "");
     ck_assert(cJSON_IsFalse(cJSON_GetObjectItem(object, "raftd_up")));
@@ -108,7 +108,7 @@ START_TEST(test_pages_status_has_former_fields)
         findings.raft.is_empty = rows[i].is_empty;
         findings.raft.servers_count = rows[i].members;
         config.seeds_count = rows[i].has_seeds;
-        cJSON *object = parse(pages_render_status(&findings, &config, NULL));
+        cJSON *object = parse(pages_render_status(&findings, &config, NULL, true));
         ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "settled")), rows[i].settled);
         ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "seeks")), rows[i].seeks);
         ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "founds")), rows[i].founds);
@@ -200,7 +200,7 @@ START_TEST(test_pages_status_shows_the_busiest_prefixes)
     findings_fill();
     busy.rows[0] = (struct busy_prefix){.reads = 50, .writes = 5, .length = 4, .bytes = "app/"};
     busy.rows[1] = (struct busy_prefix){.reads = 5, .length = 2, .bytes = "\xff/"};
-    char *text = pages_render_status(&findings, &config, &busy);
+    char *text = pages_render_status(&findings, &config, &busy, true);
     ck_assert_msg(
         strstr(text,
                "\"busy_prefixes\":["
@@ -216,7 +216,7 @@ START_TEST(test_pages_unknown_state_has_a_name)
 {
     findings_fill();
     findings.raft.state = 200;
-    cJSON *object = parse(pages_render_status(&findings, &config, NULL));
+    cJSON *object = parse(pages_render_status(&findings, &config, NULL, true));
     ck_assert_str_eq(string_of(object, "state"), "unknown");
     cJSON_Delete(object);
 }

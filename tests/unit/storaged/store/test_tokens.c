@@ -6,6 +6,7 @@
 #include "proto/token.h"
 #include "proto/txn.h"
 #include "storaged/store/leases.h"
+#include "storaged/store/private.h"
 #include "storaged/store/tokens.h"
 
 /* Appends the command to `bytes`, which it frees. `token` 0: the client has none. */
@@ -283,6 +284,33 @@ START_TEST(test_tokens_are_sent_when_they_change)
 }
 END_TEST
 
+static bool shows_sum(struct store *store)
+{
+    struct store_status status = status_of(store);
+    return !memcmp(status.state_hash, store->state_hash, STATE_HASH_BYTES);
+}
+
+/* Release 0.4 shows the sum, so programs can compare all nodes until the upgrade is finished. */
+START_TEST(test_tokens_give_the_state_hash_a_key_after_an_upgrade)
+{
+    uint8_t configuration[6] = {0}; /* no members, and the version that they need */
+    struct apply_entry entry = {1, ENTRY_CONFIGURATION, configuration, sizeof(configuration)};
+    enter_folder();
+    struct store *store = open_store();
+    ck_assert_uint_ne(create(store, TOKEN_ADMIN, "a", ""), 0);
+    for (uint16_t version = 7; version <= 8; version++) {
+        wire_store_u16(configuration + 4, version);
+        ck_assert_int_eq(store_apply(store, &entry, &(struct command_result){0}), 0);
+        ck_assert(shows_sum(store) == (version == 7));
+    }
+    ck_assert_uint_eq(delete (store, TOKEN_ADMIN, "a"), PROTO_STATUS_OK);
+    ck_assert(shows_sum(store));
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 UNIT_MAIN("tokens", test_tokens_deleted_ones_change_nothing, test_tokens_survive_a_restart,
           test_tokens_protect_leases, test_tokens_protect_each_key_of_a_lease,
-          test_tokens_are_not_needed_by_the_cluster, test_tokens_are_sent_when_they_change)
+          test_tokens_are_not_needed_by_the_cluster, test_tokens_are_sent_when_they_change,
+          test_tokens_give_the_state_hash_a_key_after_an_upgrade)
