@@ -253,6 +253,12 @@ test('expensive_floods', expensive, suite: 'nightly', timeout: 1800, is_parallel
 test('etcd_differences', find_program('clients/etcd_differences.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 
+test('limited_clients', find_program('clients/limited_clients.py'), suite: 'integration', timeout: 300,
+  depends: binaries, args: meson.project_build_root())
+
+test('etcd_certificates', find_program('clients/etcd_certificates.py'), suite: 'integration', timeout: 300,
+  depends: binaries, args: meson.project_build_root())
+
 test('long_bounds', find_program('clients/long_bounds.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
