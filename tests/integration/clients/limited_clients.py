@@ -12,6 +12,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import struct
 import subprocess
 import sys
@@ -142,7 +143,11 @@ class Leases(Node):
             self.root.call("LeaseGrant", ID=lease, TTL=600)
             self.root.call("Txn", success=[{"request_put": {"key": b"%sa%d" % (key, lease), "lease": lease}}
                                            for key in keys])
-        self.assertEqual(renew(user, *leases), [600] * len(leases))
+        body = "".join(f'{{"ID": {lease}}}\n' for lease in leases)  # in one piece, so that they share a call
+        text = self.web("POST", "/v3/lease/keepalive", None, body, self.etcd,
+                        Authorization=dict(user.options["metadata"])["token"])[2]
+        self.assertEqual([json.loads(line).get("result", {}).get("TTL") for line in text.splitlines()],
+                         ["600"] * len(leases))
 
 
 class Puts(Node):
@@ -195,6 +200,21 @@ class Hashes(Node):
         self.root = Grpc(self.etcd, self.token("admin", "--all"))
         token = self.token("app", "--read", "app/")
         self.check_both_ports(Grpc(self.etcd, token), token, False)
+
+    def test_restored_cluster_shows_the_same_hash(self):
+        admin = self.token("admin", "--all")
+        self.assertEqual(self.web("PUT", "/kv/key", admin, "value")[0], 200)
+        before = self.status(admin)["state_hash"]
+        backup = pathlib.Path(self.folder, "backup")
+        backup.write_bytes(self.web("GET", "/backup", admin)[2])
+        self.node.children[0].terminate()
+        self.node.children.pop().wait()
+        shutil.rmtree(f"{self.folder}/n0")
+        subprocess.run([f"{BUILD}/conure-launch", "restore", backup, f"--data-dir={self.folder}/n0"], check=True,
+                       capture_output=True)
+        self.node.spawn(*self.node.commands[0])
+        servers.wait_for("the node serves", lambda: self.web("GET", "/kv/key", admin)[0] == 200)
+        self.assertEqual(self.status(admin)["state_hash"], before)
 
     def test_password_of_root_is_a_key(self):
         self.enable_auth()
