@@ -14,7 +14,8 @@
  * because another client can attach a key before the command is applied.
  *
  * TOKENS: httpd asks its storaged for all tokens. storaged answers when its version is not that of
- * httpd, which is in the call; 0: none. */
+ * httpd, which is in the call; 0: none. If tokens change again before the next call has arrived, storaged
+ * sends them in TOKENS_CHANGED. So httpd never has data that is newer than its tokens. */
 #pragma once
 
 #include "common/buffer.h"
@@ -29,6 +30,8 @@
 #define TOKEN_BYTES_MAX (17u << 10)
 /* Stands for a client that needs no token, because it is root or the user of the node. */
 #define TOKEN_ADMIN UINT64_MAX
+
+#define TOKENS_CHANGED_SINCE 8u /* the MESSAGES_VERSION (hello.h) that has added it */
 
 enum token_right {
     TOKEN_READ = 1,

@@ -8,6 +8,7 @@
 #include "proto/apply.h"
 #include "proto/message.h"
 #include "proto/process.h"
+#include "proto/token.h"
 
 #include <errno.h>
 #include <string.h>
@@ -350,6 +351,8 @@ static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *
         storaged->has_deferred_fronts = true;
         return -EINPROGRESS;
     }
+    if (peer.role == PROTO_ROLE_HTTPD && peer.version_max < TOKENS_CHANGED_SINCE)
+        token_calls_on_old_front(storaged->token_calls);
     *ret_peer = (uint32_t)peer.role;
     bus_server_name_client(storaged->server, peer.boot_epoch);
     /* There is only one raftd, so its previous connection is gone. */

@@ -153,17 +153,25 @@ static void send_write(struct request *request)
     writes_add(request->front->writes, request);
 }
 
+/* The body is read only once, because that changes it. */
+static int read_body(struct request *request, struct problem *problem)
+{
+    if (request->data)
+        return 0;
+    struct transaction_write *write = memory_new_zeroed(1, sizeof(*write));
+    request_set_data(request, write, free_data);
+    request->write = &write->write;
+    return transaction_read(request->body.bytes, request->body.length, request->front->config,
+                            &write->transaction, problem);
+}
+
 /* The memory for the results is reserved first, because a write cannot be repeated. */
 void transaction_serve(struct request *request)
 {
-    const struct config *config = request->front->config;
-    struct transaction_write *write = memory_new_zeroed(1, sizeof(*write));
     struct problem problem;
-    request_set_data(request, write, free_data);
-    request->write = &write->write;
-    if (transaction_read(request->body.bytes, request->body.length, config, &write->transaction,
-                         &problem) ||
-        check_access(request, &write->transaction.lists, &problem)) {
+    int status = read_body(request, &problem);
+    struct transaction_write *write = request->data;
+    if (status || check_access(request, &write->transaction.lists, &problem)) {
         request_answer_problem(request, &problem);
         return;
     }

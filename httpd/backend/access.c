@@ -2,21 +2,23 @@
 
 #include "common/buffer.h"
 #include "common/client_header.h"
-#include "common/clock.h"
 #include "common/logger.h"
 #include "httpd/backend/audit.h"
-#include "httpd/backend/login.h"
+#include "httpd/backend/availability_watch.h"
+#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
 #include "httpd/http/origin.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
-#include "proto/command.h"
 #include "proto/message.h"
 
 #include <gnutls/crypto.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+
+#define SCHEME "Bearer "
 
 struct access_token {
     uint64_t number;
@@ -65,7 +67,7 @@ static void add_token(struct access *access, const struct tokens_record *record)
     added->rights = rights_of_token(&added->token);
 }
 
-static void take_tokens(struct access *access, const struct wire_reader *body)
+void access_on_tokens(struct access *access, const struct wire_reader *body)
 {
     struct message_list list;
     struct buffer bytes = {0};
@@ -101,7 +103,7 @@ static void take_tokens(struct access *access, const struct wire_reader *body)
 static void on_reply(void *context, unsigned status, struct wire_reader *body)
 {
     if (body)
-        take_tokens(context, body);
+        access_on_tokens(context, body);
     if (status != PROTO_STATUS_UNAVAILABLE)
         ask(context);
 }
@@ -125,7 +127,7 @@ void access_on_up(struct access *access)
 
 int access_on_users(struct access *access, struct wire_reader *body)
 {
-    int code = accounts_update(&access->accounts, body, access->front->has_etcd_tokens);
+    int code = accounts_update(&access->accounts, body, access->front->keeps_accounts);
     access->has_accounts = true;
     access->has_placeholder |= access->accounts.state.is_enabled;
     access->generation++;
@@ -167,12 +169,12 @@ const struct token *access_token_at(const struct front *front, unsigned index)
 static const struct access_token *token_of(const struct request *request)
 {
     const struct access *access = request->front->access;
-    const struct request_credentials *cached = request->credentials;
-    if (cached->generation == access->generation && cached->token == request->token)
+    struct request_credentials *cached = request->credentials;
+    if (cached->index < access->count && access->tokens[cached->index].number == request->token)
         return &access->tokens[cached->index];
-    for (unsigned i = 0; i < access->count; i++)
-        if (access->tokens[i].number == request->token)
-            return &access->tokens[i];
+    for (cached->index = 0; cached->index < access->count; cached->index++)
+        if (access->tokens[cached->index].number == request->token)
+            return &access->tokens[cached->index];
     return NULL;
 }
 
@@ -276,20 +278,15 @@ static const char *field_of(const struct request *request)
     return head->token ? head->token : head->authorization ? head->authorization : "";
 }
 
-/* The token in this field. NULL: there is none. Credentials of another kind are ignored, because they
- * are not for this server. But etcd knows only its own: it refuses all others, so that the client logs
- * in again, or ignores them if clients need none. */
-static const char *credentials_of(const struct request *request)
+const char *access_credentials(const struct request *request)
 {
-    static const char scheme[] = "Bearer ";
-    const struct front *front = request->front;
-    const char *text = field_of(request);
-    bool has_scheme = begins_with(text, scheme);
-    if (has_scheme)
-        text += strlen(scheme);
-    if (front->has_etcd_tokens)
-        return *text && access_is_closed(front) ? text : NULL;
-    return has_scheme && begins_with(text, TOKEN_TEXT_PREFIX) ? text : NULL;
+    const char *field = field_of(request);
+    return begins_with(field, SCHEME) ? field + strlen(SCHEME) : field;
+}
+
+bool access_is_token_text(const char *text)
+{
+    return begins_with(text, TOKEN_TEXT_PREFIX);
 }
 
 /* Compares eight bytes at a time; gnutls_memcmp compares one. This runs for each request. The time
@@ -319,10 +316,10 @@ static bool is_cached(const struct request *request)
            is_equal(cached->text, field, cached->length);
 }
 
-/* Remembers whose request it is, and the complete field that says so. */
-static void remember(struct request *request, uint64_t number, const char *field)
+void access_remember(struct request *request, uint64_t number)
 {
     struct request_credentials *cached = request->credentials;
+    const char *field = field_of(request);
     size_t length = strlen(field);
     request->token = cached->token = number;
     cached->generation = request->front->access->generation;
@@ -330,60 +327,10 @@ static void remember(struct request *request, uint64_t number, const char *field
     memcpy(cached->text, field, cached->length);
 }
 
-static bool identify(struct request *request, const struct access_token *found, const char *field)
+uint64_t access_token_number(const struct front *front, struct bytes id)
 {
-    if (!found)
-        return false;
-    remember(request, found->number, field);
-    request->credentials->index = (unsigned)(found - request->front->access->tokens);
-    return true;
-}
-
-/* `login` is NULL if a certificate proves the name. */
-static bool identify_user(struct request *request, struct bytes name, const struct login *login)
-{
-    const struct accounts *accounts = access_accounts(request->front);
-    struct user user;
-    if (!accounts->state.is_enabled || !accounts_user(accounts, name, &user) ||
-        (login && (login->serial > accounts->state.serial || !login_is_of(login, &user))))
-        return false;
-    remember(request, user.number, login ? field_of(request) : "");
-    return true;
-}
-
-/* http/request.c has refused all clients without a valid certificate. */
-static bool is_certified(const struct request *request)
-{
-    const struct front *front = request->front;
-    return front->has_etcd_tokens && front->config->etcd_trust_client_ca &&
-           request_is_encrypted(request);
-}
-
-/* Finds the token or the user whom the common name in the client's certificate names. */
-static bool identify_certificate(struct request *request)
-{
-    const struct front *front = request->front;
-    const char *name = request->credentials->certificate;
-    struct bytes id = {(const uint8_t *)name, strlen(name)};
-    if (!front->has_etcd_tokens || !has_tokens(front->access))
-        return false;
-    if (is_certified(request) && !access_accounts(front)->state.is_enabled &&
-        front->standing.version_min >= COMMAND_CHANGE_AUTH_SINCE) {
-        request->token = USER_CERTIFIED;
-        return true;
-    }
-    return identify(request, find_id(front->access, id), "") || identify_user(request, id, NULL);
-}
-
-/* Whether the client has logged in at a node that is ahead of this one, which gets time to catch up. */
-static bool is_early(const struct request *request)
-{
-    struct login login;
-    return request->front->has_etcd_tokens && !request->route->prepare &&
-           (access_is_closed(request->front) || access_accounts(request->front)->state.users) &&
-           login_decode(field_of(request), &login) &&
-           login.serial > access_accounts(request->front)->state.serial &&
-           (clock_monotonic_us() - request->started_us) / 1000 < HTTPD_TOKEN_CHANGE_MS_MAX;
+    const struct access_token *found = find_id(front->access, id);
+    return found ? found->number : 0;
 }
 
 /* ---- refusals ---- */
@@ -396,6 +343,7 @@ static const char *proof_of(const struct request *request)
     return program && !strncmp(program, CLIENT_HEADER_PROVES, length) ? program + length : NULL;
 }
 
+/* For refusals that no change of tokens or users can lift. */
 static int refuse(const struct request *request, struct problem *problem)
 {
     bool is_node = proof_of(request) != NULL;
@@ -411,11 +359,32 @@ static int refuse(const struct request *request, struct problem *problem)
     return (int)problem->status;
 }
 
-static int refuse_invalid(const struct request *request, struct problem *problem)
+static int refuse_undecided(const struct request *request, const char *reason,
+                            struct problem *problem)
+{
+    problem_set(problem, HTTP_SERVICE_UNAVAILABLE, "%s; nothing was done", reason);
+    problem->is_undecided = true;
+    if (availability_is_joining(request->front))
+        availability_explain(request->front, problem);
+    return HTTP_SERVICE_UNAVAILABLE;
+}
+
+int access_deny(const struct request *request, struct problem *problem)
+{
+    char reason[2 * sizeof(problem->detail)];
+    if (request->knowledge == KNOWLEDGE_CURRENT || proof_of(request))
+        return refuse(request, problem);
+    snprintf(reason, sizeof(reason),
+             "this node cannot confirm with the leader that its refusal is up to date (%s)",
+             problem->detail);
+    return refuse_undecided(request, reason, problem);
+}
+
+int access_deny_invalid(const struct request *request, struct problem *problem)
 {
     problem_set(problem, HTTP_UNAUTHORIZED, "the token is not valid; it may have been deleted");
     problem->token_error = PROBLEM_TOKEN_INVALID;
-    return refuse(request, problem);
+    return access_deny(request, problem);
 }
 
 bool access_is_throttled(const struct request *request)
@@ -424,11 +393,13 @@ bool access_is_throttled(const struct request *request)
            HTTPD_WRONG_TOKENS_MAX;
 }
 
+/* A token that is only too new for this node is no wrong guess. */
 int access_refuse_secret(const struct request *request, struct problem *problem)
 {
     bool is_first;
-    if (share_add_attempt(&request->address, loop_now_ms(request->front->loop), &is_first))
-        return refuse_invalid(request, problem);
+    if (request->knowledge == KNOWLEDGE_LOCAL ||
+        share_add_attempt(&request->address, loop_now_ms(request->front->loop), &is_first))
+        return access_deny_invalid(request, problem);
     problem_set(problem, HTTP_TOO_MANY_REQUESTS,
                 "your address has sent too many wrong tokens; try again later");
     problem->retry_after_s = HTTPD_WRONG_TOKENS_MS / 1000;
@@ -463,7 +434,7 @@ bool access_is_certain(const struct request *request)
     return request->token == TOKEN_ADMIN || is_node(request);
 }
 
-static int check_origin(const struct request *request, struct problem *problem)
+int access_check_origin(const struct request *request, struct problem *problem)
 {
     const struct server *server = request->server;
     if (origin_check(server->config, server->machine_name, server->programs_use_any_name,
@@ -474,28 +445,41 @@ static int check_origin(const struct request *request, struct problem *problem)
     return 0;
 }
 
-/* For a client without a token. */
-static int check_anonymous(const struct request *request, struct problem *problem)
+/* Without a quorum, a client that only wants the status is still asked for its token. Otherwise the
+ * console would not offer its login during an outage. */
+static int ask_for_token(const struct request *request, struct problem *problem)
+{
+    const struct front *front = request->front;
+    bool has_outage = front->availability.state.reason[0] || !edges_are_up(front) ||
+                      request->knowledge == KNOWLEDGE_UNOBTAINABLE;
+    bool is_certain = front->config->initial_token_file[0] ||
+                      (has_outage && request->route->access == ACCESS_TOKEN);
+    problem_set(problem, HTTP_UNAUTHORIZED,
+                "this cluster requires a token: send the header 'Authorization: Bearer "
+                "conure_...'");
+    return is_certain && !request->credentials->certificate[0] ? refuse(request, problem)
+                                                               : access_deny(request, problem);
+}
+
+int access_check_anonymous(const struct request *request, bool is_trusted, struct problem *problem)
 {
     const struct front *front = request->front;
     bool is_local = request->is_local && !request->head.is_proxied;
     if (is_node(request))
         return 0;
-    if (request->route->access != ACCESS_EVERYONE && access_is_closed(front)) {
-        problem_set(problem, HTTP_UNAUTHORIZED,
-                    "this cluster requires a token: send the header 'Authorization: Bearer "
-                    "conure_...'");
-        return refuse(request, problem);
-    }
-    if (check_origin(request, problem))
+    if (request->route->access != ACCESS_EVERYONE && access_is_closed(front))
+        return ask_for_token(request, problem);
+    if (access_check_origin(request, problem))
         return (int)problem->status;
     if (request->route->access == ACCESS_EVERYONE || is_local || front->config->insecure ||
-        is_certified(request))
+        is_trusted)
         return 0;
     problem_set(problem, HTTP_FORBIDDEN,
                 "only clients on the same machine may use this node without a token. To allow "
                 "others, create a token there (conure-repl token create) for them to send over "
                 "https, or set insecure: true in the configuration, in a network that you trust");
+    if (*field_of(request) || request->credentials->certificate[0])
+        return access_deny(request, problem);
     return refuse(request, problem);
 }
 
@@ -507,9 +491,11 @@ int access_check_right(const struct request *request, uint8_t right, struct prob
     problem_set(problem, HTTP_FORBIDDEN, "the token '%s' lacks the right '%s'",
                 access_client_name(request), right == TOKEN_TOKENS ? "tokens" : "cluster");
     problem->token_error = PROBLEM_TOKEN_LACKS_RIGHT;
-    return refuse(request, problem);
+    return access_deny(request, problem);
 }
 
+/* The tokens of a joining node are those of some earlier time. For keys, reads.c and liveness.c refuse
+ * what the log does not check. */
 static int check_route(const struct request *request, struct problem *problem)
 {
     static const uint8_t rights[] = {[ACCESS_CLUSTER] = TOKEN_CLUSTER,
@@ -518,6 +504,8 @@ static int check_route(const struct request *request, struct problem *problem)
     enum route_access needed = request->route->access;
     if (needed == ACCESS_TOKEN || needed == ACCESS_KEYS)
         return 0;
+    if (availability_is_joining(request->front) && request->knowledge != KNOWLEDGE_CURRENT)
+        return refuse_undecided(request, "this node is joining its cluster", problem);
     return access_check_right(request, rights[needed], problem);
 }
 
@@ -532,16 +520,6 @@ static int check_protection(const struct request *request, struct problem *probl
     return refuse(request, problem);
 }
 
-/* An ended login, also one from etcd, is no guess: its client must be able to log in again at once. */
-static int check_user(struct request *request, const char *text, struct problem *problem)
-{
-    struct login login;
-    return login_decode(text, &login) &&
-                   identify_user(request, (struct bytes){login.name, login.name_bytes}, &login)
-               ? check_route(request, problem)
-               : refuse_invalid(request, problem);
-}
-
 /* Whether a secret can be checked. One that comes before the initial token is no wrong guess. */
 static int check_secret(const struct request *request, struct problem *problem)
 {
@@ -551,23 +529,25 @@ static int check_secret(const struct request *request, struct problem *problem)
     return problem_set(problem, HTTP_SERVICE_UNAVAILABLE, ACCESS_AWAITS_TOKEN);
 }
 
-static int check_token(struct request *request, const char *text, struct problem *problem)
+int access_identify_token(struct request *request, const char *text, struct problem *problem)
 {
     int status = check_secret(request, problem);
     if (status)
         return status;
-    if (access_accounts(request->front)->state.users && !begins_with(text, TOKEN_TEXT_PREFIX))
-        return check_user(request, text, problem);
-    return identify(request, find_text(request->front->access, text), field_of(request))
-               ? check_route(request, problem)
-               : access_refuse_secret(request, problem);
+    const struct access_token *found = find_text(request->front->access, text);
+    if (!found)
+        return access_refuse_secret(request, problem);
+    access_remember(request, found->number);
+    return 0;
 }
 
-/* Browsers also send a certificate with the requests of hostile pages. */
-static int check_certificate(const struct request *request, struct problem *problem)
+/* Credentials of another kind are ignored, because they are not for this server. */
+static int identify_bearer(struct request *request, struct problem *problem)
 {
-    int status = check_origin(request, problem);
-    return status ? status : check_route(request, problem);
+    const char *text = access_credentials(request);
+    return text != field_of(request) && access_is_token_text(text)
+               ? access_identify_token(request, text, problem)
+               : access_check_anonymous(request, false, problem);
 }
 
 /* Whether storaged has sent the tokens. */
@@ -590,39 +570,22 @@ bool access_is_token(const struct front *front, struct bytes id, struct bytes se
     return find(front->access, id, secret) != NULL;
 }
 
-/* As in etcd, a common name that is no user has no permission. */
-static int check_stranger(const struct request *request, struct problem *problem)
-{
-    const struct front *front = request->front;
-    if (!front->has_etcd_tokens || !access_accounts(front)->state.is_enabled ||
-        !request->credentials->certificate[0])
-        return check_anonymous(request, problem);
-    problem_set(problem, HTTP_FORBIDDEN, "the certificate names neither a user nor a token");
-    return refuse(request, problem);
-}
-
 int access_authorize(struct request *request, struct problem *problem)
 {
     request->token = request->server->is_admin ? TOKEN_ADMIN : 0;
     if (request->token)
         return 0;
     if (request->route->access == ACCESS_EVERYONE)
-        return check_anonymous(request, problem);
+        return access_check_anonymous(request, false, problem);
     if (is_cached(request)) {
         request->token = request->credentials->token;
         return check_route(request, problem);
     }
     int status = check_tokens_are_known(request, problem);
-    if (status)
-        return status;
-    if (is_early(request)) {
-        request->token = REQUEST_UNDECIDED;
-        return 0;
-    }
-    const char *text = credentials_of(request);
-    return text                            ? check_token(request, text, problem)
-           : identify_certificate(request) ? check_certificate(request, problem)
-                                           : check_stranger(request, problem);
+    if (!status)
+        status = (request->front->identify ? request->front->identify : identify_bearer)(request,
+                                                                                         problem);
+    return status || is_node(request) ? status : check_route(request, problem);
 }
 
 bool access_may_read_all(const struct request *request)

@@ -5,9 +5,7 @@
  * |------------------------------------------|----------------------------------------------------|
  * | root or the user of the node             | do everything, through run/admin.sock              |
  * | with a token                             | what its rights say                                |
- * | of etcd, with a certificate for a token  | the same                                           |
- * | of etcd, logged in or certified as user  | what its roles say, while auth is enabled          |
- * | of etcd, with etcd_trust_client_ca       | do everything, until auth is enabled               |
+ * | identified as a user (front.identify)    | what its roles say, while auth is enabled          |
  * | without one, on this machine             | do everything, as long as the cluster is open      |
  * | without one, on another machine          | likewise, if the configuration says insecure: true |
  * | a node that proves the cluster key       | request /status and /join                          |
@@ -15,7 +13,9 @@
  * |                                          | /health and the list of members                    |
  *
  * A write carries the number of its token, and is not applied if the token has been deleted in the
- * meantime. Until storaged has sent the tokens for the first time, requests fail with 503. */
+ * meantime. Until storaged has sent the tokens for the first time, requests fail with 503.
+ *
+ * Each check has one of three results: allowed, denied, or not known yet (access_deny). */
 #pragma once
 
 #include "httpd/backend/accounts.h"
@@ -30,6 +30,8 @@ struct access *access_new(struct front *front);
 void access_free(struct access *access);
 /* storaged was connected. */
 void access_on_up(struct access *access);
+/* Takes TOKENS_OK or TOKENS_CHANGED. */
+void access_on_tokens(struct access *access, const struct wire_reader *body);
 /* Takes USERS. Returns 0 or -EPROTO. */
 int access_on_users(struct access *access, struct wire_reader *body);
 /* Only etcdd has the records. */
@@ -42,6 +44,30 @@ bool access_awaits_token(const struct front *front);
 
 /* For server.authorize. */
 int access_authorize(struct request *request, struct problem *problem);
+
+/* Invariant 26. `problem` is a denial that follows from the tokens and users that this process knows. It
+ * stands only if they are at least as new as the request. Otherwise it becomes a 503, for which
+ * request_answer_problem first lets the request wait for them (refresh.h). Returns the status. */
+int access_deny(const struct request *request, struct problem *problem);
+/* The same for credentials that are not valid. */
+int access_deny_invalid(const struct request *request, struct problem *problem);
+
+/* For front.identify. Those with a problem return 0, or the status in it. */
+
+/* The client's header field with credentials, without "Bearer"; "": there is none. */
+const char *access_credentials(const struct request *request);
+/* Whether the text begins like a token. */
+bool access_is_token_text(const char *text);
+/* Sets request.token if the text is a valid token. */
+int access_identify_token(struct request *request, const char *text, struct problem *problem);
+/* Sets request.token, also for later requests on this connection with the same credentials. */
+void access_remember(struct request *request, uint64_t number);
+/* 0: no token has this id. */
+uint64_t access_token_number(const struct front *front, struct bytes id);
+/* For a client without credentials. `is_trusted`: it counts as one on this machine. */
+int access_check_anonymous(const struct request *request, bool is_trusted, struct problem *problem);
+/* Refuses hostile web pages (http/origin.h). */
+int access_check_origin(const struct request *request, struct problem *problem);
 
 /* For protocols with a login. Whether the client may send a secret: 0, or the status in `problem`. */
 int access_check_login(const struct request *request, struct problem *problem);

@@ -30,8 +30,7 @@ static int refuse_keys(const struct request *request, uint8_t right, const char 
                 access_client_name(request), right == TOKEN_READ ? "read" : "write",
                 (int)(which_bytes < 200 ? which_bytes : 200), which);
     problem->token_error = PROBLEM_TOKEN_LACKS_RIGHT;
-    audit_refusal(request, problem);
-    return (int)problem->status;
+    return access_deny(request, problem);
 }
 
 static void count(const struct request *request, uint8_t right, const uint8_t *key,

@@ -40,7 +40,7 @@ void availability_tell_forwarding(struct front *front)
 {
     enum config_follower_mode mode = front->config->follower_mode;
     bool for_all = front->always_forwards || mode == FOLLOWER_FORWARD || access_is_closed(front) ||
-                   front->admin_server.connections_count ||
+                   front->admin_server.connections_count || front->is_refreshing ||
                    loop_now_ms(front->loop) < front->page_until_ms;
     front->forwards_for_streamed =
         !for_all && mode == FOLLOWER_REDIRECT && front->server.streamed_count;

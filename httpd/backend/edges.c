@@ -96,6 +96,10 @@ static void on_cast(void *context, uint16_t type, struct wire_reader *body)
         edge->front->standing = standing;
         return;
     }
+    if (edge->peer == EDGE_STORAGED && type == PROTO_TOKENS_CHANGED) {
+        access_on_tokens(edge->front->access, body);
+        return;
+    }
     if (edge->peer == EDGE_STORAGED && type == PROTO_USERS &&
         !access_on_users(edge->front->access, body))
         return;
@@ -107,6 +111,11 @@ static void on_cast(void *context, uint16_t type, struct wire_reader *body)
     struct wire_reader result = wire_reader_of(call.result, call.result_bytes);
     bus_client_take_reply(edge->front->edges[EDGE_RAFTD].client, call.correlation, PROTO_RESULT,
                           &result);
+}
+
+bool edges_are_up(const struct front *front)
+{
+    return edge_is_up(front, EDGE_RAFTD) && edge_is_up(front, EDGE_STORAGED);
 }
 
 int edges_open(struct front *front, struct error *error)

@@ -11,6 +11,7 @@ void edges_close(struct front *front);
 
 /* The connection exists, and the process answers. */
 bool edge_is_up(const struct front *front, enum edge_peer peer);
+bool edges_are_up(const struct front *front);
 /* The connection exists. */
 bool edge_is_connected(const struct front *front, enum edge_peer peer);
 /* How often the process was connected. What it has said about views and indexes is valid only for one

@@ -13,6 +13,7 @@
 #include "httpd/backend/question.h"
 #include "httpd/backend/reads.h"
 #include "httpd/backend/reconnect.h"
+#include "httpd/backend/refresh.h"
 #include "httpd/backend/renewals.h"
 #include "httpd/backend/views.h"
 #include "httpd/backend/writes.h"
@@ -67,6 +68,7 @@ static void at_turn_end(void *context)
     if (!front->server.is_released)
         release_if_ready(front);
     writes_at_turn_end(front->writes);
+    refresh_at_turn_end(front->refresh);
     reads_at_turn_end(front->reads);
     liveness_at_turn_end(front->liveness);
     changes_tell(front->changes);
@@ -115,6 +117,7 @@ static int open_server(struct front *front, struct server *server, int listen_fd
     server->front = front;
     server->authorize = access_authorize;
     server->is_still_authorized = access_is_still_valid;
+    server->hold = refresh_hold;
     server->leave_question = question_leave;
     server->expire_question = question_expire;
     server->on_streamed = availability_tell_forwarding;
@@ -140,6 +143,7 @@ int front_open(struct front *front, int listen_fd, int admin_fd, struct error *e
     front->changes = changes_new(front, front->watch_call);
     front->liveness = liveness_new(front);
     front->access = access_new(front);
+    front->refresh = refresh_new(front);
     front->forwards = front->always_forwards || front->config->follower_mode == FOLLOWER_FORWARD;
     int code = open_server(front, &front->server, listen_fd, error);
     if (!code && admin_fd >= 0)
@@ -190,5 +194,6 @@ void front_free(struct front *front)
     gather_free(front->gather);
     changes_free(front->changes);
     liveness_free(front->liveness);
+    refresh_free(front->refresh);
     access_free(front->access);
 }

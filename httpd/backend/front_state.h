@@ -48,9 +48,10 @@ struct front {
     /* Answers a request that has failed with this PROTO_STATUS. `hint` may be NULL. */
     void (*answer_status)(struct request *request, unsigned status, const struct leader_hint *hint);
     bool always_forwards; /* clients cannot be redirected to the leader */
-    /* Clients send tokens as to etcd: without "Bearer", or by a certificate whose common name is the id
-     * of a token. */
-    bool has_etcd_tokens;
+    bool keeps_accounts;  /* all users and roles are kept in memory (accounts.h) */
+    /* Finds out who the client is, and sets request.token. Returns 0, or the status in `problem`. NULL:
+     * clients send a bearer token (access.h). */
+    int (*identify)(struct request *request, struct problem *problem);
     /* Sends what the requests of the turn need, if the modules of this folder do not. May be NULL, like
      * the next one. */
     void (*at_turn_end)(struct front *front);
@@ -85,6 +86,8 @@ struct front {
     bool is_forwarding_untold; /* raftd does not know the new value of `forwards` yet */
     uint64_t page_until_ms;    /* until then, for a web page */
     struct access *access;
+    struct refresh *refresh;
+    bool is_refreshing; /* its READ_INDEX must be forwarded */
     struct audit audit;
     void (*on_tokens)(struct front *front); /* called when tokens were created or deleted */
 

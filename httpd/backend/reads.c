@@ -39,7 +39,8 @@ struct reads {
     struct front *front;
     const struct read_call *call;
     struct request_list new;
-    uint64_t last_index; /* that a READ_INDEX returned; 0: the last one failed */
+    reads_index_fn *on_index; /* waits with them; may be NULL */
+    uint64_t last_index;      /* that a READ_INDEX returned; 0: the last one failed */
     bool may_read_ahead;
     struct read_queue confirmed, local;
     struct buffer message;
@@ -51,6 +52,7 @@ _Static_assert(HTTPD_READ_INDEX_CALLS_MAX == 1, "struct reads keeps one reply");
 struct read_round {
     struct reads *reads;
     struct request_list requests; /* except those in `ahead` */
+    reads_index_fn *on_index;     /* may be NULL */
     struct read_batch *ahead;     /* the READ that was sent with it, or NULL */
 };
 
@@ -216,6 +218,8 @@ static void on_read_index(void *context, unsigned status, struct wire_reader *bo
         reply.status = PROTO_STATUS_UNAVAILABLE;
         reply.hint = (struct leader_hint){0};
     }
+    if (round->on_index)
+        round->on_index(reads->front, reply.status, reply.index);
     if (reply.status == PROTO_STATUS_OK) {
         round_confirm(round, reply.index);
         free(round);
@@ -304,6 +308,8 @@ static void reads_send_round(struct reads *reads)
     struct read_round *round = memory_new_zeroed(1, sizeof(*round));
     struct request *request;
     round->reads = reads;
+    round->on_index = reads->on_index;
+    reads->on_index = NULL;
     TAILQ_INIT(&round->requests);
     question_ask(reads->front, &(struct question_options){.type = PROTO_READ_INDEX,
                                                           .on_end = on_read_index,
@@ -340,7 +346,8 @@ static void leave_lost_edges(struct reads *reads)
 void reads_at_turn_end(struct reads *reads)
 {
     leave_lost_edges(reads);
-    if (!TAILQ_EMPTY(&reads->new) && question_is_possible(reads->front, PROTO_READ_INDEX) &&
+    if ((!TAILQ_EMPTY(&reads->new) || reads->on_index) &&
+        question_is_possible(reads->front, PROTO_READ_INDEX) &&
         !gather_must_wait(reads->front->gather))
         reads_send_round(reads);
     reads_send_queue(reads, &reads->confirmed);
@@ -377,6 +384,11 @@ void reads_add(struct reads *reads, struct request *request)
     request_move(request, read->is_local ? &reads->local.requests : &reads->new);
     request_set_timeout(request, read->is_local ? reads->local.wait_ms : reads->confirmed.wait_ms,
                         on_timeout);
+}
+
+void reads_ask_index(struct reads *reads, reads_index_fn *on_index)
+{
+    reads->on_index = on_index;
 }
 
 struct reads *reads_new(struct front *front, const struct read_call *call)

@@ -39,5 +39,8 @@ struct reads *reads_new(struct front *front, const struct read_call *call);
 void reads_free(struct reads *reads);
 /* The request has its `read`. */
 void reads_add(struct reads *reads, struct request *request);
+/* Calls `on_index` with the result of the next READ_INDEX. Only one caller may wait at a time. */
+typedef void reads_index_fn(struct front *front, unsigned status, uint64_t index);
+void reads_ask_index(struct reads *reads, reads_index_fn *on_index);
 /* Sends the reads that have arrived, as far as raftd and storaged accept them. */
 void reads_at_turn_end(struct reads *reads);

@@ -18,8 +18,7 @@ static uint64_t waited_ms(const struct request *request)
 bool reconnect_is_possible(const struct request *request)
 {
     const struct front *front = request->front;
-    return !(edge_is_up(front, EDGE_STORAGED) && edge_is_up(front, EDGE_RAFTD)) &&
-           waited_ms(request) < HTTPD_RECONNECT_MS_MAX;
+    return !edges_are_up(front) && waited_ms(request) < HTTPD_RECONNECT_MS_MAX;
 }
 
 void reconnect_await(struct request *request)

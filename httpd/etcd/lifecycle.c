@@ -4,6 +4,7 @@
 #include "httpd/backend/changes.h"
 #include "httpd/backend/front.h"
 #include "httpd/backend/reads.h"
+#include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/bcrypt.h"
 #include "httpd/etcd/grpc_series.h"
 #include "httpd/etcd/health.h"
@@ -49,7 +50,8 @@ int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *e
     front->check_streams = check_streams;
     front->at_turn_end = at_turn_end;
     front->always_forwards = true;
-    front->has_etcd_tokens = true;
+    front->identify = auth_identify;
+    front->keeps_accounts = true;
     etcd->identity = identity_new(front);
     etcd->bcrypt = bcrypt_new(front->loop);
     etcd->counted = counted_new(front);

@@ -21,7 +21,8 @@ enum step {
 
 static bool is_busy(const struct connection *connection)
 {
-    return connection->state == CONNECTION_SERVING || connection->state == CONNECTION_ANSWERING;
+    return connection->state == CONNECTION_CHECKING || connection->state == CONNECTION_SERVING ||
+           connection->state == CONNECTION_ANSWERING;
 }
 
 /* ---- time limits ---- */
@@ -120,6 +121,35 @@ static bool begins_http2(const struct connection *connection, const uint8_t *byt
            !memcmp(bytes, preface, length);
 }
 
+static void follow_head(struct connection *connection)
+{
+    struct request *request = &connection->request;
+    connection->must_linger = request->state == REQUEST_REFUSED && request->closes;
+    if (request->state == REQUEST_CHECKING) {
+        connection->state = CONNECTION_CHECKING;
+        connection->deadline_ms = NO_DEADLINE;
+    } else if (connection->must_linger || !request_has_body(request)) {
+        complete(connection);
+    } else {
+        connection->must_continue = request->head.expects_continue;
+        connection->body_left = request->head.content_length;
+        connection->chunks = (struct chunks){0};
+        connection->body_bytes = 0;
+        connection->body_started_ms = loop_now_ms(connection->server->loop);
+        connection->state = CONNECTION_BODY;
+    }
+}
+
+static enum step await_check(struct connection *connection)
+{
+    if (connection->request.state == REQUEST_CHECKING)
+        return STEP_WAIT;
+    follow_head(connection);
+    if (connection->state == CONNECTION_BODY)
+        limit_body(connection);
+    return STEP_ON;
+}
+
 /* Each of the following functions uses some of the bytes and returns how many. */
 
 static size_t use_head(struct connection *connection, const uint8_t *bytes, size_t length)
@@ -139,17 +169,7 @@ static size_t use_head(struct connection *connection, const uint8_t *bytes, size
         return skipped;
     }
     request_begin(request, (const char *)bytes + skipped, head);
-    connection->must_linger = request->state == REQUEST_REFUSED && request->closes;
-    if (connection->must_linger || !request_has_body(request)) {
-        complete(connection);
-    } else {
-        connection->must_continue = request->head.expects_continue;
-        connection->body_left = request->head.content_length;
-        connection->chunks = (struct chunks){0};
-        connection->body_bytes = 0;
-        connection->body_started_ms = loop_now_ms(connection->server->loop);
-        connection->state = CONNECTION_BODY;
-    }
+    follow_head(connection);
     return skipped + head;
 }
 
@@ -502,7 +522,7 @@ static enum step (*const steps[])(struct connection *connection) = {
     [CONNECTION_GREETING] = greet,    [CONNECTION_HEAD] = read_request,
     [CONNECTION_BODY] = read_request, [CONNECTION_SERVING] = serve,
     [CONNECTION_ANSWERING] = answer,  [CONNECTION_HTTP2] = run_http2,
-    [CONNECTION_LINGERING] = linger,
+    [CONNECTION_LINGERING] = linger,  [CONNECTION_CHECKING] = await_check,
 };
 
 /* Watches only for events that can be used now. What `is_readable` has left in the socket stays there:

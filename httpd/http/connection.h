@@ -1,8 +1,8 @@
 /* One connection of a client: reads its requests one after the other, and sends their answers.
  *
- *   GREETING --> HEAD --> BODY --> SERVING --> ANSWERING --+--> LINGERING --> end
- *                 ^                                        |
- *                 +----------------------------------------+
+ *   GREETING --> HEAD --> CHECKING --> BODY --> SERVING --> ANSWERING --+--> LINGERING --> end
+ *                 ^                                                     |
+ *                 +-----------------------------------------------------+
  *
  * A client may send its next requests early. They wait, partly in `input` and partly in the socket,
  * until the one before has been answered.
@@ -19,6 +19,7 @@
 enum connection_state {
     CONNECTION_GREETING, /* TLS */
     CONNECTION_HEAD,
+    CONNECTION_CHECKING, /* the body is not read until the request is admitted or refused */
     CONNECTION_BODY,
     CONNECTION_SERVING, /* the request is complete, and its answer is being made */
     CONNECTION_ANSWERING,

@@ -126,7 +126,7 @@ static void complete(struct exchange *exchange)
     struct request *request = &exchange->request;
     const struct head *head = &request->head;
     if (head->has_length && head->content_length != exchange->body_bytes &&
-        request->state == REQUEST_AUTHORIZED)
+        request->state <= REQUEST_AUTHORIZED)
         refuse(exchange, HTTP_BAD_REQUEST, "Content-Length is not the length of the body");
     request->server->new_requests++;
     request_complete(request);
@@ -141,21 +141,32 @@ static void send_continue(const struct exchange *exchange)
                                  fields.each, fields.count, NULL);
 }
 
-void exchange_on_head(struct exchange *exchange, bool has_body)
+/* The request has been admitted or refused, unless it is still being checked. */
+static void follow_head(struct exchange *exchange)
 {
     struct request *request = &exchange->request;
-    begin_request(exchange, has_body);
-    exchange->started_ms = http2_now_ms(http2_of(exchange));
-    if (!has_body) {
-        complete(exchange);
-    } else if (request->state != REQUEST_AUTHORIZED) {
+    exchange->is_checking = request->state == REQUEST_CHECKING;
+    if (request->state != REQUEST_AUTHORIZED)
         return;
+    if (request->has_whole_body) {
+        request_serve(request);
     } else if (request->route->is_stream) {
         exchange->is_served = true;
         request_serve(request);
     } else if (request->head.expects_continue) {
         send_continue(exchange);
     }
+}
+
+void exchange_on_head(struct exchange *exchange, bool has_body)
+{
+    begin_request(exchange, has_body);
+    exchange->started_ms = http2_now_ms(http2_of(exchange));
+    exchange->is_checking = exchange->request.state == REQUEST_CHECKING;
+    if (has_body)
+        follow_head(exchange);
+    else
+        complete(exchange);
 }
 
 /* ---- the body ---- */
@@ -167,7 +178,7 @@ static void allow_more(struct exchange *exchange)
     const struct request *request = &exchange->request;
     bool is_behind = request->on_body && (request->body.length >= request->route->body_bytes_max ||
                                           request->body.length >= HTTPD_STREAM_WINDOW_BYTES);
-    if (exchange->not_allowed < HTTPD_STREAM_WINDOW_BYTES / 4 || is_behind)
+    if (exchange->not_allowed < HTTPD_STREAM_WINDOW_BYTES / 4 || is_behind || exchange->is_checking)
         return;
     (void)nghttp2_session_consume_stream(http2_of(exchange)->session, exchange->id,
                                          exchange->not_allowed);
@@ -311,6 +322,8 @@ void exchange_continue(struct exchange *exchange)
 {
     const struct request *request = &exchange->request;
     struct http2 *http2 = http2_of(exchange);
+    if (exchange->is_checking)
+        follow_head(exchange);
     if (request_has_answer(request) && !exchange->is_answering) {
         exchange->sent_ms = http2_now_ms(http2);
         answer(exchange);

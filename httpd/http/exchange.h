@@ -18,6 +18,7 @@ struct exchange {
     int32_t id;
     bool is_ready;    /* it is in `ready` */
     unsigned refusal; /* the status if the fields cannot be read; or 0 */
+    bool is_checking; /* the request was neither admitted nor refused with its head */
     bool is_served;   /* the route takes the body in parts */
     size_t
         not_allowed; /* bytes of the body in place of which the client may not send new ones yet */

@@ -25,6 +25,7 @@ struct problem {
     uint64_t revision;    /* the key's current revision, 0 if it does not exist */
     uint64_t oldest_revision; /* with 410: of the history; 0: the answer does not mention it */
     enum overrun limit;       /* that the client has reached, if any */
+    bool is_undecided;        /* with 503: the request may be allowed after server.hold */
     bool close; /* the end of the request is not certain: the connection must be closed */
 };
 

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/wire.h"
 #include "httpd/http/connection.h"
+#include "httpd/http/stream.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -148,6 +149,8 @@ void request_answer(struct request *request, unsigned status, struct reply answe
 
 void request_answer_problem(struct request *request, const struct problem *problem)
 {
+    if (problem->is_undecided && request->server->hold(request))
+        return;
     request->closes = request->closes || problem->close;
     request_overrun(request, problem->limit);
     if (request->server->answer_problem)
@@ -197,6 +200,7 @@ static void reset(struct request *request)
     request->closes = request->waits_long = request->has_whole_body = false;
     request->started_us = clock_monotonic_us();
     request->token = 0;
+    request->knowledge = KNOWLEDGE_LOCAL;
     request->limit = OVERRUN_NONE;
     request->claim =
         (struct budget_claim){&request->server->budget, &request->connection->share, request};
@@ -251,9 +255,12 @@ static int read_target(struct request *request, struct problem *problem)
     if (uri_parse(request->head.target, request->head.target_bytes,
                   request->text.bytes + request->text.length, &request->uri, &error))
         return problem_set(problem, HTTP_BAD_REQUEST, "%s", error.text);
-    int status = find_route(request, problem);
-    if (!status)
-        status = request->server->authorize(request, problem);
+    return find_route(request, problem);
+}
+
+static int check_route(struct request *request, struct problem *problem)
+{
+    int status = request->server->authorize(request, problem);
     if (status)
         return status;
     const struct uri_parameter *unknown =
@@ -283,9 +290,12 @@ static int check_body_size(const struct request *request, size_t more, struct pr
 
 static int check_all_bodies(const struct request *request, size_t more, struct problem *problem)
 {
-    /* The messages of a stream pile up while its client does not read. They leave half to others. */
+    /* The messages of a stream pile up while its client does not read. They leave half to others, and so
+     * do the bodies that arrive with HTTP/2 before their client is admitted. */
     bool piles_up = request->on_body && request->body.length > HTTPD_STREAM_BACKLOG_BYTES;
-    if (request->server->bodies_bytes + more <= HTTPD_BODIES_BYTES_MAX / (piles_up ? 2 : 1))
+    bool is_stranger = request->state == REQUEST_CHECKING && request->list;
+    if (request->server->bodies_bytes + more <=
+        HTTPD_BODIES_BYTES_MAX / (piles_up || is_stranger ? 2 : 1))
         return 0;
     problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
                 "overloaded: the requests in progress have too many bytes; nothing was done");
@@ -304,6 +314,7 @@ static int admit_body(const struct request *request, struct problem *problem)
         return problem_set(problem, HTTP_BAD_REQUEST, "this request must not have a body");
     if (length > LIMIT_VALUE_BYTES_CAP)
         length = LIMIT_VALUE_BYTES_CAP + 1u; /* above every limit, and no sum overflows */
+    length -= length < request->bytes_reserved ? length : request->bytes_reserved;
     int status = check_body_size(request, length, problem);
     return status ? status : check_all_bodies(request, length, problem);
 }
@@ -369,16 +380,11 @@ static int check_client(const struct request *request, struct problem *problem)
     return 0;
 }
 
-/* Continues after the head was parsed. */
+/* Continues after the route was found. */
 static void admit(struct request *request, int status, struct problem *problem)
 {
-    if (!status) {
-        request->closes = request->head.closes;
-        request->method = route_method(request->head.method);
-        status = check_client(request, problem);
-    }
     if (!status)
-        status = read_target(request, problem);
+        status = check_route(request, problem);
     if (!status)
         status = admit_body(request, problem);
     if (!status) {
@@ -391,6 +397,19 @@ static void admit(struct request *request, int status, struct problem *problem)
     request_answer_problem(request, problem);
 }
 
+/* Continues after the head was parsed. */
+static void check_head(struct request *request, int status, struct problem *problem)
+{
+    if (!status) {
+        request->closes = request->head.closes;
+        request->method = route_method(request->head.method);
+        status = check_client(request, problem);
+    }
+    if (!status)
+        status = read_target(request, problem);
+    admit(request, status, problem);
+}
+
 void request_begin(struct request *request, const char *head, size_t length)
 {
     struct problem problem;
@@ -398,7 +417,7 @@ void request_begin(struct request *request, const char *head, size_t length)
     (void)buffer_reserve(&request->text, 2 * length);
     buffer_append(&request->text, head, length);
     int status = head_parse((char *)request->text.bytes, length, &request->head, &problem);
-    admit(request, status, &problem);
+    check_head(request, status, &problem);
 }
 
 void request_begin_2(struct request *request, bool has_body, const struct problem *refusal)
@@ -412,7 +431,7 @@ void request_begin_2(struct request *request, bool has_body, const struct proble
     if (refusal)
         request_refuse(request, refusal);
     else
-        admit(request, status, &problem);
+        check_head(request, status, &problem);
 }
 
 /* ---- the body ---- */
@@ -446,7 +465,7 @@ bool request_add_body(struct request *request, const uint8_t *bytes, size_t leng
 {
     struct problem problem;
     struct buffer *body = &request->body;
-    if (request->state != REQUEST_AUTHORIZED && !request->on_body)
+    if (request->state > REQUEST_AUTHORIZED && !request->on_body)
         return true; /* nobody reads it */
     int status = request->on_body
                      ? 0
@@ -480,7 +499,10 @@ static int authorize_again(struct request *request, struct problem *problem)
     if (request->server->is_still_authorized(request))
         return 0;
     int status = request->server->authorize(request, problem);
-    if (status || request->token == token || token == REQUEST_UNDECIDED)
+    if (!status && (request->token == token || !request->route->prepare))
+        return 0;
+    request->token = token;
+    if (status)
         return status;
     return problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
                        "the access tokens have changed; nothing was done");
@@ -489,14 +511,8 @@ static int authorize_again(struct request *request, struct problem *problem)
 static void call_handler(struct request *request)
 {
     struct problem problem;
-    if (request->token == REQUEST_UNDECIDED)
-        loop_timer_cancel(request->server->loop, &request->timeout);
     if (authorize_again(request, &problem)) {
         request_answer_problem(request, &problem);
-        return;
-    }
-    if (request->token == REQUEST_UNDECIDED) {
-        request_set_timeout(request, HTTPD_TOKEN_POLL_MS, request_serve);
         return;
     }
     enter(request, REQUEST_SERVING);
@@ -518,6 +534,33 @@ void request_serve_again(struct request *request)
     request_stop_waiting(request);
     enter(request, REQUEST_AUTHORIZED);
     request_serve(request);
+}
+
+static void drop_data(struct request *request)
+{
+    if (request->data)
+        request->free_data(request->data);
+    request->data = NULL;
+    request->read = NULL;
+    request->write = NULL;
+}
+
+void request_resume(struct request *request, enum request_knowledge knowledge)
+{
+    struct problem problem;
+    request_stop_waiting(request);
+    request->knowledge = knowledge;
+    if (request->state == REQUEST_CHECKING) {
+        drop_data(request);
+        admit(request, 0, &problem);
+        request_wake(request);
+    } else if (request->state == REQUEST_ANSWERED) {
+        stream_wake(request->answer.stream);
+    } else if (request->state == REQUEST_SERVING) {
+        request_serve_again(request);
+    } else {
+        request_serve(request);
+    }
 }
 
 void request_complete(struct request *request)
@@ -594,16 +637,12 @@ void request_end(struct request *request)
     reply_free(&request->answer);
     request->server->bodies_bytes -= request->bytes_reserved;
     request->bytes_reserved = 0;
-    if (request->data)
-        request->free_data(request->data);
-    request->data = NULL;
+    drop_data(request);
     budget_release(&request->claim);
     budget_hold(&request->claim, &request->claim.sending, 0);
     assert(!request->claim.bytes);
     request->on_body = NULL;
     request->trailers.length = 0;
-    request->read = NULL;
-    request->write = NULL;
     request_drop_body(request);
     buffer_clear(&request->text, HTTPD_BODY_KEEP_BYTES_MAX);
     enter(request, REQUEST_IDLE);

@@ -5,7 +5,8 @@
  *               +-> REFUSED <+    +--request_serve_again---+
  *
  * Invariant 13: only request_serve calls the handler of a route, and only in the state AUTHORIZED.
- * request_end returns from every state to IDLE.
+ * request_end returns from every state to IDLE. A request that would be denied first waits in its state,
+ * and request_resume repeats the step.
  *
  * The struct belongs to its connection and is used again for the next request there. With HTTP/2, a
  * connection has one for each request in progress. There, a route with `is_stream` is served after
@@ -27,13 +28,10 @@
 #include <stdbool.h>
 #include <sys/queue.h>
 
-/* As request.token: server.authorize cannot decide yet, and is asked again before the handler runs. */
-#define REQUEST_UNDECIDED (UINT64_MAX - 3)
-
 /* The last valid ones on a connection, so that they are hashed only once. */
 struct request_credentials {
     uint64_t generation, token;
-    unsigned index; /* in the list of tokens of this generation */
+    unsigned index; /* in the list of tokens, where the last one was found */
     size_t length;  /* 0: they are not in a header field */
     char text[HTTPD_CREDENTIALS_BYTES_MAX];
     char certificate[4 * 64 + 1]; /* the common name of the client's, or "" */
@@ -60,6 +58,13 @@ enum request_state {
     REQUEST_DROPPED, /* the connection ends without an answer (request_drop) */
 };
 
+/* What the decisions about the client's rights are based on. */
+enum request_knowledge {
+    KNOWLEDGE_LOCAL,        /* what the node happens to have applied */
+    KNOWLEDGE_CURRENT,      /* a state that is at least as new as the request */
+    KNOWLEDGE_UNOBTAINABLE, /* the same as LOCAL, after an attempt to get more has failed */
+};
+
 struct request {
     struct connection *connection;
     struct server *server;
@@ -79,6 +84,7 @@ struct request {
     bool is_local;                           /* it has connected from this machine */
     uint64_t token;                          /* the number of its token (proto/token.h); 0: none */
     struct request_credentials *credentials; /* of the connection */
+    enum request_knowledge knowledge;
 
     unsigned method; /* enum route_method */
     /* Set by the route if the answer may take minutes. A client that shuts down its side in the
@@ -135,7 +141,7 @@ static inline bool request_has_answer(const struct request *request)
 /* ---- called by the connection ---- */
 
 /* `head` is a complete head, which is copied. If the request is refused, it has its answer
- * afterwards. */
+ * afterwards. If it is still CHECKING, request_wake is called when that has changed. */
 void request_begin(struct request *request, const char *head, size_t length);
 /* The same with HTTP/2, after the fields were added to `text` (head_read_fields). `refusal`: why some
  * were left out, or NULL. */
@@ -171,6 +177,8 @@ const char *request_address(const struct request *request, char into[INET6_ADDRS
 
 /* The handler has done nothing, and begins again. */
 void request_serve_again(struct request *request);
+/* Ends server.hold: checks or serves the request again, or wakes its stream. */
+void request_resume(struct request *request, enum request_knowledge knowledge);
 /* Continues at the end of the turn, because there is an answer, or more of it. */
 void request_wake(struct request *request);
 /* Removes the first bytes of the body. */

@@ -65,6 +65,8 @@ struct server {
     int (*authorize)(struct request *request, struct problem *problem);
     /* false: `authorize` must be asked again. */
     bool (*is_still_authorized)(const struct request *request);
+    /* For problem.is_undecided: keeps the request until request_resume. false: it must be answered. */
+    bool (*hold)(struct request *request);
     /* Answers a request with an error; NULL: as reply_problem. */
     void (*answer_problem)(struct request *request, const struct problem *problem);
     /* For request.question: the request has ended; the question must end now. */

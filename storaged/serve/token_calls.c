@@ -11,8 +11,9 @@
 
 #include <stdlib.h>
 
+/* A front end. It stays in the list between its calls. */
 struct token_call {
-    struct waiting waiting;
+    struct waiting waiting; /* without a correlation: its call has been answered */
     uint64_t known_version;
 };
 
@@ -21,6 +22,7 @@ struct token_calls {
     struct user_feed *users;
     struct waiting_list list;
     uint64_t version_seen; /* no call waits for an older one */
+    bool has_old_front;    /* which does not know TOKENS_CHANGED */
     struct buffer reply;
 };
 
@@ -62,7 +64,7 @@ static void call_end(struct token_call *call)
     free(call);
 }
 
-/* Answers the calls that do not know the current version, or all of them. */
+/* Tells the front ends that do not know the current version, or all of them. */
 static void answer(struct token_calls *calls, bool is_for_all)
 {
     struct waiting *each = LIST_FIRST(&calls->list), *next;
@@ -75,11 +77,14 @@ static void answer(struct token_calls *calls, bool is_for_all)
         if (code == 1)
             code = fill_reply(calls);
         struct buffer copied = {.bytes = calls->reply.bytes, .length = calls->reply.length};
-        if (!code)
-            bus_reply(&each->route, PROTO_TOKENS_OK, &copied);
-        else /* the front end asks again, and refuses requests until it knows the tokens */
+        bool is_asked = each->route.correlation != 0;
+        if (!code && (is_asked || !calls->has_old_front))
+            bus_reply(&each->route, is_asked ? PROTO_TOKENS_OK : PROTO_TOKENS_CHANGED, &copied);
+        else if (
+            is_asked) /* the front end asks again, and refuses requests until it knows the tokens */
             bus_refuse(&each->route, PROTO_STATUS_DAMAGED, "the tokens cannot be read");
-        call_end(call);
+        each->route.correlation = 0;
+        call->known_version = version_of(calls);
     }
     calls->version_seen = version_of(calls);
     buffer_clear(&calls->reply, LIMIT_BATCH_BYTES_SOFT);
@@ -116,6 +121,11 @@ int token_calls_on_request(struct token_calls *calls, struct bus_request *reques
     call->known_version = known_version;
     answer(calls, false);
     return 0;
+}
+
+void token_calls_on_old_front(struct token_calls *calls)
+{
+    calls->has_old_front = true;
 }
 
 void token_calls_on_gone(struct token_calls *calls, uint64_t link)

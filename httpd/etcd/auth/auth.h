@@ -7,6 +7,9 @@
 /* authenticate.c */
 void auth_serve_authenticate(struct request *request);
 
+/* identify.c: for front.identify */
+int auth_identify(struct request *request, struct problem *problem);
+
 /* queries.c */
 request_fn auth_serve_status, auth_serve_user_get, auth_serve_user_list, auth_serve_role_get,
     auth_serve_role_list;

@@ -1,4 +1,4 @@
-/* Authenticate. A user's secret (backend/login.h) is derived from the password. If the cluster knows its
+/* Authenticate. A user's secret (login.h) is derived from the password. If the cluster knows its
  * hash, that proves the password. Only the first login checks the stored bcrypt hash, and writes. */
 #include "httpd/backend/access.h"
 #include "httpd/etcd/auth/auth.h"
@@ -163,32 +163,24 @@ static void log_in_user(struct auth_call *auth, struct bytes password)
 
 /* ---- the method ---- */
 
-static void log_in(struct auth_call *auth)
-{
-    struct call *call = &auth->call;
-    const struct etcd_authenticate_request *message = call->message;
-    const struct front *front = call->request->front;
-    struct problem problem;
-    if (access_version(front) && !access_is_closed(front))
-        call_fail(call, &etcd_auth_not_enabled);
-    else if (access_check_login(call->request, &problem))
-        refuse(call, &problem);
-    else if (access_is_token(front, message->name, message->password))
-        answer_token(call, message->name, message->password);
-    else if (may_guess(call))
-        log_in_user(auth, message->password);
-}
-
-/* A token needs no quorum. */
+/* A valid token needs no quorum. */
 void auth_serve_authenticate(struct request *request)
 {
     struct auth_call *auth = call_begin(request, &etcd_authenticate_request_schema, sizeof(*auth));
     if (!auth)
         return;
-    const struct etcd_authenticate_request *message = auth->call.message;
-    if (!access_accounts(request->front)->state.users ||
-        access_is_token(request->front, message->name, message->password))
-        log_in(auth);
-    else
-        auth_catch_up(auth, log_in);
+    struct call *call = &auth->call;
+    const struct etcd_authenticate_request *message = call->message;
+    bool is_token = access_is_token(request->front, message->name, message->password);
+    struct problem problem;
+    if (!is_token && !call_is_current(call))
+        return;
+    if (!access_is_closed(request->front))
+        call_fail(call, &etcd_auth_not_enabled);
+    else if (access_check_login(request, &problem))
+        refuse(call, &problem);
+    else if (is_token)
+        answer_token(call, message->name, message->password);
+    else if (may_guess(call))
+        log_in_user(auth, message->password);
 }

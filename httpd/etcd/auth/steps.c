@@ -62,6 +62,7 @@ static void on_read(struct request *request, const struct read_record *record, u
     struct auth_call *auth = request->data;
     (void)record;
     auth->index = index;
+    request->knowledge = KNOWLEDGE_CURRENT;
     request_stop_waiting(request);
     auth->next(auth);
 }

@@ -1,8 +1,8 @@
 /* What the methods of Auth share. */
 #pragma once
 
-#include "httpd/backend/login.h"
 #include "httpd/etcd/auth/bcrypt.h"
+#include "httpd/etcd/auth/login.h"
 
 struct auth_call {
     union {

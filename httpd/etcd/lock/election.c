@@ -196,10 +196,10 @@ static void on_observe(struct duplex *duplex, const void *message)
     observer->queue.on_read = on_change;
     const struct etcd_error *error =
         queue_open(&observer->queue, duplex->out.request, leader->name);
-    if (error)
-        duplex_end(duplex, error);
-    else
+    if (!error)
         queue_read(&observer->queue, 0);
+    else if (error != &etcd_no_permission || duplex_is_current(duplex))
+        duplex_end(duplex, error);
 }
 
 static void free_observer(struct duplex *duplex)

@@ -41,7 +41,7 @@ const struct etcd_error *queue_open(struct queue *queue, struct request *request
 {
     if (name.length >= LIMIT_KEY_BYTES_CAP)
         return etcd_key_too_long(LIMIT_KEY_BYTES_CAP);
-    queue->request = request;
+    queue->prefix.length = queue->end.length = 0; /* it may have been refused before */
     buffer_append(&queue->prefix, name.bytes, name.length);
     buffer_append(&queue->prefix, "/", 1);
     buffer_append(&queue->end, name.bytes, name.length);
@@ -51,7 +51,10 @@ const struct etcd_error *queue_open(struct queue *queue, struct request *request
                                                .limit = !queue->needs_all,
                                                .keys_only = queue->needs_all,
                                                .sort_target = ETCD_SORT_CREATE};
-    return keys_check_access(request, TOKEN_READ, queue->range.key, queue->range.range_end);
+    const struct etcd_error *error =
+        keys_check_access(request, TOKEN_READ, queue->range.key, queue->range.range_end);
+    queue->request = error ? NULL : request;
+    return error;
 }
 
 /* ---- waiting ---- */

@@ -4,6 +4,7 @@
 #include "common/text.h"
 #include "httpd/backend/access.h"
 #include "httpd/backend/reconnect.h"
+#include "httpd/backend/refresh.h"
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
@@ -32,6 +33,14 @@ enum encoding call_encoding(const struct request *request)
 bool call_has_access(const struct request *request)
 {
     return request->route->access == ACCESS_EVERYONE || access_is_still_valid(request);
+}
+
+/* The client of a certificate cannot log in again. It was perhaps taken for an anonymous one, or has
+ * other rights now; its next attempt gets the verdict. */
+const struct etcd_error *call_lost_access(const struct request *request)
+{
+    return request->credentials->certificate[0] && !*access_credentials(request) ? &etcd_undecided
+                                                                                 : &etcd_no_token;
 }
 
 /* ---- errors ---- */
@@ -80,6 +89,14 @@ void etcd_answer_status(struct request *request, unsigned status, const struct l
 {
     const struct etcd_error *error = etcd_error_of_status(status);
     (void)hint;
+    if (status == PROTO_STATUS_NO_TOKEN) {
+        etcd_answer_error(request, call_lost_access(request));
+        return;
+    }
+    if (status == PROTO_STATUS_FORBIDDEN && !(request->write && request->write->kind)) {
+        call_fail(request->data, error); /* it was not storaged that has decided this */
+        return;
+    }
     if (write_is_too_new(request, status)) { /* no other node could do it either */
         etcd_answer_error(request, &etcd_not_capable);
         return;
@@ -261,7 +278,7 @@ void call_answer_encoded(struct call *call, struct buffer *body)
 void call_answer(struct call *call, const struct schema *schema, const void *answer)
 {
     if (!call_may_answer(call)) {
-        call_fail(call, &etcd_no_token);
+        call_fail(call, call_lost_access(call->request));
         return;
     }
     struct buffer body = {0};
@@ -277,9 +294,19 @@ void call_answer_header(struct call *call, uint64_t revision)
                 &(struct etcd_header_response){.header = call_header(call, revision)});
 }
 
+bool call_is_current(struct call *call)
+{
+    if (call->request->knowledge == KNOWLEDGE_CURRENT)
+        return true;
+    if (!refresh_hold(call->request))
+        etcd_answer_error(call->request, &etcd_undecided);
+    return false;
+}
+
 void call_fail(struct call *call, const struct etcd_error *error)
 {
-    etcd_answer_error(call->request, error);
+    if (error != &etcd_no_permission || call_is_current(call))
+        etcd_answer_error(call->request, error);
 }
 
 void call_fail_status(struct call *call, unsigned status)

@@ -36,6 +36,8 @@ struct call {
 enum encoding call_encoding(const struct request *request);
 /* False if the method needs a token, and that of the request was deleted since it began. */
 bool call_has_access(const struct request *request);
+/* The error for that case. */
+const struct etcd_error *call_lost_access(const struct request *request);
 
 /* Reads the message of the request. `bytes` is the size of the method's struct, which is zeroed. NULL:
  * the request was refused. If the request is served again (reconnect.h), it begins again. */
@@ -51,6 +53,10 @@ void call_answer_encoded(struct call *call, struct buffer *body);
 bool call_may_answer(const struct call *call);
 /* Answers with nothing but the header. */
 void call_answer_header(struct call *call, uint64_t revision);
+/* Whether the tokens and users are as new as the call, so that it may be denied (access_deny). If not, it
+ * begins again when they are, or fails with UNAVAILABLE. */
+bool call_is_current(struct call *call);
+/* With etcd_no_permission, only if call_is_current. */
 void call_fail(struct call *call, const struct etcd_error *error);
 void call_fail_status(struct call *call, unsigned status);
 /* For timeouts: ends what the method still waits for, and answers. */

@@ -1,6 +1,7 @@
 #include "httpd/etcd/rpc/duplex.h"
 
 #include "httpd/backend/liveness.h"
+#include "httpd/backend/refresh.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
@@ -10,6 +11,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* While so much is unsent, no further message of the client is read. */
 #define UNSENT_BYTES_MAX (256u << 10)
@@ -38,18 +40,35 @@ static void refuse_message(struct duplex *duplex)
     duplex_end(duplex, &invalid[duplex->encoding]);
 }
 
+bool duplex_is_current(struct duplex *duplex)
+{
+    if (duplex->out.request->knowledge == KNOWLEDGE_CURRENT)
+        return true;
+    duplex->is_held = refresh_hold(duplex->out.request);
+    if (!duplex->is_held)
+        duplex_end(duplex, &etcd_undecided);
+    return false;
+}
+
+/* Decoding JSON changes the text, which may be needed again. */
 static void take_message(struct duplex *duplex, struct bytes text)
 {
     const struct schema *schema = duplex->kind->request;
     struct error error;
     void *message = arena_new(&duplex->arena, schema->struct_bytes);
+    struct buffer copy = {0};
     duplex->has_message = true;
+    if (duplex->encoding == ENCODING_JSON && text.length) {
+        buffer_append(&copy, text.bytes, text.length);
+        text.bytes = copy.bytes;
+    }
     if (message_decode(schema, duplex->encoding, (uint8_t *)(uintptr_t)text.bytes, text.length,
                        &duplex->arena, message, &error))
         refuse_message(duplex);
     else
         duplex->kind->on_message(duplex, message);
     arena_clear(&duplex->arena);
+    buffer_free(&copy);
 }
 
 static bool is_busy(const struct duplex *duplex)
@@ -76,7 +95,9 @@ static void read_messages(struct duplex *duplex)
 {
     struct request *request = duplex->out.request;
     struct bytes rest = {request->body.bytes, request->body.length}, text;
-    while (!duplex->has_ended && has_space(duplex) && may_read(duplex) && !duplex->is_paused) {
+    duplex->is_held = duplex->is_held && request->list;
+    while (!duplex->has_ended && has_space(duplex) && may_read(duplex) && !duplex->is_paused &&
+           !duplex->is_held) {
         struct bytes before = rest;
         const struct etcd_error *error = frame_next(request, duplex->encoding, &rest, &text);
         if (error)
@@ -85,13 +106,22 @@ static void read_messages(struct duplex *duplex)
             on_half_close(duplex);
         if (!text.bytes)
             break;
-        if (duplex->kind->on_arrival && before.length - rest.length > duplex->allowed_bytes) {
+        size_t bytes = before.length - rest.length;
+        if (duplex->kind->on_arrival && bytes > duplex->allowed_bytes) {
             rest = before;
             duplex->kind->on_arrival(duplex, rest.length);
             break;
         }
-        duplex->allowed_bytes -= before.length - rest.length;
+        if (bytes > duplex->refreshed_bytes)
+            request->knowledge = KNOWLEDGE_LOCAL;
         take_message(duplex, text);
+        if (duplex->is_held) {
+            rest = before;
+            duplex->refreshed_bytes = rest.length;
+            break;
+        }
+        duplex->allowed_bytes -= bytes;
+        duplex->refreshed_bytes -= MIN(bytes, duplex->refreshed_bytes);
     }
     request_use_body(request, request->body.length - (duplex->has_ended ? 0 : rest.length));
 }
@@ -202,7 +232,7 @@ static void check(struct duplex *duplex)
     struct request *request = duplex->out.request;
     check_leader(duplex);
     if (!call_has_access(request))
-        duplex_end(duplex, &etcd_no_token);
+        duplex_end(duplex, call_lost_access(request));
 }
 
 /* A call that only waits for its last responses is completed like a unary one. The error must not be

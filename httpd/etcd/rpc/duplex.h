@@ -41,6 +41,8 @@ struct duplex {
     bool has_message;         /* the client has sent one */
     size_t allowed_bytes;     /* duplex_allow */
     bool is_paused;           /* set by the method: no message is read until the next on_space */
+    bool is_held;             /* the next message waits for duplex_is_current */
+    size_t refreshed_bytes; /* of messages that had arrived then; request.knowledge is for these */
     bool has_ended;
     const struct etcd_error *error; /* with which it ends; NULL: none */
 };
@@ -55,6 +57,9 @@ void duplex_send(struct duplex *duplex, const void *response);
 void duplex_send_bytes(struct duplex *duplex, const struct buffer *bytes);
 /* Reads the messages in the next bytes of the body. */
 void duplex_allow(struct duplex *duplex, size_t bytes);
+/* For on_message, before it denies: whether the tokens and users are as new as the message (access_deny).
+ * If not, the message comes again when they are, or the call ends with UNAVAILABLE. */
+bool duplex_is_current(struct duplex *duplex);
 /* Ends the call after what was sent. */
 void duplex_end(struct duplex *duplex, const struct etcd_error *error);
 /* Calls on_space soon. */

@@ -43,6 +43,8 @@ const struct etcd_error
     etcd_no_user = {ETCD_INVALID_ARGUMENT, PREFIX "user name is empty"},
     etcd_no_token = {ETCD_UNAUTHENTICATED, PREFIX "invalid auth token"},
     etcd_no_permission = {ETCD_PERMISSION_DENIED, PREFIX "permission denied"},
+    etcd_undecided = {ETCD_UNAVAILABLE,
+                      "this member cannot confirm the permissions of the client now"},
     etcd_not_capable = {ETCD_UNAVAILABLE, PREFIX "not capable"},
     etcd_stopped = {ETCD_UNAVAILABLE, PREFIX "server stopped"},
     etcd_deadline_exceeded = {ETCD_DEADLINE_EXCEEDED, "context deadline exceeded"},

@@ -36,8 +36,8 @@ extern const struct etcd_error etcd_no_key, etcd_duplicate_key, etcd_too_many_op
     etcd_key_not_found, etcd_invalid_sort, etcd_no_leader, etcd_unhealthy, etcd_no_member,
     etcd_not_leader, etcd_bad_peer_url, etcd_peer_url_exists, etcd_not_learner,
     etcd_learner_not_ready, etcd_auth_not_enabled, etcd_auth_failed, etcd_no_user, etcd_no_token,
-    etcd_no_permission, etcd_not_capable, etcd_unsupported, etcd_stopped, etcd_deadline_exceeded,
-    etcd_compressed, etcd_not_one_message;
+    etcd_no_permission, etcd_undecided, etcd_not_capable, etcd_unsupported, etcd_stopped,
+    etcd_deadline_exceeded, etcd_compressed, etcd_not_one_message;
 
 /* Appends the trailers with which a call of gRPC ends. `error` is NULL for OK. */
 void etcd_append_status(struct buffer *trailers, const struct etcd_error *error);

@@ -70,7 +70,7 @@ static enum stream_outcome render(struct stream *out)
     if (outcome == STREAM_TEXT || outcome == STREAM_WAIT)
         return outcome;
     const struct etcd_error *error =
-        may_answer ? etcd_error_of_status(PROTO_STATUS_UNKNOWN) : &etcd_no_token;
+        may_answer ? etcd_error_of_status(PROTO_STATUS_UNKNOWN) : call_lost_access(out->request);
     out->request->grpc_code = outcome == STREAM_END ? ETCD_OK : error->code;
     if (splice->call->encoding == ENCODING_JSON)
         return outcome;

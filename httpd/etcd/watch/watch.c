@@ -85,6 +85,12 @@ static void refuse_at(struct watch_stream *stream, enum overrun limit, const cha
     refuse(stream, reason);
 }
 
+static void deny(struct watch_stream *stream)
+{
+    if (duplex_is_current(&stream->duplex))
+        refuse(stream, etcd_no_permission.text);
+}
+
 static int64_t choose_id(struct watch_stream *stream)
 {
     while (watch_stream_find(stream, stream->next_id))
@@ -149,7 +155,7 @@ static void create(struct watch_stream *stream, const struct etcd_watch_create_r
     struct bytes key = create->key.length ? create->key : (struct bytes){zero, 1};
     const struct request *request = stream->duplex.out.request;
     if (keys_check_access(request, TOKEN_READ, key, create->range_end))
-        refuse(stream, etcd_no_permission.text);
+        deny(stream);
     else if (!keys_contain(key, create->range_end, key))
         refuse(stream, "mvcc: watcher range is empty");
     else if (create->watch_id && watch_stream_find(stream, create->watch_id))

@@ -4,6 +4,7 @@
 #include "httpd/backend/edges.h"
 #include "httpd/backend/liveness.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/refresh.h"
 #include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/deadline.h"
@@ -279,6 +280,16 @@ bool availability_is_joining(const struct front *front)
 bool call_has_access(const struct request *request)
 {
     return true;
+}
+
+const struct etcd_error *call_lost_access(const struct request *request)
+{
+    return &etcd_no_token;
+}
+
+bool refresh_hold(struct request *request)
+{
+    return false;
 }
 
 int access_check_key(const struct request *request, uint8_t right, const uint8_t *key,

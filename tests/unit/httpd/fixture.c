@@ -5,6 +5,7 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/edges.h"
+#include "httpd/backend/reads.h"
 #include "httpd/http/listener.h"
 #include "httpd/lifecycle.h"
 #include "proto/availability.h"
@@ -273,6 +274,14 @@ static void raftd_request(void *context, struct bus_request *request)
         ck_assert_int_eq(barrier_decode(&request->body, &fixture->barrier), 0);
         return;
     }
+    if (request->type == PROTO_READ_INDEX && fixture->front.is_refreshing) {
+        fixture->refreshes++;
+        read_index_ok_encode(
+            &fixture->reply,
+            &(struct read_index_reply){.status = fixture->refresh_status, .index = fixture->index});
+        bus_reply(&request->route, PROTO_READ_INDEX_OK, &fixture->reply);
+        return;
+    }
     fixture->calls++;
     if (fixture->then)
         loop_before_wait(fixture->front.loop, &fixture->then_task, fixture_then, fixture);
@@ -306,6 +315,21 @@ static void answer_tokens(struct fixture *fixture)
     bus_reply(&fixture->tokens_route, PROTO_TOKENS_OK, &fixture->tokens);
 }
 
+/* Its READ has no keys. */
+static bool answer_refresh(struct fixture *fixture, const struct bus_request *request)
+{
+    const struct read_call *call = fixture->front.read_call;
+    struct wire_reader body = request->body;
+    struct message_list list;
+    struct read_head head;
+    if (request->type != call->type || read_decode(&body, &head, &list) || list.left)
+        return false;
+    format_begin(&fixture->reply, call->reply, &(struct read_ok_head){head.index_min});
+    bus_reply(&request->route, call->type == PROTO_READ ? PROTO_READ_OK : PROTO_LOOKUP_OK,
+              &fixture->reply);
+    return true;
+}
+
 static void storaged_request(void *context, struct bus_request *request)
 {
     struct fixture *fixture = context;
@@ -325,7 +349,7 @@ static void storaged_request(void *context, struct bus_request *request)
     }
     if (request->type == PROTO_FOLLOW)
         request->type = PROTO_EVENTS; /* they differ only after a compaction */
-    if (fixture->on_storaged)
+    if (!answer_refresh(fixture, request) && fixture->on_storaged)
         fixture->on_storaged(fixture, request);
 }
 

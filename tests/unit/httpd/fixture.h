@@ -67,6 +67,10 @@ struct fixture {
     struct bus_route tokens_route;
     bool is_asked_for_tokens;
 
+    /* Both daemons answer the rounds of backend/refresh.h, which are not counted as `calls`. */
+    unsigned refreshes;
+    uint16_t refresh_status; /* raftd's answer */
+
     /* What raftd received. */
     unsigned calls;
     uint16_t last_type;

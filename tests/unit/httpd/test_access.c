@@ -242,32 +242,63 @@ START_TEST(test_access_wrong_tokens_are_refused)
 }
 END_TEST
 
-/* They send the token without a scheme. What is no token of ours may be one of another cluster, and counts
- * as a wrong one as long as there are tokens. */
-START_TEST(test_access_clients_of_etcd)
+/* Other credentials are not for this server, so the client counts as anonymous. */
+START_TEST(test_access_tokens_need_their_scheme)
 {
     static const struct {
         const char *header;
-        int status, status_of_httpd;
+        int status;
     } cases[] = {
-        {"Authorization: conure_all_" SECRET_OF_ALL "\r\n", 200, 401},
-        {"Authorization: Bearer conure_all_" SECRET_OF_ALL "\r\n", 200, 200},
-        {"Authorization: all_" SECRET_OF_ALL "\r\n", 401, 401},
-        {"Authorization: other12_all_" SECRET_OF_ALL "\r\n", 401, 401},
-        {"Authorization: Basic YTpi\r\n", 401, 401},
-        {"", 401, 401},
+        {"Authorization: conure_all_" SECRET_OF_ALL "\r\n", 401},
+        {"Authorization: Bearer conure_all_" SECRET_OF_ALL "\r\n", 200},
+        {"Authorization: all_" SECRET_OF_ALL "\r\n", 401},
+        {"Authorization: other12_all_" SECRET_OF_ALL "\r\n", 401},
+        {"Authorization: Basic YTpi\r\n", 401},
+        {"", 401},
     };
     fixture_open(&fixture, FOLLOWER_REDIRECT);
-    for (unsigned i = 0; i < 3 * sizeof(cases) / sizeof(*cases); i++) {
-        unsigned row = i / 3, way = i % 3; /* httpd, etcdd, and etcdd without tokens */
-        fixture.front.has_etcd_tokens = way > 0;
-        fixture_set_tokens(&fixture, tokens, way < 2 ? 1 : 0);
+    fixture_set_tokens(&fixture, tokens, 1);
+    for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct fixture_answer answer =
-            fixture_do(&fixture, "GET /openapi.json", cases[row].header, NULL);
-        int expected = way == 0 ? cases[row].status_of_httpd : way == 1 ? cases[row].status : 200;
-        ck_assert_msg(answer.status == expected, "%s: %d", cases[row].header, answer.status);
+            fixture_do(&fixture, "GET /openapi.json", cases[i].header, NULL);
+        ck_assert_msg(answer.status == cases[i].status, "%s: %d", cases[i].header, answer.status);
         fixture_answer_free(&answer);
     }
+    fixture_close(&fixture);
+}
+END_TEST
+
+START_TEST(test_access_only_denials_ask_the_leader)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture_set_tokens(&fixture, tokens, TOKENS_COUNT);
+    fixture.result = &(struct command_result){.revision = 77};
+    ck_assert_int_eq(ask("writer", "PUT /kv/a/x", "v"), 200);
+    ck_assert_uint_eq(fixture.refreshes, 0);
+    ck_assert_int_eq(ask("reader", "PUT /kv/a/x", "v"), 403);
+    ck_assert_uint_eq(fixture.refreshes, 1);
+    fixture.refresh_status = PROTO_STATUS_UNAVAILABLE;
+    ck_assert_int_eq(ask("reader", "PUT /kv/a/x", "v"), 503);
+    ck_assert_int_eq(ask("unknown", "PUT /kv/a/x", "v"), 503);
+    ck_assert_int_eq(ask("", "PUT /kv/a/x", "v"), 503);
+    ck_assert_int_eq(ask("", "GET /whoami", NULL), 401);
+    ck_assert_uint_eq(fixture.refreshes, 5);
+    ck_assert_uint_eq(fixture.calls, 1);
+    fixture_close(&fixture);
+}
+END_TEST
+
+/* Its tokens may have been deleted long ago. */
+START_TEST(test_access_joining_node_shows_no_tokens)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture_set_tokens(&fixture, tokens, TOKENS_COUNT);
+    fixture.availability.state.kind = AVAILABILITY_LEARNING;
+    fixture.refresh_status = PROTO_STATUS_UNAVAILABLE;
+    fixture_set_leader(&fixture, false);
+    while (fixture.front.availability.version != fixture.availability.version)
+        fixture_turn(&fixture, 1);
+    ck_assert_int_eq(ask("all", "GET /tokens", NULL), 503);
     fixture_close(&fixture);
 }
 END_TEST
@@ -459,7 +490,8 @@ END_TEST
 
 UNIT_MAIN("access", test_access_every_right_for_every_route,
           test_access_only_readers_of_all_keys_see_prefixes, test_access_no_route_is_forgotten,
-          test_access_wrong_tokens_are_refused, test_access_clients_of_etcd,
+          test_access_wrong_tokens_are_refused, test_access_tokens_need_their_scheme,
+          test_access_only_denials_ask_the_leader, test_access_joining_node_shows_no_tokens,
           test_access_nodes_wait_for_the_cluster_key, test_access_too_many_wrong_tokens,
           test_access_attempts_are_counted_for_each_network, test_access_changes_apply_immediately,
           test_access_proxied_requests_are_not_local, test_access_writes_carry_the_token,

@@ -261,6 +261,8 @@ static void try_call(const struct row *row, const char *path, char who, bool is_
     struct http2_call call;
     http2_client_open(&client, &fixture, 0);
     fixture.calls = storaged_calls = 0;
+    if (!is_allowed)
+        clock_advance_us(1000ULL * HTTPD_REFRESH_PACE_MS);
     begin_call(&call, &client, row, path, who);
     HTTP2_WAIT_FOR(&client,
                    call.has_ended || call.answer.length || fixture.calls || storaged_calls);
@@ -313,6 +315,38 @@ START_TEST(test_etcd_rights_allowed_calls_are_not_refused)
 }
 END_TEST
 
+#define SECRET_OF_BOTH "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
+
+/* A token needs no scheme. What is no token of ours may be one of another cluster, and counts as a wrong
+ * one as long as there are tokens. */
+START_TEST(test_etcd_rights_forms_of_credentials)
+{
+    static const struct {
+        const char *header;
+        int status;
+    } cases[] = {
+        {"Authorization: conure_both_" SECRET_OF_BOTH "\r\n", 200},
+        {"Authorization: Bearer conure_both_" SECRET_OF_BOTH "\r\n", 200},
+        {"Authorization: both_" SECRET_OF_BOTH "\r\n", 401},
+        {"Authorization: other12_both_" SECRET_OF_BOTH "\r\n", 401},
+        {"Authorization: Basic YTpi\r\n", 401},
+        {"", 400}, /* "user name is empty" */
+    };
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    for (unsigned count = 0; count < 2; count++) {
+        fixture_set_tokens(&fixture, tokens, count);
+        for (size_t i = 0; i < COUNT(cases); i++) {
+            struct fixture_answer answer =
+                fixture_do(&fixture, "POST /v3/auth/status", cases[i].header, "{}");
+            ck_assert_msg(answer.status == (count ? cases[i].status : 200), "%s: %s",
+                          cases[i].header, answer.text);
+            fixture_answer_free(&answer);
+        }
+    }
+    fixture_close(&fixture);
+}
+END_TEST
+
 START_TEST(test_etcd_rights_every_route_has_a_row)
 {
     for (const struct route *route = etcd_routes; route->path; route++) {
@@ -325,4 +359,5 @@ START_TEST(test_etcd_rights_every_route_has_a_row)
 END_TEST
 
 UNIT_MAIN("etcd_rights", test_etcd_rights_refused_calls_reach_no_backend,
-          test_etcd_rights_allowed_calls_are_not_refused, test_etcd_rights_every_route_has_a_row)
+          test_etcd_rights_allowed_calls_are_not_refused, test_etcd_rights_forms_of_credentials,
+          test_etcd_rights_every_route_has_a_row)

@@ -94,6 +94,35 @@ START_TEST(test_fronts_all_learn_that_a_token_exists)
 }
 END_TEST
 
+static void count_tokens(void *context, uint16_t type, struct wire_reader *body)
+{
+    struct tokens_head head;
+    struct message_list list;
+    ck_assert_uint_eq(type, PROTO_TOKENS_CHANGED);
+    ck_assert_int_eq(tokens_ok_decode(body, &head, &list), 0);
+    *(size_t *)context = list.left;
+}
+
+/* The front end's next call has not arrived yet. Otherwise it could get data after a deletion of which
+ * it does not know. */
+START_TEST(test_fronts_get_a_second_change_before_newer_data)
+{
+    struct buffer bytes = {0};
+    size_t count = 0;
+    open_fronts();
+    bus_client_free(fronts[0]);
+    fronts[0] = harness_dial_as(&harness, PROTO_ROLE_HTTPD, 9, count_tokens, &count);
+    tokens_encode(&bytes, 0);
+    send_from(0, PROTO_TOKENS, &bytes);
+    (void)reply_to(0, PROTO_TOKENS_OK);
+    token_create_encode(&bytes, &(struct token){.id = "ci"});
+    (void)change(&bytes);
+    settle(0);
+    ck_assert_uint_eq(count, 1);
+    close_fronts();
+}
+END_TEST
+
 static uint64_t acquire(void)
 {
     struct buffer bytes = {0};
@@ -196,5 +225,6 @@ START_TEST(test_fronts_keep_what_they_have_opened)
 END_TEST
 
 UNIT_MAIN("fronts", test_fronts_all_learn_that_a_token_exists,
+          test_fronts_get_a_second_change_before_newer_data,
           test_fronts_learn_which_of_their_clients_owns_a_lock,
           test_fronts_keep_what_they_have_opened)

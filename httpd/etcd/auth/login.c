@@ -1,4 +1,4 @@
-#include "httpd/backend/login.h"
+#include "httpd/etcd/auth/login.h"
 
 #include "common/text.h"
 #include "httpd/backend/access.h"
