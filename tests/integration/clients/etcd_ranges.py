@@ -188,7 +188,10 @@ class Results(Case):
             with self.subTest(**request):
                 page = client.page(**request)
                 self.assert_range(page, request)
-                self.assertEqual(page.header.revision, revision)
+                # The checkpoint of the lease's deadline raises the revision at any time.
+                self.assertIn(page.header.revision,
+                              range(revision, self.client.call("Range", key=b"none").header.revision + 1))
+                revision = page.header.revision
 
     @not_on_etcd
     def test_pages_of_streams_keep_the_first_revision(self):
