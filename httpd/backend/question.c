@@ -4,6 +4,7 @@
 #include "common/logger.h"
 #include "httpd/backend/edges.h"
 #include "httpd/backend/pulse.h"
+#include "httpd/http/connection.h"
 #include "httpd/http/share.h"
 #include "proto/message.h"
 
@@ -74,7 +75,8 @@ _Static_assert(ROWS_COUNT <= SHARE_CALLS_MAX, "each row has a counter");
 
 /* The questions of one row, and of the rows that count as it. */
 struct queue {
-    TAILQ_HEAD(, question) waiting;
+    TAILQ_HEAD(question_list, question) waiting; /* by rank */
+    uint64_t rank; /* of the last one that was sent after it had waited */
     unsigned in_flight;
     uint64_t sent_ms;      /* when the last one was sent */
     uint64_t pause_end_ms; /* the other process was busy */
@@ -92,6 +94,7 @@ struct question {
     uint64_t deadline_ms;
     struct buffer body; /* if it has to wait */
     bool is_waiting;
+    uint64_t rank;
     TAILQ_ENTRY(question) link;
     struct loop_timer timer;
 };
@@ -134,6 +137,8 @@ static void stop_waiting(struct question *question)
     TAILQ_REMOVE(&queue_of(question->front, question->row)->waiting, question, link);
     loop_timer_cancel(question->front->loop, &question->timer);
     question->is_waiting = false;
+    if (question->options.connection)
+        question->options.connection->questions_count--;
 }
 
 void question_leave(struct question *question)
@@ -189,9 +194,19 @@ static void on_timer(void *context)
     end(question, was_possible ? PROTO_STATUS_BUSY : PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
+/* Connections take turns, so that a burst of one does not make the questions of others time out. */
 static void wait(struct question *question)
 {
-    TAILQ_INSERT_TAIL(&queue_of(question->front, question->row)->waiting, question, link);
+    struct queue *queue = queue_of(question->front, question->row);
+    struct connection *connection = question->options.connection;
+    struct question *before = TAILQ_LAST(&queue->waiting, question_list);
+    question->rank = queue->rank + 1 + (connection ? connection->questions_count++ : 0);
+    while (before && before->rank > question->rank)
+        before = TAILQ_PREV(before, question_list, link);
+    if (before)
+        TAILQ_INSERT_AFTER(&queue->waiting, before, question, link);
+    else
+        TAILQ_INSERT_HEAD(&queue->waiting, question, link);
     loop_timer_set(question->front->loop, &question->timer, question->deadline_ms, on_timer,
                    question);
     question->is_waiting = true;
@@ -301,6 +316,7 @@ void question_ask_for(struct request *request, struct question_options options)
     request_stop_waiting(request); /* the question has a time limit of its own */
     options.context = request;
     options.slot = &request->question;
+    options.connection = request->connection;
     question_ask(request->front, &options);
 }
 
@@ -310,8 +326,10 @@ static void send_waiting(struct front *front, const struct question_row *row)
     struct loop_timer *timer = &front->questions->timer;
     uint64_t now_ms = loop_now_ms(front->loop), until_ms = pause_end_ms(front, row);
     struct question *question;
-    while ((question = TAILQ_FIRST(&queue->waiting)) && send_now(question, &question->body))
+    while ((question = TAILQ_FIRST(&queue->waiting)) && send_now(question, &question->body)) {
+        queue->rank = question->rank;
         stop_waiting(question);
+    }
     if (question && until_ms > now_ms && (!loop_timer_is_set(timer) || until_ms < timer->due_ms))
         loop_again_at(front->loop, timer, until_ms);
     if (is_up(front, row))

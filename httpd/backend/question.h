@@ -26,8 +26,9 @@ struct question_options {
     struct buffer *body; /* NULL: empty. If it is large, the bus takes its memory (bus_call) */
     question_fn *on_end; /* NULL: nobody waits for the reply */
     void *context;
-    struct question **slot; /* points to the question until it ends; NULL: none */
-    uint64_t ms_max;        /* 0: as in the table */
+    struct question **slot;        /* points to the question until it ends; NULL: none */
+    struct connection *connection; /* set by question_ask_for */
+    uint64_t ms_max;               /* 0: as in the table */
 };
 
 /* If the slot contains an earlier question, that one is left. */
