@@ -4,9 +4,11 @@ import contextlib
 import re
 
 import known
-from fields import payload_bytes
+import stricter
+from fields import abridged, payload_bytes
 from generator import EVERYTHING, KEYS
 from replay import Replay
+from users import DECIDED, USERS
 
 Difference = collections.namedtuple("Difference", "steps number expected actual")
 LARGE_BYTES = 256 * 1024  # above this size, ConureDB streams a result
@@ -38,8 +40,10 @@ def compare(clients, etcd_version, counts, steps):
     found, all_steps = {}, steps + ENDING
     with contextlib.closing(Replay(clients[0], True)) as etcd, contextlib.closing(Replay(clients[1], False)) as conure:
         for number, (method, request) in enumerate(all_steps):
-            etcd.step(method, known.request_for_etcd(etcd, method, request, counts))
             conure.step(method, request)
+            equivalent = known.request_for_etcd(etcd, method, request, counts)
+            etcd.step(method, equivalent, stricter.refusal(etcd, method, equivalent, conure.results[-1]))
+            known.drop_replaced_permission(etcd, method, request, counts)
             counts["steps"] += number < len(steps)
             if have_diverged := etcd.named(etcd.store) != conure.named(conure.store):
                 break
@@ -47,12 +51,16 @@ def compare(clients, etcd_version, counts, steps):
             etcd.collect_events()
             conure.collect_events()
     for number, watch in etcd.watches.items():
+        known.drop_status_from_reason(watch)
+        known.drop_status_from_reason(conure.watches[number])
         known.drop_cancel_revision(conure.watches[number], counts)
         known.drop_lost_deletes(etcd_version, [watch, conure.watches[number]], counts)
     for number, (expected, actual) in enumerate(zip(etcd.named(etcd.results), conure.named(conure.results))):
         method = all_steps[number][0]
-        known.update_http_status(etcd_version, method, expected)
+        known.update_http_status(etcd_version, expected)
         counts["errors"] += "error" in expected
+        if all_steps[number][1].get("as") in USERS and method in DECIDED:
+            counts[f"{'denied' if 'permission denied' in str(abridged(expected)) else 'permitted'} {method}"] += 1
         counts["transactions without error"] += method == "Txn" and "error" not in expected and number < len(steps)
         if payload_bytes({**expected, "store": None}) > LARGE_BYTES:
             counts[f"large {method}"] += 1

@@ -128,8 +128,8 @@ class Generator:
     def lease(self):
         return {"ID": self.pick(LEASES)}
 
-    def sequence(self, length):
-        methods = [
+    def methods(self):
+        return [
             (25, "Put", self.put),
             (25, "Range", self.range),
             (25, "Txn", self.txn),
@@ -142,6 +142,9 @@ class Generator:
             (1, "LeaseKeepAlive", self.lease),
             (1, "LeaseLeases", dict),
         ]
+
+    def sequence(self, length):
+        methods = self.methods()
         weights = [weight for weight, _, _ in methods]
         chosen = self.random.choices(methods, weights, k=length - len(self.opening))
         return self.opening + [(name, make()) for _, name, make in chosen]

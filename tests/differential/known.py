@@ -22,6 +22,12 @@ def negative_revision(name, request):
         return {**request, "revision": 0}
 
 
+def open_ended_watch(name, request):
+    """etcd checks only the permission for the first key. No key or permission of the test ends after this end."""
+    if name == "Watch" and request.get("as", "root") != "root" and request.get("range_end") == b"\0":
+        return {**request, "range_end": b"\xff\xff\xff"}
+
+
 def within(operation, kind):
     """The requests of this kind at any depth."""
     if kind in operation:
@@ -49,7 +55,7 @@ def lacks_key_and_lease(etcd, put):
 
 def request_for_etcd(etcd, method, request, counts):
     def change(name, value):
-        for case in (limit_before_sort, negative_revision, overlooked_duplicate):
+        for case in (limit_before_sort, negative_revision, open_ended_watch, overlooked_duplicate):
             if equivalent := case(name, value):
                 counts[f"known {case.__name__}"] += 1
                 value = equivalent
@@ -60,12 +66,30 @@ def request_for_etcd(etcd, method, request, counts):
     return mapped(change, request, method)
 
 
+def drop_replaced_permission(etcd, method, request, counts):
+    """A grant replaces one for the same range. etcd keeps both if an earlier one has the same key and another end."""
+    if method == "AuthRoleGrantPermission" and "error" not in etcd.results[-1]:
+        role, granted = request["name"], request["perm"]
+        ranges = [(one["key"], one.get("range_end")) for one in etcd.require("AuthRoleGet", role=role)["perm"]]
+        if len(set(ranges)) < len(ranges):
+            counts["known replaced_permission"] += 1
+            etcd.require("AuthRoleRevokePermission", role=role, key=granted["key"],
+                         range_end=granted.get("range_end", b""))
+            etcd.require(method, name=role, perm=granted)
+
+
 def drop_cancel_revision(watch, counts):
     """etcd sends no revision when it cancels a watch of a compacted one. That of ConureDB must not be stale."""
     header = watch.result.get("header", {})
     if watch.start < watch.compacted <= header.get("revision", 0):
         counts["known cancel_revision"] += 1
         del header["revision"]
+
+
+def drop_status_from_reason(watch):
+    """etcd 3.5 puts the text of Go's status before the reason for which it refuses a watch."""
+    if "cancel_reason" in (created := watch.result.get("created", {})):
+        created["cancel_reason"] = created["cancel_reason"].removeprefix("rpc error: code = PermissionDenied desc = ")
 
 
 def drop_lost_deletes(etcd_version, watches, counts):
@@ -78,7 +102,7 @@ def drop_lost_deletes(etcd_version, watches, counts):
             watch.result["events"] = kept
 
 
-def update_http_status(etcd_version, method, result):
+def update_http_status(etcd_version, result):
     """etcd 3.5 has changed the HTTP status of FAILED_PRECONDITION."""
-    if etcd_version < (3, 5) and method == "LeaseGrant" and "error" in result:
+    if etcd_version < (3, 5) and "error" in result:
         result["error"] = result["error"].replace("(code 9, HTTP 412)", "(code 9, HTTP 400)")

@@ -1,5 +1,9 @@
 differential = find_program('run.py')
 test('differential', differential, suite: ['integration', 'differential'], timeout: 600, depends: binaries,
   args: [meson.project_build_root(), '--seed', '1'])
+test('differential_users', differential, suite: ['integration', 'differential'], timeout: 600, depends: binaries,
+  args: [meson.project_build_root(), '--seed', '1', '--users'])
+test('differential_users_long', differential, suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+  args: [meson.project_build_root(), '--steps', '20000', '--users'])
 test('differential_long', differential, suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), '--steps', '40000'])

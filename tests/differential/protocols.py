@@ -22,7 +22,7 @@ def from_protobuf(message):
 
 
 class Grpc(etcd_clients.Grpc):
-    def call(self, name, **fields):
+    def call(self, name, /, **fields):
         try:
             return from_protobuf(super().call(name, **fields))
         except grpc.RpcError as error:
@@ -34,7 +34,8 @@ class Grpc(etcd_clients.Grpc):
             with contextlib.suppress(grpc.RpcError):
                 yield from map(from_protobuf, call)
         method = self.channel.stream_stream("/etcdserverpb.Watch/Watch", None, TYPES["WatchResponse"].FromString)
-        call = method(TYPES["WatchRequest"](**request).SerializeToString() for request in requests)
+        call = method((TYPES["WatchRequest"](**request).SerializeToString() for request in requests),
+                      metadata=self.options["metadata"])
         return responses(), call.cancel
 
 
@@ -52,15 +53,18 @@ def from_json(text):
 
 
 class Json:
-    def __init__(self, address):
+    def __init__(self, address, token=None):
+        self.headers = {"Authorization": token} if token else {}
         self.address, self.connection = address, http.client.HTTPConnection(address, timeout=TIMEOUT_S)
 
-    def call(self, name, **fields):
-        self.connection.request("POST", f"/v3/{METHODS[name][1]}", to_json(fields))
+    def call(self, name, /, **fields):
+        self.connection.request("POST", f"/v3/{METHODS[name][1]}", to_json(fields), self.headers)
         response = self.connection.getresponse()
         body = from_json(response.read())
         if response.status != 200:
             return {"error": f"{body['message']} (code {body['code']}, HTTP {response.status})"}
+        if error := body.get("error"):  # within a stream
+            return {"error": f"{error['message']} (code {error['grpc_code']}, HTTP {error['http_code']})"}
         return body
 
     def watch(self, requests):
@@ -72,6 +76,6 @@ class Json:
             with contextlib.suppress(OSError):
                 stream.shutdown(socket.SHUT_RDWR)
         connection = http.client.HTTPConnection(self.address)
-        connection.request("POST", "/v3/watch", b"\n".join(map(to_json, requests)))
+        connection.request("POST", "/v3/watch", b"\n".join(map(to_json, requests)), self.headers)
         stream = connection.sock
         return responses(), end

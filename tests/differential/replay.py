@@ -6,6 +6,7 @@ the state after the first change, and so on. In requests, "now-2" is the state t
 import bisect
 import contextlib
 
+import users
 from fields import mapped
 from generator import EVERYTHING
 from watches import Watch
@@ -15,9 +16,11 @@ AHEAD = {"next": 1, "future": 1_000_000}
 
 
 class Replay:
-    def __init__(self, client, is_etcd):
-        """Gives the server the same state and history, whatever has run before."""
-        self.client, self.is_etcd = client, is_etcd
+    def __init__(self, clients, is_etcd):
+        """Gives the server the same state and history, whatever has run before. `clients` are by user."""
+        self.clients, self.client, self.is_etcd = clients, clients["root"], is_etcd
+        if len(clients) > 1:
+            users.reset(self.require)
         self.results, self.watches = [], {}  # by the number of the step
         self.store, self.changes, self.has_unsynced = [], [], False
         for lease in self.require("LeaseLeases").get("leases", []):
@@ -32,7 +35,7 @@ class Replay:
         for watch in self.watches.values():
             watch.close()
 
-    def require(self, method, **request):
+    def require(self, method, /, **request):
         response = self.client.call(method, **request)
         assert "error" not in response, f"{method} on {'etcd' if self.is_etcd else 'ConureDB'}: {response}"
         return response
@@ -65,10 +68,10 @@ class Replay:
             self.changes += [(revision, kv["key"], "NODELETE") for kv in before if kv["key"] not in keys]
         return self.store
 
-    def watch(self, request):
+    def watch(self, client, request):
         is_past = self.compacted <= request.get("start_revision", 0) <= self.revisions[-1]
         self.has_unsynced |= is_past and self.is_etcd
-        watch = Watch(self.client, request, self.compacted, asks_for_progress=is_past and not self.is_etcd)
+        watch = Watch(client, request, self.compacted, asks_for_progress=is_past and not self.is_etcd)
         self.watches[len(self.results)] = watch
         return watch.result
 
@@ -88,11 +91,22 @@ class Replay:
         self.has_unsynced = False
         self.collect_events()
 
-    def step(self, method, request):
+    def end_watches_of_users(self):
+        """When a user loses a permission, ConureDB ends the user's watches. etcd lets them continue."""
+        for watch in self.watches.values():
+            if watch.client is not self.client:
+                watch.catch_up(self.changes)
+                watch.has_ended = True
+
+    def step(self, method, request, refusal=None):
+        """With a `refusal`, that is the result, and the request is not sent."""
         request = mapped(self.resolve, request)
+        client = self.clients[request.pop("as", "root")]
+        if method in users.REVOKING:
+            self.end_watches_of_users()
         if method == "Compaction":
             self.synchronize_watches()
-        result = self.watch(request) if method == "Watch" else self.client.call(method, **request)
+        result = refusal or (self.watch(client, request) if method == "Watch" else client.call(method, **request))
         if method in WRITES:
             result["store"] = self.read_store(result)
         if method == "Compaction" and "error" not in result:
@@ -101,4 +115,5 @@ class Replay:
             result["TTL"] = "most of grantedTTL"
         for unordered in ("keys", "leases"):
             result.get(unordered, []).sort(key=str)
+        result.get("perm", []).sort(key=lambda one: (one["key"], str(one.get("range_end"))))
         self.results.append(result)

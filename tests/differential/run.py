@@ -15,6 +15,7 @@ import tempfile
 sys.path[:0] = [str(pathlib.Path(__file__).parents[1] / folder) for folder in ("bench", "lib")]
 import servers  # noqa: E402
 import stores  # noqa: E402
+import users  # noqa: E402
 from comparison import compare  # noqa: E402
 from fields import abridged  # noqa: E402
 from generator import Generator  # noqa: E402
@@ -25,6 +26,7 @@ SKIPPED = 77
 LENGTH = 100  # of a sequence
 ROUTES = [(protocol, role) for protocol in (Grpc, Json) for role in ("leader", "follower")]  # by seed
 LARGE_RESULTS = {f"large {method}" for method in ("Range", "Put", "DeleteRange", "Txn", "Watch")}
+DECISIONS = {f"{decision} {method}" for decision in ("permitted", "denied") for method in users.DECIDED}
 COVERING_STEPS = 3000  # a run of this length must have seen all of them
 
 
@@ -40,14 +42,23 @@ def report(kind, seed, occurrences, difference):
 def run(etcd, cluster, options):
     def compare_at(seed, counts, steps):
         protocol, role = ROUTES[seed % len(ROUTES)]
-        clients = protocol(etcd.address), protocol(cluster.addresses[cluster.leader() - (role == "follower")])
+        addresses = etcd.address, cluster.addresses[leader() - (role == "follower")]
+        clients = [{user: protocol(address, token) for user, token in tokens.items()}
+                   for address, tokens in zip(addresses, logins)]
         return compare(clients, tuple(map(int, version.split("."))), counts, steps)
 
+    def leader():
+        statuses = (Json(address, logins[1]["root"]).call("Status") for address in cluster.addresses)
+        return next(i for i, status in enumerate(statuses) if status["leader"] == status["header"]["member_id"])
+
+    logins = [users.enable(address) if options.users else {"root": None}
+              for address in (etcd.address, cluster.addresses[0])]
+    generator = users.Generator if options.users else Generator
     version = json.loads(servers.fetch(f"http://{etcd.address}/version"))["etcdserver"]
     print(f"seed {options.seed}, etcd {version}", flush=True)
     by_kind, counts = collections.defaultdict(dict), collections.Counter()
     for seed, _ in enumerate(range(0, options.steps, LENGTH), options.seed):
-        for kind, difference in compare_at(seed, counts, Generator(seed).sequence(LENGTH)).items():
+        for kind, difference in compare_at(seed, counts, generator(seed).sequence(LENGTH)).items():
             by_kind[kind][seed] = difference
     for kind, by_seed in sorted(by_kind.items()):
         seed = min(by_seed, key=lambda each: by_seed[each].number)
@@ -56,7 +67,8 @@ def run(etcd, cluster, options):
     print(", ".join(f"{name}: {count}" for name, count in sorted(counts.items())))
     if by_kind:
         return f"{len(by_kind)} kinds of differences"
-    if options.steps >= COVERING_STEPS and (missing := LARGE_RESULTS - counts.keys()):
+    wanted = DECISIONS if options.users else LARGE_RESULTS
+    if options.steps >= COVERING_STEPS and (missing := wanted - counts.keys()):
         return f"the run has not covered {missing}"
     print("no differences")
 
@@ -68,6 +80,7 @@ def main():
                         help=f"of the first {LENGTH} steps; each further sequence has the next number")
     parser.add_argument("--steps", type=int, default=COVERING_STEPS)
     parser.add_argument("--shrink-seconds", type=float, default=20, help="for each kind of difference")
+    parser.add_argument("--users", action="store_true", help="enable auth, change roles, and send requests as users")
     options = parser.parse_args()
     if not shutil.which("etcd"):
         print("skipped: etcd is not on the PATH; sh deploy/packages.sh etcd installs it")

@@ -1,6 +1,8 @@
 """Removes steps and fields from a sequence as long as it shows the same kind of difference."""
 import time
 
+REQUIRED = {"key", "ID", "TTL", "target", "name", "role", "user", "perm"}
+
 
 def simpler(item):
     """Yields copies of a request that lack one field or one element of a list."""
@@ -11,7 +13,7 @@ def simpler(item):
             yield from (item[:i] + [other] + item[i + 1:] for other in simpler(element))
     elif isinstance(item, dict):
         for name in item:
-            if name not in ("key", "ID", "TTL", "target") and not name.startswith("request_"):
+            if name not in REQUIRED and not name.startswith("request_"):
                 yield {k: v for k, v in item.items() if k != name}
         for name, value in item.items():
             yield from ({**item, name: other} for other in simpler(value))

@@ -10,6 +10,7 @@ PATIENCE_S = 60
 class Watch:
     def __init__(self, client, request, compacted, asks_for_progress=False):
         self.request, self.compacted, self.awaits_progress = request, compacted, asks_for_progress
+        self.client = client
         self.result, self.reached, self.has_ended = {"events": []}, 0, False
         self.arrived = queue.SimpleQueue()
         requests = [{"create_request": request}] + [{"progress_request": {}}] * asks_for_progress
