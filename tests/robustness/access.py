@@ -2,12 +2,14 @@
 import bisect
 import collections
 import dataclasses
-import itertools
 import math
 
 from history import Attempt
 
 ENDED_LOGIN = "etcdserver: invalid auth token"
+# Of a node. `shown` is the newest revision in a read since it joined. It may not serve a state before `floor`, which
+# also covers what was committed when it joined.
+Progress = collections.namedtuple("Progress", "time shown floor")
 
 
 class Access:
@@ -17,20 +19,18 @@ class Access:
         self.history, self.rights = history, collections.defaultdict(list)
         for right in history.rights:
             self.rights[right.holder].append(right)
-        reached = collections.defaultdict(list)
-        for node, moment, revision in history.joins:
-            reached[node].append((moment, revision))
-        for one in history.attempts:
-            if one.outcome == "allowed" and one.kind.endswith(("get", "list")):
-                reached[one.node].append((one.ended, one.revision))
-        self.reached = {node: list(itertools.accumulate(sorted(pairs), lambda a, b: (b[0], max(a[1], b[1]))))
-                        for node, pairs in reached.items()}
+        reads = [(one.ended, one.node, one.revision, False) for one in history.attempts
+                 if one.outcome == "allowed" and one.kind.endswith(("get", "list"))]
+        joins = [(moment, node, revision, True) for node, moment, revision in history.joins]
+        self.progress = collections.defaultdict(lambda: [Progress(0, 0, 0)])
+        for moment, node, revision, is_join in sorted(reads + joins):
+            last = self.progress[node][-1]
+            self.progress[node].append(
+                Progress(moment, 0 if is_join else max(last.shown, revision), max(last.floor, revision)))
 
-    def floor(self, attempt):
-        """Before the attempt, its node had shown this revision, or had to apply it in order to join."""
-        pairs = self.reached.get(attempt.node, [])
-        position = bisect.bisect(pairs, (attempt.begun,))
-        return pairs[position - 1][1] if position else 0
+    def before(self, attempt):
+        progress = self.progress[attempt.node]
+        return progress[bisect.bisect(progress, (attempt.begun,)) - 1]
 
     def covering(self, attempt):
         return [right for right in self.rights[None] + self.rights[attempt.holder] if right.covers(attempt)]
@@ -40,14 +40,14 @@ class Access:
             return False
         if right.given.is_retried:
             return True
-        return (max(attempt.revision, self.floor(attempt)) < right.taken.revision
+        return (max(attempt.revision, self.before(attempt).floor) < right.taken.revision
                 and (attempt.is_local or attempt.begun < right.taken.ended))
 
     def unjustified(self, attempts):
         for attempt in attempts:
             rights = self.covering(attempt)
             if not any(self.may_have(attempt, right) for right in rights):
-                yield f"{attempt} at a node that had reached {self.floor(attempt)}; none of {rights[::-1]} allows it"
+                yield f"{attempt} after {self.before(attempt)}; none of {rights[::-1]} allows it"
 
     def nothing_forbidden(self):
         return self.unjustified(one for one in self.history.attempts if one.outcome == "allowed")
@@ -61,9 +61,9 @@ class Access:
             yield from self.unjustified([dataclasses.replace(put, revision=revisions[put.value], ended=math.inf)])
 
     def is_ended_login(self, attempt):
-        """When a node applies a revocation, it ends all requests of that user, who then tries again."""
-        return attempt.error.endswith(ENDED_LOGIN) and any(
-            right.taken.begun < attempt.ended and right.taken.revision > self.floor(attempt)
+        """When a node applies a revocation, it ends all requests of that user, who then logs in again."""
+        return attempt.holder == "login" and attempt.error.endswith(ENDED_LOGIN) and any(
+            right.taken.begun < attempt.ended and right.taken.revision > self.before(attempt).shown
             for right in self.rights[attempt.holder])
 
     def justified_denials(self):
