@@ -4,7 +4,7 @@
 usage: instructions.py BUILD [BUILD ...]
 
 One client sends one request at a time, so nothing is batched, and the counts hardly depend on the load of the machine.
-Timers add a little, so the lowest of three rounds counts. Later builds are compared with the first.
+A run without these requests is subtracted. Later builds are compared with the first.
 """
 import base64
 import http.client
@@ -17,7 +17,7 @@ import tempfile
 
 import servers
 
-REQUESTS, ROUNDS = 1000, 3
+KEYS, REQUESTS, PROCESSES = 100, 5000, 5
 VALUE = "v" * 100
 
 
@@ -31,32 +31,31 @@ class Counted(servers.Conure):
         super().__init__(folder, 1, build)
 
     def spawn(self, *command):
-        super().spawn("valgrind", "--tool=callgrind", "--trace-children=yes", "--quiet", "--vgdb-poll=50",
-                      f"--callgrind-out-file={self.folder}/counts.%p", *command)
+        # The daemons' seccomp filter would also apply to valgrind, which then cannot write its counts.
+        stub = f"{self.folder}/no_seccomp.so"
+        subprocess.run(["cc", "-shared", "-x", "c", "-o", stub, "-"], input=b"int seccomp_load(void) { return 0; }",
+                       check=True)
+        super().spawn("env", f"LD_PRELOAD={stub}", "valgrind", "--tool=callgrind", "--trace-children=yes", "--quiet", "--vgdb=no",
+                      f"--callgrind-out-file={self.folder}/../counts.%p", *command)
 
     def is_complete(self):
         return servers.fetch(f"http://{self.etcd}/health")
 
-    def control(self, command):
-        """Without ptrace, which can hang a daemon. Each sees the command when its timers have run for a while."""
-        controls = [subprocess.Popen(["vgdb", "--max-invoke-ms=0", f"--pid={pid}", command], stdout=subprocess.DEVNULL,
-                                     stderr=subprocess.DEVNULL) for pid in self.pids_of(self.children[0])[1:]]
-        assert not any([control.wait(30) for control in controls])
-
-    def count(self, address, request):
-        connection = http.client.HTTPConnection(address)
-        self.control("zero")
-        for number in range(REQUESTS):
-            connection.request(*request(f"key{number:013}"), {"Authorization": f"Bearer {self.token}"})
+    def send(self, address, request, count):
+        connection = http.client.HTTPConnection(address, timeout=30)
+        for number in range(count):
+            connection.request(*request(f"key{number % KEYS:013}"), {"Authorization": f"Bearer {self.token}"})
             response = connection.getresponse()
             body = response.read()
             assert response.status == 200 and (address != self.etcd or json.loads(body)["succeeded"]), body
-        self.control("dump")
-        total = 0
-        for path in pathlib.Path(self.folder).glob("counts.*.*"):
-            total += int(re.search(r"^summary: (\d+)", path.read_text(), re.MULTILINE)[1])
-            path.unlink()
-        return total / REQUESTS
+
+
+def put(key):
+    return "PUT", f"/kv/{key}", VALUE
+
+
+def get(key):
+    return "GET", f"/kv/{key}", None
 
 
 def compare_and_swap(key):
@@ -65,16 +64,25 @@ def compare_and_swap(key):
                                              "success": [{"request_put": {"key": key, "value": value}}]})
 
 
-def measure(build):
+def count(build, request, requests):
+    """The instructions of a node's life, in which it gets the keys and then the requests."""
     with tempfile.TemporaryDirectory(prefix="conure-instructions-") as folder:
         node = Counted(folder, str(pathlib.Path(build).resolve()))
         try:
-            cases = {"PUT": (node.address, lambda key: ("PUT", f"/kv/{key}", VALUE)),
-                     "GET": (node.address, lambda key: ("GET", f"/kv/{key}", None)),
-                     "compare-and-swap": (node.etcd, compare_and_swap)}
-            return {name: min(node.count(*case) for _ in range(ROUNDS)) for name, case in cases.items()}
+            node.send(node.address, put, KEYS)
+            node.send(node.etcd if request is compare_and_swap else node.address, request, requests)
         finally:
             node.stop()
+        counts = [re.search(r"^summary: (\d+)", path.read_text(), re.MULTILINE)
+                  for path in pathlib.Path(folder).glob("counts.*")]
+        assert len(counts) == PROCESSES and all(counts), "a process was restarted, or has not written its count"
+        return sum(int(found[1]) for found in counts)
+
+
+def measure(build):
+    idle = count(build, put, 0)
+    return {request.__name__: (count(build, request, REQUESTS) - idle) / REQUESTS
+            for request in (put, get, compare_and_swap)}
 
 
 def main():
