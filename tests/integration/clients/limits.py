@@ -262,17 +262,24 @@ class BackPressure(NodeTest):
         client.read_until(lambda: call in client.ended)
         self.assertGreater(client.received[call], 8 * MIB)
 
-    def test_unread_stream_messages_leave_memory_for_other_bodies(self):
-        renewals = b"\0\0\0\0\2\x08\1" * 2340
+    def pile_up(self, frames):
         client = Http2(self.send(self.etcd), 0)
         client.sync()
         client.send(SETTINGS, 1, 0, b"")
-        for _ in range(700):  # more than 128 MiB
+        for _ in range(175 * MIB // sum(map(len, frames))):  # the limit is 128 MiB
             call = client.call(KEEP_ALIVE)
-            client.connection.sendall(frame(DATA, 0, call, renewals) * 16)
+            client.connection.sendall(b"".join(frame(DATA, 0, call, payload) for payload in frames))
         client.sync()
         fill(self.node, "k", 1, 8 * MIB)
-        self.assertIn("stream_backlog", self.counts())
+        return self.counts()
+
+    def test_unread_stream_messages_leave_memory_for_other_bodies(self):
+        """Their responses pile up, too. If they arrive slowly, that limit ends the streams first."""
+        counts = self.pile_up([b"\0\0\0\0\2\x08\1" * 2340] * 16)
+        self.assertTrue(counts["stream_backlog"] or counts["response_memory"])
+
+    def test_incomplete_stream_messages_leave_memory_for_other_bodies(self):
+        self.assertIn("stream_backlog", self.pile_up([struct.pack(">BI", 0, 65536), *[bytes(16380)] * 4]))
 
 
 if __name__ == "__main__":
