@@ -393,11 +393,11 @@ bool access_is_throttled(const struct request *request)
            HTTPD_WRONG_TOKENS_MAX;
 }
 
-/* A token that is only too new for this node is no wrong guess. */
+/* A token that may only be too new for this node is no wrong guess. */
 int access_refuse_secret(const struct request *request, struct problem *problem)
 {
     bool is_first;
-    if (request->knowledge == KNOWLEDGE_LOCAL ||
+    if (request->knowledge != KNOWLEDGE_CURRENT ||
         share_add_attempt(&request->address, loop_now_ms(request->front->loop), &is_first))
         return access_deny_invalid(request, problem);
     problem_set(problem, HTTP_TOO_MANY_REQUESTS,

@@ -334,6 +334,20 @@ START_TEST(test_access_too_many_wrong_tokens)
 }
 END_TEST
 
+/* The token may be new and valid, so its client must go on to another node. */
+START_TEST(test_access_unconfirmed_tokens_are_not_counted)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture_set_tokens(&fixture, tokens, TOKENS_COUNT);
+    fixture.refresh_status = PROTO_STATUS_UNAVAILABLE;
+    for (unsigned i = 0; i <= HTTPD_WRONG_TOKENS_MAX; i++)
+        ck_assert_int_eq(ask("missing", "GET /status", NULL), 503);
+    fixture.refresh_status = PROTO_STATUS_OK;
+    ck_assert_int_eq(ask("missing", "GET /status", NULL), 401);
+    fixture_close(&fixture);
+}
+END_TEST
+
 START_TEST(test_access_attempts_are_counted_for_each_network)
 {
     static struct attempts attempts;
@@ -493,6 +507,7 @@ UNIT_MAIN("access", test_access_every_right_for_every_route,
           test_access_wrong_tokens_are_refused, test_access_tokens_need_their_scheme,
           test_access_only_denials_ask_the_leader, test_access_joining_node_shows_no_tokens,
           test_access_nodes_wait_for_the_cluster_key, test_access_too_many_wrong_tokens,
+          test_access_unconfirmed_tokens_are_not_counted,
           test_access_attempts_are_counted_for_each_network, test_access_changes_apply_immediately,
           test_access_proxied_requests_are_not_local, test_access_writes_carry_the_token,
           test_access_key_check_is_omitted_only_for_older_members, test_access_refusal_by_storaged,
