@@ -374,9 +374,10 @@ int access_deny(const struct request *request, struct problem *problem)
     char reason[2 * sizeof(problem->detail)];
     if (request->knowledge == KNOWLEDGE_CURRENT || proof_of(request))
         return refuse(request, problem);
+    const char *cause = availability_reason(request->front);
     snprintf(reason, sizeof(reason),
-             "this node cannot confirm with the leader that its refusal is up to date (%s)",
-             problem->detail);
+             "this node cannot confirm with the leader that its refusal is up to date (%s)%s%s",
+             problem->detail, cause[0] ? ": " : "", cause);
     return refuse_undecided(request, reason, problem);
 }
 

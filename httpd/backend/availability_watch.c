@@ -72,15 +72,20 @@ bool availability_is_joining(const struct front *front)
     return kind == AVAILABILITY_WAITING || kind == AVAILABILITY_LEARNING;
 }
 
+const char *availability_reason(const struct front *front)
+{
+    if (front->pulse.is_lost)
+        return "raftd does not answer on this node, perhaps because its disk is hanging";
+    if (!edge_is_up(front, EDGE_RAFTD))
+        return "raftd is not running on this node";
+    if (!edge_is_up(front, EDGE_STORAGED))
+        return "storaged is not running on this node";
+    return front->availability.state.reason;
+}
+
 void availability_explain(const struct front *front, struct problem *problem)
 {
-    const char *reason = front->availability.state.reason;
-    if (front->pulse.is_lost)
-        reason = "raftd does not answer on this node, perhaps because its disk is hanging";
-    else if (!edge_is_up(front, EDGE_RAFTD))
-        reason = "raftd is not running on this node";
-    else if (!edge_is_up(front, EDGE_STORAGED))
-        reason = "storaged is not running on this node";
+    const char *reason = availability_reason(front);
     if (reason[0])
         snprintf(problem->detail, sizeof(problem->detail), "%s; nothing was done", reason);
 }

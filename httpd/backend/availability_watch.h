@@ -15,5 +15,7 @@ void availability_tell_forwarding(struct front *front);
 bool availability_allows_local_reads(const struct front *front);
 /* Whether the node has no cluster yet, or has not caught up with it (invariant 26). */
 bool availability_is_joining(const struct front *front);
-/* Replaces the text of a problem by the reason why this node cannot serve, if it is known. */
+/* Why this node cannot serve, or "" if no reason is known. */
+const char *availability_reason(const struct front *front);
+/* Replaces the text of a problem by that reason, if there is one. */
 void availability_explain(const struct front *front, struct problem *problem);

@@ -288,6 +288,23 @@ START_TEST(test_access_only_denials_ask_the_leader)
 }
 END_TEST
 
+START_TEST(test_access_unconfirmed_denial_names_its_cause)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture_set_tokens(&fixture, tokens, TOKENS_COUNT);
+    fixture.refresh_status = PROTO_STATUS_UNAVAILABLE;
+    fixture_set_leader(&fixture, false);
+    while (fixture.front.availability.version != fixture.availability.version)
+        fixture_turn(&fixture, 1);
+    struct fixture_answer answer = fixture_do(&fixture, "GET /kv/a", "", NULL);
+    ck_assert_int_eq(answer.status, 503);
+    ck_assert_ptr_nonnull(strstr(answer.body, "requires a token"));
+    ck_assert_ptr_nonnull(strstr(answer.body, "there is no leader"));
+    fixture_answer_free(&answer);
+    fixture_close(&fixture);
+}
+END_TEST
+
 /* Its tokens may have been deleted long ago. */
 START_TEST(test_access_joining_node_shows_no_tokens)
 {
@@ -508,6 +525,7 @@ UNIT_MAIN("access", test_access_every_right_for_every_route,
           test_access_only_denials_ask_the_leader, test_access_joining_node_shows_no_tokens,
           test_access_nodes_wait_for_the_cluster_key, test_access_too_many_wrong_tokens,
           test_access_unconfirmed_tokens_are_not_counted,
+          test_access_unconfirmed_denial_names_its_cause,
           test_access_attempts_are_counted_for_each_network, test_access_changes_apply_immediately,
           test_access_proxied_requests_are_not_local, test_access_writes_carry_the_token,
           test_access_key_check_is_omitted_only_for_older_members, test_access_refusal_by_storaged,
