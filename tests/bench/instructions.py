@@ -35,8 +35,8 @@ class Counted(servers.Conure):
         stub = f"{self.folder}/no_seccomp.so"
         subprocess.run(["cc", "-shared", "-x", "c", "-o", stub, "-"], input=b"int seccomp_load(void) { return 0; }",
                        check=True)
-        super().spawn("env", f"LD_PRELOAD={stub}", "valgrind", "--tool=callgrind", "--trace-children=yes", "--quiet", "--vgdb=no",
-                      f"--callgrind-out-file={self.folder}/../counts.%p", *command)
+        super().spawn("env", f"LD_PRELOAD={stub}", "valgrind", "--tool=callgrind", "--trace-children=yes", "--quiet",
+                      "--vgdb=no", f"--callgrind-out-file={self.folder}/../counts.%p", *command)
 
     def is_complete(self):
         return servers.fetch(f"http://{self.etcd}/health")
