@@ -84,6 +84,7 @@ struct queue {
 
 struct questions {
     struct queue queues[ROWS_COUNT];
+    unsigned waiting_count;  /* in all of them; usually 0 */
     struct loop_timer timer; /* a turn of the event loop, in which a pause ends */
 };
 
@@ -137,6 +138,7 @@ static void stop_waiting(struct question *question)
     TAILQ_REMOVE(&queue_of(question->front, question->row)->waiting, question, link);
     loop_timer_cancel(question->front->loop, &question->timer);
     question->is_waiting = false;
+    question->front->questions->waiting_count--;
     if (question->options.connection)
         question->options.connection->questions_count--;
 }
@@ -210,6 +212,7 @@ static void wait(struct question *question)
     loop_timer_set(question->front->loop, &question->timer, question->deadline_ms, on_timer,
                    question);
     question->is_waiting = true;
+    question->front->questions->waiting_count++;
 }
 
 /* Whether the question is asked again, because the other process is busy. Such messages are short, so
@@ -342,7 +345,7 @@ static void send_waiting(struct front *front, const struct question_row *row)
 
 void questions_at_turn_end(struct front *front)
 {
-    for (unsigned i = 0; i < ROWS_COUNT; i++)
+    for (unsigned i = 0; front->questions->waiting_count && i < ROWS_COUNT; i++)
         if (!TAILQ_EMPTY(&front->questions->queues[i].waiting))
             send_waiting(front, &rows[i]);
 }
