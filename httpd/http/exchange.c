@@ -186,10 +186,12 @@ static void allow_more(struct exchange *exchange)
 }
 
 /* The request was answered, but its body has not ended. The client need not send the rest. Some clients
- * take this for an error, so a short body is discarded, as with HTTP/1.1. */
+ * take this for an error, so a short body is discarded, as with HTTP/1.1. That of a gRPC stream never ends. */
 static void stop_body(const struct exchange *exchange)
 {
-    if (exchange->is_served || exchange->body_bytes > HTTPD_SWALLOW_BYTES_MAX)
+    const struct request *request = &exchange->request;
+    bool is_endless = request->route && request->route->is_stream && head_is_grpc(&request->head);
+    if (exchange->is_served || is_endless || exchange->body_bytes > HTTPD_SWALLOW_BYTES_MAX)
         reset(exchange, NGHTTP2_NO_ERROR);
 }
 
