@@ -140,7 +140,8 @@ class Users(Case):
         """Returns why each watch was refused."""
         requests = [TYPES["WatchRequest"](create_request={"key": key}) for key in keys]
         responses = self.stream("/etcdserverpb.Watch/Watch", token, "WatchResponse", *requests)
-        return [next(responses).cancel_reason for _ in keys]
+        reasons = (response.cancel_reason for response in responses if response.created)  # others have events
+        return [next(reasons) for _ in keys]
 
     def watch_with_json(self, token, key):
         with contextlib.closing(http.client.HTTPConnection(self.cluster.addresses[NODE], timeout=60)) as connection:
