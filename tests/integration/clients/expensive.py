@@ -54,9 +54,12 @@ def code_of(call):
 
 
 class ThreeNodes(unittest.TestCase):
+    FLAGS = []
+
     def setUp(self):
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-expensive-"))
-        cluster = stores.ConureCluster(folder, BUILD, flags=[*stores.STABLE_LEADER, "--etcd-processes=1"])
+        flags = [*stores.STABLE_LEADER, "--etcd-processes=1", *self.FLAGS]
+        cluster = stores.ConureCluster(folder, BUILD, flags=flags)
         self.cluster = self.enterContext(stores.running(cluster))
         self.follower = cluster.leader() - 1
         self.address = cluster.addresses[self.follower]
@@ -87,6 +90,9 @@ class ThreeNodes(unittest.TestCase):
 
 
 class Results(ThreeNodes):
+    # The leader bounds only its own backlog. On a busy machine, a follower applies it later, and its reads wait.
+    FLAGS = ["--barrier-timeout=15s"]
+
     def count_calls(self):
         text = servers.fetch(f"http://{self.cluster.http[self.follower]}/metrics")
         calls = re.findall(r'^conure_http_backend_calls_total{message="(PROPOSE|EVALUATE)(\w*)"} (\d+)', text, re.M)
