@@ -119,7 +119,7 @@ START_TEST(test_snapshots_do_not_change_while_writes_continue)
 {
     harness_up(20000);
     struct store *store = harness.storaged.store;
-    struct snapshot_opened opened = harness_open_snapshot(&harness, 60000);
+    struct snapshot_opened opened = harness_open_snapshot(&harness, SNAPSHOTS_MS_MAX);
     struct capture *capture = memory_new_zeroed(1, sizeof(*capture));
     capture_head(&harness, &opened, capture);
     bool is_last = false;
