@@ -117,6 +117,7 @@ static void expect_watch_from(struct cluster *cluster, const char *revision)
 {
     char text[2048] = "", event[64];
     size_t length = 0;
+    CLUSTER_WAIT(cluster, node_is_ready(&cluster->nodes[JOINER]), CLUSTER_SETTLE_MS);
     int fd = raw_connect(&cluster->nodes[JOINER], 0);
     snprintf(text, sizeof(text), "GET /watch?from=%s HTTP/1.1\r\nHost: localhost\r\n\r\n",
              revision);
