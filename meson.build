@@ -6,7 +6,7 @@ project('conuredb', 'c',
 
 cc = meson.get_compiler('c')
 
-# Every daemon is a static library. An include names the folder of the header, as in "proto/read.h"; tests/tidy/includes.py
+# Every daemon is a static library. An include names the folder of the header, as in "proto/reads/read.h"; tests/tidy/includes.py
 # checks which folder may include which.
 add_project_arguments('-iquote', meson.project_source_root(), '-iquote', meson.project_build_root(), language: 'c')
 add_project_arguments('-Wshadow', '-Wconversion', '-Wstrict-prototypes', '-Wmissing-prototypes',

@@ -36,7 +36,7 @@
 
 /* ---- messages between processes ---- */
 
-/* The body of a frame: a full batch, and a change (proto/watch.h) from the largest value to another
+/* The body of a frame: a full batch, and a change (proto/reads/watch.h) from the largest value to another
  * one of this size. The connection is closed if a frame is larger. */
 #define LIMIT_FRAME_BODY_BYTES_MAX (34u << 20)
 /* A batch ends with the record that exceeds this size, or after this many records, which is as much
@@ -144,7 +144,7 @@
 /* Keys that the range compares of a transaction may visit, about a tenth of a second. Each KiB of a
  * compared value counts as one more. Beyond it, the transaction is refused. */
 #define LIMIT_TXN_COMPARED_KEYS_MAX 1000000u
-/* Records in the result of a transaction (proto/eval.h): for each read, and in all. Further ones are
+/* Records in the result of a transaction (proto/commands/eval.h): for each read, and in all. Further ones are
  * streamed from a view. The results of a batch must fit into one message, so more would shrink batches. */
 #define LIMIT_TXN_READ_BYTES_MAX (64u << 10)
 #define LIMIT_TXN_RECORDS_BYTES_MAX (1u << 20)
@@ -175,7 +175,7 @@
 /* Scans of one front end that need several messages; each one keeps a view open. httpd has no more
  * than these at the same time, so if there is another one, it has forgotten the least recently used
  * scan, and storaged ends that one. After the time limit, a scan ends, and the client is
- * told where to continue; for a pinned scan (proto/scan.h), the time begins again with each chunk.
+ * told where to continue; for a pinned scan (proto/reads/scan.h), the time begins again with each chunk.
  * The processes of a front end divide MAX among them, but each gets MIN, the limit of release 0.3. */
 #define LIMIT_SCANS_MAX 256u
 #define LIMIT_SCANS_MIN 32u
@@ -226,7 +226,7 @@
  * serves nothing else meanwhile, and keeps the keys in memory for watches. */
 #define LIMIT_BUDGET_KEYS_MAX 262144u
 /* Keys that the ranges of one transaction delete on a full disk, or without a key budget
- * (proto/key_budget.h). */
+ * (proto/commands/key_budget.h). */
 #define LIMIT_TXN_DELETED_KEYS_MAX 16384u
 
 /* Leases. A shorter time to live would often end while a new leader is being elected. Other values

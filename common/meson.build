@@ -1,5 +1,4 @@
 common_lib = static_library('common',
-  'backup_file.c',
   'ballast.c',
   'buffer.c',
   'clock.c',

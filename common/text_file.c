@@ -1,6 +1,5 @@
 #include "common/text_file.h"
 
-#include "common/etcd_file.h"
 #include "common/text.h"
 
 #include <errno.h>
@@ -29,10 +28,6 @@ int text_file_take(struct text_file *file)
 int text_file_begin(struct text_file *file, struct error *error)
 {
     (void)text_file_peek(file);
-    if (etcd_file_is_header(file->bytes, file->end))
-        return error_set(
-            error, -EINVAL,
-            "this is a snapshot of etcd: create a cluster from it with conure-launch restore");
     return text_find_begin(file->bytes, file->end, &file->at)
                ? 0
                : error_set(error, -EINVAL, TEXT_IS_UTF16);

@@ -5,11 +5,11 @@
 #include "common/datadir.h"
 #include "common/limits.h"
 #include "common/logger.h"
-#include "proto/members.h"
 #include "proto/message.h"
-#include "proto/nodes.h"
-#include "proto/process.h"
-#include "proto/status.h"
+#include "proto/raft/members.h"
+#include "proto/status/nodes.h"
+#include "proto/status/process.h"
+#include "proto/status/status.h"
 
 #include <errno.h>
 #include <string.h>

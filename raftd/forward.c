@@ -4,10 +4,10 @@
 #include "common/clock.h"
 #include "common/limits.h"
 #include "common/logger.h"
-#include "proto/applied_file.h"
-#include "proto/members.h"
+#include "proto/contracts/applied_file.h"
 #include "proto/message.h"
-#include "proto/peer.h"
+#include "proto/raft/members.h"
+#include "proto/raft/peer.h"
 #include "raftd/raftd.h"
 
 #include <errno.h>

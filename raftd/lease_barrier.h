@@ -1,4 +1,4 @@
-/* The barrier before leases expire (proto/renewal.h, invariant 23). Owner: raftd.
+/* The barrier before leases expire (proto/raft/renewal.h, invariant 23). Owner: raftd.
  *
  * The leader begins one when its storaged reports a lease as due, and waits for its own front ends
  * and for the other members. Each of those waits for its own front ends.
@@ -8,7 +8,7 @@
 #pragma once
 
 #include "proto/hello.h"
-#include "proto/renewal.h"
+#include "proto/raft/renewal.h"
 #include "raftd/peers/peers.h"
 #include "raftd/replication/feed.h"
 

@@ -2,12 +2,12 @@
 
 #include "common/buffer.h"
 #include "common/limits.h"
-#include "proto/command.h"
-#include "proto/lease.h"
-#include "proto/lease_list.h"
+#include "proto/commands/command.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/token.h"
 #include "proto/message.h"
-#include "proto/renewal.h"
-#include "proto/token.h"
+#include "proto/raft/renewal.h"
+#include "proto/reads/lease_list.h"
 #include "raftd/raftd.h"
 
 #include <stdlib.h>

@@ -1,9 +1,9 @@
-/* The leader's part in leases (proto/lease.h). The storaged of the leader counts their time; raftd
+/* The leader's part in leases (proto/commands/lease.h). The storaged of the leader counts their time; raftd
  * makes sure that it is the leader.
  *
  *   LEASE --a majority confirms the leader--> LEASE_USE to storaged --> LEASE_OK
  *
- * LEASE_LIST (proto/lease_list.h) takes the same way in LEASE_LIST_USE, and RENEW (proto/renewal.h)
+ * LEASE_LIST (proto/reads/lease_list.h) takes the same way in LEASE_LIST_USE, and RENEW (proto/raft/renewal.h)
  * in RENEW_USE. Like a read, a renewal waits only for entries that are committed.
  *
  * Without the confirmation, a former leader could renew a lease that the new leader lets expire.

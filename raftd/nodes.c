@@ -2,9 +2,9 @@
 
 #include "common/clock.h"
 #include "common/datadir.h"
-#include "proto/key_budget.h"
+#include "proto/commands/key_budget.h"
 #include "proto/message.h"
-#include "proto/process.h"
+#include "proto/status/process.h"
 #include "raftd/members/samples.h"
 #include "raftd/raftd.h"
 

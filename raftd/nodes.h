@@ -1,8 +1,8 @@
-/* Records how this node is doing, and knows the same of all others, for GET /nodes (proto/nodes.h). */
+/* Records how this node is doing, and knows the same of all others, for GET /nodes (proto/status/nodes.h). */
 #pragma once
 
 #include "common/bus/bus.h"
-#include "proto/nodes.h"
+#include "proto/status/nodes.h"
 
 struct raftd;
 struct nodes;
@@ -13,7 +13,7 @@ void nodes_free(struct nodes *nodes);
 void nodes_on_own(struct nodes *nodes, struct node_sample *sample);
 /* Samples of another member. */
 void nodes_on_samples(struct nodes *nodes, uint64_t from, struct message_list samples);
-/* The lowest key budget of the connected members, by their last samples (proto/key_budget.h). */
+/* The lowest key budget of the connected members, by their last samples (proto/commands/key_budget.h). */
 uint32_t nodes_key_budget(const struct nodes *nodes);
 /* Answers NODES. */
 void nodes_answer(struct nodes *nodes, const struct bus_route *route, uint64_t since_ms);

@@ -4,8 +4,8 @@
 #include "common/datadir.h"
 #include "common/entropy.h"
 #include "common/logger.h"
-#include "proto/command.h"
-#include "proto/key_budget.h"
+#include "proto/commands/command.h"
+#include "proto/commands/key_budget.h"
 #include "raftd/members/copy_mark.h"
 
 /* With backup_dir, storaged learns at least so often that its state is the latest. */

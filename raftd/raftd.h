@@ -88,7 +88,7 @@ struct raftd {
     const char *hidden_file;
     uint64_t instance; /* random; distinguishes processes with the same node_id */
     bool draining;
-    uint32_t key_budget;        /* for new commands (proto/key_budget.h) */
+    uint32_t key_budget;        /* for new commands (proto/commands/key_budget.h) */
     uint64_t next_transfer_ms;  /* no attempt before that */
     uint64_t leaders, led_term; /* how many terms had a known leader, and the last of them */
 };

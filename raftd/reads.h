@@ -3,7 +3,7 @@
 #pragma once
 
 #include "common/bus/bus.h"
-#include "proto/propose.h"
+#include "proto/raft/propose.h"
 #include "raftd/consensus/consensus.h"
 
 struct reads;

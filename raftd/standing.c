@@ -1,6 +1,6 @@
 #include "raftd/standing.h"
 
-#include "proto/applied_file.h"
+#include "proto/contracts/applied_file.h"
 
 void standing_on_hello(struct standing_sender *sender, const struct hello *peer)
 {

@@ -1,10 +1,10 @@
-/* Sends STANDING (proto/availability.h) to the front ends. */
+/* Sends STANDING (proto/status/availability.h) to the front ends. */
 #pragma once
 
 #include "common/bus/bus.h"
 #include "common/limits.h"
-#include "proto/availability.h"
 #include "proto/hello.h"
+#include "proto/status/availability.h"
 
 struct standing_sender {
     /* Their names on the bus. Each connection may have been replaced since the last message. */

@@ -1,7 +1,7 @@
 /* The status of raftd, for /status, /raft/config and /raft/stats. */
 #include "raftd/raftd.h"
 
-#include "proto/raft_metrics.h"
+#include "proto/status/raft_metrics.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 #include "raftd/survey.h"
 
-#include "common/backup_file.h"
 #include "common/datadir.h"
 #include "common/limits.h"
-#include "proto/apply.h"
+#include "proto/contracts/backup_file.h"
+#include "proto/raft/apply.h"
 #include "raftd/disk/hard_state.h"
 #include "raftd/disk/log.h"
 

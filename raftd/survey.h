@@ -11,6 +11,6 @@ int survey_print(const struct config *config);
 int survey_print_last(const struct config *config);
 
 /* Writes all entries after `index`, a number in decimal, to standard output, in the format of
- * common/backup_file.h. This includes entries of which it is unknown whether they are committed: a
+ * proto/contracts/backup_file.h. This includes entries of which it is unknown whether they are committed: a
  * client may have been told so. Returns the exit code. */
 int survey_write_entries(const struct config *config, const char *index);

@@ -5,10 +5,10 @@
 #include "common/limits.h"
 #include "common/logger.h"
 #include "common/process/watchdog.h"
-#include "proto/apply.h"
+#include "proto/commands/token.h"
 #include "proto/message.h"
-#include "proto/process.h"
-#include "proto/token.h"
+#include "proto/raft/apply.h"
+#include "proto/status/process.h"
 
 #include <errno.h>
 #include <string.h>

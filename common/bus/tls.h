@@ -41,7 +41,7 @@ struct tls {
     void (*end)(struct tls_session *session);
 };
 
-/* The proof with which a node that wants to join shows that it has the key (common/client_header.h),
+/* The proof with which a node that wants to join shows that it has the key (proto/contracts/client_header.h),
  * in hexadecimal, and its SHA-256. The key cannot be calculated from it. */
 #define TLS_PROOF_BYTES 65u
 #define TLS_HASH_BYTES 32u

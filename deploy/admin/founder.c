@@ -1,10 +1,10 @@
 #include "deploy/admin/founder.h"
 
 #include "common/bus/tls.h"
-#include "common/client_header.h"
 #include "common/config/cluster_key.h"
 #include "deploy/admin/doctor/fetch.h"
 #include "deploy/launch/staging.h"
+#include "proto/contracts/client_header.h"
 
 #include <cjson/cJSON.h>
 #include <errno.h>

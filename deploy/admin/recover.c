@@ -10,12 +10,12 @@
 
 #include "common/clock.h"
 #include "common/datadir.h"
-#include "common/revisions.h"
 #include "common/text.h"
 #include "deploy/admin/offline.h"
 #include "deploy/launch/kinds.h"
 #include "deploy/launch/launch_limits.h"
 #include "deploy/launch/staging.h"
+#include "proto/contracts/revisions.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -3,12 +3,12 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/moment.h"
-#include "common/revisions.h"
 #include "deploy/admin/founder.h"
 #include "deploy/admin/offline.h"
 #include "deploy/launch/kinds.h"
 #include "deploy/launch/launch_limits.h"
 #include "deploy/launch/staging.h"
+#include "proto/contracts/revisions.h"
 
 #include <errno.h>
 #include <stdio.h>

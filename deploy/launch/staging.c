@@ -1,8 +1,8 @@
 #include "deploy/launch/staging.h"
 
 #include "common/datadir.h"
-#include "common/etcd_file.h"
 #include "common/file.h"
+#include "proto/contracts/etcd_file.h"
 
 #include <errno.h>
 #include <ftw.h>

@@ -3,7 +3,7 @@
 
 #include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
-#include "proto/propose.h"
+#include "proto/raft/propose.h"
 
 /* Sets the problem for a PROTO_STATUS other than OK and NOT_LEADER. The problem points into `hint`,
  * which may be NULL. */

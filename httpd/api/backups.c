@@ -8,8 +8,8 @@
 #include "httpd/backend/parts.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
-#include "proto/backup.h"
 #include "proto/message.h"
+#include "proto/reads/backup.h"
 
 struct backup {
     struct parts parts; /* first */

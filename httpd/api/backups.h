@@ -1,5 +1,5 @@
 /* GET /backup: the complete state of this node, as a file. storaged makes it part by part
- * (proto/backup.h); a part is requested when the client has received the one before, so the memory is
+ * (proto/reads/backup.h); a part is requested when the client has received the one before, so the memory is
  * bounded, and writes continue. If something fails, the connection is closed without the end of the
  * answer, and the file lacks its last record. */
 #pragma once

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "httpd/http/head.h"
-#include "proto/command.h"
+#include "proto/commands/command.h"
 
 /* For writes: sets the command's condition and revision. Either text may be NULL: there is no such
  * header. Returns 0, or 400 if both are given, or one is not of the form If-Match: "REVISION" or *,

@@ -6,8 +6,8 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/writes.h"
 #include "httpd/http/reply.h"
+#include "proto/commands/txn.h"
 #include "proto/message.h"
-#include "proto/txn.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* DELETE /kv?prefix=P or start=A&end=B: deletes all these keys in one step. It is a transaction with
- * one operation (proto/txn.h). */
+ * one operation (proto/commands/txn.h). */
 #pragma once
 
 #include "httpd/http/request.h"

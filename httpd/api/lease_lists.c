@@ -6,8 +6,8 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/question.h"
 #include "httpd/http/reply.h"
-#include "proto/lease_list.h"
 #include "proto/message.h"
+#include "proto/reads/lease_list.h"
 
 #include <stdlib.h>
 #include <string.h>

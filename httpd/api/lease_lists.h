@@ -1,9 +1,9 @@
-/* GET /locks and GET /leases: all locks or leases, page by page (proto/lease_list.h). */
+/* GET /locks and GET /leases: all locks or leases, page by page (proto/reads/lease_list.h). */
 #pragma once
 
 #include "httpd/http/problem.h"
 #include "httpd/http/request.h"
-#include "proto/lease_list.h"
+#include "proto/reads/lease_list.h"
 
 /* These return 0, or the status in `problem`. */
 int lease_lists_prepare_locks(struct request *request, struct problem *problem);

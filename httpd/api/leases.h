@@ -1,5 +1,5 @@
 /* The paths /leases and /leases/ID. Creating and deleting a lease are writes (writes.h). To show
- * one, httpd asks raftd with LEASE (proto/lease.h). Renewals are sent in batches (renewals.h).
+ * one, httpd asks raftd with LEASE (proto/commands/lease.h). Renewals are sent in batches (renewals.h).
  *
  * Invariant 8: a renewal that was sent and not answered is reported as unknown (504). */
 #pragma once
@@ -7,8 +7,8 @@
 #include "httpd/backend/front_state.h"
 #include "httpd/backend/writes.h"
 #include "httpd/http/request.h"
-#include "proto/command.h"
-#include "proto/lease.h"
+#include "proto/commands/command.h"
+#include "proto/commands/lease.h"
 
 /* The data of a request for a lease, or for a lock (locks.h). */
 struct lease_data {

@@ -10,8 +10,8 @@
 #include "httpd/backend/renewals.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
-#include "proto/lease.h"
-#include "proto/lock.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/lock.h"
 #include "proto/message.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Clients that wait for a lock. proto/lock.h explains locks.
+/* Clients that wait for a lock. proto/commands/lock.h explains locks.
  *
  *   WAITING --LEASE_RENEW: it owns the lock--> the client gets the fence number
  *      |   \--LEASE_RENEW: there is no such lease--> 410

@@ -11,7 +11,7 @@
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
-#include "proto/lock.h"
+#include "proto/commands/lock.h"
 #include "proto/message.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* The paths /locks/NAME. proto/lock.h explains locks, and lock_waits.h how clients wait for them.
+/* The paths /locks/NAME. proto/commands/lock.h explains locks, and lock_waits.h how clients wait for them.
  * Acquiring and releasing a lock are writes (writes.h). Owner: httpd. */
 #pragma once
 

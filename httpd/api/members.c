@@ -8,10 +8,10 @@
 #include "httpd/backend/question.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
-#include "proto/command.h"
+#include "proto/commands/command.h"
 #include "proto/hello.h"
-#include "proto/members.h"
 #include "proto/message.h"
+#include "proto/raft/members.h"
 
 #include <errno.h>
 #include <stdio.h>

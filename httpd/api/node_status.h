@@ -4,9 +4,9 @@
 
 #include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
-#include "proto/backup.h"
-#include "proto/process.h"
-#include "proto/status.h"
+#include "proto/reads/backup.h"
+#include "proto/status/process.h"
+#include "proto/status/status.h"
 
 struct status_findings {
     bool raftd_up, storaged_up; /* the process answered in time */

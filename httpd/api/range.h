@@ -7,7 +7,7 @@
 #include "httpd/http/problem.h"
 #include "httpd/http/request.h"
 #include "httpd/http/uri.h"
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 
 /* The bytes are in the target of the request. */
 struct range {

@@ -9,9 +9,9 @@
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
-#include "proto/command.h"
+#include "proto/commands/command.h"
+#include "proto/commands/user.h"
 #include "proto/message.h"
-#include "proto/user.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* The path /tokens: lists, creates and deletes access tokens (proto/token.h).
+/* The path /tokens: lists, creates and deletes access tokens (proto/commands/token.h).
  *
  *   POST /tokens  {"id":"ci", "read":[""], "write":["app/"], "cluster":true, "tokens":true}
  *

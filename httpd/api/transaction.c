@@ -6,9 +6,9 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/writes.h"
 #include "httpd/http/reply.h"
+#include "proto/commands/once.h"
+#include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/once.h"
-#include "proto/work.h"
 
 #include <stdlib.h>
 

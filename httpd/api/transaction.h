@@ -1,4 +1,4 @@
-/* POST /txn: several changes in one step. The JSON becomes a command (proto/txn.h), and its result
+/* POST /txn: several changes in one step. The JSON becomes a command (proto/commands/txn.h), and its result
  * becomes JSON.
  *
  *   {"if":[C, ...], "then":[O, ...], "else":[O, ...]}        each of the three is optional

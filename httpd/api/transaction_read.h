@@ -5,7 +5,7 @@
 #include "common/buffer.h"
 #include "common/config/config.h"
 #include "httpd/http/problem.h"
-#include "proto/txn.h"
+#include "proto/commands/txn.h"
 
 struct transaction {
     struct buffer compares;     /* of struct txn_compare */

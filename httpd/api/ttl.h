@@ -3,7 +3,7 @@
 
 #include "httpd/http/problem.h"
 #include "httpd/http/uri.h"
-#include "proto/command.h"
+#include "proto/commands/command.h"
 
 #define TTL_ALLOWED "a duration from 1s to 8784h (366 days), such as 30s"
 

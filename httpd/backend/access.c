@@ -1,7 +1,6 @@
 #include "httpd/backend/access.h"
 
 #include "common/buffer.h"
-#include "common/client_header.h"
 #include "common/logger.h"
 #include "httpd/backend/audit.h"
 #include "httpd/backend/availability_watch.h"
@@ -10,6 +9,7 @@
 #include "httpd/http/origin.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
+#include "proto/contracts/client_header.h"
 #include "proto/message.h"
 
 #include <gnutls/crypto.h>

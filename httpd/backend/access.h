@@ -1,5 +1,5 @@
 /* Who sends a request, and what may this client do? httpd keeps all tokens of the cluster in memory
- * (proto/token.h), so a check needs no message.
+ * (proto/commands/token.h), so a check needs no message.
  *
  * | client                                   | may                                                |
  * |------------------------------------------|----------------------------------------------------|
@@ -21,8 +21,8 @@
 #include "httpd/backend/accounts.h"
 #include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
-#include "proto/scan.h"
-#include "proto/token.h"
+#include "proto/commands/token.h"
+#include "proto/reads/scan.h"
 
 struct access;
 

@@ -2,8 +2,8 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/audit.h"
 #include "httpd/http/share.h"
-#include "proto/command.h"
-#include "proto/lease.h"
+#include "proto/commands/command.h"
+#include "proto/commands/lease.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
-/* A front end's copy of the users and roles (proto/user.h). What the functions return is valid until the
+/* A front end's copy of the users and roles (proto/commands/user.h). What the functions return is valid until the
  * next USERS. */
 #pragma once
 
-#include "proto/rights.h"
+#include "proto/commands/rights.h"
 
 /* Zero-initialised, it is empty. */
 struct accounts {

@@ -6,8 +6,8 @@
 #include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
 #include "httpd/http/server.h"
-#include "proto/availability.h"
 #include "proto/message.h"
+#include "proto/status/availability.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 /* Keeps the newest answer of raftd to the question whether this node may answer for keys
- * (proto/availability.h). One call always waits at raftd, so httpd learns of a change immediately.
+ * (proto/status/availability.h). One call always waits at raftd, so httpd learns of a change immediately.
  * While raftd is not running, its last answer remains valid. */
 #pragma once
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "common/limits.h"
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 
 /* Writes the first key after all that begin with `prefix`, and returns its length, which is at most that
  * of `prefix`. 0: there is none, because all its bytes are 0xff. */

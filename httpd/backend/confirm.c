@@ -1,8 +1,8 @@
 #include "httpd/backend/confirm.h"
 
 #include "httpd/backend/access.h"
-#include "proto/command.h"
-#include "proto/lease.h"
+#include "proto/commands/command.h"
+#include "proto/commands/lease.h"
 
 void confirm_encode(const struct request *request, struct buffer *into)
 {

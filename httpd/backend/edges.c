@@ -3,9 +3,9 @@
 #include "common/datadir.h"
 #include "common/logger.h"
 #include "httpd/backend/access.h"
-#include "proto/apply.h"
 #include "proto/message.h"
-#include "proto/renewal.h"
+#include "proto/raft/apply.h"
+#include "proto/raft/renewal.h"
 
 static const struct {
     const char *url;
@@ -81,7 +81,7 @@ static void on_down(void *context)
         logger_warning("peer_disconnected", "peer=%s", edge_name(edge->peer));
 }
 
-/* storaged sends the results of PROPOSE itself (proto/apply.h). */
+/* storaged sends the results of PROPOSE itself (proto/raft/apply.h). */
 static void on_cast(void *context, uint16_t type, struct wire_reader *body)
 {
     const struct edge *edge = context;

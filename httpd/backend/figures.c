@@ -1,7 +1,7 @@
 #include "httpd/backend/figures.h"
 
 #include "httpd/backend/changes.h"
-#include "proto/process.h"
+#include "proto/status/process.h"
 
 #define PROCESS_PERIOD_MS 1000u
 

@@ -6,8 +6,8 @@
 #include "common/loop.h"
 #include "httpd/http/request.h"
 #include "httpd/http/server.h"
-#include "proto/availability.h"
 #include "proto/hello.h"
+#include "proto/status/availability.h"
 
 struct leader_hint;
 

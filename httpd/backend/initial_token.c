@@ -4,7 +4,7 @@
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/question.h"
 #include "proto/message.h"
-#include "proto/propose.h"
+#include "proto/raft/propose.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 #include "httpd/backend/key_limits.h"
 
-#include "proto/key_budget.h"
+#include "proto/commands/key_budget.h"
 
 #include <stdio.h>
 

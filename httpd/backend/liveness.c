@@ -4,7 +4,7 @@
 #include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
 #include "proto/message.h"
-#include "proto/status.h"
+#include "proto/status/status.h"
 
 #include <stdlib.h>
 

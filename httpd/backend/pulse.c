@@ -3,8 +3,8 @@
 #include "common/buffer.h"
 #include "common/bus/bus.h"
 #include "common/logger.h"
-#include "proto/availability.h"
 #include "proto/message.h"
+#include "proto/status/availability.h"
 
 static void ask(void *context);
 

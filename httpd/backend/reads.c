@@ -21,7 +21,7 @@
 #include "httpd/backend/writes.h"
 #include "httpd/http/route.h"
 #include "proto/message.h"
-#include "proto/read.h"
+#include "proto/reads/read.h"
 
 #include <stdlib.h>
 

@@ -9,7 +9,7 @@
 
 #include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
-#include "proto/read.h"
+#include "proto/reads/read.h"
 
 /* What a request reads: request.read. It is either a key, or something else that must be read at an
  * index. */

@@ -2,7 +2,7 @@
 
 #include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
-#include "proto/lease.h"
+#include "proto/commands/lease.h"
 #include "proto/message.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Renewals of leases (proto/renewal.h). Those of one turn share a RENEW, and while all calls are in
+/* Renewals of leases (proto/raft/renewal.h). Those of one turn share a RENEW, and while all calls are in
  * flight, they accumulate for the next one.
  *
  *   renewals_add --> queue --> RENEW --> on_end
@@ -10,7 +10,7 @@
 #pragma once
 
 #include "httpd/backend/front_state.h"
-#include "proto/renewal.h"
+#include "proto/raft/renewal.h"
 
 struct renewal;
 

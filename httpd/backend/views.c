@@ -5,7 +5,7 @@
 #include "httpd/backend/question.h"
 #include "httpd/http/connection.h"
 #include "proto/message.h"
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 
 #include <stdlib.h>
 

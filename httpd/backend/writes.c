@@ -9,10 +9,10 @@
 #include "httpd/backend/gather.h"
 #include "httpd/backend/question.h"
 #include "httpd/http/share.h"
-#include "proto/key_budget.h"
+#include "proto/commands/key_budget.h"
+#include "proto/commands/once.h"
+#include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/once.h"
-#include "proto/work.h"
 
 #include <stdlib.h>
 #include <string.h>

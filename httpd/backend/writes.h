@@ -5,18 +5,18 @@
  * Invariant 8: a write that was sent and has no result is answered with 504, outcome unknown; a
  * write that was not sent, with 503. No write is sent twice, except after a refusal.
  *
- * A write whose work is not small declares it (proto/work.h). If that depends on the data, the first
+ * A write whose work is not small declares it (proto/commands/work.h). If that depends on the data, the first
  * attempt has a low limit, which most commands meet, and each further one a higher limit. These wait in
  * queues of their own, so that cheap writes pass them. They also wait there while the leader is busy.
  *
- * If the request has an Idempotency-Key, its command is sent within a ONCE (proto/once.h). */
+ * If the request has an Idempotency-Key, its command is sent within a ONCE (proto/commands/once.h). */
 #pragma once
 
 #include "common/buffer.h"
 #include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
-#include "proto/command.h"
-#include "proto/propose.h"
+#include "proto/commands/command.h"
+#include "proto/raft/propose.h"
 
 /* The parts in which a write of one key and a transaction differ. */
 struct write_kind {
@@ -40,11 +40,11 @@ struct write {
     uint16_t
         since; /* the version that has added the command, if not every release knows it (propose.h) */
     bool needs_key_budget; /* it deletes a range or a lease, or attaches keys to a lease */
-    uint32_t key_budget;   /* set by writes_add (proto/key_budget.h) */
-    uint32_t steps;        /* for its operations (proto/work.h); 0: it is not a transaction */
-    bool is_open_ended;    /* its work also depends on the data */
-    uint32_t work_limit;   /* of the latest attempt; 0: it has none */
-    bool is_unstored;      /* the disk is too full to store the result for an Idempotency-Key */
+    uint32_t key_budget;   /* set by writes_add (proto/commands/key_budget.h) */
+    uint32_t steps;     /* for its operations (proto/commands/work.h); 0: it is not a transaction */
+    bool is_open_ended; /* its work also depends on the data */
+    uint32_t work_limit; /* of the latest attempt; 0: it has none */
+    bool is_unstored;    /* the disk is too full to store the result for an Idempotency-Key */
     bool is_repeated; /* the result is that of an earlier request with the same Idempotency-Key */
     size_t command_start; /* in the message that writes_place_body has begun */
 };

@@ -4,9 +4,9 @@
 
 #include "httpd/backend/front_state.h"
 #include "httpd/http/request.h"
-#include "proto/process.h"
-#include "proto/raft_metrics.h"
-#include "proto/status.h"
+#include "proto/status/process.h"
+#include "proto/status/raft_metrics.h"
+#include "proto/status/status.h"
 
 /* Bits, in the order of the questions. */
 enum finding {

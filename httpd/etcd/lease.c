@@ -9,8 +9,8 @@
 #include "httpd/etcd/rpc/fetch.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/etcd/rpc/splice.h"
-#include "proto/command.h"
-#include "proto/lease.h"
+#include "proto/commands/command.h"
+#include "proto/commands/lease.h"
 #include "proto/message.h"
 
 #include <stdlib.h>

@@ -16,7 +16,7 @@
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/http/http2.h"
 #include "proto/message.h"
-#include "proto/read.h"
+#include "proto/reads/read.h"
 
 /* Asks for the ids in the header of each answer early, so that the first one has them. */
 static void check_streams(struct front *front)

@@ -8,8 +8,8 @@
 #include "httpd/etcd/cluster.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/http/status.h"
-#include "proto/members.h"
 #include "proto/message.h"
+#include "proto/raft/members.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -7,8 +7,8 @@
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/frame.h"
 #include "httpd/http/reply.h"
-#include "proto/backup.h"
 #include "proto/message.h"
+#include "proto/reads/backup.h"
 
 #include <sys/param.h>
 

@@ -1,4 +1,4 @@
-/* Maintenance/Snapshot: passes on the file that storaged makes (EXPORT in proto/backup.h). As in etcd,
+/* Maintenance/Snapshot: passes on the file that storaged makes (EXPORT in proto/reads/backup.h). As in etcd,
  * it has the state of this node, and needs no quorum. */
 #pragma once
 

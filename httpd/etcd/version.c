@@ -5,7 +5,7 @@
 #include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
 #include "proto/message.h"
-#include "proto/status.h"
+#include "proto/status/status.h"
 
 #define TYPE_JSON "application/json"
 

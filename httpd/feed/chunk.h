@@ -1,7 +1,7 @@
 /* A reply of storaged with changes, decoded: all changes that pass `asked` from its position up to `end`. */
 #pragma once
 
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 
 #include <sys/queue.h>
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "common/limits.h"
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 
 /* Zeroed, it accepts nothing. */
 struct filter {

@@ -1,8 +1,8 @@
 #include "httpd/http/distrust.h"
 
-#include "common/client_header.h"
 #include "common/logger.h"
 #include "httpd/http/limits.h"
+#include "proto/contracts/client_header.h"
 
 #include <gnutls/gnutls.h>
 

@@ -1,7 +1,7 @@
 #include "httpd/http/head.h"
 
-#include "common/client_header.h"
 #include "common/text.h"
+#include "proto/contracts/client_header.h"
 
 #include <limits.h>
 #include <stddef.h>

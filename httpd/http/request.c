@@ -1,10 +1,10 @@
 #include "httpd/http/request.h"
 
-#include "common/client_header.h"
 #include "common/clock.h"
 #include "common/wire.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/stream.h"
+#include "proto/contracts/client_header.h"
 
 #include <arpa/inet.h>
 #include <assert.h>

@@ -80,9 +80,9 @@ struct request {
     const struct route *route;
 
     /* The client. */
-    struct in6_addr address;                 /* IPv4 addresses are mapped; 0: a Unix socket */
-    bool is_local;                           /* it has connected from this machine */
-    uint64_t token;                          /* the number of its token (proto/token.h); 0: none */
+    struct in6_addr address; /* IPv4 addresses are mapped; 0: a Unix socket */
+    bool is_local;           /* it has connected from this machine */
+    uint64_t token;          /* the number of its token (proto/commands/token.h); 0: none */
     struct request_credentials *credentials; /* of the connection */
     enum request_knowledge knowledge;
 

@@ -1,10 +1,10 @@
-/* GET /nodes: how all nodes are doing. raftd knows it (proto/nodes.h). */
+/* GET /nodes: how all nodes are doing. raftd knows it (proto/status/nodes.h). */
 #pragma once
 
 #include "common/buffer.h"
 #include "httpd/http/request.h"
-#include "proto/nodes.h"
-#include "proto/status.h"
+#include "proto/status/nodes.h"
+#include "proto/status/status.h"
 
 int nodes_prepare(struct request *request, struct problem *problem);
 void nodes_serve(struct request *request);

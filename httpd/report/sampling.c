@@ -7,8 +7,8 @@
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
 #include "proto/message.h"
-#include "proto/process.h"
-#include "proto/status.h"
+#include "proto/status/process.h"
+#include "proto/status/status.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,9 +1,9 @@
-/* Sends a sample of this node to raftd every few seconds (proto/nodes.h). The first httpd does this for
+/* Sends a sample of this node to raftd every few seconds (proto/status/nodes.h). The first httpd does this for
  * all front ends of the node. Its counters are those of http/share.h, so they continue after a restart. */
 #pragma once
 
 #include "httpd/backend/front_state.h"
-#include "proto/nodes.h"
+#include "proto/status/nodes.h"
 
 struct sampling;
 

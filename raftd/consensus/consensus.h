@@ -14,9 +14,9 @@
 
 #include "common/config/config.h"
 #include "common/loop.h"
-#include "proto/apply.h"
-#include "proto/peer.h"
-#include "proto/propose.h"
+#include "proto/raft/apply.h"
+#include "proto/raft/peer.h"
+#include "proto/raft/propose.h"
 #include "raftd/core/raft.h"
 #include "raftd/disk/hard_state.h"
 #include "raftd/disk/log.h"

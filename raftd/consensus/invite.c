@@ -3,7 +3,7 @@
 
 #include "common/file.h"
 #include "common/logger.h"
-#include "proto/status.h"
+#include "proto/status/status.h"
 
 #include <errno.h>
 #include <stdio.h>

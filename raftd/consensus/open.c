@@ -6,8 +6,8 @@
 #include "common/entropy.h"
 #include "common/file.h"
 #include "common/logger.h"
-#include "proto/applied_file.h"
-#include "proto/status.h"
+#include "proto/contracts/applied_file.h"
+#include "proto/status/status.h"
 
 #include <assert.h>
 #include <dirent.h>

@@ -1,4 +1,4 @@
-/* The messages that the cores of different nodes exchange. proto/peer.c says how they are sent. */
+/* The messages that the cores of different nodes exchange. proto/raft/peer.c says how they are sent. */
 #pragma once
 
 #include <stdbool.h>

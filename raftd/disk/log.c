@@ -1,7 +1,7 @@
 #include "raftd/disk/log_private.h"
 
 #include "common/file.h"
-#include "proto/token.h"
+#include "proto/commands/token.h"
 
 #include <stdlib.h>
 

@@ -23,7 +23,7 @@
 #include "common/buffer.h"
 #include "common/limits.h"
 #include "common/wire.h"
-#include "proto/status.h"
+#include "proto/status/status.h"
 #include "raftd/core/raft.h"
 
 _Static_assert(STATUS_SERVERS_MAX == RAFT_MEMBERS_MAX, "a status shows every member");

@@ -22,7 +22,7 @@
 
 #include "common/buffer.h"
 #include "common/limits.h"
-#include "proto/apply.h"
+#include "proto/raft/apply.h"
 
 #include <stdbool.h>
 #include <stdint.h>

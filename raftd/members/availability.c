@@ -4,8 +4,8 @@
 #include "common/bus/tls.h"
 #include "common/bus/waiting.h"
 #include "common/logger.h"
-#include "common/revisions.h"
-#include "proto/applied_file.h"
+#include "proto/contracts/applied_file.h"
+#include "proto/contracts/revisions.h"
 #include "proto/message.h"
 #include "raftd/core/quorum.h"
 

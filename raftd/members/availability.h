@@ -1,9 +1,9 @@
 /* Decides whether this node may answer for keys, and tells httpd when that changes
- * (proto/availability.h). */
+ * (proto/status/availability.h). */
 #pragma once
 
 #include "common/bus/bus.h"
-#include "proto/availability.h"
+#include "proto/status/availability.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/members/seeds.h"
 #include "raftd/peers/peers.h"

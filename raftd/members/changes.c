@@ -54,7 +54,8 @@ static void changes_answer(struct changes *changes, const struct bus_route *rout
     consensus_fill_hint(changes->options.consensus, &reply.hint);
     if (status == PROTO_STATUS_NOT_LEADER && !reply.hint.id[0]) {
         reply.status = PROTO_STATUS_UNAVAILABLE;
-        reply.reason[0] = '\0'; /* httpd knows why there is no leader (proto/availability.h) */
+        reply.reason[0] =
+            '\0'; /* httpd knows why there is no leader (proto/status/availability.h) */
     }
     members_ok_encode(&body, &reply);
     bus_reply(route, PROTO_MEMBERS_OK, &body);

@@ -27,7 +27,7 @@
 
 #include "common/bus/bus.h"
 #include "common/config/members_file.h"
-#include "proto/members.h"
+#include "proto/raft/members.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/members/state_check.h"
 #include "raftd/peers/peers.h"

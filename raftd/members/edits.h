@@ -6,7 +6,7 @@
  * does not return. */
 #pragma once
 
-#include "proto/members.h"
+#include "proto/raft/members.h"
 #include "raftd/disk/membership.h"
 
 /* The position of the member that the edit refers to; membership_total if there is none. */

@@ -7,7 +7,7 @@
  * new configuration or its former address there, and accepts entries. */
 #pragma once
 
-#include "proto/members.h"
+#include "proto/raft/members.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/peers/peers.h"
 

@@ -1,4 +1,4 @@
-/* The samples of all members in the last 15 minutes (proto/nodes.h). They are only in memory: after a
+/* The samples of all members in the last 15 minutes (proto/status/nodes.h). They are only in memory: after a
  * restart, the other members send theirs again.
  *
  * This also finds out how far this node is behind. Each sample shows how far a member is, so there is a
@@ -7,7 +7,7 @@
  * machines nor samples that were taken a few milliseconds apart. */
 #pragma once
 
-#include "proto/nodes.h"
+#include "proto/status/nodes.h"
 
 #define SAMPLES_MS 900000u
 /* Of each member; the oldest one is dropped. The first one is only compared to the second. */

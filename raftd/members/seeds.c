@@ -2,11 +2,11 @@
 
 #include "common/buffer.h"
 #include "common/bus/tls.h"
-#include "common/client_header.h"
 #include "common/curl_ca.h"
 #include "common/curl_loop.h"
 #include "common/logger.h"
-#include "proto/members.h"
+#include "proto/contracts/client_header.h"
+#include "proto/raft/members.h"
 #include "raftd/members/formation.h"
 
 #include <cjson/cJSON.h>

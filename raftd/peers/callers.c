@@ -8,7 +8,7 @@
 #include "common/limits.h"
 #include "common/logger.h"
 #include "proto/message.h"
-#include "proto/nodes.h"
+#include "proto/status/nodes.h"
 
 #include <errno.h>
 #include <stdio.h>

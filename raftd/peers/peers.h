@@ -6,7 +6,7 @@
  * Nothing blocks: a message is dropped if there is no connection or too much is queued, and the
  * core sends it again later.
  *
- * Every connection begins with a greeting (proto/peer.h), which is refused with a reason if it
+ * Every connection begins with a greeting (proto/raft/peer.h), which is refused with a reason if it
  * comes from another cluster or version, or was meant for another member, for example because a
  * disk was replaced. A second process that claims to be a member at another address is also refused
  * while the first one is connected. It runs on a copy of the member's disk, and its votes would
@@ -42,8 +42,8 @@
 #include "common/config/cluster_key.h"
 #include "common/config/config.h"
 #include "common/histogram.h"
-#include "proto/peer.h"
-#include "proto/renewal.h"
+#include "proto/raft/peer.h"
+#include "proto/raft/renewal.h"
 #include "raftd/core/raft.h"
 #include "raftd/disk/membership.h"
 

@@ -1,5 +1,5 @@
 /* The work that the leader has accepted and storaged has not done yet (invariant 24), in the steps that
- * commands declare (proto/work.h). The more a command declares, the earlier it is refused:
+ * commands declare (proto/commands/work.h). The more a command declares, the earlier it is refused:
  *
  *   command     declares                  is refused while
  *   heavy       more than WORK_LIGHT_MAX  as the next one, or heavy ones have BACKLOG_HEAVY_STEPS
@@ -13,7 +13,7 @@
 #include "common/bus/bus.h"
 #include "common/limits.h"
 #include "common/wire.h"
-#include "proto/work.h"
+#include "proto/commands/work.h"
 
 #define BACKLOG_CHEAP_STEPS 1024u
 #define BACKLOG_STEPS_MAX (1u << 21) /* 65,536 plain commands */

@@ -4,10 +4,10 @@
 #include "common/datadir.h"
 #include "common/limits.h"
 #include "common/logger.h"
-#include "proto/apply.h"
 #include "proto/message.h"
-#include "proto/snapshot.h"
-#include "proto/status.h"
+#include "proto/raft/apply.h"
+#include "proto/raft/snapshot.h"
+#include "proto/status/status.h"
 
 #include <errno.h>
 #include <stdio.h>

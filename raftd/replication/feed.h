@@ -16,7 +16,7 @@
 
 #include "common/bus/bus.h"
 #include "proto/hello.h"
-#include "proto/peer.h"
+#include "proto/raft/peer.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/replication/proposals.h"
 

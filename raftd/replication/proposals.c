@@ -4,8 +4,8 @@
 #include "common/clock.h"
 #include "common/file.h"
 #include "common/limits.h"
-#include "proto/apply.h"
 #include "proto/message.h"
+#include "proto/raft/apply.h"
 #include "raftd/replication/backlog.h"
 
 #include <assert.h>

@@ -3,7 +3,7 @@
 #include "common/buffer.h"
 #include "common/logger.h"
 #include "proto/message.h"
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "common/crc32c.h"
 #include "common/logger.h"
 #include "proto/message.h"
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,9 +2,9 @@
  * on a new connection. This could apply a write twice, so each write uses a new connection. */
 #include "repl/client/exchange.h"
 
-#include "common/client_header.h"
 #include "common/clock.h"
 #include "common/curl_ca.h"
+#include "proto/contracts/client_header.h"
 #include "repl/client/interrupt.h"
 
 #include <ctype.h>

@@ -2,7 +2,7 @@
 
 #include "common/clock.h"
 #include "common/file.h"
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
 #include "storaged/archive/log.h"
 #include "storaged/store/view_chunks.h"
 

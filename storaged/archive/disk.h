@@ -47,7 +47,7 @@ int archive_disk_append(struct archive_disk *disk, const struct buffer *entries,
 /* Begins a base copy of the state `index` and a log file after it. */
 int archive_disk_begin_base(struct archive_disk *disk, uint64_t index, uint64_t time_ms,
                             enum bulk_format format);
-/* `chunk` is a SNAPSHOT_CHUNK (proto/snapshot.h). */
+/* `chunk` is a SNAPSHOT_CHUNK (proto/raft/snapshot.h). */
 int archive_disk_add_chunk(struct archive_disk *disk, const struct buffer *chunk);
 /* Completes the base copy, and deletes the oldest files if all of them are too large. */
 int archive_disk_end_base(struct archive_disk *disk, const struct bulk_end *end);

@@ -4,7 +4,7 @@
 #include "common/file.h"
 #include "common/limits.h"
 #include "common/wire.h"
-#include "proto/work.h"
+#include "proto/commands/work.h"
 
 #include <errno.h>
 #include <fcntl.h>

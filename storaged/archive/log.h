@@ -1,12 +1,12 @@
 /* The log files of a continuous backup (archive.h): the applied entries, in their order. Owner:
  * storaged.
  *
- * They have the format of a backup (common/backup_file.h), with records of the kind
+ * They have the format of a backup (proto/contracts/backup_file.h), with records of the kind
  * BLOCK. The body of a block:
  *
  * OFFSET SIZE FIELD
  * 0      8    when the block was written, in ms since 1970
- * 8      -    the entries, in the format of the message APPLY (proto/apply.h)
+ * 8      -    the entries, in the format of the message APPLY (proto/raft/apply.h)
  *
  * The first block has no entries. Its time is that of the state with which the file begins. A block
  * may begin with entries that an earlier one contains, too, because storaged applies entries again
@@ -18,8 +18,8 @@
  * storaged of 0.4 truncates the file unless it can read the last two records. */
 #pragma once
 
-#include "common/backup_file.h"
-#include "proto/apply.h"
+#include "proto/contracts/backup_file.h"
+#include "proto/raft/apply.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-/* Converts users and roles between etcd's buckets and proto/user.h. */
+/* Converts users and roles between etcd's buckets and proto/commands/user.h. */
 #pragma once
 
 #include "storaged/etcd/bolt_reader.h"

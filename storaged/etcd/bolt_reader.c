@@ -1,8 +1,8 @@
 #include "storaged/etcd/bolt_reader.h"
 
-#include "common/etcd_file.h"
 #include "common/file.h"
 #include "common/limits.h"
+#include "proto/contracts/etcd_file.h"
 #include "storaged/etcd/bolt.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 #include "storaged/etcd/bolt_writer.h"
 
-#include "common/etcd_file.h"
+#include "proto/contracts/etcd_file.h"
 
 #include <string.h>
 #include <sys/param.h>

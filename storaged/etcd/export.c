@@ -1,6 +1,6 @@
 #include "storaged/etcd/export.h"
 
-#include "common/revisions.h"
+#include "proto/contracts/revisions.h"
 #include "storaged/etcd/auth.h"
 #include "storaged/etcd/bolt_writer.h"
 #include "storaged/etcd/records.h"

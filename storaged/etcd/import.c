@@ -1,6 +1,6 @@
 #include "storaged/etcd/import.h"
 
-#include "proto/token.h"
+#include "proto/commands/token.h"
 #include "storaged/etcd/bolt.h"
 #include "storaged/etcd/records.h"
 #include "storaged/etcd/sorter.h"

@@ -37,7 +37,7 @@
 
 #include "common/buffer.h"
 #include "common/limits.h"
-#include "proto/lineage.h"
+#include "proto/reads/lineage.h"
 #include "storaged/tree/record.h"
 
 /* Many clients write the same value again and again, for example to renew a key that expires. */

@@ -1,6 +1,6 @@
 #include "storaged/history/change_log.h"
 
-#include "common/revisions.h"
+#include "proto/contracts/revisions.h"
 
 #include <errno.h>
 #include <string.h>
@@ -39,7 +39,7 @@ uint64_t change_log_oldest(const struct view *view)
     return place.revision + (place.ordinal > 0);
 }
 
-/* Less than common/revisions.h skips, because the client may know revisions of a cluster that was
+/* Less than proto/contracts/revisions.h skips, because the client may know revisions of a cluster that was
  * restored some minutes before this one. */
 #define SKIPPED_MIN (REVISIONS_SKIPPED_MIN / 10000)
 

@@ -24,7 +24,7 @@ struct change_cursor {
  * revision after the state of the view. */
 uint64_t change_log_oldest(const struct view *view);
 
-/* A restored cluster has skipped revisions (common/revisions.h), which the old one may have given to
+/* A restored cluster has skipped revisions (proto/contracts/revisions.h), which the old one may have given to
  * changes after the backup. If a client that has seen everything before `revision` may have seen such
  * a change, returns the first revision after the skipped ones, otherwise 0. `revision` must be at least
  * change_log_oldest. */

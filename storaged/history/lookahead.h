@@ -6,7 +6,7 @@
  * searches one value, it collects further changes and finds their values in the same pass. */
 #pragma once
 
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 #include "storaged/history/change_log.h"
 
 #include <sys/queue.h>

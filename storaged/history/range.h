@@ -6,7 +6,7 @@
  * view, so no view must be kept. */
 #pragma once
 
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 #include "storaged/history/counts.h"
 #include "storaged/history/overlay.h"
 

@@ -1,7 +1,7 @@
 #include "storaged/history/recent.h"
 
 #include "common/buffer.h"
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 
 #include <stdlib.h>
 #include <string.h>

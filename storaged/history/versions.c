@@ -1,7 +1,7 @@
 #include "storaged/history/versions.h"
 
 #include "common/limits.h"
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 #include "storaged/history/past.h"
 
 #include <errno.h>

@@ -10,7 +10,7 @@ struct versions {
     bool has_begun;
     uint64_t time_ms;    /* of the last change of the key that was read; 0: there was none */
     uint64_t count;      /* of the versions that were read */
-    struct buffer chunk; /* a SCAN_CHUNK (proto/scan.h) that is not full yet */
+    struct buffer chunk; /* a SCAN_CHUNK (proto/reads/scan.h) that is not full yet */
 };
 
 void versions_free(struct versions *versions);

@@ -1,6 +1,6 @@
 #include "storaged/offline/replay.h"
 
-#include "common/backup_file.h"
+#include "proto/contracts/backup_file.h"
 
 #include <errno.h>
 #include <string.h>

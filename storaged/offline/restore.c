@@ -1,10 +1,10 @@
 #include "storaged/offline/restore.h"
 
-#include "common/backup_file.h"
 #include "common/datadir.h"
-#include "common/etcd_file.h"
 #include "common/text.h"
-#include "proto/snapshot.h"
+#include "proto/contracts/backup_file.h"
+#include "proto/contracts/etcd_file.h"
+#include "proto/raft/snapshot.h"
 #include "storaged/etcd/auth.h"
 #include "storaged/etcd/import.h"
 #include "storaged/store/view_chunks.h"

@@ -1,8 +1,8 @@
 /* Creates conure.db from a backup, from the output of --dump, a snapshot of etcd, or another conure.db. Owner:
  * storaged.
  *
- * A backup (common/backup_file.h) contains the same as a snapshot for another node
- * (proto/snapshot.h):
+ * A backup (proto/contracts/backup_file.h) contains the same as a snapshot for another node
+ * (proto/raft/snapshot.h):
  *
  *   BEGIN    index and term of the state (8 bytes each), number of keys (8), and when the last
  *            command was written, in ms since 1970 (8; 0: unknown)

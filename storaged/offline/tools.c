@@ -3,6 +3,7 @@
 #include "common/buffer.h"
 #include "common/datadir.h"
 #include "common/text_file.h"
+#include "proto/contracts/etcd_file.h"
 #include "storaged/history/change_log.h"
 #include "storaged/offline/ndjson.h"
 #include "storaged/store/lineage.h"
@@ -197,7 +198,7 @@ static int load_line(struct load *load, struct error *error)
 static int load_lines(struct load *load, struct error *error)
 {
     struct error reason;
-    if (text_file_begin(&load->in, &reason))
+    if (text_file_begin_unless_etcd(&load->in, &reason))
         return error_set(error, TOOLS_FAILED, "%s", reason.text);
     while (text_file_skip_space(&load->in) != EOF) {
         text_file_take_line(&load->in, LINE_BYTES_MAX + 1, &load->text);

@@ -1,7 +1,7 @@
 #include "storaged/serve/answers.h"
 
 #include "proto/message.h"
-#include "proto/propose.h"
+#include "proto/raft/propose.h"
 
 #include <assert.h>
 

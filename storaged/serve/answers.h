@@ -1,8 +1,8 @@
-/* Answers the calls of APPLY_AND_ANSWER (proto/apply.h). Owner: storaged. */
+/* Answers the calls of APPLY_AND_ANSWER (proto/raft/apply.h). Owner: storaged. */
 #pragma once
 
 #include "common/bus/bus.h"
-#include "proto/apply.h"
+#include "proto/raft/apply.h"
 
 /* Sends the results of the calls. `results` is the list in the reply to raftd, and belongs to the entries
  * before `end`. Stops at a call whose front end is not connected, or whose entries were not all applied.

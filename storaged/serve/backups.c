@@ -1,8 +1,8 @@
 #include "storaged/serve/backups.h"
 
-#include "common/backup_file.h"
-#include "proto/backup.h"
+#include "proto/contracts/backup_file.h"
 #include "proto/message.h"
+#include "proto/reads/backup.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
-/* Answers BACKUP (proto/backup.h): httpd reads the complete state for a client. A backup contains the
+/* Answers BACKUP (proto/reads/backup.h): httpd reads the complete state for a client. A backup contains the
  * same records as a snapshot for another node (snapshots.h), in the format of a file
- * (common/backup_file.h; restore.h describes its content). Owner: storaged. */
+ * (proto/contracts/backup_file.h; restore.h describes its content). Owner: storaged. */
 #pragma once
 
 #include "storaged/serve/snapshots.h"

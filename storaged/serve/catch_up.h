@@ -1,8 +1,8 @@
 /* After a crash, the store is that of the last checkpoint. Front ends are accepted only when it has
- * again all entries that it had before (invariant 20; proto/applied_file.h). */
+ * again all entries that it had before (invariant 20; proto/contracts/applied_file.h). */
 #pragma once
 
-#include "proto/applied_file.h"
+#include "proto/contracts/applied_file.h"
 #include "storaged/store/store.h"
 
 #include <stdbool.h>

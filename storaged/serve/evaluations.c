@@ -1,8 +1,8 @@
 #include "storaged/serve/evaluations.h"
 
 #include "common/clock.h"
+#include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/work.h"
 #include "storaged/history/range.h"
 #include "storaged/store/eval.h"
 

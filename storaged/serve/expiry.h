@@ -2,7 +2,7 @@
  * results (once.h) are old. The first call of a leadership loads the times of all leases
  * (lease_times.h).
  *
- * When a lease is due, raftd first passes a barrier (proto/renewal.h), unless it is of release 0.4 and
+ * When a lease is due, raftd first passes a barrier (proto/raft/renewal.h), unless it is of release 0.4 and
  * sends no LEASE_DUE. If the lease is still due then, it is reported to raftd, which proposes its
  * REVOKE. From then on it cannot be renewed, even if the REVOKE is still on its way.
  *
@@ -28,12 +28,12 @@ struct expiry *expiry_new(struct loop *loop, struct store *store, struct wait_qu
 void expiry_free(struct expiry *expiry);
 /* Another store has replaced the one that is known. */
 void expiry_reset(struct expiry *expiry);
-/* Answer LEASE_POLL, EXPIRED, LEASE_USE (proto/lease.h) and LEASE_LIST_USE. Return 0 or -EPROTO. */
+/* Answer LEASE_POLL, EXPIRED, LEASE_USE (proto/commands/lease.h) and LEASE_LIST_USE. Return 0 or -EPROTO. */
 int expiry_on_poll(struct expiry *expiry, struct bus_request *request);
 int expiry_on_expired(struct expiry *expiry, struct bus_request *request);
 int expiry_on_use(struct expiry *expiry, struct bus_request *request);
 int expiry_on_list(struct expiry *expiry, struct bus_request *request);
-/* The same for RENEW_USE and LEASE_DUE (proto/renewal.h). */
+/* The same for RENEW_USE and LEASE_DUE (proto/raft/renewal.h). */
 int expiry_on_renew(struct expiry *expiry, struct bus_request *request);
 int expiry_on_due(struct expiry *expiry, struct bus_request *request);
 /* Notes the applied index. Called by a timer every minute, and by tests. */

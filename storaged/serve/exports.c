@@ -2,8 +2,8 @@
 
 #include "common/datadir.h"
 #include "common/logger.h"
-#include "proto/backup.h"
 #include "proto/message.h"
+#include "proto/reads/backup.h"
 #include "storaged/etcd/export.h"
 #include "storaged/serve/snapshots.h"
 #include "storaged/store/system.h"

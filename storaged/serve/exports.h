@@ -1,4 +1,4 @@
-/* Answers EXPORT (proto/backup.h): etcdd reads a snapshot in etcd's format for a client. Each call does
+/* Answers EXPORT (proto/reads/backup.h): etcdd reads a snapshot in etcd's format for a client. Each call does
  * one step of etcd/export.h. Owner: storaged. */
 #pragma once
 

@@ -4,7 +4,7 @@
 #include "common/file.h"
 #include "common/logger.h"
 #include "proto/message.h"
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
 #include "storaged/history/change_block.h"
 #include "storaged/serve/install_space.h"
 #include "storaged/store/view_chunks.h"

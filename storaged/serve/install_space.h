@@ -6,7 +6,7 @@
  * also have been deleted, or a quota raised; this is tried after a pause that grows. */
 #pragma once
 
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
 #include "storaged/store/store.h"
 
 #define INSTALL_SPACE_PAUSE_MS_MIN 60000u

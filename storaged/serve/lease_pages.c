@@ -1,6 +1,6 @@
 #include "storaged/serve/lease_pages.h"
 
-#include "proto/lease.h"
+#include "proto/commands/lease.h"
 #include "proto/message.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"

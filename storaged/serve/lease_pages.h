@@ -1,9 +1,9 @@
 /* Pages of all leases, or of all locks, with the times that only the leader knows
- * (proto/lease_list.h). */
+ * (proto/reads/lease_list.h). */
 #pragma once
 
 #include "common/buffer.h"
-#include "proto/lease_list.h"
+#include "proto/reads/lease_list.h"
 #include "storaged/serve/lease_times.h"
 #include "storaged/store/store.h"
 

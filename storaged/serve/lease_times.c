@@ -2,7 +2,7 @@
 
 #include "common/clock.h"
 #include "common/logger.h"
-#include "proto/key_budget.h"
+#include "proto/commands/key_budget.h"
 #include "storaged/serve/countdowns.h"
 
 #include <stdlib.h>

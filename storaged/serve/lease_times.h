@@ -45,7 +45,7 @@ void lease_times_remove(struct lease_times *times, uint64_t id);
 bool lease_times_is_expired(const struct lease_times *times, uint64_t id);
 uint64_t lease_times_remaining_ms(const struct lease_times *times, const struct lease_info *lease);
 
-/* ---- barriers (proto/renewal.h) ---- */
+/* ---- barriers (proto/raft/renewal.h) ---- */
 
 /* The monotonic time at which a lease needs a barrier. UINT64_MAX: not before the next report. */
 uint64_t lease_times_barrier_ms(const struct lease_times *times);

@@ -3,7 +3,7 @@
 #include "common/buffer.h"
 #include "common/bus/waiting.h"
 #include "common/limits.h"
-#include "proto/lock.h"
+#include "proto/commands/lock.h"
 #include "proto/message.h"
 #include "storaged/store/locks.h"
 

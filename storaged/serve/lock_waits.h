@@ -1,4 +1,4 @@
-/* Answers LOCK_WAIT (proto/lock.h): tells a front end when a waiting client gets its lock. Owner:
+/* Answers LOCK_WAIT (proto/commands/lock.h): tells a front end when a waiting client gets its lock. Owner:
  * storaged. */
 #pragma once
 

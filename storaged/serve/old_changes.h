@@ -7,7 +7,7 @@
 #pragma once
 
 #include "common/bus/bus.h"
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 #include "storaged/history/lookahead.h"
 #include "storaged/serve/steps.h"
 #include "storaged/store/store.h"

@@ -3,7 +3,7 @@
 #include "common/buffer.h"
 #include "common/process/watchdog.h"
 #include "proto/message.h"
-#include "proto/read.h"
+#include "proto/reads/read.h"
 #include "storaged/store/lineage.h"
 
 #include <stdlib.h>

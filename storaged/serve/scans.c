@@ -3,7 +3,7 @@
 #include "common/buffer.h"
 #include "common/limits.h"
 #include "proto/message.h"
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 #include "storaged/history/range.h"
 #include "storaged/history/versions.h"
 #include "storaged/serve/lease_ranges.h"

@@ -4,7 +4,7 @@
 #include "common/limits.h"
 #include "common/logger.h"
 #include "proto/message.h"
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
 #include "storaged/store/view_chunks.h"
 
 #include <errno.h>

@@ -8,7 +8,7 @@
 
 #include "common/bus/bus.h"
 #include "common/loop.h"
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
 #include "storaged/store/store.h"
 
 #define SNAPSHOTS_MAX 4u /* open at the same time; if there are more, the oldest is closed */

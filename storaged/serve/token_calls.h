@@ -1,4 +1,4 @@
-/* Answers TOKENS (proto/token.h): tells the front ends which tokens exist. Owner: storaged. */
+/* Answers TOKENS (proto/commands/token.h): tells the front ends which tokens exist. Owner: storaged. */
 #pragma once
 
 #include "common/bus/bus.h"

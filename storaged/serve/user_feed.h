@@ -1,4 +1,4 @@
-/* Sends USERS (proto/user.h) to the front ends, and nothing in a cluster without users and roles. Owner:
+/* Sends USERS (proto/commands/user.h) to the front ends, and nothing in a cluster without users and roles. Owner:
  * storaged. */
 #pragma once
 

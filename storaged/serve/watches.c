@@ -2,7 +2,7 @@
 
 #include "common/buffer.h"
 #include "proto/message.h"
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 #include "storaged/history/past.h"
 #include "storaged/history/recent.h"
 #include "storaged/store/lineage.h"

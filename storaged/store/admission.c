@@ -1,8 +1,8 @@
 #include "storaged/store/admission.h"
 
-#include "proto/key_budget.h"
+#include "proto/commands/key_budget.h"
+#include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/work.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"

@@ -1,6 +1,6 @@
 #include "storaged/store/client_rights.h"
 
-#include "proto/work.h"
+#include "proto/commands/work.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
 

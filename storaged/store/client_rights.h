@@ -2,10 +2,10 @@
  *
  * Sorting the permissions of a user can take a second, so the rights of recent clients stay in memory.
  * A command pays for its user's permissions in any case, because its result must not depend on what a
- * node has in memory (proto/work.h). */
+ * node has in memory (proto/commands/work.h). */
 #pragma once
 
-#include "proto/rights.h"
+#include "proto/commands/rights.h"
 #include "storaged/store/store.h"
 
 /* So many clients are remembered. If their rights need more memory, all are forgotten. */

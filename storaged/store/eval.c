@@ -1,8 +1,8 @@
 #include "storaged/store/eval.h"
 
+#include "proto/commands/txn.h"
+#include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/txn.h"
-#include "proto/work.h"
 #include "storaged/store/admission.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/eval_keys.h"

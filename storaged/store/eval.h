@@ -1,4 +1,4 @@
-/* Evaluates a transaction with etcd's semantics (proto/eval.h) in three passes. Owner: storaged.
+/* Evaluates a transaction with etcd's semantics (proto/commands/eval.h) in three passes. Owner: storaged.
  *
  *   choose     all compares, against the state before the transaction
  *   validate   everything that can refuse it, because there is no rollback
@@ -7,7 +7,7 @@
  * The status and the changes never depend on the history or on who reads the result (invariant 4). */
 #pragma once
 
-#include "proto/eval.h"
+#include "proto/commands/eval.h"
 #include "storaged/store/result_views.h"
 
 /* Who may read results on this node. If nobody does, no records are read. */
@@ -26,6 +26,6 @@ void eval_set_readers(struct store *store, const struct eval_readers *readers);
 int eval_apply(struct store *store, const struct eval *eval, uint32_t result_bytes_max,
                struct buffer *ret_result);
 /* Evaluates a command without writes. Returns 0, -EBADMSG, or -E2BIG if it needs more than `steps_max`
- * (proto/work.h; 0: no limit). */
+ * (proto/commands/work.h; 0: no limit). */
 int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,
               struct buffer *ret_result);

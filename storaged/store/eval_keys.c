@@ -1,7 +1,7 @@
 #include "storaged/store/eval_keys.h"
 
-#include "proto/scan.h"
-#include "proto/work.h"
+#include "proto/commands/work.h"
+#include "proto/reads/scan.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/private.h"
 #include "storaged/tree/cursor.h"

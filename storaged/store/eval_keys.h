@@ -1,7 +1,7 @@
 /* The keys of one item of a transaction (eval.h), in the present state. Owner: storaged. */
 #pragma once
 
-#include "proto/eval.h"
+#include "proto/commands/eval.h"
 #include "storaged/store/store.h"
 
 static inline struct bytes eval_key(const struct eval_item *item)

@@ -1,6 +1,6 @@
 #include "storaged/store/lease_access.h"
 
-#include "proto/work.h"
+#include "proto/commands/work.h"
 #include "storaged/store/client_rights.h"
 #include "storaged/store/lease_verdicts.h"
 #include "storaged/store/private.h"

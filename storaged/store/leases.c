@@ -1,8 +1,8 @@
 #include "storaged/store/leases.h"
 
-#include "proto/key_budget.h"
+#include "proto/commands/key_budget.h"
+#include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/work.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/lease_access.h"
 #include "storaged/store/lease_verdicts.h"
@@ -150,7 +150,7 @@ static int count_ids(struct store *store, uint64_t first, uint64_t ids, uint64_t
 
 /* The id begins with the index of the entry, which can create several leases. Ids that clients have
  * chosen before are skipped, in strides, because there may be millions without a gap.
- * repl/commands/copy.c recognises a key's own lease by this form. */
+ * repl/commands/keys/copy.c recognises a key's own lease by this form. */
 static int choose_id(struct store *store, uint64_t index, uint64_t *ret_id)
 {
     uint64_t base = index * LIMIT_TXN_OPERATIONS_MAX, id = base + store->new_leases, count;

@@ -20,7 +20,7 @@
  * For clients, it does not exist any more, but it keeps its lock until then. */
 #pragma once
 
-#include "proto/lease.h"
+#include "proto/commands/lease.h"
 #include "storaged/store/store.h"
 
 #define LEASE_ENDING_TTL_MS 1u

@@ -1,7 +1,7 @@
 #include "storaged/store/lineage.h"
 
 #include "proto/message.h"
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
 #include "storaged/tree/cursor.h"

@@ -1,7 +1,7 @@
-/* The lineage of records (proto/lineage.h): what is known about the earlier writes of a key, and its
+/* The lineage of records (proto/reads/lineage.h): what is known about the earlier writes of a key, and its
  * lease. Owner: storaged.
  *
- * storaged counts the writes only after the command COUNT_VERSIONS (proto/command.h), which creates
+ * storaged counts the writes only after the command COUNT_VERSIONS (proto/commands/command.h), which creates
  * a system record:
  *
  *   'C'      -> nothing, or u64 compacted revision
@@ -14,7 +14,7 @@
  * A key without any origin was created by its last write, or storaged did not count then. */
 #pragma once
 
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 #include "storaged/store/store.h"
 #include "storaged/tree/bulk.h"
 

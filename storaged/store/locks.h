@@ -1,4 +1,4 @@
-/* Locks as part of the replicated state (proto/lock.h). A lock exists while its queue has a lease.
+/* Locks as part of the replicated state (proto/commands/lock.h). A lock exists while its queue has a lease.
  * Owner: storaged.
  *
  * System records (leases.h has those of leases):
@@ -10,7 +10,7 @@
  * is the order in which the clients have asked. */
 #pragma once
 
-#include "proto/lock.h"
+#include "proto/commands/lock.h"
 #include "storaged/store/store.h"
 
 /* When a lease gets the lock after waiting for it, the node of its client renews it at once, and then

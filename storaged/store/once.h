@@ -1,4 +1,4 @@
-/* The results of commands that clients may repeat (proto/once.h). No clock is used here (invariant
+/* The results of commands that clients may repeat (proto/commands/once.h). No clock is used here (invariant
  * 4); expiry.h knows when a result is old. Owner: storaged.
  *
  * System records (the index is big-endian, so that the oldest result is the first one):
@@ -10,7 +10,7 @@
  * hold: otherwise, a repetition could change something after the client has seen the refusal. */
 #pragma once
 
-#include "proto/once.h"
+#include "proto/commands/once.h"
 #include "storaged/store/store.h"
 
 /* Functions return 0 or -EBADMSG. */

@@ -48,18 +48,18 @@ struct store {
     store_progress_fn *on_progress;
     void *on_progress_context;
     unsigned progress;    /* calls of store_note_progress */
-    uint32_t key_budget;  /* of the command that is being applied (proto/key_budget.h) */
+    uint32_t key_budget;  /* of the command that is being applied (proto/commands/key_budget.h) */
     uint64_t locks_index; /* of the last entry that changed the queue of a lock */
     uint32_t new_leases;  /* created by the entry that is being applied */
     bool has_tokens,
         has_owned_leases;    /* so that nothing is searched if there are none (tokens.h) */
     uint64_t tokens_index;   /* store_tokens_index */
     uint64_t token;          /* of the command that is being applied; 0: none */
-    bool checks_keys;        /* this command is in a WITH_KEY_CHECK (proto/token.h) */
-    struct bytes client;     /* in a WITH_CLIENT that is being applied (proto/lock.h) */
+    bool checks_keys;        /* this command is in a WITH_KEY_CHECK (proto/commands/token.h) */
+    struct bytes client;     /* in a WITH_CLIENT that is being applied (proto/commands/lock.h) */
     uint64_t admitted_token; /* this token exists; 0: unknown */
     bool is_expiring;        /* keys are being deleted because their lease has expired */
-    /* Of the command that is being applied or evaluated (proto/work.h). */
+    /* Of the command that is being applied or evaluated (proto/commands/work.h). */
     struct store_work {
         uint32_t limit; /* 0: there is none, or the command has begun to write */
         uint64_t spent;

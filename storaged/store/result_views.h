@@ -6,7 +6,7 @@
  * Without a view, for example after a restart, the scan reconstructs the state from the history. */
 #pragma once
 
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 #include "storaged/store/store.h"
 
 struct result_views;

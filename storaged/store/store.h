@@ -7,9 +7,9 @@
 #pragma once
 
 #include "common/error.h"
-#include "proto/apply.h"
-#include "proto/command.h"
-#include "proto/status.h"
+#include "proto/commands/command.h"
+#include "proto/raft/apply.h"
+#include "proto/status/status.h"
 #include "storaged/history/recent.h"
 #include "storaged/tree/compact.h"
 #include "storaged/tree/memtable.h"
@@ -80,8 +80,8 @@ int store_apply(struct store *store, const struct apply_entry *entry,
 /* The state becomes that of this index and term, which begins the log of a new cluster. The members of
  * the old cluster are forgotten. */
 void store_begin_cluster(struct store *store, uint64_t index, uint64_t term);
-/* The result of the last entry if it was a transaction (proto/txn.h) or a command that is applied
- * only once (proto/once.h), otherwise empty. Valid until the next store_apply. */
+/* The result of the last entry if it was a transaction (proto/commands/txn.h) or a command that is applied
+ * only once (proto/commands/once.h), otherwise empty. Valid until the next store_apply. */
 struct bytes store_txn_result(const struct store *store);
 /* `fn` is called when a lease was created or got a lock, and with `ttl_ms` 0 when it was
  * deleted. */
@@ -116,7 +116,7 @@ enum store_outcome {
     STORE_NOT_FOUND = 1,
     STORE_FORBIDDEN = 2,   /* the client's token lacks a right (tokens.h) */
     STORE_NO_TOKEN = 3,    /* the client's token does not exist any more */
-    STORE_OVER_BUDGET = 4, /* too many keys (proto/key_budget.h) */
+    STORE_OVER_BUDGET = 4, /* too many keys (proto/commands/key_budget.h) */
 };
 
 /* Reads the record, which is valid until the next store_apply or store_checkpoint_end. Returns 0,

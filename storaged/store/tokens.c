@@ -1,9 +1,9 @@
 #include "storaged/store/tokens.h"
 
-#include "proto/lease.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/once.h"
+#include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/once.h"
-#include "proto/work.h"
 #include "storaged/store/client_rights.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"

@@ -1,4 +1,4 @@
-/* Access tokens as part of the replicated state (proto/token.h). Owner: storaged.
+/* Access tokens as part of the replicated state (proto/commands/token.h). Owner: storaged.
  *
  * System records (numbers are big-endian):
  *
@@ -8,7 +8,7 @@
  * lease_access.h has the rules for which 'O' is needed. */
 #pragma once
 
-#include "proto/token.h"
+#include "proto/commands/token.h"
 #include "storaged/store/store.h"
 
 /* Functions return 0 or -EBADMSG, unless they say more. */

@@ -3,9 +3,9 @@
 #include "storaged/store/transaction.h"
 
 #include "common/buffer.h"
+#include "proto/commands/txn.h"
+#include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/txn.h"
-#include "proto/work.h"
 #include "storaged/store/admission.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/private.h"

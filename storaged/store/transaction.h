@@ -8,7 +8,7 @@
 
 #include "storaged/store/store.h"
 
-/* `bytes` is the command. Puts the result (proto/txn.h) into ret_answer in any case. The
+/* `bytes` is the command. Puts the result (proto/commands/txn.h) into ret_answer in any case. The
  * transaction is refused if its result is larger than `result_bytes_max`. Errors as in store_apply. */
 int transaction_apply(struct store *store, uint64_t index, struct bytes bytes,
                       uint32_t result_bytes_max, struct buffer *ret_answer);

@@ -1,6 +1,6 @@
 #include "storaged/store/users.h"
 
-#include "proto/work.h"
+#include "proto/commands/work.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
 #include "storaged/tree/cursor.h"

@@ -1,7 +1,7 @@
-/* Users and roles as part of the replicated state. proto/user.h has the records. Owner: storaged. */
+/* Users and roles as part of the replicated state. proto/commands/user.h has the records. Owner: storaged. */
 #pragma once
 
-#include "proto/user.h"
+#include "proto/commands/user.h"
 #include "storaged/store/store.h"
 
 /* Applies a change as part of the entry `index`. Returns 0, an enum auth_refusal (nothing has changed),

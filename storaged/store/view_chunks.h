@@ -1,9 +1,9 @@
-/* Reads all records of a view, in chunks with the format of proto/snapshot.h: for snapshots to other
+/* Reads all records of a view, in chunks with the format of proto/raft/snapshot.h: for snapshots to other
  * nodes and for base copies of a backup. Owner: storaged. */
 #pragma once
 
 #include "common/buffer.h"
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
 #include "storaged/tree/cursor.h"
 
 #include <stdint.h>

@@ -2,7 +2,7 @@
 
 #include "common/buffer.h"
 #include "proto/hello.h"
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 #include "storaged/history/change_log.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/system.h"

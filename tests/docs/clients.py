@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the programs of httpd/docs/clients.md on three nodes, under contention and while leaders are killed.
+"""Runs the programs of deploy/docs/api-clients.md on three nodes, under contention and while leaders are killed.
 
 usage: clients.py BUILD python|typescript|openapi
 
@@ -30,7 +30,7 @@ import stores  # noqa: E402
 from harness import equal  # noqa: E402
 from timing import PATIENCE_S  # noqa: E402
 
-EXAMPLES, OPENAPI = ROOT / "httpd/docs/examples", ROOT / "httpd/api/openapi.json"
+EXAMPLES, OPENAPI = ROOT / "deploy/docs/examples", ROOT / "httpd/api/openapi.json"
 stores.servers.READY_S = PATIENCE_S
 wait_for = stores.servers.wait_for
 

@@ -1,10 +1,10 @@
 # The examples of the documentation, on a real node.
 foreach name, document : {
   'readme': 'README.md',
-  'api': 'httpd/API.md',
-  'api_cluster': 'httpd/docs/cluster.md',
-  'api_leases': 'httpd/docs/leases.md',
-  'api_watches': 'httpd/docs/watches.md',
+  'api': 'deploy/docs/api.md',
+  'api_cluster': 'deploy/docs/api-cluster.md',
+  'api_leases': 'deploy/docs/api-leases.md',
+  'api_watches': 'deploy/docs/api-watches.md',
   'backup_restore': 'deploy/docs/backup-restore.md',
   'clustering': 'deploy/docs/clustering.md',
   'config_files': 'deploy/docs/config-files.md',
@@ -22,7 +22,7 @@ test('docs_reference', find_program('reference.py'), suite: 'unit', timeout: 60,
   args: [meson.project_source_root(), meson.project_build_root()])
 test('docs_links', find_program('links.py'), suite: 'unit', timeout: 60, args: [meson.project_source_root()])
 
-# The programs in httpd/docs/examples, and the linter for openapi.json. The nightly ones need npm.
+# The programs in deploy/docs/examples, and the linter for openapi.json. The nightly ones need npm.
 test('docs_clients_python', find_program('clients.py'), suite: 'integration', timeout: 600, depends: binaries,
   args: [meson.project_build_root(), 'python'], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 foreach name : ['typescript', 'openapi']

@@ -9,9 +9,9 @@
 #include "tests/fuzz/session_node.h"
 
 #include "common/limits.h"
-#include "proto/availability.h"
-#include "proto/members.h"
-#include "proto/snapshot.h"
+#include "proto/raft/members.h"
+#include "proto/raft/snapshot.h"
+#include "proto/status/availability.h"
 
 #include <string.h>
 

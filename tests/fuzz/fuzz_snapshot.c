@@ -3,7 +3,7 @@
  * refusal that leaves no file, or a clean store whose own snapshot can be restored. */
 #include "tests/fuzz/scratch.h"
 
-#include "proto/token.h"
+#include "proto/commands/token.h"
 #include "storaged/etcd/bolt_writer.h"
 #include "storaged/etcd/export.h"
 #include "storaged/etcd/records.h"

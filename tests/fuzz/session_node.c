@@ -9,7 +9,7 @@
 #include "common/bus/frame.h"
 #include "common/limits.h"
 #include "common/logger.h"
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
 
 #include <string.h>
 

@@ -9,8 +9,8 @@
 #include "common/logger.h"
 #include "common/process/daemon.h"
 #include "common/process/sandbox.h"
-#include "proto/apply.h"
 #include "proto/hello.h"
+#include "proto/raft/apply.h"
 
 #include <stdlib.h>
 #include <string.h>

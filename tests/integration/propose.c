@@ -2,7 +2,7 @@
  * of httpd creates. It prints the status, for example "ok", and the result in hexadecimal.
  *
  * usage: integration_propose DATA_DIR NODE_ID COMMAND, which is in hexadecimal */
-#include "proto/propose.h"
+#include "proto/raft/propose.h"
 #include "common/bus/bus.h"
 #include "common/datadir.h"
 #include "common/entropy.h"

@@ -19,7 +19,7 @@
 
 #include "common/buffer.h"
 #include "common/limits.h"
-#include "proto/lease.h"
+#include "proto/commands/lease.h"
 #include "proto/message.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"

@@ -2,8 +2,8 @@
  * modules. */
 #include "tests/sim/daemons.h"
 
-#include "proto/command.h"
-#include "proto/lease.h"
+#include "proto/commands/command.h"
+#include "proto/commands/lease.h"
 #include "raftd/raftd.h"
 
 #include <stdlib.h>

@@ -13,13 +13,21 @@ import re
 import sys
 
 COMMON = ["common", "common/config", "common/process"]
-MESSAGES = [*COMMON, "common/bus", "proto"]
+CONTRACTS = "proto/contracts"
+PROTO = ["proto", "proto/commands", "proto/raft", "proto/reads", "proto/status", CONTRACTS]
+MESSAGES = [*COMMON, "common/bus", *PROTO]
+SHELL = ["repl/client", "repl/commands", "common", "common/config", CONTRACTS]
 ALLOWED = {
     "common": [],
     "common/config": ["common"],
     "common/process": ["common", "common/config"],
     "common/bus": COMMON,
-    "proto": [*COMMON, "common/bus", "raftd/core"],  # the struct of a Raft message
+    "proto": [*COMMON, "common/bus"],
+    "proto/raft": ["proto", *COMMON, "common/bus", "raftd/core"],  # the struct of a Raft message
+    "proto/commands": ["proto", "proto/raft", *COMMON],
+    "proto/reads": ["proto", "common"],
+    "proto/status": ["proto", "proto/raft", *COMMON],
+    CONTRACTS: ["common"],
     "storaged/tree": ["common"],
     "storaged/history": ["storaged/tree", *MESSAGES],
     "storaged/store": ["storaged/tree", "storaged/history", *MESSAGES],
@@ -29,14 +37,14 @@ ALLOWED = {
     "storaged/archive": ["storaged/tree", "storaged/store", "storaged/offline", *MESSAGES],
     "storaged": ["storaged/store", "storaged/serve", "storaged/offline", "storaged/archive", *MESSAGES],
     "raftd/core": [],
-    "raftd/disk": ["raftd/core", "common", "proto"],
+    "raftd/disk": ["raftd/core", "common", *PROTO],
     "raftd/peers": ["raftd/core", "raftd/disk", *MESSAGES],
     "raftd/consensus": ["raftd/core", "raftd/disk", *MESSAGES],
     "raftd/replication": ["raftd/core", "raftd/disk", "raftd/peers", "raftd/consensus", *MESSAGES],
     "raftd/members": ["raftd/core", "raftd/disk", "raftd/peers", "raftd/consensus", "raftd/replication", *MESSAGES],
     "raftd": ["raftd/disk", "raftd/peers", "raftd/consensus", "raftd/replication", "raftd/members", *MESSAGES],
-    "httpd/http": COMMON,
-    "httpd/feed": ["common", "proto"],
+    "httpd/http": [*COMMON, CONTRACTS],
+    "httpd/feed": ["common", *PROTO],
     "httpd/backend": ["httpd/feed", "httpd/http", *MESSAGES],
     "httpd/api": ["httpd/http", "httpd/backend", *MESSAGES],
     "httpd/etcd/codec": ["common"],
@@ -56,12 +64,20 @@ ALLOWED = {
     "httpd/report": ["httpd/http", "httpd/backend", "httpd/api", *MESSAGES],
     "httpd": ["httpd/http", "httpd/backend", "httpd/api", "httpd/console", "httpd/report", *MESSAGES],
     "deploy/archive": [],
-    "deploy/launch": COMMON,
-    "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/launch", "common/bus", *COMMON],
-    "deploy/admin/from_etcd": COMMON,
-    "deploy/admin/doctor": ["httpd/http", *COMMON],  # to check the certificate like httpd
-    "repl/client": ["common", "common/config"],
+    "deploy/launch": [*COMMON, CONTRACTS],
+    "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/launch", "common/bus", *COMMON,
+                     CONTRACTS],
+    "deploy/admin/from_etcd": [*COMMON, CONTRACTS],
+    "deploy/admin/doctor": ["httpd/http", *COMMON, CONTRACTS],  # to check the certificate like httpd
+    "repl/client": ["common", "common/config", CONTRACTS],
     "repl/commands": ["repl/client", "common", "common/config"],
+    "repl/commands/cluster": SHELL,
+    "repl/commands/files": ["repl/commands/keys", "repl/commands/history", *SHELL],
+    "repl/commands/history": SHELL,
+    "repl/commands/import": SHELL,
+    "repl/commands/keys": SHELL,
+    "repl/commands/locks": SHELL,
+    "repl/commands/top": SHELL,
     "repl/shell": ["repl/client", "repl/commands", "common"],
     "repl": ["repl/client", "repl/commands", "repl/shell"],
 }

@@ -1,12 +1,12 @@
 #include "tests/work/candidate.h"
 
-#include "proto/eval.h"
-#include "proto/key_budget.h"
-#include "proto/lease.h"
-#include "proto/once.h"
-#include "proto/txn.h"
-#include "proto/user.h"
-#include "proto/work.h"
+#include "proto/commands/eval.h"
+#include "proto/commands/key_budget.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/once.h"
+#include "proto/commands/txn.h"
+#include "proto/commands/user.h"
+#include "proto/commands/work.h"
 
 #include <stdio.h>
 #include <stdlib.h>

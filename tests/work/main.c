@@ -1,8 +1,8 @@
 /* Searches for commands that break invariant 24 (README.md). Each candidate is applied in a child
  * process, so all begin with the same store. */
 #include "common/datadir.h"
+#include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/work.h"
 #include "storaged/store/eval.h"
 #include "tests/work/candidate.h"
 #include "tests/work/meter.h"

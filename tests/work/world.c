@@ -1,10 +1,10 @@
 #include "tests/work/world.h"
 
 #include "common/datadir.h"
-#include "proto/key_budget.h"
-#include "proto/lease.h"
+#include "proto/commands/key_budget.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/user.h"
 #include "proto/message.h"
-#include "proto/user.h"
 #include "storaged/store/system.h"
 #include "storaged/store/users.h"
 #include "tests/lib/chance.h"

@@ -1,8 +1,8 @@
 #include "deploy/admin/doctor/fetch.h"
 
-#include "common/client_header.h"
 #include "common/curl_ca.h"
 #include "common/datadir.h"
+#include "proto/contracts/client_header.h"
 
 #include <cjson/cJSON.h>
 #include <curl/curl.h>

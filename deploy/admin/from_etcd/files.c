@@ -1,6 +1,7 @@
 #include "deploy/admin/from_etcd/files.h"
 
 #include "common/text_file.h"
+#include "proto/contracts/etcd_file.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -245,7 +246,7 @@ static int read_text(FILE *stream, struct buffer *text, struct error *error)
     struct text_file file = {.file = stream};
     struct buffer line = {0};
     bool continues = false;
-    int code = text_file_begin(&file, error);
+    int code = text_file_begin_unless_etcd(&file, error);
     while (!code && text_file_peek(&file) != EOF) {
         text_file_take_line(&file, FILE_BYTES_MAX, &line);
         if (file.last == '\r' && text_file_peek(&file) == '\n')

@@ -1,5 +1,5 @@
 /* The keys and values in a file that people bring: an export, the answers of GET /kv, what etcd and Consul print, or CSV. These
- * are the formats of `conure-repl import`, so that files can be exchanged (repl/commands/import_json.c). */
+ * are the formats of `conure-repl import`, so that files can be exchanged (repl/commands/import/import_json.c). */
 
 import {Problem} from './api.js';
 import {bytesOf, bytesOfKey, keyOf, orderOf, readable, textOfBytes} from './bytes.js';

@@ -1,4 +1,4 @@
-/* The service Auth: users and roles (proto/user.h). A token can log in too, with its id as the name and
+/* The service Auth: users and roles (proto/commands/user.h). A token can log in too, with its id as the name and
  * its secret as the password. */
 #pragma once
 

@@ -6,7 +6,7 @@
 #include "httpd/backend/access.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/login.h"
-#include "proto/command.h"
+#include "proto/commands/command.h"
 
 #include <string.h>
 

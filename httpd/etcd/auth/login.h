@@ -5,7 +5,7 @@
  * has to remember it, and a backup contains nothing from which one could be forged. */
 #pragma once
 
-#include "proto/user.h"
+#include "proto/commands/user.h"
 
 #define LOGIN_SECRET_BYTES 31u /* the end of bcrypt's text */
 

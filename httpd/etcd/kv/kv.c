@@ -6,7 +6,7 @@
 #include "httpd/etcd/kv/txn.h"
 #include "httpd/etcd/rpc/counted.h"
 #include "httpd/etcd/rpc/splice.h"
-#include "proto/command.h"
+#include "proto/commands/command.h"
 #include "proto/message.h"
 
 /* ---- writes as transactions with one operation ---- */

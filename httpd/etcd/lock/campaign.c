@@ -4,10 +4,10 @@
 #include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
 #include "httpd/etcd/rpc/counted.h"
-#include "proto/command.h"
-#include "proto/lease.h"
+#include "proto/commands/command.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/token.h"
 #include "proto/message.h"
-#include "proto/token.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -13,7 +13,7 @@
 #include "httpd/etcd/codec/messages.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "httpd/etcd/rpc/fetch.h"
-#include "proto/status.h"
+#include "proto/status/status.h"
 
 /* The first member of the struct of a method. */
 struct call {

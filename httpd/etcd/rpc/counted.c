@@ -3,9 +3,9 @@
 #include "httpd/backend/question.h"
 #include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/etcd.h"
-#include "proto/command.h"
+#include "proto/commands/command.h"
 #include "proto/message.h"
-#include "proto/propose.h"
+#include "proto/raft/propose.h"
 
 #include <stdlib.h>
 

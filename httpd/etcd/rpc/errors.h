@@ -3,8 +3,8 @@
 #pragma once
 
 #include "httpd/backend/front_state.h"
-#include "proto/command.h"
-#include "proto/propose.h"
+#include "proto/commands/command.h"
+#include "proto/raft/propose.h"
 
 /* The codes of gRPC. */
 enum etcd_code {

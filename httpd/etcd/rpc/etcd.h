@@ -10,7 +10,7 @@ struct etcd {
     struct counted *counted;      /* counted.h */
     TAILQ_HEAD(, call) calls;     /* call.h */
     TAILQ_HEAD(, duplex) streams; /* duplex.h */
-    uint64_t tickets;             /* given to transactions (proto/eval.h) */
+    uint64_t tickets;             /* given to transactions (proto/commands/eval.h) */
     bool is_serving;              /* health.h: at the end of the last turn */
 };
 

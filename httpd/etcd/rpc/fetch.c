@@ -5,8 +5,8 @@
 #include "httpd/backend/views.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/keys.h"
+#include "proto/commands/token.h"
 #include "proto/message.h"
-#include "proto/token.h"
 
 #include <stdlib.h>
 

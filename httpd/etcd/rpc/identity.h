@@ -3,14 +3,14 @@
  * | etcd       | ConureDB                                        |
  * |------------|-------------------------------------------------|
  * | cluster id | the first 8 bytes of the cluster id             |
- * | member id  | that in its traits (proto/status.h), or else    |
+ * | member id  | that in its traits (proto/status/status.h), or else    |
  * |            | the first 8 bytes of the SHA-256 of the node id |
  *
  * One bit is always set, so that both have 16 hex digits. */
 #pragma once
 
 #include "httpd/etcd/rpc/call.h"
-#include "proto/status.h"
+#include "proto/status/status.h"
 
 struct identity;
 

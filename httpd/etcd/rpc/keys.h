@@ -5,7 +5,7 @@
 #include "common/limits.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "httpd/http/request.h"
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 
 bool keys_are_one(struct bytes range_end);
 bool keys_are_open_ended(struct bytes range_end);

@@ -9,8 +9,8 @@
 
 #include "httpd/etcd/codec/gaps.h"
 #include "httpd/etcd/rpc/window.h"
-#include "proto/read.h"
-#include "proto/scan.h"
+#include "proto/reads/read.h"
+#include "proto/reads/scan.h"
 
 enum selection_state { SELECTION_KEEPING, SELECTION_MEASURING, SELECTION_SENDING, SELECTION_DONE };
 

@@ -5,9 +5,9 @@
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/txn/items.h"
 #include "httpd/etcd/txn/response.h"
-#include "proto/eval.h"
+#include "proto/commands/eval.h"
+#include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/work.h"
 
 /* The steps that EVALUATE allows a read-only transaction, besides those of its operations. The front end
  * may have thousands in its queue. */

@@ -1,4 +1,4 @@
-/* Lets storaged evaluate a transaction (proto/eval.h).
+/* Lets storaged evaluate a transaction (proto/commands/eval.h).
  *
  *   with writes:  PROPOSE ----------------+--> response
  *   read-only:    READ_INDEX, EVALUATE ---+       ^

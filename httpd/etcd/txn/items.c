@@ -1,7 +1,7 @@
 #include "httpd/etcd/txn/items.h"
 
 #include "httpd/etcd/rpc/keys.h"
-#include "proto/eval.h"
+#include "proto/commands/eval.h"
 
 struct items {
     struct buffer *into;

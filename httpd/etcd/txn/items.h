@@ -1,4 +1,4 @@
-/* Translates a TxnRequest into the items of the command EVAL (proto/eval.h). */
+/* Translates a TxnRequest into the items of the command EVAL (proto/commands/eval.h). */
 #pragma once
 
 #include "httpd/etcd/txn/steps.h"

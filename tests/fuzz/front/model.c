@@ -1,6 +1,6 @@
 #include "tests/fuzz/front/model.h"
 
-#include "proto/command.h"
+#include "proto/commands/command.h"
 #include "tests/fuzz/front/backend.h"
 #include "tests/fuzz/front/world.h"
 

@@ -8,7 +8,7 @@
 
 #include "common/bus/frame.h"
 #include "proto/message.h"
-#include "proto/peer.h"
+#include "proto/raft/peer.h"
 
 #include <fcntl.h>
 #include <netinet/in.h>

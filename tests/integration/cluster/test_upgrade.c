@@ -5,7 +5,7 @@
  * previous_release.sh builds the previous release and sets $CONURE_PREVIOUS to its folder. */
 #include "tests/unit/unit.h"
 
-#include "proto/eval.h"
+#include "proto/commands/eval.h"
 #include "proto/hello.h"
 #include "tests/integration/cluster/upgrade_work.h"
 #include "tests/integration/lib/chaos.h"

@@ -103,7 +103,7 @@ void cluster_wait_same(struct cluster *cluster, unsigned wait_ms);
 /* A PUT through this node is acknowledged. */
 bool cluster_takes_a_write(struct cluster *cluster, unsigned via);
 
-/* The command that makes storaged count versions (proto/command.h), in hexadecimal. */
+/* The command that makes storaged count versions (proto/commands/command.h), in hexadecimal. */
 #define COUNT_VERSIONS "0e"
 /* Proposes a command that only this release can apply, through the raftd of this node. Returns
  * whether its status is the expected one, such as "ok", or "bad_request" if a member is older. */

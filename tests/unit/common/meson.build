@@ -1,5 +1,4 @@
 foreach name : [
-  'test_backup_file',
   'test_buffer',
   'test_bus_descriptor',
   'test_cluster_key',

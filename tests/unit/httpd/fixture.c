@@ -8,7 +8,7 @@
 #include "httpd/backend/reads.h"
 #include "httpd/http/listener.h"
 #include "httpd/lifecycle.h"
-#include "proto/availability.h"
+#include "proto/status/availability.h"
 #include "tests/lib/timing.h"
 
 #include <arpa/inet.h>

@@ -6,15 +6,15 @@
 #include "common/config/config.h"
 #include "httpd/api/httpd.h"
 #include "httpd/etcd/rpc/etcd.h"
-#include "proto/command.h"
-#include "proto/lease.h"
-#include "proto/lease_list.h"
-#include "proto/members.h"
+#include "proto/commands/command.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/token.h"
 #include "proto/message.h"
-#include "proto/propose.h"
-#include "proto/renewal.h"
-#include "proto/status.h"
-#include "proto/token.h"
+#include "proto/raft/members.h"
+#include "proto/raft/propose.h"
+#include "proto/raft/renewal.h"
+#include "proto/reads/lease_list.h"
+#include "proto/status/status.h"
 
 struct fixture {
     char folder[64];

@@ -1,9 +1,9 @@
 /* What clients may do with a token, without one, and on another machine. */
 #include "httpd/backend/access.h"
 
-#include "common/client_header.h"
 #include "httpd/http/attempts.h"
 #include "httpd/routes.h"
+#include "proto/contracts/client_header.h"
 #include "tests/unit/httpd/fixture.h"
 #include "tests/unit/unit.h"
 

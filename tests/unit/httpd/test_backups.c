@@ -4,7 +4,7 @@
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
-#include "proto/backup.h"
+#include "proto/reads/backup.h"
 #include "tests/unit/injected_clock.h"
 
 #include <string.h>

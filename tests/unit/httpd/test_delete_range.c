@@ -3,7 +3,7 @@
 
 #include "tests/unit/unit.h"
 
-#include "proto/txn.h"
+#include "proto/commands/txn.h"
 
 #include <string.h>
 

@@ -10,7 +10,7 @@
 #include "httpd/backend/writes.h"
 #include "httpd/http/route.h"
 #include "httpd/lifecycle.h"
-#include "proto/read.h"
+#include "proto/reads/read.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -2,8 +2,8 @@
 #include "tests/unit/httpd/fixture.h"
 
 #include "httpd/backend/front.h"
-#include "proto/lock.h"
-#include "proto/once.h"
+#include "proto/commands/lock.h"
+#include "proto/commands/once.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>

@@ -3,8 +3,8 @@
 
 #include "tests/unit/unit.h"
 
-#include "proto/once.h"
-#include "proto/txn.h"
+#include "proto/commands/once.h"
+#include "proto/commands/txn.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -6,7 +6,7 @@
 
 #include "httpd/backend/access.h"
 #include "httpd/http/limits.h"
-#include "proto/read.h"
+#include "proto/reads/read.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -7,7 +7,7 @@
 #include "httpd/backend/edges.h"
 #include "httpd/backend/parts.h"
 #include "httpd/http/limits.h"
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 #include "tests/unit/injected_clock.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "tests/unit/unit.h"
 
 #include "httpd/http/server.h"
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 
 #include <stdio.h>
 #include <string.h>

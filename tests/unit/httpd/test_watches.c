@@ -5,7 +5,7 @@
 
 #include "common/clock.h"
 #include "httpd/api/watches.h"
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 
 #include <errno.h>
 #include <stdio.h>

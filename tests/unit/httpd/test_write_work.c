@@ -1,9 +1,9 @@
-/* Writes declare their work, and are repeated with a higher limit (proto/work.h). */
+/* Writes declare their work, and are repeated with a higher limit (proto/commands/work.h). */
 #include "tests/unit/httpd/fixture.h"
 
 #include "tests/unit/unit.h"
 
-#include "proto/work.h"
+#include "proto/commands/work.h"
 #include "tests/lib/timing.h"
 
 #include <stdio.h>

@@ -5,8 +5,8 @@
 
 #include "httpd/backend/question.h"
 #include "httpd/http/limits.h"
-#include "proto/apply.h"
-#include "proto/once.h"
+#include "proto/commands/once.h"
+#include "proto/raft/apply.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "tests/unit/raftd/peers_nodes.h"
 
-#include "proto/nodes.h"
+#include "proto/status/nodes.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "proto/message.h"
-#include "proto/status.h"
+#include "proto/status/status.h"
 #include "raftd/replication/feed.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * them (proto/README.md). So never change an expected value here after a release. */
 #include "tests/unit/unit.h"
 
-#include "proto/apply.h"
+#include "proto/raft/apply.h"
 #include "raftd/disk/hard_state.h"
 #include "raftd/disk/record.h"
 #include "raftd/disk/segment.h"

@@ -1,7 +1,7 @@
 /* Messages, entries and calls between members. */
 #include "tests/unit/raftd/peers_nodes.h"
 
-#include "proto/nodes.h"
+#include "proto/status/nodes.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 
 #include "common/buffer.h"
 #include "proto/message.h"
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
 #include "raftd/replication/snapshot_in.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* Keys and paths correspond one to one, and no path leaves its folder. */
 #include "tests/unit/unit.h"
 
-#include "repl/commands/folder_path.h"
+#include "repl/commands/files/folder_path.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 
 #include "tests/unit/unit.h"
 
-#include "repl/commands/sample.h"
+#include "repl/commands/top/sample.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,8 +5,8 @@
 #include "tests/unit/storaged/fixture.h"
 
 #include "common/datadir.h"
-#include "proto/read.h"
-#include "proto/snapshot.h"
+#include "proto/raft/snapshot.h"
+#include "proto/reads/read.h"
 #include "storaged/dispatch.h"
 #include "storaged/history/change_log.h"
 #include "storaged/parts.h"

@@ -1,8 +1,8 @@
 #include "tests/unit/storaged/harness.h"
 
-#include "proto/lease.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/txn.h"
 #include "proto/message.h"
-#include "proto/txn.h"
 #include "storaged/dispatch.h"
 
 /* There is a handler for every message that messages.def addresses to storaged, and for no

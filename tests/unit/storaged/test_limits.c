@@ -1,12 +1,12 @@
 /* Limits of storaged that the tests of its modules do not reach. */
 #include "tests/unit/storaged/caller.h"
 
-#include "common/backup_file.h"
 #include "common/file.h"
-#include "proto/scan.h"
-#include "proto/token.h"
-#include "proto/txn.h"
-#include "proto/watch.h"
+#include "proto/commands/token.h"
+#include "proto/commands/txn.h"
+#include "proto/contracts/backup_file.h"
+#include "proto/reads/scan.h"
+#include "proto/reads/watch.h"
 #include "storaged/offline/restore.h"
 #include "storaged/tree/compact.h"
 #include "storaged/tree/pager_private.h"

@@ -3,7 +3,7 @@
 
 #include "httpd/etcd/txn/legacy/lease_error.h"
 #include "httpd/etcd/txn/steps.h"
-#include "proto/txn.h"
+#include "proto/commands/txn.h"
 
 /* A key that comparisons or operations refer to, as it was read. */
 struct txn_key {

@@ -1,10 +1,10 @@
-/* The comparisons of transactions. storaged makes those that are in the command TXN (proto/txn.h) when
+/* The comparisons of transactions. storaged makes those that are in the command TXN (proto/commands/txn.h) when
  * it applies the command. For the others, etcdd reads the keys first, and the command requires that they
  * still have the revisions that it has seen. */
 #pragma once
 
 #include "httpd/etcd/codec/messages.h"
-#include "proto/txn.h"
+#include "proto/commands/txn.h"
 
 /* false: storaged cannot make this comparison. */
 bool compare_translate(const struct etcd_compare *compare, struct txn_compare *ret_compare);

@@ -1,7 +1,7 @@
 #include "httpd/etcd/txn/legacy/lease_error.h"
 
 #include "httpd/backend/question.h"
-#include "proto/lease.h"
+#include "proto/commands/lease.h"
 #include "proto/message.h"
 
 /* How many of the first `end` puts have this lease. */

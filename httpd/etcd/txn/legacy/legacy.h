@@ -1,4 +1,4 @@
-/* Transactions by means of release 0.3, which lacks proto/eval.h. This folder is needed only until
+/* Transactions by means of release 0.3, which lacks proto/commands/eval.h. This folder is needed only until
  * the upgrade of a cluster is finished.
  *
  *   +--> direct ------------------------------------------+

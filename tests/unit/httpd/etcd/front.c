@@ -2,7 +2,7 @@
 #include "httpd/etcd/lifecycle.h"
 #include "httpd/http/share.h"
 #include "httpd/lifecycle.h"
-#include "proto/key_budget.h"
+#include "proto/commands/key_budget.h"
 #include "tests/unit/httpd/fixture.h"
 
 /* The cluster has finished its upgrade, so transactions are sent as EVAL. */

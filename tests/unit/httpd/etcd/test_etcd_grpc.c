@@ -4,8 +4,8 @@
 #include "httpd/backend/front.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "httpd/http/share.h"
-#include "proto/eval.h"
-#include "proto/scan.h"
+#include "proto/commands/eval.h"
+#include "proto/reads/scan.h"
 #include "tests/unit/injected_clock.h"
 
 #include <stdio.h>

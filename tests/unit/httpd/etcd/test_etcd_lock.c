@@ -2,9 +2,9 @@
 #include "tests/unit/httpd/fixture.h"
 
 #include "common/clock.h"
-#include "proto/eval.h"
-#include "proto/scan.h"
-#include "proto/watch.h"
+#include "proto/commands/eval.h"
+#include "proto/reads/scan.h"
+#include "proto/reads/watch.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Every method of etcd's API with every kind of token, in gRPC and in JSON. Who may use a certain
  * lease is decided by storaged: see tests/integration/clients/test_lease_rights.c. */
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 #include "tests/unit/httpd/http2_client.h"
 #include "tests/unit/injected_clock.h"
 

@@ -1,7 +1,7 @@
 /* The service Watch. The test plays storaged, and decides when it answers. */
 #include "tests/unit/httpd/http2_client.h"
 
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #include "tests/unit/raftd/whole/world.h"
 
 #include "common/datadir.h"
-#include "proto/lease.h"
+#include "proto/commands/lease.h"
 
 #define WAITING_MAX 256u
 

@@ -1,7 +1,7 @@
 /* Requests that wait for the leader or are forwarded to it. */
 #include "tests/unit/raftd/whole/world.h"
 
-#include "proto/applied_file.h"
+#include "proto/contracts/applied_file.h"
 
 static void start_follower(void)
 {

@@ -3,8 +3,8 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/file.h"
-#include "proto/lease.h"
-#include "proto/work.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/work.h"
 #include "tests/unit/raftd/proxy.h"
 
 #include <stdatomic.h>

@@ -5,7 +5,7 @@
 #include "tests/unit/storaged/fixture.h"
 
 #include "common/file.h"
-#include "common/revisions.h"
+#include "proto/contracts/revisions.h"
 #include "storaged/archive/archive.h"
 #include "storaged/archive/folder.h"
 #include "storaged/archive/log.h"

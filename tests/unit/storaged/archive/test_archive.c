@@ -1,7 +1,7 @@
 #include "tests/unit/storaged/archive/archive_node.h"
 
+#include "proto/commands/work.h"
 #include "proto/hello.h"
-#include "proto/work.h"
 #include "storaged/offline/replay.h"
 
 START_TEST(test_archive_restores_every_kind_of_moment)

@@ -3,9 +3,9 @@
 
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/lease.h"
-#include "proto/txn.h"
-#include "proto/watch.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/txn.h"
+#include "proto/reads/watch.h"
 #include "storaged/history/range.h"
 
 #define KEYS_MAX 120000u

@@ -1,8 +1,8 @@
 /* The durable history: what it contains is compared with a list of all changes, and its limits. */
 #include "tests/unit/storaged/harness.h"
 
-#include "proto/txn.h"
-#include "proto/watch.h"
+#include "proto/commands/txn.h"
+#include "proto/reads/watch.h"
 #include "storaged/history/change_log.h"
 #include "storaged/history/recorder.h"
 #include "storaged/store/private.h"

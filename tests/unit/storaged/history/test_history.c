@@ -1,6 +1,6 @@
 #include "storaged/history/recent.h"
 
-#include "proto/watch.h"
+#include "proto/reads/watch.h"
 
 #include "tests/unit/unit.h"
 

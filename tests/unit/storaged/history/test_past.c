@@ -2,7 +2,7 @@
  * changes. */
 #include "tests/unit/storaged/history/past_model.h"
 
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 #include "tests/unit/injected_clock.h"
 
 /* Only the number of its steps ends the call, however slow the machine is. */

@@ -1,7 +1,7 @@
 /* The versions of a key, requested over the bus while keys are written, and compared with a list. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 
 #define CHANGES 20000u
 #define VERSIONS_MAX 1000u

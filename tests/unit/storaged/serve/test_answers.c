@@ -1,8 +1,8 @@
 /* storaged sends the results of APPLY_AND_ANSWER to the front ends that wait for them. */
 #include "tests/unit/unit.h"
 
-#include "proto/command.h"
-#include "proto/propose.h"
+#include "proto/commands/command.h"
+#include "proto/raft/propose.h"
 #include "tests/unit/storaged/harness.h"
 
 enum { FRONTS = 2 };

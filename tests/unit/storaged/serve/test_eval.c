@@ -1,8 +1,8 @@
-/* Transactions of proto/eval.h against a model. Their records must be the same whether they come from
+/* Transactions of proto/commands/eval.h against a model. Their records must be the same whether they come from
  * the result, from a view or from the history. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/once.h"
+#include "proto/commands/once.h"
 #include "storaged/store/eval.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* Lists with folders and searches (LIST_OPEN), compared with what a loop over all keys finds. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 
 /* The keys are all texts of up to 7 of these bytes, in order. */
 #define KEY_BYTES_MAX 7u

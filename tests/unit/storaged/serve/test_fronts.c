@@ -2,10 +2,10 @@
  * has opened because of another one. */
 #include "tests/unit/unit.h"
 
-#include "proto/backup.h"
-#include "proto/lock.h"
-#include "proto/scan.h"
-#include "proto/token.h"
+#include "proto/commands/lock.h"
+#include "proto/commands/token.h"
+#include "proto/reads/backup.h"
+#include "proto/reads/scan.h"
 #include "tests/unit/storaged/harness.h"
 
 enum { FRONTS = 3 };

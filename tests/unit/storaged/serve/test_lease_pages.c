@@ -1,10 +1,10 @@
-/* Pages of all locks and of all leases (proto/lease_list.h). */
+/* Pages of all locks and of all leases (proto/reads/lease_list.h). */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/lease.h"
-#include "proto/lease_list.h"
-#include "proto/lock.h"
-#include "proto/once.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/lock.h"
+#include "proto/commands/once.h"
+#include "proto/reads/lease_list.h"
 #include "storaged/store/locks.h"
 
 #define TTL_MS 60000u

@@ -2,7 +2,7 @@
 #include "tests/unit/storaged/fixture.h"
 
 #include "common/clock.h"
-#include "proto/key_budget.h"
+#include "proto/commands/key_budget.h"
 #include "storaged/serve/lease_times.h"
 
 #define SECOND 1000ull

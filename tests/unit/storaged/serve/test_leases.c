@@ -1,11 +1,11 @@
 /* Leases: what happens to their keys, and when they expire. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/key_budget.h"
-#include "proto/lease.h"
-#include "proto/lock.h"
-#include "proto/txn.h"
-#include "proto/watch.h"
+#include "proto/commands/key_budget.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/lock.h"
+#include "proto/commands/txn.h"
+#include "proto/reads/watch.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"
 #include "storaged/store/system.h"

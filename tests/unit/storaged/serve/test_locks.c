@@ -1,8 +1,8 @@
 /* Locks: who owns them, and when waiting clients hear about it. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/lease.h"
-#include "proto/lock.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/lock.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"
 #include "tests/unit/injected_clock.h"

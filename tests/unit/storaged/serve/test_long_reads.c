@@ -2,9 +2,9 @@
  * steps, the next call continues the search, and nothing is read for a caller that has left. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/backup.h"
-#include "proto/scan.h"
-#include "proto/txn.h"
+#include "proto/commands/txn.h"
+#include "proto/reads/backup.h"
+#include "proto/reads/scan.h"
 #include "tests/unit/injected_clock.h"
 
 enum { ENTRY_KEYS = 1000, LONG_ENTRIES = 150, CALLS_MAX = 1000 };

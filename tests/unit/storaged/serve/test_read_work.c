@@ -4,12 +4,12 @@
  * changes and keys through the counters below. CONURE_SEED=0 chooses a new seed. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/backup.h"
-#include "proto/lease.h"
-#include "proto/lease_list.h"
-#include "proto/lock.h"
-#include "proto/scan.h"
-#include "proto/txn.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/lock.h"
+#include "proto/commands/txn.h"
+#include "proto/reads/backup.h"
+#include "proto/reads/lease_list.h"
+#include "proto/reads/scan.h"
 #include "storaged/history/past.h"
 #include "storaged/serve/text_search.h"
 

@@ -2,9 +2,9 @@
  * past use RECORDS_OPEN, too. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/lease.h"
-#include "proto/read.h"
-#include "proto/scan.h"
+#include "proto/commands/lease.h"
+#include "proto/reads/read.h"
+#include "proto/reads/scan.h"
 
 #include <endian.h>
 

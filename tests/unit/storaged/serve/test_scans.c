@@ -1,7 +1,7 @@
 /* Compares scans over the bus with an array. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/scan.h"
+#include "proto/reads/scan.h"
 
 #define KEYS 6000u
 

@@ -1,8 +1,8 @@
 /* RECORDS_SEEK: all passes of a pinned scan read the same state. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/lease.h"
-#include "proto/scan.h"
+#include "proto/commands/lease.h"
+#include "proto/reads/scan.h"
 #include "storaged/tree/view.h"
 
 #include <endian.h>

@@ -2,8 +2,8 @@
 #include "tests/unit/storaged/archive/archive_node.h"
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/backup.h"
-#include "proto/scan.h"
+#include "proto/reads/backup.h"
+#include "proto/reads/scan.h"
 
 enum { FRONTS = LIMIT_SCAN_VIEWS_MAX / LIMIT_SCANS_MAX, VALUES = 8, VALUE_BYTES = 512 << 10 };
 

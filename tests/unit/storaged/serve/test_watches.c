@@ -2,8 +2,8 @@
  * and when a request waits. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/txn.h"
-#include "proto/watch.h"
+#include "proto/commands/txn.h"
+#include "proto/reads/watch.h"
 
 static struct caller caller;
 static struct watch_head head; /* of the last answer */

@@ -3,15 +3,15 @@
  * expected value here for a command that was released. Add a row for each new command. */
 #include "tests/unit/storaged/fixture.h"
 
-#include "proto/eval.h"
-#include "proto/key_budget.h"
-#include "proto/lease.h"
-#include "proto/lock.h"
-#include "proto/once.h"
-#include "proto/token.h"
-#include "proto/txn.h"
-#include "proto/user.h"
-#include "proto/work.h"
+#include "proto/commands/eval.h"
+#include "proto/commands/key_budget.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/lock.h"
+#include "proto/commands/once.h"
+#include "proto/commands/token.h"
+#include "proto/commands/txn.h"
+#include "proto/commands/user.h"
+#include "proto/commands/work.h"
 
 #include <stdio.h>
 

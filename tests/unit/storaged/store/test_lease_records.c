@@ -2,11 +2,11 @@
  * must agree with each other, with the keys, and with the changes of the keys. */
 #include "tests/unit/storaged/fixture.h"
 
-#include "proto/lease.h"
-#include "proto/lock.h"
-#include "proto/once.h"
-#include "proto/txn.h"
-#include "proto/watch.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/lock.h"
+#include "proto/commands/once.h"
+#include "proto/commands/txn.h"
+#include "proto/reads/watch.h"
 #include "storaged/history/change_log.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"

@@ -1,8 +1,8 @@
 /* The memtable keeps its limit whatever the entries are, and however many views are open. */
 #include "tests/unit/storaged/fixture.h"
 
-#include "proto/lease.h"
-#include "proto/txn.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/txn.h"
 #include "storaged/store/private.h"
 
 #include <endian.h>

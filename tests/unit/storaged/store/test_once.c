@@ -1,9 +1,9 @@
 /* Commands with an idempotency key: they are applied once, and when their results are deleted. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/lease.h"
-#include "proto/once.h"
-#include "proto/txn.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/once.h"
+#include "proto/commands/txn.h"
 #include "storaged/store/once.h"
 
 #define TEXT(text) (const uint8_t *)(text), strlen(text)

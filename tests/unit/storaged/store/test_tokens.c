@@ -1,10 +1,10 @@
 /* Access tokens in the replicated state, and which commands are applied. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/lease.h"
-#include "proto/once.h"
-#include "proto/token.h"
-#include "proto/txn.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/once.h"
+#include "proto/commands/token.h"
+#include "proto/commands/txn.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"
 #include "storaged/store/tokens.h"

@@ -1,6 +1,6 @@
 #include "tests/unit/storaged/harness.h"
 
-#include "proto/txn.h"
+#include "proto/commands/txn.h"
 
 /* ---- creating and applying transactions ---- */
 

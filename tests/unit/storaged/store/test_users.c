@@ -1,7 +1,7 @@
 /* A write that a front end has authorized is refused if the right ends before it is applied. */
 #include "tests/unit/storaged/fixture.h"
 
-#include "proto/rights.h"
+#include "proto/commands/rights.h"
 #include "storaged/store/users.h"
 
 #define ANN .user = (const uint8_t *)"ann", .user_bytes = 3

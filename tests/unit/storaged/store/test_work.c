@@ -1,13 +1,13 @@
-/* Work limits (proto/work.h), and the shortcuts that keep the work of a command low. */
+/* Work limits (proto/commands/work.h), and the shortcuts that keep the work of a command low. */
 #include "tests/unit/storaged/fixture.h"
 
-#include "proto/eval.h"
-#include "proto/key_budget.h"
-#include "proto/lease.h"
-#include "proto/once.h"
-#include "proto/rights.h"
-#include "proto/txn.h"
-#include "proto/work.h"
+#include "proto/commands/eval.h"
+#include "proto/commands/key_budget.h"
+#include "proto/commands/lease.h"
+#include "proto/commands/once.h"
+#include "proto/commands/rights.h"
+#include "proto/commands/txn.h"
+#include "proto/commands/work.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"
 

@@ -1,7 +1,7 @@
 /* What only the memtable does. test_model and tests/crash compare stores with and without it. */
 #include "tests/unit/storaged/fixture.h"
 
-#include "proto/txn.h"
+#include "proto/commands/txn.h"
 #include "storaged/offline/restore.h"
 #include "storaged/store/view_chunks.h"
 #include "storaged/tree/memtable.h"

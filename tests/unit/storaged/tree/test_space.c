@@ -3,7 +3,7 @@
 
 #include "common/config/config.h"
 #include "common/file.h"
-#include "proto/lease.h"
+#include "proto/commands/lease.h"
 #include "storaged/store/private.h"
 
 #include <errno.h>

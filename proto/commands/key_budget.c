@@ -1,0 +1,37 @@
+#include "proto/commands/key_budget.h"
+
+#include "proto/commands/command.h"
+#include "proto/format_table.h"
+
+#include <sys/param.h>
+
+/* The keys of a range are neighbours, so one without a lease needs only a page in the history. */
+#define UNLEASED_FACTOR 4u
+#define LEASED_KEY_BYTES (LIMIT_DISK_RESERVE_BYTES / KEY_BUDGET_MIN)
+
+const struct format with_key_budget_format = {
+    sizeof(struct with_key_budget),
+    MEMBERS(TAG(COMMAND_WITH_KEY_BUDGET),
+            MEMBER_FROM_TO(with_key_budget, budget, KEY_BUDGET_MIN, KEY_BUDGET_MAX),
+            REST(with_key_budget, command, 0))};
+
+struct key_limits key_budget_limits(uint32_t budget)
+{
+    uint32_t leased = MAX(budget, KEY_BUDGET_MIN);
+    uint32_t all = MAX(UNLEASED_FACTOR * leased, LIMIT_TXN_DELETED_KEYS_MAX);
+    return (struct key_limits){.deleted = MIN(all, KEY_BUDGET_MAX),
+                               .deleted_leased = leased,
+                               .of_lease = budget ? KEY_BUDGET_MAX : LIMIT_LEASE_KEYS_MAX};
+}
+
+/* No delete copies more than the whole file, once in its trees and once into the history. */
+uint32_t key_budget_of_disk(uint64_t free_bytes, uint64_t file_bytes)
+{
+    uint64_t space = free_bytes - MIN(free_bytes, LIMIT_DISK_TIGHT_BYTES);
+    uint32_t budget = KEY_BUDGET_MAX;
+    if (file_bytes && space / 2 >= file_bytes)
+        return budget;
+    while (budget > KEY_BUDGET_MIN && budget > space / LEASED_KEY_BYTES)
+        budget /= 2;
+    return budget;
+}

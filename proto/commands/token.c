@@ -1,0 +1,124 @@
+#include "proto/commands/token.h"
+
+#include "proto/commands/command.h"
+#include "proto/commands/once.h"
+#include "proto/format_table.h"
+
+#include <errno.h>
+#include <string.h>
+
+/* ---- a token ---- */
+
+static bool prefix_is_valid(const void *value)
+{
+    const struct token_prefix *prefix = value;
+    return prefix->right == TOKEN_READ || prefix->right == TOKEN_WRITE;
+}
+
+static const struct format prefix_format = {
+    sizeof(struct token_prefix),
+    MEMBERS(MEMBER(token_prefix, right), BLOB(token_prefix, prefix, 0, LIMIT_KEY_BYTES_CAP)),
+    .is_valid = prefix_is_valid};
+
+static bool token_is_valid(const void *value)
+{
+    const struct token *token = value;
+    return !(token->rights & ~(TOKEN_CLUSTER | TOKEN_TOKENS));
+}
+
+static const struct format token_format = {
+    sizeof(struct token),
+    MEMBERS(MEMBER(token, hash), MEMBER(token, rights), MEMBER_NOT_EMPTY(token, id)),
+    .record = &prefix_format, .is_valid = token_is_valid};
+
+void token_encode(struct buffer *into, const struct token *token)
+{
+    format_put(into, &token_format, token);
+    wire_put_u32(into, token->prefixes_count);
+    for (unsigned i = 0; i < token->prefixes_count; i++)
+        format_put(into, &prefix_format, &token->prefixes[i]);
+}
+
+int token_decode(const uint8_t *bytes, size_t length, struct token *ret_token)
+{
+    struct wire_reader reader = wire_reader_of(bytes, length);
+    struct message_list prefixes;
+    int code = format_decode_list(&reader, &token_format, ret_token, &prefixes);
+    if (code || length > TOKEN_BYTES_MAX || prefixes.left > TOKEN_PREFIXES_MAX)
+        return -EPROTO;
+    ret_token->prefixes_count = prefixes.left;
+    for (unsigned i = 0; i < ret_token->prefixes_count; i++)
+        (void)format_next(&prefixes, &prefix_format, &ret_token->prefixes[i]);
+    return 0;
+}
+
+/* ---- commands ---- */
+
+void token_create_encode(struct buffer *into, const struct token *token)
+{
+    wire_put_u8(into, COMMAND_CREATE_TOKEN);
+    token_encode(into, token);
+}
+
+int token_create_decode(const uint8_t *bytes, size_t length, struct token *ret_token)
+{
+    return length > 0 && bytes[0] == COMMAND_CREATE_TOKEN
+               ? token_decode(bytes + 1, length - 1, ret_token)
+               : -EPROTO;
+}
+
+/* No client can send this Idempotency-Key. */
+static const uint8_t initial_key[] = "\ninitial_token_file";
+
+void token_initial_encode(struct buffer *into, const struct token *token)
+{
+    once_encode(into, &(struct once){.key = initial_key, .key_bytes = sizeof(initial_key)});
+    token_create_encode(into, token);
+}
+
+bool token_is_initial(const uint8_t *bytes, size_t length)
+{
+    struct once once;
+    return !once_decode(bytes, length, &once) && once.key_bytes == sizeof(initial_key) &&
+           !memcmp(once.key, initial_key, sizeof(initial_key));
+}
+
+const struct format token_delete_format = {sizeof(struct token),
+                                           MEMBERS(TAG(COMMAND_DELETE_TOKEN), MEMBER(token, id))};
+
+const struct format with_token_format = {
+    sizeof(struct with_token),
+    MEMBERS(TAG(COMMAND_WITH_TOKEN), MEMBER(with_token, number), REST(with_token, command, 0))};
+
+uint64_t with_token_take(const uint8_t **bytes, size_t *length)
+{
+    struct with_token command;
+    if (with_token_decode(*bytes, *length, &command))
+        return 0;
+    *bytes = command.command;
+    *length = command.command_bytes;
+    return command.number;
+}
+
+const struct format with_key_check_format = {
+    sizeof(struct with_key_check),
+    MEMBERS(TAG(COMMAND_WITH_KEY_CHECK), REST(with_key_check, command, 0))};
+
+/* ---- TOKENS ---- */
+
+const struct format tokens_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT64_MAX))};
+
+static bool record_is_valid(const void *value)
+{
+    const struct tokens_record *record = value;
+    struct token token;
+    return !token_decode(record->token, record->token_bytes, &token);
+}
+
+static const struct format record_format = {
+    sizeof(struct tokens_record),
+    MEMBERS(MEMBER(tokens_record, number), BLOB(tokens_record, token, 1, TOKEN_BYTES_MAX)),
+    .is_valid = record_is_valid};
+
+const struct format tokens_ok_format = {
+    sizeof(struct tokens_head), MEMBERS(MEMBER(tokens_head, version)), .record = &record_format};

@@ -1,0 +1,121 @@
+#include "proto/contracts/applied_file.h"
+
+#include "common/datadir.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <setjmp.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define PATH DATADIR_RUN_PATH "/applied"
+#define FLAGS (O_CLOEXEC | O_NOFOLLOW)
+
+struct content {
+    struct applied_entry applied, acknowledged;
+    uint64_t cluster; /* of `acknowledged` */
+};
+
+/* A system call for each batch would slow down writes by a twentieth. But through a mapping, a full disk
+ * is a signal, on a copy-on-write file system also for a block that exists. */
+static volatile struct content *mapped;
+static sigjmp_buf write_failed;
+static struct sigaction other_action;
+
+/* Any other fault happens again, and then goes to the handler before this one. */
+static void on_bus_error(int signal_number, siginfo_t *info, void *context)
+{
+    (void)context;
+    if ((uintptr_t)info->si_addr - (uintptr_t)mapped < sizeof(*mapped))
+        siglongjmp(write_failed, 1);
+    (void)sigaction(signal_number, &other_action, NULL);
+}
+
+int applied_file_map(void)
+{
+    const struct sigaction action = {.sa_sigaction = on_bus_error,
+                                     .sa_flags = SA_SIGINFO | SA_NODEFER};
+    void *map = MAP_FAILED;
+    int fd = open(PATH, O_RDWR | O_CREAT | FLAGS, 0600);
+    if (fd < 0)
+        return -errno;
+    if (lseek(fd, 0, SEEK_END) >= (off_t)sizeof(*mapped) || !ftruncate(fd, sizeof(*mapped)))
+        map = mmap(NULL, sizeof(*mapped), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    int code = map == MAP_FAILED ? -errno : 0;
+    (void)close(fd);
+    if (code)
+        return code;
+    mapped = map;
+    return sigaction(SIGBUS, &action, &other_action) ? -errno : 0;
+}
+
+/* Half of an entry is harmless, because raftd compares it with its log. */
+int applied_file_write(const struct applied_entry *entry)
+{
+    if (sigsetjmp(write_failed, 0))
+        return -ENOSPC;
+    mapped->applied = *entry;
+    return 0;
+}
+
+/* The process may be killed after any of these stores. The old index with the new term is true, too. */
+int applied_file_write_acknowledged(uint64_t cluster, const struct applied_entry *entry)
+{
+    if (!mapped)
+        return -EBADF;
+    if (sigsetjmp(write_failed, 0))
+        return -ENOSPC;
+    if (mapped->cluster != cluster) {
+        mapped->acknowledged.index = 0;
+        mapped->cluster = cluster;
+    }
+    if (entry->index > mapped->acknowledged.index) {
+        mapped->acknowledged.term = entry->term;
+        mapped->acknowledged.index = entry->index;
+    }
+    return 0;
+}
+
+void applied_file_unmap(void)
+{
+    if (!mapped)
+        return;
+    (void)sigaction(SIGBUS, &other_action, NULL);
+    (void)munmap((void *)(uintptr_t)mapped, sizeof(*mapped));
+    mapped = NULL;
+}
+
+static struct content read_content(void)
+{
+    struct content content = {0};
+    int fd = open(PATH, O_RDONLY | FLAGS);
+    if (fd < 0)
+        return content;
+    bool has_entry = pread(fd, &content, sizeof(content), 0) >= (ssize_t)sizeof(content.applied);
+    (void)close(fd);
+    return has_entry ? content : (struct content){0};
+}
+
+struct applied_entry applied_file_read(void)
+{
+    return read_content().applied;
+}
+
+struct applied_entry applied_file_read_acknowledged(uint64_t cluster)
+{
+    struct content content = read_content();
+    return content.cluster == cluster ? content.acknowledged : (struct applied_entry){0};
+}
+
+int applied_file_clear(void)
+{
+    int fd = open(PATH, O_WRONLY | FLAGS);
+    if (fd < 0)
+        return -errno;
+    int code =
+        pwrite(fd, &(struct applied_entry){0}, sizeof(struct applied_entry), 0) < 0 ? -errno : 0;
+    (void)close(fd);
+    return code;
+}

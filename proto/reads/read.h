@@ -1,0 +1,35 @@
+/* httpd reads keys from storaged, many with one message.
+ *
+ * READ has the keys, and READ_OK one result for each of them, in the same order. LOOKUP is the same
+ * call, and LOOKUP_OK also contains the lineage of each record. */
+#pragma once
+
+#include "proto/format.h"
+#include "proto/reads/lineage.h"
+
+#include <stdint.h>
+
+struct read_head {
+    uint64_t index_min; /* lowest applied index at which storaged may answer; 0: any */
+    uint32_t wait_ms;   /* how long to wait for this index */
+};
+struct read_key {
+    const uint8_t *key;
+    size_t key_bytes;
+};
+LIST_FORMAT(read, read_head, read_key)
+
+struct read_ok_head {
+    uint64_t applied_index;
+};
+struct read_record {
+    /* OK, NOT_FOUND, AGAIN (omitted because the reply is too large; request it again), TIMEOUT (the
+     * index was not reached in time) or DAMAGED */
+    uint16_t status;
+    uint64_t revision;
+    const uint8_t *value;
+    size_t value_bytes;
+    struct lineage lineage; /* only in LOOKUP_OK */
+};
+LIST_FORMAT(read_ok, read_ok_head, read_record)
+LIST_FORMAT(lookup_ok, read_ok_head, read_record)

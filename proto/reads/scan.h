@@ -1,0 +1,111 @@
+/* httpd reads ranges of keys from storaged. A scan reads from one view of the state and is divided
+ * into chunks: SCAN_OPEN starts a scan, and SCAN_NEXT requests the next chunk. Both get a
+ * SCAN_CHUNK. SCAN_CLOSE ends the scan with this number early; its reply SCAN_CLOSED is empty.
+ *
+ * If there are more keys than the limit allows, the last record is the key after which another scan
+ * can continue, even if keys are only counted.
+ *
+ * A chunk may have no records although others follow. storaged also waits until it has applied
+ * the revision whose state is read.
+ *
+ * LIST_OPEN is a SCAN_OPEN that can also search a text, and combine the keys of a folder. A record
+ * with the revision 0 is a folder: its key is what the keys in it have in common, up to and
+ * including the delimiter.
+ *
+ * RECORDS_OPEN, RECORDS_NEXT and RECORDS_CHUNK are the same for clients that also need the lineage
+ * of each record, but do not return versions. SCAN_CLOSE ends both.
+ *
+ * RECORDS_SEEK gives such a scan, or a new one, another range, and pins it: from then on it reads
+ * everything from one view, also earlier revisions, and outlives the last chunk of a range. So a
+ * front end can first add up the sizes of the records and then send exactly these records. The reply
+ * is chunk 0, without records. */
+#pragma once
+
+#include "proto/format.h"
+#include "proto/reads/lineage.h"
+#include "proto/reads/watch.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum scan_flags {
+    SCAN_REVERSE = 1,
+    SCAN_KEYS_ONLY = 2,  /* values are empty */
+    SCAN_COUNT_ONLY = 4, /* no records except the last one, if there are more keys */
+    SCAN_SHORT = 8,      /* BUSY if the result needs more than one chunk or call */
+    SCAN_VERSIONS = 16,  /* all known versions of the first key, the oldest first */
+    /* Only in RECORDS_OPEN: */
+    SCAN_COUNT_ALL = 32, /* also count the keys that follow after the limit */
+    SCAN_LEASES = 64,    /* the keys are the ids of all current leases (8 bytes, big-endian) */
+};
+#define SCAN_FLAGS_MAX                                                                             \
+    (SCAN_REVERSE | SCAN_KEYS_ONLY | SCAN_COUNT_ONLY | SCAN_SHORT | SCAN_VERSIONS)
+#define LIST_FLAGS_MAX (SCAN_FLAGS_MAX & ~SCAN_VERSIONS)
+#define RECORDS_FLAGS_MAX (SCAN_FLAGS_MAX | SCAN_COUNT_ALL | SCAN_LEASES)
+
+/* The state that an operation of a transaction has seen (eval.h). Compactions do not hide it. */
+struct scan_entry {
+    uint64_t ticket;
+    uint64_t index;   /* 0: the scan is not for a transaction */
+    uint32_t changes; /* of keys, that the entry had made by then */
+};
+
+/* The range begins at `start` and ends before `end`. The scan continues after the key `after`, in
+ * its direction. Each of them may be empty. `end` may be one byte longer than a key: the range that
+ * contains only the key K ends before K with an additional NUL. */
+struct scan_open {
+    uint64_t index_min; /* lowest applied index at which storaged may answer; 0: any */
+    uint32_t wait_ms;   /* how long to wait for this index */
+    uint8_t flags;
+    uint64_t keys_max; /* 0: no limit */
+    uint64_t at; /* revision; 0: the current state. In SCAN_OPEN_TIME, the time in ms since 1970 */
+    const uint8_t *start, *end, *after;
+    size_t start_bytes, end_bytes, after_bytes;
+    /* Only in LIST_OPEN: */
+    bool is_time;             /* `at` is a time, as in SCAN_OPEN_TIME */
+    uint16_t delimiter_from;  /* the delimiter counts only after so many bytes of a key */
+    const uint8_t *delimiter; /* keys that contain it are returned as folders; empty: none are */
+    const uint8_t *search;    /* only keys that contain it, or whose value does; empty: all */
+    size_t delimiter_bytes, search_bytes;
+    /* Only in RECORDS_SEEK: */
+    uint64_t scan;           /* 0: a new one */
+    bool sizes_only;         /* each value is replaced by its length, a u32 */
+    struct scan_entry entry; /* read in place of the current state */
+    /* Only in RECORDS_SEEK and in LEASE_KEYS_OPEN, which is otherwise RECORDS_OPEN: */
+    uint64_t lease; /* only its current keys, without values and lineage; 0: all keys */
+};
+MESSAGE_FORMAT(scan_open, scan_open)
+MESSAGE_FORMAT(list_open, scan_open)
+MESSAGE_FORMAT(records_open, scan_open)
+MESSAGE_FORMAT(lease_keys_open, scan_open)
+MESSAGE_FORMAT(records_seek, scan_open)
+#define SCAN_SEEK_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added RECORDS_SEEK */
+
+struct scan_next {
+    uint64_t scan;
+    uint32_t chunk; /* the reply to SCAN_OPEN is chunk 0 */
+};
+MESSAGE_FORMAT(scan_next, scan_next)
+NUMBER_FORMAT(scan_close)
+
+struct scan_chunk_head {
+    /* OK, TIMEOUT (the index was not reached in time, or the view has expired), NOT_FOUND (the scan
+     * has ended), BUSY (too many scans), GAP (the state at this revision can no longer be read),
+     * BAD_REQUEST (the time is in the future) or DAMAGED */
+    uint16_t status;
+    uint64_t scan;   /* 0: this is the last chunk, which ends a scan that is not pinned */
+    uint64_t index;  /* revision whose state the records show */
+    uint64_t oldest; /* GAP: the oldest revision that can be read; otherwise 0 */
+    uint64_t keys;   /* counted so far */
+    bool more;       /* in the last chunk: there are more keys than the limit allows */
+};
+struct scan_record {
+    uint64_t revision;
+    uint8_t deletion; /* of a version: WATCH_DELETE or WATCH_EXPIRE; 0: this is a value */
+    uint64_t time_ms; /* when a version was written, since 1970; 0: unknown, or not a version */
+    const uint8_t *key, *value;
+    size_t key_bytes, value_bytes;
+    struct lineage lineage; /* only in RECORDS_CHUNK, which has no deletion and no time */
+};
+LIST_FORMAT(scan_chunk, scan_chunk_head, scan_record)
+LIST_FORMAT(records_chunk, scan_chunk_head, scan_record)

@@ -1,0 +1,44 @@
+#include "proto/status/availability.h"
+
+#include "proto/format_table.h"
+
+#include <string.h>
+
+const struct format availability_format = {
+    sizeof(struct availability_call),
+    MEMBERS(MEMBER(availability_call, known_version), MEMBER(availability_call, must_forward))};
+
+static bool reply_is_valid(const void *value)
+{
+    const struct availability_reply *reply = value;
+    return reply->proofs.hashes_bytes % AVAILABILITY_PROOF_BYTES == 0;
+}
+
+const struct format availability_ok_format = {
+    sizeof(struct availability_reply),
+    MEMBERS(MEMBER(availability_reply, version),
+            MEMBER_UP_TO(availability_reply, state.kind, AVAILABILITY_KIND_MAX),
+            MEMBER(availability_reply, state.reason), COPY(availability_reply, proofs.hashes)),
+    .is_valid = reply_is_valid};
+
+const struct format standing_format = {
+    sizeof(struct standing),
+    MEMBERS(MEMBER(standing, cluster), MEMBER(standing, term), MEMBER(standing, applied_index),
+            MEMBER(standing, is_full), MEMBER(standing, version_min), MEMBER(standing, key_budget),
+            MEMBER(standing, is_behind), MEMBER(standing, member_id),
+            MEMBER(standing, stays_learner), MEMBER(standing, acknowledged_index))};
+
+bool availability_is_behind(const struct availability_state *state)
+{
+    return !strncmp(state->reason, AVAILABILITY_BEHIND, strlen(AVAILABILITY_BEHIND));
+}
+
+const char *availability_name(unsigned kind)
+{
+    static const char *const names[] = {
+        [AVAILABILITY_UNKNOWN] = "unknown",   [AVAILABILITY_WAITING] = "waiting",
+        [AVAILABILITY_LEARNING] = "learning", [AVAILABILITY_MEMBER] = "member",
+        [AVAILABILITY_REMOVED] = "removed",   [AVAILABILITY_DISPLACED] = "displaced",
+    };
+    return kind <= AVAILABILITY_KIND_MAX ? names[kind] : "unknown";
+}

@@ -1,0 +1,77 @@
+/* httpd asks raftd whether this node may answer requests for keys, and if not, why.
+ *
+ * raftd answers when its version differs from that of httpd. httpd always has one call waiting, so
+ * it learns of changes immediately. */
+#pragma once
+
+#include "common/config/cluster_key.h"
+#include "proto/format.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define AVAILABILITY_REASON_BYTES_MAX 480u
+
+enum availability_kind {
+    AVAILABILITY_UNKNOWN = 0,   /* raftd has not answered yet */
+    AVAILABILITY_WAITING = 1,   /* the node belongs to no cluster yet */
+    AVAILABILITY_LEARNING = 2,  /* the node was added to a cluster and is catching up */
+    AVAILABILITY_MEMBER = 3,    /* the node is a voter and may answer requests */
+    AVAILABILITY_REMOVED = 4,   /* the node was removed from its cluster */
+    AVAILABILITY_DISPLACED = 5, /* another cluster has a member at this node's address */
+};
+#define AVAILABILITY_KIND_MAX AVAILABILITY_DISPLACED
+
+struct availability_state {
+    uint8_t kind;                               /* enum availability_kind */
+    char reason[AVAILABILITY_REASON_BYTES_MAX]; /* why requests fail; empty if they do not */
+};
+
+#define AVAILABILITY_PROOF_BYTES 32u
+
+/* SHA-256 of the proof of each cluster key (proto/contracts/client_header.h). httpd receives only hashes,
+ * so it cannot pretend to be a node. */
+struct availability_proofs {
+    size_t hashes_bytes;
+    uint8_t hashes[CLUSTER_KEYS_MAX * AVAILABILITY_PROOF_BYTES];
+};
+
+struct availability_call {
+    uint64_t known_version; /* 0: none */
+    /* raftd must forward the requests of httpd to the leader, whatever follower_mode is. Clients
+     * with a token need this, because they must not send it to another node. */
+    bool must_forward;
+};
+MESSAGE_FORMAT(availability, availability_call)
+
+struct availability_reply {
+    uint64_t version;
+    struct availability_state state;
+    struct availability_proofs proofs;
+};
+MESSAGE_FORMAT(availability_ok, availability_reply)
+
+/* raftd sends STANDING without a call: after WELCOME, when it first knows an applied index, and whenever
+ * a member of the struct other than the indexes changes. */
+#define STANDING_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added it */
+struct standing {
+    uint64_t cluster; /* the first 8 bytes of its id, as a big-endian number; 0: none */
+    uint64_t term;
+    uint64_t applied_index; /* at least */
+    bool is_full;           /* the disk: entries may not be applied for a long time */
+    uint16_t version_min;   /* the MESSAGES_VERSION that all members need; the leader decides */
+    uint32_t key_budget;    /* key_budget.h */
+    bool is_behind;         /* catch_up_is_behind in raftd */
+    uint64_t member_id;     /* these two: of this node, as in struct member_traits */
+    bool stays_learner;
+    uint64_t acknowledged_index; /* at least; see applied_file.h */
+};
+MESSAGE_FORMAT(standing, standing)
+
+/* Only in the status of raftd: the reason of a MEMBER begins with this until it has caught up. It
+ * serves requests meanwhile, but is not ready. */
+#define AVAILABILITY_BEHIND "this node is catching up: "
+bool availability_is_behind(const struct availability_state *state);
+
+/* Returns the name for /status, for example "waiting". */
+const char *availability_name(unsigned kind);

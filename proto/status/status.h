@@ -1,0 +1,118 @@
+/* The status of raftd and storaged, in the messages RAFT_STATUS_OK and STORE_STATUS_OK. The
+ * requests for them are empty. */
+#pragma once
+
+#include "common/buffer.h"
+#include "common/limits.h"
+#include "proto/format.h"
+#include "proto/raft/propose.h"
+#include "proto/status/availability.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define STATUS_SERVERS_MAX 16u
+
+enum raft_state { RAFT_STATE_FOLLOWER = 1, RAFT_STATE_CANDIDATE = 2, RAFT_STATE_LEADER = 3 };
+
+/* Members have traits only if the cluster requires this MESSAGES_VERSION. Otherwise all are 0. */
+#define MEMBER_TRAITS_SINCE 7u
+/* etcdctl pads ids with spaces to 16 hex digits. Scripts do not expect that, so each id has this bit. */
+#define MEMBER_ID_BIT (1ull << 60)
+
+/* What etcd's API needs to know about a member. */
+struct member_traits {
+    uint64_t member_id; /* random and public; 0: it is derived from the node id */
+    uint16_t etcd_port; /* 0: none, or not reported yet */
+    bool stays_learner; /* until a client promotes it */
+    bool is_https;      /* the scheme of its peer URL, which is only displayed */
+};
+
+struct raft_server {
+    char id[LIMIT_NODE_ID_BYTES_MAX + 1];
+    char raft_address[LIMIT_ADDRESS_BYTES_MAX];
+    char http_url[LIMIT_URL_BYTES_MAX];
+    bool voter;                  /* otherwise staging: the node is still catching up */
+    struct member_traits traits; /* not in RAFT_STATUS_OK */
+};
+
+/* False if the member was added, but no node has joined at its address yet. */
+static inline bool raft_server_is_started(const struct raft_server *server)
+{
+    return server->http_url[0] != '\0';
+}
+
+/* What the node that answers knows about its connection to another member. All fields are 0 for the
+ * node itself. */
+struct raft_peer {
+    bool connected;
+    bool encrypted;
+    uint64_t match_index;   /* only on the leader: last entry that the member has stored durably */
+    uint64_t silence_ms;    /* only on the leader: time since its last message */
+    uint64_t round_trip_us; /* of the last ping */
+    uint64_t messages_sent, messages_dropped, entries_sent, connects;
+};
+
+struct raft_status {
+    char node_id[LIMIT_NODE_ID_BYTES_MAX + 1];
+    char cluster_id[33]; /* 32 hex digits; empty before there is a cluster */
+    uint8_t state;       /* enum raft_state */
+    uint64_t term;
+    struct leader_hint leader;
+    uint64_t first_log_index;
+    uint64_t last_log_index;
+    uint64_t last_log_term;
+    uint64_t commit_index;
+    uint64_t applied_index;
+    uint64_t durable_index; /* durable index of storaged */
+    uint64_t last_snapshot_index;
+    uint64_t last_snapshot_term;
+    uint64_t last_contact_ms; /* since the last message of the leader; 0 on the leader */
+    uint64_t configuration_index;
+    uint64_t log_bytes;
+    uint64_t syncs;             /* of the log, since this start */
+    uint64_t entries_written;   /* since this start */
+    uint64_t diverged_index;    /* where this node's state was found to differ; 0: it was not */
+    uint64_t state_differences; /* only on the leader: differences found on other nodes */
+    bool storaged_up;
+    uint64_t
+        instance; /* a random number for each start, which distinguishes nodes with the same name */
+    struct availability_state availability;
+    bool is_empty; /* the only member of its cluster, in which no command was ever stored */
+    uint32_t servers_count;
+    struct raft_server servers[STATUS_SERVERS_MAX];
+    struct raft_peer peers[STATUS_SERVERS_MAX]; /* one for each element of `servers` */
+};
+
+extern const struct format raft_status_format;
+void raft_status_encode(struct buffer *into, const struct raft_status *status);
+int raft_status_decode(struct wire_reader *body, struct raft_status *ret_status);
+/* MEMBER_STATUS_OK: the same with the traits of the members, and without `peers`. */
+extern const struct format member_status_format;
+void member_status_encode(struct buffer *into, const struct raft_status *status);
+int member_status_decode(struct wire_reader *body, struct raft_status *ret_status);
+
+struct store_status {
+    uint16_t health; /* PROTO_STATUS_OK, DAMAGED or NO_SPACE */
+    char health_text[256];
+    uint64_t applied_index;
+    uint64_t applied_term;
+    uint64_t clock_ms; /* time of the leader when it wrote the last applied entry; 0: unknown */
+    uint64_t durable_index;
+    uint64_t keys;
+    uint64_t file_bytes;
+    uint64_t dirty_bytes; /* not yet written by a checkpoint */
+    uint64_t checkpoints; /* since this start */
+    uint64_t history_bytes;
+    uint64_t oldest_revision; /* whose state can still be read */
+    uint8_t state_hash[16];   /* as clients see it (storaged/store/shown_hash.h) */
+};
+MESSAGE_FORMAT(store_status, store_status)
+
+/* HISTORY_STATUS_OK */
+struct history_status {
+    uint64_t compacted_revision; /* by etcd's clients; 0: none */
+    uint64_t limit_bytes;        /* above this size, uncompacted changes are dropped */
+    uint64_t dropped_bytes;      /* since this start */
+};
+MESSAGE_FORMAT(history_status, history_status)

@@ -1,0 +1,188 @@
+#include "repl/commands/files/push_files.h"
+
+#include "repl/commands/files/folder_path.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define READ_BYTES (64u << 10)
+
+struct walk {
+    struct plan *plan;
+    struct bytes prefix;
+    char *root;         /* the folder, without links */
+    struct buffer path; /* of the current entry: the folder as it was given, a slash, the rest */
+    size_t path_begin;  /* of the rest */
+    struct buffer key, content;
+    size_t bytes; /* counts towards REPL_PLAN_BYTES_MAX */
+    struct buffer *files;
+};
+
+/* A folder that is being read. */
+struct ancestor {
+    const struct ancestor *parent;
+    struct stat status;
+};
+
+/* The functions that return a text return the reason for a refusal, or NULL. */
+static const char *read_folder(struct walk *walk, const struct ancestor *folder);
+
+static const char *path_of(struct walk *walk)
+{
+    *buffer_reserve(&walk->path, 1) = '\0';
+    return (const char *)walk->path.bytes;
+}
+
+static bool is_same_file(const struct stat *a, const struct stat *b)
+{
+    return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+}
+
+static const char *check_link(struct walk *walk)
+{
+    char *target = realpath(path_of(walk), NULL);
+    if (!target)
+        return errno == ENOENT ? "the link leads to nothing" : strerror(errno);
+    size_t length = strcmp(walk->root, "/") ? strlen(walk->root) : 0;
+    bool is_inside =
+        !strncmp(target, walk->root, length) && (target[length] == '/' || !target[length]);
+    const char *why = is_inside ? NULL : "the link leads out of the folder";
+    for (const char *at = target + length; !why && (at = strstr(at, "/.git")); at++)
+        if (at[5] == '/' || !at[5])
+            why = "the link leads into .git";
+    free(target);
+    return why;
+}
+
+static const char *read_file(struct walk *walk)
+{
+    struct buffer *content = &walk->content;
+    int fd = open(path_of(walk), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    if (fd < 0)
+        return strerror(errno);
+    ssize_t bytes = 1;
+    content->length = 0;
+    while (content->length <= LIMIT_VALUE_BYTES_CAP &&
+           (bytes = read(fd, buffer_reserve(content, READ_BYTES), READ_BYTES)) > 0)
+        content->length += (size_t)bytes;
+    const char *why = bytes < 0   ? strerror(errno)
+                      : bytes > 0 ? "the file is larger than 16 MiB, the limit for any value"
+                                  : NULL;
+    (void)close(fd);
+    if (why)
+        return why;
+    struct bytes value = buffer_bytes(content);
+    struct change file = change_new(buffer_bytes(&walk->key), &value, 0);
+    buffer_append(walk->files, &file, sizeof(file));
+    walk->bytes += value.length;
+    return NULL;
+}
+
+static const char *read_entry(struct walk *walk, const struct ancestor *parent)
+{
+    struct ancestor entry = {.parent = parent};
+    struct bytes path = {walk->path.bytes + walk->path_begin, walk->path.length - walk->path_begin};
+    walk->key.length = 0;
+    walk->bytes += REPL_PLAN_KEY_BYTES + walk->prefix.length + path.length;
+    const char *why = folder_path_append_key(walk->prefix, path, LIMIT_KEY_BYTES_CAP, &walk->key);
+    if (why)
+        return why;
+    if (lstat(path_of(walk), &entry.status))
+        return strerror(errno);
+    if (S_ISLNK(entry.status.st_mode)) {
+        why = check_link(walk);
+        if (why || stat(path_of(walk), &entry.status))
+            return why ? why : strerror(errno);
+    }
+    if (S_ISREG(entry.status.st_mode))
+        return read_file(walk);
+    if (!S_ISDIR(entry.status.st_mode))
+        return "it is neither a regular file nor a folder";
+    for (; parent; parent = parent->parent)
+        if (is_same_file(&parent->status, &entry.status))
+            return "the link forms a loop";
+    return read_folder(walk, &entry);
+}
+
+/* Kubernetes keeps the files of a ConfigMap or Secret in a folder whose name begins with two dots.
+ * The visible names are links through "..data", which it replaces to update all of them. */
+static bool find_volume(DIR *entries, struct stat *ret_data)
+{
+    return !fstatat(dirfd(entries), "..data", ret_data, AT_SYMLINK_NOFOLLOW) &&
+           S_ISLNK(ret_data->st_mode);
+}
+
+static void visit(struct walk *walk, const struct ancestor *folder, const char *name)
+{
+    size_t length = walk->path.length;
+    buffer_printf(&walk->path, "%s%s", length > walk->path_begin ? "/" : "", name);
+    bool is_skipped = !strcmp(name, ".git") || !strncmp(name, ".conure-", strlen(".conure-"));
+    const char *why = is_skipped ? "skipped" : read_entry(walk, folder);
+    if (why)
+        plan_report(walk->plan, is_skipped ? EXIT_CODE_OK : EXIT_CODE_FAILURE,
+                    buffer_bytes(&walk->path), why);
+    walk->path.length = length;
+}
+
+static const char *read_folder(struct walk *walk, const struct ancestor *folder)
+{
+    DIR *entries = opendir(path_of(walk));
+    if (!entries)
+        return strerror(errno);
+    struct stat before, after;
+    bool is_volume = find_volume(entries, &before);
+    const char *why = NULL;
+    while (walk->bytes <= REPL_PLAN_BYTES_MAX) {
+        errno = 0;
+        const struct dirent *entry = readdir(entries);
+        if (!entry) {
+            why = errno ? strerror(errno) : NULL;
+            break;
+        }
+        const char *name = entry->d_name;
+        if (strcmp(name, ".") != 0 && (strncmp(name, "..", 2) != 0 || (name[2] && !is_volume)))
+            visit(walk, folder, name);
+    }
+    if (!why && is_volume && !(find_volume(entries, &after) && is_same_file(&before, &after)))
+        why = "the volume was updated while it was read: try again";
+    (void)closedir(entries);
+    return why;
+}
+
+static int compare_files(const void *a, const void *b)
+{
+    const struct change *first = a, *second = b;
+    return bytes_compare(buffer_bytes(&first->key), buffer_bytes(&second->key));
+}
+
+_Static_assert(REPL_PLAN_BYTES_MAX >> 20 == 256 && LIMIT_VALUE_BYTES_CAP >> 20 == 16,
+               "the refusals name these limits");
+
+void push_files_read(struct plan *plan, const char *folder, struct bytes prefix,
+                     struct buffer *into)
+{
+    struct walk walk = {.plan = plan, .prefix = prefix, .files = into};
+    struct ancestor top = {0};
+    struct bytes name = {(const uint8_t *)folder, strlen(folder)};
+    folder_path_append_prefix(name, &walk.path);
+    walk.path_begin = walk.path.length;
+    walk.root = realpath(folder, NULL);
+    const char *why =
+        !walk.root || stat(walk.root, &top.status) ? strerror(errno) : read_folder(&walk, &top);
+    if (!why && walk.bytes > REPL_PLAN_BYTES_MAX)
+        why = "the folder is larger than 256 MiB: push its parts one by one";
+    if (why)
+        plan_report(plan, EXIT_CODE_FAILURE, name, why);
+    if (into->length)
+        qsort(into->bytes, into->length / sizeof(struct change), sizeof(struct change),
+              compare_files);
+    free(walk.root);
+    buffer_free(&walk.path);
+    buffer_free(&walk.key);
+    buffer_free(&walk.content);
+}

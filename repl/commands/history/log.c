@@ -1,0 +1,153 @@
+/* The server sends the oldest version of a key first. The log keeps the last ones, and prints them
+ * in the opposite order. */
+#include "repl/commands/history/log.h"
+
+#include "repl/client/record.h"
+#include "repl/client/request.h"
+#include "repl/commands/functions.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct log {
+    const struct invocation *invocation;
+    struct buffer *versions; /* what is printed for version i is at i % versions_max */
+    uint64_t versions_max, count;
+    uint64_t newest; /* the revision of the last version */
+    bool is_complete, is_malformed;
+};
+
+/* The length of the text that is shown of a long value. */
+static size_t short_length(const struct json_text *value)
+{
+    size_t length = REPL_LOG_VALUE_BYTES;
+    if (value->length <= length)
+        return value->length;
+    while (length > REPL_LOG_VALUE_BYTES - 3 && (value->bytes[length] & 0xc0) == 0x80)
+        length--; /* within a character */
+    return length;
+}
+
+static void append_version(const struct record *record, enum display_format format,
+                           struct buffer *into)
+{
+    static const char *const kinds[] = {"put", "delete", "expire"};
+    const char *value = (const char *)record->value.bytes;
+    size_t length = format == FORMAT_AUTO ? short_length(&record->value) : record->value.length;
+    buffer_printf(into, "%" PRIu64 "\t%-20.*s\t%s", record->revision, (int)record->time.length,
+                  record->time.length ? (const char *)record->time.bytes : "",
+                  kinds[record->is_deleted + record->is_expired]);
+    if (record->has_value)
+        buffer_append(into, "\t", 1);
+    if (format == FORMAT_AUTO)
+        display_append_escaped(value, length, false, into);
+    else
+        display_append_bytes(format, value, length, into);
+    buffer_printf(into, length < record->value.length ? "...\n" : "\n");
+}
+
+/* Replaces the oldest version if there are too many. Takes the memory of the text. */
+static void log_add(struct log *log, struct buffer *text)
+{
+    struct buffer *slot = &log->versions[log->count++ % log->versions_max];
+    buffer_free(slot);
+    *slot = *text;
+    *text = (struct buffer){0};
+}
+
+static bool log_on_line(void *context, char *line, size_t length)
+{
+    struct log *log = context;
+    const struct options *options = log->invocation->options;
+    struct buffer text = {0};
+    struct record record;
+    if (!line) { /* a new answer */
+        log->count = 0;
+        log->is_complete = log->is_malformed = false;
+        return true;
+    }
+    if (options->json)
+        buffer_append(&text, line, length + 1); /* record_parse changes it */
+    if (log->is_complete || !record_parse(line, length, &record) ||
+        !(record.has_key || record.is_end)) {
+        log->is_malformed = true;
+    } else if (record.has_key) {
+        if (!options->json)
+            append_version(&record, options->format, &text);
+        log_add(log, &text);
+        log->newest = record.revision;
+    } else {
+        log->is_complete = true;
+    }
+    buffer_free(&text);
+    return !log->is_malformed;
+}
+
+/* Prints the newest version first. */
+static int log_print(const struct log *log)
+{
+    struct buffer text = {0};
+    uint64_t count = log->count < log->versions_max ? log->count : log->versions_max;
+    for (uint64_t i = 1; i <= count; i++) {
+        const struct buffer *version = &log->versions[(log->count - i) % log->versions_max];
+        buffer_append(&text, version->bytes, version->length);
+    }
+    return print_result(log->invocation, &text);
+}
+
+static int log_request(struct log *log)
+{
+    const struct invocation *invocation = log->invocation;
+    struct error error = {""};
+    struct lines lines = {.on_line = log_on_line, .context = log};
+    struct client_request request = {
+        .method = "GET",
+        .path = "/kv?key=",
+        .operand = invocation->words[1],
+        .query = invocation->options->stale ? "&versions=true&stale=true" : "&versions=true",
+        .on_data = lines_on_data,
+        .on_data_context = &lines};
+    enum client_result result = request_send(invocation, &request, &error);
+    int exit_code = log->is_malformed ? 0 : request_check(invocation, &request, result, &error);
+    buffer_free(&lines.text);
+    if (!exit_code && (log->is_malformed || !log->is_complete))
+        return request_fail_malformed(invocation);
+    if (!exit_code && !log->count)
+        return FAIL(invocation, EXIT_NOT_FOUND, "no such key, and there was none in the history");
+    return exit_code;
+}
+
+static int log_open(struct log *log, const struct invocation *invocation, uint64_t versions_max)
+{
+    *log = (struct log){.invocation = invocation, .versions_max = versions_max};
+    log->versions = memory_new_zeroed(versions_max, sizeof(*log->versions));
+    return log_request(log);
+}
+
+static void log_close(struct log *log)
+{
+    for (uint64_t i = 0; i < log->versions_max; i++)
+        buffer_free(&log->versions[i]);
+    free(log->versions);
+}
+
+int log_find_newest(const struct invocation *invocation, uint64_t *ret_revision)
+{
+    struct log log;
+    int exit_code = log_open(&log, invocation, 1);
+    *ret_revision = log.newest;
+    log_close(&log);
+    return exit_code;
+}
+
+int command_log(const struct invocation *invocation)
+{
+    uint64_t limit = invocation->options->limit;
+    struct log log;
+    int exit_code = log_open(
+        &log, invocation, limit && limit < REPL_LOG_VERSIONS_MAX ? limit : REPL_LOG_VERSIONS_MAX);
+    if (!exit_code)
+        exit_code = log_print(&log);
+    log_close(&log);
+    return exit_code;
+}

@@ -1,0 +1,180 @@
+#include "repl/commands/functions.h"
+
+#include "common/text.h"
+#include "repl/client/request.h"
+#include "repl/commands/history/diff.h"
+#include "repl/commands/history/log.h"
+#include "repl/commands/history/undo.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct version {
+    struct buffer value;
+    char revision[32]; /* "" if the key did not exist */
+};
+
+/* The operands are KEY [OLDER [NEWER]]. By default, `newer` is the current version, and `older` the
+ * one before the last change, which may have deleted the key. */
+struct versions {
+    struct version older, newer;
+};
+
+static void versions_free(struct versions *versions)
+{
+    buffer_free(&versions->older.value);
+    buffer_free(&versions->newer.value);
+}
+
+/* ---- reading ---- */
+
+/* Reads the key at this moment, or now if it is NULL. The key need not exist. */
+static int fetch(const struct invocation *invocation, const char *at, struct version *into)
+{
+    const struct exchange_answer *answer = &invocation->session->client.answer;
+    struct error error = {""};
+    struct client_request request = {
+        .method = "GET", .path = "/kv?key=", .operand = invocation->words[1], .at = at};
+    enum client_result result = request_send(invocation, &request, &error);
+    bool is_missing = result == CLIENT_ANSWERED && answer->status == 404;
+    int exit_code = is_missing ? 0 : request_check(invocation, &request, result, &error);
+    if (exit_code || is_missing)
+        return exit_code;
+    buffer_append(&into->value, answer->body.bytes, answer->body.length);
+    snprintf(into->revision, sizeof(into->revision), "%s", answer_revision(invocation));
+    return EXIT_CODE_OK;
+}
+
+static int versions_fetch(const struct invocation *invocation, struct versions *versions)
+{
+    const struct word *words = invocation->words;
+    const char *at = invocation->words_count > 2 ? words[2].bytes : invocation->options->at;
+    char before[32];
+    int exit_code =
+        fetch(invocation, invocation->words_count > 3 ? words[3].bytes : NULL, &versions->newer);
+    if (exit_code)
+        return exit_code;
+    if (at)
+        return fetch(invocation, at, &versions->older);
+    uint64_t changed = strtoull(versions->newer.revision, NULL, 10);
+    if (!changed && (exit_code = log_find_newest(invocation, &changed)))
+        return exit_code;
+    snprintf(before, sizeof(before), "%" PRIu64, changed - 1);
+    return fetch(invocation, before, &versions->older);
+}
+
+/* ---- comparing ---- */
+
+static struct diff_side side_of(const struct invocation *invocation, const struct version *version)
+{
+    const struct word *key = &invocation->words[1];
+    const char *bytes = (const char *)version->value.bytes;
+    struct diff_side side = {0};
+    display_append_escaped(key->bytes, key->length, false, &side.label);
+    buffer_printf(&side.label, version->revision[0] ? " at revision %s" : " does not exist%s",
+                  version->revision);
+    buffer_append(&side.label, "", 1);
+    if (invocation->session->display.out_is_terminal)
+        display_append_escaped(bytes, version->value.length, true, &side.text);
+    else
+        buffer_append(&side.text, bytes, version->value.length);
+    return side;
+}
+
+/* Prints what changes from one version to the other. */
+static int print_difference(const struct invocation *invocation, const struct version *from,
+                            const struct version *to)
+{
+    struct diff_side sides[] = {side_of(invocation, from), side_of(invocation, to)};
+    struct buffer difference = {0}, text = {0};
+    struct error error = {""};
+    int code = diff_append(sides, &difference, &error);
+    for (unsigned i = 0; i < 2; i++) {
+        buffer_free(&sides[i].label);
+        buffer_free(&sides[i].text);
+    }
+    if (code) {
+        buffer_free(&difference);
+        return FAIL(invocation, EXIT_CODE_FAILURE, "%s", error.text);
+    }
+    if (!invocation->options->json)
+        return print_result(invocation, &difference);
+    buffer_printf(&text, "{");
+    json_append_bytes(&text, "diff", difference.bytes, difference.length);
+    buffer_printf(&text, "}\n");
+    buffer_free(&difference);
+    return print_result(invocation, &text);
+}
+
+int command_diff(const struct invocation *invocation)
+{
+    struct versions versions = {0};
+    int exit_code = versions_fetch(invocation, &versions);
+    if (!exit_code)
+        exit_code = print_difference(invocation, &versions.older, &versions.newer);
+    versions_free(&versions);
+    return exit_code;
+}
+
+/* ---- restoring ---- */
+
+static bool is_same(const struct version *a, const struct version *b)
+{
+    return !a->revision[0] == !b->revision[0] && a->value.length == b->value.length &&
+           (!a->value.length || !memcmp(a->value.bytes, b->value.bytes, a->value.length));
+}
+
+/* Fails if the current version is not `current` any more. */
+static int restore(const struct invocation *invocation, const struct version *version,
+                   const struct version *current)
+{
+    char condition[64] = "If-None-Match: *";
+    if (current->revision[0])
+        snprintf(condition, sizeof(condition), "If-Match: \"%s\"", current->revision);
+    struct client_request request = {.method = "DELETE",
+                                     .path = "/kv?key=",
+                                     .operand = invocation->words[1],
+                                     .condition = condition,
+                                     .is_write = true};
+    if (version->revision[0]) {
+        request.method = "PUT";
+        request.body = version->value.length ? (const char *)version->value.bytes : "";
+        request.body_bytes = version->value.length;
+    }
+    int exit_code = request_run(invocation, &request);
+    return exit_code ? exit_code : print_ok(invocation);
+}
+
+static int revert_prefix(const struct invocation *invocation)
+{
+    const char *at =
+        invocation->words_count > 2 ? invocation->words[2].bytes : invocation->options->at;
+    if (!at)
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "--prefix: name the moment with --at, for example --at '2026-12-01 14:00'");
+    return undo_prefix(invocation, at);
+}
+
+/* Without the program diff, the command does not show what it changes. */
+int command_revert(const struct invocation *invocation)
+{
+    struct versions versions = {0};
+    if (invocation->options->prefix)
+        return revert_prefix(invocation);
+    if (invocation->words_count > 2 && invocation->options->at)
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "use either REVISION or --at; nothing was changed");
+    int exit_code = versions_fetch(invocation, &versions);
+    if (!exit_code && is_same(&versions.older, &versions.newer)) {
+        exit_code = FAIL(invocation, EXIT_CODE_OK, "nothing to do: the value is the same");
+    } else if (!exit_code) {
+        if (!invocation->options->json || invocation->options->dry_run)
+            (void)print_difference(invocation, &versions.newer, &versions.older);
+        if (!invocation->options->dry_run)
+            exit_code = restore(invocation, &versions.older, &versions.newer);
+    }
+    versions_free(&versions);
+    return exit_code;
+}

@@ -1,0 +1,97 @@
+#include "repl/commands/keys/delete_prefix.h"
+
+#include "repl/client/record.h"
+#include "repl/client/request.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define REFUSALS_MAX 2u /* every server accepts the steps that follow */
+
+struct deletion {
+    const struct invocation *invocation;
+    struct exchange_answer *answer;
+    unsigned refusals;
+    struct buffer end; /* the query that ends the next range; empty: it is the whole prefix */
+    uint64_t deleted;
+    bool is_done;
+};
+
+static int find_end(struct deletion *deletion)
+{
+    const struct invocation *invocation = deletion->invocation;
+    struct buffer *body = &deletion->answer->body;
+    struct record last;
+    char query[48];
+    unsigned keys =
+        deletion->refusals < REFUSALS_MAX ? LIMIT_TXN_DELETED_KEYS_MAX : LIMIT_LEASE_KEYS_MAX;
+    snprintf(query, sizeof(query), "&count_only=true&limit=%u", keys);
+    struct client_request request = {
+        .method = "GET", .path = "/kv?prefix=", .operand = invocation->words[1], .query = query};
+    int exit_code = request_run(invocation, &request);
+    if (exit_code)
+        return exit_code;
+    if (!record_parse((char *)body->bytes, body->length, &last) || !last.is_end)
+        return request_fail_malformed(invocation);
+    buffer_free(&deletion->end);
+    if (last.more) {
+        buffer_printf(&deletion->end, "&end=");
+        url_append_encoded(&deletion->end, (const char *)last.next.bytes, last.next.length);
+        buffer_append(&deletion->end, "", 1);
+    }
+    return EXIT_CODE_OK;
+}
+
+static int add_deleted(struct deletion *deletion)
+{
+    cJSON *object = client_json(deletion->answer);
+    double count = cJSON_GetNumberValue(cJSON_GetObjectItemCaseSensitive(object, "deleted"));
+    cJSON_Delete(object);
+    if (!(count >= 0 && count <= UINT32_MAX))
+        return request_fail_malformed(deletion->invocation);
+    deletion->deleted += (uint64_t)count;
+    deletion->is_done = !deletion->end.length;
+    return EXIT_CODE_OK;
+}
+
+static int delete_range(struct deletion *deletion)
+{
+    const struct invocation *invocation = deletion->invocation;
+    struct error error = {""};
+    struct client_request request = {.method = "DELETE",
+                                     .path = deletion->end.length ? "/kv?start=" : "/kv?prefix=",
+                                     .operand = invocation->words[1],
+                                     .query = (const char *)deletion->end.bytes,
+                                     .is_write = true};
+    enum client_result result = request_send(invocation, &request, &error);
+    if (result == CLIENT_ANSWERED && deletion->answer->status == 413 &&
+        deletion->refusals < REFUSALS_MAX) {
+        deletion->refusals++;
+        return EXIT_CODE_OK;
+    }
+    int exit_code = request_check(invocation, &request, result, &error);
+    return exit_code ? exit_code : add_deleted(deletion);
+}
+
+int delete_prefix(const struct invocation *invocation)
+{
+    struct deletion deletion = {invocation, &invocation->session->client.answer};
+    int exit_code = delete_range(&deletion);
+    while (!exit_code && !deletion.is_done) {
+        exit_code = find_end(&deletion);
+        if (!exit_code)
+            exit_code = delete_range(&deletion);
+    }
+    buffer_free(&deletion.end);
+    if (exit_code && deletion.deleted)
+        return FAIL(invocation, exit_code, "earlier steps have deleted %" PRIu64 " keys",
+                    deletion.deleted);
+    if (exit_code)
+        return exit_code;
+    if (deletion.refusals) {
+        deletion.answer->body.length = 0;
+        buffer_printf(&deletion.answer->body, "{\"deleted\":%" PRIu64 ",\"revision\":%s}\n",
+                      deletion.deleted, answer_revision(invocation));
+    }
+    return print_object(invocation);
+}

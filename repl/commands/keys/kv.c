@@ -1,0 +1,105 @@
+#include "repl/commands/functions.h"
+
+#include "common/text.h"
+#include "repl/client/request.h"
+#include "repl/commands/keys/delete_prefix.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* As request_run, for the first operand, which is a key. */
+static int request_for_key(const struct invocation *invocation, struct client_request *request)
+{
+    const struct options *options = invocation->options;
+    struct buffer query = {0};
+    request->path = "/kv?key=";
+    request->operand = invocation->words[1];
+    request->at = request->is_write ? NULL : options->at;
+    if (options->stale && !request->is_write)
+        buffer_printf(&query, "&stale=true");
+    if (!strcmp(request->method, "PUT")) {
+        url_append_parameter(&query, "ttl", options->ttl);
+        url_append_parameter(&query, "lease", options->lease);
+    }
+    buffer_append(&query, "", 1);
+    request->query = (const char *)query.bytes;
+    int exit_code = request_run(invocation, request);
+    buffer_free(&query);
+    return exit_code;
+}
+
+/* ---- put ---- */
+
+static int read_value(const struct invocation *invocation, struct buffer *value)
+{
+    if (invocation->session->stdin_is_commands)
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "-x: cannot read the value from standard input, which contains the commands");
+    while (value->length <= LIMIT_VALUE_BYTES_CAP) {
+        size_t length = fread(buffer_reserve(value, 64u << 10), 1, 64u << 10, stdin);
+        value->length += length;
+        if (length == 0)
+            break;
+    }
+    if (ferror(stdin))
+        return FAIL(invocation, EXIT_CODE_FAILURE, "cannot read standard input");
+    if (value->length > LIMIT_VALUE_BYTES_CAP)
+        return FAIL(invocation, EXIT_CODE_FAILURE, "the value is too large (limit %u bytes)",
+                    LIMIT_VALUE_BYTES_CAP);
+    return EXIT_CODE_OK;
+}
+
+int command_put(const struct invocation *invocation)
+{
+    struct client_request request = {.method = "PUT", .is_write = true};
+    struct buffer value = {0};
+    bool from_stdin = invocation->options->value_from_stdin;
+    int exit_code = EXIT_CODE_OK;
+    if (from_stdin == (invocation->words_count == 3))
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "expected KEY VALUE, or KEY -x to read the value from standard input");
+    if (from_stdin) {
+        exit_code = read_value(invocation, &value);
+        request.body = value.length ? (const char *)value.bytes : "";
+        request.body_bytes = value.length;
+    } else {
+        request.body = invocation->words[2].bytes;
+        request.body_bytes = invocation->words[2].length;
+    }
+    if (exit_code == EXIT_CODE_OK)
+        exit_code = request_for_key(invocation, &request);
+    buffer_free(&value);
+    return exit_code ? exit_code : print_ok(invocation);
+}
+
+/* ---- get, delete ---- */
+
+int command_get(const struct invocation *invocation)
+{
+    struct client_request request = {.method = "GET"};
+    const struct buffer *body = &invocation->session->client.answer.body;
+    struct buffer text = {0};
+    int exit_code = request_for_key(invocation, &request);
+    if (exit_code)
+        return exit_code;
+    if (invocation->options->json) {
+        buffer_printf(&text, "{");
+        json_append_bytes(&text, "key", invocation->words[1].bytes, invocation->words[1].length);
+        buffer_printf(&text, ",");
+        json_append_bytes(&text, "value", body->bytes, body->length);
+        buffer_printf(&text, ",\"revision\":%s}\n", answer_revision(invocation));
+    } else {
+        display_append_value(&invocation->session->display, invocation->options->format,
+                             (const char *)body->bytes, body->length, &text);
+    }
+    return print_result(invocation, &text);
+}
+
+int command_delete(const struct invocation *invocation)
+{
+    struct client_request request = {.method = "DELETE", .is_write = true};
+    if (invocation->options->prefix)
+        return delete_prefix(invocation);
+    int exit_code = request_for_key(invocation, &request);
+    return exit_code ? exit_code : print_ok(invocation);
+}

@@ -1,6 +1,0 @@
-/* The page that the command top shows. */
-#pragma once
-
-#include "repl/commands/nodes.h"
-
-void page_append(const struct nodes *nodes, struct buffer *into);

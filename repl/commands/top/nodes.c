@@ -1,0 +1,203 @@
+#include "repl/commands/top/nodes.h"
+
+#include "common/clock.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* ---- one node ---- */
+
+/* Returns the answer as text, or NULL with the reason in member->problem. */
+static const char *ask(struct member *member, const char *path)
+{
+    struct client *client = &member->client;
+    struct error error = {""};
+    struct client_request request = {.method = "GET",
+                                     .path = path,
+                                     .servers = &member->servers,
+                                     .token = member->token,
+                                     .timeout_ms = NODES_TIMEOUT_MS};
+    enum client_result result = client_call(client, &request, &error);
+    if (!result && client->answer.status != 200)
+        client_describe_failure(&client->answer, &error);
+    if (result || client->answer.status != 200) {
+        snprintf(member->problem, sizeof(member->problem), "%s", error.text);
+        return NULL;
+    }
+    buffer_append(&client->answer.body, "", 1);
+    return (const char *)client->answer.body.bytes;
+}
+
+static void forget(struct member *member)
+{
+    cJSON_Delete(member->status);
+    cJSON_Delete(member->configuration);
+    member->status = member->configuration = NULL;
+}
+
+static void *run(void *context)
+{
+    struct member *member = context;
+    const char *text = NULL;
+    member->problem[0] = '\0';
+    forget(member);
+    if (member->servers.count)
+        text = ask(member, "/metrics");
+    else
+        strcpy(member->problem, "its HTTP address is not known");
+    member->before = member->now;
+    member->now.at_ms = 0;
+    if (text)
+        sample_read(&member->now, text, clock_monotonic_ms());
+    if (text && (text = ask(member, "/status")))
+        member->status = cJSON_Parse(text);
+    if (text && cJSON_IsTrue(cJSON_GetObjectItem(member->status, "raftd_up")) &&
+        (text = ask(member, "/raft/config")))
+        member->configuration = cJSON_Parse(text);
+    return NULL;
+}
+
+static void member_free(struct member *member)
+{
+    forget(member);
+    client_close(&member->client);
+    free(member);
+}
+
+/* ---- the members ---- */
+
+static struct member *member_new(const struct nodes *nodes, const cJSON *server)
+{
+    struct member *member = memory_new_zeroed(1, sizeof(*member));
+    snprintf(member->id, sizeof(member->id), "%s", client_text(server, "id"));
+    member->token = nodes->options->token;
+    (void)url_parse_servers(client_text(server, "http_url"), &member->servers, NULL);
+    if (client_open(&member->client, &nodes->options->tls))
+        memory_fail(0);
+    return member;
+}
+
+static struct member *take_member(struct nodes *nodes, const char *id)
+{
+    for (unsigned i = 0; i < nodes->count; i++)
+        if (nodes->members[i] && !strcmp(nodes->members[i]->id, id)) {
+            struct member *member = nodes->members[i];
+            nodes->members[i] = NULL;
+            return member;
+        }
+    return NULL;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return strcmp((*(struct member *const *)a)->id, (*(struct member *const *)b)->id);
+}
+
+/* Members may have been added or removed. */
+static void update_members(struct nodes *nodes)
+{
+    struct member *members[NODES_MAX];
+    const cJSON *server;
+    unsigned count = 0;
+    cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(nodes->configuration, "servers"))
+    {
+        struct member *member = take_member(nodes, client_text(server, "id"));
+        if (!member)
+            member = member_new(nodes, server);
+        if (count < NODES_MAX)
+            members[count++] = member;
+        else
+            member_free(member);
+    }
+    for (unsigned i = 0; i < nodes->count; i++)
+        if (nodes->members[i])
+            member_free(nodes->members[i]);
+    qsort(members, count, sizeof(*members), compare_ids);
+    memcpy(nodes->members, members, count * sizeof(*members));
+    nodes->count = count;
+}
+
+const struct member *nodes_leader(const struct nodes *nodes)
+{
+    const struct member *leader = NULL;
+    double highest = -1;
+    for (unsigned i = 0; i < nodes->count; i++) {
+        const cJSON *status = nodes->members[i]->status;
+        const cJSON *term = cJSON_GetObjectItem(status, "term");
+        if (!cJSON_IsTrue(cJSON_GetObjectItem(status, "is_leader")) || !cJSON_IsNumber(term) ||
+            term->valuedouble <= highest)
+            continue;
+        leader = nodes->members[i];
+        highest = term->valuedouble;
+    }
+    return leader;
+}
+
+/* Only the leader knows how far each member is. */
+static void update_configuration(struct nodes *nodes)
+{
+    const struct member *leader = nodes_leader(nodes);
+    struct member *best = NULL;
+    for (unsigned i = 0; i < nodes->count; i++) {
+        struct member *member = nodes->members[i];
+        if (cJSON_GetObjectItem(member->configuration, "servers") && (member == leader || !best))
+            best = member;
+    }
+    if (!best)
+        return;
+    cJSON_Delete(nodes->configuration);
+    nodes->configuration = best->configuration;
+    best->configuration = NULL;
+    update_members(nodes);
+}
+
+/* ---- all nodes ---- */
+
+void nodes_ask(struct nodes *nodes)
+{
+    pthread_t threads[NODES_MAX];
+    bool runs[NODES_MAX];
+    for (unsigned i = 0; i < nodes->count; i++) {
+        runs[i] = !pthread_create(&threads[i], NULL, run, nodes->members[i]);
+        if (!runs[i])
+            (void)run(nodes->members[i]);
+    }
+    for (unsigned i = 0; i < nodes->count; i++)
+        if (runs[i])
+            (void)pthread_join(threads[i], NULL);
+    update_configuration(nodes);
+}
+
+/* The node that has answered may have another address for this client than for the other nodes. It
+ * reports "connected" only for the others. */
+static void keep_server(struct nodes *nodes, const char *url)
+{
+    const cJSON *server;
+    cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(nodes->configuration, "servers"))
+    {
+        for (unsigned i = 0; i < nodes->count && !cJSON_HasObjectItem(server, "connected"); i++)
+            if (!strcmp(nodes->members[i]->id, client_text(server, "id"))) {
+                nodes->members[i]->servers = nodes->options->servers;
+                nodes->members[i]->servers.count = 1;
+                snprintf(nodes->members[i]->servers.urls[0], LIMIT_URL_BYTES_MAX, "%s", url);
+            }
+    }
+}
+
+void nodes_open(struct nodes *nodes, const struct options *options, cJSON *configuration,
+                const char *server)
+{
+    *nodes = (struct nodes){.options = options, .configuration = configuration};
+    update_members(nodes);
+    keep_server(nodes, server);
+}
+
+void nodes_close(struct nodes *nodes)
+{
+    for (unsigned i = 0; i < nodes->count; i++)
+        member_free(nodes->members[i]);
+    cJSON_Delete(nodes->configuration);
+    nodes->count = 0;
+}

@@ -1,0 +1,306 @@
+#include "repl/commands/top/page.h"
+
+#include "common/text.h"
+#include "repl/client/table.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LINES_MAX 10u /* of requests and keys */
+
+/* 0 if there is no such number. */
+static double number_of(const cJSON *object, const char *name)
+{
+    const cJSON *item = cJSON_GetObjectItemCaseSensitive(object, name);
+    return cJSON_IsNumber(item) ? item->valuedouble : 0;
+}
+
+/* Appends a line with texts from servers, which may be long. */
+static void append_line(struct buffer *into, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+static void append_line(struct buffer *into, const char *format, ...)
+{
+    char line[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof(line), format, arguments);
+    va_end(arguments);
+    display_append_escaped(line, strlen(line), false, into);
+    buffer_append(into, "\n", 1);
+}
+
+static void table_add_titles(struct table *table, const char *const *titles)
+{
+    for (unsigned i = 0; i < table->columns; i++)
+        table_add(table, "%s", titles[i]);
+}
+
+/* ---- numbers ---- */
+
+static void add_bytes(struct table *table, double bytes)
+{
+    static const char *const units[] = {"KiB", "MiB", "GiB", "TiB"};
+    unsigned unit = 0;
+    for (bytes /= 1024; bytes >= 1000 && unit < 3; unit++)
+        bytes /= 1024;
+    if (bytes > 0)
+        table_add(table, "%.*f %s", bytes < 10 ? 1 : 0, bytes, units[unit]);
+    else
+        table_add(table, "-");
+}
+
+static void add_rate(struct table *table, double rate)
+{
+    table_add(table, "%.*f", rate > 0 && rate < 10 ? 1 : 0, rate);
+}
+
+static void add_time(struct table *table, double seconds)
+{
+    double ms = seconds * 1000;
+    table_add(table, "%.*f ms", ms < 10 ? 2 : ms < 100 ? 1 : 0, ms);
+}
+
+static double seconds_of(const struct member *member)
+{
+    return member->before.at_ms && member->now.at_ms
+               ? (double)(member->now.at_ms - member->before.at_ms) / 1000
+               : 0;
+}
+
+/* ---- nodes ---- */
+
+static const cJSON *server_of(const struct nodes *nodes, const char *id)
+{
+    const cJSON *server;
+    cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(nodes->configuration, "servers"))
+    {
+        if (!strcmp(client_text(server, "id"), id))
+            return server;
+    }
+    return NULL;
+}
+
+static const char *state_of(const struct member *member)
+{
+    const char *membership = client_text(member->status, "membership");
+    if (!member->status)
+        return "no answer";
+    if (!cJSON_IsTrue(cJSON_GetObjectItem(member->status, "raftd_up")))
+        return "no raftd";
+    if (!cJSON_IsTrue(cJSON_GetObjectItem(member->status, "storaged_up")))
+        return "no storaged";
+    return strcmp(membership, "member") ? membership : "up";
+}
+
+static void add_lag(struct table *table, const struct nodes *nodes, const cJSON *server)
+{
+    double lag =
+        number_of(nodes->configuration, "last_log_index") - number_of(server, "match_index");
+    if (cJSON_HasObjectItem(server, "match_index"))
+        table_add(table, "%.0f", lag > 0 ? lag : 0);
+    else
+        table_add(table, "-");
+}
+
+static void add_disk(struct table *table, const struct sample *sample)
+{
+    add_bytes(table, sample->disk_free_bytes);
+    if (sample->disk_bytes > 0)
+        table_add(table, "%.0f %%", 100 * sample->disk_free_bytes / sample->disk_bytes);
+    else
+        table_add(table, "-");
+}
+
+/* Those that top itself sends are left out. */
+static bool is_shown(const struct sample_kind *kind)
+{
+    return kind->count > 0 && strcmp(kind->name, "GET /status") != 0 &&
+           strcmp(kind->name, "GET /metrics") != 0 && strcmp(kind->name, "GET /raft/config") != 0;
+}
+
+static void add_member(struct table *table, const struct nodes *nodes, const struct member *member)
+{
+    struct sample difference = {0};
+    const cJSON *server = server_of(nodes, member->id);
+    double seconds = seconds_of(member), count = 0;
+    const char *role = client_text(member->status, "state");
+    if (seconds > 0)
+        sample_add_difference(&difference, &member->before, &member->now);
+    for (unsigned i = 0; i < difference.kinds_count; i++)
+        count += is_shown(&difference.kinds[i]) ? difference.kinds[i].count : 0;
+    table_add(table, "%s", member->id);
+    table_add(table, "%s", role[0] ? role : client_text(server, "suffrage"));
+    table_add(table, "%s", state_of(member));
+    add_lag(table, nodes, server);
+    add_rate(table, seconds > 0 ? count / seconds : 0);
+    add_bytes(table, member->now.at_ms ? member->now.memory_bytes : 0);
+    add_bytes(table, number_of(member->status, "file_bytes"));
+    add_disk(table, &member->now);
+    if (member->now.at_ms)
+        table_add(table, "%.0f", member->now.restarts);
+    else
+        table_add(table, "-");
+}
+
+static void append_members(const struct nodes *nodes, struct buffer *into)
+{
+    static const char *const titles[] = {"NODE",   "ROLE", "STATE",     "LAG", "REQ/S",
+                                         "MEMORY", "DATA", "DISK FREE", "",    "RESTARTS"};
+    struct table table = {.columns = 10, .texts = 3};
+    table_add_titles(&table, titles);
+    for (unsigned i = 0; i < nodes->count; i++)
+        add_member(&table, nodes, nodes->members[i]);
+    table_finish(&table, into);
+}
+
+/* Why nodes do not answer or cannot serve clients. */
+static void append_problems(const struct nodes *nodes, struct buffer *into)
+{
+    for (unsigned i = 0; i < nodes->count; i++) {
+        const struct member *member = nodes->members[i];
+        const char *problem = member->problem[0]
+                                  ? member->problem
+                                  : client_text(member->status, "unavailable_reason");
+        if (problem[0])
+            append_line(into, "%s: %s", member->id, problem);
+    }
+}
+
+/* ---- requests ---- */
+
+static int compare_kinds(const void *a, const void *b)
+{
+    double left = ((const struct sample_kind *)a)->count,
+           right = ((const struct sample_kind *)b)->count;
+    return (left < right) - (left > right);
+}
+
+static void append_requests(const struct nodes *nodes, struct buffer *into)
+{
+    static const char *const titles[] = {"REQUEST", "PER SECOND", "FAILED", "MEAN", "P99"};
+    struct sample sum = {0};
+    struct table table = {.columns = 5, .texts = 1};
+    double seconds = 0;
+    unsigned lines = 0;
+    for (unsigned i = 0; i < nodes->count; i++) {
+        const struct member *member = nodes->members[i];
+        double each = seconds_of(member);
+        if (each > 0)
+            sample_add_difference(&sum, &member->before, &member->now);
+        seconds = each > seconds ? each : seconds;
+    }
+    qsort(sum.kinds, sum.kinds_count, sizeof(*sum.kinds), compare_kinds);
+    table_add_titles(&table, titles);
+    for (unsigned i = 0; i < sum.kinds_count && lines < LINES_MAX; i++) {
+        const struct sample_kind *kind = &sum.kinds[i];
+        if (!is_shown(kind))
+            continue;
+        lines++;
+        table_add(&table, "%s", kind->name);
+        add_rate(&table, kind->count / seconds);
+        add_rate(&table, kind->failed / seconds);
+        add_time(&table, kind->seconds / kind->count);
+        add_time(&table, sample_quantile(kind, 0.99));
+    }
+    table_finish(&table, into);
+}
+
+/* ---- keys ---- */
+
+struct prefix {
+    const char *text, *encoding;
+    double reads, writes;
+};
+
+static int compare_prefixes(const void *a, const void *b)
+{
+    const struct prefix *left = a, *right = b;
+    double difference = right->reads + right->writes - left->reads - left->writes;
+    return (difference > 0) - (difference < 0);
+}
+
+/* Adds the numbers to the same prefix of another node. */
+static void sum_prefix(struct prefix *prefixes, unsigned *count, const struct prefix *one)
+{
+    for (unsigned i = 0; i < *count; i++)
+        if (!strcmp(prefixes[i].text, one->text) && prefixes[i].encoding == one->encoding) {
+            prefixes[i].reads += one->reads;
+            prefixes[i].writes += one->writes;
+            return;
+        }
+    prefixes[(*count)++] = *one;
+}
+
+static unsigned collect_prefixes(const struct nodes *nodes, struct prefix *prefixes, unsigned max)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < nodes->count; i++) {
+        const cJSON *item;
+        cJSON_ArrayForEach(item, cJSON_GetObjectItem(nodes->members[i]->status, "busy_prefixes"))
+        {
+            bool is_text = cJSON_HasObjectItem(item, "prefix");
+            struct prefix one = {.text = client_text(item, is_text ? "prefix" : "prefix_base64"),
+                                 .encoding = is_text ? "" : " (base64)",
+                                 .reads = number_of(item, "reads_per_second"),
+                                 .writes = number_of(item, "writes_per_second")};
+            if (count < max)
+                sum_prefix(prefixes, &count, &one);
+        }
+    }
+    qsort(prefixes, count, sizeof(*prefixes), compare_prefixes);
+    return count;
+}
+
+static void append_keys(const struct nodes *nodes, struct buffer *into)
+{
+    static const char *const titles[] = {"KEYS", "READS/S", "WRITES/S"};
+    struct prefix prefixes[NODES_MAX * LINES_MAX];
+    struct table table = {.columns = 3, .texts = 1};
+    unsigned count = collect_prefixes(nodes, prefixes, NODES_MAX * LINES_MAX);
+    table_add_titles(&table, titles);
+    for (unsigned i = 0; i < count && i < LINES_MAX; i++) {
+        table_add(&table, "%s%s", prefixes[i].text[0] ? prefixes[i].text : "(all keys)",
+                  prefixes[i].encoding);
+        add_rate(&table, prefixes[i].reads);
+        add_rate(&table, prefixes[i].writes);
+    }
+    table_finish(&table, into);
+}
+
+/* ---- the page ---- */
+
+/* Another node may know the leader although this node cannot reach it. */
+static const char *leader_of(const struct nodes *nodes, const cJSON **ret_status)
+{
+    const struct member *leader = nodes_leader(nodes);
+    *ret_status = leader ? leader->status : NULL;
+    for (unsigned i = 0; i < nodes->count && !*ret_status; i++)
+        if (client_text(nodes->members[i]->status, "leader_id")[0])
+            *ret_status = nodes->members[i]->status;
+    return leader ? leader->id : client_text(*ret_status, "leader_id");
+}
+
+static void append_head(const struct nodes *nodes, struct buffer *into)
+{
+    const cJSON *status;
+    const char *leader = leader_of(nodes, &status);
+    if (leader[0])
+        append_line(into, "leader %s, term %.0f, keys %.0f, members %u", leader,
+                    number_of(status, "term"), number_of(status, "keys"), nodes->count);
+    else
+        append_line(into, "no leader is known, members %u", nodes->count);
+    buffer_append(into, "\n", 1);
+}
+
+void page_append(const struct nodes *nodes, struct buffer *into)
+{
+    append_head(nodes, into);
+    append_members(nodes, into);
+    append_problems(nodes, into);
+    buffer_append(into, "\n", 1);
+    append_requests(nodes, into);
+    buffer_append(into, "\n", 1);
+    append_keys(nodes, into);
+}
