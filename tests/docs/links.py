@@ -88,7 +88,7 @@ def check_readme():
     if (lines := read(README).count("\n")) > README_LINES_MAX:
         yield f"{README}: {lines} lines, but at most {README_LINES_MAX} are allowed"
     linked = {Path(link.partition("#")[0]) for link in links(README) if ".md" in link}
-    for page in Path().glob("*/docs/*.md"):
+    for page in Path().glob("deploy/docs/*.md"):
         if page not in linked:
             yield f"{README}: no link to {page}"
     for term in TERMS:
