@@ -6,8 +6,8 @@
  * or installs a snapshot. Lag alone does not change it, so readiness does not flap under load. */
 #pragma once
 
-#include "raftd/members/availability.h"
 #include "raftd/members/state_check.h"
+#include "raftd/status/availability.h"
 
 #define CATCH_UP_ROUND_MS 1000u  /* no round follows one that was shorter */
 #define CATCH_UP_RETRY_MS 50u    /* between two requests to the leader */

@@ -245,7 +245,7 @@ static int raftd_on_hello(void *context, struct wire_reader *body, uint32_t *ret
     *ret_peer = (uint32_t)peer.role;
     if (peer.version_max >= APPLY_AND_ANSWER_SINCE)
         bus_server_name_client(raftd->server, peer.boot_epoch);
-    standing_on_hello(&raftd->standing, &peer);
+    node_state_on_hello(&raftd->node_state, &peer);
     lease_barrier_on_hello(raftd->lease_barrier, &peer);
     hello_encode(welcome, &raftd->hello);
     return 0;
@@ -258,30 +258,30 @@ static void raftd_on_disconnected(void *context, uint32_t peer, uint64_t link)
     availability_on_gone(raftd->availability, link);
 }
 
-static struct standing standing_of(const struct raftd *raftd)
+static struct node_state node_state_of(const struct raftd *raftd)
 {
     const struct raft_server *own = membership_server(consensus_membership(raftd->consensus),
                                                       consensus_identity(raftd->consensus)->number);
     uint64_t cluster = consensus_cluster_number(raftd->consensus);
     /* A node that was removed keeps its id. */
-    const struct standing *sent = &raftd->standing.sent;
+    const struct node_state *sent = &raftd->node_state.sent;
     uint64_t former_id = sent->cluster == cluster ? sent->member_id : 0;
-    return (struct standing){.cluster = cluster,
-                             .term = consensus_hard_state(raftd->consensus)->raft.term,
-                             .applied_index = feed_applied_index(raftd->feed),
-                             .version_min = consensus_membership(raftd->consensus)->version_min,
-                             .key_budget = raftd->key_budget,
-                             .is_behind = catch_up_is_behind(&raftd->catch_up),
-                             .member_id = own ? own->traits.member_id : former_id,
-                             .stays_learner = own && own->traits.stays_learner,
-                             .is_full = raftd_health(raftd) == PROTO_STATUS_NO_SPACE};
+    return (struct node_state){.cluster = cluster,
+                               .term = consensus_hard_state(raftd->consensus)->raft.term,
+                               .applied_index = feed_applied_index(raftd->feed),
+                               .version_min = consensus_membership(raftd->consensus)->version_min,
+                               .key_budget = raftd->key_budget,
+                               .is_behind = catch_up_is_behind(&raftd->catch_up),
+                               .member_id = own ? own->traits.member_id : former_id,
+                               .stays_learner = own && own->traits.stays_learner,
+                               .is_full = raftd_health(raftd) == PROTO_STATUS_NO_SPACE};
 }
 
 static void raftd_at_turn_end(void *context)
 {
     struct raftd *raftd = context;
     raftd_flush(raftd);
-    standing_flush(&raftd->standing, raftd->server, standing_of(raftd));
+    node_state_flush(&raftd->node_state, raftd->server, node_state_of(raftd));
     if (raftd->draining && proposals_is_empty(raftd->proposals) && held_is_empty(raftd->held) &&
         forward_is_idle(raftd->forward) && !consensus_raft(raftd->consensus)->transfer_to)
         loop_stop(raftd->loop, EXIT_CODE_OK);

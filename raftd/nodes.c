@@ -5,8 +5,8 @@
 #include "proto/commands/key_budget.h"
 #include "proto/message.h"
 #include "proto/status/process.h"
-#include "raftd/members/samples.h"
 #include "raftd/raftd.h"
+#include "raftd/status/samples.h"
 
 #include <stdlib.h>
 

@@ -35,7 +35,6 @@
 #include "raftd/held.h"
 #include "raftd/lease_barrier.h"
 #include "raftd/leases.h"
-#include "raftd/members/availability.h"
 #include "raftd/members/changes.h"
 #include "raftd/members/scaling.h"
 #include "raftd/members/seeds.h"
@@ -48,7 +47,8 @@
 #include "raftd/replication/replicate.h"
 #include "raftd/replication/snapshot_in.h"
 #include "raftd/replication/snapshot_out.h"
-#include "raftd/standing.h"
+#include "raftd/status/availability.h"
+#include "raftd/status/node_state.h"
 
 #define RAFTD_DRAIN_MS_MAX 1500u /* stopping waits so long for pending answers */
 /* The pause between two attempts to transfer leadership to a healthy node. */
@@ -74,7 +74,7 @@ struct raftd {
     struct seeds *seeds;       /* NULL: the configuration has none */
     struct scaling *scaling;   /* NULL: there is no members_file */
     struct member_list listed; /* in members_file */
-    struct standing_sender standing;
+    struct node_state_sender node_state;
     struct availability *availability;
     struct catch_up catch_up;
     struct disk_space disk_space;

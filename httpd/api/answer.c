@@ -65,7 +65,7 @@ void answer_set_problem(const struct front *front, unsigned status, const struct
         problem_set(
             problem, HTTP_NOT_FOUND,
             "there is no such lease (it may have expired), or it is full: %s; nothing was changed",
-            key_limits_text(KEY_LIMIT_LEASE, front->standing.key_budget));
+            key_limits_text(KEY_LIMIT_LEASE, front->node_state.key_budget));
     problem->outcome_unknown = status == PROTO_STATUS_UNKNOWN;
     problem->token_error = status == PROTO_STATUS_NO_TOKEN ? PROBLEM_TOKEN_INVALID : NULL;
     if (status != PROTO_STATUS_UNAVAILABLE)

@@ -5,9 +5,9 @@
 #include "httpd/api/httpd.h"
 #include "httpd/api/leases.h"
 #include "httpd/backend/access.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
 #include "httpd/backend/renewals.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
 #include "proto/commands/lease.h"
@@ -224,7 +224,8 @@ static void on_wait_reply(void *context, unsigned status, struct wire_reader *bo
     struct lock_lease lease;
     waits->wait_calls--;
     /* An earlier release of storaged refuses the message. */
-    bool is_refused = status == PROTO_STATUS_UNAVAILABLE && edge_is_up(waits->front, EDGE_STORAGED);
+    bool is_refused =
+        status == PROTO_STATUS_UNAVAILABLE && upstream_is_up(waits->front, UPSTREAM_STORAGED);
     waits->needs_wait_call = waits->needs_wait_call || (!waits->wait_calls && !is_refused);
     if (status)
         return;

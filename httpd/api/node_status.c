@@ -107,11 +107,12 @@ static void ask_all(struct node_status *status)
                                   &found->has_archive});
     if (!needs_processes)
         return;
-    ask(status, (struct part){PROTO_RAFTD_PROCESS, &process_format, &found->processes[EDGE_RAFTD],
-                              &found->has_process[EDGE_RAFTD]});
     ask(status,
-        (struct part){PROTO_STORAGED_PROCESS, &process_format, &found->processes[EDGE_STORAGED],
-                      &found->has_process[EDGE_STORAGED]});
+        (struct part){PROTO_RAFTD_PROCESS, &process_format, &found->processes[UPSTREAM_RAFTD],
+                      &found->has_process[UPSTREAM_RAFTD]});
+    ask(status,
+        (struct part){PROTO_STORAGED_PROCESS, &process_format, &found->processes[UPSTREAM_STORAGED],
+                      &found->has_process[UPSTREAM_STORAGED]});
 }
 
 void node_status_ask(struct request *request, status_page_fn *page_fn, bool needs_processes)

@@ -16,8 +16,8 @@ struct status_findings {
     struct archive_status archive;
     /* Only with `needs_processes`, and if the daemon has answered. Those of the previous release do
      * not know this message. */
-    bool has_process[EDGES_COUNT];
-    struct process processes[EDGES_COUNT];
+    bool has_process[UPSTREAMS_COUNT];
+    struct process processes[UPSTREAMS_COUNT];
     bool has_history; /* the same, and only with etcd_addr */
     struct history_status history;
 };

@@ -6,9 +6,9 @@
 #include "httpd/api/httpd.h"
 #include "httpd/api/range.h"
 #include "httpd/backend/changes.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/parts.h"
 #include "httpd/backend/reconnect.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/reply.h"
 #include "proto/message.h"
 

@@ -4,8 +4,8 @@
 #include "common/logger.h"
 #include "httpd/backend/audit.h"
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/origin.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
@@ -451,7 +451,7 @@ int access_check_origin(const struct request *request, struct problem *problem)
 static int ask_for_token(const struct request *request, struct problem *problem)
 {
     const struct front *front = request->front;
-    bool has_outage = front->availability.state.reason[0] || !edges_are_up(front) ||
+    bool has_outage = front->availability.state.reason[0] || !upstreams_are_up(front) ||
                       request->knowledge == KNOWLEDGE_UNOBTAINABLE;
     bool is_certain = front->config->initial_token_file[0] ||
                       (has_outage && request->route->access == ACCESS_TOKEN);

@@ -3,8 +3,8 @@
 #include "common/buffer.h"
 #include "common/logger.h"
 #include "httpd/backend/access.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/server.h"
 #include "proto/message.h"
 #include "proto/status/availability.h"
@@ -76,9 +76,9 @@ const char *availability_reason(const struct front *front)
 {
     if (front->pulse.is_lost)
         return "raftd does not answer on this node, perhaps because its disk is hanging";
-    if (!edge_is_up(front, EDGE_RAFTD))
+    if (!upstream_is_up(front, UPSTREAM_RAFTD))
         return "raftd is not running on this node";
-    if (!edge_is_up(front, EDGE_STORAGED))
+    if (!upstream_is_up(front, UPSTREAM_STORAGED))
         return "storaged is not running on this node";
     return front->availability.state.reason;
 }

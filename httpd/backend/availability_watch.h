@@ -3,7 +3,7 @@
  * While raftd is not running, its last answer remains valid. */
 #pragma once
 
-#include "httpd/backend/edges.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/problem.h"
 
 /* raftd was connected. */

@@ -1,7 +1,7 @@
 #include "httpd/backend/changes.h"
 
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/upstreams.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -16,7 +16,7 @@ struct changes {
 
 uint64_t changes_epoch(const struct front *front)
 {
-    return edge_connections(front, EDGE_STORAGED);
+    return upstream_connections(front, UPSTREAM_STORAGED);
 }
 
 static void on_reply(void *context, unsigned status, struct wire_reader *reply)
@@ -34,7 +34,7 @@ static void ask(struct changes *changes, struct feed_read *read)
 {
     struct front *front = changes->front;
     bool follows = changes->call->type == PROTO_EVENTS && read->follows &&
-                   front->edges[EDGE_STORAGED].version_max >= WATCH_FOLLOW_SINCE;
+                   front->upstreams[UPSTREAM_STORAGED].version_max >= WATCH_FOLLOW_SINCE;
     read->watch.wait_ms = read->waits ? HTTPD_WATCH_BEAT_MS : 0;
     question_ask(front, &(struct question_options){
                             .type = follows ? PROTO_FOLLOW : changes->call->type,
@@ -66,7 +66,7 @@ void changes_ask(struct changes *changes)
 {
     struct front *front = changes->front;
     struct feed_read *read;
-    bool is_up = edge_is_up(front, EDGE_STORAGED);
+    bool is_up = upstream_is_up(front, UPSTREAM_STORAGED);
     if (is_up && !changes->news_ms && !loop_timer_is_set(&changes->pause) &&
         (read = feed_next_tail(front->feed, changes_epoch(front))))
         ask(changes, read);

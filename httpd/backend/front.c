@@ -3,7 +3,6 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/changes.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/figures.h"
 #include "httpd/backend/gather.h"
 #include "httpd/backend/initial_token.h"
@@ -15,6 +14,7 @@
 #include "httpd/backend/reconnect.h"
 #include "httpd/backend/refresh.h"
 #include "httpd/backend/renewals.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/backend/views.h"
 #include "httpd/backend/writes.h"
 #include "httpd/http/server.h"
@@ -36,8 +36,8 @@ static void run_streams(struct front *front, unsigned us_max)
     if (TAILQ_EMPTY(&front->server.streaming) && TAILQ_EMPTY(&front->admin_server.streaming))
         return;
     questions_at_turn_end(front);
-    edge_flush(front, EDGE_RAFTD);
-    edge_flush(front, EDGE_STORAGED);
+    upstream_flush(front, UPSTREAM_RAFTD);
+    upstream_flush(front, UPSTREAM_STORAGED);
     server_run_streams(&front->server, us_max);
     server_run_streams(&front->admin_server, us_max);
 }
@@ -48,8 +48,8 @@ static void release_if_ready(struct front *front)
 {
     uint8_t kind = front->availability.state.kind;
     bool expects_token = access_awaits_token(front) && kind != AVAILABILITY_WAITING;
-    if (edge_is_up(front, EDGE_RAFTD) && kind != AVAILABILITY_UNKNOWN && access_version(front) &&
-        !expects_token)
+    if (upstream_is_up(front, UPSTREAM_RAFTD) && kind != AVAILABILITY_UNKNOWN &&
+        access_version(front) && !expects_token)
         each_server(front, server_release);
 }
 
@@ -98,9 +98,9 @@ static void on_tokens(struct front *front)
     check_streams(front);
 }
 
-static void on_edge_up(struct front *front, enum edge_peer peer)
+static void on_upstream_up(struct front *front, enum upstream_peer peer)
 {
-    if (peer == EDGE_RAFTD)
+    if (peer == UPSTREAM_RAFTD)
         availability_watch_on_up(front);
     else
         access_on_up(front->access);
@@ -129,7 +129,7 @@ static int open_server(struct front *front, struct server *server, int listen_fd
 
 int front_open(struct front *front, int listen_fd, int admin_fd, struct error *error)
 {
-    front->on_edge_up = on_edge_up;
+    front->on_upstream_up = on_upstream_up;
     front->on_tokens = on_tokens;
     front->on_barrier = renewals_on_barrier;
     TAILQ_INIT(&front->disconnected);
@@ -149,7 +149,7 @@ int front_open(struct front *front, int listen_fd, int admin_fd, struct error *e
     if (!code && admin_fd >= 0)
         code = open_server(front, &front->admin_server, admin_fd, error);
     if (!code)
-        code = edges_open(front, error);
+        code = upstreams_open(front, error);
     if (!code)
         loop_at_turn_end(front->loop, at_turn_end, front);
     return code;
@@ -177,7 +177,7 @@ void front_drain(struct front *front)
 
 void front_close(struct front *front)
 {
-    edges_close(front);
+    upstreams_close(front);
     questions_free(front);
     pulse_end(front);
     server_close(&front->server);

@@ -11,12 +11,12 @@
 
 struct leader_hint;
 
-enum edge_peer { EDGE_RAFTD, EDGE_STORAGED, EDGES_COUNT };
+enum upstream_peer { UPSTREAM_RAFTD, UPSTREAM_STORAGED, UPSTREAMS_COUNT };
 
 /* The connection to raftd or storaged. */
-struct edge {
+struct upstream {
     struct front *front;
-    enum edge_peer peer;
+    enum upstream_peer peer;
     struct bus_client *client;
     uint64_t connections; /* how often it was connected */
     uint16_t version_max; /* of its last greeting (proto/hello.h) */
@@ -62,7 +62,7 @@ struct front {
     struct server server;
     struct server admin_server; /* the same for run/admin.sock */
 
-    struct edge edges[EDGES_COUNT];
+    struct upstream upstreams[UPSTREAMS_COUNT];
     struct questions *questions;
     struct changes *changes;
     struct feed *feed;
@@ -70,10 +70,10 @@ struct front {
     bool parts_wait;           /* some need their next part */
     struct views *views;
     /* Called when a connection was established. If one is lost, question.c ends the questions. */
-    void (*on_edge_up)(struct front *front, enum edge_peer peer);
+    void (*on_upstream_up)(struct front *front, enum upstream_peer peer);
     struct pulse pulse;
     struct liveness *liveness;
-    struct standing standing;               /* the newest of raftd; zeros: it sends none */
+    struct node_state node_state;           /* the newest of raftd; zeros: it sends none */
     struct availability_reply availability; /* the newest of raftd (availability_watch.h) */
     struct question *availability_question; /* waits in raftd until there is news */
     /* raftd forwards requests to the leader: because of follower_mode or always_forwards, because

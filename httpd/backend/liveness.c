@@ -1,8 +1,8 @@
 #include "httpd/backend/liveness.h"
 
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/upstreams.h"
 #include "proto/message.h"
 #include "proto/status/status.h"
 
@@ -89,7 +89,7 @@ static void probe(void *context)
 /* After a restart, raftd must be connected before an election can begin. */
 static uint64_t grace_ms(const struct front *front, unsigned fault)
 {
-    bool restarts = fault == LIVENESS_NO_LEADER && !edge_is_up(front, EDGE_RAFTD);
+    bool restarts = fault == LIVENESS_NO_LEADER && !upstream_is_up(front, UPSTREAM_RAFTD);
     return (restarts ? HTTPD_RECONNECT_MS_MAX : rows[fault].ms) +
            rows[fault].elections * (uint64_t)front->config->election_timeout_ms;
 }
@@ -116,11 +116,13 @@ void liveness_at_turn_end(struct liveness *liveness)
 {
     struct front *front = liveness->front;
     const struct availability_state *state = &front->availability.state;
-    bool has_raftd = edge_is_up(front, EDGE_RAFTD), has_leader = has_raftd && !state->reason[0];
+    bool has_raftd = upstream_is_up(front, UPSTREAM_RAFTD),
+         has_leader = has_raftd && !state->reason[0];
     const bool is_present[LIVENESS_FAULTS_COUNT] = {
         [LIVENESS_REMOVED] = state->kind == AVAILABILITY_REMOVED,
         [LIVENESS_JOINING] = availability_is_joining(front),
-        [LIVENESS_NO_STORAGED] = !edge_is_up(front, EDGE_STORAGED) || liveness->is_store_silent,
+        [LIVENESS_NO_STORAGED] =
+            !upstream_is_up(front, UPSTREAM_STORAGED) || liveness->is_store_silent,
         [LIVENESS_NO_RAFTD] = !has_raftd,
         [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,
         [LIVENESS_CUT_OFF] = !has_leader,

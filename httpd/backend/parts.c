@@ -1,8 +1,8 @@
 #include "httpd/backend/parts.h"
 
 #include "httpd/backend/access.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/upstreams.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -42,8 +42,8 @@ static void on_closed(void *context, unsigned status, struct wire_reader *body)
 /* A view ends with the connection on which it was opened. */
 static bool has_view(const struct parts *parts)
 {
-    return parts->view && edge_is_connected(parts->front, EDGE_STORAGED) &&
-           parts->connection == edge_connections(parts->front, EDGE_STORAGED);
+    return parts->view && upstream_is_connected(parts->front, UPSTREAM_STORAGED) &&
+           parts->connection == upstream_connections(parts->front, UPSTREAM_STORAGED);
 }
 
 /* While the next part is on its way, storaged cannot close the view; on_part does it then. */
@@ -85,7 +85,7 @@ static void take_bytes(struct parts *parts, const struct wire_reader *body)
 {
     buffer_append(&parts->bytes, body->at, body->left);
     parts->expected = parts->bytes.length;
-    parts->connection = edge_connections(parts->front, EDGE_STORAGED);
+    parts->connection = upstream_connections(parts->front, UPSTREAM_STORAGED);
     parts->number++;
 }
 

@@ -42,9 +42,9 @@ static void ask(void *context)
     struct availability_call call = {UINT64_MAX, front->forwards};
     if (pulse->is_asked || (!pulse->calls_in_flight && !pulse->is_lost))
         return;
-    pulse->is_asked =
-        !bus_call(front->edges[EDGE_RAFTD].client, PROTO_AVAILABILITY, availability_message(&call),
-                  loop_now_ms(front->loop) + PULSE_SILENCE_MS_MAX, on_answer, front);
+    pulse->is_asked = !bus_call(front->upstreams[UPSTREAM_RAFTD].client, PROTO_AVAILABILITY,
+                                availability_message(&call),
+                                loop_now_ms(front->loop) + PULSE_SILENCE_MS_MAX, on_answer, front);
 }
 
 void pulse_on_call(struct front *front)

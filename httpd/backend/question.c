@@ -2,8 +2,8 @@
 
 #include "common/bus/bus.h"
 #include "common/logger.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/pulse.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/share.h"
 #include "proto/message.h"
@@ -15,8 +15,8 @@
 
 /* All rows of a process together fit into the LIMIT_BUS_CALLS_MAX of its connection, whichever of
  * them a front end uses. */
-#define RAFTD(call, reply) PROTO_##call, PROTO_##reply, EDGE_RAFTD
-#define STORAGED(call, reply) PROTO_##call, PROTO_##reply, EDGE_STORAGED
+#define RAFTD(call, reply) PROTO_##call, PROTO_##reply, UPSTREAM_RAFTD
+#define STORAGED(call, reply) PROTO_##call, PROTO_##reply, UPSTREAM_STORAGED
 #define CHANGES true
 #define READS false
 #define WRITE_MS (LIMIT_WRITE_MS_MAX + HTTPD_CALL_SLACK_MS)
@@ -174,12 +174,13 @@ void question_expire(struct question *question)
 /* Whether raftd should answer soon. It answers AVAILABILITY only when there is news. */
 static bool needs_pulse(const struct question_row *row)
 {
-    return row->peer == EDGE_RAFTD && row->call != PROTO_AVAILABILITY;
+    return row->peer == UPSTREAM_RAFTD && row->call != PROTO_AVAILABILITY;
 }
 
 static bool is_up(const struct front *front, const struct question_row *row)
 {
-    return needs_pulse(row) ? edge_is_up(front, row->peer) : edge_is_connected(front, row->peer);
+    return needs_pulse(row) ? upstream_is_up(front, row->peer)
+                            : upstream_is_connected(front, row->peer);
 }
 
 static void on_timer(void *context)
@@ -241,7 +242,7 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
     if (bus_end == BUS_REPLIED && type == PROTO_REFUSED) {
         uint16_t status = wire_get_u16(body);
         logger_warning("call_refused", "message=%s peer=%s status=%s",
-                       proto_entry_of(row->call)->name, edge_name(row->peer),
+                       proto_entry_of(row->call)->name, upstream_name(row->peer),
                        proto_status_name(status));
         end(question, is_too_new(row, status) ? status : PROTO_STATUS_UNAVAILABLE, NULL);
     } else if (bus_end != BUS_REPLIED || type != row->reply) {
@@ -279,7 +280,7 @@ static bool send_now(struct question *question, struct buffer *body)
     struct front *front = question->front;
     const struct question_row *row = question->row;
     struct queue *queue = queue_of(front, row);
-    if (!is_possible(front, row) || bus_call(front->edges[row->peer].client, row->call, body,
+    if (!is_possible(front, row) || bus_call(front->upstreams[row->peer].client, row->call, body,
                                              question->deadline_ms, on_reply, question))
         return false;
     queue->in_flight++;

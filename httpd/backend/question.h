@@ -47,7 +47,7 @@ bool question_is_possible(const struct front *front, uint16_t type);
 unsigned question_count(const struct front *front, uint16_t type);
 
 struct questions *questions_new(void);
-/* To be called after edges_close. */
+/* To be called after upstreams_close. */
 void questions_free(struct front *front);
 /* Sends the questions that wait, as far as the table allows. */
 void questions_at_turn_end(struct front *front);
@@ -55,7 +55,7 @@ void questions_at_turn_end(struct front *front);
 /* A row of the table. */
 struct question_row {
     uint16_t call, reply; /* messages */
-    enum edge_peer peer;
+    enum upstream_peer peer;
     unsigned calls_max; /* in flight */
     unsigned ms_max;    /* until the reply; 0: question_options has the time */
     bool changes;       /* without a reply, it is unknown what was done */

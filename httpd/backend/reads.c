@@ -14,10 +14,10 @@
 #include "common/logger.h"
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/gather.h"
 #include "httpd/backend/question.h"
 #include "httpd/backend/reconnect.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/backend/writes.h"
 #include "httpd/http/route.h"
 #include "proto/message.h"
@@ -316,7 +316,8 @@ static void reads_send_round(struct reads *reads)
                                                           .context = round,
                                                           .ms_max = reads->confirmed.wait_ms +
                                                                     HTTPD_CALL_SLACK_MS});
-    edge_flush(reads->front, EDGE_RAFTD); /* before READ, because it may go to another node */
+    upstream_flush(reads->front,
+                   UPSTREAM_RAFTD); /* before READ, because it may go to another node */
     gather_on_sent(reads->front->gather);
     while ((request = TAILQ_FIRST(&reads->new)))
         request_move(request, &round->requests);
@@ -331,21 +332,21 @@ static void reads_send_queue(struct reads *reads, struct read_queue *queue)
 }
 
 /* Without storaged, reads wait until it is connected again; without raftd, they fail. */
-static void leave_lost_edges(struct reads *reads)
+static void leave_lost_upstreams(struct reads *reads)
 {
     struct request_list *const lists[] = {&reads->new, &reads->confirmed.requests,
                                           &reads->local.requests};
-    if (!edge_is_connected(reads->front, EDGE_STORAGED))
+    if (!upstream_is_connected(reads->front, UPSTREAM_STORAGED))
         for (unsigned i = 0; i < 3; i++)
             while (!TAILQ_EMPTY(lists[i]))
                 reconnect_await(TAILQ_FIRST(lists[i]));
-    else if (!edge_is_connected(reads->front, EDGE_RAFTD))
+    else if (!upstream_is_connected(reads->front, UPSTREAM_RAFTD))
         answer_all(reads, &reads->new, PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
 void reads_at_turn_end(struct reads *reads)
 {
-    leave_lost_edges(reads);
+    leave_lost_upstreams(reads);
     if ((!TAILQ_EMPTY(&reads->new) || reads->on_index) &&
         question_is_possible(reads->front, PROTO_READ_INDEX) &&
         !gather_must_wait(reads->front->gather))
@@ -363,9 +364,9 @@ void reads_add(struct reads *reads, struct request *request)
 {
     const struct front *front = reads->front;
     const struct read *read = request->read;
-    bool may_ask =
-        read->is_local ? availability_allows_local_reads(front) : edge_is_up(front, EDGE_RAFTD);
-    if (!edge_is_up(front, EDGE_STORAGED)) {
+    bool may_ask = read->is_local ? availability_allows_local_reads(front)
+                                  : upstream_is_up(front, UPSTREAM_RAFTD);
+    if (!upstream_is_up(front, UPSTREAM_STORAGED)) {
         reconnect_await(request);
         return;
     }

@@ -1,7 +1,7 @@
 #include "httpd/backend/reconnect.h"
 
 #include "common/clock.h"
-#include "httpd/backend/edges.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/route.h"
 #include "proto/message.h"
 
@@ -18,7 +18,7 @@ static uint64_t waited_ms(const struct request *request)
 bool reconnect_is_possible(const struct request *request)
 {
     const struct front *front = request->front;
-    return !edges_are_up(front) && waited_ms(request) < HTTPD_RECONNECT_MS_MAX;
+    return !upstreams_are_up(front) && waited_ms(request) < HTTPD_RECONNECT_MS_MAX;
 }
 
 void reconnect_await(struct request *request)

@@ -1,8 +1,8 @@
 #include "httpd/backend/refresh.h"
 
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
 #include "httpd/backend/reads.h"
+#include "httpd/backend/upstreams.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -79,7 +79,7 @@ static void on_timeout(struct request *request)
 bool refresh_hold(struct request *request)
 {
     struct front *front = request->front;
-    if (request->knowledge != KNOWLEDGE_LOCAL || !edges_are_up(front))
+    if (request->knowledge != KNOWLEDGE_LOCAL || !upstreams_are_up(front))
         return false;
     front->is_refreshing = true;
     request_stop_waiting(request);

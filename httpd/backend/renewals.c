@@ -1,7 +1,7 @@
 #include "httpd/backend/renewals.h"
 
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/upstreams.h"
 #include "proto/commands/lease.h"
 #include "proto/message.h"
 
@@ -236,7 +236,7 @@ static void send_batch(struct renewals *renewals, struct queue *queue, struct re
 static bool may_send(const struct front *front, const struct queue *queue)
 {
     return queue->calls < queue->calls_max &&
-           (question_is_possible(front, PROTO_RENEW) || !edge_is_up(front, EDGE_RAFTD));
+           (question_is_possible(front, PROTO_RENEW) || !upstream_is_up(front, UPSTREAM_RAFTD));
 }
 
 static void send_waiting(struct renewals *renewals, struct queue *queue)
@@ -250,7 +250,7 @@ static void send_waiting(struct renewals *renewals, struct queue *queue)
         return;
     }
     while (may_send(front, queue) && (renewal = dequeue(queue))) {
-        if (front->edges[EDGE_RAFTD].version_max < RENEW_SINCE)
+        if (front->upstreams[UPSTREAM_RAFTD].version_max < RENEW_SINCE)
             send_alone(renewal);
         else
             send_batch(renewals, queue, renewal);
@@ -297,7 +297,7 @@ static void answer_barrier(struct renewals *renewals)
     bool has_passed = !oldest || oldest->number > renewals->before_barrier;
     renewals->barrier.state = has_passed ? BARRIER_PASSED : BARRIER_WAITING;
     if (has_passed || renewals->is_asked)
-        (void)bus_cast(renewals->front->edges[EDGE_RAFTD].client, PROTO_BARRIER_PASSED,
+        (void)bus_cast(renewals->front->upstreams[UPSTREAM_RAFTD].client, PROTO_BARRIER_PASSED,
                        barrier_message(&renewals->barrier));
     renewals->is_asked = false;
 }

@@ -1,8 +1,8 @@
 #include "httpd/backend/views.h"
 
-#include "httpd/backend/edges.h"
 #include "httpd/backend/parts.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/connection.h"
 #include "proto/message.h"
 #include "proto/reads/scan.h"
@@ -24,8 +24,9 @@ unsigned views_count(const struct front *front)
 static bool is_full(const struct front *front)
 {
     unsigned count = views_count(front);
-    return count >= LIMIT_SCANS_MIN && (front->edges[EDGE_STORAGED].version_max < SCAN_SEEK_SINCE ||
-                                        (count + 1) * share_count_processes() > LIMIT_SCANS_MAX);
+    return count >= LIMIT_SCANS_MIN &&
+           (front->upstreams[UPSTREAM_STORAGED].version_max < SCAN_SEEK_SINCE ||
+            (count + 1) * share_count_processes() > LIMIT_SCANS_MAX);
 }
 
 static bool has_its_share(const struct request *request)
@@ -71,13 +72,13 @@ static void stop_waiting(struct view_slot *slot)
 void views_set_scan(struct front *front, struct view_slot *slot, uint64_t scan)
 {
     slot->scan = scan;
-    slot->connection = edge_connections(front, EDGE_STORAGED);
+    slot->connection = upstream_connections(front, UPSTREAM_STORAGED);
 }
 
 bool views_has_scan(const struct front *front, const struct view_slot *slot)
 {
-    return slot->scan && edge_is_connected(front, EDGE_STORAGED) &&
-           slot->connection == edge_connections(front, EDGE_STORAGED);
+    return slot->scan && upstream_is_connected(front, UPSTREAM_STORAGED) &&
+           slot->connection == upstream_connections(front, UPSTREAM_STORAGED);
 }
 
 /* ---- returning ---- */

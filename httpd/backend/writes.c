@@ -5,9 +5,9 @@
 
 #include "common/logger.h"
 #include "httpd/backend/access.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/gather.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/share.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/once.h"
@@ -213,7 +213,7 @@ static unsigned batch_answer(struct write_batch *batch, struct wire_reader *body
         if (!batch->slots[answered])
             continue;
         if (record.status == PROTO_STATUS_OK &&
-            batch->cluster == batch->writes->front->standing.cluster)
+            batch->cluster == batch->writes->front->node_state.cluster)
             share_raise_mark(SHARE_ACKNOWLEDGED, batch->cluster, record.index);
         write_answer(batch->slots[answered], &record, &head.leader);
     }
@@ -314,7 +314,7 @@ static bool fits_head(const struct writes *writes, const struct write *write,
                       struct propose_head head)
 {
     struct propose_head own = head_of(write);
-    if (head.since <= writes->front->standing.version_min)
+    if (head.since <= writes->front->node_state.version_min)
         return own.since <= head.since;
     return own.since == head.since && own.is_optional == head.is_optional;
 }
@@ -406,7 +406,7 @@ static void writes_send(struct writes *writes, enum queue_kind kind)
     struct write_batch *batch = memory_new(sizeof(*batch) + count * sizeof(*batch->slots));
     batch->writes = writes;
     batch->queue = queue;
-    batch->cluster = writes->front->standing.cluster;
+    batch->cluster = writes->front->node_state.cluster;
     batch->sent_ms = loop_now_ms(writes->front->loop);
     batch->count = count;
     queue->in_flight++;
@@ -480,7 +480,7 @@ void writes_at_turn_end(struct writes *writes)
 {
     if (!writes_are_pending(writes))
         return;
-    if (!edge_is_connected(writes->front, EDGE_RAFTD))
+    if (!upstream_is_connected(writes->front, UPSTREAM_RAFTD))
         refuse_all(writes);
     for (enum queue_kind kind = REPEATED; kind <= HEAVY; kind++)
         if (can_send(writes, kind))
@@ -493,11 +493,11 @@ void writes_at_turn_end(struct writes *writes)
 
 uint64_t writes_acknowledged(const struct front *front)
 {
-    const struct standing *standing = &front->standing;
-    if (!standing->cluster || standing->is_full)
+    const struct node_state *node_state = &front->node_state;
+    if (!node_state->cluster || node_state->is_full)
         return 0;
-    uint64_t index = share_mark(SHARE_ACKNOWLEDGED, standing->cluster);
-    return index > standing->acknowledged_index ? index : standing->acknowledged_index;
+    uint64_t index = share_mark(SHARE_ACKNOWLEDGED, node_state->cluster);
+    return index > node_state->acknowledged_index ? index : node_state->acknowledged_index;
 }
 
 bool writes_are_pending(const struct writes *writes)
@@ -523,7 +523,7 @@ static void declare_work(const struct front *front, const struct request *reques
     if (write->needs_key_budget && user_is_number(request->token) &&
         !access_rights(request)->is_root)
         write->is_open_ended = true;
-    if (front->standing.version_min >= COMMAND_WITH_WORK_LIMIT_SINCE &&
+    if (front->node_state.version_min >= COMMAND_WITH_WORK_LIMIT_SINCE &&
         (write->is_open_ended || write->steps > WORK_PLAIN))
         write->work_limit = write->steps + (write->is_open_ended ? FIRST_STEPS_MIN : 0);
 }
@@ -537,7 +537,7 @@ void writes_add(struct writes *writes, struct request *request)
         request_answer_problem(request, &problem);
         return;
     }
-    if (!edge_is_up(writes->front, EDGE_RAFTD)) {
+    if (!upstream_is_up(writes->front, UPSTREAM_RAFTD)) {
         writes->front->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
@@ -545,7 +545,7 @@ void writes_add(struct writes *writes, struct request *request)
         request->write->since < COMMAND_CHANGE_AUTH_SINCE)
         request->write->since = COMMAND_CHANGE_AUTH_SINCE;
     if (request->write->needs_key_budget)
-        request->write->key_budget = writes->front->standing.key_budget;
+        request->write->key_budget = writes->front->node_state.key_budget;
     declare_work(writes->front, request);
     gather_stop_expecting(writes->front->gather, request);
     bool is_large =
@@ -554,7 +554,7 @@ void writes_add(struct writes *writes, struct request *request)
     request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_timeout);
     if (++writes->added_count == HTTPD_PROPOSE_EARLY_COUNT) {
         writes_send_all(writes);
-        edge_flush(writes->front, EDGE_RAFTD);
+        upstream_flush(writes->front, UPSTREAM_RAFTD);
     }
 }
 

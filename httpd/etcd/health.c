@@ -1,16 +1,16 @@
 #include "httpd/etcd/health.h"
 
 #include "httpd/backend/access.h"
-#include "httpd/backend/edges.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/etcd.h"
 
 static bool is_serving(const struct front *front)
 {
-    return !front->server.is_draining && !front->standing.is_behind &&
-           !access_awaits_token(front) && edge_is_up(front, EDGE_RAFTD) &&
-           edge_is_up(front, EDGE_STORAGED);
+    return !front->server.is_draining && !front->node_state.is_behind &&
+           !access_awaits_token(front) && upstream_is_up(front, UPSTREAM_RAFTD) &&
+           upstream_is_up(front, UPSTREAM_STORAGED);
 }
 
 static enum etcd_serving_status status_of(const struct front *front)

@@ -2,8 +2,8 @@
 
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/upstreams.h"
 #include "proto/message.h"
 #include "proto/status/status.h"
 
@@ -38,13 +38,13 @@ static void on_store_status(void *context, unsigned status, struct wire_reader *
 
 static bool has_leader(const struct front *front)
 {
-    return edge_is_up(front, EDGE_RAFTD) && availability_allows_local_reads(front) &&
+    return upstream_is_up(front, UPSTREAM_RAFTD) && availability_allows_local_reads(front) &&
            !front->availability.state.reason[0];
 }
 
 static void check_store(struct request *request)
 {
-    if (edge_is_up(request->front, EDGE_STORAGED))
+    if (upstream_is_up(request->front, UPSTREAM_STORAGED))
         question_ask_for(request, (struct question_options){.type = PROTO_STORE_STATUS,
                                                             .on_end = on_store_status});
     else

@@ -390,17 +390,17 @@ static struct process process_of(const struct share_figures *figures)
 static void put_processes(struct buffer *into, const struct front *front,
                           const struct status_findings *findings, const struct totals *totals)
 {
-    const struct process *raftd = &findings->processes[EDGE_RAFTD];
-    const struct process *storaged = &findings->processes[EDGE_STORAGED];
+    const struct process *raftd = &findings->processes[UPSTREAM_RAFTD];
+    const struct process *storaged = &findings->processes[UPSTREAM_STORAGED];
     struct process own = process_of(&totals->kinds[SHARE_HTTPD]);
     struct process etcdd = process_of(&totals->kinds[SHARE_ETCDD]);
     const struct process *const daemons[DAEMONS_COUNT] = {
-        &own, findings->has_process[EDGE_RAFTD] ? raftd : NULL,
-        findings->has_process[EDGE_STORAGED] ? storaged : NULL,
+        &own, findings->has_process[UPSTREAM_RAFTD] ? raftd : NULL,
+        findings->has_process[UPSTREAM_STORAGED] ? storaged : NULL,
         front->config->etcd_address.port ? &etcdd : NULL};
     for (size_t i = 0; i < COUNT(process_figures); i++)
         put_per_daemon(into, &process_figures[i], daemons);
-    if (findings->has_process[EDGE_STORAGED])
+    if (findings->has_process[UPSTREAM_STORAGED])
         put_figures(into, storaged, disk_figures, COUNT(disk_figures));
 }
 

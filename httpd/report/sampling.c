@@ -93,7 +93,7 @@ void sampling_add_clients(struct node_sample *sample)
 /* An earlier raftd does not know the message, and would log a warning. */
 static void send_sample(struct sampling *sampling)
 {
-    const struct edge *raftd = &sampling->front->edges[EDGE_RAFTD];
+    const struct upstream *raftd = &sampling->front->upstreams[UPSTREAM_RAFTD];
     if (raftd->client && raftd->version_max >= NODE_SAMPLE_SINCE) /* else there is a gap */
         (void)bus_cast(raftd->client, PROTO_SAMPLE, node_sample_message(&sampling->sample));
 }

@@ -21,12 +21,13 @@ const struct format availability_ok_format = {
             MEMBER(availability_reply, state.reason), COPY(availability_reply, proofs.hashes)),
     .is_valid = reply_is_valid};
 
-const struct format standing_format = {
-    sizeof(struct standing),
-    MEMBERS(MEMBER(standing, cluster), MEMBER(standing, term), MEMBER(standing, applied_index),
-            MEMBER(standing, is_full), MEMBER(standing, version_min), MEMBER(standing, key_budget),
-            MEMBER(standing, is_behind), MEMBER(standing, member_id),
-            MEMBER(standing, stays_learner), MEMBER(standing, acknowledged_index))};
+const struct format node_state_format = {
+    sizeof(struct node_state),
+    MEMBERS(MEMBER(node_state, cluster), MEMBER(node_state, term),
+            MEMBER(node_state, applied_index), MEMBER(node_state, is_full),
+            MEMBER(node_state, version_min), MEMBER(node_state, key_budget),
+            MEMBER(node_state, is_behind), MEMBER(node_state, member_id),
+            MEMBER(node_state, stays_learner), MEMBER(node_state, acknowledged_index))};
 
 bool availability_is_behind(const struct availability_state *state)
 {

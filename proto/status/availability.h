@@ -51,10 +51,10 @@ struct availability_reply {
 };
 MESSAGE_FORMAT(availability_ok, availability_reply)
 
-/* raftd sends STANDING without a call: after WELCOME, when it first knows an applied index, and whenever
+/* raftd sends NODE_STATE without a call: after WELCOME, when it first knows an applied index, and whenever
  * a member of the struct other than the indexes changes. */
-#define STANDING_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added it */
-struct standing {
+#define NODE_STATE_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added it */
+struct node_state {
     uint64_t cluster; /* the first 8 bytes of its id, as a big-endian number; 0: none */
     uint64_t term;
     uint64_t applied_index; /* at least */
@@ -66,7 +66,7 @@ struct standing {
     bool stays_learner;
     uint64_t acknowledged_index; /* at least; see applied_file.h */
 };
-MESSAGE_FORMAT(standing, standing)
+MESSAGE_FORMAT(node_state, node_state)
 
 /* Only in the status of raftd: the reason of a MEMBER begins with this until it has caught up. It
  * serves requests meanwhile, but is not ready. */

@@ -1,7 +1,7 @@
 /* What the nodes know of each other for GET /nodes.
  *
  * Every NODE_SAMPLE_MS, httpd sends a SAMPLE to its raftd, which completes it and sends it to all other
- * members in SAMPLES. So every node has the latest samples of all (raftd/members/samples.h), and the
+ * members in SAMPLES. So every node has the latest samples of all (raftd/status/samples.h), and the
  * raftd that gets NODES answers at once, also for members that are down. A member that was disconnected
  * receives all samples again. */
 #pragma once
@@ -53,7 +53,7 @@ struct node_sample {
     uint64_t applied_index, last_log_index, log_bytes;
     uint64_t syncs, sync_us, entries_written; /* counters */
     uint64_t lag_entries,
-        lag_ms;         /* how far the node is behind, and for how long (raftd/members/samples.h) */
+        lag_ms;         /* how far the node is behind, and for how long (raftd/status/samples.h) */
     uint16_t health;    /* a PROTO_STATUS: whether the node can store keys */
     bool is_installing; /* it receives a snapshot */
     bool is_leader;

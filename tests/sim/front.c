@@ -2,9 +2,9 @@
  * connection to raftd. Sometimes that takes no call for a while, so renewals wait in the queue. */
 #include "tests/sim/daemons.h"
 
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
 #include "httpd/backend/renewals.h"
+#include "httpd/backend/upstreams.h"
 
 #include <stdlib.h>
 
@@ -46,7 +46,7 @@ static struct front_call *find(const struct daemons *daemons, uint32_t number)
 
 /* ---- what renewals.c needs ---- */
 
-bool edge_is_up(const struct front *front, enum edge_peer peer)
+bool upstream_is_up(const struct front *front, enum upstream_peer peer)
 {
     (void)front, (void)peer;
     return true;
@@ -166,8 +166,8 @@ void front_start(struct daemons *daemons, struct loop *loop)
     daemons->front = front;
     front->daemons = daemons;
     front->front.loop = loop;
-    front->front.edges[EDGE_RAFTD] =
-        (struct edge){.client = (void *)daemons, .version_max = MESSAGES_VERSION};
+    front->front.upstreams[UPSTREAM_RAFTD] =
+        (struct upstream){.client = (void *)daemons, .version_max = MESSAGES_VERSION};
     front->front.renewals = renewals_new(&front->front);
 }
 

@@ -52,7 +52,7 @@ static uint64_t find_certified(const struct request *request, bool is_trusted)
     if (!access_is_closed(front) || access_awaits_token(front))
         return 0;
     if (is_trusted && !access_accounts(front)->state.is_enabled &&
-        front->standing.version_min >= COMMAND_CHANGE_AUTH_SINCE)
+        front->node_state.version_min >= COMMAND_CHANGE_AUTH_SINCE)
         return USER_CERTIFIED;
     uint64_t number = access_token_number(front, name);
     return number ? number : find_user(request, name, &user) ? user.number : 0;

@@ -1,8 +1,8 @@
 #include "httpd/etcd/lock/campaign.h"
 
 #include "httpd/backend/access.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/question.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/etcd/rpc/counted.h"
 #include "proto/commands/command.h"
 #include "proto/commands/lease.h"
@@ -40,7 +40,7 @@ static void delete_key(const struct campaign *campaign)
 static void free_campaign(struct call *call)
 {
     struct campaign *campaign = (struct campaign *)call;
-    if (campaign->has_key && edge_is_up(call->request->front, EDGE_RAFTD))
+    if (campaign->has_key && upstream_is_up(call->request->front, UPSTREAM_RAFTD))
         delete_key(campaign);
     queue_end(&campaign->queue);
     buffer_free(&campaign->key_text);

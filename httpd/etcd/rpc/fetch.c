@@ -60,7 +60,7 @@ static void forget(struct fetch_range *range)
 static bool can_measure(const struct fetch_range *range)
 {
     return range->selection.field &&
-           range->fetch->front->edges[EDGE_STORAGED].version_max >= SCAN_SEEK_SINCE;
+           range->fetch->front->upstreams[UPSTREAM_STORAGED].version_max >= SCAN_SEEK_SINCE;
 }
 
 /* Whether the chunk that has just arrived may stay. That of a single range is sent first, whereas

@@ -46,7 +46,7 @@ uint64_t identity_of_node(const struct raft_status *status, const char *node_id)
 
 bool identity_has_traits(const struct front *front)
 {
-    return front->standing.version_min >= MEMBER_TRAITS_SINCE;
+    return front->node_state.version_min >= MEMBER_TRAITS_SINCE;
 }
 
 /* The first 16 of 32 hex digits. */
@@ -95,27 +95,27 @@ static uint64_t higher(uint64_t a, uint64_t b)
 
 void identity_on_applied(struct front *front, uint64_t revision)
 {
-    share_raise_mark(SHARE_APPLIED, front->standing.cluster, revision);
+    share_raise_mark(SHARE_APPLIED, front->node_state.cluster, revision);
 }
 
 /* An empty etcd has the revision 1, too. */
 static uint64_t current_revision(struct front *front)
 {
-    identity_on_applied(front, higher(front->standing.applied_index, 1));
-    return higher(share_mark(SHARE_APPLIED, front->standing.cluster), writes_acknowledged(front));
+    identity_on_applied(front, higher(front->node_state.applied_index, 1));
+    return higher(share_mark(SHARE_APPLIED, front->node_state.cluster), writes_acknowledged(front));
 }
 
-/* The status advances the revision while no client reads, and has the ids if raftd sends no STANDING. */
+/* The status advances the revision while no client reads, and has the ids if raftd sends no NODE_STATE. */
 struct etcd_response_header identity_header(struct front *front, uint64_t revision)
 {
     refresh(front);
     struct etcd_response_header header = etcd_of(front)->identity->header;
-    if (front->standing.cluster) {
-        header.cluster_id = front->standing.cluster | MEMBER_ID_BIT;
-        header.raft_term = front->standing.term;
+    if (front->node_state.cluster) {
+        header.cluster_id = front->node_state.cluster | MEMBER_ID_BIT;
+        header.raft_term = front->node_state.term;
     }
-    if (front->standing.member_id)
-        header.member_id = front->standing.member_id;
+    if (front->node_state.member_id)
+        header.member_id = front->node_state.member_id;
     header.revision = (int64_t)(revision ? revision : current_revision(front));
     return header;
 }
@@ -146,7 +146,7 @@ static void on_status(void *context, unsigned code, struct wire_reader *body)
 {
     struct request *request = context;
     struct call *call = request->data;
-    if (!code && identity_has_traits(request->front)) /* STANDING has arrived meanwhile */
+    if (!code && identity_has_traits(request->front)) /* NODE_STATE has arrived meanwhile */
         identity_ask(call, call->on_status);
     else
         pass_status(request, code, body, raft_status_decode);

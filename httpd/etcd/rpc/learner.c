@@ -13,7 +13,7 @@ const struct etcd_error *learner_check(const struct request *request, const void
     static const char *const served[] = {"/etcdserverpb.Maintenance/Status",
                                          "/etcdserverpb.Maintenance/Snapshot",
                                          "/etcdserverpb.Auth/Authenticate"};
-    if (!request->front->standing.stays_learner)
+    if (!request->front->node_state.stays_learner)
         return NULL;
     const char *path = request->route->path;
     if (!strcmp(path, "/etcdserverpb.KV/Range"))

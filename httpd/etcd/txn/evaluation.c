@@ -230,7 +230,8 @@ static void on_index(struct request *request, uint64_t index)
 {
     struct txn_call *call = request->data;
     call->index = index;
-    if (has_writes(call) || request->front->edges[EDGE_STORAGED].version_max < EVALUATE_LONG_SINCE)
+    if (has_writes(call) ||
+        request->front->upstreams[UPSTREAM_STORAGED].version_max < EVALUATE_LONG_SINCE)
         ask(call, PROTO_EVALUATE, 0);
     else if (steps_of_items(call) > SHORT_STEPS || call->call.body.length > LIMIT_BATCH_BYTES_SOFT)
         ask(call, PROTO_EVALUATE_LONG, 0);
@@ -250,8 +251,8 @@ static bool is_serializable(const struct txn_call *call)
 bool evaluation_is_available(const struct txn_call *call)
 {
     const struct front *front = call->call.request->front;
-    return front->standing.version_min >= EVAL_SINCE ||
-           (!has_writes(call) && front->edges[EDGE_STORAGED].version_max >= EVAL_SINCE);
+    return front->node_state.version_min >= EVAL_SINCE ||
+           (!has_writes(call) && front->upstreams[UPSTREAM_STORAGED].version_max >= EVAL_SINCE);
 }
 
 void evaluation_begin(struct txn_call *call)

@@ -1,10 +1,10 @@
 /* What the simulated code needs of its process. The linker takes these functions in place of the real ones. */
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/liveness.h"
 #include "httpd/backend/question.h"
 #include "httpd/backend/refresh.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/deadline.h"
@@ -94,12 +94,12 @@ struct question {
 static struct question *questions[256]; /* first those that have a reply */
 static unsigned questions_count, replies_count;
 
-bool edge_is_up(const struct front *front, enum edge_peer peer)
+bool upstream_is_up(const struct front *front, enum upstream_peer peer)
 {
     return store.is_up;
 }
 
-uint64_t edge_connections(const struct front *front, enum edge_peer peer)
+uint64_t upstream_connections(const struct front *front, enum upstream_peer peer)
 {
     return store.epoch;
 }
@@ -347,7 +347,7 @@ void process_open(void)
     TAILQ_INIT(&sim.etcd.streams);
     TAILQ_INIT(&front->server.streaming);
     front->config = &config;
-    front->edges[EDGE_STORAGED].version_max = WATCH_FOLLOW_SINCE;
+    front->upstreams[UPSTREAM_STORAGED].version_max = WATCH_FOLLOW_SINCE;
     front->changes = changes_new(front, &call);
     struct feed_options tiny = {.reply = call.reply, .context = front->changes};
     tiny.cache_bytes_max = (size_t)256 << below(8);

@@ -4,8 +4,8 @@
 #include "common/datadir.h"
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/reads.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/listener.h"
 #include "httpd/lifecycle.h"
 #include "proto/status/availability.h"
@@ -61,7 +61,7 @@ static int raftd_hello(void *context, struct wire_reader *body, uint32_t *ret_pe
     ck_assert_int_eq(hello_decode(body, &peer), 0);
     *ret_peer = (uint32_t)peer.role;
     bus_server_name_client(fixture->raftd, peer.boot_epoch);
-    fixture->has_sent_standing = false;
+    fixture->has_sent_node_state = false;
     hello_encode(welcome, &own);
     return 0;
 }
@@ -203,19 +203,19 @@ static void answer_availability(struct fixture *fixture)
     buffer_free(&body);
 }
 
-static void send_standing(struct fixture *fixture)
+static void send_node_state(struct fixture *fixture)
 {
-    fixture->has_sent_standing =
-        bus_server_cast(fixture->raftd, fixture->front.hello.boot_epoch, PROTO_STANDING,
-                        standing_message(&fixture->standing));
+    fixture->has_sent_node_state =
+        bus_server_cast(fixture->raftd, fixture->front.hello.boot_epoch, PROTO_NODE_STATE,
+                        node_state_message(&fixture->node_state));
 }
 
 void fixture_require_version(struct fixture *fixture, uint16_t version)
 {
     uint64_t until_ms = clock_monotonic_ms() + ANSWER_MS_MAX;
-    fixture->standing.version_min = version;
-    send_standing(fixture);
-    while (fixture->front.standing.version_min != version) {
+    fixture->node_state.version_min = version;
+    send_node_state(fixture);
+    while (fixture->front.node_state.version_min != version) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
         loop_turn(fixture->front.loop, 10);
     }
@@ -248,8 +248,8 @@ static void raftd_request(void *context, struct bus_request *request)
 {
     struct fixture *fixture = context;
     uint16_t type;
-    if (!fixture->has_sent_standing) /* before any reply, as in raftd */
-        send_standing(fixture);
+    if (!fixture->has_sent_node_state) /* before any reply, as in raftd */
+        send_node_state(fixture);
     if (request->type == PROTO_RAFT_STATUS && fixture->raft_status) {
         raft_status_encode(&fixture->reply, fixture->raft_status);
         bus_reply(&request->route, PROTO_RAFT_STATUS_OK, &fixture->reply);
@@ -410,7 +410,7 @@ void fixture_open(struct fixture *fixture, enum config_follower_mode mode)
     struct front *front = &fixture->front;
     fixture_start(fixture, mode);
     uint64_t until_ms = clock_monotonic_ms() + ANSWER_MS_MAX;
-    while (!edge_is_up(front, EDGE_RAFTD) || !edge_is_up(front, EDGE_STORAGED) ||
+    while (!upstream_is_up(front, UPSTREAM_RAFTD) || !upstream_is_up(front, UPSTREAM_STORAGED) ||
            !availability_allows_local_reads(front) || !access_version(front)) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
         loop_turn(front->loop, 10);

@@ -59,8 +59,8 @@ struct fixture {
     bool must_forward;       /* in the last call */
 
     /* raftd sends it on each connection. For etcdd, etcd/front.c fills it in. */
-    struct standing standing;
-    bool has_sent_standing;
+    struct node_state node_state;
+    bool has_sent_node_state;
 
     /* The tokens of the cluster. */
     struct buffer tokens; /* a TOKENS_OK; empty: there are none */

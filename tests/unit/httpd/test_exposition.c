@@ -37,8 +37,8 @@ static void render(void)
     findings.store.oldest_revision = 77;
     findings.has_archive = true;
     findings.archive = (struct archive_status){.is_healthy = true, .index = 5, .time_ms = 1500};
-    findings.has_process[EDGE_STORAGED] = true;
-    findings.processes[EDGE_STORAGED] = (struct process){.restarts = 4, .disk_free_bytes = 5};
+    findings.has_process[UPSTREAM_STORAGED] = true;
+    findings.processes[UPSTREAM_STORAGED] = (struct process){.restarts = 4, .disk_free_bytes = 5};
     text = exposition_render(&front, &findings);
 }
 

@@ -248,7 +248,7 @@ START_TEST(test_renewals_are_sent_alone_to_an_earlier_release)
     expect("POST /leases/5", 200, "{\"id\":5,\"ttl_s\":30,");
     ck_assert_uint_eq(fixture.last_type, PROTO_LEASE);
     ck_assert_int_eq(fixture.last_lease.action, LEASE_RENEW);
-    fixture.front.edges[EDGE_RAFTD].version_max = RENEW_SINCE - 1;
+    fixture.front.upstreams[UPSTREAM_RAFTD].version_max = RENEW_SINCE - 1;
     expect("POST /leases/6", 200, "{\"id\":6,\"ttl_s\":30,");
     ck_assert_uint_eq(fixture.renewals, 1); /* an older raftd gets no RENEW */
     fixture_close(&fixture);

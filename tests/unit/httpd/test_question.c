@@ -60,7 +60,7 @@ static const struct question_row *row_of(uint16_t call)
 START_TEST(test_question_limits_fit_into_a_connection)
 {
     const struct question_row *row;
-    unsigned calls[EDGES_COUNT] = {[EDGE_RAFTD] = 1}; /* of backend/pulse.c */
+    unsigned calls[UPSTREAMS_COUNT] = {[UPSTREAM_RAFTD] = 1}; /* of backend/pulse.c */
     for (unsigned i = 0; (row = question_row_at(i)); i++) {
         const struct question_row *owner = row->counts_as ? row_of(row->counts_as) : row;
         ck_assert_uint_gt(row->calls_max, 0);
@@ -69,7 +69,7 @@ START_TEST(test_question_limits_fit_into_a_connection)
         if (row == owner)
             calls[row->peer] += row->calls_max;
     }
-    for (unsigned peer = 0; peer < EDGES_COUNT; peer++)
+    for (unsigned peer = 0; peer < UPSTREAMS_COUNT; peer++)
         ck_assert_uint_le(calls[peer], LIMIT_BUS_CALLS_MAX);
 }
 END_TEST

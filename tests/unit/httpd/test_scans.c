@@ -4,8 +4,8 @@
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
-#include "httpd/backend/edges.h"
 #include "httpd/backend/parts.h"
+#include "httpd/backend/upstreams.h"
 #include "httpd/http/limits.h"
 #include "proto/reads/scan.h"
 #include "tests/unit/injected_clock.h"
@@ -492,7 +492,7 @@ START_TEST(test_scans_wait_until_storaged_is_connected_again)
     for (unsigned i = 0; i < 3; i++) {
         play(1, 1);
         bus_server_drop(fixture.storaged, PROTO_ROLE_HTTPD);
-        while (edge_is_up(&fixture.front, EDGE_STORAGED))
+        while (upstream_is_up(&fixture.front, UPSTREAM_STORAGED))
             fixture_turn(&fixture, 1);
         struct fixture_answer answer = fixture_do(&fixture, targets[i], NULL, NULL);
         ck_assert_msg(answer.status == 200, "%s: %s", targets[i], answer.text);

@@ -602,7 +602,7 @@ const struct sample samples[] = {
                   .end = TEXT_AT("b"),
                   .end_bytes = 1}),
      NULL, 0, "0500000000000000020000000301b80b00000000010001000000610100000062"},
-    {PROTO_STANDING, HEAD(standing, {1, 2, 3, true, 7, 1024, true, 9, true, 10}), NULL, 0,
+    {PROTO_NODE_STATE, HEAD(node_state, {1, 2, 3, true, 7, 1024, true, 9, true, 10}), NULL, 0,
      "0100000000000000020000000000000003000000000000000107000004000001090000000000000001"
      "0a00000000000000"},
     {PROTO_FOLLOW,

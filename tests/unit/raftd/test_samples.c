@@ -2,7 +2,7 @@
 #include "tests/unit/unit.h"
 
 #include "raftd/core/raft.h"
-#include "raftd/members/samples.h"
+#include "raftd/status/samples.h"
 
 static struct samples *all;
 

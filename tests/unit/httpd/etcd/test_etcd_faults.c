@@ -158,7 +158,7 @@ static void open_fixture(void)
 /* Until an upgrade from release 0.3 is finished, transactions take txn/legacy/. */
 static void use_legacy(void)
 {
-    fixture.standing.key_budget = 0;
+    fixture.node_state.key_budget = 0;
     fixture_require_version(&fixture, EVAL_SINCE - 1);
     txn_result_begin(&txn_result, &(struct txn_result_head){.index = APPLIED, .succeeded = true});
     txn_result_add(&txn_result, &(struct txn_result_record){.kind = TXN_PUT, .revision = APPLIED});

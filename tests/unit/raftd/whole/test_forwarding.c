@@ -141,7 +141,7 @@ START_TEST(test_follower_remembers_a_result_after_a_restart)
         world_restart();
         storaged_resume();
         world_settle();
-        uint64_t cluster = raftd.standing.sent.cluster;
+        uint64_t cluster = raftd.node_state.sent.cluster;
         ck_assert_uint_eq(applied_file_read_acknowledged(cluster).index, index);
         ck_assert_uint_eq(applied_file_read_acknowledged(cluster + 1).index, 0);
         ck_assert_int_eq(core()->commit_index >= index, i == 0);

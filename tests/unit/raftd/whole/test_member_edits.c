@@ -134,10 +134,10 @@ START_TEST(test_removed_node_keeps_its_member_id)
     changed.servers[0].traits.member_id = 77;
     ck_assert_int_eq(consensus_propose_members(raftd.consensus, &changed), RAFT_DONE);
     world_settle();
-    ck_assert_uint_eq(raftd.standing.sent.member_id, 77);
+    ck_assert_uint_eq(raftd.node_state.sent.member_id, 77);
     EXPECT_OK(call_remove(1));
     ck_assert_uint_eq(current()->count, 2);
-    ck_assert_uint_eq(raftd.standing.sent.member_id, 77);
+    ck_assert_uint_eq(raftd.node_state.sent.member_id, 77);
     world_stop();
 }
 END_TEST
@@ -151,13 +151,13 @@ START_TEST(test_restarted_node_knows_its_members_at_once)
     changed.servers[0].traits.member_id = 77;
     ck_assert_int_eq(consensus_propose_members(raftd.consensus, &changed), RAFT_DONE);
     world_settle();
-    struct standing before = raftd.standing.sent;
+    struct node_state before = raftd.node_state.sent;
     storaged.hangs = true;
     world_restart();
     world_settle();
     ck_assert(consensus_is_starting(raftd.consensus));
-    ck_assert_uint_eq(raftd.standing.sent.member_id, 77);
-    ck_assert_uint_eq(raftd.standing.sent.version_min, before.version_min);
+    ck_assert_uint_eq(raftd.node_state.sent.member_id, 77);
+    ck_assert_uint_eq(raftd.node_state.sent.version_min, before.version_min);
     raftd_fill_status(&raftd, &status);
     ck_assert_uint_eq(status.servers_count, 3);
     ck_assert_uint_eq(status.term, before.term);

@@ -1,4 +1,4 @@
-#include "raftd/members/samples.h"
+#include "raftd/status/samples.h"
 
 #include "raftd/disk/membership.h"
 

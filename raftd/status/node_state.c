@@ -1,10 +1,10 @@
-#include "raftd/standing.h"
+#include "raftd/status/node_state.h"
 
 #include "proto/contracts/applied_file.h"
 
-void standing_on_hello(struct standing_sender *sender, const struct hello *peer)
+void node_state_on_hello(struct node_state_sender *sender, const struct hello *peer)
 {
-    if (peer->role != PROTO_ROLE_HTTPD || peer->version_max < STANDING_SINCE)
+    if (peer->role != PROTO_ROLE_HTTPD || peer->version_max < NODE_STATE_SINCE)
         return;
     sender->has_new_front = true;
     for (unsigned i = 0; i < sender->count; i++)
@@ -14,9 +14,10 @@ void standing_on_hello(struct standing_sender *sender, const struct hello *peer)
         sender->fronts[sender->count++] = peer->boot_epoch;
 }
 
-void standing_flush(struct standing_sender *sender, struct bus_server *server, struct standing now)
+void node_state_flush(struct node_state_sender *sender, struct bus_server *server,
+                      struct node_state now)
 {
-    const struct standing *sent = &sender->sent;
+    const struct node_state *sent = &sender->sent;
     if (!sender->has_new_front && now.cluster == sent->cluster && now.term == sent->term &&
         now.key_budget == sent->key_budget && now.is_full == sent->is_full &&
         now.member_id == sent->member_id && now.stays_learner == sent->stays_learner &&
@@ -32,7 +33,7 @@ void standing_flush(struct standing_sender *sender, struct bus_server *server, s
     now.acknowledged_index = applied_file_read_acknowledged(now.cluster).index;
     unsigned kept = 0;
     for (unsigned i = 0; i < sender->count; i++)
-        if (bus_server_cast(server, sender->fronts[i], PROTO_STANDING, standing_message(&now)))
+        if (bus_server_cast(server, sender->fronts[i], PROTO_NODE_STATE, node_state_message(&now)))
             sender->fronts[kept++] = sender->fronts[i];
     sender->count = kept;
 }

@@ -1,4 +1,4 @@
-#include "raftd/members/availability.h"
+#include "raftd/status/availability.h"
 
 #include "common/buffer.h"
 #include "common/bus/tls.h"
