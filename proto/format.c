@@ -3,6 +3,7 @@
 #include "proto/format_table.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 const struct format empty_format = {0, NO_MEMBERS};
@@ -45,6 +46,8 @@ static void member_put(struct buffer *into, const struct format_member *member, 
         break;
     case FORMAT_REST:
         wire_put_bytes(into, pointer_of(member, value), length_of(member, value));
+        break;
+    case FORMAT_SINCE:
         break;
     }
 }
@@ -114,6 +117,8 @@ static bool member_get(struct wire_reader *reader, const struct format_member *m
     case FORMAT_COPY:
     case FORMAT_REST:
         return get_blob(reader, member, value);
+    case FORMAT_SINCE:
+        return true;
     }
     return false;
 }
@@ -163,13 +168,17 @@ static size_t head_bytes(const struct buffer *message, const struct format *form
 {
     size_t at = 0;
     for (const struct format_member *member = format->members; member->size; member++)
-        at += member->bytes ? member->bytes : sizeof(uint32_t) + wire_load_u32(message->bytes + at);
+        at += member->bytes || member->kind == FORMAT_SINCE
+                  ? member->bytes
+                  : sizeof(uint32_t) + wire_load_u32(message->bytes + at);
     return at;
 }
 
 static void put_zeros(struct buffer *into, const struct format *format)
 {
     for (const struct format_member *member = format->members; member->size; member++) {
+        if (member->kind == FORMAT_SINCE)
+            continue;
         size_t bytes = member->bytes ? member->bytes : sizeof(uint32_t); /* an empty text */
         memset(buffer_reserve(into, bytes), 0, bytes);
         into->length += bytes;
@@ -234,4 +243,44 @@ bool format_next(struct message_list *list, const struct format *record, void *r
         return false;
     list->left--;
     return format_get(&list->reader, record, ret_record);
+}
+
+/* ---- other versions ---- */
+
+static bool is_in_version(const struct format_member *member, uint16_t version)
+{
+    return member->size && (member->kind != FORMAT_SINCE || member->min <= version);
+}
+
+static bool convert_members(struct wire_reader *body, struct format_version from,
+                            struct format_version to, void *value, struct buffer *into)
+{
+    const struct format_member *member;
+    for (member = from.format->members; is_in_version(member, from.version); member++)
+        if (!member_get(body, member, value))
+            return false;
+    for (member = to.format->members; is_in_version(member, to.version); member++)
+        member_put(into, member, value);
+    return true;
+}
+
+int format_convert(struct wire_reader body, struct format_version from, struct format_version to,
+                   const void *defaults, struct buffer *into)
+{
+    void *value = memory_new_zeroed(1, to.format->struct_bytes + FORMAT_RECORD_BYTES_MAX);
+    if (defaults)
+        memcpy(value, defaults, to.format->struct_bytes);
+    into->length = 0;
+    bool is_valid = convert_members(&body, from, to, value, into);
+    from.format = from.format->record;
+    to.format = to.format->record;
+    if (to.format) {
+        uint32_t count = wire_get_u32(&body);
+        wire_put_u32(into, count);
+        for (; is_valid && count; count--)
+            is_valid =
+                convert_members(&body, from, to, memset(value, 0, to.format->struct_bytes), into);
+    }
+    free(value);
+    return is_valid && wire_finished(&body) ? 0 : -EPROTO;
 }

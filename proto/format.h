@@ -10,7 +10,11 @@
  *
  * Some messages also have a list: the number of its records (4 bytes), followed by the records,
  * which have a format of their own. A decoder checks the complete message before it returns anything
- * (invariant 9). */
+ * (invariant 9).
+ *
+ * The formats of local reads and status may grow, and so may their records: the members after the row
+ * SINCE(version) were added with that MESSAGES_VERSION. Only format_convert leaves them out; all other
+ * functions use all members. */
 #pragma once
 
 #include "common/buffer.h"
@@ -26,8 +30,9 @@ enum format_kind {
     FORMAT_TEXT,
     FORMAT_BYTES,
     FORMAT_BLOB,
-    FORMAT_COPY, /* a blob that is copied into an array */
-    FORMAT_REST, /* all remaining bytes */
+    FORMAT_COPY,  /* a blob that is copied into an array */
+    FORMAT_REST,  /* all remaining bytes */
+    FORMAT_SINCE, /* no member: those that follow were added with the version in `min` */
 };
 
 struct format_member {
@@ -168,3 +173,14 @@ uint32_t format_count(const struct buffer *message, const struct format *format)
 int format_decode_list(struct wire_reader *body, const struct format *format, void *ret_head,
                        struct message_list *ret_list);
 bool format_next(struct message_list *list, const struct format *record, void *ret_record);
+
+/* A format without the members that were added after this version. */
+struct format_version {
+    const struct format *format;
+    uint16_t version;
+};
+/* Replaces the content of `into` by the same message in another format of the same structs. The members
+ * that `from` lacks are those of `defaults`, and zeros in records or if it is NULL. Returns 0 or
+ * -EPROTO. */
+int format_convert(struct wire_reader body, struct format_version from, struct format_version to,
+                   const void *defaults, struct buffer *into);

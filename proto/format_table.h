@@ -50,6 +50,13 @@
 #define REST(type, name, least)                                                                    \
     FORMAT_ROW(type, name, .kind = FORMAT_REST, FORMAT_LENGTH(type, name), .min = least)
 
+/* The members that follow were added with this MESSAGES_VERSION. An older process does not get them, and
+ * in its messages they are 0. Only for the messages in convert/convert.c. */
+#define SINCE(version)                                                                             \
+    {                                                                                              \
+        .kind = FORMAT_SINCE, .size = 1, .min = (version)                                          \
+    }
+
 /* The only member of a message that is one number. */
 #define NUMBER_UP_TO(most)                                                                         \
     {                                                                                              \

@@ -15,6 +15,7 @@ proto_sources = files(
   'commands/work.c',
   'contracts/applied_file.c',
   'contracts/backup_file.c',
+  'convert/convert.c',
   'raft/apply.c',
   'raft/members.c',
   'raft/peer.c',

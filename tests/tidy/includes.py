@@ -14,7 +14,8 @@ import sys
 
 COMMON = ["common", "common/config", "common/process"]
 CONTRACTS = "proto/contracts"
-PROTO = ["proto", "proto/commands", "proto/raft", "proto/reads", "proto/status", CONTRACTS]
+PROTO = ["proto", "proto/commands", "proto/raft", "proto/reads", "proto/status", "proto/previous", "proto/convert",
+         CONTRACTS]
 MESSAGES = [*COMMON, "common/bus", *PROTO]
 SHELL = ["repl/client", "repl/commands", "common", "common/config", CONTRACTS]
 ALLOWED = {
@@ -27,6 +28,8 @@ ALLOWED = {
     "proto/commands": ["proto", "proto/raft", *COMMON],
     "proto/reads": ["proto", "common"],
     "proto/status": ["proto", "proto/raft", *COMMON],
+    "proto/previous": ["proto", "proto/commands", "proto/raft", "proto/reads", "proto/status", "common"],
+    "proto/convert": ["proto", "proto/commands", "proto/reads", "proto/status", "proto/previous"],
     CONTRACTS: ["common"],
     "storaged/tree": ["common"],
     "storaged/history": ["storaged/tree", *MESSAGES],
@@ -169,11 +172,19 @@ def private_uses(texts):
                 yield f"{file} belongs to {part_of(file)}, but uses {used} of {' or '.join(sorted(parts))}"
 
 
+def frozen_formats(texts):
+    """Only local reads and status may get members. test_convert checks each message in their folders."""
+    for file, text in texts.items():
+        if re.search(r"\bSINCE\(\d", text) and not file.startswith(("proto/reads/", "proto/status/", "tests/")):
+            yield f"{file} uses SINCE, but commands, files and messages between nodes are frozen"
+
+
 def main():
     root = sys.argv[1]
     texts = sources(root)
     errors = [f"ALLOWED does not say what {folder}/ may include" for folder in missing(root)]
     errors += private_uses(texts)
+    errors += frozen_formats(texts)
     graph = {module(file): set() for file in texts}
     for file, text in texts.items():
         folder = os.path.dirname(file)

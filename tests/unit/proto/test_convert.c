@@ -1,0 +1,105 @@
+/* Formats that grow, and the conversion of messages for a daemon of the previous release. */
+#include "tests/unit/unit.h"
+
+#include "proto/convert/convert.h"
+#include "tests/lib/message_formats.h"
+
+struct grown {
+    uint32_t first, second;
+    char third[8];
+};
+
+static const struct format grown_record_format = {
+    sizeof(struct grown),
+    MEMBERS(MEMBER(grown, first), SINCE(8), MEMBER(grown, second), SINCE(9), MEMBER(grown, third))};
+static const struct format grown_format = {
+    sizeof(struct grown), MEMBERS(MEMBER(grown, first), SINCE(9), MEMBER(grown, second)),
+    .record = &grown_record_format};
+
+static int convert_grown(const struct buffer *message, uint16_t from, uint16_t to,
+                         struct buffer *into)
+{
+    return format_convert(wire_reader_of(message->bytes, message->length),
+                          (struct format_version){&grown_format, from},
+                          (struct format_version){&grown_format, to}, NULL, into);
+}
+
+static void check_members_of(uint16_t version)
+{
+    static const size_t lengths[] = {[7] = 16, [8] = 24, [9] = 42};
+    struct buffer message = {0}, sent = {0}, received = {0};
+    struct grown head, record;
+    struct message_list list;
+    format_begin(&message, &grown_format, NULL);
+    format_add(&message, &grown_format, &(struct grown){3, 4, "abc"});
+    format_add(&message, &grown_format, &(struct grown){3, 4, "abc"});
+    format_finish(&message, &grown_format, &(struct grown){1, 2});
+    ck_assert_int_eq(convert_grown(&message, 9, version, &sent), 0);
+    ck_assert_uint_eq(sent.length, lengths[version]);
+    ck_assert_int_eq(convert_grown(&sent, version, 9, &received), 0);
+    struct wire_reader body = wire_reader_of(received.bytes, received.length);
+    ck_assert_int_eq(format_decode_list(&body, &grown_format, &head, &list), 0);
+    ck_assert_uint_eq(head.first, 1);
+    ck_assert_uint_eq(head.second, version >= 9 ? 2 : 0);
+    ck_assert_uint_eq(list.left, 2);
+    while (format_next(&list, &grown_record_format, &record)) {
+        ck_assert_uint_eq(record.first, 3);
+        ck_assert_uint_eq(record.second, version >= 8 ? 4 : 0);
+        ck_assert_str_eq(record.third, version >= 9 ? "abc" : "");
+    }
+    wire_put_u8(&sent, 0);
+    ck_assert_int_eq(convert_grown(&sent, version, 9, &received), -EPROTO);
+    for (sent.length--; sent.length--;)
+        ck_assert_int_eq(convert_grown(&sent, version, 9, &received), -EPROTO);
+    buffer_free(&message);
+    buffer_free(&sent);
+    buffer_free(&received);
+}
+
+START_TEST(test_members_of_later_versions_are_left_out_and_read_as_zeros)
+{
+    for (uint16_t version = 7; version <= 9; version++)
+        check_members_of(version);
+}
+END_TEST
+
+/* The version that has added the last members; 0: the format has not grown. */
+static uint64_t last_version(const struct format *format)
+{
+    uint64_t version = 0;
+    for (const struct format_member *member = format->members; member->size; member++) {
+        if (member->kind != FORMAT_SINCE)
+            continue;
+        ck_assert_uint_gt(member->min, version);
+        ck_assert_uint_le(member->min, MESSAGES_VERSION);
+        version = member->min;
+    }
+    return version;
+}
+
+static bool is_local_read_or_status(const struct proto_entry *entry)
+{
+    bool is_status = strstr(entry->name, "STATUS");
+    enum proto_role caller = entry->kind == PROTO_KIND_CALL ? entry->from : entry->to;
+    enum proto_role callee = entry->kind == PROTO_KIND_CALL ? entry->to : entry->from;
+    return entry->kind != PROTO_KIND_CAST && caller == PROTO_ROLE_HTTPD &&
+           (callee == PROTO_ROLE_STORAGED || (callee == PROTO_ROLE_RAFTD && is_status));
+}
+
+/* The test `includes` checks that commands and files do not grow. */
+START_TEST(test_only_local_reads_and_status_grow)
+{
+    for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
+        const struct format *format = message_formats[entry->number];
+        bool has_grown = last_version(format) || (format->record && last_version(format->record));
+        if (!has_grown && !extensible_format(entry->number))
+            continue;
+        ck_assert_msg(is_local_read_or_status(entry), "%s is frozen", entry->name);
+        ck_assert_msg(extensible_format(entry->number) == format,
+                      "%s is not in proto/convert/convert.c", entry->name);
+    }
+}
+END_TEST
+
+UNIT_MAIN("convert", test_members_of_later_versions_are_left_out_and_read_as_zeros,
+          test_only_local_reads_and_status_grow)
