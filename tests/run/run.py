@@ -13,6 +13,7 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CORES = len(os.sched_getaffinity(0))
+FAILURE_LINES = 25  # of each failed test, repeated above the totals, because CI may keep only the end of the output
 BUILDS = {"build": [], "build-sanitize": ["-Dsanitize=true", "-Dfault_points=true"]}
 
 
@@ -72,8 +73,13 @@ def outcome_of(test):
     return ("passed with skips" if reasons else "passed"), reasons
 
 
-def run_part(name, part):
-    """Returns the outcome, its reason and the name of each test."""
+def ending_of(test):
+    lines = (test["stdout"] + test.get("stderr", "")).splitlines()
+    return "\n".join([f"---- {test['name']} ended with:", *lines[-FAILURE_LINES:]])
+
+
+def run_part(name, part, endings):
+    """Returns the outcome, its reason and the name of each test. Adds the last lines of failures to `endings`."""
     logs = ROOT / part.build / "meson-logs"
     for log in logs.glob(f"{name}-*"):
         log.unlink()
@@ -85,6 +91,7 @@ def run_part(name, part):
         *(f"--no-suite={suite}" for suite in part.without.split()), "conuredb:")
     tests = [json.loads(line) for log in logs.glob(f"{name}-*.json") for line in log.read_bytes().splitlines()]
     results = [(*outcome_of(test), test["name"].split(" / ")[-1]) for test in tests]
+    endings += [ending_of(test) for test in tests if outcome_of(test)[0] == "failed"]
     if not tests or not (is_ok or any(result[0] == "failed" for result in results)):
         results.append(("failed", "its tests could not be built or run", name))
     return results
@@ -110,14 +117,15 @@ def parse():
 
 def main():
     began, totals, lines = time.monotonic(), collections.Counter(passed=0, failed=0, skipped=0), []
+    endings = []
     for name in parse():
         part_began = time.monotonic()
-        results = run_part(name, PARTS[name])
+        results = run_part(name, PARTS[name], endings)
         totals.update(outcome for outcome, _, _ in results)
         lines.append(f"{name}: {len(results)} tests in {time.monotonic() - part_began:.0f} s")
         lines += [f"    {outcome}: {test}: {why}" for outcome, why, test in sorted(results) if outcome != "passed"]
     counts = ", ".join(f"{count} {outcome}" for outcome, count in totals.items())
-    print("", *lines, f"{counts} in {time.monotonic() - began:.0f} s", sep="\n")
+    print("", *endings, "", *lines, f"{counts} in {time.monotonic() - began:.0f} s", sep="\n")
     return 1 if totals["failed"] else 0
 
 

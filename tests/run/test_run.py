@@ -23,6 +23,7 @@ class Run(unittest.TestCase):
                       for name, text in tests.items()) + more)
         done = subprocess.run(UNUSUAL, shell=True, cwd=root, capture_output=True, text=True)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        self.output = done.stdout
         return done.stdout.split("\nquick: ")[-1].rsplit(" in ", 1)[0].splitlines()[1:]
 
     def test_environment_is_reset(self):
@@ -34,6 +35,10 @@ class Run(unittest.TestCase):
         lines = self.summary(1, a="exit 1", b="echo skipped: no disk; exit 77", c="echo skipped: no root >&2")
         self.assertEqual(lines, ["    failed: a: FAIL", "    passed with skips: c: no root", "    skipped: b: no disk",
                                  "0 passed, 1 failed, 1 skipped, 1 passed with skips"])
+
+    def test_output_of_a_failure_is_repeated_at_the_end(self):
+        self.summary(1, a="seq 100; echo the reason >&2; exit 1", b="echo fine")
+        self.assertRegex(self.output, r"---- a ended with:\n77\n(\d+\n){23}the reason\n\nquick: ")
 
     def test_failed_build_is_a_failure(self):
         self.assertEqual(self.summary(1, "error('broken')", a="true")[-1], "0 passed, 1 failed, 0 skipped")
