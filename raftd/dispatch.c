@@ -243,8 +243,7 @@ static int raftd_on_hello(void *context, struct wire_reader *body, uint32_t *ret
     if (code)
         return code;
     *ret_peer = (uint32_t)peer.role;
-    if (peer.version_max >= APPLY_AND_ANSWER_SINCE)
-        bus_server_name_client(raftd->server, peer.boot_epoch);
+    bus_server_name_client(raftd->server, peer.boot_epoch);
     node_state_on_hello(&raftd->node_state, &peer);
     lease_barrier_on_hello(raftd->lease_barrier, &peer);
     hello_encode(welcome, &raftd->hello);

@@ -116,8 +116,8 @@ static void send_to(struct nodes *nodes, uint64_t member, struct informed *infor
     unsigned count;
     const struct node_sample *samples =
         samples_after(nodes->samples, self, is_informed ? UINT64_MAX : 0, &count);
-    if (peers_version(raftd->peers, member) < NODE_SAMPLE_SINCE)
-        return; /* it is not connected, or does not know the message */
+    if (!peers_version(raftd->peers, member))
+        return; /* it is not connected */
     node_samples_begin(&nodes->message);
     for (unsigned i = is_informed ? count - 1 : 0; i < count; i++)
         node_samples_add(&nodes->message, &samples[i]);

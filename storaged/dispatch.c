@@ -259,7 +259,6 @@ PASS_TO(backups, backups_on_close)
 PASS_TO(exports, exports_on_request)
 PASS_TO(exports, exports_on_close)
 PASS_TO(install, install_on_request)
-PASS_TO(expiry, expiry_on_expired)
 PASS_TO(expiry, expiry_on_poll)
 PASS_TO(expiry, expiry_on_use)
 PASS_TO(expiry, expiry_on_list)
@@ -294,7 +293,6 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_WATCH] = pass_to_watches_on_request,
     [PROTO_FOLLOW] = pass_to_watches_on_request,
     [PROTO_EVENTS] = pass_to_watches_on_request,
-    [PROTO_EXPIRED] = pass_to_expiry_on_expired,
     [PROTO_LEASE_POLL] = pass_to_expiry_on_poll,
     [PROTO_LEASE_USE] = pass_to_expiry_on_use,
     [PROTO_LEASE_LIST_USE] = pass_to_expiry_on_list,
@@ -345,8 +343,6 @@ static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *
         code = hello_check_process(&peer, bus_server_greeting_pid(storaged->server), error);
     if (code)
         return code;
-    if (peer.role == PROTO_ROLE_RAFTD && peer.version_max < APPLIED_FILE_SINCE)
-        catch_up_skip(&storaged->catch_up, "raftd is of an earlier release");
     if (peer.role == PROTO_ROLE_HTTPD && catch_up_is_pending(&storaged->catch_up)) {
         storaged->has_deferred_fronts = true;
         return -EINPROGRESS;

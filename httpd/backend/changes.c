@@ -33,8 +33,7 @@ static void on_reply(void *context, unsigned status, struct wire_reader *reply)
 static void ask(struct changes *changes, struct feed_read *read)
 {
     struct front *front = changes->front;
-    bool follows = changes->call->type == PROTO_EVENTS && read->follows &&
-                   front->upstreams[UPSTREAM_STORAGED].version_max >= WATCH_FOLLOW_SINCE;
+    bool follows = changes->call->type == PROTO_EVENTS && read->follows;
     read->watch.wait_ms = read->waits ? HTTPD_WATCH_BEAT_MS : 0;
     question_ask(front, &(struct question_options){
                             .type = follows ? PROTO_FOLLOW : changes->call->type,

@@ -73,7 +73,7 @@ struct front {
     void (*on_upstream_up)(struct front *front, enum upstream_peer peer);
     struct pulse pulse;
     struct liveness *liveness;
-    struct node_state node_state;           /* the newest of raftd; zeros: it sends none */
+    struct node_state node_state;           /* the newest of raftd; zeros: there is none yet */
     struct availability_reply availability; /* the newest of raftd (availability_watch.h) */
     struct question *availability_question; /* waits in raftd until there is news */
     /* raftd forwards requests to the leader: because of follower_mode or always_forwards, because

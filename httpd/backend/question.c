@@ -224,13 +224,6 @@ static bool is_repeated(const struct question *question, const struct wire_reade
            wire_load_u16(reply->at) == PROTO_STATUS_BUSY;
 }
 
-/* An older leader refuses the message with the status that a new one has in its reply (propose.h). */
-static bool is_too_new(const struct question_row *row, uint16_t status)
-{
-    return (row->call == PROTO_PROPOSE_SINCE || row->call == PROTO_MEMBER_EDIT) &&
-           status == PROTO_STATUS_BAD_REQUEST;
-}
-
 static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct wire_reader *body)
 {
     struct question *question = context;
@@ -244,7 +237,7 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
         logger_warning("call_refused", "message=%s peer=%s status=%s",
                        proto_entry_of(row->call)->name, upstream_name(row->peer),
                        proto_status_name(status));
-        end(question, is_too_new(row, status) ? status : PROTO_STATUS_UNAVAILABLE, NULL);
+        end(question, PROTO_STATUS_UNAVAILABLE, NULL);
     } else if (bus_end != BUS_REPLIED || type != row->reply) {
         end(question, lost_status(question, bus_end == BUS_TIMED_OUT), NULL);
     } else if (is_repeated(question, body)) {
@@ -354,11 +347,6 @@ void questions_at_turn_end(struct front *front)
 bool question_is_possible(const struct front *front, uint16_t type)
 {
     return is_possible(front, row_of(type));
-}
-
-unsigned question_count(const struct front *front, uint16_t type)
-{
-    return queue_of(front, row_of(type))->in_flight;
 }
 
 /* ---- life ---- */

@@ -16,7 +16,6 @@ struct question;
  * and the status says why:
  *   BUSY         its time was over before it was sent
  *   UNAVAILABLE  the other process is not connected, or has refused the message: nothing was done
- *   BAD_REQUEST  only for PROPOSE_SINCE: the leader is of an earlier release, which refuses it
  *   TIMEOUT      there was no reply in time, but nothing was to be changed
  *   UNKNOWN      it was sent, and something may have been changed */
 typedef void question_fn(void *context, unsigned status, struct wire_reader *body);
@@ -43,8 +42,6 @@ void question_expire(struct question *question);
 /* Whether a question of this type would be sent at once. Otherwise callers that combine requests in
  * one message collect more of them. */
 bool question_is_possible(const struct front *front, uint16_t type);
-/* How many questions of this type are in flight. */
-unsigned question_count(const struct front *front, uint16_t type);
 
 struct questions *questions_new(void);
 /* To be called after upstreams_close. */

@@ -59,8 +59,6 @@ static int on_welcome(void *context, struct wire_reader *body, uint64_t *ret_epo
     }
     *ret_epoch = peer.boot_epoch;
     upstream->version_max = peer.version_max;
-    if (upstream->peer == UPSTREAM_RAFTD && peer.version_max < NODE_STATE_SINCE)
-        upstream->front->node_state = (struct node_state){0};
     return 0;
 }
 

@@ -24,9 +24,7 @@ unsigned views_count(const struct front *front)
 static bool is_full(const struct front *front)
 {
     unsigned count = views_count(front);
-    return count >= LIMIT_SCANS_MIN &&
-           (front->upstreams[UPSTREAM_STORAGED].version_max < SCAN_SEEK_SINCE ||
-            (count + 1) * share_count_processes() > LIMIT_SCANS_MAX);
+    return count >= LIMIT_SCANS_MIN && (count + 1) * share_count_processes() > LIMIT_SCANS_MAX;
 }
 
 static bool has_its_share(const struct request *request)

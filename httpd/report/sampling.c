@@ -90,11 +90,10 @@ void sampling_add_clients(struct node_sample *sample)
 
 /* ---- storaged ---- */
 
-/* An earlier raftd does not know the message, and would log a warning. */
 static void send_sample(struct sampling *sampling)
 {
     const struct upstream *raftd = &sampling->front->upstreams[UPSTREAM_RAFTD];
-    if (raftd->client && raftd->version_max >= NODE_SAMPLE_SINCE) /* else there is a gap */
+    if (raftd->client) /* else there is a gap */
         (void)bus_cast(raftd->client, PROTO_SAMPLE, node_sample_message(&sampling->sample));
 }
 

@@ -89,8 +89,6 @@ const struct format lease_ok_format = {
             MEMBER(lease_reply, keys_count)),
     .record = &key_format};
 
-const struct format expired_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT64_MAX))};
-
 const struct format lease_poll_format = {
     sizeof(struct lease_poll),
     MEMBERS(MEMBER(lease_poll, leadership), MEMBER(lease_poll, index_min),

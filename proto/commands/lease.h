@@ -12,10 +12,7 @@
  *
  * LEASE_POLL: raftd asks its storaged for commands to propose. LEASE_POLLED has the format of
  * PROPOSE (propose.h): a REVOKE for each expired lease, SAVE_DEADLINES, and a FORGET if stored
- * results are old (once.h). It may be empty: each call proves that renewals can be served.
- *
- * EXPIRED is the same for a daemon of 0.3. It contains only the leadership, and EXPIRED_OK is never
- * empty. */
+ * results are old (once.h). It may be empty: each call proves that renewals can be served. */
 #pragma once
 
 #include "common/buffer.h"
@@ -103,7 +100,6 @@ struct lease_key {
 };
 LIST_FORMAT(lease_ok, lease_reply, lease_key)
 
-#define LEASE_POLL_SINCE 7u /* the MESSAGES_VERSION that has added it */
 struct lease_poll {
     uint64_t leadership;
     uint64_t index_min;  /* covers all earlier reports; storaged must have applied it */
@@ -111,5 +107,3 @@ struct lease_poll {
     uint32_t key_budget; /* key_budget.h */
 };
 MESSAGE_FORMAT(lease_poll, lease_poll)
-
-NUMBER_FORMAT(expired)

@@ -10,8 +10,6 @@
 
 #include <stdint.h>
 
-#define APPLIED_FILE_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added it */
-
 struct applied_entry {
     uint64_t index, term; /* zeros: none */
 };

@@ -60,8 +60,6 @@ LIST_FORMAT(applied, applied_head, applied_result)
  * reply also contains the results, because raftd sends those of the other calls: a front end may not be
  * connected to storaged, or not all of its entries may have been applied. raftd sends it, also
  * without calls, whenever it has proposals: results of APPLY may lack their records (eval.h). */
-#define APPLY_AND_ANSWER_SINCE                                                                     \
-    6u /* the MESSAGES_VERSION of the first release with these messages */
 
 struct waiting_call {
     uint64_t front;       /* the boot epoch in the HELLO of the front end */
@@ -92,5 +90,5 @@ struct call_result {
 MESSAGE_FORMAT(call_result, call_result)
 
 /* While one entry takes long, storaged sends the empty APPLYING so often, as long as it makes progress.
- * Otherwise raftd would think that it hangs. A raftd of 0.3 ignores it. */
+ * Otherwise raftd would think that it hangs. */
 #define APPLYING_MS 100u

@@ -110,5 +110,4 @@ struct peer_moved {
 MESSAGE_FORMAT(peer_moved, peer_moved)
 
 /* The leader asks a member for the list in its members_file with MEMBER_LIST, which is empty. */
-#define MEMBER_LIST_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added it */
 MESSAGE_FORMAT(member_list_ok, member_list)

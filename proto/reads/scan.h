@@ -79,7 +79,6 @@ MESSAGE_FORMAT(list_open, scan_open)
 MESSAGE_FORMAT(records_open, scan_open)
 MESSAGE_FORMAT(lease_keys_open, scan_open)
 MESSAGE_FORMAT(records_seek, scan_open)
-#define SCAN_SEEK_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added RECORDS_SEEK */
 
 struct scan_next {
     uint64_t scan;

@@ -41,7 +41,6 @@ struct watch {
 };
 MESSAGE_FORMAT(watch, watch)
 MESSAGE_FORMAT(events, watch)
-#define WATCH_FOLLOW_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added FOLLOW */
 /* Whether the key passes the filter. */
 bool watch_accepts(const struct watch *watch, const uint8_t *key, size_t key_bytes);
 /* A copy whose keys are in `into`, which has space for `key_bytes` and `end_bytes`. */

@@ -53,7 +53,6 @@ MESSAGE_FORMAT(availability_ok, availability_reply)
 
 /* raftd sends NODE_STATE without a call: after WELCOME, when it first knows an applied index, and whenever
  * a member of the struct other than the indexes changes. */
-#define NODE_STATE_SINCE 7u /* the MESSAGES_VERSION (hello.h) that has added it */
 struct node_state {
     uint64_t cluster; /* the first 8 bytes of its id, as a big-endian number; 0: none */
     uint64_t term;

@@ -10,8 +10,6 @@
 
 /* Often enough for a plot, and too rarely to cost anything. */
 #define NODE_SAMPLE_MS 5000u
-/* The MESSAGES_VERSION (hello.h) that has added these messages. */
-#define NODE_SAMPLE_SINCE 6u
 
 enum node_requests {
     NODE_READS,

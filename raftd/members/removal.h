@@ -14,7 +14,7 @@
 #include "raftd/disk/membership.h"
 
 enum list_answer {
-    LIST_SILENT, /* the member is down, or runs an earlier release */
+    LIST_SILENT, /* the member is down */
     LIST_SAME,   /* as that of the leader */
     LIST_OTHER,  /* or it has no valid file */
 };

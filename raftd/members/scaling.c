@@ -120,7 +120,7 @@ static void begin_round(struct scaling *scaling)
         round->questions[i] = (struct question){scaling, i};
         if (number == raft->self)
             round->answers[i] = LIST_SAME;
-        else if (peers_version(options->peers, number) >= MEMBER_LIST_SINCE)
+        else if (peers_version(options->peers, number))
             round->running += !peers_call_small(options->peers, number, PROTO_MEMBER_LIST, &empty,
                                                 loop_now_ms(options->loop) + SCALING_ANSWER_MS_MAX,
                                                 on_answer, &round->questions[i]);

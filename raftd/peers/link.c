@@ -261,11 +261,10 @@ static void send_clock(struct peer *peer)
     buffer_free(&body);
 }
 
-/* The member's version can rise during a connection, when its storaged is upgraded. */
 static void send_etcd_port(struct peer *peer)
 {
     struct peer_link *link = &peer->links[CONTROL];
-    if (!link->has_sent_port && peer->version_max >= MEMBER_TRAITS_SINCE)
+    if (!link->has_sent_port)
         link->has_sent_port = !bus_cast(link->client, PROTO_ETCD_PORT,
                                         peer_etcd_port_message(peer->peers->self.etcd_port));
 }

@@ -362,8 +362,6 @@ static void feed_begin_apply(struct feed *feed)
 static void feed_begin_apply_and_answer(struct feed *feed, uint64_t commit_index)
 {
     feed_begin_apply(feed);
-    if (feed->storaged.version_max < APPLY_AND_ANSWER_SINCE)
-        return;
     proposals_list_calls(feed->options.proposals, feed->next_index, commit_index, &feed->waiting);
     if (proposals_is_empty(feed->options.proposals))
         return;

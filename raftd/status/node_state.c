@@ -4,7 +4,7 @@
 
 void node_state_on_hello(struct node_state_sender *sender, const struct hello *peer)
 {
-    if (peer->role != PROTO_ROLE_HTTPD || peer->version_max < NODE_STATE_SINCE)
+    if (peer->role != PROTO_ROLE_HTTPD)
         return;
     sender->has_new_front = true;
     for (unsigned i = 0; i < sender->count; i++)

@@ -36,9 +36,9 @@ struct expiry {
     struct loop_timer due_timer;
     uint64_t loaded_id; /* older leases have a countdown */
     struct loop_timer load_timer;
-    uint16_t report_type; /* of the reply that raftd waits for; 0: it does not wait */
-    uint32_t key_budget;  /* in its last poll */
-    uint64_t asked_ms;    /* when it asked last, or when the leadership began */
+    bool is_polled;      /* raftd waits for a report */
+    uint32_t key_budget; /* in its last poll */
+    uint64_t asked_ms;   /* when it asked last, or when the leadership began */
     /* The applied index when the last minute began, and in the minutes before; 0: not known. */
     uint64_t noted[EXPIRY_RESULT_MINUTES + 1];
     struct loop_timer minute_timer, forget_timer;
@@ -73,7 +73,7 @@ static void request_barrier(void *context)
 /* Call this when a lease may be due earlier than before. */
 static void schedule(struct expiry *expiry)
 {
-    if (expiry->report_type) {
+    if (expiry->is_polled) {
         uint64_t report_ms = lease_times_schedule(expiry->times, expiry->report_ms);
         if (report_ms != expiry->report_ms)
             loop_timer_set(expiry->loop, &expiry->due_timer, report_ms, report, expiry);
@@ -89,21 +89,11 @@ static void note_barrier(struct expiry *expiry)
     lease_times_on_barrier(expiry->times, has_barriers ? expiry->passed_ms : UINT64_MAX);
 }
 
-static void on_poll(struct expiry *expiry, uint16_t report_type, bool may_save)
-{
-    expiry->report_type = report_type;
-    expiry->report_ms = UINT64_MAX;
-    lease_times_on_poll(expiry->times, may_save);
-    note_barrier(expiry);
-    schedule(expiry);
-}
-
 static void report(void *context)
 {
     struct expiry *expiry = context;
     struct buffer command = {0};
-    uint16_t type = expiry->report_type;
-    if (!type)
+    if (!expiry->is_polled)
         return;
     loop_timer_cancel(expiry->loop, &expiry->due_timer);
     propose_begin(&expiry->reply);
@@ -113,11 +103,8 @@ static void report(void *context)
     }
     lease_times_report(expiry->times, expiry->key_budget, &expiry->reply);
     expiry->has_old_results = false;
-    expiry->report_type = 0;
-    if (type == PROTO_EXPIRED_OK && !format_count(&expiry->reply, &propose_format))
-        on_poll(expiry, type, false);
-    else
-        bus_reply(&expiry->route, type, &expiry->reply);
+    expiry->is_polled = false;
+    bus_reply(&expiry->route, PROTO_LEASE_POLLED, &expiry->reply);
     buffer_clear(&expiry->reply, LIMIT_BATCH_BYTES_SOFT);
     request_barrier(expiry);
 }
@@ -176,9 +163,9 @@ static void on_lease(void *context, uint64_t id, uint64_t ttl_ms)
 void expiry_reset(struct expiry *expiry)
 {
     lease_times_reset(expiry->times);
-    if (expiry->report_type == PROTO_LEASE_POLLED)
+    if (expiry->is_polled)
         report_nothing(expiry, &expiry->route);
-    expiry->report_type = 0;
+    expiry->is_polled = false;
     loop_timer_cancel(expiry->loop, &expiry->due_timer);
     loop_timer_cancel(expiry->loop, &expiry->barrier_timer);
     loop_timer_cancel(expiry->loop, &expiry->load_timer);
@@ -223,14 +210,18 @@ static void set_leadership(struct expiry *expiry, uint64_t leadership)
 
 /* ---- messages ---- */
 
-static void await_report(struct expiry *expiry, const struct bus_route *route, uint16_t type,
+static void await_report(struct expiry *expiry, const struct bus_route *route,
                          const struct lease_poll *poll)
 {
     set_leadership(expiry, poll->leadership);
     expiry->route = *route;
     expiry->key_budget = poll->key_budget;
     expiry->asked_ms = clock_monotonic_ms();
-    on_poll(expiry, type, poll->may_save);
+    expiry->is_polled = true;
+    expiry->report_ms = UINT64_MAX;
+    lease_times_on_poll(expiry->times, poll->may_save);
+    note_barrier(expiry);
+    schedule(expiry);
     if (expiry->has_old_results)
         report(expiry);
 }
@@ -252,7 +243,7 @@ static void answer_poll(void *context, struct bus_request *request, bool in_time
         poll.leadership < expiry->leadership)
         report_nothing(expiry, &request->route);
     else
-        await_report(expiry, &request->route, PROTO_LEASE_POLLED, &poll);
+        await_report(expiry, &request->route, &poll);
 }
 
 int expiry_on_poll(struct expiry *expiry, struct bus_request *request)
@@ -262,15 +253,6 @@ int expiry_on_poll(struct expiry *expiry, struct bus_request *request)
     int code = lease_poll_decode(&body, &poll);
     if (!code)
         when_applied(expiry, request, poll.index_min, answer_poll);
-    return code;
-}
-
-int expiry_on_expired(struct expiry *expiry, struct bus_request *request)
-{
-    struct lease_poll poll = {0};
-    int code = expired_decode(&request->body, &poll.leadership);
-    if (!code)
-        await_report(expiry, &request->route, PROTO_EXPIRED_OK, &poll);
     return code;
 }
 
@@ -463,7 +445,7 @@ void expiry_free(struct expiry *expiry)
 {
     if (!expiry)
         return;
-    expiry->report_type = 0; /* the connection may be gone */
+    expiry->is_polled = false; /* the connection may be gone */
     expiry_reset(expiry);
     lease_times_free(expiry->times);
     buffer_free(&expiry->reply);

@@ -28,9 +28,8 @@ struct expiry *expiry_new(struct loop *loop, struct store *store, struct wait_qu
 void expiry_free(struct expiry *expiry);
 /* Another store has replaced the one that is known. */
 void expiry_reset(struct expiry *expiry);
-/* Answer LEASE_POLL, EXPIRED, LEASE_USE (proto/commands/lease.h) and LEASE_LIST_USE. Return 0 or -EPROTO. */
+/* Answer LEASE_POLL, LEASE_USE (proto/commands/lease.h) and LEASE_LIST_USE. Return 0 or -EPROTO. */
 int expiry_on_poll(struct expiry *expiry, struct bus_request *request);
-int expiry_on_expired(struct expiry *expiry, struct bus_request *request);
 int expiry_on_use(struct expiry *expiry, struct bus_request *request);
 int expiry_on_list(struct expiry *expiry, struct bus_request *request);
 /* The same for RENEW_USE and LEASE_DUE (proto/raft/renewal.h). */

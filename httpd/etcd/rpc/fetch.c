@@ -56,13 +56,6 @@ static void forget(struct fetch_range *range)
     count_memory(range);
 }
 
-/* During an upgrade, storaged may be of the release before. Ranges must then fit into memory. */
-static bool can_measure(const struct fetch_range *range)
-{
-    return range->selection.field &&
-           range->fetch->front->upstreams[UPSTREAM_STORAGED].version_max >= SCAN_SEEK_SINCE;
-}
-
 /* Whether the chunk that has just arrived may stay. That of a single range is sent first, whereas
  * those of several ranges are held while others are read (budget.h). */
 static bool may_keep(const struct fetch_range *range)
@@ -86,17 +79,13 @@ static bool may_keep_more(const struct fetch_range *range)
            (range->held < bytes_soft && budget_has_spare(&fetch->request->claim, 0));
 }
 
-/* Decides after each chunk whether the range goes on in memory. Returns a PROTO_STATUS. */
-static unsigned keep_or_measure(struct fetch_range *range)
+/* Decides after each chunk whether the range goes on in memory. One that is not for a response must. */
+static void keep_or_measure(struct fetch_range *range)
 {
     struct selection *selection = &range->selection;
-    if (!can_measure(range)) {
+    if (!selection->field) {
         count_memory(range);
-        if (!selection->field || (selection->state != SELECTION_MEASURING &&
-                                  budget_admits(&range->fetch->request->claim, 0)))
-            return PROTO_STATUS_OK;
-        request_overrun(range->fetch->request, OVERRUN_RESPONSE_SIZE);
-        return PROTO_STATUS_BUSY;
+        return;
     }
     bool fits = may_keep(range);
     if (!fits)
@@ -105,7 +94,6 @@ static unsigned keep_or_measure(struct fetch_range *range)
     if (!fits || (selection->state == SELECTION_KEEPING && !may_keep_more(range)))
         selection_measure_rest(selection);
     count_memory(range);
-    return PROTO_STATUS_OK;
 }
 
 /* ---- the end ---- */
@@ -189,7 +177,9 @@ static unsigned take(struct fetch_range *range, struct chunk *chunk)
         return PROTO_STATUS_FORBIDDEN;
     if (!selection_take(&range->selection, &chunk->head, &chunk->records))
         return PROTO_STATUS_UNKNOWN;
-    return was_keeping ? keep_or_measure(range) : PROTO_STATUS_OK;
+    if (was_keeping)
+        keep_or_measure(range);
+    return PROTO_STATUS_OK;
 }
 
 static void ask_pass(struct fetch_range *range, uint8_t flags, struct question_options options)
@@ -197,7 +187,6 @@ static void ask_pass(struct fetch_range *range, uint8_t flags, struct question_o
     const struct fetch *fetch = range->fetch;
     uint8_t end[LIMIT_KEY_BYTES_CAP + 1];
     struct scan_open open = selection_begin_pass(&range->selection, end);
-    range->selection.window.is_unbounded = range->selection.field && !can_measure(range);
     open.flags |= flags;
     open.scan = fetch->view.scan;
     open.index_min = fetch->options.index_min;

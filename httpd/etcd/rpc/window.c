@@ -79,11 +79,10 @@ void window_add(struct window *window, const struct etcd_key_value *record, uint
     }
     window->records[window->count++] = record_copy(record);
     window->bytes += sizeof(*record) + own_bytes(record);
-    size_t bytes_max = window->is_unbounded ? SIZE_MAX : ETCD_SORT_WINDOW_BYTES;
-    if (window->count / 2 < wanted && window->bytes <= bytes_max)
+    if (window->count / 2 < wanted && window->bytes <= ETCD_SORT_WINDOW_BYTES)
         return;
     window_sort(window, wanted);
-    while (window->count > 1 && window->bytes > bytes_max / 4 * 3)
+    while (window->count > 1 && window->bytes > ETCD_SORT_WINDOW_BYTES / 4 * 3)
         drop_last(window);
 }
 

@@ -8,8 +8,7 @@ struct window {
     const struct etcd_range_request *range; /* has the order */
     struct etcd_key_value *records;
     size_t count, capacity, bytes;
-    size_t cut;        /* records after the first so many were left out; 0: none were */
-    bool is_unbounded; /* no second pass is possible, so the owner limits the memory */
+    size_t cut; /* records after the first so many were left out; 0: none were */
 };
 
 /* Records that are equal in this order follow that of their keys, as with etcd. */

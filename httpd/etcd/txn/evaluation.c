@@ -197,9 +197,7 @@ static void ask(struct txn_call *call, uint16_t type, uint32_t steps_max);
 static void on_evaluated(void *context, unsigned status, struct wire_reader *body)
 {
     struct txn_call *call = ((struct request *)context)->data;
-    if (status == PROTO_STATUS_BAD_REQUEST) /* storaged is of the release before */
-        call_fail(&call->call, &etcd_not_capable);
-    else if (status)
+    if (status)
         call_fail_status(&call->call, status);
     else if (body->left >= 2 && wire_load_u16(body->at) == PROTO_STATUS_AGAIN)
         ask(call, PROTO_EVALUATE_LONG, 0);

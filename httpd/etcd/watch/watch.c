@@ -42,8 +42,7 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
         return;
     }
     stream->revision = head.applied;
-    stream->compacted =
-        front->upstreams[UPSTREAM_STORAGED].version_max >= WATCH_FOLLOW_SINCE ? head.oldest : 0;
+    stream->compacted = head.oldest;
     feed_on_applied(front->feed, head.applied, changes_epoch(front));
     duplex_allow(&stream->duplex, stream->asked_bytes);
     feed_on_applied(front->feed, head.applied, changes_epoch(front));

@@ -347,7 +347,7 @@ void process_open(void)
     TAILQ_INIT(&sim.etcd.streams);
     TAILQ_INIT(&front->server.streaming);
     front->config = &config;
-    front->upstreams[UPSTREAM_STORAGED].version_max = WATCH_FOLLOW_SINCE;
+    front->upstreams[UPSTREAM_STORAGED].version_max = MESSAGES_VERSION;
     front->changes = changes_new(front, &call);
     struct feed_options tiny = {.reply = call.reply, .context = front->changes};
     tiny.cache_bytes_max = (size_t)256 << below(8);

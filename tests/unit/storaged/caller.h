@@ -60,10 +60,26 @@ UNUSED static struct wire_reader caller_call(struct caller *caller, uint16_t typ
 UNUSED static void caller_count_leases(struct caller *caller, uint64_t leadership)
 {
     struct buffer body = {0};
-    expired_encode(&body, leadership);
+    lease_poll_encode(&body, &(struct lease_poll){.leadership = leadership});
     struct bus_request request = {.body = wire_reader_of(body.bytes, body.length)};
-    ck_assert_int_eq(expiry_on_expired(caller->harness.storaged.expiry, &request), 0);
+    ck_assert_int_eq(expiry_on_poll(caller->harness.storaged.expiry, &request), 0);
     buffer_free(&body);
+}
+
+/* Polls as raftd does, until storaged reports commands. */
+UNUSED static struct message_list caller_await_report(struct caller *caller, uint64_t leadership)
+{
+    struct message_list commands = {0};
+    struct buffer body = {0};
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
+    while (!commands.left) {
+        ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
+        lease_poll_encode(&body, &(struct lease_poll){.leadership = leadership});
+        struct wire_reader reply = caller_call(caller, PROTO_LEASE_POLL, &body, PROTO_LEASE_POLLED);
+        ck_assert_int_eq(propose_decode(&reply, &commands), 0);
+    }
+    buffer_free(&body);
+    return commands;
 }
 
 /* Frees the command. Returns the revision, or the id of the lease. */

@@ -282,17 +282,12 @@ static struct lease_reply use(uint64_t leadership, uint64_t id, enum lease_actio
 /* Waits until storaged reports an expired lease, and returns the id. */
 static uint64_t wait_expired(uint64_t leadership)
 {
-    struct buffer body = {0};
-    struct message_list list;
+    struct message_list list = caller_await_report(&caller, leadership);
     struct propose_record record;
     struct lease_revoke found;
-    expired_encode(&body, leadership);
-    struct wire_reader reply = caller_call(&caller, PROTO_EXPIRED, &body, PROTO_EXPIRED_OK);
-    ck_assert_int_eq(propose_decode(&reply, &list), 0);
     ck_assert(propose_next(&list, &record));
     ck_assert_int_eq(lease_revoke_decode(record.command, record.command_bytes, &found), 0);
     ck_assert(found.is_expired);
-    buffer_free(&body);
     return found.id;
 }
 
@@ -449,8 +444,6 @@ END_TEST
 START_TEST(test_leases_of_a_new_leadership_expire_all)
 {
     enum { LEASES = 3000 };
-    struct buffer body = {0};
-    struct message_list list;
     unsigned reported = 0;
     caller_open_as(&caller, PROTO_ROLE_RAFTD);
     struct store *store = caller_store(&caller);
@@ -460,14 +453,10 @@ START_TEST(test_leases_of_a_new_leadership_expire_all)
     uint64_t began_ms = clock_monotonic_ms();
     ck_assert_uint_eq(use(1, last, LEASE_RENEW).status, PROTO_STATUS_OK);
     while (reported < LEASES) {
-        expired_encode(&body, 1);
-        struct wire_reader reply = caller_call(&caller, PROTO_EXPIRED, &body, PROTO_EXPIRED_OK);
+        reported += caller_await_report(&caller, 1).left;
         ck_assert_uint_ge(clock_monotonic_ms(), began_ms + 1000);
-        ck_assert_int_eq(propose_decode(&reply, &list), 0);
-        reported += list.left;
     }
     ck_assert_uint_eq(reported, LEASES);
-    buffer_free(&body);
     caller_close(&caller);
 }
 END_TEST

@@ -224,17 +224,12 @@ END_TEST
 
 static uint64_t next_expired(void)
 {
-    struct buffer body = {0};
-    struct message_list list;
+    struct message_list list = caller_await_report(&caller, 1);
     struct propose_record record;
     struct lease_revoke found;
-    expired_encode(&body, 1);
-    struct wire_reader reply = caller_call(&caller, PROTO_EXPIRED, &body, PROTO_EXPIRED_OK);
-    ck_assert_int_eq(propose_decode(&reply, &list), 0);
     ck_assert_uint_eq(list.left, 1);
     ck_assert(propose_next(&list, &record));
     ck_assert_int_eq(lease_revoke_decode(record.command, record.command_bytes, &found), 0);
-    buffer_free(&body);
     return found.id;
 }
 

@@ -256,10 +256,10 @@ static struct caller caller;
 static void begin_leadership(uint64_t leadership)
 {
     struct buffer body = {0};
-    expired_encode(&body, leadership);
-    caller_send(&caller, PROTO_EXPIRED, &body);
+    lease_poll_encode(&body, &(struct lease_poll){.leadership = leadership});
+    caller_send(&caller, PROTO_LEASE_POLL, &body);
     buffer_free(&body);
-    /* EXPIRED has no reply yet, but calls are served in order. */
+    /* LEASE_POLL has no reply yet, but calls are served in order. */
     struct answer status;
     harness_call(&caller.harness, caller.client, PROTO_STORE_STATUS, &body, &status);
     loop_again(caller.harness.storaged.loop);
@@ -289,7 +289,7 @@ START_TEST(test_once_results_are_reported_when_they_are_old)
     begin_leadership(2); /* the new leader does not know how old the results are */
     pass_minutes(EXPIRY_RESULT_MINUTES);
     HARNESS_UNTIL(&caller.harness, caller.answer.is_there);
-    struct wire_reader reply = answer_body(&caller.answer, PROTO_EXPIRED_OK);
+    struct wire_reader reply = answer_body(&caller.answer, PROTO_LEASE_POLLED);
     ck_assert_int_eq(propose_decode(&reply, &list), 0);
     ck_assert(propose_next(&list, &record));
     ck_assert_int_eq(forget_decode(record.command, record.command_bytes, &forget), 0);
