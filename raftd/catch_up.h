@@ -32,7 +32,7 @@ struct catch_up {
     uint64_t notified_ms;
 };
 
-/* Call before READY=1, and at turn end, with the result of raftd_health. */
+/* Call before READY=1, and at turn end, with the result of feed_health. */
 void catch_up_flush(struct catch_up *catch_up, uint16_t health);
 /* Sets the reason if this node is a voter that knows its leader, but has not caught up. */
 void catch_up_explain(const struct catch_up *catch_up, struct availability_state *state);

@@ -1,10 +1,8 @@
-/* Receives the messages of httpd, and calls their handlers. */
+/* The messages of front ends: how each is routed, and which module serves it. */
 #include "raftd/raftd.h"
 
-#include "common/clock.h"
 #include "common/datadir.h"
 #include "common/limits.h"
-#include "common/logger.h"
 #include "proto/message.h"
 #include "proto/raft/members.h"
 #include "proto/status/nodes.h"
@@ -14,65 +12,35 @@
 #include <errno.h>
 #include <string.h>
 
-typedef int raftd_handler(struct raftd *raftd, struct bus_request *request);
+/* ---- handlers; they return as requests/request.h says ---- */
 
-/* ---- handlers; they return -EPROTO if the body is invalid ---- */
-
-bool raftd_accepts_proposals(const struct raftd *raftd)
+static int raftd_on_propose(struct raftd *raftd, struct request *request)
 {
-    return !raftd->draining && feed_is_responsive(raftd->feed) &&
-           availability_may_serve(raftd->availability);
-}
-
-static int raftd_on_propose(struct raftd *raftd, struct bus_request *request)
-{
-    const struct bus_request whole = *request;
     size_t body_bytes = request->body.left;
     struct propose_head head;
     struct message_list list;
-    struct leader_hint hint;
-    int code = propose_decode_any(request->type, &request->body, &head, &list);
-    if (code || list.left == 0)
+    if (propose_decode_any(request->type, &request->body, &head, &list) || list.left == 0)
         return -EPROTO;
-    if (!leases_admit(raftd->leases, list)) {
-        forward_return(raftd->forward, &whole);
-        return 0;
-    }
-    uint16_t status = raftd_accepts_proposals(raftd) ? changes_require(raftd->changes, &head)
-                                                     : PROTO_STATUS_UNAVAILABLE;
-    consensus_fill_hint(raftd->consensus, &hint);
-    if (status == PROTO_STATUS_OK)
-        proposals_propose_batch(raftd->proposals, &request->route, list, body_bytes, &hint);
-    else
-        proposals_refuse(&request->route, list.left, status, &hint);
+    if (!leases_admit(raftd->leases, list))
+        return REQUEST_RETRY;
+    writes_propose(&raftd->writes, &request->route, &head, list, body_bytes);
     return 0;
 }
 
-void raftd_read_index(struct raftd *raftd, const struct bus_route *route, uint64_t forwarder,
-                      uint64_t term)
+static int raftd_on_read_index(struct raftd *raftd, struct request *request)
 {
-    struct leader_hint hint;
-    consensus_fill_hint(raftd->consensus, &hint);
-    if (forwarder)
+    if (request->forwarder)
         replicate_hurry(raftd->replicate);
-    if (availability_may_serve(raftd->availability))
-        reads_add(raftd->reads, route, &hint, forwarder, term);
-    else
-        reads_refuse(route);
-}
-
-static int raftd_on_read_index(struct raftd *raftd, struct bus_request *request)
-{
-    raftd_read_index(raftd, &request->route, 0, 0);
+    reads_add(raftd->reads, request);
     return 0;
 }
 
-static int raftd_on_lease(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_lease(struct raftd *raftd, struct request *request)
 {
-    return leases_on_request(raftd->leases, request, 0, 0);
+    return leases_on_request(raftd->leases, request);
 }
 
-static int raftd_on_barrier(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_barrier(struct raftd *raftd, struct request *request)
 {
     struct barrier answer;
     int code = barrier_decode(&request->body, &answer);
@@ -81,7 +49,7 @@ static int raftd_on_barrier(struct raftd *raftd, struct bus_request *request)
     return code;
 }
 
-static int raftd_on_availability(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_availability(struct raftd *raftd, struct request *request)
 {
     struct availability_call call;
     int code = availability_decode(&request->body, &call);
@@ -91,7 +59,7 @@ static int raftd_on_availability(struct raftd *raftd, struct bus_request *reques
     return 0;
 }
 
-static int raftd_on_raft_status(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_raft_status(struct raftd *raftd, struct request *request)
 {
     static struct raft_status status;
     raftd_fill_status(raftd, &status);
@@ -100,14 +68,14 @@ static int raftd_on_raft_status(struct raftd *raftd, struct bus_request *request
     return 0;
 }
 
-static int raftd_on_metrics(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_metrics(struct raftd *raftd, struct request *request)
 {
     raftd_encode_metrics(raftd, &raftd->reply);
     bus_reply(&request->route, PROTO_RAFT_METRICS_OK, &raftd->reply);
     return 0;
 }
 
-static int raftd_on_process(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_process(struct raftd *raftd, struct request *request)
 {
     struct process process;
     process_describe(DATADIR_RAFT_PATH, &process);
@@ -116,7 +84,7 @@ static int raftd_on_process(struct raftd *raftd, struct bus_request *request)
     return 0;
 }
 
-static int raftd_on_sample(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_sample(struct raftd *raftd, struct request *request)
 {
     struct node_sample sample;
     int code = node_sample_decode(&request->body, &sample);
@@ -125,7 +93,7 @@ static int raftd_on_sample(struct raftd *raftd, struct bus_request *request)
     return code;
 }
 
-static int raftd_on_nodes(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_nodes(struct raftd *raftd, struct request *request)
 {
     uint64_t since_ms;
     int code = nodes_decode(&request->body, &since_ms);
@@ -136,7 +104,15 @@ static int raftd_on_nodes(struct raftd *raftd, struct bus_request *request)
 
 /* ---- members ---- */
 
-static int raftd_on_join(struct raftd *raftd, struct bus_request *request)
+static void refuse_change(const struct request *request, uint16_t status)
+{
+    struct buffer body = {0};
+    members_ok_encode(&body, &(struct members_reply){.status = status});
+    bus_reply(&request->route, PROTO_MEMBERS_OK, &body);
+    buffer_free(&body);
+}
+
+static int raftd_on_join(struct raftd *raftd, struct request *request)
 {
     struct join join;
     int code = join_decode(&request->body, &join);
@@ -145,7 +121,7 @@ static int raftd_on_join(struct raftd *raftd, struct bus_request *request)
     return code;
 }
 
-static int raftd_on_remove(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_remove(struct raftd *raftd, struct request *request)
 {
     struct member_name name;
     int code = remove_decode(&request->body, &name);
@@ -154,7 +130,7 @@ static int raftd_on_remove(struct raftd *raftd, struct bus_request *request)
     return code;
 }
 
-static int raftd_on_transfer(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_transfer(struct raftd *raftd, struct request *request)
 {
     struct member_name name;
     int code = transfer_decode(&request->body, &name);
@@ -163,7 +139,7 @@ static int raftd_on_transfer(struct raftd *raftd, struct bus_request *request)
     return code;
 }
 
-static int raftd_on_edit(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_edit(struct raftd *raftd, struct request *request)
 {
     struct member_edit edit;
     int code = member_edit_decode(&request->body, &edit);
@@ -172,7 +148,7 @@ static int raftd_on_edit(struct raftd *raftd, struct bus_request *request)
     return code;
 }
 
-static int raftd_on_members(struct raftd *raftd, struct bus_request *request)
+static int raftd_on_members(struct raftd *raftd, struct request *request)
 {
     static struct raft_status status;
     raftd_fill_status(raftd, &status);
@@ -183,51 +159,38 @@ static int raftd_on_members(struct raftd *raftd, struct bus_request *request)
 
 /* ---- the table ---- */
 
-static raftd_handler *const handlers[PROTO_NUMBERS_END] = {
-    [PROTO_PROPOSE] = raftd_on_propose,       [PROTO_PROPOSE_SINCE] = raftd_on_propose,
-    [PROTO_READ_INDEX] = raftd_on_read_index, [PROTO_RAFT_STATUS] = raftd_on_raft_status,
-    [PROTO_RAFTD_PROCESS] = raftd_on_process, [PROTO_JOIN] = raftd_on_join,
-    [PROTO_LEASE] = raftd_on_lease,           [PROTO_REMOVE] = raftd_on_remove,
-    [PROTO_TRANSFER] = raftd_on_transfer,     [PROTO_AVAILABILITY] = raftd_on_availability,
-    [PROTO_LEASE_LIST] = raftd_on_lease,      [PROTO_SAMPLE] = raftd_on_sample,
-    [PROTO_NODES] = raftd_on_nodes,           [PROTO_RAFT_METRICS] = raftd_on_metrics,
-    [PROTO_MEMBER_EDIT] = raftd_on_edit,      [PROTO_MEMBER_STATUS] = raftd_on_members,
-    [PROTO_RENEW] = raftd_on_lease,           [PROTO_BARRIER_PASSED] = raftd_on_barrier,
+#define WRITE_MS LIMIT_WRITE_MS_MAX
+#define CHANGE_MS LIMIT_MEMBERS_MS_MAX
+
+/* clang-format off */
+const struct router_rule raftd_rules[PROTO_NUMBERS_END] = {
+    /*                        serve                server  forward  retry       size   ms_max     refuse */
+    [PROTO_PROPOSE]        = {raftd_on_propose,    LEADER, BY_MODE, IF_REFUSED, LARGE, WRITE_MS,  writes_refuse},
+    [PROTO_PROPOSE_SINCE]  = {raftd_on_propose,    LEADER, BY_MODE, IF_REFUSED, LARGE, WRITE_MS,  writes_refuse},
+    [PROTO_READ_INDEX]     = {raftd_on_read_index, LEADER, BY_MODE, IF_LOST,    SMALL, WRITE_MS,  reads_refuse},
+    [PROTO_LEASE]          = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    LARGE, WRITE_MS,  leases_refuse},
+    [PROTO_LEASE_LIST]     = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    LARGE, WRITE_MS,  leases_refuse},
+    [PROTO_RENEW]          = {raftd_on_lease,      LEADER, ALWAYS,  IF_LOST,    SMALL, WRITE_MS,  leases_refuse},
+    [PROTO_JOIN]           = {raftd_on_join,       LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
+    [PROTO_REMOVE]         = {raftd_on_remove,     LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
+    [PROTO_MEMBER_EDIT]    = {raftd_on_edit,       LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
+    [PROTO_TRANSFER]       = {raftd_on_transfer,   LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
+    [PROTO_BARRIER_PASSED] = {raftd_on_barrier,      .server = ANY_NODE},
+    [PROTO_AVAILABILITY]   = {raftd_on_availability, .server = ANY_NODE},
+    [PROTO_RAFT_STATUS]    = {raftd_on_raft_status,  .server = ANY_NODE},
+    [PROTO_MEMBER_STATUS]  = {raftd_on_members,      .server = ANY_NODE},
+    [PROTO_RAFT_METRICS]   = {raftd_on_metrics,      .server = ANY_NODE},
+    [PROTO_RAFTD_PROCESS]  = {raftd_on_process,      .server = ANY_NODE},
+    [PROTO_SAMPLE]         = {raftd_on_sample,       .server = ANY_NODE},
+    [PROTO_NODES]          = {raftd_on_nodes,        .server = ANY_NODE},
 };
-
-bool raftd_handles(uint16_t type)
-{
-    return handlers[type] != NULL;
-}
-
-void raftd_handle(struct raftd *raftd, struct bus_request *request)
-{
-    int code = -EPROTO;
-    if (proto_call_allowed(request->type, (enum proto_role)request->peer, PROTO_ROLE_RAFTD,
-                           request->body.left) &&
-        handlers[request->type])
-        code = handlers[request->type](raftd, request);
-    if (code) {
-        logger_warning("message_refused", "type=%u from=%s", request->type,
-                       proto_role_name((enum proto_role)request->peer));
-        bus_refuse(&request->route, PROTO_STATUS_BAD_REQUEST, "raftd does not accept this message");
-    }
-    buffer_clear(&raftd->reply, LIMIT_BATCH_BYTES_SOFT);
-}
-
-void raftd_serve(struct raftd *raftd, struct bus_request *request, uint64_t arrived_us)
-{
-    if (held_keep(raftd->held, request, arrived_us))
-        return; /* until there is a leader that can handle it */
-    if (forward_is_needed(raftd->forward, request))
-        forward_send(raftd->forward, request, arrived_us);
-    else
-        raftd_handle(raftd, request);
-}
+/* clang-format on */
 
 static void raftd_on_request(void *context, struct bus_request *request)
 {
-    raftd_serve(context, request, clock_monotonic_us());
+    struct raftd *raftd = context;
+    router_on_request(raftd->router, request);
+    buffer_clear(&raftd->reply, LIMIT_BATCH_BYTES_SOFT);
 }
 
 static int raftd_on_hello(void *context, struct wire_reader *body, uint32_t *ret_peer,
@@ -273,7 +236,7 @@ static struct node_state node_state_of(const struct raftd *raftd)
                                .is_behind = catch_up_is_behind(&raftd->catch_up),
                                .member_id = own ? own->traits.member_id : former_id,
                                .stays_learner = own && own->traits.stays_learner,
-                               .is_full = raftd_health(raftd) == PROTO_STATUS_NO_SPACE};
+                               .is_full = feed_health(raftd->feed) == PROTO_STATUS_NO_SPACE};
 }
 
 static void raftd_at_turn_end(void *context)
@@ -281,8 +244,8 @@ static void raftd_at_turn_end(void *context)
     struct raftd *raftd = context;
     raftd_flush(raftd);
     node_state_flush(&raftd->node_state, raftd->server, node_state_of(raftd));
-    if (raftd->draining && proposals_is_empty(raftd->proposals) && held_is_empty(raftd->held) &&
-        forward_is_idle(raftd->forward) && !consensus_raft(raftd->consensus)->transfer_to)
+    if (raftd->writes.is_draining && proposals_is_empty(raftd->proposals) &&
+        router_is_idle(raftd->router) && !consensus_raft(raftd->consensus)->transfer_to)
         loop_stop(raftd->loop, EXIT_CODE_OK);
 }
 

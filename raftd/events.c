@@ -29,21 +29,18 @@ void events_on_read(struct raftd *raftd, uint64_t read, uint64_t index)
 
 void events_on_role(struct raftd *raftd)
 {
-    struct bus_request round = {.type = PROTO_READ_INDEX};
     const struct raft *raft = consensus_raft(raftd->consensus);
     if (raft->leader && raft->hard_state.term != raftd->led_term) {
         raftd->led_term = raft->hard_state.term;
         raftd->leaders++;
     }
-    held_on_role(raftd->held);
-    forward_on_role(raftd->forward);
-    if (consensus_is_leader(raftd->consensus))
-        return;
-    seeds_search(raftd->seeds);
-    while (reads_remove(raftd->reads, &round.route))
-        forward_return(raftd->forward, &round);
-    leases_on_leadership_lost(raftd->leases);
-    snapshot_out_stop_all(raftd->snapshot_out);
+    if (!consensus_is_leader(raftd->consensus)) {
+        seeds_search(raftd->seeds);
+        reads_on_leadership_lost(raftd->reads, &raftd->returned);
+        leases_on_leadership_lost(raftd->leases);
+        snapshot_out_stop_all(raftd->snapshot_out);
+    }
+    router_on_role(raftd->router);
 }
 
 void events_on_truncated(struct raftd *raftd, uint64_t index)
@@ -157,7 +154,7 @@ int events_on_call(struct raftd *raftd, uint64_t from, struct bus_request *reque
         scaling_answer(&raftd->listed, &request->route);
         return 0;
     }
-    return request->type == PROTO_FORWARD ? forward_receive(raftd->forward, from, request)
+    return request->type == PROTO_FORWARD ? router_on_forward(raftd->router, from, request)
                                           : snapshot_in_on_call(raftd->snapshot_in, from, request);
 }
 

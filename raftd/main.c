@@ -81,7 +81,7 @@ static int run(struct raftd *raftd)
     const struct log *log = consensus_log(raftd->consensus);
     logger_info("ready", "last_index=%llu", log ? (unsigned long long)log_last_index(log) : 0);
     raftd_watch_network_files(raftd);
-    catch_up_flush(&raftd->catch_up, raftd_health(raftd));
+    catch_up_flush(&raftd->catch_up, feed_health(raftd->feed));
     daemon_ready(raftd->loop);
     int exit_code = loop_run(raftd->loop);
     inherit_notify("STOPPING=1");

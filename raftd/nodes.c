@@ -64,7 +64,7 @@ static void complete(const struct nodes *nodes, struct node_sample *sample)
     set_log(sample, consensus_log(raftd->consensus));
     sample->applied_index = feed_applied_index(raftd->feed);
     sample->health =
-        feed_is_responsive(raftd->feed) ? raftd_health(raftd) : PROTO_STATUS_UNAVAILABLE;
+        feed_is_responsive(raftd->feed) ? feed_health(raftd->feed) : PROTO_STATUS_UNAVAILABLE;
     sample->is_leader = consensus_is_leader(raftd->consensus);
     sample->is_installing = snapshot_in_is_installing(raftd->snapshot_in);
     samples_mark(nodes->samples, consensus_raft(raftd->consensus)->commit_index, now_ms);

@@ -125,16 +125,46 @@ static void open_scaling(struct raftd *raftd)
     raftd->scaling = scaling_new(&options);
 }
 
+static void open_requests(struct raftd *raftd)
+{
+    struct router_options router = {.loop = raftd->loop,
+                                    .config = raftd->config,
+                                    .consensus = raftd->consensus,
+                                    .peers = raftd->peers,
+                                    .availability = raftd->availability,
+                                    .writes = &raftd->writes,
+                                    .returned = &raftd->returned,
+                                    .rules = raftd_rules,
+                                    .raftd = raftd};
+    struct leases_options leases = {.loop = raftd->loop,
+                                    .consensus = raftd->consensus,
+                                    .feed = raftd->feed,
+                                    .availability = raftd->availability,
+                                    .writes = &raftd->writes,
+                                    .returned = &raftd->returned};
+    struct lease_barrier_options barrier = {.loop = raftd->loop,
+                                            .consensus = raftd->consensus,
+                                            .feed = raftd->feed,
+                                            .peers = raftd->peers,
+                                            .server = &raftd->server,
+                                            .first_number = raftd->instance};
+    raftd->writes = (struct writes){.consensus = raftd->consensus,
+                                    .feed = raftd->feed,
+                                    .proposals = raftd->proposals,
+                                    .changes = raftd->changes,
+                                    .availability = raftd->availability};
+    raftd->reads = reads_new(raftd->consensus, raftd->availability);
+    raftd->leases = leases_new(&leases);
+    raftd->lease_barrier = lease_barrier_new(&barrier);
+    raftd->router = router_new(&router);
+}
+
 int raftd_open(struct raftd *raftd, struct error *error)
 {
     int code = open_consensus(raftd, error);
     if (code)
         return code;
     raftd->proposals = proposals_new(raftd->consensus);
-    raftd->reads = reads_new(raftd->consensus);
-    raftd->held = held_new(raftd);
-    raftd->forward = forward_new(raftd);
-    raftd->leases = leases_new(raftd);
     raftd->nodes = nodes_new(raftd);
     raftd->state_check = state_check_new(raftd->loop, raftd->consensus, &raftd->peers);
     open_availability(raftd);
@@ -147,13 +177,7 @@ int raftd_open(struct raftd *raftd, struct error *error)
         return code;
     open_replication(raftd);
     open_scaling(raftd);
-    raftd->lease_barrier =
-        lease_barrier_new(&(struct lease_barrier_options){.loop = raftd->loop,
-                                                          .consensus = raftd->consensus,
-                                                          .feed = raftd->feed,
-                                                          .peers = raftd->peers,
-                                                          .server = &raftd->server,
-                                                          .first_number = raftd->instance});
+    open_requests(raftd);
     raftd->catch_up = (struct catch_up){.loop = raftd->loop,
                                         .consensus = raftd->consensus,
                                         .peers = raftd->peers,
@@ -165,12 +189,6 @@ int raftd_open(struct raftd *raftd, struct error *error)
 }
 
 /* ---- the end of a turn ---- */
-
-uint16_t raftd_health(const struct raftd *raftd)
-{
-    const struct log *log = consensus_log(raftd->consensus);
-    return log && log_is_disk_full(log) ? PROTO_STATUS_NO_SPACE : feed_store_health(raftd->feed);
-}
 
 /* A hung storaged is replaced as soon as a hung raftd would be. */
 static bool is_storaged_late(const struct raftd *raftd)
@@ -216,8 +234,8 @@ static uint32_t key_budget_of(const struct raftd *raftd, uint16_t health)
 
 void raftd_flush(struct raftd *raftd)
 {
-    held_flush(raftd->held);
-    uint16_t health = raftd_health(raftd);
+    router_flush(raftd->router);
+    uint16_t health = feed_health(raftd->feed);
     if (health == PROTO_STATUS_NO_SPACE)
         give_back_space(raftd);
     disk_space_update(&raftd->disk_space, raftd->loop, health == PROTO_STATUS_NO_SPACE);
@@ -227,7 +245,7 @@ void raftd_flush(struct raftd *raftd)
     changes_flush(raftd->changes);
     raftd->key_budget = key_budget_of(raftd, health);
     lease_barrier_flush(raftd->lease_barrier);
-    leases_flush(raftd->leases);
+    leases_flush(raftd->leases, raftd->key_budget);
     consensus_keep_after(raftd->consensus, snapshot_out_keep_after(raftd->snapshot_out));
     int code = replicate_flush(raftd->replicate);
     if (code)
@@ -250,7 +268,7 @@ static void on_drain_end(void *context)
 void raftd_begin_drain(struct raftd *raftd)
 {
     uint64_t successor = changes_successor(raftd->changes);
-    raftd->draining = true;
+    raftd->writes.is_draining = true;
     if (consensus_is_leader(raftd->consensus) && successor)
         (void)consensus_transfer(raftd->consensus, successor);
     loop_timer_set(raftd->loop, &raftd->drain_timer, loop_now_ms(raftd->loop) + RAFTD_DRAIN_MS_MAX,
@@ -276,8 +294,7 @@ void raftd_close(struct raftd *raftd)
     consensus_close(raftd->consensus);
     proposals_free(raftd->proposals);
     reads_free(raftd->reads);
-    held_free(raftd->held);
-    forward_free(raftd->forward);
+    router_free(raftd->router);
     lease_barrier_free(raftd->lease_barrier);
     leases_free(raftd->leases);
     nodes_free(raftd->nodes);

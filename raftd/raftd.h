@@ -3,7 +3,6 @@
  *
  *   consensus      the Raft core with its log and hard state    (consensus.h)
  *   proposals      commands of httpd until they are answered    (proposals.h)
- *   reads          reads of httpd until they have an index      (reads.h)
  *   peers          the connections to other nodes               (peers/peers.h)
  *   feed           sends committed entries to storaged          (feed.h)
  *   state_check    checks that all members have the same state  (state_check.h)
@@ -14,14 +13,15 @@
  *   scaling        makes the members follow members_file        (scaling.h)
  *   availability   whether this node may answer for keys        (availability.h)
  *   catch_up       whether this node is ready                   (catch_up.h)
+ *   writes, reads, leases   serve the requests for the leader   (requests/)
  *   lease_barrier  keeps leases alive while renewals wait       (lease_barrier.h)
- *   held, forward  requests that wait for the leader, or are sent to it
+ *   router         holds, forwards and retries requests         (router.h)
  *   nodes          how all nodes are doing                      (nodes.h)
  *   dispatch       receives the messages of httpd               (dispatch.c)
  *
- * The path of a command: dispatch -> proposals -> consensus, which appends it to the log. At turn
- * end, the log is written and followers receive the entry. When a majority has it on disk, it is
- * committed: feed -> storaged, which answers httpd -> feed -> proposals, which answers the others. */
+ * The path of a command: router -> writes -> proposals -> consensus, which appends it to the log.
+ * At turn end, the log is written and followers receive the entry. When a majority has it on disk, it
+ * is committed: feed -> storaged, which answers httpd -> feed -> proposals, which answers the others. */
 #pragma once
 
 #include "common/bus/bus.h"
@@ -31,22 +31,21 @@
 #include "raftd/catch_up.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/disk/disk_space.h"
-#include "raftd/forward.h"
-#include "raftd/held.h"
-#include "raftd/lease_barrier.h"
-#include "raftd/leases.h"
 #include "raftd/members/changes.h"
 #include "raftd/members/scaling.h"
 #include "raftd/members/seeds.h"
 #include "raftd/members/state_check.h"
 #include "raftd/nodes.h"
 #include "raftd/peers/peers.h"
-#include "raftd/reads.h"
 #include "raftd/replication/feed.h"
 #include "raftd/replication/proposals.h"
 #include "raftd/replication/replicate.h"
 #include "raftd/replication/snapshot_in.h"
 #include "raftd/replication/snapshot_out.h"
+#include "raftd/requests/lease_barrier.h"
+#include "raftd/requests/leases.h"
+#include "raftd/requests/reads.h"
+#include "raftd/requests/router.h"
 #include "raftd/status/availability.h"
 #include "raftd/status/node_state.h"
 
@@ -63,8 +62,9 @@ struct raftd {
     struct feed *feed;
     struct proposals *proposals;
     struct reads *reads;
-    struct held *held;
-    struct forward *forward;
+    struct writes writes;
+    struct router *router;
+    struct request_queue returned; /* by reads and leases, to the router */
     struct leases *leases;
     struct lease_barrier *lease_barrier;
     struct nodes *nodes;
@@ -86,8 +86,7 @@ struct raftd {
     struct loop_timer drain_timer;
     struct loop_timer files_timer;
     const char *hidden_file;
-    uint64_t instance; /* random; distinguishes processes with the same node_id */
-    bool draining;
+    uint64_t instance;          /* random; distinguishes processes with the same node_id */
     uint32_t key_budget;        /* for new commands (proto/commands/key_budget.h) */
     uint64_t next_transfer_ms;  /* no attempt before that */
     uint64_t leaders, led_term; /* how many terms had a known leader, and the last of them */
@@ -98,28 +97,12 @@ int raftd_open(struct raftd *raftd, struct error *error);
 void raftd_close(struct raftd *raftd);
 /* At turn end: writes the log, and sends the messages of this turn. */
 void raftd_flush(struct raftd *raftd);
-/* Whether this node can store keys (a PROTO_STATUS): the health of storaged, and the space for the
- * log. */
-uint16_t raftd_health(const struct raftd *raftd);
 /* Stops cleanly: transfers leadership, and waits for pending answers. */
 void raftd_begin_drain(struct raftd *raftd);
 
 /* dispatch.c: listens on DATADIR_RAFTD_URL. */
 int raftd_listen(struct raftd *raftd, struct error *error);
-/* Whether there is a handler for this message: for a test. */
-bool raftd_handles(uint16_t type);
-/* Proposals are refused while raftd is stopping, if storaged does not answer, and if this node must
- * not answer for keys (availability.h). */
-bool raftd_accepts_proposals(const struct raftd *raftd);
-/* Decides what happens to a request of httpd that arrived at `arrived_us`: it has to wait, the
- * leader gets it, or this node handles it. */
-void raftd_serve(struct raftd *raftd, struct bus_request *request, uint64_t arrived_us);
-/* Answers a request of this node's httpd, or one that another node has forwarded. */
-void raftd_handle(struct raftd *raftd, struct bus_request *request);
-/* A READ_INDEX. The member `forwarder` was in `term` when it sent the request; 0: this node's httpd
- * sent it. */
-void raftd_read_index(struct raftd *raftd, const struct bus_route *route, uint64_t forwarder,
-                      uint64_t term);
+extern const struct router_rule raftd_rules[];
 /* network_files.c: restarts raftd if it cannot resolve names because /etc/resolv.conf or a similar
  * file has moved. */
 void raftd_watch_network_files(struct raftd *raftd);

@@ -538,9 +538,10 @@ uint64_t feed_silence_ms(const struct feed *feed)
     return feed->silent_since_ms ? loop_now_ms(feed->options.loop) - feed->silent_since_ms : 0;
 }
 
-uint16_t feed_store_health(const struct feed *feed)
+uint16_t feed_health(const struct feed *feed)
 {
-    return feed->store_health;
+    const struct log *log = consensus_log(feed->options.consensus);
+    return log && log_is_disk_full(log) ? PROTO_STATUS_NO_SPACE : feed->store_health;
 }
 
 uint64_t feed_applied_index(const struct feed *feed)

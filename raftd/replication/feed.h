@@ -75,7 +75,9 @@ bool feed_is_responsive(const struct feed *feed);
 uint64_t feed_silence_ms(const struct feed *feed);
 /* Calls storaged unless a reply is due already, so that its silence is noticed. */
 void feed_probe(struct feed *feed);
-/* These three are as storaged reported them last. The health is a PROTO_STATUS. */
-uint16_t feed_store_health(const struct feed *feed);
+/* Whether this node can store keys (a PROTO_STATUS): the health of storaged, and the space for the
+ * log. */
+uint16_t feed_health(const struct feed *feed);
+/* These two are as storaged reported them last. */
 uint64_t feed_applied_index(const struct feed *feed);
 uint64_t feed_durable_index(const struct feed *feed);

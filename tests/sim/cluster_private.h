@@ -252,7 +252,7 @@ bool daemons_are_stuck(const struct cluster *cluster);
 /* Further entries are committed, or a snapshot has been installed. */
 void daemons_feed(struct node *node);
 void daemons_install(struct node *node);
-/* For raftd/leases.c. */
+/* For raftd/requests/leases.c. */
 void daemons_on_lease(struct node *node, uint32_t operation, uint64_t forwarder, uint64_t term);
 void daemons_on_read(struct node *node, uint64_t read, uint64_t index);
 void daemons_on_leadership_lost(struct node *node);

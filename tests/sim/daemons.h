@@ -1,5 +1,5 @@
-/* The code of a node that deals with leases and locks. The renewals of a front end, raftd/leases.c,
- * raftd/lease_barrier.c, and the store, leases, locks and expiry of storaged are the real ones. The
+/* The code of a node that deals with leases and locks. The renewals of a front end, raftd/requests/leases.c,
+ * raftd/requests/lease_barrier.c, and the store, leases, locks and expiry of storaged are the real ones. The
  * simulator replaces what surrounds them: the clock, the bus, and the modules that they call.
  *
  * storaged applies entries some time after raftd has committed them. Messages between the two

@@ -17,8 +17,8 @@ sim = executable('conure-sim',
   'timeline.c',
   'update.c',
   '../../httpd/backend/renewals.c',
-  '../../raftd/lease_barrier.c',
-  '../../raftd/leases.c',
+  '../../raftd/requests/lease_barrier.c',
+  '../../raftd/requests/leases.c',
   # Without bus_dep: daemons.c has a bus of its own.
   link_with: [storaged_lib, proto_lib], dependencies: [common_dep, raft_core_dep, tests_dep], implicit_include_directories: false,
   c_args: ['-Wno-clobbered', '-Wno-unknown-warning-option']) # clang does not know the first

@@ -18,8 +18,8 @@ import subprocess
 import sys
 
 # The files that are copied and changed. The libraries contain the other ones.
-MUTATED = ["raftd/core/*.[ch]", "raftd/leases.c", "storaged/serve/expiry.c", "storaged/store/leases.c", "storaged/store/locks.c",
-           "storaged/serve/lease_times.c", "raftd/lease_barrier.c", "httpd/backend/renewals.c", "tests/sim/*.[ch]"]
+MUTATED = ["raftd/core/*.[ch]", "raftd/requests/leases.c", "storaged/serve/expiry.c", "storaged/store/leases.c", "storaged/store/locks.c",
+           "storaged/serve/lease_times.c", "raftd/requests/lease_barrier.c", "httpd/backend/renewals.c", "tests/sim/*.[ch]"]
 
 # Known mistakes in implementations of Raft, and the rules of the paper. There is a bug for each.
 HAZARDS = {
@@ -437,12 +437,11 @@ MUTANTS = [
          "    expiry->leadership = leadership;\n"),
     ]),
     ("a leader renews a lease without a majority", "renewal", [
-        ("        outcome = consensus_read(leases->raftd->consensus, pending->read, forwarder, term);\n",
-         "        (void)forwarder, (void)term;\n"
-         "        outcome = consensus_is_leader(leases->raftd->consensus) ? RAFT_DONE : RAFT_NOT_LEADER;\n"
+        ("        outcome = consensus_read(leases->options.consensus, pending->read, request->forwarder, request->term);\n",
+         "        outcome = consensus_is_leader(leases->options.consensus) ? RAFT_DONE : RAFT_NOT_LEADER;\n"
          "        if (outcome == RAFT_DONE)\n"
          "            (void)leases_on_index(leases, pending->read,\n"
-         "                                  consensus_raft(leases->raftd->consensus)->commit_index);\n"),
+         "                                  consensus_raft(leases->options.consensus)->commit_index);\n"),
     ]),
     ("a renewal does not wait until earlier entries are applied", "renewal", [
         ("use(pending, index_for(pending, index));", "use(pending, 0);"),

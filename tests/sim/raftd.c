@@ -133,7 +133,7 @@ void node_on_raftd_turn(struct cluster *cluster, struct node *node,
         receive(daemons, TAILQ_FIRST(&daemons->to_raftd));
 }
 
-/* ---- what raftd/leases.c needs; the pointers to the other modules are those to the daemons
+/* ---- what raftd/requests/leases.c needs; the pointers to the other modules are those to the daemons
  * ---- */
 
 bool availability_may_serve(const struct availability *availability)
@@ -238,22 +238,23 @@ const struct membership *consensus_membership(const struct consensus *consensus)
                                                                                            : &after;
 }
 
-void forward_return(struct forward *forward, const struct bus_request *request)
+void request_return(struct request_queue *returned, struct request request)
 {
-    struct daemons *daemons = (void *)forward;
-    if (request->type == PROTO_RENEW)
-        leases_refuse(&request->route, request->type, PROTO_STATUS_UNAVAILABLE);
+    struct daemons *daemons = (void *)returned;
+    if (request.type == PROTO_RENEW)
+        leases_refuse(&request, PROTO_STATUS_UNAVAILABLE);
     else
-        promises_on_refusal(daemons->cluster, (uint32_t)request->route.correlation);
+        promises_on_refusal(daemons->cluster, (uint32_t)request.route.correlation);
 }
 
 /* Commands of storaged. */
-void raftd_handle(struct raftd *raftd, struct bus_request *request)
+void writes_propose(const struct writes *writes, const struct bus_route *route,
+                    const struct propose_head *head, struct message_list commands,
+                    size_t body_bytes)
 {
-    struct daemons *daemons = (void *)raftd->consensus;
-    struct message_list commands;
+    struct daemons *daemons = (void *)writes->consensus;
     struct propose_record record;
-    daemons_must(daemons, propose_decode(&request->body, &commands));
+    (void)route, (void)head, (void)body_bytes;
     if (!daemons->cluster->is_healed && chance_is(&daemons->cluster->chance, 50))
         return; /* refused, as on a full disk */
     while (propose_next(&commands, &record)) {
@@ -272,11 +273,12 @@ void raftd_handle(struct raftd *raftd, struct bus_request *request)
 void raftd_receive(struct daemons *daemons, uint16_t type, const struct buffer *body,
                    uint64_t correlation, uint64_t forwarder, uint64_t term)
 {
-    struct bus_request request = {.route = daemons_route(daemons, correlation),
-                                  .type = type,
-                                  .body = wire_reader_of(body->bytes, body->length)};
-    daemons_must(daemons,
-                 leases_on_request(daemons->raftd->raftd.leases, &request, forwarder, term));
+    struct request request = {.route = daemons_route(daemons, correlation),
+                              .type = type,
+                              .body = wire_reader_of(body->bytes, body->length),
+                              .forwarder = forwarder,
+                              .term = term};
+    daemons_must(daemons, leases_on_request(daemons->raftd->raftd.leases, &request));
 }
 
 void daemons_on_lease(struct node *node, uint32_t operation, uint64_t forwarder, uint64_t term)
@@ -340,7 +342,7 @@ void daemons_flush(struct node *node)
     if (node->raft.role == RAFT_LEADER)
         note_unreachable(daemons->cluster, node);
     lease_barrier_flush(daemons->raftd->raftd.lease_barrier);
-    leases_flush(daemons->raftd->raftd.leases);
+    leases_flush(daemons->raftd->raftd.leases, 0);
     front_turn(daemons);
 }
 
@@ -350,13 +352,15 @@ void raftd_start(struct daemons *daemons)
 {
     struct raftd_daemon *raftd = memory_new_zeroed(1, sizeof(*raftd));
     daemons->raftd = raftd;
-    raftd->raftd.consensus = (void *)daemons;
-    raftd->raftd.feed = (void *)daemons;
-    raftd->raftd.forward = (void *)daemons;
-    raftd->raftd.leases = leases_new(&raftd->raftd);
+    raftd->raftd.writes.consensus = (void *)daemons;
     raftd->raftd.server = (void *)daemons;
     raftd->storaged = hello_of(PROTO_ROLE_STORAGED, 1, "");
     daemons_must(daemons, loop_new(&raftd->raftd.loop));
+    raftd->raftd.leases = leases_new(&(struct leases_options){.loop = raftd->raftd.loop,
+                                                              .consensus = (void *)daemons,
+                                                              .feed = (void *)daemons,
+                                                              .writes = &raftd->raftd.writes,
+                                                              .returned = (void *)daemons});
     raftd->raftd.lease_barrier = lease_barrier_new(
         &(struct lease_barrier_options){.loop = raftd->raftd.loop,
                                         .consensus = (void *)daemons,

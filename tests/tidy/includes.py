@@ -47,8 +47,10 @@ ALLOWED = {
     "raftd/members": ["raftd/core", "raftd/disk", "raftd/peers", "raftd/consensus", "raftd/replication", *MESSAGES],
     "raftd/status": ["raftd/core", "raftd/disk", "raftd/peers", "raftd/consensus", "raftd/replication", "raftd/members",
                      *MESSAGES],
+    "raftd/requests": ["raftd/peers", "raftd/consensus", "raftd/replication", "raftd/members", "raftd/status",
+                       *MESSAGES],
     "raftd": ["raftd/disk", "raftd/peers", "raftd/consensus", "raftd/replication", "raftd/members", "raftd/status",
-              *MESSAGES],
+              "raftd/requests", *MESSAGES],
     "httpd/http": [*COMMON, CONTRACTS],
     "httpd/feed": ["common", *PROTO],
     "httpd/backend": ["httpd/feed", "httpd/http", *MESSAGES],
@@ -90,6 +92,8 @@ ALLOWED = {
 # Whose code a folder of httpd/ is; the first match counts. Each part may use only itself and SHARED.
 SHARED = "the shared front end"
 FRONT_PARTS = [(("httpd/http/", "httpd/feed/", "httpd/backend/"), SHARED), ("httpd/etcd/", "etcdd"), ("httpd/", "httpd")]
+# In these folders, a module may only include those before it. So no handler can call raftd's router.
+LAYERS = {"raftd/requests": ["request", "writes", "reads", "leases", "lease_barrier", "router"]}
 # Files of one folder that include each other in a cycle can only be understood together.
 LARGEST_CYCLE = 5
 
@@ -179,11 +183,25 @@ def frozen_formats(texts):
             yield f"{file} uses SINCE, but commands, files and messages between nodes are frozen"
 
 
+def layer_errors(texts):
+    """Where a module includes one that LAYERS puts after it."""
+    for folder, names in LAYERS.items():
+        order = [f"{folder}/{name}" for name in names]
+        for file in (file for file in texts if os.path.dirname(file) == folder):
+            if module(file) not in order:
+                yield f"LAYERS does not contain {file}"
+                continue
+            for included in includes_of(texts[file]):
+                if module(included) in order[order.index(module(file)) + 1:]:
+                    yield f"{file} includes {included}, which comes after it in LAYERS"
+
+
 def main():
     root = sys.argv[1]
     texts = sources(root)
     errors = [f"ALLOWED does not say what {folder}/ may include" for folder in missing(root)]
     errors += private_uses(texts)
+    errors += layer_errors(texts)
     errors += frozen_formats(texts)
     graph = {module(file): set() for file in texts}
     for file, text in texts.items():

@@ -8,8 +8,10 @@
 START_TEST(test_dispatch_handles_what_the_table_addresses_here)
 {
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
+        const struct router_rule *rule = &raftd_rules[entry->number];
         bool is_for_raftd = entry->to == PROTO_ROLE_RAFTD && entry->kind != PROTO_KIND_REPLY && entry->from != PROTO_ROLE_STORAGED;
-        ck_assert_msg(raftd_handles(entry->number) == is_for_raftd, "%s", entry->name);
+        ck_assert_msg(!!rule->serve == is_for_raftd, "%s", entry->name);
+        ck_assert_msg((rule->refuse && rule->ms_max) == (rule->server == LEADER), "%s", entry->name);
     }
 }
 END_TEST

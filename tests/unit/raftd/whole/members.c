@@ -112,6 +112,14 @@ REPLACE(int, peers_call, struct peers *peers, uint64_t number, uint16_t type,
     return 0;
 }
 
+REPLACE(int, peers_call_small, struct peers *peers, uint64_t number, uint16_t type,
+        const struct buffer *body, uint64_t deadline_ms, bus_reply_fn *fn, void *context)
+{
+    if (context == &raftd.catch_up) /* not a request of a front end */
+        return BUS_DOWN;
+    return __wrap_peers_call(peers, number, type, body, deadline_ms, fn, context);
+}
+
 /* So raftd connects to no node. */
 REPLACE(void, peers_set_members, struct peers *peers, const struct membership *membership)
 {

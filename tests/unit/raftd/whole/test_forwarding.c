@@ -3,6 +3,8 @@
 
 #include "proto/contracts/applied_file.h"
 
+#include <errno.h>
+
 static void start_follower(void)
 {
     world_start(3);
@@ -84,12 +86,110 @@ START_TEST(test_follower_repeats_a_refused_write_but_not_a_lost_one)
     ck_assert_uint_eq(status_of(call), PENDING);
     wire_put_u16(&refusal, PROTO_STATUS_NOT_LEADER);
     reply(PROTO_REFUSED, &refusal);
-    world_advance(HELD_POLL_MS);
+    world_advance(ROUTER_POLL_MS);
     ck_assert_uint_eq(members.forwards, 2);
     members.on_reply(members.context, BUS_TIMED_OUT, 0, NULL);
-    world_advance(HELD_POLL_MS);
+    world_advance(ROUTER_POLL_MS);
     ck_assert_uint_eq(members.forwards, 2);
     ck_assert_uint_eq(call->status, PROTO_STATUS_UNKNOWN);
+    world_stop();
+}
+END_TEST
+
+static void reply_status(uint16_t type, uint16_t status)
+{
+    struct buffer body = {0};
+    wire_put_u16(&body, status);
+    reply(type, &body);
+}
+
+/* The call waits at this leader, at the next one, and at a third one, which loses it once. */
+static void expect_retried(struct call *(*send)(void), uint16_t reply_type)
+{
+    world_start(3);
+    members.are_silent = true;
+    struct call *call = send();
+    ck_assert_uint_eq(status_of(call), PENDING);
+    members_lead(core()->hard_state.term + 1);
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(members.forwards, 1);
+
+    members_lead(core()->hard_state.term + 1);
+    reply_status(reply_type, PROTO_STATUS_BUSY); /* too late */
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(members.forwards, 2);
+
+    members.on_reply(members.context, BUS_PEER_GONE, 0, NULL);
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(members.forwards, 3);
+    ck_assert(!router_is_idle(raftd.router));
+    reply_status(reply_type, PROTO_STATUS_OK);
+    ck_assert_uint_eq(status_of(call), PROTO_STATUS_OK);
+    ck_assert(router_is_idle(raftd.router));
+    world_stop();
+}
+
+START_TEST(test_read_follows_the_leaders)
+{
+    expect_retried(call_read, PROTO_READ_INDEX_OK);
+}
+END_TEST
+
+START_TEST(test_lease_call_follows_the_leaders)
+{
+    expect_retried(call_lease, PROTO_LEASE_OK);
+}
+END_TEST
+
+START_TEST(test_changes_are_not_repeated_for_a_new_leader)
+{
+    start_follower();
+    for (unsigned i = 1; i <= 2; i++) {
+        struct call *call = i == 1 ? call_propose(1, 1) : call_remove(3);
+        ck_assert_uint_eq(status_of(call), PENDING);
+        members_lead(core()->hard_state.term + 1);
+        world_advance(ROUTER_POLL_MS);
+        members.on_reply(members.context, BUS_PEER_GONE, 0, NULL);
+        world_advance(ROUTER_POLL_MS);
+        ck_assert_uint_eq(members.forwards, i);
+        ck_assert_uint_eq(call->status, PROTO_STATUS_UNKNOWN);
+    }
+    world_stop();
+}
+END_TEST
+
+static int receive_forward(uint16_t type)
+{
+    struct buffer message = {0};
+    peer_forward_encode(&message,
+                        &(struct peer_forward){.type = type, .term = core()->hard_state.term});
+    struct bus_request request = {.type = PROTO_FORWARD,
+                                  .body = wire_reader_of(message.bytes, message.length)};
+    int code = events_on_call(&raftd, OTHER, &request);
+    buffer_free(&message);
+    return code;
+}
+
+START_TEST(test_forwarded_read_is_not_forwarded_again)
+{
+    world_start(5); /* the forwarder and the leader are no quorum */
+    members.are_silent = true;
+    ck_assert_int_eq(receive_forward(PROTO_READ_INDEX), 0);
+    members_lead(core()->hard_state.term + 1);
+    ck_assert_int_eq(receive_forward(PROTO_READ_INDEX), 0);
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(members.forwards, 0);
+    ck_assert(router_is_idle(raftd.router));
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_only_requests_for_the_leader_can_be_forwarded)
+{
+    world_start(3);
+    ck_assert_int_eq(receive_forward(PROTO_AVAILABILITY), -EPROTO);
+    ck_assert_int_eq(receive_forward(PROTO_RESULT), -EPROTO);
+    ck_assert_int_eq(receive_forward(UINT16_MAX), -EPROTO);
     world_stop();
 }
 END_TEST
@@ -163,7 +263,10 @@ START_TEST(test_calls_of_all_front_ends_are_held)
     members.are_silent = false;
     ck_assert_uint_eq(calls_with(PENDING), count);
     ck_assert_uint_eq(members.forwards, count);
-    ck_assert(held_is_empty(raftd.held));
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(members.forwards, count);
+    members.are_silent = true; /* no slot is in use any more */
+    ck_assert_uint_eq(status_of(call_propose(1, 1)), PENDING);
     world_stop();
 }
 END_TEST
@@ -172,14 +275,14 @@ START_TEST(test_held_calls_keep_their_slots_when_they_are_repeated)
 {
     start_follower();
     members.is_full = true;
-    for (unsigned i = 0; i < HELD_COUNT_MAX; i++)
+    for (unsigned i = 0; i < ROUTER_HELD_MAX; i++)
         call_propose(1, 1);
     world_advance(2 * STEP_MS);
-    ck_assert_uint_eq(calls_with(PENDING), HELD_COUNT_MAX);
+    ck_assert_uint_eq(calls_with(PENDING), ROUTER_HELD_MAX);
     ck_assert_uint_eq(status_of(call_propose(1, 1)), PROTO_STATUS_BUSY);
     members.is_full = false;
-    world_advance(HELD_POLL_MS);
-    ck_assert_uint_eq(members.forwards, HELD_COUNT_MAX);
+    world_advance(ROUTER_POLL_MS);
+    ck_assert_uint_eq(members.forwards, ROUTER_HELD_MAX);
     world_stop();
 }
 END_TEST
@@ -191,7 +294,7 @@ static void expect_held_for(uint64_t ms)
     struct call *call = call_propose(1, 1);
     world_advance(ms);
     ck_assert_uint_eq(call->status, PENDING);
-    world_advance(HELD_POLL_MS);
+    world_advance(ROUTER_POLL_MS);
     ck_assert_uint_eq(call->status, PROTO_STATUS_UNAVAILABLE);
     members.are_silent = false;
     members_lead(core()->hard_state.term + 1);
@@ -212,7 +315,7 @@ END_TEST
 START_TEST(test_calls_are_not_held_until_the_front_end_gives_up)
 {
     config.election_timeout_ms = LIMIT_WRITE_MS_MAX;
-    expect_held_for(HELD_MS_MAX);
+    expect_held_for(ROUTER_HELD_MS_MAX);
     world_stop();
 }
 END_TEST
@@ -246,7 +349,10 @@ START_TEST(test_calls_are_refused_if_the_start_takes_long)
 END_TEST
 
 UNIT_MAIN("forwarding", test_leader_appends_forwarded_commands_only_in_their_term,
-          test_follower_repeats_a_refused_write_but_not_a_lost_one,
+          test_follower_repeats_a_refused_write_but_not_a_lost_one, test_read_follows_the_leaders,
+          test_lease_call_follows_the_leaders, test_changes_are_not_repeated_for_a_new_leader,
+          test_forwarded_read_is_not_forwarded_again,
+          test_only_requests_for_the_leader_can_be_forwarded,
           test_follower_learns_the_commit_index_from_a_result,
           test_follower_remembers_a_result_after_a_restart, test_calls_of_all_front_ends_are_held,
           test_held_calls_keep_their_slots_when_they_are_repeated,

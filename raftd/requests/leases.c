@@ -1,4 +1,4 @@
-#include "raftd/leases.h"
+#include "raftd/requests/leases.h"
 
 #include "common/buffer.h"
 #include "common/limits.h"
@@ -8,7 +8,6 @@
 #include "proto/message.h"
 #include "proto/raft/renewal.h"
 #include "proto/reads/lease_list.h"
-#include "raftd/raftd.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -26,6 +25,7 @@ struct pending_lease {
     uint64_t read;          /* 0: free */
     struct bus_route route; /* zeros: the next leader responds */
     uint16_t type;          /* PROTO_LEASE, PROTO_LEASE_LIST or PROTO_RENEW */
+    uint64_t forwarder;
     union {
         struct lease_request request;
         struct lease_list list;
@@ -48,7 +48,8 @@ struct poll_call {
 
 struct leases {
     struct poll_call polls[POLLS_MAX];
-    struct raftd *raftd;
+    struct leases_options options;
+    uint32_t key_budget;
     uint64_t read_last;
     struct pending_lease pending[LEASES_PENDING_MAX];
     unsigned uses;         /* calls of LEASE_USE and LEASE_LIST_USE in flight */
@@ -69,19 +70,21 @@ struct leases {
 static const struct bus_route nobody;
 
 /* Returns whether the commands of this PROPOSE were appended to the log. */
-static bool propose(struct raftd *raftd, struct wire_reader body)
+static bool propose(struct leases *leases, const struct buffer *message)
 {
-    const struct raft *raft = consensus_raft(raftd->consensus);
+    const struct raft *raft = consensus_raft(leases->options.consensus);
     uint64_t last_index = raft->terms.last_index;
-    raftd_handle(
-        raftd, &(struct bus_request){
-                   .route = nobody, .type = PROTO_PROPOSE, .peer = PROTO_ROLE_HTTPD, .body = body});
+    struct wire_reader body = wire_reader_of(message->bytes, message->length);
+    struct message_list commands;
+    if (!propose_decode(&body, &commands) && commands.left && leases_admit(leases, commands))
+        writes_propose(leases->options.writes, &nobody, &(struct propose_head){0}, commands,
+                       message->length);
     return raft->terms.last_index > last_index;
 }
 
-static bool may_save(const struct raftd *raftd)
+static bool may_save(const struct leases *leases)
 {
-    return consensus_membership(raftd->consensus)->version_min >= COMMAND_DEADLINES_SINCE;
+    return consensus_membership(leases->options.consensus)->version_min >= COMMAND_DEADLINES_SINCE;
 }
 
 /* ---- renewing and showing ---- */
@@ -93,7 +96,7 @@ static uint16_t reply_type(uint16_t type)
                                       : PROTO_LEASE_OK;
 }
 
-void leases_refuse(const struct bus_route *route, uint16_t type, uint16_t status)
+static void refuse(const struct bus_route *route, uint16_t type, uint16_t status)
 {
     struct buffer body = {0};
     if (type == PROTO_RENEW)
@@ -106,12 +109,18 @@ void leases_refuse(const struct bus_route *route, uint16_t type, uint16_t status
     buffer_free(&body);
 }
 
-static int decode(const struct bus_request *request, struct pending_lease *ret_pending)
+void leases_refuse(const struct request *request, uint16_t status)
+{
+    refuse(&request->route, request->type, status);
+}
+
+static int decode(const struct request *request, struct pending_lease *ret_pending)
 {
     struct wire_reader body = request->body;
     struct message_list renewals;
     ret_pending->route = request->route;
     ret_pending->type = request->type;
+    ret_pending->forwarder = request->forwarder;
     if (request->type == PROTO_RENEW)
         return renew_decode(&body, &ret_pending->renew, &renewals);
     return request->type == PROTO_LEASE_LIST ? lease_list_decode(&body, &ret_pending->list)
@@ -126,8 +135,7 @@ static struct pending_lease *find(struct leases *leases, uint64_t read)
     return NULL;
 }
 
-int leases_on_request(struct leases *leases, struct bus_request *request, uint64_t forwarder,
-                      uint64_t term)
+int leases_on_request(struct leases *leases, const struct request *request)
 {
     struct pending_lease *pending = find(leases, 0);
     enum raft_outcome outcome = RAFT_BUSY;
@@ -135,8 +143,8 @@ int leases_on_request(struct leases *leases, struct bus_request *request, uint64
     int code = decode(request, &asked);
     if (code)
         return code;
-    if (!availability_may_serve(leases->raftd->availability)) {
-        leases_refuse(&request->route, request->type, PROTO_STATUS_UNAVAILABLE);
+    if (!availability_may_serve(leases->options.availability)) {
+        leases_refuse(request, PROTO_STATUS_UNAVAILABLE);
         return 0;
     }
     if (pending) {
@@ -146,26 +154,26 @@ int leases_on_request(struct leases *leases, struct bus_request *request, uint64
         buffer_append(&asked.body, request->body.at, request->body.left);
         *pending = asked;
         /* The index may come before this returns. */
-        outcome = consensus_read(leases->raftd->consensus, pending->read, forwarder, term);
+        outcome = consensus_read(leases->options.consensus, pending->read, request->forwarder,
+                                 request->term);
         if (outcome != RAFT_DONE)
             pending->read = 0;
     }
     if (outcome != RAFT_DONE)
-        leases_refuse(&request->route, request->type,
-                      outcome == RAFT_BUSY ? PROTO_STATUS_BUSY : PROTO_STATUS_UNAVAILABLE);
+        leases_refuse(request, outcome == RAFT_BUSY ? PROTO_STATUS_BUSY : PROTO_STATUS_UNAVAILABLE);
     return 0;
 }
 
 /* The request is repeated, by this leader or the next one. */
 static void give_back(struct pending_lease *pending)
 {
-    struct bus_request request = {.route = pending->route,
-                                  .type = pending->type,
-                                  .body =
-                                      wire_reader_of(pending->body.bytes, pending->body.length)};
+    struct request request = {.route = pending->route,
+                              .type = pending->type,
+                              .body = wire_reader_of(pending->body.bytes, pending->body.length),
+                              .forwarder = pending->forwarder};
     pending->route = nobody;
     if (request.route.server)
-        forward_return(pending->leases->raftd->forward, &request);
+        request_return(pending->leases->options.returned, request);
 }
 
 static void add_clear(struct buffer *into, uint64_t id)
@@ -199,14 +207,14 @@ static void use(struct pending_lease *pending, uint64_t index_min);
 static void on_used(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
     struct pending_lease *pending = context;
-    struct raftd *raftd = pending->leases->raftd;
+    struct leases *leases = pending->leases;
     struct buffer clears = {0};
-    pending->leases->uses--;
-    pending->leases->probe_ms = loop_now_ms(raftd->loop) + LEASES_PROBE_MS;
+    leases->uses--;
+    leases->probe_ms = loop_now_ms(leases->options.loop) + LEASES_PROBE_MS;
     pending->read = 0;
     if (end != BUS_REPLIED ||
         (type != PROTO_LEASE_USED && type != PROTO_LEASE_LIST_USED && type != PROTO_RENEWED)) {
-        leases_refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
+        refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
         return;
     }
     struct buffer reply = {.bytes = (uint8_t *)(uintptr_t)body->at, .length = body->left};
@@ -214,9 +222,8 @@ static void on_used(void *context, enum bus_end end, uint16_t type, struct wire_
     add_clears(&clears, pending, *body);
     if (!format_count(&clears, &propose_format))
         bus_reply(&pending->route, reply_type(pending->type), &reply);
-    else if (pending->route.server && may_save(raftd) &&
-             propose(raftd, wire_reader_of(clears.bytes, clears.length)))
-        use(pending, consensus_raft(raftd->consensus)->terms.last_index);
+    else if (pending->route.server && may_save(leases) && propose(leases, &clears))
+        use(pending, consensus_raft(leases->options.consensus)->terms.last_index);
     else
         give_back(pending);
     buffer_free(&clears);
@@ -232,9 +239,9 @@ static uint64_t index_for(const struct pending_lease *pending, uint64_t commit_i
                                : pending->type == PROTO_LEASE ? pending->request.action
                                                               : LEASE_SHOW;
     bool has_restarted =
-        feed_storaged_hello(leases->raftd->feed)->boot_epoch != leases->report_epoch;
+        feed_storaged_hello(leases->options.feed)->boot_epoch != leases->report_epoch;
     if (action == LEASE_END || action == LEASE_LEAVE)
-        return consensus_raft(leases->raftd->consensus)->terms.last_index;
+        return consensus_raft(leases->options.consensus)->terms.last_index;
     return action == LEASE_RENEW && has_restarted ? MAX(commit_index, leases->report_index)
                                                   : commit_index;
 }
@@ -259,18 +266,18 @@ static uint16_t encode_use(struct buffer *into, const struct pending_lease *pend
 static void use(struct pending_lease *pending, uint64_t index_min)
 {
     struct leases *leases = pending->leases;
-    struct feed *feed = leases->raftd->feed;
-    uint64_t now_ms = loop_now_ms(leases->raftd->loop);
+    struct feed *feed = leases->options.feed;
+    uint64_t now_ms = loop_now_ms(leases->options.loop);
     struct buffer body = {0};
     uint16_t type = encode_use(
-        &body, pending, consensus_raft(leases->raftd->consensus)->hard_state.term, index_min);
+        &body, pending, consensus_raft(leases->options.consensus)->hard_state.term, index_min);
     bool is_unknown = type == PROTO_RENEW_USE && feed_is_up(feed) &&
                       feed_storaged_hello(feed)->version_max < RENEW_SINCE;
     pending->read = READ_CONFIRMED;
     if (is_unknown ||
         bus_call(feed_storaged(feed), type, &body, now_ms + LIMIT_WRITE_MS_MAX, on_used, pending)) {
-        leases_refuse(&pending->route, pending->type,
-                      is_unknown ? PROTO_STATUS_BAD_REQUEST : PROTO_STATUS_UNAVAILABLE);
+        refuse(&pending->route, pending->type,
+               is_unknown ? PROTO_STATUS_BAD_REQUEST : PROTO_STATUS_UNAVAILABLE);
         pending->read = 0;
     } else if (!leases->uses++) {
         leases->probe_ms = now_ms + LEASES_PROBE_MS;
@@ -310,7 +317,7 @@ bool leases_admit(struct leases *leases, struct message_list commands)
 static void poll_later(struct leases *leases)
 {
     leases->asked_term = leases->doubted_id = 0;
-    leases->ask_ms = loop_now_ms(leases->raftd->loop) + LEASES_RETRY_MS;
+    leases->ask_ms = loop_now_ms(leases->options.loop) + LEASES_RETRY_MS;
 }
 
 /* Returns false if the reply is useless. A call of an earlier leadership may end after this node has
@@ -330,13 +337,12 @@ static bool end_call(struct poll_call *call, enum bus_end end, uint16_t type, ui
 
 static void begin_call(struct leases *leases, uint16_t type, struct buffer *body, bus_reply_fn *fn)
 {
-    struct raftd *raftd = leases->raftd;
     struct poll_call *call = leases->polls;
     while (call->term && ++call < leases->polls + POLLS_MAX)
         ;
     if (call < leases->polls + POLLS_MAX &&
-        !bus_call(feed_storaged(raftd->feed), type, body,
-                  loop_now_ms(raftd->loop) + LEASES_POLL_MS_MAX, fn, call))
+        !bus_call(feed_storaged(leases->options.feed), type, body,
+                  loop_now_ms(leases->options.loop) + LEASES_POLL_MS_MAX, fn, call))
         *call = (struct poll_call){leases, leases->asked_term};
     else
         poll_later(leases);
@@ -344,12 +350,10 @@ static void begin_call(struct leases *leases, uint16_t type, struct buffer *body
 
 static void propose_report(struct leases *leases, const struct buffer *report)
 {
-    struct raftd *raftd = leases->raftd;
-    if (!format_count(report, &propose_format) ||
-        !propose(raftd, wire_reader_of(report->bytes, report->length)))
+    if (!propose(leases, report))
         return;
-    leases->report_index = consensus_raft(raftd->consensus)->terms.last_index;
-    leases->report_epoch = feed_storaged_hello(raftd->feed)->boot_epoch;
+    leases->report_index = consensus_raft(leases->options.consensus)->terms.last_index;
+    leases->report_epoch = feed_storaged_hello(leases->options.feed)->boot_epoch;
 }
 
 /* storaged does not find a lease that it has reported, but finds a new one with that id. */
@@ -362,7 +366,7 @@ static void on_shown(void *context, enum bus_end end, uint16_t type, struct wire
 
 static void ask_again(struct leases *leases, uint64_t id)
 {
-    const struct raft *raft = consensus_raft(leases->raftd->consensus);
+    const struct raft *raft = consensus_raft(leases->options.consensus);
     struct lease_use show = {.leadership = raft->hard_state.term,
                              .index_min = raft->terms.last_index,
                              .request = {.action = LEASE_SHOW, .id = id, .token = TOKEN_ADMIN}};
@@ -402,26 +406,26 @@ static void on_polled(void *context, enum bus_end end, uint16_t type, struct wir
 
 static void send_poll(struct leases *leases)
 {
-    const struct raftd *raftd = leases->raftd;
-    const struct raft *raft = consensus_raft(raftd->consensus);
+    const struct raft *raft = consensus_raft(leases->options.consensus);
     struct lease_poll poll = {.leadership = raft->hard_state.term,
                               .index_min = leases->poll_index,
-                              .may_save = may_save(raftd),
-                              .key_budget = raftd->key_budget};
+                              .may_save = may_save(leases),
+                              .key_budget = leases->key_budget};
     begin_call(leases, PROTO_LEASE_POLL, lease_poll_message(&poll), on_polled);
 }
 
-void leases_flush(struct leases *leases)
+void leases_flush(struct leases *leases, uint32_t key_budget)
 {
-    struct raftd *raftd = leases->raftd;
-    const struct raft *raft = consensus_raft(raftd->consensus);
-    uint64_t now_ms = loop_now_ms(raftd->loop);
+    const struct raft *raft = consensus_raft(leases->options.consensus);
+    uint64_t now_ms = loop_now_ms(leases->options.loop);
+    leases->key_budget = key_budget;
     if (leases->uses && now_ms >= leases->probe_ms) {
         leases->probe_ms = now_ms + LEASES_PROBE_MS;
-        feed_probe(raftd->feed);
+        feed_probe(leases->options.feed);
     }
-    if (leases->asked_term || now_ms < leases->ask_ms || !consensus_is_leader(raftd->consensus) ||
-        !raft_has_committed_own_term(raft) || !feed_is_up(raftd->feed))
+    if (leases->asked_term || now_ms < leases->ask_ms ||
+        !consensus_is_leader(leases->options.consensus) || !raft_has_committed_own_term(raft) ||
+        !feed_is_up(leases->options.feed))
         return;
     leases->asked_term = raft->hard_state.term;
     leases->poll_index = raft->terms.last_index;
@@ -429,7 +433,7 @@ void leases_flush(struct leases *leases)
         memset(leases->named, 0, sizeof(leases->named));
     leases->has_named = false;
     leases->poll_read = ++leases->read_last | READ_FLAG;
-    if (consensus_read(raftd->consensus, leases->poll_read, 0, 0) != RAFT_DONE)
+    if (consensus_read(leases->options.consensus, leases->poll_read, 0, 0) != RAFT_DONE)
         poll_later(leases);
 }
 
@@ -463,10 +467,10 @@ void leases_on_leadership_lost(struct leases *leases)
 
 /* ---- life ---- */
 
-struct leases *leases_new(struct raftd *raftd)
+struct leases *leases_new(const struct leases_options *options)
 {
     struct leases *leases = memory_new_zeroed(1, sizeof(*leases));
-    leases->raftd = raftd;
+    leases->options = *options;
     return leases;
 }
 

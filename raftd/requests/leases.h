@@ -21,11 +21,7 @@
  * this id, and asks storaged again when the log is applied. Owner: raftd. */
 #pragma once
 
-#include "common/bus/bus.h"
-#include "proto/format.h"
-
-#include <stdbool.h>
-#include <stdint.h>
+#include "raftd/requests/writes.h"
 
 /* Until storaged has answered. Further requests are refused with BUSY, and httpd repeats them. The
  * connection to storaged always has space for other calls: storaged may need an APPLY before it can
@@ -36,17 +32,22 @@
 /* If requests get no reply for so long, raftd checks whether storaged hangs. */
 #define LEASES_PROBE_MS 50u
 
-struct raftd;
 struct leases;
 
-struct leases *leases_new(struct raftd *raftd);
+struct leases_options {
+    struct loop *loop;
+    struct consensus *consensus;
+    struct feed *feed;
+    const struct availability *availability;
+    const struct writes *writes;
+    struct request_queue *returned; /* see request_return */
+};
+
+struct leases *leases_new(const struct leases_options *options);
 void leases_free(struct leases *leases);
-/* A LEASE, LEASE_LIST or RENEW. `forwarder` and `term`: as for consensus_read. Returns 0 or
- * -EPROTO. */
-int leases_on_request(struct leases *leases, struct bus_request *request, uint64_t forwarder,
-                      uint64_t term);
-/* Nothing was done. `type` is that of the request. */
-void leases_refuse(const struct bus_route *route, uint16_t type, uint16_t status);
+/* A LEASE, LEASE_LIST or RENEW. Returns 0 or -EPROTO. */
+int leases_on_request(struct leases *leases, const struct request *request);
+void leases_refuse(const struct request *request, uint16_t status);
 /* Must see the commands of each PROPOSE before they are appended. False: they have to wait. */
 bool leases_admit(struct leases *leases, struct message_list commands);
 /* False: this is not a read of this module. */
@@ -54,4 +55,4 @@ bool leases_on_index(struct leases *leases, uint64_t read, uint64_t index);
 /* This node is not the leader any more: its waiting requests are answered by the next one. */
 void leases_on_leadership_lost(struct leases *leases);
 /* Polls storaged. Call at turn end, before messages to other nodes are sent. */
-void leases_flush(struct leases *leases);
+void leases_flush(struct leases *leases, uint32_t key_budget);

@@ -1,4 +1,4 @@
-#include "raftd/lease_barrier.h"
+#include "raftd/requests/lease_barrier.h"
 
 #include "proto/message.h"
 

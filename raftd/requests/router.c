@@ -1,0 +1,356 @@
+/* A function that gets a `struct request` without `const` takes it over: it queues or frees it. */
+#include "raftd/requests/router.h"
+
+#include "common/clock.h"
+#include "common/logger.h"
+#include "proto/contracts/applied_file.h"
+#include "proto/message.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* From this MESSAGES_VERSION on, a leader appends forwarded commands only in the term of FORWARD. */
+#define SAME_TERM_SINCE 7u
+
+/* RENEW in flight to the leader. Further ones are held, so that reads and PING, which use the same
+ * connection, always find a free call. */
+#define RENEWS_MAX (LIMIT_BUS_CALLS_MAX / 2)
+
+struct router {
+    struct router_options options;
+    const struct raft *raft;
+    struct request_queue held, forwarded;
+    unsigned held_count;
+    struct loop_timer timer; /* starts a turn, which ends with router_flush */
+    uint64_t leader;         /* 0: it is not known */
+    uint64_t lost_ms;        /* when the last leader was lost, or this process has started */
+};
+
+static const struct router_rule *rule_of(const struct router *router, const struct request *request)
+{
+    return &router->options.rules[request->type];
+}
+
+/* Whether the request is forwarded if another node leads. */
+static bool is_forwardable(const struct router *router, const struct request *request)
+{
+    return rule_of(router, request)->forward == ALWAYS ||
+           router->options.config->follower_mode == FOLLOWER_FORWARD ||
+           availability_must_forward(router->options.availability, request->route.link);
+}
+
+static void refuse(struct router *router, struct request *request, uint16_t status)
+{
+    rule_of(router, request)->refuse(request, status);
+    request_free(request);
+}
+
+/* ---- held ---- */
+
+/* After a leader has disappeared, the others wait for once to twice the election timeout before
+ * they elect the next one. */
+static uint64_t election_ms_max(const struct router *router)
+{
+    return 2 * router->options.config->election_timeout_ms;
+}
+
+static bool may_hold(const struct router *router, const struct request *request)
+{
+    uint64_t waited_ms = (clock_monotonic_us() - request->arrived_us) / 1000;
+    return router->held_count < ROUTER_HELD_MAX && waited_ms <= election_ms_max(router) &&
+           waited_ms <= ROUTER_HELD_MS_MAX;
+}
+
+/* Whether a request must wait: either this node is transferring leadership, so it accepts no commands
+ * now; or the leader was lost or this process was started a moment ago, so a leader will be known
+ * soon; or the leader cannot be reached; or it has not answered a PING since the request arrived, so
+ * its process may have ended, and the request could not be retried. */
+static bool must_hold(const struct router *router, const struct request *request)
+{
+    const struct router_options *options = &router->options;
+    const struct raft *raft = router->raft;
+    bool expects_leader = loop_now_ms(options->loop) - router->lost_ms < election_ms_max(router);
+    if (options->writes->is_draining || !may_hold(router, request))
+        return false;
+    if (!consensus_is_running(options->consensus))
+        return consensus_is_starting(options->consensus) && expects_leader;
+    if (raft->leader == raft->self)
+        return raft->transfer_to && propose_is(request->type);
+    if (!raft->leader)
+        return expects_leader;
+    bool is_forwarded = is_forwardable(router, request);
+    bool survives_leader = is_forwarded && rule_of(router, request)->retry == IF_LOST;
+    return (!survives_leader &&
+            peers_may_have_ended(options->peers, raft->leader, request->arrived_us)) ||
+           (is_forwarded && !peers_counters(options->peers, raft->leader).is_connected);
+}
+
+static void hold(struct router *router, struct request *request)
+{
+    struct loop *loop = router->options.loop;
+    if (!request->message.length)
+        request = request_keep(request, 0);
+    TAILQ_INSERT_TAIL(&router->held, request, link);
+    router->held_count++;
+    loop_again_at(loop, &router->timer, loop_now_ms(loop) + ROUTER_POLL_MS);
+}
+
+/* Holds the request for a moment, or refuses it with `status` if it may not wait any longer. */
+static void retry(struct router *router, struct request *request, uint16_t status)
+{
+    request->retry_ms = loop_now_ms(router->options.loop) + ROUTER_POLL_MS;
+    if (may_hold(router, request))
+        hold(router, request);
+    else
+        refuse(router, request, status);
+}
+
+/* ---- local ---- */
+
+/* This node has done nothing. A request is never forwarded twice, so the node that has received it
+ * from its front end retries it. The time for which it may be held begins again. */
+static void take_back(struct router *router, struct request *request)
+{
+    if (request->forwarder) {
+        bus_refuse(&request->route, PROTO_STATUS_NOT_LEADER, "this node is not the leader");
+        request_free(request);
+    } else {
+        request->arrived_us = clock_monotonic_us();
+        retry(router, request, PROTO_STATUS_UNAVAILABLE);
+    }
+}
+
+static void refuse_message(const struct bus_route *route, uint16_t type, enum proto_role sender)
+{
+    logger_warning("message_refused", "type=%u from=%s", type, proto_role_name(sender));
+    bus_refuse(route, PROTO_STATUS_BAD_REQUEST, "raftd does not accept this message");
+}
+
+static void serve(struct router *router, struct request *request)
+{
+    const struct wire_reader body = request->body;
+    int code = rule_of(router, request)->serve(router->options.raftd, request);
+    if (code == REQUEST_RETRY) {
+        request->body = body;
+        take_back(router, request);
+        return;
+    }
+    if (code)
+        refuse_message(&request->route, request->type, PROTO_ROLE_HTTPD);
+    request_free(request);
+}
+
+/* ---- forwarded ---- */
+
+static bool is_refused_by_non_leader(uint16_t type, struct wire_reader body)
+{
+    return type == PROTO_REFUSED && wire_get_u16(&body) == PROTO_STATUS_NOT_LEADER;
+}
+
+/* Without a reply, a write may or may not have been applied. It is never sent again (invariant 8). */
+static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
+{
+    struct request *request = context;
+    struct router *router = request->router;
+    TAILQ_REMOVE(&router->forwarded, request, link);
+    if (request->is_superseded) {
+        request_free(request);
+    } else if (end != BUS_REPLIED && rule_of(router, request)->retry != IF_LOST) {
+        refuse(router, request, PROTO_STATUS_UNKNOWN);
+    } else if (end != BUS_REPLIED || is_refused_by_non_leader(type, *body)) {
+        retry(router, request, PROTO_STATUS_UNAVAILABLE);
+    } else {
+        if (type == PROTO_RESULT)
+            writes_learn_commit(router->options.writes, request->entry_term, *body);
+        bus_reply(&request->route, type,
+                  &(struct buffer){.bytes = (uint8_t *)body->at, .length = body->left});
+        request_free(request);
+    }
+}
+
+/* `type` 0: any. */
+static unsigned count_forwarded(const struct router *router, uint16_t type)
+{
+    unsigned count = 0;
+    for (const struct request *each = TAILQ_FIRST(&router->forwarded); each;
+         each = TAILQ_NEXT(each, link))
+        count += !each->is_superseded && (!type || each->type == type);
+    return count;
+}
+
+static void forward(struct router *router, struct request *request)
+{
+    const struct router_rule *rule = rule_of(router, request);
+    struct peers *peers = router->options.peers;
+    uint64_t leader = router->raft->leader, term = router->raft->hard_state.term;
+    uint16_t version = peers_version(peers, leader);
+    if (request->type == PROTO_RENEW && version && version < RENEW_SINCE) {
+        refuse(router, request, PROTO_STATUS_BAD_REQUEST);
+        return;
+    }
+    if (request->type == PROTO_RENEW && count_forwarded(router, PROTO_RENEW) >= RENEWS_MAX) {
+        retry(router, request, PROTO_STATUS_BUSY);
+        return;
+    }
+    request = request_keep(request, term);
+    request->router = router;
+    request->entry_term = version >= SAME_TERM_SINCE ? term : 0;
+    /* A request that must not get lost only goes to a leader that has answered a PING since it
+     * arrived. */
+    int outcome = BUS_DOWN;
+    if (rule->retry == IF_LOST || !peers_may_have_ended(peers, leader, request->arrived_us))
+        outcome = (rule->size == LARGE ? peers_call : peers_call_small)(
+            peers, leader, PROTO_FORWARD, &request->message,
+            loop_now_ms(router->options.loop) + rule->ms_max, on_reply, request);
+    if (!outcome)
+        TAILQ_INSERT_HEAD(&router->forwarded, request, link);
+    else if (outcome == BUS_FULL && rule->retry == IF_REFUSED)
+        retry(router, request, PROTO_STATUS_BUSY);
+    else
+        retry(router, request, PROTO_STATUS_UNAVAILABLE);
+}
+
+/* ---- routing ---- */
+
+static void route(struct router *router, struct request *request)
+{
+    const struct raft *raft = router->raft;
+    bool is_for_leader = rule_of(router, request)->server == LEADER;
+    if (is_for_leader && must_hold(router, request))
+        hold(router, request);
+    else if (is_for_leader && raft->leader && raft->leader != raft->self &&
+             is_forwardable(router, request) &&
+             availability_may_serve(router->options.availability))
+        forward(router, request);
+    else
+        serve(router, request);
+}
+
+static bool is_allowed(const struct router *router, uint16_t type, enum proto_role sender,
+                       size_t body_bytes)
+{
+    return proto_call_allowed(type, sender, PROTO_ROLE_RAFTD, body_bytes) &&
+           router->options.rules[type].serve;
+}
+
+void router_on_request(struct router *router, const struct bus_request *call)
+{
+    if (is_allowed(router, call->type, (enum proto_role)call->peer, call->body.left))
+        route(router, &(struct request){.route = call->route,
+                                        .type = call->type,
+                                        .body = call->body,
+                                        .arrived_us = clock_monotonic_us()});
+    else
+        refuse_message(&call->route, call->type, (enum proto_role)call->peer);
+}
+
+/* A leader that is stopping, transfers leadership, or has lost its storaged accepts no commands.
+ * There will be another leader soon. */
+int router_on_forward(struct router *router, uint64_t from, struct bus_request *call)
+{
+    struct peer_forward message;
+    if (peer_forward_decode(&call->body, &message) ||
+        !is_allowed(router, message.type, PROTO_ROLE_HTTPD, message.body_bytes) ||
+        router->options.rules[message.type].server != LEADER)
+        return -EPROTO;
+    struct request request = {.route = call->route,
+                              .type = message.type,
+                              .body = wire_reader_of(message.body, message.body_bytes),
+                              .forwarder = from,
+                              .term = message.term};
+    bool accepts_commands = writes_are_accepted(router->options.writes) &&
+                            !router->raft->transfer_to &&
+                            message.term == router->raft->hard_state.term;
+    if (consensus_is_leader(router->options.consensus) &&
+        (accepts_commands || !propose_is(message.type)))
+        serve(router, &request);
+    else
+        take_back(router, &request);
+    return 0;
+}
+
+static struct request *pop(struct request_queue *queue)
+{
+    struct request *request = TAILQ_FIRST(queue);
+    if (request)
+        TAILQ_REMOVE(queue, request, link);
+    return request;
+}
+
+static void take_back_returned(struct router *router)
+{
+    while (!TAILQ_EMPTY(router->options.returned))
+        take_back(router, pop(router->options.returned));
+}
+
+/* The old leader may hang, so requests that may be lost do not wait for its reply. */
+void router_on_role(struct router *router)
+{
+    if (!router->raft->leader && router->leader)
+        router->lost_ms = loop_now_ms(router->options.loop);
+    router->leader = router->raft->leader;
+    for (struct request *sent = TAILQ_FIRST(&router->forwarded); sent;
+         sent = TAILQ_NEXT(sent, link)) {
+        if (sent->is_superseded || rule_of(router, sent)->retry != IF_LOST ||
+            !may_hold(router, sent))
+            continue;
+        sent->is_superseded = true;
+        struct request copy = {.route = sent->route,
+                               .type = sent->type,
+                               .body = sent->body,
+                               .arrived_us = sent->arrived_us};
+        retry(router, &copy, PROTO_STATUS_UNAVAILABLE);
+    }
+    take_back_returned(router);
+}
+
+/* A request frees its slot before it is routed, because it may be held again. */
+void router_flush(struct router *router)
+{
+    take_back_returned(router);
+    for (unsigned left = router->held_count; left > 0; left--) {
+        struct request *request = pop(&router->held);
+        router->held_count--;
+        if (loop_now_ms(router->options.loop) < request->retry_ms)
+            hold(router, request);
+        else
+            route(router, request);
+    }
+}
+
+bool router_is_idle(const struct router *router)
+{
+    return !router->held_count && !count_forwarded(router, 0);
+}
+
+/* ---- life ---- */
+
+struct router *router_new(const struct router_options *options)
+{
+    struct router *router = memory_new_zeroed(1, sizeof(*router));
+    router->options = *options;
+    router->raft = consensus_raft(options->consensus);
+    router->lost_ms = loop_now_ms(options->loop);
+    TAILQ_INIT(&router->held);
+    TAILQ_INIT(&router->forwarded);
+    TAILQ_INIT(options->returned);
+    int code = applied_file_map(); /* for writes_learn_commit */
+    if (code)
+        logger_warning("acknowledged_index_not_kept", "reason=\"run/applied: %s\"",
+                       strerror(-code));
+    return router;
+}
+
+void router_free(struct router *router)
+{
+    if (!router)
+        return;
+    loop_timer_cancel(router->options.loop, &router->timer);
+    TAILQ_CONCAT(&router->held, &router->forwarded, link);
+    TAILQ_CONCAT(&router->held, router->options.returned, link);
+    while (!TAILQ_EMPTY(&router->held))
+        request_free(pop(&router->held));
+    applied_file_unmap();
+    free(router);
+}
