@@ -81,8 +81,3 @@ int count_versions_decode(const uint8_t *bytes, size_t length)
 
 const struct format compact_format = {
     sizeof(struct forget_before), MEMBERS(TAG(COMMAND_COMPACT), MEMBER(forget_before, revision))};
-
-bool command_is_txn(const uint8_t *bytes, size_t length)
-{
-    return length > 0 && bytes[0] == COMMAND_TXN;
-}

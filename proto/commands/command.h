@@ -113,6 +113,3 @@ struct forget_before {
     uint64_t revision;
 };
 COMMAND_FORMAT(compact, forget_before)
-
-/* True if the command is a transaction (txn.h). */
-bool command_is_txn(const uint8_t *bytes, size_t length);

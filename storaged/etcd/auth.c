@@ -25,7 +25,8 @@ static int refuse_damaged(struct import *import, const struct bolt_entry *entry)
 static int apply(struct import *import, const struct bolt_entry *entry, struct auth_change change)
 {
     struct error *error = import->reader->error;
-    int code = users_change(import->store, &change, store_applied_index(import->store));
+    struct apply context = {.store = import->store, .index = store_applied_index(import->store)};
+    int code = users_change(&context, &change);
     if (code == AUTH_TOO_LONG || code == AUTH_FULL)
         return error_set(
             error, -EBADMSG,

@@ -31,14 +31,14 @@ static uint32_t count_lease(const struct admission *admission, uint64_t id)
     return count;
 }
 
-int admission_add_put(struct store *store, struct admission *admission, struct bytes key,
+int admission_add_put(struct apply *apply, struct admission *admission, struct bytes key,
                       const struct key_lease *lease)
 {
     struct lease_check check;
     admission->writes++;
     if (has_refused_lease(admission) || !key_lease_exists(lease))
         return 0;
-    int code = leases_check(store, key, lease, count_lease(admission, lease->id), &check);
+    int code = leases_check(apply, key, lease, count_lease(admission, lease->id), &check);
     if (check.status != PROTO_STATUS_OK) {
         admission->status = check.status;
         admission->exceeded = check.is_full ? KEY_LIMIT_LEASE : KEY_LIMIT_NONE;
@@ -50,30 +50,29 @@ int admission_add_put(struct store *store, struct admission *admission, struct b
     return code;
 }
 
-void admission_add_delete(struct store *store, struct admission *admission)
+void admission_add_delete(struct admission *admission)
 {
-    (void)store;
     admission->writes++;
 }
 
-int admission_add_range(struct store *store, struct admission *admission, struct bytes start,
+int admission_add_range(struct apply *apply, struct admission *admission, struct bytes start,
                         struct bytes end)
 {
-    struct key_limits limits = key_budget_limits(store->key_budget);
+    struct key_limits limits = key_budget_limits(apply->key_budget);
     admission->writes++;
     if (admission->status != PROTO_STATUS_OK)
         return 0;
     /* Where the count stops above its maximum depends on the pages, so no verdict may use it. */
     uint64_t before = admission->deleted_keys;
     uint64_t count_max =
-        MIN(limits.deleted, before + store_steps_left(store) / WORK_OF_DELETED_KEY);
-    int code =
-        delete_range_count(store, TREE_KEYS, start, end, count_max, &admission->deleted_keys);
+        MIN(limits.deleted, before + apply_steps_left(apply) / WORK_OF_DELETED_KEY);
+    int code = delete_range_count(apply->store, TREE_KEYS, start, end, count_max,
+                                  &admission->deleted_keys);
     if (!code)
-        code = store_spend(store, (MIN(admission->deleted_keys, count_max + 1) - before) *
+        code = apply_spend(apply, (MIN(admission->deleted_keys, count_max + 1) - before) *
                                       WORK_OF_DELETED_KEY);
     if (!code)
-        code = leases_count_keys(store, start, end, limits.deleted_leased,
+        code = leases_count_keys(apply->store, start, end, limits.deleted_leased,
                                  &admission->deleted_leased_keys);
     if (admission->deleted_keys > limits.deleted ||
         admission->deleted_leased_keys > limits.deleted_leased) {
@@ -83,10 +82,11 @@ int admission_add_range(struct store *store, struct admission *admission, struct
     return code;
 }
 
-int admission_reserve(struct store *store, const struct admission *admission)
+int admission_reserve(struct apply *apply, const struct admission *admission)
 {
+    struct store *store = apply->store;
     bool has_leases = store->has_leased_keys || admission->new_leases || admission->leases_count;
-    store->work.limit = 0; /* the writes check their leases again, and must not fail */
+    apply->work.limit = 0; /* the writes check their leases again, and must not fail */
     return store_reserve_leaves(store,
                                 store_leaves_of_key(store, has_leases) * admission->writes +
                                     store_leaves_of_leased(store, admission->deleted_leased_keys));

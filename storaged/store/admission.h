@@ -4,6 +4,7 @@
 #pragma once
 
 #include "common/limits.h"
+#include "storaged/store/context.h"
 #include "storaged/store/store.h"
 
 struct admission {
@@ -20,13 +21,13 @@ struct admission {
 };
 
 void admission_begin(struct admission *admission);
-/* At most LIMIT_TXN_OPERATIONS_MAX times. Returns 0, -EBADMSG or the error of store_spend. */
-int admission_add_put(struct store *store, struct admission *admission, struct bytes key,
+/* At most LIMIT_TXN_OPERATIONS_MAX times. Returns 0, -EBADMSG or the error of apply_spend. */
+int admission_add_put(struct apply *apply, struct admission *admission, struct bytes key,
                       const struct key_lease *lease);
 /* A delete of one key. */
-void admission_add_delete(struct store *store, struct admission *admission);
-/* A delete of a range, as in delete_range.h. Returns 0, -EBADMSG or the error of store_spend. */
-int admission_add_range(struct store *store, struct admission *admission, struct bytes start,
+void admission_add_delete(struct admission *admission);
+/* A delete of a range, as in delete_range.h. Returns 0, -EBADMSG or the error of apply_spend. */
+int admission_add_range(struct apply *apply, struct admission *admission, struct bytes start,
                         struct bytes end);
 /* The last step before the writes, if the status is OK. Errors as in store_reserve_leaves. */
-int admission_reserve(struct store *store, const struct admission *admission);
+int admission_reserve(struct apply *apply, const struct admission *admission);

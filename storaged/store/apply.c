@@ -4,7 +4,6 @@
 
 #include "common/limits.h"
 #include "proto/commands/key_budget.h"
-#include "proto/commands/txn.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
 #include "proto/reads/watch.h"
@@ -57,7 +56,7 @@ static bool has_lease(const struct command *command)
 }
 
 /* Also checks the lease, so that nothing is changed if it does not exist. */
-static int check_command(struct store *store, const struct command *command,
+static int check_command(struct apply *apply, const struct command *command,
                          const struct command_result *before, uint16_t *ret_status)
 {
     struct bytes key = {command->key, command->key_bytes};
@@ -66,22 +65,22 @@ static int check_command(struct store *store, const struct command *command,
     if (!condition_holds(command, before->existed, before->revision))
         check.status = PROTO_STATUS_CONDITION_FAILED;
     else if (has_lease(command))
-        code = leases_check(store, key, &command->lease, 0, &check);
+        code = leases_check(apply, key, &command->lease, 0, &check);
     *ret_status = check.status;
     return code;
 }
 
-static int change_lease(struct store *store, const struct command *command, struct change *change)
+static int change_lease(struct apply *apply, const struct command *command, struct change *change)
 {
     uint64_t old = change->old_lineage.lease;
     if (command->keeps_lease) {
         change->lease = old;
         return 0;
     }
-    int code = old ? leases_detach(store, change->key, old) : 0;
+    int code = old ? leases_detach(apply, change->key, old) : 0;
     if (code || !has_lease(command))
         return code;
-    return leases_attach(store, change->key, &command->lease, change->revision, &change->lease);
+    return leases_attach(apply, change->key, &command->lease, &change->lease);
 }
 
 /* Must be called before the record is replaced. */
@@ -97,9 +96,10 @@ static int record_change(struct store *store, struct memtable_path *path, struct
     return code ? code : recorder_add(&store->recorder, change, old);
 }
 
-int store_apply_command(struct store *store, const struct command *command, uint64_t index,
-                        struct command_result *result)
+int apply_key_command(struct apply *apply, const struct command *command,
+                      struct command_result *result)
 {
+    struct store *store = apply->store;
     struct memtable *memtable = &store->memtable;
     struct memtable_path path;
     struct tree_record old = {0};
@@ -112,7 +112,7 @@ int store_apply_command(struct store *store, const struct command *command, uint
         return code;
     bool existed = path.found;
     *result = (struct command_result){.revision = existed ? old.revision : 0, .existed = existed};
-    code = check_command(store, command, result, &result->status);
+    code = check_command(apply, command, result, &result->status);
     if (code || result->status != PROTO_STATUS_OK)
         return code;
     bool put = command->operation == COMMAND_PUT;
@@ -120,9 +120,9 @@ int store_apply_command(struct store *store, const struct command *command, uint
         return 0;
     if (existed)
         state_hash_subtract(store->state_hash, &old); /* before its page changes */
-    struct change change = {.revision = index,
+    struct change change = {.revision = apply->index,
                             .kind = put                  ? WATCH_PUT
-                                    : store->is_expiring ? WATCH_EXPIRE
+                                    : apply->is_expiring ? WATCH_EXPIRE
                                                          : WATCH_DELETE,
                             .time_ms = store->clock_ms,
                             .key = key,
@@ -132,104 +132,77 @@ int store_apply_command(struct store *store, const struct command *command, uint
     if (!code)
         code = record_change(store, &path, &old, &change);
     if (!code)
-        code = put ? apply_put(store, &path, command, index, origin)
+        code = put ? apply_put(store, &path, command, apply->index, origin)
                    : memtable_remove(memtable, &path, key);
     if (code)
         return code;
     store->keys = store->keys - existed + put;
-    result->revision = put ? index : 0;
-    code = change_lease(store, command, &change);
+    result->revision = put ? apply->index : 0;
+    code = change_lease(apply, command, &change);
     history_add(store->history, &change, (struct bytes){command->value, command->value_bytes});
     return code;
 }
 
+static int apply_key(struct apply *apply, struct bytes command)
+{
+    struct command decoded;
+    if (command_decode(command.bytes, command.length, &decoded))
+        return apply_invalid(apply);
+    return apply_key_command(apply, &decoded, &apply->result);
+}
+
 /* ---- commands ---- */
 
-static int apply_revoke(struct store *store, const struct lease_revoke *revoke, uint64_t index,
-                        struct command_result *result)
+static apply_fn *const handlers[UINT8_MAX + 1] = {
+    [COMMAND_PUT] = apply_key,
+    [COMMAND_PUT_WITH_LEASE] = apply_key,
+    [COMMAND_DELETE] = apply_key,
+    [COMMAND_TXN] = transaction_apply,
+    [COMMAND_EVAL] = eval_apply,
+    [COMMAND_GRANT_LEASE] = leases_apply_grant,
+    [COMMAND_GRANT_LEASE_AS] = leases_apply_grant_as,
+    [COMMAND_REVOKE_LEASE] = leases_apply_revoke,
+    [COMMAND_SAVE_DEADLINES] = leases_save_deadlines,
+    [COMMAND_CLEAR_DEADLINE] = leases_clear_deadline,
+    [COMMAND_ACQUIRE_LOCK] = locks_apply,
+    [COMMAND_RELEASE_LOCK] = locks_apply,
+    [COMMAND_WITH_CLIENT] = locks_apply_with_client,
+    [COMMAND_ONCE] = once_apply,
+    [COMMAND_FORGET] = once_forget,
+    [COMMAND_CREATE_TOKEN] = tokens_create,
+    [COMMAND_DELETE_TOKEN] = tokens_delete,
+    [COMMAND_CHANGE_AUTH] = users_apply,
+    [COMMAND_COUNT_VERSIONS] = lineage_begin,
+    [COMMAND_COMPACT] = lineage_compact,
+};
+
+static uint8_t operation_of(struct bytes command)
 {
-    int code = leases_revoke(store, revoke, index);
-    result->existed = code != STORE_NOT_FOUND;
-    result->status = leases_revoke_status(code);
-    return code < 0 ? code : 0;
+    return command.length ? command.bytes[0] : 0;
 }
 
-static int apply_auth(struct store *store, const struct auth_change *change, uint64_t index,
-                      struct command_result *result)
+int apply_dispatch(struct apply *apply, struct bytes command)
 {
-    int code = users_change(store, change, index);
-    if (code > 0)
-        *result = (struct command_result){.status = PROTO_STATUS_CONDITION_FAILED,
-                                          .revision = (uint64_t)code};
-    return code < 0 ? code : 0;
+    apply_fn *handler = handlers[operation_of(command)];
+    return handler ? handler(apply, command) : apply_invalid(apply);
 }
 
-static int apply_with_client(struct store *store, const struct with_client *with,
-                             uint32_t result_bytes_max, uint64_t index,
-                             struct command_result *result, struct buffer *ret_answer)
+/* Returns the contained command. An invalid or misplaced wrapper remains, and has no handler. */
+static struct bytes unwrap(struct apply *apply, struct bytes command)
 {
-    store->client = (struct bytes){with->client, with->client_bytes};
-    int code = store_apply_bytes(store, (struct bytes){with->command, with->command_bytes},
-                                 result_bytes_max, index, result, ret_answer);
-    store->client = (struct bytes){0};
-    return code;
-}
-
-int store_apply_bytes(struct store *store, struct bytes bytes, uint32_t result_bytes_max,
-                      uint64_t index, struct command_result *result, struct buffer *ret_answer)
-{
-    struct command command;
-    struct lease_revoke revoke;
-    struct eval eval;
-    struct once once;
-    struct lock_command lock;
-    struct with_client with;
-    struct token token;
-    struct auth_change auth;
-    struct lease_grant grant;
-    struct lease_grant_as grant_as;
-    struct forget forget;
-    struct forget_before compact;
-    struct save_deadlines save;
-    struct clear_deadline clear;
-    if (command_is_txn(bytes.bytes, bytes.length))
-        return transaction_apply(store, index, bytes, result_bytes_max, ret_answer);
-    if (!command_decode(bytes.bytes, bytes.length, &command))
-        return store_apply_command(store, &command, index, result);
-    if (!eval_decode(bytes.bytes, bytes.length, &eval))
-        return eval_apply(store, &eval, result_bytes_max, ret_answer);
-    if (!once_decode(bytes.bytes, bytes.length, &once))
-        return once_apply(store, &once, index, ret_answer);
-    if (!lease_grant_decode(bytes.bytes, bytes.length, &grant))
-        return leases_grant(store, &(struct lease_grant_as){.ttl_ms = grant.ttl_ms}, index, result);
-    if (!lease_grant_as_decode(bytes.bytes, bytes.length, &grant_as))
-        return leases_grant(store, &grant_as, index, result);
-    if (!lease_revoke_decode(bytes.bytes, bytes.length, &revoke))
-        return apply_revoke(store, &revoke, index, result);
-    if (!lock_command_decode(bytes.bytes, bytes.length, &lock))
-        return locks_apply(store, &lock, index, result);
-    if (!with_client_decode(bytes.bytes, bytes.length, &with))
-        return apply_with_client(store, &with, result_bytes_max, index, result, ret_answer);
-    if (!forget_decode(bytes.bytes, bytes.length, &forget))
-        return once_forget(store, forget.index);
-    if (!token_create_decode(bytes.bytes, bytes.length, &token))
-        return tokens_create(store, &token, index, result);
-    if (!token_delete_decode(bytes.bytes, bytes.length, &token))
-        return tokens_delete(store, token.id, index, result);
-    if (!auth_change_decode(bytes.bytes, bytes.length, &auth))
-        return apply_auth(store, &auth, index, result);
-    if (!count_versions_decode(bytes.bytes, bytes.length))
-        return lineage_begin(store, index, result);
-    if (!compact_decode(bytes.bytes, bytes.length, &compact))
-        return lineage_compact(store, compact.revision, index, result);
-    if (!save_deadlines_decode(bytes.bytes, bytes.length, &save))
-        return leases_save_deadlines(store, &save, index);
-    if (!clear_deadline_decode(bytes.bytes, bytes.length, &clear))
-        return leases_clear_deadline(store, clear.id);
-    /* Every node must treat invalid bytes in the same way (invariant 4), so the entry is applied
-     * without effect. */
-    result->status = PROTO_STATUS_BAD_REQUEST;
-    return 0;
+    struct with_key_budget budget;
+    struct with_key_check check;
+    apply->work.limit = work_limit_take(&command.bytes, &command.length);
+    if (operation_of(command) == COMMAND_WITH_KEY_BUDGET &&
+        !with_key_budget_decode(command.bytes, command.length, &budget)) {
+        apply->key_budget = budget.budget;
+        command = (struct bytes){budget.command, budget.command_bytes};
+    }
+    if (operation_of(command) == COMMAND_WITH_TOKEN)
+        apply->token = with_token_take(&command.bytes, &command.length);
+    apply->checks_keys = apply->token && operation_of(command) == COMMAND_WITH_KEY_CHECK &&
+                         !with_key_check_decode(command.bytes, command.length, &check);
+    return apply->checks_keys ? (struct bytes){check.command, check.command_bytes} : command;
 }
 
 /* ---- entries ---- */
@@ -244,26 +217,15 @@ static int apply_configuration(struct store *store, const struct apply_entry *en
     return 0;
 }
 
-static uint32_t take_key_budget(struct bytes *command)
-{
-    struct with_key_budget with;
-    if (with_key_budget_decode(command->bytes, command->length, &with))
-        return 0;
-    *command = (struct bytes){with.command, with.command_bytes};
-    return with.budget;
-}
-
 static int apply_command(struct store *store, const struct apply_entry *entry, uint64_t index,
                          struct command_result *result)
 {
-    struct bytes command = {entry->data, entry->data_bytes};
-    store->work = (struct store_work){.limit = work_limit_take(&command.bytes, &command.length)};
-    store->key_budget = take_key_budget(&command);
-    int code = tokens_admit(store, &command, &result->status);
-    if (!code && result->status == PROTO_STATUS_OK)
-        code = store_apply_bytes(store, command, TXN_RESULT_BYTES_MAX, index, result,
-                                 &store->txn_result);
-    store->work.limit = 0;
+    struct apply apply = {.store = store, .index = index, .answer = &store->txn_result};
+    struct bytes command = unwrap(&apply, (struct bytes){entry->data, entry->data_bytes});
+    int code = tokens_admit(&apply, command);
+    if (!code && apply.result.status == PROTO_STATUS_OK)
+        code = apply_dispatch(&apply, command);
+    *result = apply.result;
     if (code != -E2BIG)
         return code;
     *result = (struct command_result){.status = PROTO_STATUS_AGAIN};
@@ -293,7 +255,6 @@ int store_apply(struct store *store, const struct apply_entry *entry,
     uint64_t index = store->applied_index + 1;
     struct command_result result = {0};
     buffer_clear(&store->txn_result, TXN_RESULT_KEEP_BYTES_MAX);
-    store->new_leases = 0;
     uint64_t changes = store->memtable.changes;
     int code = apply_entry(store, entry, index, &result);
     store->is_half_applied = store->is_half_applied || code == -EBADMSG;

@@ -63,7 +63,7 @@ static struct bytes keep_copy(struct client *client, struct bytes value)
 }
 
 struct loading {
-    struct store *store;
+    struct apply *apply;
     struct client *client;
 };
 
@@ -71,26 +71,26 @@ static int get_user_record(void *context, enum user_record kind, struct bytes na
                            struct bytes *ret_value)
 {
     const struct loading *loading = context;
-    if (users_get(loading->store, kind, name, ret_value))
+    if (users_get(loading->apply->store, kind, name, ret_value))
         return -EBADMSG;
     uint64_t steps = 1 + ret_value->length / WORK_PARSED_BYTES;
     loading->client->steps += steps;
     *ret_value = keep_copy(loading->client, *ret_value);
-    store_note_progress(loading->store);
-    return store_spend(loading->store, steps);
+    store_note_progress(loading->apply->store);
+    return apply_spend(loading->apply, steps);
 }
 
 static void note_progress(void *context)
 {
-    store_note_progress(((const struct loading *)context)->store);
+    store_note_progress(((const struct loading *)context)->apply->store);
 }
 
-static int load(struct store *store, uint64_t number, struct client *client)
+static int load(struct apply *apply, uint64_t number, struct client *client)
 {
-    struct loading loading = {store, client};
+    struct loading loading = {apply, client};
     struct bytes value;
     struct token token;
-    int code = get_record(store, number, &value);
+    int code = get_record(apply->store, number, &value);
     client->rights.is_root = number == USER_CERTIFIED;
     if (code || client->rights.is_root)
         return code;
@@ -127,10 +127,11 @@ void store_forget_rights(struct store *store)
     store->has_hash_key = false;
 }
 
-static int fill_slot(struct store *store, uint64_t number)
+static int fill_slot(struct apply *apply, uint64_t number)
 {
+    struct store *store = apply->store;
     struct client loaded = {.number = number};
-    int code = load(store, number, &loaded);
+    int code = load(apply, number, &loaded);
     if (code) {
         free_slot(&loaded);
         return code;
@@ -147,17 +148,19 @@ static int fill_slot(struct store *store, uint64_t number)
     return 0;
 }
 
-int client_rights_get(struct store *store, uint64_t number, const struct rights **ret_rights)
+int client_rights_get(struct apply *apply, const struct rights **ret_rights)
 {
+    struct store *store = apply->store;
+    uint64_t number = apply->token;
     unsigned at = number % CLIENT_RIGHTS_SLOTS;
     int code = 0;
     if (!number || !store->clients || store->clients->slots[at].number != number)
-        code = fill_slot(store, number);
-    else if (!store->work.has_paid_rights)
-        code = store_spend(store, store->clients->slots[at].steps);
+        code = fill_slot(apply, number);
+    else if (!apply->work.has_paid_rights)
+        code = apply_spend(apply, store->clients->slots[at].steps);
     if (code)
         return code;
-    store->work.has_paid_rights = true;
+    apply->work.has_paid_rights = true;
     *ret_rights = &store->clients->slots[at].rights;
     return 0;
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "proto/commands/rights.h"
+#include "storaged/store/context.h"
 #include "storaged/store/store.h"
 
 /* So many clients are remembered. If their rights need more memory, all are forgotten. */
@@ -14,5 +15,5 @@
 
 /* Both return 0, STORE_NO_TOKEN or -EBADMSG. */
 int client_exists(struct store *store, uint64_t number);
-/* Also returns the error of store_spend. The rights are valid until the next call. */
-int client_rights_get(struct store *store, uint64_t number, const struct rights **ret_rights);
+/* Also returns the error of apply_spend. The rights are valid until the next call. */
+int client_rights_get(struct apply *apply, const struct rights **ret_rights);

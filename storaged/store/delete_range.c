@@ -50,8 +50,7 @@ static int collect_keys(struct store *store, const struct view *view, struct byt
     return code;
 }
 
-static int delete_keys(struct store *store, const struct buffer *keys, uint64_t index,
-                       uint64_t *count)
+static int delete_keys(struct apply *apply, const struct buffer *keys, uint64_t *count)
 {
     struct wire_reader reader = wire_reader_of(keys->bytes, keys->length);
     struct command command = {.operation = COMMAND_DELETE};
@@ -59,26 +58,26 @@ static int delete_keys(struct store *store, const struct buffer *keys, uint64_t 
     int code = 0;
     for (; !code && reader.left; ++*count) {
         command.key = wire_get_blob(&reader, LIMIT_KEY_BYTES_CAP, &command.key_bytes);
-        code = store_apply_command(store, &command, index, &result);
+        code = apply_key_command(apply, &command, &result);
     }
     return code;
 }
 
-int delete_range_apply(struct store *store, struct bytes start, struct bytes end, uint64_t index,
+int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end,
                        uint64_t *ret_count)
 {
     struct buffer keys = {0};
     int code = 0;
     *ret_count = 0;
-    leases_begin_deletes(store);
+    leases_begin_deletes(apply);
     while (!code) {
-        struct view *view = store_borrow_view(store);
+        struct view *view = store_borrow_view(apply->store);
         keys.length = 0;
-        code = collect_keys(store, view, start, end, &keys);
+        code = collect_keys(apply->store, view, start, end, &keys);
         view_close(view);
-        int failure = code < 0 ? 0 : delete_keys(store, &keys, index, ret_count);
+        int failure = code < 0 ? 0 : delete_keys(apply, &keys, ret_count);
         code = failure ? failure : code;
     }
     buffer_free(&keys);
-    return code < 0 ? code : leases_end_deletes(store);
+    return code < 0 ? code : leases_end_deletes(apply);
 }

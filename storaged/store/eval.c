@@ -1,6 +1,5 @@
 #include "storaged/store/eval.h"
 
-#include "proto/commands/txn.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
 #include "storaged/store/admission.h"
@@ -19,6 +18,7 @@ struct step {
 };
 
 struct evaluation {
+    struct apply *apply;
     struct store *store;
     const struct eval *eval;
     struct eval_result result;
@@ -56,7 +56,7 @@ static int choose(struct evaluation *evaluation)
     struct eval_item item;
     uint64_t compared = 0;
     unsigned begins = 0;
-    int code = store_spend(evaluation->store, (items.left - 1ull) * WORK_OF_OPERATION);
+    int code = apply_spend(evaluation->apply, (items.left - 1ull) * WORK_OF_OPERATION);
     while (!code && eval_next(&items, &item)) {
         bool holds = true;
         if (item.kind == EVAL_BEGIN)
@@ -64,7 +64,7 @@ static int choose(struct evaluation *evaluation)
         if (!is_taken[item.branch])
             continue;
         if (item.kind == EVAL_COMPARE)
-            code = eval_keys_compare(evaluation->store, &item, &compared, &holds);
+            code = eval_keys_compare(evaluation->apply, &item, &compared, &holds);
         else
             *evaluation->end++ = (struct step){.item = item};
         if (holds)
@@ -96,13 +96,13 @@ static int admit_put(struct evaluation *evaluation, const struct step *step,
         *kept_bytes += bytes;
         code = *kept_bytes > EVAL_BYTES_MAX
                    ? 0
-                   : store_spend(evaluation->store, bytes / WORK_COPIED_BYTES);
+                   : apply_spend(evaluation->apply, bytes / WORK_COPIED_BYTES);
         if (code)
             return code;
     }
     if (*kept_bytes > EVAL_BYTES_MAX)
         admission->status = PROTO_STATUS_TOO_LARGE;
-    return admission_add_put(evaluation->store, admission, eval_key(put),
+    return admission_add_put(evaluation->apply, admission, eval_key(put),
                              &(struct key_lease){.id = put->number});
 }
 
@@ -136,9 +136,10 @@ static int validate(struct evaluation *evaluation)
         if (item->kind == EVAL_PUT)
             code = admit_put(evaluation, step, &admission, &kept_bytes);
         else if (item->kind == EVAL_DELETE && item->flags & EVAL_HAS_END)
-            code = admission_add_range(store, &admission, eval_key(item), eval_end(item));
+            code =
+                admission_add_range(evaluation->apply, &admission, eval_key(item), eval_end(item));
         else if (item->kind == EVAL_DELETE)
-            admission_add_delete(store, &admission);
+            admission_add_delete(&admission);
     }
     evaluation->deletes_ranges = admission.deleted_keys > 0;
     evaluation->result.exceeded = (uint8_t)admission.exceeded;
@@ -147,7 +148,7 @@ static int validate(struct evaluation *evaluation)
     if (code || evaluation->result.status || !admission.writes)
         return code;
     code = kept_bytes ? store_reserve(store, kept_bytes, admission.writes) : 0;
-    return code ? code : admission_reserve(store, &admission);
+    return code ? code : admission_reserve(evaluation->apply, &admission);
 }
 
 /* ---- apply: reads ---- */
@@ -198,7 +199,7 @@ static int read_records(struct evaluation *evaluation, const struct step *step,
 
 /* ---- apply: writes ---- */
 
-static int apply_put(struct store *store, const struct eval_item *put, uint64_t index)
+static int apply_put(struct apply *apply, const struct eval_item *put)
 {
     struct command command = {.operation = COMMAND_PUT,
                               .key = put->key,
@@ -210,27 +211,26 @@ static int apply_put(struct store *store, const struct eval_item *put, uint64_t 
     struct buffer kept = {0}; /* its page changes during the put */
     if (put->flags & EVAL_KEEP_VALUE) {
         struct tree_record old;
-        int code = store_get(store, eval_key(put), &old);
+        int code = store_get(apply->store, eval_key(put), &old);
         if (code)
             return code;
         buffer_append(&kept, old.value.bytes, old.value.length);
         command.value = kept.length ? kept.bytes : put->key;
         command.value_bytes = kept.length;
     }
-    int code = store_apply_command(store, &command, index, &(struct command_result){0});
+    int code = apply_key_command(apply, &command, &(struct command_result){0});
     buffer_free(&kept);
     return code;
 }
 
-static int apply_delete(struct store *store, const struct eval_item *item, uint64_t index,
-                        uint64_t *ret_count)
+static int apply_delete(struct apply *apply, const struct eval_item *item, uint64_t *ret_count)
 {
     struct command command = {
         .operation = COMMAND_DELETE, .key = item->key, .key_bytes = item->key_bytes};
     struct command_result result = {0};
     if (item->flags & EVAL_HAS_END)
-        return delete_range_apply(store, eval_key(item), eval_end(item), index, ret_count);
-    int code = store_apply_command(store, &command, index, &result);
+        return delete_range_apply(apply, eval_key(item), eval_end(item), ret_count);
+    int code = apply_key_command(apply, &command, &result);
     *ret_count = result.existed;
     return code;
 }
@@ -245,16 +245,16 @@ static int apply_step(struct evaluation *evaluation, const struct step *step, st
     if (item->kind == EVAL_RANGE || item->flags & EVAL_PREVIOUS)
         code = read_records(evaluation, step, &outcome);
     if (!code && item->kind == EVAL_PUT)
-        code = apply_put(evaluation->store, item, evaluation->result.entry);
+        code = apply_put(evaluation->apply, item);
     if (!code && item->kind == EVAL_DELETE)
-        code = apply_delete(evaluation->store, item, evaluation->result.entry, &changed);
+        code = apply_delete(evaluation->apply, item, &changed);
     evaluation->changes += (uint32_t)changed;
     outcome.count = item->kind == EVAL_BEGIN ? !step->has_failed : (uint32_t)changed;
     eval_result_add(into, &outcome);
     return code;
 }
 
-static int apply(struct evaluation *evaluation, struct buffer *into)
+static int apply_steps(struct evaluation *evaluation, struct buffer *into)
 {
     int code = 0;
     keep_view_of_past(evaluation);
@@ -267,31 +267,32 @@ static int apply(struct evaluation *evaluation, struct buffer *into)
 
 /* Reads are not counted, because not every node does them. They stop instead, and the front end reads
  * the rest in steps. */
-static uint64_t read_keys_max(const struct store *store)
+static uint64_t read_keys_max(const struct apply *apply)
 {
-    uint64_t steps = store->work.limit ? store->work.limit : WORK_MAX;
+    uint64_t steps = apply->work.limit ? apply->work.limit : WORK_MAX;
     return MIN(steps * WORK_READ_KEYS_PER_STEP, LIMIT_SCAN_CHUNK_COUNT_MAX);
 }
 
-static int evaluate(struct store *store, const struct eval *eval, bool is_wanted,
-                    struct result_views *views, struct buffer *into)
+static int evaluate(struct apply *apply, const struct eval *eval, bool is_wanted,
+                    struct result_views *views)
 {
     struct step *steps = memory_new(eval->items.left * sizeof(*steps));
     struct evaluation evaluation = {
-        .store = store,
+        .apply = apply,
+        .store = apply->store,
         .eval = eval,
-        .result.entry = store->applied_index + 1,
+        .result.entry = apply->index,
         .steps = steps,
         .end = steps,
         .has_reader = is_wanted || views,
-        .budget = {.bytes = eval->head.records_bytes_max, .keys = read_keys_max(store)},
+        .budget = {.bytes = eval->head.records_bytes_max, .keys = read_keys_max(apply)},
         .views = views};
     int code = choose(&evaluation);
     if (!code && !evaluation.result.status)
         code = validate(&evaluation);
-    eval_result_begin(into, &evaluation.result);
+    eval_result_begin(apply->answer, &evaluation.result);
     if (!code && !evaluation.result.status)
-        code = apply(&evaluation, into);
+        code = apply_steps(&evaluation, apply->answer);
     buffer_free(&evaluation.chunk);
     free(steps);
     return code;
@@ -305,21 +306,25 @@ static struct result_views *views_for(const struct store *store, const struct ev
                : NULL;
 }
 
-int eval_apply(struct store *store, const struct eval *eval, uint32_t result_bytes_max,
-               struct buffer *ret_result)
+int eval_apply(struct apply *apply, struct bytes command)
 {
-    if (result_bytes_max < TXN_RESULT_BYTES_MAX || !store->readers)
-        return evaluate(store, eval, false, NULL, ret_result);
-    return evaluate(store, eval, store->readers->has_proposer, views_for(store, eval), ret_result);
+    const struct eval_readers *readers = apply->store->readers;
+    struct eval eval;
+    if (eval_decode(command.bytes, command.length, &eval))
+        return apply_invalid(apply);
+    if (apply->once_depth || !readers)
+        return evaluate(apply, &eval, false, NULL);
+    return evaluate(apply, &eval, readers->has_proposer, views_for(apply->store, &eval));
 }
 
 int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,
               struct buffer *ret_result)
 {
-    store->work = (struct store_work){.limit = steps_max};
-    int code = evaluate(store, eval, true, views_for(store, eval), ret_result);
-    store->work.limit = 0;
-    return code;
+    struct apply apply = {.store = store,
+                          .index = store->applied_index + 1,
+                          .work.limit = steps_max,
+                          .answer = ret_result};
+    return evaluate(&apply, eval, true, views_for(store, eval));
 }
 
 void eval_set_readers(struct store *store, const struct eval_readers *readers)

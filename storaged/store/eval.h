@@ -8,6 +8,7 @@
 #pragma once
 
 #include "proto/commands/eval.h"
+#include "storaged/store/context.h"
 #include "storaged/store/result_views.h"
 
 /* Who may read results on this node. If nobody does, no records are read. */
@@ -21,10 +22,8 @@ struct eval_readers {
 /* `readers` must outlive the store; it may change between two entries. */
 void eval_set_readers(struct store *store, const struct eval_readers *readers);
 
-/* Applies the command as the next entry. If `result_bytes_max` is below TXN_RESULT_BYTES_MAX, the result
- * is stored (once.h), so it has no records on any node. Errors as in store_apply. */
-int eval_apply(struct store *store, const struct eval *eval, uint32_t result_bytes_max,
-               struct buffer *ret_result);
+/* Within a ONCE, the result is stored, so it has no records on any node. */
+apply_fn eval_apply;
 /* Evaluates a command without writes. Returns 0, -EBADMSG, or -E2BIG if it needs more than `steps_max`
  * (proto/commands/work.h; 0: no limit). */
 int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,

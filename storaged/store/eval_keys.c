@@ -111,18 +111,18 @@ static int compare_value(struct walk *walk, bool *ret_holds)
     return code;
 }
 
-int eval_keys_compare(struct store *store, const struct eval_item *compare, uint64_t *compared,
+int eval_keys_compare(struct apply *apply, const struct eval_item *compare, uint64_t *compared,
                       bool *ret_holds)
 {
     bool is_of_value = compare->target == EVAL_VALUE;
     struct walk walk;
-    int code = walk_begin(&walk, store, compare);
+    int code = walk_begin(&walk, apply->store, compare);
     *ret_holds = !code || (!is_of_value && accepts_number(compare, 0));
     while (!code && *ret_holds && *compared <= LIMIT_TXN_COMPARED_KEYS_MAX) {
         uint64_t of_value = is_of_value ? walk.record.value.length / COMPARED_BYTES_PER_KEY : 0;
         *compared += 1 + of_value;
-        store_note_progress(store);
-        code = store_spend(store, ((walk.view ? 1 : 0) + of_value) * WORK_OF_COMPARED_KEY);
+        store_note_progress(apply->store);
+        code = apply_spend(apply, ((walk.view ? 1 : 0) + of_value) * WORK_OF_COMPARED_KEY);
         if (!code)
             code = (is_of_value ? compare_value : compare_number)(&walk, ret_holds);
         if (!code)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "proto/commands/eval.h"
+#include "storaged/store/context.h"
 #include "storaged/store/store.h"
 
 static inline struct bytes eval_key(const struct eval_item *item)
@@ -20,8 +21,8 @@ bool eval_keys_intersect(const struct eval_item *a, const struct eval_item *b);
 /* Both functions return 0 or -EBADMSG. How far they get does not depend on the layout of the pages. */
 
 /* Adds the keys that it visits to *compared, and stops above LIMIT_TXN_COMPARED_KEYS_MAX. It also
- * returns the error of store_spend. */
-int eval_keys_compare(struct store *store, const struct eval_item *compare, uint64_t *compared,
+ * returns the error of apply_spend. */
+int eval_keys_compare(struct apply *apply, const struct eval_item *compare, uint64_t *compared,
                       bool *ret_holds);
 
 /* What the reads of a transaction may still return, and count. */

@@ -47,10 +47,12 @@ static int check_owner(struct store *store, const struct rights *rights, uint64_
 }
 
 /* The record 'W' is that of a lock (locks.h). */
-int lease_access_check(struct store *store, uint64_t number, uint64_t lease, struct bytes own_key)
+int lease_access_check(struct apply *apply, uint64_t lease, struct bytes own_key)
 {
+    struct store *store = apply->store;
     const struct rights *rights = NULL;
     struct tree_record record;
+    uint64_t number = apply->token;
     bool is_user = user_is_number(number), is_lock = false;
     if (number == TOKEN_ADMIN || (!number && !tokens_are_required(store)))
         return 0;
@@ -64,7 +66,7 @@ int lease_access_check(struct store *store, uint64_t number, uint64_t lease, str
             return client_exists(store, number);
     }
     if (!code)
-        code = client_rights_get(store, number, &rights);
+        code = client_rights_get(apply, &rights);
     if (code)
         return code;
     if (own_key.length ? may_write_key(rights, own_key) : may_write_prefix(rights, NULL, 0))
@@ -76,13 +78,13 @@ int lease_access_check(struct store *store, uint64_t number, uint64_t lease, str
 /* ---- the keys ---- */
 
 /* Visits only the first key of the lease (the records 'K' of leases.h) in each span of the rights. */
-static int check_spans(struct store *store, const struct rights *rights, uint64_t lease)
+static int check_spans(struct apply *apply, const struct rights *rights, uint64_t lease)
 {
     struct system_key at = system_key_of('K', &lease, NULL);
     size_t prefix = at.length;
     struct tree_record record;
     int code;
-    while (!(code = system_find(store, system_bytes(&at), &record))) {
+    while (!(code = system_find(apply->store, system_bytes(&at), &record))) {
         if (record.key.length <= prefix || memcmp(record.key.bytes, at.bytes, prefix) != 0)
             return 0;
         struct bytes key = {record.key.bytes + prefix, record.key.length - prefix};
@@ -92,86 +94,85 @@ static int check_spans(struct store *store, const struct rights *rights, uint64_
         at.length = prefix + key_bound_write(end, at.bytes + prefix);
         if (at.length == prefix)
             return 0;
-        store_note_progress(store);
-        code = store_spend(store, WORK_OF_CHECKED_SPAN);
+        store_note_progress(apply->store);
+        code = apply_spend(apply, WORK_OF_CHECKED_SPAN);
         if (code)
             return code;
     }
     return code < 0 ? code : 0;
 }
 
-int lease_access_check_keys(struct store *store, uint64_t lease, struct bytes own_key)
+int lease_access_check_keys(struct apply *apply, uint64_t lease, struct bytes own_key)
 {
     const struct rights *rights;
-    if (store->token == TOKEN_ADMIN)
+    if (apply->token == TOKEN_ADMIN)
         return 0;
-    int code = client_rights_get(store, store->token, &rights);
+    int code = client_rights_get(apply, &rights);
     if (code || rights->is_root)
         return code;
     if (own_key.length)
         return may_write_key(rights, own_key) ? 0 : STORE_FORBIDDEN;
-    return check_spans(store, rights, lease);
+    return check_spans(apply, rights, lease);
 }
 
 /* ---- renewals ---- */
 
-static int check_renewing_user(struct store *store, uint64_t user, uint64_t lease,
-                               struct bytes own_key)
+static int check_renewing_user(struct apply *apply, uint64_t lease, struct bytes own_key)
 {
     const struct rights *rights;
-    int code = client_rights_get(store, user, &rights);
+    int code = client_rights_get(apply, &rights);
     if (code || rights->is_root)
         return code;
-    code = own_key.length ? 0 : check_spans(store, rights, lease);
-    return code ? code : lease_access_check(store, user, lease, own_key);
+    code = own_key.length ? 0 : check_spans(apply, rights, lease);
+    return code ? code : lease_access_check(apply, lease, own_key);
 }
 
 int lease_access_check_renewal(struct store *store, uint64_t number, uint64_t lease,
                                struct bytes own_key, uint64_t *call_steps)
 {
+    struct apply apply = {.store = store, .token = number};
     if (!user_is_number(number))
-        return lease_access_check(store, number, lease, own_key);
+        return lease_access_check(&apply, lease, own_key);
     const struct lease_verdict *known = lease_verdicts_find(store->lease_verdicts, lease, number);
     if (known)
         return known->is_allowed ? 0 : STORE_FORBIDDEN;
     /* Unlike a command, a renewal does not pay for rights that are in memory. */
-    store->work = (struct store_work){.limit = *call_steps > WORK_LIGHT_MAX ? WORK_PLAIN : 0,
-                                      .has_paid_rights = true};
-    int code = check_renewing_user(store, number, lease, own_key);
-    store->work.limit = 0;
-    *call_steps += store->work.spent;
-    if (store->work.spent > WORK_PLAIN && (!code || code == STORE_FORBIDDEN))
+    apply.work = (struct apply_work){.limit = *call_steps > WORK_LIGHT_MAX ? WORK_PLAIN : 0,
+                                     .has_paid_rights = true};
+    int code = check_renewing_user(&apply, lease, own_key);
+    *call_steps += apply.work.spent;
+    if (apply.work.spent > WORK_PLAIN && (!code || code == STORE_FORBIDDEN))
         lease_verdicts_add(&store->lease_verdicts, (struct lease_verdict){lease, number, !code});
     return code;
 }
 
 /* ---- writers ---- */
 
-static int check_writer(struct store *store, uint64_t lease, struct bytes own_key)
+static int check_writer(struct apply *apply, uint64_t lease, struct bytes own_key)
 {
-    int code = lease_access_check(store, store->token, lease, own_key);
-    return code || !user_is_number(store->token) ? code
-                                                 : lease_access_check_keys(store, lease, own_key);
+    int code = lease_access_check(apply, lease, own_key);
+    return code || !user_is_number(apply->token) ? code
+                                                 : lease_access_check_keys(apply, lease, own_key);
 }
 
-int lease_access_check_writer(struct store *store, uint64_t lease, struct bytes own_key,
+int lease_access_check_writer(struct apply *apply, uint64_t lease, struct bytes own_key,
                               struct bytes new_key)
 {
     const struct rights *rights = NULL;
-    uint32_t *count = &store->work.checked_count, at = 0;
-    if (!store->token || store->token == TOKEN_ADMIN || !new_key.length)
-        return check_writer(store, lease, own_key);
-    while (at < *count && store->checked_leases[at] != lease)
+    uint32_t *count = &apply->work.checked_count, at = 0;
+    if (!apply->token || apply->token == TOKEN_ADMIN || !new_key.length)
+        return check_writer(apply, lease, own_key);
+    while (at < *count && apply->store->checked_leases[at] != lease)
         at++;
-    int code = at < *count ? 0 : check_writer(store, lease, own_key);
-    if (!code && user_is_number(store->token))
-        code = client_rights_get(store, store->token, &rights);
+    int code = at < *count ? 0 : check_writer(apply, lease, own_key);
+    if (!code && user_is_number(apply->token))
+        code = client_rights_get(apply, &rights);
     if (code)
         return code;
     /* Front ends refuse such a key. It would change the verdict for the next one. */
     if (rights && !may_write_key(rights, new_key))
         *count = 0;
     else if (at == *count && at < LIMIT_TXN_OPERATIONS_MAX)
-        store->checked_leases[(*count)++] = lease;
+        apply->store->checked_leases[(*count)++] = lease;
     return 0;
 }

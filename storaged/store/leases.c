@@ -151,56 +151,72 @@ static int count_ids(struct store *store, uint64_t first, uint64_t ids, uint64_t
 /* The id begins with the index of the entry, which can create several leases. Ids that clients have
  * chosen before are skipped, in strides, because there may be millions without a gap.
  * repl/commands/keys/copy.c recognises a key's own lease by this form. */
-static int choose_id(struct store *store, uint64_t index, uint64_t *ret_id)
+static int choose_id(struct apply *apply, uint64_t *ret_id)
 {
-    uint64_t base = index * LIMIT_TXN_OPERATIONS_MAX, id = base + store->new_leases, count;
+    uint64_t base = apply->index * LIMIT_TXN_OPERATIONS_MAX, id = base + apply->new_leases, count;
     bool has_found_gap = false;
-    for (uint64_t stride = 1; stride && id <= store->lease_id_max;) {
-        int code = count_ids(store, id, stride, &count);
+    for (uint64_t stride = 1; stride && id <= apply->store->lease_id_max;) {
+        int code = count_ids(apply->store, id, stride, &count);
         if (code)
             return code;
         has_found_gap = has_found_gap || count < stride;
         id += count < stride ? 0 : stride;
         stride = has_found_gap ? stride / 2 : stride * 2;
     }
-    store->new_leases = (uint32_t)(id - base) + 1;
+    apply->new_leases = (uint32_t)(id - base) + 1;
     *ret_id = id;
     return 0;
 }
 
-static int check_id(struct store *store, uint64_t id, struct command_result *result)
+static int check_id(struct apply *apply, uint64_t id)
 {
-    int code = find_lease(store, id);
+    int code = find_lease(apply->store, id);
     if (!code)
-        *result = (struct command_result){.status = PROTO_STATUS_CONDITION_FAILED, .existed = true};
+        apply->result =
+            (struct command_result){.status = PROTO_STATUS_CONDITION_FAILED, .existed = true};
     return code < 0 ? code : 0;
 }
 
-int leases_grant(struct store *store, const struct lease_grant_as *grant, uint64_t index,
-                 struct command_result *result)
+int leases_grant(struct apply *apply, const struct lease_grant_as *grant)
 {
     struct lease lease = {.info = {.id = grant->id, .ttl_ms = grant->ttl_ms}};
     struct lease_check check;
-    int code = leases_check(store, (struct bytes){0}, &(struct key_lease){0}, 0, &check);
-    result->status = check.status;
+    int code = leases_check(apply, (struct bytes){0}, &(struct key_lease){0}, 0, &check);
+    apply->result.status = check.status;
     if (!code && grant->id)
-        code = check_id(store, grant->id, result);
-    if (code || result->status != PROTO_STATUS_OK)
+        code = check_id(apply, grant->id);
+    if (code || apply->result.status != PROTO_STATUS_OK)
         return code;
     if (!grant->id)
-        code = choose_id(store, index, &lease.info.id);
-    result->revision = lease.info.id;
+        code = choose_id(apply, &lease.info.id);
+    apply->result.revision = lease.info.id;
     if (!code)
-        code = lease_create(store, &lease);
-    return code ? code : tokens_on_lease_created(store, lease.info.id);
+        code = lease_create(apply->store, &lease);
+    return code ? code : tokens_on_lease_created(apply, lease.info.id);
 }
 
-static int delete_key(struct store *store, struct bytes key, uint64_t index)
+int leases_apply_grant(struct apply *apply, struct bytes command)
+{
+    struct lease_grant grant;
+    if (lease_grant_decode(command.bytes, command.length, &grant))
+        return apply_invalid(apply);
+    return leases_grant(apply, &(struct lease_grant_as){.ttl_ms = grant.ttl_ms});
+}
+
+int leases_apply_grant_as(struct apply *apply, struct bytes command)
+{
+    struct lease_grant_as grant;
+    if (lease_grant_as_decode(command.bytes, command.length, &grant))
+        return apply_invalid(apply);
+    return leases_grant(apply, &grant);
+}
+
+static int delete_key(struct apply *apply, struct bytes key)
 {
     struct command command = {
         .operation = COMMAND_DELETE, .key = key.bytes, .key_bytes = key.length};
     struct command_result result;
-    return store_apply_command(store, &command, index, &result);
+    return apply_key_command(apply, &command, &result);
 }
 
 /* Copies the first key of the lease. STORE_NOT_FOUND: the lease has no more keys. */
@@ -218,20 +234,19 @@ static int first_key(struct store *store, uint64_t id, struct system_key *ret_ke
     return 0;
 }
 
-static int delete_keys(struct store *store, const struct lease *lease, uint32_t count,
-                       uint64_t index)
+static int delete_keys(struct apply *apply, const struct lease *lease, uint32_t count)
 {
     struct system_key key;
     int code = 0;
     if (lease->key_bytes)
-        return delete_key(store, (struct bytes){lease->key, lease->key_bytes}, index);
-    leases_begin_deletes(store);
+        return delete_key(apply, (struct bytes){lease->key, lease->key_bytes});
+    leases_begin_deletes(apply);
     for (; !code && count; count--) {
-        code = first_key(store, lease->info.id, &key);
+        code = first_key(apply->store, lease->info.id, &key);
         if (!code)
-            code = delete_key(store, system_bytes(&key), index);
+            code = delete_key(apply, system_bytes(&key));
     }
-    return code < 0 ? code : leases_end_deletes(store);
+    return code < 0 ? code : leases_end_deletes(apply);
 }
 
 static struct bytes own_key(const struct lease *lease)
@@ -241,11 +256,12 @@ static struct bytes own_key(const struct lease *lease)
 
 int leases_check_token(struct store *store, uint64_t token, uint64_t id)
 {
+    struct apply apply = {.store = store, .token = token};
     struct lease lease;
     if (!token && !tokens_are_required(store))
         return 0;
     int code = lease_get(store, id, &lease);
-    return code ? code : lease_access_check(store, token, id, own_key(&lease));
+    return code ? code : lease_access_check(&apply, id, own_key(&lease));
 }
 
 int leases_check_renewal(struct store *store, uint64_t token, uint64_t id, uint64_t *call_steps)
@@ -264,22 +280,22 @@ uint16_t leases_revoke_status(int code)
     return code == STORE_NOT_FOUND ? PROTO_STATUS_NO_LEASE : tokens_status(code);
 }
 
-static bool is_over_budget(const struct store *store, const struct lease *lease)
+static bool is_over_budget(const struct apply *apply, const struct lease *lease)
 {
-    return store->key_budget && lease->info.keys_count > store->key_budget;
+    return apply->key_budget && lease->info.keys_count > apply->key_budget;
 }
 
-static int check_revoke(struct store *store, const struct lease *lease, bool is_expired)
+static int check_revoke(struct apply *apply, const struct lease *lease, bool is_expired)
 {
     int code = 0;
     if (!is_expired)
         code = is_ending(lease) ? STORE_NOT_FOUND
-                                : lease_access_check_writer(store, lease->info.id, own_key(lease),
+                                : lease_access_check_writer(apply, lease->info.id, own_key(lease),
                                                             (struct bytes){0});
-    if (!code && !is_expired && is_over_budget(store, lease))
+    if (!code && !is_expired && is_over_budget(apply, lease))
         return STORE_OVER_BUDGET;
-    bool checks_keys = store->checks_keys && !user_is_number(store->token);
-    return !code && checks_keys ? lease_access_check_keys(store, lease->info.id, own_key(lease))
+    bool checks_keys = apply->checks_keys && !user_is_number(apply->token);
+    return !code && checks_keys ? lease_access_check_keys(apply, lease->info.id, own_key(lease))
                                 : code;
 }
 
@@ -291,29 +307,39 @@ static int mark_ending(struct store *store, struct lease *lease)
     return lease_put(store, lease);
 }
 
-int leases_revoke(struct store *store, const struct lease_revoke *revoke, uint64_t index)
+int leases_revoke(struct apply *apply, const struct lease_revoke *revoke)
 {
+    struct store *store = apply->store;
     struct lease lease;
     int code = lease_get(store, revoke->id, &lease);
     if (!code)
-        code = check_revoke(store, &lease, revoke->is_expired);
+        code = check_revoke(apply, &lease, revoke->is_expired);
     if (code)
         return code;
-    bool is_partial = is_over_budget(store, &lease);
-    uint32_t count = is_partial ? store->key_budget : lease.info.keys_count;
-    code = store_spend(store, (uint64_t)count * WORK_OF_DELETED_KEY);
+    bool is_partial = is_over_budget(apply, &lease);
+    uint32_t count = is_partial ? apply->key_budget : lease.info.keys_count;
+    code = apply_spend(apply, (uint64_t)count * WORK_OF_DELETED_KEY);
     if (!code)
         code = store_reserve_leaves(store, store_leaves_of_leased(store, count));
     if (!code)
         code = is_partial ? mark_ending(store, &lease) : lease_remove(store, revoke->id);
     if (!code && !is_partial)
-        code = locks_on_lease_deleted(store, revoke->id, index);
+        code = locks_on_lease_deleted(store, revoke->id, apply->index);
     if (code)
         return code;
-    store->is_expiring = revoke->is_expired;
-    code = delete_keys(store, &lease, count, index);
-    store->is_expiring = false;
-    return code;
+    apply->is_expiring = revoke->is_expired;
+    return delete_keys(apply, &lease, count);
+}
+
+int leases_apply_revoke(struct apply *apply, struct bytes command)
+{
+    struct lease_revoke revoke;
+    if (lease_revoke_decode(command.bytes, command.length, &revoke))
+        return apply_invalid(apply);
+    int code = leases_revoke(apply, &revoke);
+    apply->result.existed = code != STORE_NOT_FOUND;
+    apply->result.status = leases_revoke_status(code);
+    return code < 0 ? code : 0;
 }
 
 /* ---- keys ---- */
@@ -329,28 +355,28 @@ static int lease_of_key(struct store *store, struct bytes key, uint64_t *ret_id)
     return code;
 }
 
-int leases_check(struct store *store, struct bytes key, const struct key_lease *lease,
+int leases_check(struct apply *apply, struct bytes key, const struct key_lease *lease,
                  uint32_t more, struct lease_check *ret_check)
 {
     struct lease found;
     uint64_t id = 0, leases;
     *ret_check = (struct lease_check){.status = PROTO_STATUS_OK, .is_new = true};
     if (!lease->id) {
-        int code = leases_count(store, &leases);
+        int code = leases_count(apply->store, &leases);
         if (leases + more >= LIMIT_LEASES_MAX)
             ret_check->status = PROTO_STATUS_LEASES_FULL;
         return code;
     }
-    int code = lease_get(store, lease->id, &found);
+    int code = lease_get(apply->store, lease->id, &found);
     bool can_have_keys = !code && !found.key_bytes && !is_ending(&found);
     int allowed =
-        can_have_keys ? lease_access_check_writer(store, lease->id, (struct bytes){0}, key) : 0;
+        can_have_keys ? lease_access_check_writer(apply, lease->id, (struct bytes){0}, key) : 0;
     if (can_have_keys)
-        code = lease_of_key(store, key, &id);
+        code = lease_of_key(apply->store, key, &id);
     ret_check->is_new = id != lease->id;
     ret_check->is_full =
         can_have_keys && !allowed && ret_check->is_new &&
-        found.info.keys_count + more >= key_budget_limits(store->key_budget).of_lease;
+        found.info.keys_count + more >= key_budget_limits(apply->key_budget).of_lease;
     if (!can_have_keys || ret_check->is_full)
         ret_check->status = PROTO_STATUS_NO_LEASE;
     if (allowed > 0)
@@ -391,21 +417,22 @@ static int attach_to_own(struct store *store, struct bytes key, uint64_t ttl_ms,
     return lease_create(store, &lease);
 }
 
-int leases_attach(struct store *store, struct bytes key, const struct key_lease *lease,
-                  uint64_t index, uint64_t *ret_id)
+int leases_attach(struct apply *apply, struct bytes key, const struct key_lease *lease,
+                  uint64_t *ret_id)
 {
+    struct store *store = apply->store;
     struct system_key owner = system_key_of('A', NULL, &key);
     uint64_t id = lease->id;
     uint8_t value[8];
-    int code = id ? 0 : choose_id(store, index, &id);
+    int code = id ? 0 : choose_id(apply, &id);
     if (!code)
-        code = lease->id ? attach_to(store, key, id, index)
+        code = lease->id ? attach_to(store, key, id, apply->index)
                          : attach_to_own(store, key, lease->ttl_ms, id);
     wire_store_u64(value, id);
     store->has_leased_keys = true;
     *ret_id = id;
     return code ? code
-                : system_put(store, system_bytes(&owner), index,
+                : system_put(store, system_bytes(&owner), apply->index,
                              (struct bytes){value, sizeof(value)});
 }
 
@@ -421,40 +448,40 @@ static int subtract_keys(struct store *store, uint64_t id, uint32_t count)
     return lease.key_bytes ? lease_remove(store, id) : lease_put(store, &lease);
 }
 
-static int flush_deletes(struct store *store)
+static int flush_deletes(struct apply *apply)
 {
-    uint32_t count = store->deletes.keys;
-    store->deletes.keys = 0;
-    return subtract_keys(store, store->deletes.lease, count);
+    uint32_t count = apply->deletes.keys;
+    apply->deletes.keys = 0;
+    return subtract_keys(apply->store, apply->deletes.lease, count);
 }
 
-void leases_begin_deletes(struct store *store)
+void leases_begin_deletes(struct apply *apply)
 {
-    store->deletes.is_on = true;
+    apply->deletes.is_on = true;
 }
 
-int leases_end_deletes(struct store *store)
+int leases_end_deletes(struct apply *apply)
 {
-    store->deletes.is_on = false;
-    store->has_leased_keys = store->has_leased_keys && system_has(store, 'A');
-    return flush_deletes(store);
+    apply->deletes.is_on = false;
+    apply->store->has_leased_keys = apply->store->has_leased_keys && system_has(apply->store, 'A');
+    return flush_deletes(apply);
 }
 
-int leases_detach(struct store *store, struct bytes key, uint64_t id)
+int leases_detach(struct apply *apply, struct bytes key, uint64_t id)
 {
     struct system_key owner = system_key_of('A', NULL, &key);
     struct system_key member = system_key_of('K', &id, &key);
-    int code = id == store->deletes.lease ? 0 : flush_deletes(store);
+    int code = id == apply->deletes.lease ? 0 : flush_deletes(apply);
     if (!code)
-        code = system_remove(store, system_bytes(&owner));
+        code = system_remove(apply->store, system_bytes(&owner));
     if (code)
         return code;
-    code = system_remove(store, system_bytes(&member)); /* a lease of one key has none */
+    code = system_remove(apply->store, system_bytes(&member)); /* a lease of one key has none */
     if (code < 0)
         return code;
-    store->deletes.lease = id;
-    store->deletes.keys++;
-    return store->deletes.is_on ? 0 : leases_end_deletes(store);
+    apply->deletes.lease = id;
+    apply->deletes.keys++;
+    return apply->deletes.is_on ? 0 : leases_end_deletes(apply);
 }
 
 /* ---- deadlines ---- */
@@ -481,24 +508,31 @@ static int set_deadline(struct store *store, uint64_t id, uint64_t deadline_ms,
     return lease_put(store, &lease);
 }
 
-int leases_save_deadlines(struct store *store, const struct save_deadlines *save, uint64_t index)
+int leases_save_deadlines(struct apply *apply, struct bytes command)
 {
+    struct store *store = apply->store;
+    struct save_deadlines save;
     struct system_key key = system_key_of('E', NULL, NULL);
     uint8_t time[8];
-    int code = store_reserve_leaves(store, 1 + save->deadlines_bytes / LEASE_DEADLINE_BYTES);
-    for (size_t at = 0; !code && at < save->deadlines_bytes; at += LEASE_DEADLINE_BYTES)
-        code = set_deadline(store, wire_load_u64(save->deadlines + at),
-                            wire_load_u64(save->deadlines + at + 8), save->applied_index);
+    if (save_deadlines_decode(command.bytes, command.length, &save))
+        return apply_invalid(apply);
+    int code = store_reserve_leaves(store, 1 + save.deadlines_bytes / LEASE_DEADLINE_BYTES);
+    for (size_t at = 0; !code && at < save.deadlines_bytes; at += LEASE_DEADLINE_BYTES)
+        code = set_deadline(store, wire_load_u64(save.deadlines + at),
+                            wire_load_u64(save.deadlines + at + 8), save.applied_index);
     if (code)
         return code;
     store->has_lease_clock = true;
-    wire_store_u64(time, save->clock_ms);
-    return system_put(store, system_bytes(&key), index, (struct bytes){time, sizeof(time)});
+    wire_store_u64(time, save.clock_ms);
+    return system_put(store, system_bytes(&key), apply->index, (struct bytes){time, sizeof(time)});
 }
 
-int leases_clear_deadline(struct store *store, uint64_t id)
+int leases_clear_deadline(struct apply *apply, struct bytes command)
 {
-    return set_deadline(store, id, 0, 0);
+    struct clear_deadline clear;
+    if (clear_deadline_decode(command.bytes, command.length, &clear))
+        return apply_invalid(apply);
+    return set_deadline(apply->store, clear.id, 0, 0);
 }
 
 /* ---- for expiry.c ---- */

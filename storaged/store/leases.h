@@ -21,6 +21,7 @@
 #pragma once
 
 #include "proto/commands/lease.h"
+#include "storaged/store/context.h"
 #include "storaged/store/store.h"
 
 #define LEASE_ENDING_TTL_MS 1u
@@ -30,12 +31,12 @@ _Static_assert(LEASE_ENDING_TTL_MS < LIMIT_TTL_MS_MIN, "no client can choose it"
 
 /* The result contains the id of the new lease instead of a revision, or the status LEASES_FULL, or
  * CONDITION_FAILED if there is a lease with this id. With the id 0, storaged chooses one. */
-int leases_grant(struct store *store, const struct lease_grant_as *grant, uint64_t index,
-                 struct command_result *result);
+int leases_grant(struct apply *apply, const struct lease_grant_as *grant);
 /* Deletes the lease and its keys, and releases its lock. STORE_NOT_FOUND: there is no such lease.
  * STORE_FORBIDDEN, STORE_NO_TOKEN: the client may not use it. STORE_OVER_BUDGET: it has too many keys.
- * Also returns the errors of store_spend and store_reserve_leaves; then nothing has changed. */
-int leases_revoke(struct store *store, const struct lease_revoke *revoke, uint64_t index);
+ * Also returns the errors of apply_spend and store_reserve_leaves; then nothing has changed. */
+int leases_revoke(struct apply *apply, const struct lease_revoke *revoke);
+apply_fn leases_apply_grant, leases_apply_grant_as, leases_apply_revoke;
 /* The status for a client: OK, NO_LEASE, TOO_LARGE, FORBIDDEN or NO_TOKEN. */
 uint16_t leases_revoke_status(int code);
 /* Whether a client with this token may use the lease. Returns 0, STORE_FORBIDDEN, STORE_NO_TOKEN,
@@ -54,19 +55,19 @@ struct lease_check {
 };
 /* Whether the key can be written with this lease, after the same transaction has attached `more` new
  * keys to it; or, without an id, has created `more` leases. */
-int leases_check(struct store *store, struct bytes key, const struct key_lease *lease,
+int leases_check(struct apply *apply, struct bytes key, const struct key_lease *lease,
                  uint32_t more, struct lease_check *ret_check);
 /* As delete_range_count, for the keys that have a lease. */
 int leases_count_keys(struct store *store, struct bytes start, struct bytes end, uint64_t count_max,
                       uint64_t *count);
 /* The key was written with this lease, whose id is returned. */
-int leases_attach(struct store *store, struct bytes key, const struct key_lease *lease,
-                  uint64_t index, uint64_t *ret_id);
+int leases_attach(struct apply *apply, struct bytes key, const struct key_lease *lease,
+                  uint64_t *ret_id);
 /* The key, which had this lease, was deleted or is being written again. */
-int leases_detach(struct store *store, struct bytes key, uint64_t id);
+int leases_detach(struct apply *apply, struct bytes key, uint64_t id);
 /* Between these two, keys may only be deleted. Those of one lease then share an update of its record. */
-void leases_begin_deletes(struct store *store);
-int leases_end_deletes(struct store *store);
+void leases_begin_deletes(struct apply *apply);
+int leases_end_deletes(struct apply *apply);
 
 struct lease_info {
     uint64_t id, ttl_ms;
@@ -86,8 +87,8 @@ struct lease_clock {
 int leases_clock(struct store *store, struct lease_clock *ret_clock);
 /* These two skip leases that do not exist. The first also returns the errors of
  * store_reserve_leaves; then nothing has changed. */
-int leases_save_deadlines(struct store *store, const struct save_deadlines *save, uint64_t index);
-int leases_clear_deadline(struct store *store, uint64_t id);
+apply_fn leases_save_deadlines;
+apply_fn leases_clear_deadline;
 
 /* The lease with the smallest id that is at least `id`. STORE_NOT_FOUND: there is none. */
 int leases_find(struct store *store, uint64_t id, struct lease_info *ret_lease);

@@ -84,12 +84,17 @@ int lineage_read(struct lineages *lineages, const struct tree_record *record,
 
 /* ---- counting ---- */
 
-int lineage_begin(struct store *store, uint64_t index, struct command_result *result)
+int lineage_begin(struct apply *apply, struct bytes command)
 {
+    struct store *store = apply->store;
     struct system_key key = system_key_of('C', NULL, NULL);
-    result->existed = store->counts_versions;
+    if (count_versions_decode(command.bytes, command.length))
+        return apply_invalid(apply);
+    apply->result.existed = store->counts_versions;
     store->counts_versions = true;
-    return result->existed ? 0 : system_put(store, system_bytes(&key), index, (struct bytes){0});
+    return apply->result.existed
+               ? 0
+               : system_put(store, system_bytes(&key), apply->index, (struct bytes){0});
 }
 
 int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index)
@@ -98,20 +103,24 @@ int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index)
     return bulk_add(bulk, record_of(system_bytes(&key), index, (struct bytes){0}));
 }
 
-int lineage_compact(struct store *store, uint64_t revision, uint64_t index,
-                    struct command_result *result)
+int lineage_compact(struct apply *apply, struct bytes command)
 {
+    struct store *store = apply->store;
+    struct forget_before compact;
     struct system_key key = system_key_of('C', NULL, NULL);
     uint8_t value[8];
-    result->status = revision <= store->compacted ? PROTO_STATUS_GAP
-                     : revision >= index          ? PROTO_STATUS_REFUSED
-                                                  : PROTO_STATUS_OK;
-    if (result->status)
+    if (compact_decode(command.bytes, command.length, &compact))
+        return apply_invalid(apply);
+    apply->result.status = compact.revision <= store->compacted ? PROTO_STATUS_GAP
+                           : compact.revision >= apply->index   ? PROTO_STATUS_REFUSED
+                                                                : PROTO_STATUS_OK;
+    if (apply->result.status)
         return 0;
     store->counts_versions = true;
-    store->compacted = revision;
-    wire_store_u64(value, revision);
-    return system_put(store, system_bytes(&key), index, (struct bytes){value, sizeof(value)});
+    store->compacted = compact.revision;
+    wire_store_u64(value, compact.revision);
+    return system_put(store, system_bytes(&key), apply->index,
+                      (struct bytes){value, sizeof(value)});
 }
 
 void lineage_open(struct store *store)

@@ -15,6 +15,7 @@
 #pragma once
 
 #include "proto/reads/watch.h"
+#include "storaged/store/context.h"
 #include "storaged/store/store.h"
 #include "storaged/tree/bulk.h"
 
@@ -52,14 +53,13 @@ static inline struct lineage lineage_of_replaced(struct lineage known, uint64_t 
 void lineage_describe(struct watch_change *event, uint64_t old_revision,
                       const struct lineage *old_lineage, uint64_t lease);
 
-/* Applies COUNT_VERSIONS. result->existed: storaged counts already. */
-int lineage_begin(struct store *store, uint64_t index, struct command_result *result);
+/* Applies COUNT_VERSIONS. result.existed: storaged counts already. */
+apply_fn lineage_begin;
 /* The same for a new file: adds the record 'C', in its place among the system records. Returns the
  * same as bulk_add. */
 int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index);
 /* Applies COMPACT. */
-int lineage_compact(struct store *store, uint64_t revision, uint64_t index,
-                    struct command_result *result);
+apply_fn lineage_compact;
 /* The store was opened. */
 void lineage_open(struct store *store);
 /* The oldest revision that clients of etcd may read; 0: any. */

@@ -124,57 +124,65 @@ int locks_fence(struct store *store, uint64_t lease, uint64_t *ret_fence)
 
 /* ---- changes ---- */
 
-static int enqueue(struct store *store, const struct lock_command *command, uint64_t index,
-                   struct command_result *result)
+static int enqueue(struct apply *apply, const struct lock_command *command)
 {
     struct bytes name = {command->name, command->name_bytes};
-    int code =
-        leases_grant(store, &(struct lease_grant_as){.ttl_ms = command->ttl_ms}, index, result);
-    if (code || result->status != PROTO_STATUS_OK)
+    int code = leases_grant(apply, &(struct lease_grant_as){.ttl_ms = command->ttl_ms});
+    if (code || apply->result.status != PROTO_STATUS_OK)
         return code;
-    struct system_key key = queue_key(name, result->revision);
-    code = system_put(store, system_bytes(&key), index, store->client);
+    struct system_key key = queue_key(name, apply->result.revision);
+    code = system_put(apply->store, system_bytes(&key), apply->index, apply->client);
     return code ? code
-                : membership_put(store, result->revision, name, result->existed ? 0 : index, index);
+                : membership_put(apply->store, apply->result.revision, name,
+                                 apply->result.existed ? 0 : apply->index, apply->index);
 }
 
-static int acquire(struct store *store, const struct lock_command *command, uint64_t index,
-                   struct command_result *result)
+static int acquire(struct apply *apply, const struct lock_command *command)
 {
     uint64_t owner;
-    int code = locks_next(store, (struct bytes){command->name, command->name_bytes}, 0, &owner);
-    result->existed = code == 0;
+    int code =
+        locks_next(apply->store, (struct bytes){command->name, command->name_bytes}, 0, &owner);
+    apply->result.existed = code == 0;
     if (code < 0)
         return code;
-    if (!result->existed || command->is_waiting)
-        return enqueue(store, command, index, result);
-    result->status = PROTO_STATUS_CONDITION_FAILED;
-    return locks_fence(store, owner, &result->revision);
+    if (!apply->result.existed || command->is_waiting)
+        return enqueue(apply, command);
+    apply->result.status = PROTO_STATUS_CONDITION_FAILED;
+    return locks_fence(apply->store, owner, &apply->result.revision);
 }
 
-static int release(struct store *store, const struct lock_command *command, uint64_t index,
-                   struct command_result *result)
+static int release(struct apply *apply, const struct lock_command *command)
 {
     struct membership membership;
-    int code = membership_get(store, command->lease, &membership);
+    int code = membership_get(apply->store, command->lease, &membership);
     if (code < 0)
         return code;
     if (code || membership.name_bytes != command->name_bytes ||
         memcmp(membership.name, command->name, command->name_bytes)) {
-        result->status = PROTO_STATUS_NO_LEASE;
+        apply->result.status = PROTO_STATUS_NO_LEASE;
         return 0;
     }
-    result->existed = true;
-    code = leases_revoke(store, &(struct lease_revoke){.id = command->lease}, index);
-    result->status = leases_revoke_status(code);
+    apply->result.existed = true;
+    code = leases_revoke(apply, &(struct lease_revoke){.id = command->lease});
+    apply->result.status = leases_revoke_status(code);
     return code < 0 ? code : 0;
 }
 
-int locks_apply(struct store *store, const struct lock_command *command, uint64_t index,
-                struct command_result *result)
+int locks_apply(struct apply *apply, struct bytes command)
 {
-    return (command->operation == COMMAND_ACQUIRE_LOCK ? acquire : release)(store, command, index,
-                                                                            result);
+    struct lock_command lock;
+    if (lock_command_decode(command.bytes, command.length, &lock))
+        return apply_invalid(apply);
+    return (lock.operation == COMMAND_ACQUIRE_LOCK ? acquire : release)(apply, &lock);
+}
+
+int locks_apply_with_client(struct apply *apply, struct bytes command)
+{
+    struct with_client with;
+    if (with_client_decode(command.bytes, command.length, &with))
+        return apply_invalid(apply);
+    apply->client = (struct bytes){with.client, with.client_bytes};
+    return apply_dispatch(apply, (struct bytes){with.command, with.command_bytes});
 }
 
 static int promote_next(struct store *store, struct bytes name, uint64_t index)

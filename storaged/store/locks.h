@@ -11,6 +11,7 @@
 #pragma once
 
 #include "proto/commands/lock.h"
+#include "storaged/store/context.h"
 #include "storaged/store/store.h"
 
 /* When a lease gets the lock after waiting for it, the node of its client renews it at once, and then
@@ -20,9 +21,7 @@
 
 /* Functions return 0 or -EBADMSG, unless they say more. */
 
-/* Apply a command. */
-int locks_apply(struct store *store, const struct lock_command *command, uint64_t index,
-                struct command_result *result);
+apply_fn locks_apply, locks_apply_with_client;
 /* The entry `index` has deleted the lease. If it owned a lock, the next one in the queue does
  * now. */
 int locks_on_lease_deleted(struct store *store, uint64_t lease, uint64_t index);

@@ -32,18 +32,18 @@ static int find_oldest(struct store *store, uint64_t index, struct system_key *r
 
 /* ---- applying ---- */
 
-/* Appends the result of the command. */
-static int apply_command(struct store *store, const struct once *once, uint64_t index,
-                         struct buffer *into)
+/* Appends the result of the contained command, which is not that of the entry. */
+static int apply_contained(struct apply *apply, const struct once *once, struct buffer *into)
 {
     struct buffer answer = {0};
-    struct bytes command = {once->command, once->command_bytes};
-    struct command_result result = {0};
-    int code = store_apply_bytes(store, command, ONCE_RESULT_BYTES_MAX, index, &result, &answer);
+    struct apply inner = *apply;
+    inner.answer = &answer;
+    inner.once_depth++;
+    int code = apply_dispatch(&inner, (struct bytes){once->command, once->command_bytes});
     if (answer.length)
         buffer_append(into, answer.bytes, answer.length);
     else
-        command_result_encode(into, &result);
+        command_result_encode(into, &inner.result);
     buffer_free(&answer);
     return code;
 }
@@ -69,41 +69,47 @@ static void append_answer(const struct tree_record *record, uint64_t hash, struc
     once_result_encode(into, &result);
 }
 
-int once_apply(struct store *store, const struct once *once, uint64_t index,
-               struct buffer *ret_answer)
+int once_apply(struct apply *apply, struct bytes command)
 {
-    struct bytes name = {once->key, once->key_bytes};
+    struct once once;
+    if (apply->once_depth == ONCE_DEPTH_MAX || once_decode(command.bytes, command.length, &once))
+        return apply_invalid(apply);
+    struct bytes name = {once.key, once.key_bytes};
     struct system_key key = system_key_of('I', NULL, &name);
-    uint64_t hash = XXH3_64bits(once->command, once->command_bytes);
+    uint64_t hash = XXH3_64bits(once.command, once.command_bytes);
     struct buffer value = {0};
     struct tree_record record;
-    int code = system_get(store, system_bytes(&key), &record);
+    int code = system_get(apply->store, system_bytes(&key), &record);
     if (code == STORE_NOT_FOUND) {
         wire_put_u64(&value, hash);
-        code = apply_command(store, once, index, &value);
-        record = (struct tree_record){
-            .key = system_bytes(&key), .revision = index, .value = {value.bytes, value.length}};
-        if (!code && once->is_stored)
-            code = store_result(store, &key, &record);
+        code = apply_contained(apply, &once, &value);
+        record = (struct tree_record){.key = system_bytes(&key),
+                                      .revision = apply->index,
+                                      .value = {value.bytes, value.length}};
+        if (!code && once.is_stored)
+            code = store_result(apply->store, &key, &record);
     }
     if (!code)
-        append_answer(&record, hash, ret_answer);
+        append_answer(&record, hash, apply->answer);
     buffer_free(&value);
     return code;
 }
 
 /* ---- forgetting ---- */
 
-int once_forget(struct store *store, uint64_t index)
+int once_forget(struct apply *apply, struct bytes command)
 {
+    struct forget forget;
     struct system_key result, by_index;
+    if (forget_decode(command.bytes, command.length, &forget))
+        return apply_invalid(apply);
     int code = 0;
     for (unsigned i = 0; !code && i < ONCE_FORGET_MAX; i++) {
-        code = find_oldest(store, index, &result, &by_index);
+        code = find_oldest(apply->store, forget.index, &result, &by_index);
         if (!code)
-            code = system_remove(store, system_bytes(&result));
+            code = system_remove(apply->store, system_bytes(&result));
         if (!code)
-            code = system_remove(store, system_bytes(&by_index));
+            code = system_remove(apply->store, system_bytes(&by_index));
     }
     return code == STORE_NOT_FOUND ? 0 : code;
 }

@@ -11,14 +11,16 @@
 #pragma once
 
 #include "proto/commands/once.h"
+#include "storaged/store/context.h"
 #include "storaged/store/store.h"
 
-/* Functions return 0 or -EBADMSG. */
+/* ONCE and WITH_CLIENT may contain each other, and each level needs stack. A ONCE within so many
+ * others is invalid. No front end of any release puts one within another. */
+#define ONCE_DEPTH_MAX 16u
 
-/* Applies the command, or finds the result of the first one. Appends the result to `ret_answer`. */
-int once_apply(struct store *store, const struct once *once, uint64_t index,
-               struct buffer *ret_answer);
-/* Deletes the oldest ONCE_FORGET_MAX results of entries up to `index`. */
-int once_forget(struct store *store, uint64_t index);
+/* Applies the command, or finds the result of the first one.  */
+apply_fn once_apply;
+/* Deletes the oldest ONCE_FORGET_MAX results of entries up to the index in the command. */
+apply_fn once_forget;
 /* Whether there is a result for once_forget. */
 bool once_has_older(struct store *store, uint64_t index);

@@ -1,8 +1,9 @@
-/* The data of the store, and functions that store.c, store/checkpoint.c and transaction.c share. No
- * other file includes this header. */
+/* The data of the store, and functions that the files of store/ share. No other folder includes this
+ * header. */
 #pragma once
 
 #include "storaged/history/recorder.h"
+#include "storaged/store/context.h"
 #include "storaged/store/store.h"
 #include "storaged/store/users.h"
 #include "storaged/tree/memtable.h"
@@ -30,12 +31,6 @@ struct store {
     const struct eval_readers *readers; /* eval.h; NULL: there are none */
     bool has_leased_keys; /* so that writes of other keys need not look for their leases */
     bool has_lease_clock;
-    /* Between leases_begin_deletes and leases_end_deletes. */
-    struct {
-        bool is_on;
-        uint64_t lease; /* of the last leased key */
-        uint32_t keys;  /* that its record still counts */
-    } deletes;
     uint64_t lease_id_max;                        /* no lease has a greater id */
     bool counts_versions;                         /* lineage.h */
     uint64_t compacted;                           /* lineage.h */
@@ -48,25 +43,12 @@ struct store {
     store_progress_fn *on_progress;
     void *on_progress_context;
     unsigned progress;    /* calls of store_note_progress */
-    uint32_t key_budget;  /* of the command that is being applied (proto/commands/key_budget.h) */
     uint64_t locks_index; /* of the last entry that changed the queue of a lock */
-    uint32_t new_leases;  /* created by the entry that is being applied */
     bool has_tokens,
         has_owned_leases;    /* so that nothing is searched if there are none (tokens.h) */
     uint64_t tokens_index;   /* store_tokens_index */
-    uint64_t token;          /* of the command that is being applied; 0: none */
-    bool checks_keys;        /* this command is in a WITH_KEY_CHECK (proto/commands/token.h) */
-    struct bytes client;     /* in a WITH_CLIENT that is being applied (proto/commands/lock.h) */
     uint64_t admitted_token; /* this token exists; 0: unknown */
-    bool is_expiring;        /* keys are being deleted because their lease has expired */
-    /* Of the command that is being applied or evaluated (proto/commands/work.h). */
-    struct store_work {
-        uint32_t limit; /* 0: there is none, or the command has begun to write */
-        uint64_t spent;
-        bool has_paid_rights;   /* client_rights.h */
-        uint32_t checked_count; /* in checked_leases (lease_access.h) */
-    } work;
-    uint64_t checked_leases[LIMIT_TXN_OPERATIONS_MAX];
+    uint64_t checked_leases[LIMIT_TXN_OPERATIONS_MAX]; /* space for struct apply_work */
     struct client_rights *clients;
     struct lease_verdicts *lease_verdicts;
     bool has_hash_key; /* shown_hash.h */
@@ -86,24 +68,17 @@ struct store {
  * member can return to it (proto/README.md). */
 void store_choose_format(struct store *store);
 
-/* Applies an encoded command as part of the entry `index`. The result is in `ret_answer` if that is
- * not empty afterwards, as for transactions, and otherwise in `result`, which is zero before. */
-int store_apply_bytes(struct store *store, struct bytes bytes, uint32_t result_bytes_max,
-                      uint64_t index, struct command_result *result, struct buffer *ret_answer);
-/* Applies one command as part of the entry `index`. */
-int store_apply_command(struct store *store, const struct command *command, uint64_t index,
-                        struct command_result *result);
+/* Calls the handler of the command. */
+apply_fn apply_dispatch;
+/* Changes one key, with its history, its watches, its lease and the state hash. */
+int apply_key_command(struct apply *apply, const struct command *command,
+                      struct command_result *result);
 /* Reads the record without its value, of which only the length is known. Returns 0, STORE_NOT_FOUND
  * or -EBADMSG. */
 int store_peek(struct store *store, struct bytes key, struct tree_record *ret_record);
 /* Forgets all that was derived from tokens, users and roles, because one of them has changed. */
 void store_forget_rights(struct store *store);
 void store_tell_lease(struct store *store, uint64_t id, uint64_t ttl_ms);
-/* Counts steps that the command is about to take. -E2BIG: they exceed its limit. So it must be called
- * before the first change. */
-int store_spend(struct store *store, uint64_t steps);
-/* How many steps store_spend still allows. */
-uint64_t store_steps_left(const struct store *store);
 /* A loop over many keys has handled one key or page. */
 void store_note_progress(struct store *store);
 /* The leaves that change when so many leased keys are deleted. */

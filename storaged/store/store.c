@@ -196,17 +196,6 @@ void store_on_progress(struct store *store, store_progress_fn *fn, void *context
     store->on_progress_context = context;
 }
 
-int store_spend(struct store *store, uint64_t steps)
-{
-    store->work.spent += steps;
-    return store->work.limit && store->work.spent > store->work.limit ? -E2BIG : 0;
-}
-
-uint64_t store_steps_left(const struct store *store)
-{
-    return store->work.limit ? store->work.limit - store->work.spent : UINT64_MAX;
-}
-
 void store_note_progress(struct store *store)
 {
     enum { STEPS = 8 }; /* each one may wait for a slow disk */

@@ -44,17 +44,17 @@ static int token_put(struct store *store, char kind, uint64_t number, const stru
 /* ---- commands ---- */
 
 /* Finds the token with this id, and counts all tokens. */
-static int find_id(struct store *store, const char *id, uint64_t *ret_number, unsigned *ret_count)
+static int find_id(struct apply *apply, const char *id, uint64_t *ret_number, unsigned *ret_count)
 {
     struct tree_record record;
     struct token token;
     uint64_t next = 0;
     int code;
     *ret_number = *ret_count = 0;
-    while (!(code = tokens_next(store, next, &record))) {
+    while (!(code = tokens_next(apply->store, next, &record))) {
         next = system_id_in(record.key) + 1;
-        store_note_progress(store);
-        code = store_spend(store, WORK_OF_OPERATION + record.value.length / WORK_COPIED_BYTES);
+        store_note_progress(apply->store);
+        code = apply_spend(apply, WORK_OF_OPERATION + record.value.length / WORK_COPIED_BYTES);
         if (code)
             return code;
         if (token_decode(record.value.bytes, record.value.length, &token))
@@ -74,40 +74,44 @@ static void on_change(struct store *store, uint64_t index)
     store->has_tokens = system_has(store, 'P');
 }
 
-int tokens_create(struct store *store, const struct token *token, uint64_t index,
-                  struct command_result *result)
+int tokens_create(struct apply *apply, struct bytes command)
 {
+    struct token token;
     uint64_t number;
     unsigned count;
-    int code = find_id(store, token->id, &number, &count);
-    result->existed = number != 0;
-    if (result->existed)
-        result->status = PROTO_STATUS_CONDITION_FAILED;
+    if (token_create_decode(command.bytes, command.length, &token))
+        return apply_invalid(apply);
+    int code = find_id(apply, token.id, &number, &count);
+    apply->result.existed = number != 0;
+    if (apply->result.existed)
+        apply->result.status = PROTO_STATUS_CONDITION_FAILED;
     else if (count >= LIMIT_TOKENS_MAX)
-        result->status = PROTO_STATUS_TOO_LARGE;
-    if (code || result->status != PROTO_STATUS_OK)
+        apply->result.status = PROTO_STATUS_TOO_LARGE;
+    if (code || apply->result.status != PROTO_STATUS_OK)
         return code;
-    code = token_put(store, 'P', index, token);
-    on_change(store, index);
+    code = token_put(apply->store, 'P', apply->index, &token);
+    on_change(apply->store, apply->index);
     return code;
 }
 
-int tokens_delete(struct store *store, const char *id, uint64_t index,
-                  struct command_result *result)
+int tokens_delete(struct apply *apply, struct bytes command)
 {
+    struct token token;
     uint64_t number;
     unsigned count;
-    int code = find_id(store, id, &number, &count);
-    result->existed = number != 0;
-    if (!result->existed)
-        result->status = PROTO_STATUS_NOT_FOUND;
-    else if (count == 1 && store->token != TOKEN_ADMIN)
-        result->status = PROTO_STATUS_REFUSED;
-    if (code || result->status != PROTO_STATUS_OK)
+    if (token_delete_decode(command.bytes, command.length, &token))
+        return apply_invalid(apply);
+    int code = find_id(apply, token.id, &number, &count);
+    apply->result.existed = number != 0;
+    if (!apply->result.existed)
+        apply->result.status = PROTO_STATUS_NOT_FOUND;
+    else if (count == 1 && apply->token != TOKEN_ADMIN)
+        apply->result.status = PROTO_STATUS_REFUSED;
+    if (code || apply->result.status != PROTO_STATUS_OK)
         return code;
     struct system_key key = system_key_of('P', &number, NULL);
-    code = system_remove(store, system_bytes(&key));
-    on_change(store, index);
+    code = system_remove(apply->store, system_bytes(&key));
+    on_change(apply->store, apply->index);
     return code;
 }
 
@@ -148,19 +152,12 @@ bool tokens_are_required(const struct store *store)
     return store->has_tokens || store->is_auth_enabled;
 }
 
-int tokens_admit(struct store *store, struct bytes *command, uint16_t *ret_status)
+int tokens_admit(struct apply *apply, struct bytes command)
 {
-    uint64_t number = with_token_take(&command->bytes, &command->length);
-    *ret_status = PROTO_STATUS_OK;
-    store->token = number;
-    struct with_key_check with;
-    store->checks_keys = number && !with_key_check_decode(command->bytes, command->length, &with);
-    if (store->checks_keys)
-        *command = (struct bytes){with.command, with.command_bytes};
-    if (number)
-        return check_number(store, number, ret_status);
-    if (tokens_are_required(store) && !is_by_cluster(*command))
-        *ret_status = PROTO_STATUS_NO_TOKEN;
+    if (apply->token)
+        return check_number(apply->store, apply->token, &apply->result.status);
+    if (tokens_are_required(apply->store) && !is_by_cluster(command))
+        apply->result.status = PROTO_STATUS_NO_TOKEN;
     return 0;
 }
 
@@ -174,18 +171,18 @@ static bool may_write_all(const struct token *token)
     return false;
 }
 
-int tokens_on_lease_created(struct store *store, uint64_t lease)
+int tokens_on_lease_created(struct apply *apply, uint64_t lease)
 {
     struct token token;
-    if (!store->token || store->token == TOKEN_ADMIN || user_is_number(store->token))
+    if (!apply->token || apply->token == TOKEN_ADMIN || user_is_number(apply->token))
         return 0;
-    int code = token_get(store, 'P', store->token, &token);
+    int code = token_get(apply->store, 'P', apply->token, &token);
     if (code || may_write_all(&token))
         return code;
     memset(token.hash, 0, sizeof(token.hash));
     strcpy(token.id, "-");
-    store->has_owned_leases = true;
-    return token_put(store, 'O', lease, &token);
+    apply->store->has_owned_leases = true;
+    return token_put(apply->store, 'O', lease, &token);
 }
 
 int tokens_on_lease_deleted(struct store *store, uint64_t lease)

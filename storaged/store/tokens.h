@@ -9,28 +9,26 @@
 #pragma once
 
 #include "proto/commands/token.h"
+#include "storaged/store/context.h"
 #include "storaged/store/store.h"
 
 /* Functions return 0 or -EBADMSG, unless they say more. */
 
 /* Whether clients need a token or a user (users.h). */
 bool tokens_are_required(const struct store *store);
-/* Takes the token from the command. *ret_status is OK, or FORBIDDEN if the token does not exist, or if
- * there are tokens and the command of a client has none. Commands of the cluster itself need none. */
-int tokens_admit(struct store *store, struct bytes *command, uint16_t *ret_status);
+/* Sets the status NO_TOKEN if the token does not exist, or if there are tokens and the command of a
+ * client has none. Commands of the cluster itself need none. */
+int tokens_admit(struct apply *apply, struct bytes command);
 
-/* Apply a command. These two also return the error of store_spend. */
-int tokens_create(struct store *store, const struct token *token, uint64_t index,
-                  struct command_result *result);
+apply_fn tokens_create;
 /* Only an administrator may delete the last token, because afterwards no client needs one. */
-int tokens_delete(struct store *store, const char *id, uint64_t index,
-                  struct command_result *result);
+apply_fn tokens_delete;
 
 /* The token with the smallest number that is at least `number`. STORE_NOT_FOUND: there is none. */
 int tokens_next(struct store *store, uint64_t number, struct tree_record *ret_record);
 
 /* A lease was created by the command that is being applied, or was deleted. */
-int tokens_on_lease_created(struct store *store, uint64_t lease);
+int tokens_on_lease_created(struct apply *apply, uint64_t lease);
 int tokens_on_lease_deleted(struct store *store, uint64_t lease);
 /* The PROTO_STATUS of a STORE_FORBIDDEN or STORE_NO_TOKEN, and otherwise PROTO_STATUS_OK. */
 uint16_t tokens_status(int code);

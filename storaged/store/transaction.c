@@ -3,6 +3,7 @@
 #include "storaged/store/transaction.h"
 
 #include "common/buffer.h"
+#include "proto/commands/once.h"
 #include "proto/commands/txn.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
@@ -12,6 +13,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -120,29 +122,29 @@ struct measure {
     struct admission admission;
 };
 
-static int measure_operation(struct store *store, struct written *written,
+static int measure_operation(struct apply *apply, struct written *written,
                              const struct txn_operation *operation, struct measure *measure)
 {
     uint64_t value_bytes;
-    store_note_progress(store);
+    store_note_progress(apply->store);
     measure->result_bytes += TXN_RESULT_RECORD_BYTES;
     if (operation->kind == TXN_GET) {
-        int code = measure_get(store, written, operation, &value_bytes);
+        int code = measure_get(apply->store, written, operation, &value_bytes);
         measure->result_bytes += operation->key_bytes + value_bytes;
         measure->value_bytes += value_bytes;
         return code;
     }
     if (operation->kind == TXN_DELETE_RANGE)
-        return admission_add_range(store, &measure->admission, key_of(operation),
+        return admission_add_range(apply, &measure->admission, key_of(operation),
                                    end_of(operation));
     *written_slot(written, operation) = *operation;
     if (operation->kind == TXN_PUT)
-        return admission_add_put(store, &measure->admission, key_of(operation), &operation->lease);
-    admission_add_delete(store, &measure->admission);
+        return admission_add_put(apply, &measure->admission, key_of(operation), &operation->lease);
+    admission_add_delete(&measure->admission);
     return 0;
 }
 
-static int measure_all(struct store *store, struct message_list list, struct measure *ret_measure)
+static int measure_all(struct apply *apply, struct message_list list, struct measure *ret_measure)
 {
     struct written *written = memory_new_zeroed(1, sizeof(*written));
     struct txn_operation operation;
@@ -151,7 +153,7 @@ static int measure_all(struct store *store, struct message_list list, struct mea
     ret_measure->value_bytes = 0;
     admission_begin(&ret_measure->admission);
     while (!code && txn_operation_next(&list, &operation))
-        code = measure_operation(store, written, &operation, ret_measure);
+        code = measure_operation(apply, written, &operation, ret_measure);
     free(written);
     return code;
 }
@@ -166,14 +168,13 @@ static uint16_t measure_status(const struct measure *measure, uint32_t result_by
 
 /* ---- operations ---- */
 
-static int apply_get(struct store *store, const struct txn_operation *operation,
-                     struct buffer *answer)
+static int apply_get(struct apply *apply, const struct txn_operation *operation)
 {
     struct txn_result_record result = {
         .kind = TXN_GET, .key = operation->key, .key_bytes = operation->key_bytes};
     struct tree_record record;
-    store_note_progress(store);
-    int code = store_get(store, key_of(operation), &record);
+    store_note_progress(apply->store);
+    int code = store_get(apply->store, key_of(operation), &record);
     if (code < 0)
         return code;
     if (code != STORE_NOT_FOUND) {
@@ -182,12 +183,11 @@ static int apply_get(struct store *store, const struct txn_operation *operation,
         result.value = record.value.bytes;
         result.value_bytes = record.value.length;
     }
-    txn_result_add(answer, &result);
+    txn_result_add(apply->answer, &result);
     return 0;
 }
 
-static int apply_write(struct store *store, const struct txn_operation *operation, uint64_t index,
-                       struct buffer *answer)
+static int apply_write(struct apply *apply, const struct txn_operation *operation)
 {
     struct command command = {
         .operation = operation->kind == TXN_PUT ? COMMAND_PUT : COMMAND_DELETE,
@@ -198,72 +198,66 @@ static int apply_write(struct store *store, const struct txn_operation *operatio
         .lease = operation->lease,
     };
     struct command_result result;
-    int code = store_apply_command(store, &command, index, &result);
+    int code = apply_key_command(apply, &command, &result);
     if (code)
         return code;
     struct txn_result_record record = {
         .kind = operation->kind, .revision = result.revision, .existed = result.existed};
-    txn_result_add(answer, &record);
+    txn_result_add(apply->answer, &record);
     return 0;
 }
 
-static int apply_delete_range(struct store *store, const struct txn_operation *operation,
-                              uint64_t index, struct buffer *answer)
+static int apply_delete_range(struct apply *apply, const struct txn_operation *operation)
 {
     struct txn_result_record result = {.kind = TXN_DELETE_RANGE};
-    int code =
-        delete_range_apply(store, key_of(operation), end_of(operation), index, &result.revision);
+    int code = delete_range_apply(apply, key_of(operation), end_of(operation), &result.revision);
     result.existed = result.revision > 0;
     if (!code)
-        txn_result_add(answer, &result);
+        txn_result_add(apply->answer, &result);
     return code;
 }
 
-static int apply_one(struct store *store, const struct txn_operation *operation, uint64_t index,
-                     struct buffer *answer)
+static int apply_one(struct apply *apply, const struct txn_operation *operation)
 {
     if (operation->kind == TXN_GET)
-        return apply_get(store, operation, answer);
-    return operation->kind == TXN_DELETE_RANGE ? apply_delete_range(store, operation, index, answer)
-                                               : apply_write(store, operation, index, answer);
+        return apply_get(apply, operation);
+    return operation->kind == TXN_DELETE_RANGE ? apply_delete_range(apply, operation)
+                                               : apply_write(apply, operation);
 }
 
-static int apply_all(struct store *store, struct message_list list, uint64_t index,
-                     struct buffer *answer)
+static int apply_all(struct apply *apply, struct message_list list)
 {
     struct txn_operation operation;
     int code = 0;
     while (!code && txn_operation_next(&list, &operation))
-        code = apply_one(store, &operation, index, answer);
+        code = apply_one(apply, &operation);
     return code;
 }
 
-int transaction_apply(struct store *store, uint64_t index, struct bytes bytes,
-                      uint32_t result_bytes_max, struct buffer *ret_answer)
+int transaction_apply(struct apply *apply, struct bytes command)
 {
-    struct txn_result_head head = {.status = PROTO_STATUS_BAD_REQUEST, .index = index};
+    struct txn_result_head head = {.status = PROTO_STATUS_BAD_REQUEST, .index = apply->index};
     struct measure measure;
     struct txn txn;
-    txn_result_begin(ret_answer, &head);
-    if (txn_decode(bytes.bytes, bytes.length, &txn))
+    txn_result_begin(apply->answer, &head);
+    if (txn_decode(command.bytes, command.length, &txn))
         return 0; /* every node must treat an invalid transaction in the same way (invariant 4) */
-    int code = store_spend(store, (uint64_t)(txn.compares.left + txn.thens.left + txn.elses.left) *
+    int code = apply_spend(apply, (uint64_t)(txn.compares.left + txn.thens.left + txn.elses.left) *
                                       WORK_OF_OPERATION);
     if (!code)
-        code = compares_hold(store, txn.compares, &head.succeeded);
+        code = compares_hold(apply->store, txn.compares, &head.succeeded);
     struct message_list list = head.succeeded ? txn.thens : txn.elses;
     if (!code)
-        code = measure_all(store, list, &measure);
+        code = measure_all(apply, list, &measure);
     if (code)
         return code;
-    head.status =
-        measure_status(&measure, txn.result_bytes_max < result_bytes_max ? txn.result_bytes_max
-                                                                         : result_bytes_max);
-    txn_result_begin(ret_answer, &head);
+    uint32_t result_bytes_max = apply->once_depth ? ONCE_RESULT_BYTES_MAX : TXN_RESULT_BYTES_MAX;
+    head.status = measure_status(&measure, MIN(txn.result_bytes_max, result_bytes_max));
+    txn_result_begin(apply->answer, &head);
     if (head.status != PROTO_STATUS_OK)
         return 0;
-    code = store_spend(store, measure.value_bytes / WORK_COPIED_BYTES);
+    code = apply_spend(apply, measure.value_bytes / WORK_COPIED_BYTES);
     if (!code)
-        code = admission_reserve(store, &measure.admission);
-    return code ? code : apply_all(store, list, index, ret_answer);
+        code = admission_reserve(apply, &measure.admission);
+    return code ? code : apply_all(apply, list);
 }

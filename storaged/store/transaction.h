@@ -6,9 +6,7 @@
  * change never reaches the disk (store_apply). */
 #pragma once
 
-#include "storaged/store/store.h"
+#include "storaged/store/context.h"
 
-/* `bytes` is the command. Puts the result (proto/commands/txn.h) into ret_answer in any case. The
- * transaction is refused if its result is larger than `result_bytes_max`. Errors as in store_apply. */
-int transaction_apply(struct store *store, uint64_t index, struct bytes bytes,
-                      uint32_t result_bytes_max, struct buffer *ret_answer);
+/* The result is in the answer of the context, even if the command is invalid. */
+apply_fn transaction_apply;

@@ -12,10 +12,10 @@
 
 /* One command. It is refused before its first write, or not at all. */
 struct edit {
+    struct apply *apply;
     struct store *store;
     const struct auth_change *change;
     struct bytes user, role;
-    uint64_t index;
     struct auth_state state;
     bool has_written;
     struct buffer list, value;
@@ -91,7 +91,7 @@ static int get_user(struct edit *edit, struct bytes name, struct user *ret_user)
         return code < 0 ? code : AUTH_NO_USER;
     if (user_decode(value.bytes, value.length, ret_user))
         return -EBADMSG;
-    return store_spend(edit->store, value.length / WORK_PARSED_BYTES);
+    return apply_spend(edit->apply, value.length / WORK_PARSED_BYTES);
 }
 
 static int get_role(struct edit *edit, struct bytes *ret_permissions)
@@ -99,7 +99,7 @@ static int get_role(struct edit *edit, struct bytes *ret_permissions)
     int code = users_get(edit->store, RECORD_ROLE, edit->role, ret_permissions);
     if (code)
         return code > 0 ? AUTH_NO_ROLE : code;
-    return store_spend(edit->store, ret_permissions->length / WORK_PARSED_BYTES);
+    return apply_spend(edit->apply, ret_permissions->length / WORK_PARSED_BYTES);
 }
 
 static bool is_root(struct bytes name)
@@ -128,7 +128,7 @@ static int set(struct edit *edit, enum user_record kind, struct bytes name,
     edit->state.bytes -= code ? 0 : (uint32_t)(name.length + old.length);
     edit->state.bytes += value ? (uint32_t)(name.length + new.length) : 0;
     edit->has_written = true;
-    code = value ? system_put(store, system_bytes(&key), edit->index, new)
+    code = value ? system_put(store, system_bytes(&key), edit->apply->index, new)
                  : system_remove(store, system_bytes(&key));
     if (!code && store->on_user_record)
         store->on_user_record(store->on_user_record_context,
@@ -192,7 +192,7 @@ static int update_users(struct edit *edit, const struct bytes *role, update_fn *
     struct system_key key = system_key_of(RECORD_USER, NULL, NULL);
     struct tree_record record;
     struct user user;
-    int code = store_spend(edit->store, (uint64_t)edit->state.users * WORK_OF_USER +
+    int code = apply_spend(edit->apply, (uint64_t)edit->state.users * WORK_OF_USER +
                                             edit->state.bytes / WORK_PARSED_BYTES);
     if (!code)
         code = store_reserve_leaves(edit->store, edit->state.bytes / LEAF_BYTES_MIN);
@@ -411,7 +411,7 @@ static int finish(struct edit *edit)
     edit->state.serial++;
     edit->state.changes += edit->has_written && edit->change->action != AUTH_LOG_IN;
     store->is_auth_enabled = edit->state.is_enabled;
-    store->tokens_index = edit->index;
+    store->tokens_index = edit->apply->index;
     store->admitted_token = 0;
     if (edit->change->action != AUTH_LOG_IN)
         store_forget_rights(store);
@@ -420,7 +420,7 @@ static int finish(struct edit *edit)
     return put(edit, RECORD_AUTH, NO_NAME, &edit->value);
 }
 
-int users_change(struct store *store, const struct auth_change *change, uint64_t index)
+int users_change(struct apply *apply, const struct auth_change *change)
 {
     static int (*const actions[])(struct edit *) = {
         [AUTH_ENABLE] = enable,
@@ -436,12 +436,12 @@ int users_change(struct store *store, const struct auth_change *change, uint64_t
         [AUTH_REVOKE_PERMISSION] = set_permission,
         [AUTH_LOG_IN] = log_in,
     };
-    struct edit edit = {.store = store,
+    struct edit edit = {.apply = apply,
+                        .store = apply->store,
                         .change = change,
                         .user = {change->user, change->user_bytes},
-                        .role = {change->role, change->role_bytes},
-                        .index = index};
-    int code = auth_change_fits(change) ? get_state(store, &edit.state) : AUTH_TOO_LONG;
+                        .role = {change->role, change->role_bytes}};
+    int code = auth_change_fits(change) ? get_state(apply->store, &edit.state) : AUTH_TOO_LONG;
     if (!code)
         code = actions[change->action](&edit);
     if (!code)
@@ -449,4 +449,16 @@ int users_change(struct store *store, const struct auth_change *change, uint64_t
     buffer_free(&edit.list);
     buffer_free(&edit.value);
     return code;
+}
+
+int users_apply(struct apply *apply, struct bytes command)
+{
+    struct auth_change change;
+    if (auth_change_decode(command.bytes, command.length, &change))
+        return apply_invalid(apply);
+    int code = users_change(apply, &change);
+    if (code > 0)
+        apply->result = (struct command_result){.status = PROTO_STATUS_CONDITION_FAILED,
+                                                .revision = (uint64_t)code};
+    return code < 0 ? code : 0;
 }

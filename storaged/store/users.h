@@ -2,12 +2,14 @@
 #pragma once
 
 #include "proto/commands/user.h"
+#include "storaged/store/context.h"
 #include "storaged/store/store.h"
 
-/* Applies a change as part of the entry `index`. Returns 0, an enum auth_refusal (nothing has changed),
- * or an error of store_apply. An import calls it offline, in this order: AUTH_ADD_ROLE,
- * AUTH_GRANT_PERMISSION, AUTH_ADD_USER, AUTH_GRANT_ROLE, AUTH_ENABLE. */
-int users_change(struct store *store, const struct auth_change *change, uint64_t index);
+apply_fn users_apply;
+/* Applies a change. Returns 0, an enum auth_refusal (nothing has changed), or an error of
+ * store_apply. An import calls it offline, in this order: AUTH_ADD_ROLE, AUTH_GRANT_PERMISSION,
+ * AUTH_ADD_USER, AUTH_GRANT_ROLE, AUTH_ENABLE. */
+int users_change(struct apply *apply, const struct auth_change *change);
 
 /* Calls `fn` for the records of one kind in the order of their names, until it returns something other
  * than 0. Returns that, or an error of cursor.h. Read `value` with user_decode or permission_next. */

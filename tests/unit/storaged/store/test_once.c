@@ -2,6 +2,7 @@
 #include "tests/unit/storaged/caller.h"
 
 #include "proto/commands/lease.h"
+#include "proto/commands/lock.h"
 #include "proto/commands/once.h"
 #include "proto/commands/txn.h"
 #include "storaged/store/once.h"
@@ -299,7 +300,40 @@ START_TEST(test_once_results_are_reported_when_they_are_old)
 }
 END_TEST
 
-UNIT_MAIN("once", test_once_results_survive_checkpoints_restarts_and_snapshots,
+/* Returns whether the ACQUIRE within so many pairs of ONCE and WITH_CLIENT was applied. */
+static bool acquires_within(struct store *store, unsigned depth)
+{
+    struct buffer bytes = {0};
+    for (unsigned i = 0; i < depth; i++) {
+        once_encode(&bytes, &(struct once){.key = (const uint8_t *)"k", .key_bytes = 1});
+        with_client_encode(&bytes, &(struct with_client){TEXT("ann")});
+    }
+    lock_command_encode(&bytes,
+                        &(struct lock_command){COMMAND_ACQUIRE_LOCK, true, {5000}, TEXT("l")});
+    (void)apply_bytes(store, &bytes);
+    buffer_free(&bytes);
+    struct bytes answer = store_txn_result(store);
+    uint16_t status = wire_load_u16(answer.bytes + answer.length - COMMAND_RESULT_BYTES);
+    bool has_acquired = store_locks_index(store) == store_applied_index(store);
+    ck_assert_uint_eq(status, has_acquired ? PROTO_STATUS_OK : PROTO_STATUS_BAD_REQUEST);
+    return has_acquired;
+}
+
+START_TEST(test_once_nesting_cannot_overflow_the_stack)
+{
+    enum { PAIR_BYTES = 15 };
+    enter_folder();
+    struct store *store = open_store();
+    ck_assert(!acquires_within(store, LIMIT_VALUE_BYTES_CAP / PAIR_BYTES));
+    ck_assert(!acquires_within(store, ONCE_DEPTH_MAX + 1));
+    ck_assert(acquires_within(store, ONCE_DEPTH_MAX));
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+UNIT_MAIN("once", test_once_nesting_cannot_overflow_the_stack,
+          test_once_results_survive_checkpoints_restarts_and_snapshots,
           test_once_refusals_are_results, test_once_transactions_must_have_small_results,
           test_once_commands_inside_are_checked, test_once_results_are_deleted_in_steps,
           test_once_results_on_a_full_disk_are_not_stored,

@@ -1,0 +1,74 @@
+/* The context in which a command is applied. Owner: storaged.
+ *
+ * store_apply takes the outer wrappers off a command, in this order and each at most once:
+ * WITH_WORK_LIMIT, WITH_KEY_BUDGET, WITH_TOKEN, WITH_KEY_CHECK. Anywhere else, they are invalid.
+ * The first byte of the rest selects its handler in the table of apply.c.
+ *
+ * Reads that share code with commands make a context of their own. */
+#pragma once
+
+#include "proto/commands/command.h"
+#include "proto/message.h"
+
+#include <errno.h>
+
+struct store;
+
+struct apply {
+    struct store *store;
+    uint64_t index; /* of the entry */
+
+    /* From the wrappers; zero without them. */
+    struct apply_work {
+        uint32_t limit; /* 0: there is none, or the command has begun to write */
+        uint64_t spent;
+        bool has_paid_rights;   /* client_rights.h */
+        uint32_t checked_count; /* in the store's checked_leases (lease_access.h) */
+    } work;
+    uint32_t key_budget;
+    uint64_t token;
+    bool checks_keys;
+    struct bytes client;
+    unsigned once_depth; /* the number of ONCE around the command, which store its result */
+
+    uint32_t new_leases; /* created so far */
+    bool is_expiring;    /* keys are being deleted because their lease has expired */
+    /* Between leases_begin_deletes and leases_end_deletes. */
+    struct {
+        bool is_on;
+        uint64_t lease; /* of the last leased key */
+        uint32_t keys;  /* that its record still counts */
+    } deletes;
+
+    /* The result is in `answer` if that is not empty, as for transactions, otherwise in `result`. */
+    struct command_result result;
+    struct buffer *answer;
+};
+
+/* A handler decodes a command and applies it. There is no rollback, so before its first change it
+ * counts the work that depends on the data (apply_spend), and reserves the space if it writes more
+ * than its own bytes (store_reserve_leaves). It changes keys only through apply_key_command.
+ * Returns 0, also if the result is a refusal, or the error of apply_spend or store_apply. */
+typedef int apply_fn(struct apply *apply, struct bytes command);
+
+/* For a command that cannot be decoded. Every node must treat it in the same way (invariant 4), so
+ * it is applied without effect. */
+static inline int apply_invalid(struct apply *apply)
+{
+    apply->result.status = PROTO_STATUS_BAD_REQUEST;
+    return 0;
+}
+
+/* Counts steps that the command is about to take. -E2BIG: they exceed its limit. So it must be
+ * called before the first change. */
+static inline int apply_spend(struct apply *apply, uint64_t steps)
+{
+    apply->work.spent += steps;
+    return apply->work.limit && apply->work.spent > apply->work.limit ? -E2BIG : 0;
+}
+
+/* How many steps apply_spend still allows. */
+static inline uint64_t apply_steps_left(const struct apply *apply)
+{
+    return apply->work.limit ? apply->work.limit - apply->work.spent : UINT64_MAX;
+}
