@@ -32,6 +32,7 @@ names = [
   'tree/test_memtable',
   'tree/test_pager',
   'history/test_past',
+  'history/test_past_pages',
   'serve/test_records',
   'serve/test_scans',
   'serve/test_seek',
@@ -81,7 +82,7 @@ foreach name : programs.keys()
     continue
   endif
   is_long = name in ['test_archive_faults', 'test_folders', 'test_install', 'test_install_faults',
-                     'test_install_space', 'test_past']
+                     'test_install_space', 'test_past', 'test_past_pages']
   test(name + '_memtable', programs[name], suite: is_long ? ['nightly', 'models'] : ['unit', 'storaged'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_MEMTABLE': '1'})
 endforeach

@@ -1,4 +1,4 @@
-/* A list of all changes, and random entries that are added to it and to a store. For test_past. */
+/* A list of all changes, and random entries that are added to it and to a store. */
 #pragma once
 
 #include "tests/unit/storaged/caller.h"
