@@ -288,6 +288,11 @@ START_TEST(test_once_results_are_reported_when_they_are_old)
     (void)create(caller_store(&caller), "k2", "key", "value");
     pass_minutes(EXPIRY_RESULT_MINUTES - 1);
     begin_leadership(2); /* the new leader does not know how old the results are */
+    struct wire_reader to_first = answer_body(&caller.answer, PROTO_LEASE_POLLED);
+    ck_assert_int_eq(propose_decode(&to_first, &list), 0);
+    ck_assert_uint_eq(list.left, 0);
+    answer_free(&caller.answer);
+    caller.answer.is_there = false;
     pass_minutes(EXPIRY_RESULT_MINUTES);
     HARNESS_UNTIL(&caller.harness, caller.answer.is_there);
     struct wire_reader reply = answer_body(&caller.answer, PROTO_LEASE_POLLED);
