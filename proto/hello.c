@@ -10,7 +10,7 @@
 struct hello hello_of(enum proto_role role, uint64_t boot_epoch, const char *node_id)
 {
     struct hello hello = {
-        .version_min = MESSAGES_VERSION - 1,
+        .version_min = MESSAGES_VERSION_MIN,
         .version_max = MESSAGES_VERSION,
         .role = role,
         .boot_epoch = boot_epoch,

@@ -16,6 +16,9 @@
 #ifndef MESSAGES_VERSION
 #define MESSAGES_VERSION 8u
 #endif
+/* Of the previous release, which is the oldest that this one works with. A cluster that does not require
+ * it yet is made to (EXTENDING.md), so its commands need no alternative. */
+#define MESSAGES_VERSION_MIN (MESSAGES_VERSION - 1)
 
 struct hello {
     uint16_t version_min; /* of the previous release, with which this process still works */

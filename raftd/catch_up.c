@@ -32,6 +32,11 @@ static void begin_round(struct catch_up *catch_up)
     }
 }
 
+static bool is_upgrade_unfinished(const struct catch_up *catch_up)
+{
+    return consensus_membership(catch_up->consensus)->version_min < MESSAGES_VERSION_MIN;
+}
+
 static void advance(struct catch_up *catch_up)
 {
     while (!catch_up->is_done) {
@@ -80,7 +85,8 @@ void catch_up_flush(struct catch_up *catch_up, uint16_t health)
         catch_up->store_reports = consensus_store_reports(catch_up->consensus);
     bool has_connections = is_connected(catch_up);
     if (has_connections && consensus_is_running(catch_up->consensus) &&
-        availability_state(catch_up->availability)->kind == AVAILABILITY_MEMBER) {
+        availability_state(catch_up->availability)->kind == AVAILABILITY_MEMBER &&
+        !is_upgrade_unfinished(catch_up)) {
         advance(catch_up);
     } else {
         catch_up->is_done = false;
@@ -104,10 +110,18 @@ bool catch_up_is_behind(const struct catch_up *catch_up)
 
 void catch_up_explain(const struct catch_up *catch_up, struct availability_state *state)
 {
-    if (catch_up->is_done || state->kind != AVAILABILITY_MEMBER ||
-        !consensus_raft(catch_up->consensus)->leader)
+    const struct raft *raft = consensus_raft(catch_up->consensus);
+    if (catch_up->is_done || state->kind != AVAILABILITY_MEMBER || !raft->leader)
         return;
-    if (catch_up->target_index)
+    const struct raft_server *own =
+        membership_server(consensus_membership(catch_up->consensus), raft->self);
+    if (is_upgrade_unfinished(catch_up) && own && raft->leader != raft->self)
+        snprintf(state->reason, sizeof(state->reason),
+                 AVAILABILITY_BEHIND
+                 "the upgrade to the previous release was never finished; if this "
+                 "lasts, because a member is down, run: conure-repl transfer %s",
+                 own->id);
+    else if (catch_up->target_index)
         snprintf(state->reason, sizeof(state->reason),
                  AVAILABILITY_BEHIND "it has applied entry %llu of %llu",
                  (unsigned long long)feed_applied_index(catch_up->feed),

@@ -3,7 +3,10 @@
  * The node requests the commit index from the leader, as for a linearizable read, and has caught up
  * when storaged has applied it. If this took long, more was written meanwhile. So it is repeated for
  * as long as the rounds get shorter. The result holds until the node loses its leader or its storaged,
- * or installs a snapshot. Lag alone does not change it, so readiness does not flap under load. */
+ * or installs a snapshot. Lag alone does not change it, so readiness does not flap under load.
+ *
+ * It also waits until the cluster requires MESSAGES_VERSION_MIN. A leader of that release decides this
+ * only while all members are up, so a rolling upgrade must not stop the next one before. */
 #pragma once
 
 #include "raftd/members/state_check.h"

@@ -63,8 +63,7 @@ static void answer_write(struct request *request, const struct result_record *re
 static const struct write_kind grant_kind = {.encode_command = encode_grant,
                                              .answer = answer_write};
 static const struct write_kind revoke_kind = {.encode_command = encode_revoke,
-                                              .encode_addition = access_encode_key_check,
-                                              .addition_is_check = true,
+                                              .encode_wrapper = access_encode_key_check,
                                               .answer = answer_write};
 
 /* ---- renew and show ---- */
@@ -116,7 +115,7 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
     if (status)
         answer_failure(request, status);
     else
-        ((const struct lease_data *)request->data)->answer(request, &reply, &keys);
+        answer_lease(request, &reply, &keys);
 }
 
 static void on_renewed(void *context, const struct renewed_record *result)
@@ -149,16 +148,12 @@ static void renew(struct request *request)
 void leases_serve_use(struct request *request)
 {
     const struct lease_data *data = request->data;
-    struct lease_request use = {.action = LEASE_SHOW,
-                                .id = data->lease.id,
-                                .token = request->token,
-                                .lock_bytes = data->lock_bytes};
+    struct lease_request use = {
+        .action = LEASE_SHOW, .id = data->lease.id, .token = request->token};
     if (is_renewal(request)) {
         renew(request);
         return;
     }
-    if (data->lock_bytes)
-        memcpy(use.lock, data->lock, data->lock_bytes);
     question_ask_for(request, (struct question_options){.type = PROTO_LEASE,
                                                         .body = lease_message(&use),
                                                         .on_end = on_reply});
@@ -182,7 +177,6 @@ static struct key_lease *set_data(struct request *request, const struct write_ki
                                  .is_open_ended = kind == &revoke_kind};
     if (request->method == METHOD_DELETE)
         data->write.since = access_key_check_since(request);
-    data->answer = answer_lease;
     request_set_data(request, data, free_data);
     request->write = &data->write;
     return &data->lease;

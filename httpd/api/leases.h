@@ -18,13 +18,10 @@ struct lease_data {
     size_t lock_bytes;       /* 0: the request is for a lease */
     struct lock_wait *wait;  /* for the lock (lock_waits.h); NULL: the client does not wait now */
     struct renewal *renewal; /* that is under way, or NULL */
-    /* Answers with a successful LEASE_OK. */
-    void (*answer)(struct request *request, const struct lease_reply *reply,
-                   struct message_list *keys);
 };
 
 int leases_prepare_new(struct request *request, struct problem *problem);
 /* For all requests with an id. */
 int leases_prepare_id(struct request *request, struct problem *problem);
-/* Renews or shows a lease, or shows a lock. */
+/* Renews or shows a lease. */
 void leases_serve_use(struct request *request);

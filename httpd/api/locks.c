@@ -110,10 +110,9 @@ static void answer_released(struct request *request, const struct result_record 
 }
 
 static const struct write_kind acquire_kind = {
-    .encode_command = encode_command, .encode_addition = encode_client, .answer = answer_acquired};
+    .encode_command = encode_command, .encode_wrapper = encode_client, .answer = answer_acquired};
 static const struct write_kind release_kind = {.encode_command = encode_command,
-                                               .encode_addition = access_encode_key_check,
-                                               .addition_is_check = true,
+                                               .encode_wrapper = access_encode_key_check,
                                                .answer = answer_released};
 
 void locks_serve_acquire(struct request *request)
@@ -152,27 +151,6 @@ static void answer_lock(struct request *request, struct message_list leases)
     request_answer(request, HTTP_OK, reply_json(&body));
 }
 
-/* The answer of a leader that does not know LEASE_LIST. It does not name the clients. */
-static void answer_by_lease(struct request *request, const struct lease_reply *reply,
-                            struct message_list *ids)
-{
-    struct listed_lease lease = {
-        .ttl_ms = reply->ttl_ms, .remaining_ms = reply->remaining_ms, .fence = reply->fence};
-    struct lease_listed_head head;
-    struct message_list leases;
-    struct lease_key id;
-    struct buffer listed = {0};
-    lease_listed_begin(&listed, &(struct lease_listed_head){0});
-    while (lease_ok_next(ids, &id) && id.key_bytes == 8) {
-        lease.id = wire_load_u64(id.key);
-        lease_listed_add(&listed, &lease);
-    }
-    struct wire_reader reader = wire_reader_of(listed.bytes, listed.length);
-    (void)lease_listed_decode(&reader, &head, &leases);
-    answer_lock(request, leases);
-    buffer_free(&listed);
-}
-
 /* The list begins with the shortest name that has the prefix, which is this lock if it has an owner. */
 static void on_listed(void *context, unsigned status, struct wire_reader *body)
 {
@@ -181,10 +159,6 @@ static void on_listed(void *context, unsigned status, struct wire_reader *body)
     struct message_list leases, first;
     struct listed_lease owner;
     bool more;
-    if (status == PROTO_STATUS_UNAVAILABLE) {
-        leases_serve_use(request);
-        return;
-    }
     status = lease_lists_read(request, status, body, &more, &leases);
     if (status) {
         answer_status(request, status, NULL);
@@ -269,7 +243,6 @@ int locks_prepare(struct request *request, struct problem *problem)
                                       .is_open_ended = is_release,
                                       .may_use_reserve = is_release,
                                       .since = is_release ? access_key_check_since(request) : 0};
-    data->base.answer = answer_by_lease;
     request_set_data(request, data, free_data);
     request->write = &data->base.write;
     int status = read_name(request, &data->base, problem);

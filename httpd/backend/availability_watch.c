@@ -41,6 +41,7 @@ void availability_tell_forwarding(struct front *front)
     enum config_follower_mode mode = front->config->follower_mode;
     bool for_all = front->always_forwards || mode == FOLLOWER_FORWARD || access_is_closed(front) ||
                    front->admin_server.connections_count || front->is_refreshing ||
+                   availability_may_upgrade(front) ||
                    loop_now_ms(front->loop) < front->page_until_ms;
     front->forwards_for_streamed =
         !for_all && mode == FOLLOWER_REDIRECT && front->server.streamed_count;
@@ -70,6 +71,19 @@ bool availability_is_joining(const struct front *front)
 {
     uint8_t kind = front->availability.state.kind;
     return kind == AVAILABILITY_WAITING || kind == AVAILABILITY_LEARNING;
+}
+
+bool availability_needs_upgrade(const struct front *front)
+{
+    return front->node_state.version_min < MESSAGES_VERSION_MIN && front->node_state.cluster &&
+           front->availability.state.kind == AVAILABILITY_MEMBER;
+}
+
+/* A new node has its version before it applies anything. It must not store a command, or it could no
+ * longer join another cluster. */
+bool availability_may_upgrade(const struct front *front)
+{
+    return availability_needs_upgrade(front) && front->node_state.applied_index;
 }
 
 const char *availability_reason(const struct front *front)

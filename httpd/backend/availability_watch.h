@@ -15,6 +15,10 @@ void availability_tell_forwarding(struct front *front);
 bool availability_allows_local_reads(const struct front *front);
 /* Whether the node has no cluster yet, or has not caught up with it (invariant 26). */
 bool availability_is_joining(const struct front *front);
+/* Whether the node's cluster does not require MESSAGES_VERSION_MIN yet (upgrade.h). */
+bool availability_needs_upgrade(const struct front *front);
+/* Whether the leader is to be asked for it, for which raftd must forward requests. */
+bool availability_may_upgrade(const struct front *front);
 /* Why this node cannot serve, or "" if no reason is known. */
 const char *availability_reason(const struct front *front);
 /* Replaces the text of a problem by that reason, if there is one. */

@@ -14,6 +14,7 @@
 #include "httpd/backend/reconnect.h"
 #include "httpd/backend/refresh.h"
 #include "httpd/backend/renewals.h"
+#include "httpd/backend/upgrade.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/backend/views.h"
 #include "httpd/backend/writes.h"
@@ -65,6 +66,7 @@ static void at_turn_end(void *context)
     }
     availability_tell_forwarding(front);
     initial_token_at_turn_end(front);
+    upgrade_at_turn_end(front);
     if (!front->server.is_released)
         release_if_ready(front);
     writes_at_turn_end(front->writes);
@@ -183,6 +185,8 @@ void front_close(struct front *front)
     server_close(&front->server);
     server_close(&front->admin_server);
     parts_free(front);
+    writes_refuse_unsent(front->writes);
+    loop_timer_cancel(front->loop, &front->upgrade.pause);
 }
 
 void front_free(struct front *front)

@@ -36,6 +36,13 @@ struct pulse {
     bool is_asked, is_lost;
 };
 
+/* Paces a write that the front end repeats (own_write.h). */
+struct own_retry {
+    struct front *front;
+    bool is_waiting; /* for the result, or during the pause after it: no write may be sent */
+    struct loop_timer pause;
+};
+
 struct front {
     struct loop *loop;
     const struct config *config;
@@ -93,6 +100,7 @@ struct front {
 
     struct request_list disconnected; /* reconnect.h */
     struct writes *writes;
+    struct own_retry upgrade; /* upgrade.h */
     struct reads *reads;
     struct renewals *renewals;
     void (*on_barrier)(struct renewals *renewals, uint64_t number); /* raftd has sent BARRIER */

@@ -2,19 +2,13 @@
 
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/question.h"
-#include "proto/message.h"
-#include "proto/raft/propose.h"
+#include "httpd/backend/own_write.h"
 
 #include <string.h>
 
-#define RETRY_MS 250u
-
 static struct {
     struct token token; /* without an id: this process proposes none */
-    struct question *question;
-    struct loop_timer timer;
-    bool is_pausing;
+    struct own_retry retry;
 } initial;
 
 int initial_token_open(const struct config *config, struct error *error)
@@ -35,36 +29,13 @@ int initial_token_open(const struct config *config, struct error *error)
     return code;
 }
 
-static void on_pause_end(void *context)
-{
-    (void)context;
-    initial.is_pausing = false;
-}
-
 /* The result does not matter: storaged sends the tokens when there are some. */
-static void on_result(void *context, unsigned status, struct wire_reader *body)
-{
-    struct front *front = context;
-    (void)status;
-    (void)body;
-    initial.is_pausing = true;
-    loop_timer_set(front->loop, &initial.timer, loop_now_ms(front->loop) + RETRY_MS, on_pause_end,
-                   NULL);
-}
-
 void initial_token_at_turn_end(struct front *front)
 {
-    struct buffer message = {0}, command = {0};
-    if (!initial.token.id[0] || initial.question || initial.is_pausing || !access_version(front) ||
+    if (!initial.token.id[0] || initial.retry.is_waiting || !access_version(front) ||
         !access_awaits_token(front) || !availability_allows_local_reads(front))
         return;
-    token_initial_encode(&command, &initial.token);
-    propose_begin(&message);
-    propose_take(&message, &command, true);
-    question_ask(front, &(struct question_options){.type = PROTO_PROPOSE,
-                                                   .body = &message,
-                                                   .on_end = on_result,
-                                                   .context = front,
-                                                   .slot = &initial.question});
-    buffer_free(&message);
+    struct own_write write = {.may_use_reserve = true};
+    token_initial_encode(&write.command, &initial.token);
+    own_retry_send(&initial.retry, front, write);
 }

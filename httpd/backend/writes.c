@@ -5,6 +5,7 @@
 
 #include "common/logger.h"
 #include "httpd/backend/access.h"
+#include "httpd/backend/availability_watch.h"
 #include "httpd/backend/gather.h"
 #include "httpd/backend/question.h"
 #include "httpd/backend/upstreams.h"
@@ -49,8 +50,9 @@ struct queue {
 struct writes {
     struct front *front;
     struct queue queues[QUEUES_COUNT];
-    struct loop_timer timer; /* a turn of the event loop, in which a pause ends */
-    unsigned added_count;    /* in this turn, since something was sent */
+    struct request_list held; /* until the earlier upgrade is finished */
+    struct loop_timer timer;  /* a turn of the event loop, in which a pause ends */
+    unsigned added_count;     /* in this turn, since something was sent */
     struct buffer message;
 };
 
@@ -64,15 +66,14 @@ struct write_batch {
     struct request *slots[];
 };
 
-/* Neither a work limit nor a key budget is ever the reason why a downgrade becomes impossible. */
+/* A work limit is never the reason why a downgrade becomes impossible. */
 static struct propose_head head_of(const struct write *write)
 {
     if (write->work_limit && write->since <= COMMAND_WITH_WORK_LIMIT_SINCE)
         return (struct propose_head){.since = COMMAND_WITH_WORK_LIMIT_SINCE, .is_optional = true};
     if (write->key_budget && write->since < COMMAND_WITH_KEY_BUDGET_SINCE)
-        return (struct propose_head){.since = COMMAND_WITH_KEY_BUDGET_SINCE, .is_optional = true};
-    return (struct propose_head){.since = write->since,
-                                 .is_optional = write->since && write->kind->encode_addition};
+        return (struct propose_head){.since = COMMAND_WITH_KEY_BUDGET_SINCE};
+    return (struct propose_head){.since = write->since};
 }
 
 /* ---- answers ---- */
@@ -90,6 +91,14 @@ bool write_is_too_new(const struct request *request, unsigned status)
     return status == PROTO_STATUS_BAD_REQUEST && request->write && head_of(request->write).since;
 }
 
+static void fail(struct request *request, unsigned status, const struct leader_hint *hint)
+{
+    if (request->write->kind->fail)
+        request->write->kind->fail(request, status);
+    else
+        request->front->answer_status(request, status, hint);
+}
+
 /* A full disk has space for deletes, but not for their results. So the command of a delete is sent
  * again without storing its result. false: this is not possible. */
 static bool send_unstored(struct request *request)
@@ -99,17 +108,6 @@ static bool send_unstored(struct request *request)
         (write->kind->on_sent && !write->work_limit)) /* the command cannot be encoded again */
         return false;
     write->is_unstored = true;
-    request_move(request, &request->front->writes->queues[SMALL].unsent);
-    return true;
-}
-
-/* Nothing was done, because the members need not know the addition yet. */
-static bool send_without_addition(struct request *request)
-{
-    struct write *write = request->write;
-    if (!write->kind->encode_addition || !write->since)
-        return false;
-    write->since = 0;
     request_move(request, &request->front->writes->queues[SMALL].unsent);
     return true;
 }
@@ -132,7 +130,7 @@ static void send_with_higher_limit(struct request *request)
 {
     struct write *write = request->write;
     if (write->work_limit == WORK_MAX) {
-        request->front->answer_status(request, PROTO_STATUS_TOO_LARGE, NULL);
+        fail(request, PROTO_STATUS_TOO_LARGE, NULL);
         return;
     }
     write->work_limit = MIN(write->work_limit * FACTOR, WORK_MAX);
@@ -149,7 +147,7 @@ static void answer_result(struct request *request, const struct result_record *r
 {
     unsigned status = status_in(record);
     if (access_is_refusal(status))
-        request->front->answer_status(request, status, NULL);
+        fail(request, status, NULL);
     else
         request->write->kind->answer(request, record);
 }
@@ -161,7 +159,7 @@ static void answer_once(struct request *request, const struct result_record *rec
         once.status = PROTO_STATUS_UNKNOWN;
     request->write->is_repeated = once.index != record->index;
     if (once.status != PROTO_STATUS_OK)
-        request->front->answer_status(request, once.status, NULL);
+        fail(request, once.status, NULL);
     else
         answer_result(request, &(struct result_record){.index = once.index,
                                                        .result = once.result,
@@ -171,17 +169,13 @@ static void answer_once(struct request *request, const struct result_record *rec
 static void write_answer(struct request *request, const struct result_record *record,
                          const struct leader_hint *hint)
 {
-    bool is_refused =
-        record->status == PROTO_STATUS_BAD_REQUEST ||
-        (record->status == PROTO_STATUS_BUSY && !request->write->kind->addition_is_check);
     bool has_limit = request->write->work_limit > 0;
-    if ((record->status == PROTO_STATUS_NO_SPACE && send_unstored(request)) ||
-        (is_refused && send_without_addition(request)))
+    if (record->status == PROTO_STATUS_NO_SPACE && send_unstored(request))
         return;
     if (record->status == PROTO_STATUS_BUSY && has_limit)
         send_after_pause(request);
     else if (record->status != PROTO_STATUS_OK)
-        request->front->answer_status(request, record->status, hint);
+        fail(request, record->status, hint);
     else if (has_limit && status_in(record) == PROTO_STATUS_AGAIN)
         send_with_higher_limit(request);
     else if (request->head.idempotency_key)
@@ -192,10 +186,14 @@ static void write_answer(struct request *request, const struct result_record *re
 
 static void on_timeout(struct request *request)
 {
-    if (request->slot && !request->server->is_draining)
+    bool is_held = request->list == &request->front->writes->held;
+    if (request->slot && request->connection && !request->server->is_draining)
         request_overrun(request, OVERRUN_WRITE_TIME);
-    request->front->answer_status(request, request->slot ? PROTO_STATUS_UNKNOWN : PROTO_STATUS_BUSY,
-                                  NULL);
+    fail(request,
+         request->slot ? PROTO_STATUS_UNKNOWN
+         : is_held     ? PROTO_STATUS_UNAVAILABLE
+                       : PROTO_STATUS_BUSY,
+         NULL);
 }
 
 /* Returns how many requests of the batch have a result. */
@@ -220,16 +218,13 @@ static unsigned batch_answer(struct write_batch *batch, struct wire_reader *body
     return answered;
 }
 
-/* A request without a result in the reply has an unknown outcome. A leader of an earlier release
- * refuses the message of a write with an addition. */
+/* A request without a result in the reply has an unknown outcome. */
 static void on_result(void *context, unsigned status, struct wire_reader *body)
 {
     struct write_batch *batch = context;
-    struct request *request;
     for (unsigned i = body ? batch_answer(batch, body) : 0; i < batch->count; i++)
-        if ((request = batch->slots[i]) &&
-            (status != PROTO_STATUS_BAD_REQUEST || !send_without_addition(request)))
-            request->front->answer_status(request, status ? status : PROTO_STATUS_UNKNOWN, NULL);
+        if (batch->slots[i])
+            fail(batch->slots[i], status ? status : PROTO_STATUS_UNKNOWN, NULL);
     batch->queue->in_flight--;
     batch->queue->took_ms = loop_now_ms(batch->writes->front->loop) - batch->sent_ms;
     free(batch);
@@ -259,8 +254,8 @@ static void encode_wrappers(const struct request *request, struct buffer *into)
                                &(struct with_key_budget){.budget = request->write->key_budget});
     if (request->token)
         with_token_encode(into, &(struct with_token){.number = request->token});
-    if (request->write->since && request->write->kind->encode_addition)
-        request->write->kind->encode_addition(request, into);
+    if (request->write->since && request->write->kind->encode_wrapper)
+        request->write->kind->encode_wrapper(request, into);
     if (request->head.idempotency_key) {
         struct once once = once_of(request);
         once_encode(into, &once);
@@ -446,7 +441,7 @@ static enum queue_kind next_queue(struct writes *writes)
     return best;
 }
 
-static void writes_send_all(struct writes *writes)
+void writes_flush(struct writes *writes)
 {
     enum queue_kind kind;
     writes->added_count = 0;
@@ -464,29 +459,17 @@ static void refuse_late(struct writes *writes, struct queue *queue)
     for (struct request *request = TAILQ_FIRST(&queue->unsent); request; request = next) {
         next = TAILQ_NEXT(request, link);
         if (request->timeout.due_ms < end_ms)
-            writes->front->answer_status(request, PROTO_STATUS_BUSY, NULL);
+            fail(request, PROTO_STATUS_BUSY, NULL);
     }
 }
 
-static void refuse_all(struct writes *writes)
+void writes_refuse_unsent(struct writes *writes)
 {
+    while (!TAILQ_EMPTY(&writes->held))
+        fail(TAILQ_FIRST(&writes->held), PROTO_STATUS_UNAVAILABLE, NULL);
     for (const struct queue *queue = writes->queues; queue < writes->queues + QUEUES_COUNT; queue++)
         while (!TAILQ_EMPTY(&queue->unsent))
-            writes->front->answer_status(TAILQ_FIRST(&queue->unsent), PROTO_STATUS_UNAVAILABLE,
-                                         NULL);
-}
-
-void writes_at_turn_end(struct writes *writes)
-{
-    if (!writes_are_pending(writes))
-        return;
-    if (!upstream_is_connected(writes->front, UPSTREAM_RAFTD))
-        refuse_all(writes);
-    for (enum queue_kind kind = REPEATED; kind <= HEAVY; kind++)
-        if (can_send(writes, kind))
-            refuse_late(writes, &writes->queues[kind]);
-    writes_send_all(writes);
-    buffer_clear(&writes->message, 2 * LIMIT_BATCH_BYTES_SOFT);
+            fail(TAILQ_FIRST(&queue->unsent), PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
 /* ---- requests ---- */
@@ -505,7 +488,7 @@ bool writes_are_pending(const struct writes *writes)
     for (const struct queue *queue = writes->queues; queue < writes->queues + QUEUES_COUNT; queue++)
         if (queue->in_flight || !TAILQ_EMPTY(&queue->unsent))
             return true;
-    return false;
+    return !TAILQ_EMPTY(&writes->held);
 }
 
 static bool has_valid_key(const struct request *request)
@@ -528,6 +511,22 @@ static void declare_work(const struct front *front, const struct request *reques
         write->work_limit = write->steps + (write->is_open_ended ? FIRST_STEPS_MIN : 0);
 }
 
+static void enqueue(struct writes *writes, struct request *request)
+{
+    if (request->write->needs_key_budget)
+        request->write->key_budget = writes->front->node_state.key_budget;
+    declare_work(writes->front, request);
+    bool is_large =
+        request->body.length > HTTPD_LARGE_WRITE_BYTES || request->write->steps > LARGE_STEPS;
+    request_move(request, &writes->queues[is_large ? LARGE : SMALL].unsent);
+}
+
+static bool must_hold(const struct front *front, const struct write *write)
+{
+    return write->since > front->node_state.version_min && !write->finishes_upgrade &&
+           availability_needs_upgrade(front);
+}
+
 void writes_add(struct writes *writes, struct request *request)
 {
     struct problem problem;
@@ -538,30 +537,44 @@ void writes_add(struct writes *writes, struct request *request)
         return;
     }
     if (!upstream_is_up(writes->front, UPSTREAM_RAFTD)) {
-        writes->front->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
+        fail(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
-    if (request->token == USER_CERTIFIED && !request->write->kind->encode_addition &&
+    if (request->token == USER_CERTIFIED && !request->write->kind->encode_wrapper &&
         request->write->since < COMMAND_CHANGE_AUTH_SINCE)
         request->write->since = COMMAND_CHANGE_AUTH_SINCE;
-    if (request->write->needs_key_budget)
-        request->write->key_budget = writes->front->node_state.key_budget;
-    declare_work(writes->front, request);
     gather_stop_expecting(writes->front->gather, request);
-    bool is_large =
-        request->body.length > HTTPD_LARGE_WRITE_BYTES || request->write->steps > LARGE_STEPS;
-    request_move(request, &writes->queues[is_large ? LARGE : SMALL].unsent);
+    if (must_hold(writes->front, request->write))
+        request_move(request, &writes->held);
+    else
+        enqueue(writes, request);
     request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_timeout);
     if (++writes->added_count == HTTPD_PROPOSE_EARLY_COUNT) {
-        writes_send_all(writes);
+        writes_flush(writes);
         upstream_flush(writes->front, UPSTREAM_RAFTD);
     }
+}
+
+void writes_at_turn_end(struct writes *writes)
+{
+    while (!TAILQ_EMPTY(&writes->held) && !availability_needs_upgrade(writes->front))
+        enqueue(writes, TAILQ_FIRST(&writes->held));
+    if (!writes_are_pending(writes))
+        return;
+    if (!upstream_is_connected(writes->front, UPSTREAM_RAFTD))
+        writes_refuse_unsent(writes);
+    for (enum queue_kind kind = REPEATED; kind <= HEAVY; kind++)
+        if (can_send(writes, kind))
+            refuse_late(writes, &writes->queues[kind]);
+    writes_flush(writes);
+    buffer_clear(&writes->message, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
 
 struct writes *writes_new(struct front *front)
 {
     struct writes *writes = memory_new_zeroed(1, sizeof(*writes));
     writes->front = front;
+    TAILQ_INIT(&writes->held);
     for (unsigned i = 0; i < QUEUES_COUNT; i++)
         TAILQ_INIT(&writes->queues[i].unsent);
     return writes;

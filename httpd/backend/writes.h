@@ -1,4 +1,4 @@
-/* Sends writes to raftd, in batches.
+/* Sends all writes of a front end to raftd, in batches: those of clients, and its own (own_write.h).
  *
  *   unsent --PROPOSE--> in flight --RESULT--> answered
  *
@@ -8,6 +8,8 @@
  * A write whose work is not small declares it (proto/commands/work.h). If that depends on the data, the first
  * attempt has a low limit, which most commands meet, and each further one a higher limit. These wait in
  * queues of their own, so that cheap writes pass them. They also wait there while the leader is busy.
+ *
+ * A command of the previous release waits until the cluster requires that release (upgrade.h).
  *
  * If the request has an Idempotency-Key, its command is sent within a ONCE (proto/commands/once.h). */
 #pragma once
@@ -21,15 +23,14 @@
 /* The parts in which a write of one key and a transaction differ. */
 struct write_kind {
     void (*encode_command)(const struct request *request, struct buffer *into);
-    /* Begins a command that contains the one above, and that not every release knows: `since` says it.
-     * Until all members must know it, the write is sent without it. NULL: there is none. */
-    void (*encode_addition)(const struct request *request, struct buffer *into);
-    /* The addition checks rights, so a busy leader is no reason to send the write without it. */
-    bool addition_is_check;
+    /* Begins a command that contains the one above, if the write has a `since`. May be NULL. */
+    void (*encode_wrapper)(const struct request *request, struct buffer *into);
     /* The command was sent for the last time: frees what only encode_command needs. May be NULL. */
     void (*on_sent)(struct request *request);
     /* Answers with the result of storaged. */
     void (*answer)(struct request *request, const struct result_record *record);
+    /* Takes the PROTO_STATUS if there is no result. NULL: front.answer_status does. */
+    void (*fail)(struct request *request, unsigned status);
 };
 
 /* What a request writes: request.write. */
@@ -40,6 +41,7 @@ struct write {
     uint16_t
         since; /* the version that has added the command, if not every release knows it (propose.h) */
     bool needs_key_budget; /* it deletes a range or a lease, or attaches keys to a lease */
+    bool finishes_upgrade; /* it is the one for which others wait */
     uint32_t key_budget;   /* set by writes_add (proto/commands/key_budget.h) */
     uint32_t steps;     /* for its operations (proto/commands/work.h); 0: it is not a transaction */
     bool is_open_ended; /* its work also depends on the data */
@@ -58,6 +60,8 @@ bool write_is_too_new(const struct request *request, unsigned status);
 struct writes;
 
 struct writes *writes_new(struct front *front);
+/* Fails the writes that were not sent. */
+void writes_refuse_unsent(struct writes *writes);
 void writes_free(struct writes *writes);
 /* The request has its `write`. */
 void writes_add(struct writes *writes, struct request *request);
@@ -68,6 +72,8 @@ void writes_place_body(struct request *request);
 /* Whether there are writes without a result. */
 bool writes_are_pending(const struct writes *writes);
 /* Sends the writes that have arrived, as far as raftd accepts them. */
+void writes_flush(struct writes *writes);
+/* The same, and refuses those that cannot be sent any more. */
 void writes_at_turn_end(struct writes *writes);
 /* The index that local reads and new watches wait for: that of the last write which any front end of the
  * node has acknowledged (invariant 21). 0 with a full disk, where they would time out. */

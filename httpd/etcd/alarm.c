@@ -44,44 +44,35 @@ static void answer(struct alarm_call *call)
     call_answer(&call->call, &etcd_alarm_response_schema, &call->response);
 }
 
+static void on_written(struct request *request, const struct result_record *record)
+{
+    (void)record;
+    forget_refusals();
+    answer(request->data);
+}
+
 static void try_write(void *context);
 
-static void on_tried(void *context, unsigned status, struct wire_reader *body)
+static void on_refused(struct request *request, unsigned status)
 {
-    static struct result_head head;
-    struct request *request = context;
     struct alarm_call *call = request->data;
     struct loop *loop = request->front->loop;
-    struct message_list results;
-    struct result_record result;
-    if (!status)
-        status = result_decode(body, &head, &results) || !result_next(&results, &result)
-                     ? PROTO_STATUS_UNKNOWN
-                     : result.status;
-    if (status == PROTO_STATUS_NO_SPACE && loop_now_ms(loop) < call->until_ms) {
+    request_stop_waiting(request);
+    if (status == PROTO_STATUS_NO_SPACE && loop_now_ms(loop) < call->until_ms)
         loop_timer_set(loop, &call->timer, loop_now_ms(loop) + SPACE_RETRY_MS, try_write, call);
-    } else if (status) {
+    else
         call_fail_status(&call->call, status);
-    } else {
-        forget_refusals();
-        answer(call);
-    }
 }
 
 /* A write that is refused like a put, but has no effect. */
 static void try_write(void *context)
 {
-    struct alarm_call *call = context;
-    struct request *request = call->call.request;
-    struct buffer message = {0};
-    propose_begin(&message);
-    propose_add(&message, &(struct propose_record){.may_use_reserve = false});
-    size_t start = message.length;
-    confirm_encode(request, &message);
-    wire_end_blob(&message, start);
-    question_ask_for(request, (struct question_options){
-                                  .type = PROTO_PROPOSE, .body = &message, .on_end = on_tried});
-    buffer_free(&message);
+    static const struct write_kind kind = {
+        .encode_command = confirm_encode, .answer = on_written, .fail = on_refused};
+    struct call *call = context;
+    call->write = (struct write){.kind = &kind};
+    call->request->head.idempotency_key = NULL; /* it has no meaning for this request */
+    writes_add(call->request->front->writes, call->request);
 }
 
 /* ---- the method ---- */

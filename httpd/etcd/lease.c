@@ -4,8 +4,8 @@
 #include "httpd/backend/question.h"
 #include "httpd/backend/renewals.h"
 #include "httpd/etcd/rpc/call.h"
-#include "httpd/etcd/rpc/counted.h"
 #include "httpd/etcd/rpc/duplex.h"
+#include "httpd/etcd/rpc/etcd_writes.h"
 #include "httpd/etcd/rpc/fetch.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/etcd/rpc/splice.h"
@@ -62,7 +62,7 @@ static void begin_write(struct call *call, const struct write_kind *kind, bool i
     if (access_check_any(call->request, TOKEN_WRITE, &problem))
         call_fail(call, &etcd_no_permission);
     else
-        counted_add(call->request);
+        etcd_writes_add(call->request);
 }
 
 void lease_serve_grant(struct request *request)
@@ -102,8 +102,7 @@ static void answer_revoke(struct request *request, const struct result_record *r
 void lease_serve_revoke(struct request *request)
 {
     static const struct write_kind kind = {.encode_command = encode_revoke,
-                                           .encode_addition = access_encode_key_check,
-                                           .addition_is_check = true,
+                                           .encode_wrapper = access_encode_key_check,
                                            .answer = answer_revoke};
     struct call *call = call_begin(request, &etcd_lease_schema, sizeof(*call));
     if (call)

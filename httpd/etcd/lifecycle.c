@@ -10,9 +10,9 @@
 #include "httpd/etcd/health.h"
 #include "httpd/etcd/routes.h"
 #include "httpd/etcd/rpc/call.h"
-#include "httpd/etcd/rpc/counted.h"
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/etcd.h"
+#include "httpd/etcd/rpc/etcd_writes.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/http/http2.h"
 #include "proto/message.h"
@@ -54,7 +54,7 @@ int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *e
     front->keeps_accounts = true;
     etcd->identity = identity_new(front);
     etcd->bcrypt = bcrypt_new(front->loop);
-    etcd->counted = counted_new(front);
+    etcd->writes = etcd_writes_new(front);
     TAILQ_INIT(&etcd->calls);
     TAILQ_INIT(&etcd->streams);
     grpc_series_end_lost_calls(&share_own()->figures.metrics);
@@ -65,7 +65,7 @@ void etcd_end(struct front *front)
 {
     front_close(front);
     bcrypt_free(etcd_of(front)->bcrypt);
-    counted_free(etcd_of(front)->counted);
+    etcd_writes_free(etcd_of(front)->writes);
     identity_free(etcd_of(front)->identity);
     front_free(front);
 }

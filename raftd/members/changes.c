@@ -515,26 +515,33 @@ static bool all_have(const struct changes *changes, uint16_t version)
     return true;
 }
 
+/* Returns true if it has proposed the configuration. */
+static bool raise_version(struct changes *changes, uint16_t version)
+{
+    struct membership changed = *consensus_membership(changes->options.consensus);
+    changed.version_min = version;
+    if (!membership_fits(&changed) || changes_is_inviting(changes) ||
+        consensus_propose_members(changes->options.consensus, &changed) != RAFT_DONE)
+        return false;
+    logger_info("release_required",
+                "messages=%u reason=\"from now on, the log may contain commands that earlier "
+                "releases cannot apply: nodes of these releases are refused, and a downgrade to "
+                "them is not possible\"",
+                version);
+    return true;
+}
+
 uint16_t changes_require(struct changes *changes, const struct propose_head *head)
 {
     struct consensus *consensus = changes->options.consensus;
-    if (consensus_membership(consensus)->version_min >= head->since ||
-        !consensus_is_leader(consensus))
+    const struct membership *membership = consensus_membership(consensus);
+    if (membership->version_min >= head->since || !consensus_is_leader(consensus))
         return PROTO_STATUS_OK;
+    if (membership->version_min < MESSAGES_VERSION_MIN)
+        return PROTO_STATUS_BUSY; /* changes_flush is about to raise it */
     if (head->is_optional || !all_have(changes, head->since))
         return PROTO_STATUS_BAD_REQUEST;
-    struct membership changed = *consensus_membership(consensus);
-    changed.version_min = head->since;
-    if (!membership_fits(&changed) || changes_is_inviting(changes) ||
-        consensus_propose_members(consensus, &changed) != RAFT_DONE)
-        return PROTO_STATUS_BUSY;
-    logger_info(
-        "release_required",
-        "messages=%u reason=\"from now on, the log may contain commands that earlier "
-        "releases cannot apply: nodes of these releases are refused, and a downgrade is not "
-        "possible\"",
-        head->since);
-    return PROTO_STATUS_OK;
+    return raise_version(changes, head->since) ? PROTO_STATUS_OK : PROTO_STATUS_BUSY;
 }
 
 /* ---- addresses ---- */
@@ -583,8 +590,9 @@ static bool announce_addresses(struct changes *changes)
     if (!addresses_differ(&changes->addresses, consensus_membership(consensus), &changed) ||
         !postpone_unproven(changes, &changed))
         return false;
-    if (!changed.index && all_have(changes, MESSAGES_VERSION))
-        changed.version_min = MESSAGES_VERSION;
+    if (!changed.index)
+        changed.version_min =
+            all_have(changes, MESSAGES_VERSION) ? MESSAGES_VERSION : MESSAGES_VERSION_MIN;
     if (!membership_fits(&changed)) {
         logger_error("addresses_not_announced",
                      "reason=\"with them the configuration has more than %u bytes; shorten "
@@ -663,6 +671,10 @@ void changes_flush(struct changes *changes)
     }
     if (!raft_has_committed_own_term(consensus_raft(consensus)) || !is_committed(changes) ||
         consensus_raft(consensus)->transfer_to || announce_addresses(changes))
+        return;
+    /* Members that are down need not confirm this: the handshake would refuse them if they were older. */
+    if (consensus_membership(consensus)->version_min < MESSAGES_VERSION_MIN &&
+        raise_version(changes, MESSAGES_VERSION_MIN))
         return;
     if (changes->stage == STAGE_WANTED)
         propose_wanted(changes);

@@ -22,7 +22,7 @@
  * configuration before it contains the version that each member needs at least
  * (membership.version_min). The leader adds it when all members have greeted with that version or a
  * later one. From then on, members refuse nodes of earlier releases (peers.h), which could not even
- * read this configuration. */
+ * read this configuration. It adds MESSAGES_VERSION_MIN at the start of its term, without a request. */
 #pragma once
 
 #include "common/bus/bus.h"

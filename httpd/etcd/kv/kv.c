@@ -4,7 +4,7 @@
 #include "httpd/etcd/kv/check.h"
 #include "httpd/etcd/kv/range.h"
 #include "httpd/etcd/kv/txn.h"
-#include "httpd/etcd/rpc/counted.h"
+#include "httpd/etcd/rpc/etcd_writes.h"
 #include "httpd/etcd/rpc/splice.h"
 #include "proto/commands/command.h"
 #include "proto/message.h"
@@ -56,7 +56,7 @@ static void begin_put(struct call *call)
     static const struct write_kind kind = {.encode_command = encode_put, .answer = answer_put};
     const struct etcd_put_request *put = call->message;
     call->write = (struct write){.kind = &kind, .needs_key_budget = put->lease != 0};
-    counted_add(call->request);
+    etcd_writes_add(call->request);
 }
 
 /* ---- compaction ---- */
@@ -94,7 +94,7 @@ void kv_serve_compact(struct request *request)
     if (access_check_all(request, TOKEN_WRITE, &problem))
         call_fail(call, &etcd_no_permission);
     else
-        counted_add(request);
+        etcd_writes_add(request);
 }
 
 /* ---- put and delete ---- */

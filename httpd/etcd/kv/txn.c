@@ -3,7 +3,6 @@
 #include "httpd/etcd/kv/check.h"
 #include "httpd/etcd/rpc/splice.h"
 #include "httpd/etcd/txn/evaluation.h"
-#include "httpd/etcd/txn/legacy/legacy.h"
 
 #include <stdlib.h>
 
@@ -11,7 +10,6 @@ void txn_free(struct call *base)
 {
     struct txn_call *call = (struct txn_call *)base;
     free(call->steps);
-    legacy_free(call->legacy);
     arena_free(&call->answer_arena);
 }
 
@@ -26,10 +24,8 @@ void txn_run(struct txn_call *call, const struct etcd_txn_request *txn)
     const struct etcd_error *error = is_too_long ? &etcd_too_many_operations : check_txn(call, txn);
     if (error)
         call_fail(&call->call, error);
-    else if (evaluation_is_available(call))
-        evaluation_begin(call);
     else
-        legacy_begin(call);
+        evaluation_begin(call);
 }
 
 void txn_run_one(struct txn_of_one *one, struct etcd_request_op op, txn_answer_fn *answer_fn)

@@ -1,9 +1,8 @@
 #include "httpd/etcd/lock/campaign.h"
 
 #include "httpd/backend/access.h"
-#include "httpd/backend/question.h"
-#include "httpd/backend/upstreams.h"
-#include "httpd/etcd/rpc/counted.h"
+#include "httpd/backend/own_write.h"
+#include "httpd/etcd/rpc/etcd_writes.h"
 #include "proto/commands/command.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/token.h"
@@ -22,25 +21,17 @@
 static void delete_key(const struct campaign *campaign)
 {
     const struct request *request = campaign->txn.call.request;
-    struct buffer message = {0};
-    propose_begin(&message);
-    propose_add(&message, &(struct propose_record){.may_use_reserve = true});
-    size_t start = message.length;
-    if (request->token)
-        with_token_encode(&message, &(struct with_token){.number = request->token});
-    command_encode(&message, &(struct command){.operation = COMMAND_DELETE,
-                                               .key = campaign->key.bytes,
-                                               .key_bytes = campaign->key.length});
-    wire_end_blob(&message, start);
-    question_ask(request->front,
-                 &(struct question_options){.type = PROTO_PROPOSE, .body = &message});
-    buffer_free(&message);
+    struct own_write write = {.token = request->token, .may_use_reserve = true};
+    command_encode(&write.command, &(struct command){.operation = COMMAND_DELETE,
+                                                     .key = campaign->key.bytes,
+                                                     .key_bytes = campaign->key.length});
+    own_write_send(request->front, write);
 }
 
 static void free_campaign(struct call *call)
 {
     struct campaign *campaign = (struct campaign *)call;
-    if (campaign->has_key && upstream_is_up(call->request->front, UPSTREAM_RAFTD))
+    if (campaign->has_key)
         delete_key(campaign);
     queue_end(&campaign->queue);
     buffer_free(&campaign->key_text);
@@ -163,5 +154,5 @@ void campaign_begin(struct campaign *campaign)
     if (access_check_prefix(call->request, TOKEN_WRITE, prefix, &problem))
         call_fail(call, &etcd_no_permission);
     else
-        counted_add(call->request);
+        etcd_writes_add(call->request);
 }

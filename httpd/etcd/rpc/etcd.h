@@ -7,7 +7,7 @@ struct etcd {
     struct front front;           /* must be first */
     struct identity *identity;    /* identity.h */
     struct bcrypt *bcrypt;        /* auth/bcrypt.h */
-    struct counted *counted;      /* counted.h */
+    struct etcd_writes *writes;   /* etcd_writes.h */
     TAILQ_HEAD(, call) calls;     /* call.h */
     TAILQ_HEAD(, duplex) streams; /* duplex.h */
     uint64_t tickets;             /* given to transactions (proto/commands/eval.h) */

@@ -1,8 +1,8 @@
 #include "httpd/etcd/txn/evaluation.h"
 
 #include "httpd/backend/question.h"
-#include "httpd/etcd/rpc/counted.h"
 #include "httpd/etcd/rpc/etcd.h"
+#include "httpd/etcd/rpc/etcd_writes.h"
 #include "httpd/etcd/txn/items.h"
 #include "httpd/etcd/txn/response.h"
 #include "proto/commands/eval.h"
@@ -174,7 +174,7 @@ static void propose(struct txn_call *call)
                        .result_bytes_max = EVAL_RESULT_HEAD_BYTES +
                                            (1 + call->size.operations) * EVAL_OUTCOME_BYTES +
                                            records_bytes_max(call)};
-    counted_add(call->call.request);
+    etcd_writes_add(call->call.request);
 }
 
 static void take_oldest(struct txn_call *call, struct wire_reader body)
@@ -244,13 +244,6 @@ static void on_index(struct request *request, uint64_t index)
 static bool is_serializable(const struct txn_call *call)
 {
     return call->size.stale_ranges && call->size.stale_ranges == call->size.operations;
-}
-
-bool evaluation_is_available(const struct txn_call *call)
-{
-    const struct front *front = call->call.request->front;
-    return front->node_state.version_min >= EVAL_SINCE ||
-           (!has_writes(call) && front->upstreams[UPSTREAM_STORAGED].version_max >= EVAL_SINCE);
 }
 
 void evaluation_begin(struct txn_call *call)

@@ -10,7 +10,4 @@
 
 #include "httpd/etcd/txn/steps.h"
 
-/* Whether the processes concerned can do it, and it prevents no downgrade that is still possible. */
-bool evaluation_is_available(const struct txn_call *call);
-/* If it is not available, it fails while a process is too old, and otherwise finishes the upgrade. */
 void evaluation_begin(struct txn_call *call);

@@ -4,16 +4,6 @@
 
 #include <stdlib.h>
 
-bool put_keeps_old(const struct etcd_put_request *put)
-{
-    return put && (put->ignore_value || put->ignore_lease);
-}
-
-bool operation_is_write(const struct etcd_request_op *op)
-{
-    return op->request_put || op->request_delete_range;
-}
-
 bool operation_returns_records(const struct etcd_request_op *op)
 {
     return op->request_range || (op->request_put && op->request_put->prev_kv) ||
@@ -64,9 +54,6 @@ static void add_size_of_operation(struct txn_size *size, const struct etcd_reque
     size->past_ranges += op->request_range && op->request_range->revision > 0;
     size->stale_ranges += op->request_range && op->request_range->serializable;
     size->open_ended += is_open_ended(op);
-    if (op->request_delete_range)
-        size->long_keys += op->request_delete_range->key.length > LIMIT_KEY_BYTES_CAP ||
-                           op->request_delete_range->range_end.length > LIMIT_KEY_BYTES_CAP;
     if (op->request_txn)
         add_size(size, op->request_txn);
 }
@@ -76,9 +63,7 @@ static void add_size(struct txn_size *size, const struct etcd_txn_request *txn)
     size->comparisons += txn->compare_count;
     for (size_t i = 0; i < txn->compare_count; i++) {
         bool is_range = !keys_are_one(txn->compare[i].range_end);
-        size->range_comparisons += is_range;
         size->open_ended += is_range || txn->compare[i].target == ETCD_COMPARE_VALUE;
-        size->long_keys += txn->compare[i].key.length > LIMIT_KEY_BYTES_CAP;
     }
     for (size_t i = 0; i < txn->success_count; i++)
         add_size_of_operation(size, &txn->success[i]);
@@ -106,7 +91,6 @@ static void add_steps(struct txn_call *call, const struct etcd_request_op *op, s
 
 void steps_set(struct txn_call *call, steps_fn *fn, void *context)
 {
-    call->steps_count = 0;
-    call->steps = memory_resize(call->steps, (call->size.operations + 1) * sizeof(*call->steps));
+    call->steps = memory_new((call->size.operations + 1) * sizeof(*call->steps));
     add_steps(call, &call->root, fn, context);
 }

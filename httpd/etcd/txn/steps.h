@@ -18,9 +18,7 @@ struct txn_size {
     size_t reads;        /* ranges, and writes with prev_kv */
     size_t past_ranges;  /* with a revision */
     size_t stale_ranges; /* serializable ones */
-    size_t range_comparisons;
     size_t open_ended; /* items whose work depends on the data: on a range, or on a stored value */
-    size_t long_keys;  /* compares and deletes that exceed the longest key; legacy/ refuses them */
 };
 
 struct txn_call;
@@ -37,7 +35,6 @@ struct txn_call {
     struct txn_size size;
     uint64_t ticket, oldest; /* struct eval_head */
     uint64_t index;          /* that storaged must have applied */
-    struct legacy *legacy;   /* legacy/legacy.h */
     struct txn_step *steps;
     size_t steps_count;
     bool has_written;
@@ -51,11 +48,8 @@ struct txn_size steps_size(const struct etcd_txn_request *txn);
 typedef void steps_fn(struct txn_call *call, struct txn_step *step, void *context);
 void steps_set(struct txn_call *call, steps_fn *fn, void *context);
 
-bool operation_is_write(const struct etcd_request_op *op);
 bool operation_returns_records(const struct etcd_request_op *op);
 /* These records, without their revision unless the request has one. */
 struct selection operation_selection(const struct etcd_request_op *op);
-/* Whether a put keeps the value or the lease that the key has. */
-bool put_keeps_old(const struct etcd_put_request *put);
 /* Whether the write changes a key of the range. */
 bool write_intersects(const struct etcd_request_op *write, const struct etcd_range_request *range);

@@ -233,7 +233,7 @@ class OlderStoraged(Case):
         shutil.copy(f"{BUILD}/tests/integration/integration_older_storaged", f"{folder}/conure-storaged")
         return super().start(folder, folder)
 
-    def test_ranges_are_kept_in_memory(self):
+    def test_ranges_are_complete(self):
         self.fill(b"a/", 20)
         self.check(prefix(b"a/"))
         self.check(prefix(b"a/", sort_target=MOD))

@@ -53,8 +53,8 @@ static void write_keys(void)
     }
 }
 
-/* Each node gives its client a lock. Others see the name of the client only if all members can store it. */
-static void acquire_locks(const char *name, bool is_named)
+/* Each node gives its client a lock. Others see the name of the client. */
+static void acquire_locks(const char *name)
 {
     char target[64];
     for (unsigned i = 0; i < 3; i++) {
@@ -64,7 +64,7 @@ static void acquire_locks(const char *name, bool is_named)
         *strchr(target, '?') = '\0';
         answer = session_do(&cluster.session, (i + 1) % 3, "GET", target, NULL, 0, NULL);
         CLUSTER_CHECK(&cluster, answer.status == 200 && strstr(answer.body, "\"fence\":"));
-        CLUSTER_CHECK(&cluster, !strstr(answer.body, "\"client\":\"ann\"") == !is_named);
+        CLUSTER_CHECK(&cluster, strstr(answer.body, "\"client\":\"ann\""));
     }
 }
 
@@ -122,7 +122,7 @@ START_TEST(test_older_member_delays_new_commands)
     struct node *older = start_older();
     for (unsigned i = 0; i < 3; i++)
         CLUSTER_CHECK(&cluster, cluster_proposes(&cluster, i, COUNT_VERSIONS, "bad_request"));
-    acquire_locks("early", false);
+    acquire_locks("early");
     for (unsigned i = 0; i < 3; i++)
         CLUSTER_WAIT(&cluster, samples_count(i) == 3, CLUSTER_SETTLE_MS);
     write_keys();
@@ -130,7 +130,7 @@ START_TEST(test_older_member_delays_new_commands)
     CLUSTER_WAIT(&cluster, cluster_proposes(&cluster, 2, COUNT_VERSIONS, "ok"), CLUSTER_SETTLE_MS);
     CLUSTER_CHECK(&cluster, cluster_log_count(&cluster, "event=release_required", NULL, NULL) == 1);
     CLUSTER_CHECK(&cluster, cluster_proposes(&cluster, 2, GRANT_LEASE_AS_77, "ok"));
-    acquire_locks("late", true);
+    acquire_locks("late");
     write_keys();
     node_kill_all(&cluster.nodes[0]); /* it loses what is not in a checkpoint */
     write_keys();
@@ -152,7 +152,7 @@ static bool grant_gets(int status, const char *text)
     return is_right;
 }
 
-/* A command of 0.3 requires only that release, but the leader must know the versions of all members. */
+/* A cluster requires the previous release from the beginning, so its commands need no further member. */
 START_TEST(test_older_member_applies_the_commands_that_it_has)
 {
     struct node *older = start_older();
@@ -160,13 +160,11 @@ START_TEST(test_older_member_applies_the_commands_that_it_has)
         node_stop(&cluster.nodes[i]);
     node_launch(&cluster.nodes[1]);
     node_start(&cluster.nodes[2]);
-    CLUSTER_WAIT(&cluster, grant_gets(503, "etcdserver: not capable"), CLUSTER_SETTLE_MS);
-    node_start(older);
     CLUSTER_WAIT(&cluster, grant_gets(200, "\"ID\":\"7\""), CLUSTER_SETTLE_MS);
-    CLUSTER_CHECK(&cluster,
-                  cluster_log_count(&cluster, "event=release_required", "messages=6", NULL) == 1);
-    acquire_locks("named", true);
+    node_start(older);
+    acquire_locks("named");
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
+    CLUSTER_CHECK(&cluster, !cluster_log_count(&cluster, "event=release_required", NULL, NULL));
     cluster_free(&cluster);
 }
 END_TEST
@@ -182,11 +180,11 @@ START_TEST(test_operator_finishes_an_upgrade)
     }
     upgrade(older);
     CLUSTER_WAIT(&cluster, cluster_has_voters(&cluster, 3), CLUSTER_SETTLE_MS);
-    acquire_locks("upgraded", false);
+    acquire_locks("upgraded");
     CLUSTER_CHECK(&cluster, !cluster_log_count(&cluster, "event=release_required", NULL, NULL));
     CLUSTER_WAIT(&cluster, finish_upgrade(1).status == 200, CLUSTER_SETTLE_MS);
     CLUSTER_CHECK(&cluster, finish_upgrade(2).status == 200);
-    acquire_locks("finished", true);
+    acquire_locks("finished");
     CLUSTER_CHECK(&cluster, cluster_log_count(&cluster, "event=release_required", NULL, NULL) == 1);
     cluster_free(&cluster);
 }
@@ -197,7 +195,7 @@ START_TEST(test_older_node_is_refused_by_a_new_cluster)
 {
     cluster_make(&cluster, &options);
     struct node *member = &cluster.nodes[2];
-    acquire_locks("first", true);
+    acquire_locks("first");
     write_keys();
     unsigned joiner = add_refused(&cluster);
     upgrade(&cluster.nodes[joiner]);

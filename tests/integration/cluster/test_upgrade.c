@@ -5,7 +5,6 @@
  * previous_release.sh builds the previous release and sets $CONURE_PREVIOUS to its folder. */
 #include "tests/unit/unit.h"
 
-#include "proto/commands/eval.h"
 #include "proto/hello.h"
 #include "tests/integration/cluster/upgrade_work.h"
 #include "tests/integration/lib/chaos.h"
@@ -241,7 +240,7 @@ static void make_leader(struct cluster *cluster, unsigned node)
 }
 
 /* Every node leads once, and receives each of the requests. */
-static void use_leaders(struct cluster *cluster, bool with_work)
+static void use(struct cluster *cluster)
 {
     for (unsigned leader = 0; leader < NODES; leader++) {
         make_leader(cluster, leader);
@@ -250,14 +249,8 @@ static void use_leaders(struct cluster *cluster, bool with_work)
         for (unsigned i = 0; i < NODES * CALLS; i++)
             CLUSTER_WAIT(cluster, call_succeeds(&cluster->nodes[i / CALLS], i % CALLS),
                          SERVES_MS_MAX);
-        if (with_work)
-            work_use(cluster, NODES);
+        work_use(cluster, NODES);
     }
-}
-
-static void use(struct cluster *cluster)
-{
-    use_leaders(cluster, true);
 }
 
 /* The node joins with an empty disk, gets the state as a snapshot, and leaves. */
@@ -517,50 +510,150 @@ START_TEST(test_upgrade_work_limits_begin_when_it_is_finished)
 }
 END_TEST
 
-/* The cluster was created by 0.3, and its upgrade to the previous release was never finished. In the
- * second run, a transaction that 0.3 refused makes up for this, and the way back still remains. */
-static void upgrade_unfinished(bool has_new_transactions)
+/* ---- an earlier upgrade that was never finished ---- */
+
+/* The cluster was created by 0.3, and runs the previous release. Its last node leads. */
+static void start_unfinished(struct cluster *cluster)
 {
-    static struct cluster cluster;
     char output[512];
-    cluster_new(&cluster, &options);
-    const char *data = cluster.nodes[0].data;
+    struct cluster_options patient = options;
+    patient.more = "follower_mode: forward\n" CLUSTER_PATIENT;
+    cluster_new(cluster, &patient);
+    const char *data = cluster->nodes[0].data;
     int code =
         run_command(output, sizeof(output),
                     "mkdir -p %s && tar -xf %s -C %s --no-same-owner --strip-components=1 node1",
                     data, FILES_OF_0_3, data);
     ck_assert_msg(code == 0, "%s", output);
     for (unsigned i = 0; i < NODES; i++)
-        install_first(&cluster.nodes[i], previous_release());
-    cluster_start(&cluster);
-    writer_start(&cluster);
+        install_first(&cluster->nodes[i], previous_release());
+    cluster_start(cluster);
+    make_leader(cluster, NODES - 1);
+}
+
+/* Writes through both APIs. There is no retry: each must succeed. */
+static void write_strictly(const struct node *node)
+{
+    static const char txn[] =
+        "{\"compare\":[{\"key\":\"ZQ==\",\"target\":\"VALUE\",\"value\":\"MQ==\"}],"
+        "\"success\":[{\"request_put\":" PUT_E "}]}";
+    struct client *client = client_new(node->url, CLUSTER_SETTLE_MS);
+    int statuses[] = {client_do(client, "PUT", "/kv/strict", "1", 1, NULL).status,
+                      etcd_call(node, "kv/put", PUT_E, "revision"),
+                      etcd_call(node, "kv/txn", txn, "revision")};
+    client_free(client);
+    for (unsigned i = 0; i < sizeof(statuses) / sizeof(*statuses); i++)
+        if (statuses[i] != 200)
+            ck_abort_msg("write %u through %s: %d", i, node->id, statuses[i]);
+}
+
+/* A client that writes through all nodes, except the one that is being replaced. */
+static struct {
+    atomic_uint avoided, rounds;
+    atomic_bool is_stopping;
+} strict;
+
+static void *write_through_others(void *context)
+{
+    const struct node *nodes = context;
+    for (; !strict.is_stopping; strict.rounds++) {
+        for (unsigned i = 0; i < NODES; i++)
+            if (i != strict.avoided)
+                write_strictly(&nodes[i]);
+        usleep(WRITER_PAUSE_MS * 1000);
+    }
+    return NULL;
+}
+
+static void wait_for_whole_round(struct cluster *cluster)
+{
+    unsigned rounds = strict.rounds;
+    CLUSTER_WAIT(cluster, strict.rounds >= rounds + 2, CLUSTER_SETTLE_MS);
+}
+
+/* The leader refuses new commands while a member is down, and the next member is stopped as soon as one
+ * is ready. Afterwards, the way back to the previous release still remains. */
+START_TEST(test_upgrade_after_an_unfinished_one)
+{
+    static struct cluster cluster;
+    pthread_t thread;
+    start_unfinished(&cluster);
     work_prepare(&cluster);
+    ck_assert_int_eq(pthread_create(&thread, NULL, write_through_others, cluster.nodes), 0);
+    wait_for_whole_round(&cluster);
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 0);
     for (unsigned i = 0; i < NODES; i++) {
-        replace_node(&cluster, i, this_release());
-        use_leaders(&cluster, false);
+        strict.avoided = i;
+        wait_for_whole_round(&cluster);
+        node_stop(&cluster.nodes[i]);
+        wait_for_whole_round(&cluster);
+        install_all(&cluster.nodes[i], this_release());
+        node_start(&cluster.nodes[i]);
+        ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 1);
     }
-    ck_assert_uint_eq(cluster_log_count(&cluster, "event=release_required", NULL, NULL), 0);
-    if (has_new_transactions) {
-        use(&cluster);
-        ck_assert_uint_eq(required_count(&cluster, EVAL_SINCE), 1);
-    }
+    strict.is_stopping = true;
+    ck_assert_int_eq(pthread_join(thread, NULL), 0);
+    fprintf(stderr, "%u rounds of writes without a failure\n", strict.rounds);
     replace_node(&cluster, 0, previous_release());
-    use_leaders(&cluster, has_new_transactions);
+    use(&cluster);
     replace_node(&cluster, 0, this_release());
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 0);
     CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 0) == 200, SERVES_MS_MAX);
     ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 1);
-    use(&cluster);
     CLUSTER_CHECK(&cluster, cluster_get(&cluster, 2, "last").status == 200); /* from the archive */
-    writer_finish(&cluster);
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
     cluster_check_logs(&cluster);
     cluster_free(&cluster);
 }
+END_TEST
 
-START_TEST(test_upgrade_after_an_unfinished_one)
+static bool asks_for_transfer(struct cluster *cluster)
 {
-    upgrade_unfinished(false);
-    upgrade_unfinished(true);
+    struct answer answer =
+        session_ask(&cluster->session, 0, "GET", "/readyz?verbose", NULL, 0, NULL);
+    return answer.status == 503 && strstr(answer.body, "run: conure-repl transfer node1");
+}
+
+/* With a member down, the new node is not ready and changes nothing, until it is made the leader. */
+START_TEST(test_upgrade_after_an_unfinished_one_with_a_member_down)
+{
+    static struct cluster cluster;
+    struct node *node = &cluster.nodes[0];
+    start_unfinished(&cluster);
+    node_stop(node);
+    write_strictly(&cluster.nodes[2]); /* so the first node cannot win an election */
+    node_stop(&cluster.nodes[1]);
+    install_all(node, this_release());
+    node_launch(node);
+    CLUSTER_WAIT(&cluster, asks_for_transfer(&cluster), CLUSTER_SETTLE_MS);
+    CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, 0), CLUSTER_SETTLE_MS);
+    /* UNAVAILABLE closes a JSON connection, so that the client tries another node. */
+    ck_assert_int_eq(etcd_call(node, "kv/deleterange", GET_E, ""), 0);
+    write_strictly(&cluster.nodes[2]);
+    CLUSTER_CHECK(&cluster, asks_for_transfer(&cluster));
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 0);
+    make_leader(&cluster, 0);
+    CLUSTER_WAIT(&cluster, node_is_ready(node), CLUSTER_SETTLE_MS);
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 1);
+    write_strictly(node);
+    node_start(&cluster.nodes[1]);
+    write_strictly(&cluster.nodes[1]);
+    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
+    cluster_free(&cluster);
+}
+END_TEST
+
+/* The other daemons of the node are still of the previous release. */
+START_TEST(test_upgrade_after_an_unfinished_one_begins_with_a_front_end)
+{
+    static struct cluster cluster;
+    start_unfinished(&cluster);
+    install(&cluster.nodes[0], "conure-etcdd", this_release());
+    node_kill_daemon(&cluster.nodes[0], "etcdd");
+    CLUSTER_WAIT(&cluster, required_count(&cluster, MESSAGES_VERSION_MIN) == 1, CLUSTER_SETTLE_MS);
+    node_stop(&cluster.nodes[1]);
+    write_strictly(&cluster.nodes[0]);
+    cluster_free(&cluster);
 }
 END_TEST
 
@@ -668,6 +761,9 @@ UNIT_MAIN_WITHIN(3600, "upgrade", test_upgrade_nodes_one_at_a_time_and_back,
                  test_upgrade_daemons_one_at_a_time, test_upgrade_shell_in_a_mixed_cluster,
                  test_upgrade_new_command_needs_all_nodes_and_ends_downgrades,
                  test_upgrade_work_limits_begin_when_it_is_finished,
-                 test_upgrade_after_an_unfinished_one, test_upgrade_keeps_what_was_written,
+                 test_upgrade_after_an_unfinished_one,
+                 test_upgrade_after_an_unfinished_one_with_a_member_down,
+                 test_upgrade_after_an_unfinished_one_begins_with_a_front_end,
+                 test_upgrade_keeps_what_was_written,
                  test_upgrade_one_old_node_of_three_under_faults,
                  test_upgrade_two_old_nodes_of_three_under_faults)

@@ -131,11 +131,6 @@ static uint16_t answer_lease(struct fixture *fixture, struct bus_request *reques
     reply.status = fixture->status;
     ck_assert_int_eq(lease_decode(&request->body, &fixture->last_lease), 0);
     lease_ok_begin(&fixture->reply, &reply);
-    for (unsigned i = 0; fixture->last_lease.lock_bytes && i < 2 && fixture->lease_keys[i]; i++)
-        lease_ok_add(&fixture->reply,
-                     &(struct lease_key){(const uint8_t *)fixture->lease_keys[i], 8});
-    if (fixture->last_lease.lock_bytes)
-        return PROTO_LEASE_OK;
     lease_ok_add(&fixture->reply, &(struct lease_key){(const uint8_t *)"a", 1});
     lease_ok_add(&fixture->reply, &(struct lease_key){(const uint8_t *)"\xff", 1});
     return PROTO_LEASE_OK;

@@ -38,7 +38,6 @@ struct fixture {
     const struct command_result *result; /* for each command of a PROPOSE; NULL: an empty one */
     const struct buffer *txn_result;     /* instead of `result` */
     struct lease_reply lease;            /* for LEASE, without status and hint */
-    const char *lease_keys[2];           /* for LEASE of a lock: 8 bytes each, the ids */
     const struct listed_lease *listed;   /* for LEASE_LIST */
     unsigned listed_count;
     bool listed_more;

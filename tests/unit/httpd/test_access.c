@@ -454,7 +454,7 @@ static bool has_key_check(void)
     return with_token_take(&bytes, &length) && bytes[0] == COMMAND_WITH_KEY_CHECK;
 }
 
-START_TEST(test_access_key_check_is_omitted_only_for_older_members)
+START_TEST(test_access_key_check_is_never_omitted)
 {
     static const char *const requests[] = {"DELETE /leases/5", "DELETE /locks/a%2Fx?lease=5"};
     fixture_open(&fixture, FOLLOWER_REDIRECT);
@@ -462,10 +462,10 @@ START_TEST(test_access_key_check_is_omitted_only_for_older_members)
     for (unsigned i = 0; i < 2; i++) {
         fixture.status = PROTO_STATUS_BUSY;
         ck_assert_int_eq(ask("writer", requests[i], NULL), 503);
-        ck_assert(has_key_check() && fixture.last_is_optional);
+        ck_assert(has_key_check());
         fixture.status = PROTO_STATUS_BAD_REQUEST;
-        (void)ask("writer", requests[i], NULL);
-        ck_assert(!has_key_check() && fixture.last_type == PROTO_PROPOSE);
+        ck_assert_int_eq(ask("writer", requests[i], NULL), 409);
+        ck_assert(has_key_check());
     }
     fixture_close(&fixture);
 }
@@ -528,5 +528,5 @@ UNIT_MAIN("access", test_access_every_right_for_every_route,
           test_access_unconfirmed_denial_names_its_cause,
           test_access_attempts_are_counted_for_each_network, test_access_changes_apply_immediately,
           test_access_proxied_requests_are_not_local, test_access_writes_carry_the_token,
-          test_access_key_check_is_omitted_only_for_older_members, test_access_refusal_by_storaged,
+          test_access_key_check_is_never_omitted, test_access_refusal_by_storaged,
           test_access_bodies_of_new_tokens)

@@ -51,12 +51,6 @@ START_TEST(test_locks_are_acquired_and_released)
 }
 END_TEST
 
-static void refuse_no_more(struct fixture *opened)
-{
-    opened->refuses = false;
-    opened->status = PROTO_STATUS_OK;
-}
-
 /* Returns the name of the client in the last command, and takes the command out of it. */
 static const char *take_client(struct bytes *command)
 {
@@ -70,9 +64,7 @@ static const char *take_client(struct bytes *command)
     return client;
 }
 
-/* If a member does not know the command with the text, or the leader does not know the message, the
- * client gets the lock without it. */
-START_TEST(test_locks_name_their_client_if_all_members_can)
+START_TEST(test_locks_name_their_client)
 {
     struct lock_command lock;
     struct bytes command;
@@ -80,23 +72,9 @@ START_TEST(test_locks_name_their_client_if_all_members_can)
     fixture.result = &(struct command_result){.status = PROTO_STATUS_OK, .revision = 5};
     expect("POST /locks/job?ttl=10s&client=ann%40web%201", 200, "{\"fence\":77,\"lease\":5}\n");
     ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE_SINCE);
-    ck_assert(fixture.last_is_optional); /* a lock must not prevent a downgrade */
     ck_assert_str_eq(take_client(&command), "ann@web 1");
     ck_assert_int_eq(lock_command_decode(command.bytes, command.length, &lock), 0);
     ck_assert_uint_eq(fixture.calls, 1);
-    fixture.then = refuse_no_more;
-    for (unsigned i = 0; i < 3; i++) {
-        fixture.refuses = i == 2;
-        fixture.status = i == 0   ? PROTO_STATUS_BAD_REQUEST
-                         : i == 1 ? PROTO_STATUS_BUSY
-                                  : PROTO_STATUS_OK;
-        fixture.calls = 0;
-        expect("POST /locks/job?ttl=10s&client=ann", 200, "{\"fence\":77,\"lease\":5}\n");
-        ck_assert_uint_eq(fixture.calls, 2);
-        ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE);
-        ck_assert_ptr_null(take_client(&command));
-        ck_assert_int_eq(lock_command_decode(command.bytes, command.length, &lock), 0);
-    }
     expect("POST /locks/job?ttl=10s&client=", 200, "{\"fence\":77,\"lease\":5}\n");
     ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE);
     fixture_close(&fixture);
@@ -142,23 +120,6 @@ START_TEST(test_locks_are_shown)
            "\"queue\":[2048,3072]}\n");
     ck_assert(fixture.last_lease_list.count_max == 1 && fixture.last_lease_list.prefix_bytes == 3);
     expect("GET /locks/jo", 200, "{\"owner\":null,\"waiting\":[],\"queue\":[]}\n");
-    fixture_close(&fixture);
-}
-END_TEST
-
-/* Such a leader does not know LEASE_LIST. */
-START_TEST(test_locks_are_shown_by_a_leader_of_an_earlier_release)
-{
-    fixture_open(&fixture, FOLLOWER_REDIRECT);
-    fixture.refuses = true;
-    fixture.then = refuse_no_more;
-    fixture.lease = (struct lease_reply){.ttl_ms = 10000, .remaining_ms = 9500, .fence = 7};
-    fixture.lease_keys[0] = "\0\4\0\0\0\0\0";
-    fixture.lease_keys[1] = "\0\10\0\0\0\0\0";
-    expect("GET /locks/job", 200,
-           "{\"owner\":{\"lease\":1024,\"fence\":7,\"ttl_s\":10,\"remaining_s\":9.5},"
-           "\"waiting\":[{\"lease\":2048}],\"queue\":[2048]}\n");
-    ck_assert_uint_eq(fixture.last_type, PROTO_LEASE);
     fixture_close(&fixture);
 }
 END_TEST
@@ -417,10 +378,9 @@ START_TEST(test_locks_do_not_begin_to_wait_while_the_node_ends)
 END_TEST
 
 UNIT_MAIN("locks", test_locks_are_acquired_and_released, test_locks_refuse_what_is_wrong,
-          test_locks_name_their_client_if_all_members_can,
-          test_locks_with_a_key_are_the_same_without_the_text, test_locks_are_shown,
-          test_locks_are_shown_by_a_leader_of_an_earlier_release,
-          test_locks_are_given_by_the_leader, test_locks_renew_the_lease_of_a_waiting_client,
+          test_locks_name_their_client, test_locks_with_a_key_are_the_same_without_the_text,
+          test_locks_are_shown, test_locks_are_given_by_the_leader,
+          test_locks_renew_the_lease_of_a_waiting_client,
           test_locks_tell_clients_whose_lease_has_expired,
           test_locks_end_with_the_time_of_the_client,
           test_locks_are_not_given_to_disconnected_clients, test_locks_notice_disconnected_clients,

@@ -155,15 +155,6 @@ static void open_fixture(void)
     events_end = events_sent = 0;
 }
 
-/* Until an upgrade from release 0.3 is finished, transactions take txn/legacy/. */
-static void use_legacy(void)
-{
-    fixture.node_state.key_budget = 0;
-    fixture_require_version(&fixture, EVAL_SINCE - 1);
-    txn_result_begin(&txn_result, &(struct txn_result_head){.index = APPLIED, .succeeded = true});
-    txn_result_add(&txn_result, &(struct txn_result_record){.kind = TXN_PUT, .revision = APPLIED});
-}
-
 static void close_fixture(void)
 {
     fixture_close(&fixture);
@@ -210,7 +201,6 @@ static int begin(const char *path, const char *body)
 static const struct {
     const char *path, *body;
     uint16_t type;
-    bool is_legacy;
 } steps[] = {
     {"kv/range", "{\"key\":\"YQ==\"}", 0},
     {"kv/range", "{\"key\":\"YQ==\"}", PROTO_LOOKUP},
@@ -220,9 +210,6 @@ static const struct {
     {"kv/put", PUT_PREV, 0},
     {"kv/put", PUT_PREV, PROTO_RECORDS_SEEK},
     {"kv/put", PUT_PREV, PROTO_RECORDS_NEXT},
-    {"kv/put", PUT_PREV, 0, true},
-    {"kv/put", PUT_PREV, PROTO_RECORDS_OPEN, true},
-    {"kv/put", PUT_PREV, PROTO_RECORDS_NEXT, true},
     {"kv/txn", PUT_AND_PAST, 0},
     {"kv/txn", PUT_AND_PAST, PROTO_EVALUATE},
     {"kv/txn", COMPARE, 0},
@@ -246,8 +233,6 @@ static void begin_step(unsigned step)
 {
     char path[64];
     unsigned calls = fixture.calls;
-    if (steps[step].is_legacy)
-        use_legacy();
     held_type = steps[step].type;
     fixture.silent = !held_type;
     snprintf(path, sizeof(path), "/v3/%s", steps[step].path);
@@ -378,7 +363,7 @@ START_TEST(test_etcd_write_without_a_reply_has_an_unknown_outcome)
 }
 END_TEST
 
-START_TEST(test_etcd_transactions_use_the_command_that_all_members_know)
+START_TEST(test_etcd_transactions_are_version_gated)
 {
     struct with_key_budget wrapper;
     const struct buffer *command = &fixture.last_command;
@@ -387,13 +372,6 @@ START_TEST(test_etcd_transactions_use_the_command_that_all_members_know)
     ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE_SINCE);
     ck_assert_int_eq(with_key_budget_decode(command->bytes, command->length, &wrapper), 0);
     ck_assert_int_eq(eval_decode(wrapper.command, wrapper.command_bytes, &(struct eval){0}), 0);
-    use_legacy();
-    expect("kv/put", PUT_PREV, 200, "\"prev_kv\"");
-    ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE);
-    ck_assert_int_eq(txn_decode(command->bytes, command->length, &(struct txn){0}), 0);
-    char deletion[1500]; /* its end has 1,026 bytes, which only EVAL can express */
-    snprintf(deletion, sizeof(deletion), "{\"key\":\"YQ==\",\"range_end\":\"%01368d\"}", 0);
-    expect("kv/deleterange", deletion, 400, "1024");
     close_fixture();
 }
 END_TEST
@@ -559,6 +537,6 @@ UNIT_MAIN("etcd_faults", test_etcd_long_range_ends_when_its_client_has_left,
           test_etcd_clients_may_leave_at_each_step, test_etcd_may_end_at_each_step,
           test_etcd_reads_begin_again_with_another_storaged, test_etcd_errors_of_storaged,
           test_etcd_write_without_a_reply_has_an_unknown_outcome,
-          test_etcd_transactions_use_the_command_that_all_members_know,
-          test_etcd_keep_alives_in_one_stream, test_etcd_watch_has_a_chunk_for_each_message,
-          test_etcd_watch_of_a_slow_reader, test_etcd_answers_requests_with_random_bytes)
+          test_etcd_transactions_are_version_gated, test_etcd_keep_alives_in_one_stream,
+          test_etcd_watch_has_a_chunk_for_each_message, test_etcd_watch_of_a_slow_reader,
+          test_etcd_answers_requests_with_random_bytes)

@@ -84,22 +84,6 @@ START_TEST(test_unstarted_members_reserve_places)
 }
 END_TEST
 
-START_TEST(test_traits_are_version_gated)
-{
-    members.version = MEMBER_TRAITS_SINCE - 1;
-    world_start(3);
-    ck_assert_uint_eq(status_of(edit(MEMBER_ADD, 77, 9)), PROTO_STATUS_BAD_REQUEST);
-    members.version = MEMBER_TRAITS_SINCE;
-    expect_refusal(edit(MEMBER_ADD, 77, OTHER), MEMBERS_ADDRESS_TAKEN);
-    EXPECT_OK(call_remove(OTHER + 1));
-    ck_assert_uint_eq(current()->version_min, 0);
-    EXPECT_OK(edit(MEMBER_ADD, 77, 9));
-    ck_assert_uint_eq(current()->version_min, MEMBER_TRAITS_SINCE);
-    ck_assert_uint_eq(membership_server(current(), OTHER)->traits.member_id, 0);
-    world_stop();
-}
-END_TEST
-
 START_TEST(test_encoding_of_traits_never_changes)
 {
     static const struct membership membership = {
@@ -167,6 +151,5 @@ START_TEST(test_restarted_node_knows_its_members_at_once)
 END_TEST
 
 UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_keeps_the_quorum,
-          test_unstarted_members_reserve_places, test_traits_are_version_gated,
-          test_encoding_of_traits_never_changes, test_removed_node_keeps_its_member_id,
-          test_restarted_node_knows_its_members_at_once)
+          test_unstarted_members_reserve_places, test_encoding_of_traits_never_changes,
+          test_removed_node_keeps_its_member_id, test_restarted_node_knows_its_members_at_once)
