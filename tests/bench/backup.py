@@ -82,7 +82,7 @@ def main():
               f"before, {node.memory_kib()[1] / 1024:.0f} MiB after")
     finally:
         if node:
-            node.stop()
+            node.close()
         shutil.rmtree(folder, ignore_errors=True)
 
 

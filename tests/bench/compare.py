@@ -198,7 +198,7 @@ def run(arguments, folder):
                         measure_in_turn(made, number, case, arguments, results[case.name])
         finally:
             for server in made:
-                server.stop()
+                server.close()
     order = [kind.name for kind in (*servers.ALL, servers.Previous)]
     return {case: {peer: each[peer] for peer in order if peer in each} for case, each in results.items()}, syncs_us
 

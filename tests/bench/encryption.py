@@ -19,6 +19,7 @@ import tempfile
 import time
 
 import servers
+from lib.ports import port_of
 
 CONNECTIONS = (1, 64)
 STRANGERS_PER_SECOND = 1000
@@ -30,16 +31,6 @@ class Plain(servers.Conure):
 
 class Encrypted(servers.Conure):
     name = "encrypted"
-
-    def start(self):
-        key = os.path.join(self.folder, "key")
-        subprocess.run([os.path.join(self.build, "conure-launch"), "new-key", key], check=True)
-        self.flags = ["--cluster-key-file", key]
-        super().start()
-
-    def raft_port(self):
-        members = json.loads(servers.fetch(f"http://{self.address}/raft/config"))
-        return int(members["leader"].rsplit(":", 1)[1])
 
 
 def open_connections(port):
@@ -68,7 +59,8 @@ def load(cluster, connections, arguments):
 
 
 def load_with_strangers(cluster, connections, arguments):
-    strangers = subprocess.Popen([sys.executable, __file__, "--strangers", str(cluster.raft_port())])
+    port = port_of(cluster.nodes[cluster.leader()].raft)
+    strangers = subprocess.Popen([sys.executable, __file__, "--strangers", str(port)])
     try:
         return load(cluster, connections, arguments)
     finally:
@@ -89,7 +81,8 @@ def main():
     folder = tempfile.mkdtemp(prefix="encryption-", dir=arguments.build)
     clusters = []
     try:
-        clusters += [kind(folder, 3, arguments.build) for kind in (Plain, Encrypted)]
+        clusters.append(Plain(folder, 3, arguments.build))
+        clusters.append(Encrypted(folder, 3, arguments.build, has_key=True))
         cases = {"plain": (load, clusters[0]), "encrypted": (load, clusters[1]),
                  "with strangers": (load_with_strangers, clusters[1])}
         print("connections  case            p50 us  of plain  p99 us  per second")
@@ -104,7 +97,7 @@ def main():
                 print(f"{connections:11}  {name:14} {p50_us:7,.0f} {ratio:9.2f} {p99_us:7,.0f} {rate:11,.0f}", flush=True)
     finally:
         for cluster in clusters:
-            cluster.stop()
+            cluster.close()
         shutil.rmtree(folder, ignore_errors=True)
 
 

@@ -49,7 +49,7 @@ def soak(folder, arguments):
                 say(f"{(said - begun) / 60:.0f} min: {rate:,.0f}/s, {rate / ceiling:.3f} of the responder, "
                     f"{rows[-1][2] / 1024:.0f} MiB, {rows[-1][4]} descriptors")
     finally:
-        node.stop(), responder.stop()
+        node.close(), responder.close()
     print("| part | per second | of the responder | resident MiB | without mapped files | descriptors |\n|---|---|---|---|---|---|")
     parts = [rows[len(rows) * i // PARTS:len(rows) * (i + 1) // PARTS] for i in range(PARTS)]
     for number, part in enumerate(part for part in parts if part):
@@ -72,7 +72,7 @@ def growth(folder, arguments):
                         for server, keys in ((few, FEW), (many, MANY))]
                 rates.append((operation, *pair))
     finally:
-        few.stop(), many.stop()
+        few.close(), many.close()
     for operation in ("put", "get"):
         pairs = [(a, b) for name, a, b in rates if name == operation]
         ratios = [b / a for a, b in pairs]
@@ -95,19 +95,19 @@ def memory(folder, arguments):
             print(f"{server.name}: {arguments.keys:,} keys, {resident / 1024:.0f} MiB resident, {own / 1024:.0f} "
                   f"without mapped files; after a crash, it answers again after {restart_s:.1f} s", flush=True)
         finally:
-            server.stop()
+            server.close()
 
 
 def slow_disks(server):
     """Limits the writes of each node, and returns the groups, which must be removed."""
     device = os.stat(server.folder).st_dev
     groups = []
-    for child in server.children:
-        groups.append(f"/sys/fs/cgroup/blkio/bench-{child.pid}")
+    for node in server.nodes:
+        groups.append(f"/sys/fs/cgroup/blkio/bench-{node.child.pid}")
         os.mkdir(groups[-1])
         with open(f"{groups[-1]}/blkio.throttle.write_iops_device", "w") as limit:
             limit.write(f"{os.major(device)}:{os.minor(device)} {SLOW_WRITES}")
-        for pid in server.pids_of(child):
+        for pid in node.pids():
             with open(f"{groups[-1]}/cgroup.procs", "w") as processes:
                 processes.write(str(pid))
     return groups
@@ -118,16 +118,16 @@ def slow(folder, arguments):
     node, groups, begun, refused = servers.Conure(folder, 3, arguments.build), [], time.monotonic(), 0
     try:
         compare.load(node, arguments.build, "--fill")
-        groups, term = slow_disks(node), node.figure("conure_raft_term")
+        groups, term = slow_disks(node), node.nodes[0].figures()["conure_raft_term"]
         print("| minute | per second | p50 ms | p99 ms | slowest ms | elections | refused |\n|---|---|---|---|---|---|---|")
         while time.monotonic() - begun < arguments.minutes * 60:
             result = compare.load(node, arguments.build, "--operation", "mixed", "--connections", "64", "--seconds", "60")
             refused += result["bad"] + result["unanswered"]
             print(f"| {(time.monotonic() - begun) / 60:.0f} | {result['per_second']:,.0f} | {result['p50_us'] / 1000:.0f} | "
                   f"{result['p99_us'] / 1000:.0f} | {result['most_us'] / 1000:.0f} | "
-                  f"{node.figure('conure_raft_term') - term:.0f} | {refused} |", flush=True)
+                  f"{node.nodes[0].figures()['conure_raft_term'] - term:.0f} | {refused} |", flush=True)
     finally:
-        node.stop()
+        node.close()
         for group in groups:
             os.rmdir(group)
 

@@ -29,28 +29,23 @@ from cores import limited
 
 
 class Conure(servers.Conure):
-    def start(self):
-        super().start()
-        self.address = self.etcd[0]
-
-    def spawn(self, *command):
-        self.etcd = getattr(self, "etcd", []) + [f"127.0.0.1:{servers.free_ports(1)[0]}"]
-        super().spawn(*command, "--etcd-addr", self.etcd[-1])
+    def __init__(self, folder, nodes, build):
+        super().__init__(folder, nodes, build, has_etcd=True)
+        self.address = self.nodes[0].etcd
 
 
-class Responder(servers.Server):
+class Responder(servers.Listener):
     name = "responder"
 
     def start(self):
-        program = build_go("etcd_responder", self.folder)
-        addresses = [f"127.0.0.1:{port}" for port in servers.free_ports(self.nodes)]
-        for i, address in enumerate(addresses[1:]):
-            self.spawn(program, "follow", address, os.path.join(self.folder, f"log{i}"))
-            servers.wait_for("a follower", lambda: os.path.exists(os.path.join(self.folder, f"log{i}")))
-        self.address = addresses[0]
-        self.spawn(program, "lead", self.address, os.path.join(self.folder, "log"), *addresses[1:])
-        host, port = self.address.split(":")
-        servers.wait_for("the responder", lambda: socket.create_connection((host, int(port))))
+        program, (leader, *followers) = build_go("etcd_responder", self.folder), self.nodes
+        for node in followers:
+            entries = self.folder / f"{node.name}.entries"
+            node.words = [program, "follow", node.address, entries]
+            node.spawn().wait_until("its file", entries.exists)
+        self.address = leader.address
+        leader.words = [program, "lead", self.address, self.folder / "entries", *(node.address for node in followers)]
+        leader.spawn().wait_until("it listens", lambda: socket.create_connection(self.address.split(":")))
 
 
 def build_go(name, folder):
@@ -114,7 +109,7 @@ def main():
                     compare(program, all_servers, operation, clients, arguments)
     finally:
         for server in all_servers:
-            server.stop()
+            server.close()
         shutil.rmtree(folder, ignore_errors=True)
 
 

@@ -17,6 +17,7 @@ import subprocess
 import tempfile
 
 import servers
+from lib.process import cpu_s_of
 
 CONNECTIONS = 64
 PROGRAMS = ("conure-httpd", "conure-raftd", "conure-storaged")
@@ -25,23 +26,16 @@ PROGRAMS = ("conure-httpd", "conure-raftd", "conure-storaged")
 class Forwarding(servers.Conure):
     flags = ["--follower-mode", "forward"]
 
-    def leader(self):
-        status = json.loads(servers.fetch(f"http://127.0.0.1:{self.http[0]}/status"))
-        return int(status["leader_id"][1:])
-
     def cpu_us_of(self, node):
         """CPU time of the daemons of one node."""
-        launcher = self.children[node].pid
-        with open(f"/proc/{launcher}/task/{launcher}/children") as listing:
-            pids = listing.read().split()
-        return sum(servers.cpu_s_of(pid) for pid in pids) * 1e6
+        return sum(cpu_s_of(pid) for pid, name in self.nodes[node].pids().items() if name in PROGRAMS) * 1e6
 
 
 def load(cluster, operation, nodes, arguments, *more):
     """Requests per second, the leader's CPU time for each, and that of all processes, by program."""
     leader = cluster.leader()
     before_us, before_s = cluster.cpu_us_of(leader), cluster.cpu_s()
-    addresses = [argument for node in nodes for argument in ("--address", f"127.0.0.1:{cluster.http[node]}")]
+    addresses = [argument for node in nodes for argument in ("--address", cluster.nodes[node].http)]
     output = subprocess.run([os.path.join(arguments.build, "tests/bench/bench_load"), "--dialect", "conure", *addresses,
                              "--operation", operation, "--connections", str(CONNECTIONS), "--seconds",
                              str(arguments.seconds), "--keys", "10000", *more], stdout=subprocess.PIPE, text=True).stdout
@@ -67,7 +61,7 @@ def measure(arguments, operations, rounds):
                 for place, nodes in places.items():
                     rounds.setdefault((operation, place), []).append(load(cluster, operation, nodes, arguments))
     finally:
-        cluster.stop()
+        cluster.close()
         shutil.rmtree(folder, ignore_errors=True)
 
 

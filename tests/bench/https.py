@@ -9,44 +9,27 @@ Prints the median CPU time of httpd for each request, and the median of the diff
 import argparse
 import os
 import shutil
-import ssl
 import statistics
 import subprocess
 import tempfile
 import time
-import urllib.request
 
 import servers
+from lib.pki import self_signed
 
 CONNECTIONS = 64
 NODES = 3  # of each kind
 
 
-class Encrypted(servers.Conure):
-    name = "https"
-    scheme = "https"
-
-    def start(self):
-        certificate = os.path.join(self.folder, "certificate")
-        os.mkdir(certificate)
-        pem, key = (os.path.join(certificate, name) for name in ("node.pem", "node.key"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout",
-                        key, "-out", pem, "-days", "30", "-subj", "/CN=node", "-addext", "subjectAltName=IP:127.0.0.1"],
-                       check=True, stderr=subprocess.DEVNULL)
-        ssl._create_default_https_context = ssl._create_unverified_context  # only this program's own requests
-        self.flags = ["--tls-cert", pem, "--tls-key", key]
-        super().start()
-
-
 def used(node):
     """CPU seconds of httpd until now, and how many requests it has answered."""
-    metrics = servers.figures(servers.fetch(f"{node.scheme}://127.0.0.1:{node.http[0]}/metrics"))
+    metrics = node.nodes[0].figures()
     return node.cpu_s()["conure-httpd"], metrics["conure_http_requests_total"]
 
 
 def get(node, seconds):
     """CPU microseconds of httpd for each request, without the TLS handshakes at the beginning."""
-    url = f"{node.scheme}://127.0.0.1:{node.http[0]}/kv/k?stale=true"
+    url = f"{node.nodes[0].url}/kv/k?stale=true"
     with subprocess.Popen(["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{seconds + 1}s", url], stdout=subprocess.PIPE, text=True) as wrk:
         time.sleep(0.5)
         cpu_s, requests = used(node)
@@ -68,10 +51,9 @@ def main():
     nodes = []  # the even ones use http
     try:
         for i in range(2 * NODES):
-            os.mkdir(os.path.join(folder, str(i)))
-            nodes.append((Encrypted if i % 2 else servers.Conure)(os.path.join(folder, str(i)), 1, os.path.abspath(arguments.build)))
-            url = f"{nodes[i].scheme}://127.0.0.1:{nodes[i].http[0]}/kv/k"
-            urllib.request.urlopen(urllib.request.Request(url, data=b"v" * 100, method="PUT")).close()
+            tls = self_signed(folder) if i % 2 else {}
+            nodes.append(servers.Conure(folder, 1, os.path.abspath(arguments.build), **tls))
+            nodes[i].nodes[0].put("k", b"v" * 100)
         rounds = []
         for number in range(arguments.rounds):
             order = [(number + i) % len(nodes) for i in range(len(nodes))]
@@ -82,7 +64,7 @@ def main():
         print(f"get: {http:.2f} us of CPU time with http, {https:.2f} us with https (median of the differences: {more:.2f} us)")
     finally:
         for node in nodes:
-            node.stop()
+            node.close()
         shutil.rmtree(folder, ignore_errors=True)
 
 

@@ -70,7 +70,7 @@ def main():
                 rounds[kind, build].append(measure(node, arguments))
             finally:
                 if node:
-                    node.stop()
+                    node.close()
                 shutil.rmtree(folder, ignore_errors=True)
     for (kind, build), results in rounds.items():
         print(f"{kind.name} ({build}): {arguments.value_bytes} bytes, medians of {arguments.rounds} rounds")

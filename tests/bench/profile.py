@@ -57,7 +57,7 @@ def main():
     try:
         compare.load(node, arguments.build, "--fill")
         for operation in ("put", "get"):
-            columns = [measure(node, pid, operation, arguments) for pid in node.pids() if pid != node.children[0].pid]
+            columns = [measure(node, pid, operation, arguments) for pid in [*node.pids()][1:]]  # without the launcher
             columns.sort(key=lambda column: -column[2]["cpu_us"])
             print(f"\n{operation}, {arguments.connections} connections, {columns[0][1]:,.0f} a second; to each request:\n")
             print("| | " + " | ".join(name.removeprefix("conure-") for name, _, _ in columns) + " |")
@@ -67,7 +67,7 @@ def main():
                 form = "{:.1f}" if event == "cpu_us" else "{:.3f}"
                 print(f"| {title} | " + " | ".join(form.format(row.get(event, 0)) for _, _, row in columns) + " |")
     finally:
-        node.stop()
+        node.close()
         shutil.rmtree(folder, ignore_errors=True)
 
 

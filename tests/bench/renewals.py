@@ -8,66 +8,25 @@ import argparse
 import asyncio
 import collections
 import contextlib
-import json
 import os
-import pathlib
 import statistics
-import sys
-import tempfile
 import time
 
-import servers
-
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "lib"))
-from renewal_load import GrpcClient, Stream, grpc_message, slow_link  # noqa: E402
+from lib.cluster import Cluster, EtcdCluster, one_host
+from lib.ports import port_of
+from lib.renewal_load import GrpcClient, Stream, grpc_message, slow_link
 
 LEASES, TTL_S = 10000, 3600
 MESSAGES = [grpc_message(number) for number in range(1, LEASES + 1)]
 
 
-class Cluster(servers.Server):
-    """`endpoints` begins with the leader."""
-
-    def __init__(self, stack: contextlib.ExitStack, build: str, delay_s: float) -> None:
-        self.endpoints = [f"127.0.0.1:{port}" for port in servers.free_ports(3)]
-        self.peer_ports = servers.free_ports(3)
-        self.links = [stack.enter_context(slow_link(port, delay_s)) if delay_s else port for port in self.peer_ports]
-        super().__init__(stack.enter_context(tempfile.TemporaryDirectory()), 3, build)
-        stack.callback(self.stop)
-        leader = servers.wait_for("a leader", lambda: next(filter(self.is_leader, self.endpoints), None))
-        self.endpoints.sort(key=lambda endpoint: endpoint != leader)
-
-    @staticmethod
-    def is_leader(endpoint: str) -> bool:
-        status = json.loads(servers.fetch(f"http://{endpoint}/v3/maintenance/status", b"{}"))
-        return status["leader"] == status["header"]["member_id"]
-
-
-class Conure(Cluster):
-    name = "conure"
-
-    def start(self) -> None:
-        http = [f"127.0.0.1:{port}" for port in servers.free_ports(3)]
-        for i in range(3):
-            self.spawn(f"{self.build}/conure-launch", "--node-id", f"n{i}", "--data-dir", f"{self.folder}/n{i}",
-                       "--raft-addr", f"127.0.0.1:{self.peer_ports[i]}", "--raft-advertise-addr",
-                       f"127.0.0.1:{self.links[i]}", "--http-addr", http[i], "--etcd-addr", self.endpoints[i],
-                       *(["--seeds", f"http://{http[0]}"] if i else []))
-            servers.wait_for("conure", lambda: servers.fetch(f"http://{http[i]}/readyz"))
-
-
-class Etcd(Cluster):
-    name = "etcd"
-
-    def start(self) -> None:
-        urls = [f"http://127.0.0.1:{port}" for port in self.links]
-        for i in range(3):
-            self.spawn("etcd", "--name", f"n{i}", "--data-dir", f"{self.folder}/n{i}", "--log-level", "error",
-                       "--listen-client-urls", f"http://{self.endpoints[i]}",
-                       "--advertise-client-urls", f"http://{self.endpoints[i]}",
-                       "--listen-peer-urls", f"http://127.0.0.1:{self.peer_ports[i]}",
-                       "--initial-advertise-peer-urls", urls[i],
-                       "--initial-cluster", ",".join(f"n{n}={url}" for n, url in enumerate(urls)))
+def start(stack: contextlib.ExitStack, cluster: Cluster, delay_s: float) -> list[str]:
+    """Returns the addresses of etcd's API, beginning with the leader."""
+    for node in cluster.nodes if delay_s else []:
+        port = stack.enter_context(slow_link(port_of(node.raft), delay_s))
+        node.settings["raft_advertise_addr"] = f"127.0.0.1:{port}"
+    leader = stack.enter_context(cluster).leader()
+    return cluster.addresses[leader:] + cluster.addresses[:leader]
 
 
 async def grant_all(endpoint: str) -> None:
@@ -113,13 +72,15 @@ def main() -> None:
     options = parser.parse_args()
     rates = collections.defaultdict(list)
     with contextlib.ExitStack() as stack:
-        clusters = [kind(stack, os.path.abspath(options.build), options.delay_ms / 1000) for kind in (Conure, Etcd)]
-        for cluster in clusters:
-            asyncio.run(grant_all(cluster.endpoints[0]))
-        cases = [(nodes, streams, cluster) for nodes in (1, 3) for streams in options.streams for cluster in clusters]
-        for nodes, streams, cluster in options.rounds * cases:
-            rates[nodes, streams, cluster.name].append(asyncio.run(
-                measure(cluster.endpoints[:nodes], streams, options.in_flight, options.seconds)))
+        build, delay_s = os.path.abspath(options.build), options.delay_ms / 1000
+        endpoints = {"conure": start(stack, Cluster(build, hosts=one_host(3)), delay_s),
+                     "etcd": start(stack, EtcdCluster(None, "--log-level=error", hosts=one_host(3)), delay_s)}
+        for addresses in endpoints.values():
+            asyncio.run(grant_all(addresses[0]))
+        cases = [(nodes, streams, name) for nodes in (1, 3) for streams in options.streams for name in endpoints]
+        for nodes, streams, name in options.rounds * cases:
+            rates[nodes, streams, name].append(asyncio.run(
+                measure(endpoints[name][:nodes], streams, options.in_flight, options.seconds)))
     for (nodes, streams, name), each in rates.items():
         print(f"{'leader' if nodes == 1 else 'all nodes'}, {streams} streams, {name}: "
               f"median {statistics.median(each):.0f}/s of {[round(rate) for rate in each]}")

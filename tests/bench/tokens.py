@@ -20,12 +20,11 @@ TOKENS = 10
 NODES = 3  # of each kind
 
 
-def create_tokens(node, build):
+def create_tokens(node):
     """Returns one that may read and write the keys of bench_load only because of the last of its prefixes."""
-    shell = [os.path.join(build, "conure-repl"), "--data-dir", os.path.join(node.folder, "n0"), "token", "create"]
     for number in range(TOKENS):
         rights = ["--read", "app/", "--read", "", "--write", "app/", "--write", ""]
-        token = subprocess.run([*shell, f"client{number}", *rights], stdout=subprocess.PIPE, check=True, text=True).stdout.strip()
+        token = node.nodes[0].shell("token", "create", f"client{number}", *rights)
     return token
 
 
@@ -55,7 +54,7 @@ def main():
         for i in range(2 * NODES):
             os.mkdir(os.path.join(folder, str(i)))
             nodes.append(servers.Conure(os.path.join(folder, str(i)), 1, arguments.build))
-            tokens.append(create_tokens(nodes[i], arguments.build) if i % 2 else "")
+            tokens.append(create_tokens(nodes[i]) if i % 2 else "")
             load(nodes[i], tokens[i], "put", arguments, "--fill")
         rounds = []
         for number in range(arguments.rounds):
@@ -71,7 +70,7 @@ def main():
                   f"(median of the ratios: {ratio:.3f})")
     finally:
         for node in nodes:
-            node.stop()
+            node.close()
         shutil.rmtree(folder, ignore_errors=True)
 
 

@@ -21,6 +21,7 @@ import time
 import urllib.request
 
 import servers
+from lib.http_client import fetch
 
 ROUNDS = 5
 ETCD_STREAMS = 100
@@ -28,7 +29,7 @@ ETCD_STREAMS = 100
 
 def messages(node):
     """How often the front ends have asked storaged for changes."""
-    text = servers.fetch(f"http://{node.address}/metrics")
+    text = fetch(f"http://{node.address}/metrics")
     counts = re.findall(r'^conure_http_backend_calls_total{message="(?:WATCH|EVENTS|FOLLOW)"} (\d+)', text, re.M)
     return sum(map(int, counts))
 
@@ -67,7 +68,7 @@ class EtcdWatchers:
             keys = (f"other/{number}" if has_others else "watched" for number in range(first, count, ETCD_STREAMS))
             body = "".join(json.dumps({"create_request": {"key": base64.b64encode(key.encode()).decode()}})
                            for key in keys)
-            client = socket.create_connection(("127.0.0.1", node.etcd_port))
+            client = socket.create_connection(node.addresses[0].split(":"))
             client.sendall(f"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\n"
                            f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
             self.selector.register(client, selectors.EVENT_READ)
@@ -109,12 +110,8 @@ def main():
     folder = tempfile.mkdtemp(prefix="watch-")
     nodes, results = [], []
     try:
-        for i, build in enumerate(arguments.build):
-            os.mkdir(os.path.join(folder, str(i)))
-            port, = servers.free_ports(1)
-            servers.Conure.flags = ["--etcd-addr", f"127.0.0.1:{port}"] if arguments.etcd else []
-            nodes.append(servers.Conure(os.path.join(folder, str(i)), 1, os.path.abspath(build)))
-            nodes[-1].etcd_port = port
+        for build in arguments.build:
+            nodes.append(servers.Conure(folder, 1, os.path.abspath(build), has_etcd=arguments.etcd))
         kind = EtcdWatchers if arguments.etcd else Watchers
         watchers = [kind(node, arguments.watchers, arguments.others) for node in nodes]
         for _ in range(ROUNDS):
@@ -125,7 +122,7 @@ def main():
                   f"{nodes[i].memory_kib()[1]:,} KiB of memory")
     finally:
         for node in nodes:
-            node.stop()
+            node.close()
         shutil.rmtree(folder, ignore_errors=True)
 
 

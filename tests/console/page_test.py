@@ -1,9 +1,31 @@
 """What the tests of the console have in common: a cluster and a browser for all tests of a class."""
 
+import os
+import signal
 import unittest
 
 from browser import Browser
-from nodes import Cluster
+from lib.cluster import Cluster
+from lib.ports import port_of
+
+BUILD = os.environ.get("CONURE_BIN", "build")
+
+
+def make_cluster(count, *flags):
+    cluster = Cluster(BUILD, *flags, hosts=[], has_etcd=False)
+    for number in range(1, count + 1):
+        node = cluster.add(name=f"node{number}")
+        node.url = f"http://localhost:{port_of(node.http)}"
+    return cluster
+
+
+def leader_of(cluster):
+    return cluster.nodes[cluster.leader()]
+
+
+def kill_daemon(node, daemon):
+    """The launcher starts it again."""
+    os.kill(node.pid(daemon), signal.SIGKILL)
 
 
 class PageTest(unittest.TestCase):
@@ -15,7 +37,7 @@ class PageTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(cls.nodes_count, *cls.flags))
+        cls.cluster = cls.enterClassContext(make_cluster(cls.nodes_count, *cls.flags))
         cls.browser = cls.enterClassContext(Browser(flags=cls.browser_flags))
         cls.node = cls.cluster.nodes[0]
 

@@ -8,7 +8,7 @@ import os
 import sys
 
 from browser import Browser
-from nodes import Cluster
+from page_test import make_cluster
 
 FILE = os.path.join(os.path.dirname(__file__), "../../httpd/console/picture.png")
 CONFIGURATION = """\
@@ -33,7 +33,7 @@ def fill(node):
 
 
 def main():
-    with Cluster(3, "--follower-mode", "forward") as cluster, Browser(1280, 800) as browser:
+    with make_cluster(3, "--follower-mode", "forward") as cluster, Browser(1280, 800) as browser:
         fill(cluster.nodes[0])
         browser.open(cluster.nodes[0].url + "/#/keys/config/shop.yaml")
         browser.click("summary", "Earlier versions")

@@ -1,8 +1,7 @@
 #!/usr/bin/python3
 """The feed of changes: the latest ones of the history, and new ones as they happen."""
 
-import unittest
-
+from lib.testing import run_tests
 from page_test import PageTest
 
 
@@ -65,4 +64,4 @@ class ShortHistoryTest(PageTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -11,16 +11,18 @@ import unittest
 from selenium.webdriver.common.keys import Keys
 
 from browser import Browser
-from nodes import BUILD, Cluster, free_port, wait_for
+from lib.ports import free_port
+from lib.testing import run_tests
+from page_test import BUILD, kill_daemon, leader_of, make_cluster
 
 PLOT = ".plot svg[aria-label='Requests per second']"
 
 
 class ClusterTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(3))
+        self.cluster = self.enterContext(make_cluster(3))
         self.browser = self.enterContext(Browser())
-        self.leader = self.cluster.leader()
+        self.leader = leader_of(self.cluster)
         self.node, self.other = [node for node in self.cluster.nodes if node is not self.leader]
         self.browser.open(f"{self.node.url}/#/cluster")
         self.browser.find("h1", "All 3 nodes are healthy")
@@ -50,13 +52,13 @@ class ClusterTest(unittest.TestCase):
         self.leader.stop()
         browser.find(".problems li", f"{self.leader.name} does not answer")
         browser.find("main", "2 can be reached: no other may fail.")
-        leader = self.cluster.leader()
+        leader = leader_of(self.cluster)
         browser.find(f".node[aria-label={leader.name}] .role", "leader")
         browser.find(".event text", f"{leader.name} leads")
         browser.find("#state", "1 warning")
 
-        self.node.kill("httpd")
-        wait_for(lambda: self.node.ask("GET", "/readyz"), "httpd runs again")
+        kill_daemon(self.node, "httpd")
+        self.node.wait_until_ready()
         browser.driver.refresh()
         browser.find(".event text", f"{leader.name} leads")
         self.find_sample(sample)
@@ -95,4 +97,4 @@ class ClusterTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -3,10 +3,10 @@
 
 import json
 import time
-import unittest
 
 from editor_test import EditorTest
-import timing
+from lib.testing import run_tests
+from lib.timing import exceeds
 
 # Records the requests. Pauses of more than a second never end, so nothing that the tests see can depend on them.
 SPY = """
@@ -60,7 +60,7 @@ class CurrentTest(EditorTest):
             self.node.put(f"large/{name}", "")
             begin = time.monotonic()
             self.assertLessEqual(self.browser.driver.execute_async_script(POLLS_UNTIL_ROW, name), 1)
-            self.assertFalse(timing.exceeds(time.monotonic() - begin, 2))
+            self.assertFalse(exceeds(time.monotonic() - begin, 2))
 
         self.node.put("large/0-third", "")
         self.browser.wait(lambda: self.requests("prefix=large/&delimiter"), "the folder is read again")
@@ -101,4 +101,4 @@ class CurrentTest(EditorTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

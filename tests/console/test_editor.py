@@ -2,11 +2,11 @@
 """The editor: changing, saving and undoing, errors, and changes of others."""
 
 import json
-import unittest
 
 from selenium.webdriver.common.keys import Keys
 
 from editor_test import EditorTest
+from lib.testing import run_tests
 
 
 class ValueTest(EditorTest):
@@ -142,4 +142,4 @@ class ValueTest(EditorTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -2,11 +2,11 @@
 """Each write of the console keeps the expiry of a key, unless the user changes it."""
 
 import json
-import unittest
 
 from selenium.webdriver.common.keys import Keys
 
 from editor_test import EditorTest
+from lib.testing import run_tests
 
 # The worst moment: the page has just listed the key, and is about to read its lease.
 DELETE_BEFORE_LEASE_IS_READ = """
@@ -93,4 +93,4 @@ class ExpiryTest(EditorTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

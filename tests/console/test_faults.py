@@ -3,22 +3,23 @@
 
 import json
 import re
-import unittest
 
 from selenium.webdriver.common.keys import Keys
 
 from editor_test import EditorTest
+from lib.testing import run_tests
+from page_test import kill_daemon, leader_of
 
 
 class FaultsTest(EditorTest):
     nodes_count = 3
 
     def versions(self, key):
-        lines = self.cluster.leader().ask("GET", f"/kv?key={key}&versions=true").splitlines()
+        lines = leader_of(self.cluster).ask("GET", f"/kv?key={key}&versions=true").splitlines()
         return [json.loads(line)["value"] for line in lines[:-1]]
 
     def save_while(self, key, node, fault):
-        self.cluster.leader().put(key, "old")
+        leader_of(self.cluster).put(key, "old")
         self.open(f"#/keys/{key}", node)
         self.browser.wait(lambda: self.value() == "old", "the value")
         self.focus_editor()
@@ -32,13 +33,13 @@ class FaultsTest(EditorTest):
         self.browser.wait(lambda: re.search("leads|led by", self.browser.find("#state").text), "a leader")
 
     def test_leader_is_killed(self):
-        leader = self.cluster.leader()
+        leader = leader_of(self.cluster)
         follower = next(node for node in self.cluster.nodes if node is not leader)
-        self.save_while("leader", follower, lambda: leader.kill("raftd"))
+        self.save_while("leader", follower, lambda: kill_daemon(leader, "raftd"))
 
     def test_httpd_of_the_page_is_killed(self):
-        self.save_while("httpd", self.node, lambda: self.node.kill("httpd"))
+        self.save_while("httpd", self.node, lambda: kill_daemon(self.node, "httpd"))
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -4,11 +4,11 @@
 import json
 import pathlib
 import tempfile
-import unittest
 
 from selenium.webdriver.common.keys import Keys
 
 from editor_test import EditorTest
+from lib.testing import run_tests
 
 # Runs the statement before each request for the value of a key.
 BEFORE_READS = """
@@ -201,4 +201,4 @@ class FolderTest(EditorTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -3,10 +3,10 @@
 
 import json
 import subprocess
-import unittest
 
 from selenium.webdriver.common.keys import Keys
 
+from lib.testing import run_tests
 from page_test import PageTest
 
 
@@ -44,4 +44,4 @@ class FrameTest(PageTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -2,10 +2,10 @@
 """Earlier moments: the past of a key and of a folder, versions, and restoring what was deleted."""
 
 import time
-import unittest
 from datetime import datetime, timezone
 
 from editor_test import EditorTest
+from lib.testing import run_tests
 
 
 class HistoryTest(EditorTest):
@@ -106,4 +106,4 @@ class HistoryTest(EditorTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

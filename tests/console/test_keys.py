@@ -2,13 +2,12 @@
 """The tree of keys: finding, deleting and restoring them, whatever their names are."""
 
 import json
-import unittest
 import urllib.parse
 
 from selenium.webdriver.common.keys import Keys
 
 from editor_test import EditorTest
-
+from lib.testing import run_tests
 
 HOSTILE = [b"#%2F, ?b=c&d+e\"'`\\" + b"\n", b"<script>alert(1)</script>", b"..", b"../x", b"//", b"a/", b"a/b",
            b"\0\xff\xfe", "ключ/値".encode(), b"x" * 1012]
@@ -137,4 +136,4 @@ class KeysTest(EditorTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -4,8 +4,8 @@
 import json
 import os
 import time
-import unittest
 
+from lib.testing import run_tests
 from page_test import PageTest
 
 VIEWS = "keys", "keys/app/", "keys/app/1", "changes", "cluster", "locks", "leases", "tokens"
@@ -47,7 +47,7 @@ class LoadTest(PageTest):
         """The CPU time of the daemons until now."""
         total = 0
         for daemon in "httpd", "raftd", "storaged":
-            threads = f"/proc/{self.node.pid_of(daemon)}/task"
+            threads = f"/proc/{self.node.pid(daemon)}/task"
             for thread in os.listdir(threads):
                 with open(f"{threads}/{thread}/schedstat") as stat:
                     total += int(stat.read().split()[0]) / 1e6
@@ -96,4 +96,4 @@ class LoadTest(PageTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -3,9 +3,9 @@
 
 import json
 import subprocess
-import unittest
 from urllib.parse import quote
 
+from lib.testing import run_tests
 from page_test import PageTest
 
 HOSTILE = "../leases/5<img src=x onerror=alert(1)>#%2F"
@@ -96,4 +96,4 @@ class LocksTest(PageTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

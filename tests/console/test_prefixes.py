@@ -2,9 +2,9 @@
 """Tokens that may read only some prefixes."""
 
 import json
-import unittest
 
 from editor_test import EditorTest
+from lib.testing import run_tests
 
 
 class PrefixesTest(EditorTest):
@@ -54,4 +54,4 @@ class PrefixesTest(EditorTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

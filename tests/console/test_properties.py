@@ -8,6 +8,7 @@ import threading
 import unittest
 
 from browser import Browser, WAIT_S
+from lib.testing import run_tests
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROUNDS = 1000
@@ -51,4 +52,4 @@ class PropertiesTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -4,12 +4,12 @@
 import os
 import shutil
 import subprocess
-import unittest
-import urllib.request
 
 from editor_test import EditorTest
-from nodes import wait_for
-from ports import free_port
+from lib.http_client import fetch
+from lib.ports import free_port
+from lib.testing import run_tests
+from lib.timing import wait_for
 
 NGINX = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
 CONFIGURATION = """
@@ -44,12 +44,12 @@ class ProxyTest(EditorTest):
     def setUpClass(cls):
         super().setUpClass()
         cls.port, folder = free_port(), cls.cluster.folder
-        node = f"http://127.0.0.1:{cls.node.port}"
+        node = f"http://{cls.node.http}"
         with open(f"{folder}/nginx.conf", "w") as file:
             file.write(CONFIGURATION.replace("PORT", str(cls.port)).replace("NODE", node))
         nginx = cls.enterClassContext(subprocess.Popen([NGINX, "-p", folder, "-c", "nginx.conf", "-e", "nginx.log"]))
         cls.addClassCleanup(nginx.terminate)
-        wait_for(lambda: urllib.request.urlopen(f"http://127.0.0.1:{cls.port}/readyz").read(), "nginx")
+        wait_for("nginx", lambda: fetch(f"http://127.0.0.1:{cls.port}/readyz"))
 
     def delete_through(self, host, path):
         self.node.put("color", "red")
@@ -90,4 +90,4 @@ class ProxyTest(EditorTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -2,10 +2,10 @@
 """Access tokens: the first one, others with fewer rights, and deleting them. What a token may not read is not shown."""
 
 import json
-import unittest
 import urllib.error
 from urllib.parse import quote
 
+from lib.testing import run_tests
 from page_test import PageTest
 
 
@@ -75,4 +75,4 @@ class TokensTest(PageTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

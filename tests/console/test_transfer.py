@@ -5,10 +5,10 @@ import json
 import os
 import subprocess
 import tempfile
-import unittest
 
 from editor_test import EditorTest
-from nodes import BUILD
+from lib.testing import run_tests
+from page_test import BUILD
 
 NAMES = ("a", "c#,%2F?", "<img src=x>", "folder/", "ü\n\"")
 
@@ -142,4 +142,4 @@ class TransferTest(EditorTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -5,16 +5,14 @@ usage: compose.py BUILD
 """
 import json
 import os
-import pathlib
 import re
 import subprocess
 import sys
 
-from probing import request, wait_for
+from lib.http_client import request
+from lib.timing import wait_for
+from programs import install
 from sandbox import INSIDE, SOURCE, Container, Host, Mount, Network
-
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "programs"))
-import install  # noqa: E402
 
 # A setting that is missing here would not be tested.
 APPLIED = {"command", "depends_on", "entrypoint", "environment", "healthcheck", "hostname", "ports", "read_only",

@@ -4,14 +4,12 @@ import contextlib
 import json
 import os
 import pathlib
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "programs"))
-import apiserver  # noqa: E402
-import harness  # noqa: E402
-import install  # noqa: E402
-from harness import call, servers, stores  # noqa: E402
+from lib.cluster import Cluster, one_host
+from lib.timing import wait_for
+from programs import apiserver, harness, install
+from programs.harness import call
 
 CHART = pathlib.Path(__file__).resolve().parents[2] / "deploy/helm"
 NAMESPACE = "restricted"
@@ -71,19 +69,18 @@ def write_kubeconfig(api, folder):
 @contextlib.contextmanager
 def running(folder, build, *controllers):
     """The namespace of kubectl and helm enforces the restricted Pod Security level."""
-    with stores.running(stores.Conure(folder, build)) as store:
-        store.urls = [f"http://{store.address}"]
-        with stores.running(apiserver.ApiServer(folder, store)) as api:
-            servers.wait_for("kube-apiserver is ready", lambda: api.text("GET", "/readyz"))
+    with Cluster(build, hosts=one_host(1)) as store:
+        with apiserver.ApiServer(store) as api:
+            wait_for("kube-apiserver is ready", lambda: api.text("GET", "/readyz"))
             kubeconfig = write_kubeconfig(api, folder)
             api.request("POST", "/api/v1/namespaces", {
                 "metadata": {"name": NAMESPACE, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}})
             api.request("POST", f"{CORE}/serviceaccounts", {"metadata": {"name": "default"}})
             create(MONITORS)
-            with harness.background(folder, "controllers", "kube-controller-manager", f"--kubeconfig={kubeconfig}",
-                                    "--leader-elect=false", "--secure-port=0",
-                                    f"--controllers={','.join(controllers)}"):
-                servers.wait_for("ServiceMonitors are served", lambda: get("servicemonitors"))
+            with harness.Program("controllers", "kube-controller-manager", f"--kubeconfig={kubeconfig}",
+                                 "--leader-elect=false", "--secure-port=0",
+                                 f"--controllers={','.join(controllers)}"):
+                wait_for("ServiceMonitors are served", lambda: get("servicemonitors"))
                 yield api
 
 

@@ -12,7 +12,8 @@ import sys
 import tempfile
 
 import control_plane
-from control_plane import call, get, helm, kubectl, secret, servers, upgrade
+from control_plane import call, get, helm, kubectl, secret, upgrade
+from lib.timing import wait_for
 
 ALL_OPTIONS = [
     "replicas=5", "tls.clientAuth=true", "etcd.enabled=true", "backup.enabled=true", "backup.className=slow",
@@ -81,14 +82,14 @@ def test_admission():
     for release, values in INSTALLATIONS.items():
         helm("install", release, *values)
         count = of_release("statefulsets", release)[0]["spec"]["replicas"]
-        servers.wait_for(f"the pods of {release} are admitted", lambda: len(of_release("pods", release)) == count)
+        wait_for(f"the pods of {release} are admitted", lambda: len(of_release("pods", release)) == count)
     assert not secrets("own") and list(secrets("plain")) == ["plain-conuredb-auth"]
     flags = pod_template("all")["spec"]["containers"][0]["args"]
     assert flags == ["--etcd-processes=2", "--etcd-trust-client-ca=true", "--follower-mode=forward",
                      "--value-bytes-max=16777216"], flags
     yield f"the pods of {len(INSTALLATIONS)} installations are admitted"
     helm("install", "bad", "securityContext.allowPrivilegeEscalation=true")
-    servers.wait_for("a refusal", lambda: 'violates PodSecurity \\"restricted' in json.dumps(
+    wait_for("a refusal", lambda: 'violates PodSecurity \\"restricted' in json.dumps(
         get("events", "--field-selector=involvedObject.name=bad-conuredb")))
     assert not of_release("pods", "bad")
     yield "a pod that may gain privileges is not"

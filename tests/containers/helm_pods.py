@@ -22,8 +22,11 @@ import time
 
 import control_plane
 import sandbox
-from control_plane import NAMESPACE, call, get, helm, install, kubectl, secret, servers, upgrade
+from control_plane import NAMESPACE, call, get, helm, kubectl, secret, upgrade
 from kubelet import Kubelet
+from lib.http_client import figures
+from lib.timing import wait_for
+from programs import install
 
 CONTROLLERS = "statefulset", "endpoint", "disruption", "pvc-protection"
 WRITES_PER_STEP = 20
@@ -85,7 +88,7 @@ class Release:
             assert not self.kubelet.failures, "\n".join(self.kubelet.failures)
             time.sleep(0.3)
             return is_true()
-        return servers.wait_for(what, checked)
+        return wait_for(what, checked)
 
     def pod(self, number):
         return self.kubelet.pods[f"{self.name}-{number}"]
@@ -215,7 +218,7 @@ def scrape(release):
     client = Client(release.kubelet.network.folder, tls["serverName"], value(endpoint["authorization"]["credentials"]),
                     value(tls["ca"]["secret"]),
                     {"tls.crt": value(tls["cert"]["secret"]), "tls.key": value(tls["keySecret"])})
-    return [servers.figures(client.request(each["ip"], "GET", "/metrics", host=each["ip"]))
+    return [figures(client.request(each["ip"], "GET", "/metrics", host=each["ip"]))
             for each in release.kubelet.endpoints[service["metadata"]["name"]]]
 
 

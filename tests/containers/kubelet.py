@@ -19,7 +19,8 @@ import time
 import traceback
 
 import sandbox
-from control_plane import CORE, NAMESPACE, apiserver
+from control_plane import CORE, NAMESPACE
+from programs import apiserver
 
 PERIOD_S = 0.25
 DELAY_S = 1, 12

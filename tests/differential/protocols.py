@@ -7,9 +7,10 @@ import socket
 
 import grpc
 
-import etcd_clients
-from etcd_clients import METHODS, TIMEOUT_S, TYPES
 from fields import mapped
+from lib import etcd_clients
+from lib.etcd_clients import METHODS, TIMEOUT_S
+from lib.etcd_messages import TYPES
 
 
 def from_protobuf(message):
@@ -58,7 +59,7 @@ class Json:
         self.address, self.connection = address, http.client.HTTPConnection(address, timeout=TIMEOUT_S)
 
     def call(self, name, /, **fields):
-        self.connection.request("POST", f"/v3/{METHODS[name][1]}", to_json(fields), self.headers)
+        self.connection.request("POST", METHODS[name][1], to_json(fields), self.headers)
         response = self.connection.getresponse()
         body = from_json(response.read())
         if response.status != 200:

@@ -5,22 +5,19 @@ import collections
 import functools
 import json
 import os
-import pathlib
 import random
 import shutil
-import signal
 import sys
-import tempfile
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[1] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
-import users  # noqa: E402
-from comparison import compare  # noqa: E402
-from fields import abridged  # noqa: E402
-from generator import Generator  # noqa: E402
-from protocols import Grpc, Json  # noqa: E402
-from shrink import shrink  # noqa: E402
+import users
+from comparison import compare
+from fields import abridged
+from generator import Generator
+from lib.cluster import Cluster
+from lib.http_client import fetch
+from lib.node import STABLE_LEADER, EtcdNode
+from protocols import Grpc, Json
+from shrink import shrink
 
 SKIPPED = 77
 LENGTH = 100  # of a sequence
@@ -42,7 +39,7 @@ def report(kind, seed, occurrences, difference):
 def run(etcd, cluster, options):
     def compare_at(seed, counts, steps):
         protocol, role = ROUTES[seed % len(ROUTES)]
-        addresses = etcd.address, cluster.addresses[leader() - (role == "follower")]
+        addresses = etcd.etcd, cluster.addresses[leader() - (role == "follower")]
         clients = [{user: protocol(address, token) for user, token in tokens.items()}
                    for address, tokens in zip(addresses, logins)]
         return compare(clients, tuple(map(int, version.split("."))), counts, steps)
@@ -52,9 +49,9 @@ def run(etcd, cluster, options):
         return next(i for i, status in enumerate(statuses) if status["leader"] == status["header"]["member_id"])
 
     logins = [users.enable(address) if options.users else {"root": None}
-              for address in (etcd.address, cluster.addresses[0])]
+              for address in (etcd.etcd, cluster.addresses[0])]
     generator = users.Generator if options.users else Generator
-    version = json.loads(servers.fetch(f"http://{etcd.address}/version"))["etcdserver"]
+    version = json.loads(fetch(f"http://{etcd.etcd}/version"))["etcdserver"]
     print(f"seed {options.seed}, etcd {version}", flush=True)
     by_kind, counts = collections.defaultdict(dict), collections.Counter()
     for seed, _ in enumerate(range(0, options.steps, LENGTH), options.seed):
@@ -85,11 +82,8 @@ def main():
     if not shutil.which("etcd"):
         print("skipped: etcd is not on the PATH; sh deploy/packages.sh etcd installs it")
         return SKIPPED
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
-    with tempfile.TemporaryDirectory(prefix="conure-differential-") as folder:
-        with stores.running(stores.Etcd(folder)) as etcd:
-            with stores.running(stores.ConureCluster(folder, options.build, flags=stores.STABLE_LEADER)) as cluster:
-                return run(etcd, cluster, options)
+    with EtcdNode() as etcd, Cluster(options.build, *STABLE_LEADER) as cluster:
+        return run(etcd, cluster, options)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Sequences with auth enabled. The field "as" of a request names its user; without it, root sends the request."""
+
 import generator
-from etcd_clients import METHODS
 from fields import covers
 from generator import EVERYTHING, KEYS, LEASES
 from protocols import Grpc
@@ -10,13 +10,6 @@ USERS, ROLES = ["alice", "bob"], ["first", "second", "third"]
 DECIDED = ["Range", "Put", "DeleteRange", "Txn", "Watch", "LeaseRevoke", "LeaseTimeToLive", "LeaseKeepAlive",
            "AuthRoleGet"]
 SPARE = "carol"  # is added and deleted, and sends nothing
-METHODS.update({f"Auth{name}": (f"Auth/{name}", f"auth/{path}") for name, path in {
-    "UserAdd": "user/add", "UserGet": "user/get", "UserList": "user/list", "UserDelete": "user/delete",
-    "UserGrantRole": "user/grant", "UserRevokeRole": "user/revoke", "RoleAdd": "role/add", "RoleGet": "role/get",
-    "RoleList": "role/list", "RoleDelete": "role/delete", "RoleGrantPermission": "role/grant",
-    "RoleRevokePermission": "role/revoke"}.items()})
-METHODS.update(AuthEnable=("Auth/AuthEnable", None), Authenticate=("Auth/Authenticate", None),
-               Status=("Maintenance/Status", "maintenance/status"))
 # A grant replaces the type of an earlier one for the same keys.
 REVOKING = {"AuthUserRevokeRole", "AuthRoleDelete", "AuthRoleRevokePermission", "AuthRoleGrantPermission"}
 

@@ -23,16 +23,14 @@ import uuid
 
 import requests
 
+from lib.cluster import Cluster
+from lib.timing import PATIENCE_S, wait_for
+from programs import install
+from programs.harness import equal
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/programs"), str(ROOT / "tests/lib")]
-import install  # noqa: E402
-import stores  # noqa: E402
-from harness import equal  # noqa: E402
-from timing import PATIENCE_S  # noqa: E402
 
 EXAMPLES, OPENAPI = ROOT / "deploy/docs/examples", ROOT / "httpd/api/openapi.json"
-stores.servers.READY_S = PATIENCE_S
-wait_for = stores.servers.wait_for
 
 
 class Program:
@@ -80,7 +78,7 @@ class World(contextlib.ExitStack):
     def __init__(self, cluster, command):
         super().__init__()
         self.cluster, self.command = cluster, command
-        self.urls = [f"http://{address}" for address in cluster.http]
+        self.urls = [node.url for node in cluster.nodes]
 
     def start(self, name, *arguments, servers=None):
         """By default, the program first connects to the leader."""
@@ -256,7 +254,7 @@ def streamed_fetch(world):
 
 
 def run(build, folder, command, *more):
-    with stores.running(stores.ConureCluster(folder, build, flags=["--history=256KiB"])) as cluster:
+    with Cluster(build, "--history=256KiB") as cluster:
         for test in (cached_config, compare_and_swap, lost_response, lock, lost_lock, *more):
             with World(cluster, command) as world:
                 test(world)
@@ -265,7 +263,7 @@ def run(build, folder, command, *more):
 
 def python(build, folder):
     sources = "".join(path.read_text() for path in EXAMPLES.glob("*.py"))
-    for excerpt in re.findall(r"```python\n(.*?)```", (EXAMPLES.parent / "clients.md").read_text(), re.S):
+    for excerpt in re.findall(r"```python\n(.*?)```", (EXAMPLES.parent / "api-clients.md").read_text(), re.S):
         assert textwrap.indent(excerpt, "    ") in sources, f"no example contains:\n{excerpt}"
     run(build, folder, lambda name: [sys.executable, "-B", EXAMPLES / f"{name}.py"])
 
@@ -297,7 +295,6 @@ def openapi(build, folder):
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     with tempfile.TemporaryDirectory(prefix="conure-clients-") as temporary:
         {"python": python, "typescript": typescript, "openapi": openapi}[sys.argv[2]](
             os.path.abspath(sys.argv[1]), os.path.realpath(temporary))

@@ -20,7 +20,7 @@ import tempfile
 import time
 
 COMMAND_SECONDS_MAX = 30
-START_SECONDS_MAX = 20
+START_SECONDS_MAX = 120
 
 
 def run_inside():

@@ -5,8 +5,6 @@ usage: move_back.py BUILD
 
 Only the example's addresses, member names and data directory are replaced, by those of the test's members.
 """
-import base64
-import json
 import os
 import pathlib
 import re
@@ -15,13 +13,13 @@ import subprocess
 import sys
 import tempfile
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(SOURCE / "tests" / folder) for folder in ("bench", "lib")]
-import pki  # noqa: E402
-import servers  # noqa: E402
-import stores  # noqa: E402
+from lib.cluster import HOSTS, Cluster, EtcdCluster
+from lib.pki import Pki
+from lib.ports import free_ports
+from lib.timing import wait_for
 
-HOSTS = stores.Cluster.HOSTS
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+
 MEMBERS = range(len(HOSTS))
 
 
@@ -46,34 +44,27 @@ def shell(commands: str) -> str:
     return subprocess.run(["sh", "-ec", commands], stdout=subprocess.PIPE, text=True, timeout=300, check=True).stdout
 
 
-def call(cluster: stores.Cluster, member: int, path: str, **fields: bytes) -> dict:
-    body = json.dumps({name: base64.b64encode(value).decode() for name, value in fields.items()})
-    return json.loads(servers.fetch(f"{cluster.urls[member]}/v3/{path}", body.encode()))
+def put(cluster: Cluster, member: int, key: bytes) -> None:
+    wait_for("a write", lambda: cluster.nodes[member].v3("kv/put", key=key, value=key))
 
 
-def put(cluster: stores.Cluster, member: int, key: bytes) -> None:
-    servers.wait_for("a write", lambda: call(cluster, member, "kv/put", key=key, value=key))
+def read_all(cluster: Cluster, member: int) -> list[dict]:
+    return wait_for("a read", lambda: cluster.nodes[member].v3("kv/range", key=b"\0", range_end=b"\0")["kvs"])
 
 
-def read_all(cluster: stores.Cluster, member: int) -> list[dict]:
-    return servers.wait_for("a read", lambda: call(cluster, member, "kv/range", key=b"\0", range_end=b"\0"))["kvs"]
-
-
-def change_etcd_port(conure: stores.Cluster, port: int) -> None:
+def change_etcd_port(conure: Cluster, port: int) -> None:
     for node in MEMBERS:
-        old, new = conure.addresses[node], f"{HOSTS[node]}:{port}"
-        conure.commands[node] = [word.replace(old, new) for word in conure.commands[node]]
-        conure.urls[node] = f"https://{new}"
+        conure.nodes[node].etcd = f"{HOSTS[node]}:{port}"
         conure.restart(node)
 
 
-def knows_client_urls(etcd: stores.Cluster, member: int) -> bool:
-    return all(each.get("clientURLs") for each in etcd.post(member, "cluster/member/list")["members"])
+def knows_client_urls(etcd: Cluster, member: int) -> bool:
+    return all(each.get("clientURLs") for each in etcd.nodes[member].v3("cluster/member/list")["members"])
 
 
-def check_one_cluster(etcd: stores.Cluster, listing: str, keys: list[dict]) -> None:
+def check_one_cluster(etcd: Cluster, listing: str, keys: list[dict]) -> None:
     for member in MEMBERS:
-        assert listing.count(f"started, n{member}, http://{etcd.peers[member]}") == len(MEMBERS), listing
+        assert listing.count(f"started, n{member}, http://{etcd.nodes[member].raft}") == len(MEMBERS), listing
         assert read_all(etcd, member) == keys
     for member in MEMBERS:
         put(etcd, member, b"after %d" % member)
@@ -82,28 +73,28 @@ def check_one_cluster(etcd: stores.Cluster, listing: str, keys: list[dict]) -> N
 
 
 def move(build: str, folder: str) -> None:
-    certificates = pki.Pki(folder, HOSTS + ["127.0.0.1"])
+    certificates = Pki(folder, HOSTS + ["127.0.0.1"])
     for name, path in ("ca.pem", certificates.ca), ("client.pem", certificates.cert), ("client.key", certificates.key):
         os.symlink(path, name)
-    *ports, hidden_port = servers.free_ports(4)
+    *ports, hidden_port = free_ports(4)
     save, restore, verify = manual_blocks({"2379": ports[0], "2380": ports[1], "12379": hidden_port})
     exports = save.splitlines()[0] + "\n"
-    with stores.running(stores.EtcdCluster(folder, None, certificates, ports)) as etcd:
+    with EtcdCluster(None, pki=certificates, ports=ports) as etcd:
         put(etcd, 0, b"from etcd")
         shell(f"{exports}etcdctl --endpoints {etcd.urls[0]} snapshot save etcd.db")
         for member in MEMBERS:
             etcd.kill(member)
-        with stores.running(stores.ConureCluster(folder, build, certificates, ports, "etcd.db")) as conure:
+        with Cluster(build, pki=certificates, ports=ports, snapshot="etcd.db") as conure:
             put(conure, 2, b"from ConureDB")
             keys = read_all(conure, 2)
             assert len(keys) == 2
             change_etcd_port(conure, hidden_port)
             shell(save)
         for member in MEMBERS:
-            shell(exports + for_member(restore, member, f"{etcd.folder}/n{member}"))
+            shell(exports + for_member(restore, member, str(etcd.nodes[member].data)))
         for member in MEMBERS:
             etcd.revive(member)
-        servers.wait_for("the members have started", lambda: all(knows_client_urls(etcd, each) for each in MEMBERS))
+        wait_for("the members have started", lambda: all(knows_client_urls(etcd, each) for each in MEMBERS))
         check_one_cluster(etcd, shell(exports + verify), keys)
 
 

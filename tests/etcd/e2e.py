@@ -10,9 +10,9 @@ import subprocess
 import sys
 import tempfile
 
+from programs import install
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "programs"))
-import install  # noqa: E402
 
 SOURCES = pathlib.Path("/usr/share/gocode/src/go.etcd.io/etcd")
 NAMES = "^TestCtlV3(Auth|User|Role|Snapshot|Member)|^TestV3CurlAuth|^TestIssue6361"

@@ -11,11 +11,9 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import urllib.request
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[1] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
+from lib.node import EtcdNode, Node
+from lib.timing import wait_for
 
 ALL = {"key": b"\0", "range_end": b"\0"}
 ETCDUTL = shutil.which("etcdutl") or "etcdctl"
@@ -34,36 +32,18 @@ def contains(text, part):
 
 # ---- servers ----
 
-class Node(servers.Server):
-    def __init__(self, snapshot=None, *flags):
-        self.name, self.snapshot, self.flags = f"{type(self).__name__}{next(NUMBERS)}", snapshot, flags
-        self.address, self.peer, self.http = (f"127.0.0.1:{port}" for port in servers.free_ports(3))
-        self.data, self.headers = f"{self.name}/data", {}
-        super().__init__(".", 1, None)
-
-    def __enter__(self):
-        self.running = stores.running(self)
-        try:
-            servers.wait_for(self.name, lambda: servers.fetch(f"http://{self.address}/health"))
-        except BaseException:
-            with self.running:
-                raise
-        return self.running.__enter__()
-
-    def __exit__(self, *exception):
-        return self.running.__exit__(*exception)
+class Store:
+    """What the tests do to a node of either kind."""
+    headers = None
 
     def open(self, path, **message):
-        body = json.dumps(message, default=lambda data: base64.b64encode(data).decode()).encode()
-        request = urllib.request.Request(f"http://{self.address}/v3/{path}", body, self.headers)
-        return urllib.request.urlopen(request, timeout=300)
+        return self.open_v3(path, self.headers, **message)
 
     def call(self, path, **message):
-        with self.open(path, **message) as response:
-            return json.load(response)
+        return self.v3(path, self.headers, **message)
 
     def control(self, *arguments, fails=False):
-        return run("etcdctl", f"--endpoints={self.address}", "--dial-timeout=60s", "--command-timeout=300s",
+        return run("etcdctl", f"--endpoints={self.etcd}", "--dial-timeout=60s", "--command-timeout=300s",
                    *arguments, fails=fails)
 
     def save(self, *flags):
@@ -94,30 +74,24 @@ class Node(servers.Server):
                  for name in self.call("auth/role/list")["roles"]})
 
 
-class Etcd(Node):
-    def start(self):
-        member = (f"--data-dir={self.data}", f"--initial-cluster=default=http://{self.peer}",
-                  f"--initial-advertise-peer-urls=http://{self.peer}")
-        if self.snapshot:
-            run(ETCDUTL, "snapshot", "status", self.snapshot)  # runs bbolt's check of all pages
-            run(ETCDUTL, "snapshot", "restore", self.snapshot, *member)
-        self.spawn("etcd", *member, f"--listen-peer-urls=http://{self.peer}", "--bcrypt-cost=4",
-                   f"--listen-client-urls=http://{self.address}", f"--advertise-client-urls=http://{self.address}",
-                   "--heartbeat-interval=10", "--election-timeout=100", *self.flags)
+class Etcd(Store, EtcdNode):
+    def __init__(self, snapshot=None):
+        super().__init__("--bcrypt-cost=4", "--heartbeat-interval=10", "--election-timeout=100")
+        if snapshot:
+            run(ETCDUTL, "snapshot", "status", snapshot)  # runs bbolt's check of all pages
+            self.restore(snapshot, ETCDUTL)
 
 
-class Conure(Node):
-    def start(self):
-        if self.snapshot:
-            self.output = run("conure-launch", "restore", self.snapshot, f"--data-dir={self.data}")
+class Conure(Store, Node):
+    def __init__(self, snapshot=None):
+        super().__init__(BUILD)
+        if snapshot:
+            self.report = self.restore(snapshot)
             run("conure-storaged", "--check", f"{self.data}/store/conure.db")
-        self.spawn("conure-launch", f"--data-dir={self.data}", f"--raft-addr={self.peer}", f"--http-addr={self.http}",
-                   f"--etcd-addr={self.address}")
 
     def token(self, name, *rights):
         """Returns the flag of etcdctl."""
-        output = run("conure-repl", f"--data-dir={self.data}", "token", "create", name, *rights)
-        return f"--user={name}:" + next(word for word in output.split() if word.startswith("conure_"))[-43:]
+        return f"--user={name}:" + self.shell("token", "create", name, *rights)[-43:]
 
 
 # ---- random stores ----
@@ -144,18 +118,18 @@ def test_round_trip(rng, rounds):
         change(etcd, rng, rounds)
         state, seen, snapshot = etcd.state(), etcd.revision(), etcd.save()
     with Conure(snapshot) as conure:
-        contains(conure.output, f"as of revision {seen}.")
-        contains(conure.output, "Authentication is off")
-        assert "Warning" not in conure.output and conure.state() == state
+        contains(conure.report, f"as of revision {seen}.")
+        contains(conure.report, "Authentication is off")
+        assert "Warning" not in conure.report and conure.state() == state
         conure.call("kv/put", key=b"new")
         assert conure.watch(seen + 1)["events"] == [{"kv": conure.call("kv/range", key=b"new")["kvs"][0]}]
         assert "compact_revision" in conure.watch(seen) and "compact_revision" in conure.watch(seen + 2)
         conure.call("lease/revoke", ID=max(state[1], key=lambda lease: len(state[1][lease][1])))
         change(conure, rng, rounds // 4)
         for _ in range(6):  # abandoned downloads leave nothing open
-            servers.wait_for("a download begins", lambda: conure.open("maintenance/snapshot")).close()
+            wait_for("a download begins", lambda: conure.open("maintenance/snapshot")).close()
         state = conure.state()
-        with servers.wait_for("a download begins", lambda: conure.open("maintenance/snapshot")) as lines:
+        with wait_for("a download begins", lambda: conure.open("maintenance/snapshot")) as lines:
             conure.call("kv/deleterange", **ALL)
             parts = [json.loads(line)["result"] for line in lines]
         blobs = [base64.b64decode(part["blob"]) for part in parts]
@@ -198,14 +172,14 @@ def test_users(rng):
 
 def test_tokens():
     with Conure() as conure:
-        run("conure-repl", f"--data-dir={conure.data}", "put", "native", "value", "--ttl=1h")
+        conure.shell("put", "native", "value", "--ttl=1h")
         state = conure.state()
         user = conure.token("backup", "--cluster", "--read=")
         partial = conure.token("partial", "--cluster", "--read=a")
         contains(conure.control(partial, "snapshot", "save", "no.db", fails=True), "permission denied")
         snapshot = conure.save(user)
         assert b"confState{}" in pathlib.Path(snapshot).read_bytes(), "etcd 3.6 cannot detect the storage version"
-        contains(pathlib.Path(conure.folder, "log0").read_text(), "snapshot_without_auth")
+        contains(conure.output(), "snapshot_without_auth")
     with Conure(snapshot) as conure:
         contains(conure.control("get", "native", fails=True), "user name is empty")
         contains(conure.control(user, "get", "native"), "value")
@@ -242,10 +216,10 @@ def test_refusals():
                             (good[:32] + b"\xff" + good[33:], "meta page")):
         pathlib.Path("bad.db").write_bytes(content)
         refuses("bad.db", reason)
-    contains(run("conure-launch", "--data-dir=old", f"--raft-addr={etcd.peer}", f"--http-addr={etcd.http}",
+    contains(run("conure-launch", "--data-dir=old", f"--raft-addr={etcd.raft}", f"--http-addr={etcd.http}",
                  fails=True), "conure-launch restore etcd.db")
     with Conure("old/member/snap/db") as conure:
-        contains(conure.output, "only in etcd's WAL")
+        contains(conure.report, "only in etcd's WAL")
         assert conure.state() == state
         contains(run("conure-repl", f"--data-dir={conure.data}", "import", snapshot, fails=True),
                  "conure-launch restore")
@@ -266,6 +240,7 @@ def test_remaining_ttl():
 
 
 def main():
+    global BUILD
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=os.path.abspath, help="the folder with the programs")
     parser.add_argument("--long", action="store_true", help="more and larger stores")
@@ -274,7 +249,8 @@ def main():
     if not shutil.which("etcd"):
         print("skipped: etcd is not on the PATH; sh deploy/packages.sh etcd installs it")
         sys.exit(77)
-    os.environ["PATH"] = f"{options.build}:{os.environ['PATH']}"
+    BUILD = options.build
+    os.environ["PATH"] = f"{BUILD}:{os.environ['PATH']}"
     print(f"--seed {options.seed}", flush=True)
     rng = random.Random(options.seed)
     with tempfile.TemporaryDirectory(prefix="conure-snapshots-") as folder:

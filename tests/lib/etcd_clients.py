@@ -1,28 +1,48 @@
 """Clients of etcd's API with the same interface for gRPC and JSON, and a relay that makes them read slowly."""
 import contextlib
 import http.client
-import pathlib
 import socket
-import sys
 import threading
 
 import grpc
 from google.protobuf import json_format
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "unit/httpd/etcd"))
-import messages  # noqa: E402
+from lib.etcd_messages import TYPES
 
-TYPES = messages.load_messages()
 TIMEOUT_S = 120
+# For each service, its methods as NAME:PATH_FOR_JSON.
+SERVICES = {
+    "etcdserverpb.KV": "Range:kv/range RangeStream: Put:kv/put Txn:kv/txn DeleteRange:kv/deleterange "
+                       "Compact:kv/compaction",
+    "etcdserverpb.Watch": "Watch:watch",
+    "etcdserverpb.Lease": "LeaseGrant:lease/grant LeaseRevoke:lease/revoke LeaseKeepAlive:lease/keepalive "
+                          "LeaseTimeToLive:lease/timetolive LeaseLeases:lease/leases",
+    "etcdserverpb.Cluster": "MemberList:cluster/member/list MemberAdd:cluster/member/add "
+                            "MemberRemove:cluster/member/remove MemberUpdate:cluster/member/update "
+                            "MemberPromote:cluster/member/promote",
+    "etcdserverpb.Maintenance": "Status:maintenance/status Alarm:maintenance/alarm Defragment:maintenance/defragment "
+                                "Hash: HashKV:maintenance/hash Snapshot:maintenance/snapshot "
+                                "MoveLeader:maintenance/transfer-leadership",
+    "etcdserverpb.Auth": "Authenticate:auth/authenticate AuthStatus:auth/status AuthEnable:auth/enable "
+                         "AuthDisable:auth/disable UserAdd:auth/user/add UserGet:auth/user/get UserList:auth/user/list "
+                         "UserDelete:auth/user/delete UserChangePassword:auth/user/changepw "
+                         "UserGrantRole:auth/user/grant UserRevokeRole:auth/user/revoke RoleAdd:auth/role/add "
+                         "RoleGet:auth/role/get RoleList:auth/role/list RoleDelete:auth/role/delete "
+                         "RoleGrantPermission:auth/role/grant RoleRevokePermission:auth/role/revoke",
+    "v3lockpb.Lock": "Lock:lock/lock Unlock:lock/unlock",
+    "v3electionpb.Election": "Campaign:election/campaign Proclaim:election/proclaim Leader:election/leader "
+                             "Resign:election/resign Observe:election/observe",
+}
+
+
+def message_name(method):
+    """Without "Request" or "Response"."""
+    return "Compaction" if method == "Compact" else "Auth" * method.startswith(("User", "Role")) + method
+
+
 # By the name of their messages: the paths for gRPC and for JSON.
-METHODS = {"Range": ("KV/Range", "kv/range"), "Put": ("KV/Put", "kv/put"), "Txn": ("KV/Txn", "kv/txn"),
-           "DeleteRange": ("KV/DeleteRange", "kv/deleterange"), "Compaction": ("KV/Compact", "kv/compaction"),
-           "LeaseRevoke": ("Lease/LeaseRevoke", "lease/revoke"),
-           "LeaseKeepAlive": ("Lease/LeaseKeepAlive", "lease/keepalive"),
-           "LeaseTimeToLive": ("Lease/LeaseTimeToLive", "lease/timetolive"),
-           "LeaseGrant": ("Lease/LeaseGrant", "lease/grant"), "LeaseLeases": ("Lease/LeaseLeases", "lease/leases"),
-           "Campaign": ("Election/Campaign", "election/campaign"), "Leader": ("Election/Leader", "election/leader"),
-           "Proclaim": ("Election/Proclaim", "election/proclaim")}
+METHODS = {message_name(method): (f"/{service}/{method}", path and f"/v3/{path}") for service, row in SERVICES.items()
+           for method, path in (word.split(":") for word in row.split())}
 
 
 def prefix(key, **options):
@@ -39,9 +59,7 @@ class Grpc:
         self.options = {"timeout": timeout, "metadata": [("token", token)] if token else []}
 
     def start(self, name, /, **fields):
-        package = "v3electionpb" if METHODS[name][0].startswith("Election/") else "etcdserverpb"
-        method = self.channel.unary_unary(f"/{package}.{METHODS[name][0]}", None,
-                                          TYPES[f"{name}Response"].FromString)
+        method = self.channel.unary_unary(METHODS[name][0], None, TYPES[f"{name}Response"].FromString)
         return method.future(TYPES[f"{name}Request"](**fields).SerializeToString(), **self.options)
 
     def call(self, name, /, **fields):
@@ -50,8 +68,7 @@ class Grpc:
 
 class RangeStream(Grpc):
     def parts(self, **fields):
-        method = self.channel.unary_stream("/etcdserverpb.KV/RangeStream", None,
-                                           TYPES["RangeStreamResponse"].FromString)
+        method = self.channel.unary_stream(METHODS["RangeStream"][0], None, TYPES["RangeStreamResponse"].FromString)
         return method(TYPES["RangeRequest"](**fields).SerializeToString(), **self.options)
 
     def call(self, name, /, **fields):
@@ -83,7 +100,7 @@ class Json:
     def call(self, name, /, **fields):
         body = json_format.MessageToJson(TYPES[f"{name}Request"](**fields), preserving_proto_field_name=True)
         with contextlib.closing(http.client.HTTPConnection(self.address, timeout=self.timeout)) as connection:
-            connection.request("POST", f"/v3/{METHODS[name][1]}", body, self.headers)
+            connection.request("POST", METHODS[name][1], body, self.headers)
             response = connection.getresponse()
             text = response.read()
         assert response.status == 200, text

@@ -1,7 +1,22 @@
 """A CA with certificates for servers and a client, like those that kubeadm makes for etcd."""
 import ssl
 import subprocess
+import tempfile
 import urllib.request
+
+
+def issue(folder, name, *options):
+    """Returns the files of a certificate and its key. It is self-signed unless the options of openssl name a CA."""
+    cert, key = f"{folder}/{name}.pem", f"{folder}/{name}.key"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                    "-keyout", key, "-out", cert, "-subj", f"/CN={name}", *options], check=True, capture_output=True)
+    return cert, key
+
+
+def self_signed(folder, *options):
+    """The settings of a node that serves HTTPS."""
+    folder = tempfile.mkdtemp(dir=folder)  # apart from the data
+    return dict(zip(("tls_cert", "tls_key"), issue(folder, "node", *options)))
 
 
 class Pki:
@@ -19,8 +34,9 @@ class Pki:
         urllib.request.install_opener(urllib.request.build_opener(urllib.request.HTTPSHandler(context=context)))
 
     def issue(self, name, *options):
-        cert, key = f"{self.folder}/{name}.pem", f"{self.folder}/{name}.key"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                        "-keyout", key, "-out", cert, "-subj", f"/CN={name}", *options],
-                       check=True, capture_output=True)
-        return cert, key
+        return issue(self.folder, name, *options)
+
+    def settings(self):
+        """Those of a node whose clients need mTLS."""
+        return {"tls_cert": self.server_cert, "tls_key": self.server_key, "tls_ca": self.ca, "tls_client_ca": self.ca,
+                "etcd_trust_client_ca": "true"}

@@ -26,3 +26,15 @@ def free_port():
         port = random.randrange(10000, first if first > 12000 else 32768)
         if reserve(port):
             return port
+
+
+def free_ports(count):
+    return [free_port() for _ in range(count)]
+
+
+def free_address():
+    return f"127.0.0.1:{free_port()}"
+
+
+def port_of(address):
+    return int(address.rsplit(":", 1)[1])

@@ -12,12 +12,12 @@ import json
 import os
 import re
 import shutil
-import ssl
 import subprocess
 import sys
 import tempfile
-import time
-import urllib.request
+
+from lib.node import Node
+from lib.pki import self_signed
 
 INTERVAL_S = 5  # as in record.py
 
@@ -57,34 +57,12 @@ INVENTED = {
 def metrics_of_a_node(build):
     """The names in /metrics, with TLS, etcd_addr and a continuous backup, because some metrics exist only then."""
     with tempfile.TemporaryDirectory() as folder:
-        port = 18790
         os.mkdir(f"{folder}/backup")
-        os.mkdir(f"{folder}/tls")
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                        "-subj", "/CN=localhost", "-days", "2", "-keyout", f"{folder}/tls/key.pem", "-out",
-                        f"{folder}/tls/cert.pem"], check=True, stderr=subprocess.DEVNULL)
-        launcher = subprocess.Popen(
-            [f"{build}/conure-launch", "--data-dir", f"{folder}/data", "--http-addr", f"127.0.0.1:{port}", "--raft-addr",
-             f"127.0.0.1:{port + 1}", "--backup-dir", f"{folder}/backup", "--tls-cert", f"{folder}/tls/cert.pem", "--tls-key",
-             f"{folder}/tls/key.pem", "--etcd-addr", f"127.0.0.1:{port + 2}"], stderr=subprocess.PIPE, text=True)
-        try:
-            context = ssl._create_unverified_context()
-            until = time.monotonic() + 30
-            while True:
-                try:
-                    url = f"https://127.0.0.1:{port}/metrics"
-                    text = urllib.request.urlopen(url, timeout=5, context=context).read().decode()
-                    if "conure_store_" in text and "conure_raft_" in text and "conure_backup_" in text:
-                        return set(re.findall(r"^# HELP (\w+)", text, re.M))
-                except OSError:
-                    pass
-                if time.monotonic() > until:
-                    launcher.terminate()
-                    sys.exit(f"the node does not start:\n{launcher.communicate()[0]}")
-                time.sleep(0.1)
-        finally:
-            launcher.terminate()
-            launcher.communicate()
+        with Node(build, backup_dir=f"{folder}/backup", **self_signed(folder)) as node:
+            def complete_page():
+                text = node.ask("GET", "/metrics")
+                return all(f"conure_{part}_" in text for part in ("store", "raft", "backup")) and text
+            return set(re.findall(r"^# HELP (\w+)", node.wait_until("all metrics", complete_page), re.M))
 
 
 def check_names(rules, dashboard, operating, metrics):

@@ -9,7 +9,6 @@ if an alert or the dashboard uses a metric that is not recorded.
 """
 
 import ctypes
-import json
 import os
 import re
 import signal
@@ -21,66 +20,36 @@ import time
 import urllib.error
 import urllib.request
 
+from lib.cluster import Cluster
+
 INTERVAL_S = 5
-NODES = {f"node{i}": 18700 + i for i in (1, 2, 3)}
 CLONE_NEWNS, MS_REC, MS_PRIVATE = 0x20000, 0x4000, 0x40000
 
 
-def request(port, path, body=None, timeout=2):
-    method = "PUT" if body else "GET"
-    one = urllib.request.Request(f"http://127.0.0.1:{port}{path}", data=body, method=method)
+def request(url, body=None, timeout=2):
+    one = urllib.request.Request(url, data=body, method="PUT" if body else "GET")
     with urllib.request.urlopen(one, timeout=timeout) as answer:
         return answer.read().decode()
 
 
-class Cluster:
-    def __init__(self, build, folder):
-        self.build, self.folder, self.launchers = build, folder, {}
-        for node in NODES:
-            self.start(node)
-
-    def start(self, node):
-        port = NODES[node]
-        self.launchers[node] = subprocess.Popen(
-            [f"{self.build}/conure-launch", "--node-id", node, "--data-dir", f"{self.folder}/{node}",
-             "--http-addr", f"127.0.0.1:{port}", "--raft-addr", f"127.0.0.1:{port + 10}", "--seeds",
-             ",".join(f"http://127.0.0.1:{port}" for port in NODES.values())], stderr=subprocess.DEVNULL)
-
-    def stop(self, node):
-        self.launchers[node].terminate()
-        self.launchers[node].wait()
-
-    def kill(self, node, daemon):
-        with open(f"{self.folder}/{node}/run/{daemon}.lock") as file:
-            os.kill(int(file.read()), signal.SIGKILL)
-
-    def leader(self):
-        for port in NODES.values():
-            try:
-                leader = json.loads(request(port, "/status"))["leader_id"]
-                if leader:
-                    return leader
-            except OSError:
-                pass
-        return None
-
-    def free_mib(self, mib):
-        """Changes the size of the disk so that this much is free."""
-        status = os.statvfs(self.folder)
-        used = (status.f_blocks - status.f_bfree) * status.f_frsize
-        subprocess.run(["mount", "-o", f"remount,size={used + mib * 1048576}", self.folder], check=True)
+def free_mib(folder, mib):
+    """Changes the size of the disk so that this much is free."""
+    status = os.statvfs(folder)
+    used = (status.f_blocks - status.f_bfree) * status.f_frsize
+    subprocess.run(["mount", "-o", f"remount,size={used + mib * 1048576}", folder], check=True)
 
 
 class Recording:
-    def __init__(self):
+    def __init__(self, nodes):
+        self.nodes = nodes
         self.series, self.events, self.count, self.is_over = {}, [], 0, False
         self.began = time.monotonic()
 
     def scrape(self):
-        for node, port in NODES.items():
-            where = f'instance="{node}",job="conuredb"'
+        for node in self.nodes:
+            where = f'instance="{node.name}",job="conuredb"'
             try:
-                lines = request(port, "/metrics", timeout=1).splitlines()
+                lines = request(f"{node.url}/metrics", timeout=1).splitlines()
             except OSError:
                 lines = None
             self.add(f"up{{{where}}}", "1" if lines else "0")
@@ -110,13 +79,12 @@ def write_continuously(recording):
     number = 0
     while not recording.is_over:
         number += 1
-        port = list(NODES.values())[number % 3]
         try:
-            request(port, f"/kv/app/{number % 100}", b"x" * 1000)
+            request(f"{recording.nodes[number % 3].url}/kv/app/{number % 100}", b"x" * 1000)
         except urllib.error.HTTPError as error:
             if error.code == 307:
                 try:
-                    request(int(error.headers["Location"].split(":")[2].split("/")[0]), f"/kv/app/{number % 100}", b"x")
+                    request(error.headers["Location"], b"x")
                 except OSError:
                     pass
         except OSError:
@@ -149,36 +117,35 @@ def is_used(series):
     return series.split("{")[0] in re.findall(r"\w+", text) and (not path or path[1].startswith("/kv"))
 
 
-def faults(cluster, recording):
+def faults(cluster, folder, recording):
     time.sleep(30)
     recording.event("all_well")
-    follower = next(node for node in NODES if node != cluster.leader())
-    cluster.stop(follower)
+    follower = cluster.nodes[cluster.leader() - 1]
+    follower.stop()
     recording.event("follower_stopped")
     time.sleep(90)
-    cluster.start(follower)
+    follower.spawn()
     recording.event("follower_started")
     time.sleep(30)
     leader = cluster.leader()
-    for daemon in ("launch", "httpd", "raftd", "storaged"):
-        cluster.kill(leader, daemon)
+    cluster.kill(leader)
     recording.event("leader_killed")
     time.sleep(20)
-    cluster.start(leader)
+    cluster.revive(leader)
     time.sleep(20)
     recording.event("leader_replaced")
     for _ in range(4):
-        cluster.kill("node1", "storaged")
+        os.kill(cluster.nodes[0].pid("storaged"), signal.SIGKILL)
         time.sleep(6)
     recording.event("storaged_killed_four_times")
     time.sleep(10)
-    cluster.free_mib(1000)
+    free_mib(folder, 1000)
     recording.event("disk_almost_full")
     time.sleep(80)
-    cluster.free_mib(5)
+    free_mib(folder, 5)
     recording.event("disk_full")
     time.sleep(90)
-    cluster.free_mib(8000)
+    free_mib(folder, 8000)
     recording.event("disk_has_space")
     time.sleep(90)
     recording.event("end")
@@ -191,20 +158,18 @@ def main():
         sys.exit("cannot create a mount namespace")
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=9g", "tmpfs", folder], check=True)
-        cluster = Cluster(build, folder)
-        while not cluster.leader():
-            time.sleep(0.2)
-        recording = Recording()
-        threads = [threading.Thread(target=recording.run),
-                   threading.Thread(target=write_continuously, args=(recording,))]
-        for thread in threads:
-            thread.start()
-        faults(cluster, recording)
-        recording.is_over = True
-        for thread in threads:
-            thread.join()
-        for node in NODES:
-            cluster.stop(node)
+        cluster = Cluster(build, hosts=[], parent=folder, has_etcd=False)
+        recording = Recording([cluster.add(name=f"node{number}") for number in (1, 2, 3)])
+        with cluster:
+            threads = [threading.Thread(target=recording.run),
+                       threading.Thread(target=write_continuously, args=(recording,))]
+            recording.began = time.monotonic()
+            for thread in threads:
+                thread.start()
+            faults(cluster, folder, recording)
+            recording.is_over = True
+            for thread in threads:
+                thread.join()
         subprocess.run(["umount", folder], check=True)
     with open(target, "w") as file:
         for name, seconds in recording.events:

@@ -10,37 +10,29 @@ in all of them (users.py). Never replace an archive.
 """
 import base64
 import contextlib
-import http.client
 import json
 import lzma
-import os
 import pathlib
-import signal
 import subprocess
 import sys
 import tempfile
-import time
 
 import names
 import users
+from lib.timing import wait_for
 
 ARCHIVES = pathlib.Path(__file__).resolve().parent / "files"
 BACKUPS = ("backup", "continuous")
 SIZES = [*range(1, 200, 5), 2100, 4096, 4097, 20000]  # in leaves, and in runs of pages
 CHANGING = {"remaining_s"}
-WAIT_S = 30
 ETCD = "etcd:"  # such a target is a key that is read with etcd's API
 
 
 @contextlib.contextmanager
 def running(build, folder, status=200, **settings):
-    node = names.Node(build, folder, "node1", **settings)
-    try:
-        node.wait(status)
+    with names.make_node(build, folder, "node1", **settings) as node:
+        names.wait_for_status(node, status)
         yield node
-    finally:
-        node.process.terminate()
-        node.process.wait()
 
 
 def run(*command):
@@ -48,7 +40,7 @@ def run(*command):
 
 
 def succeed(node, method, target, body=None):
-    status, _, text = node.request(method, target, body)
+    status, _, text = names.ask(node, method, target, body)
     assert status == 200, f"{method} {target}: {status} {text}"
     return text
 
@@ -73,12 +65,7 @@ def write_others(node, prefix):
 
 
 def call_etcd(node, method, **fields):
-    body = json.dumps({name: base64.b64encode(text.encode()).decode() for name, text in fields.items()})
-    with contextlib.closing(http.client.HTTPConnection(node.etcd_address, timeout=WAIT_S)) as connection:
-        connection.request("POST", f"/v3/kv/{method}", body)
-        response = connection.getresponse()
-        assert response.status == 200, f"{method}: {response.status} {response.read()}"
-        return json.load(response)
+    return node.v3(f"kv/{method}", **{name: text.encode() for name, text in fields.items()})
 
 
 def write_versions(node, prefix):
@@ -93,26 +80,16 @@ def write_versions(node, prefix):
 def read(node, target):
     if target.startswith(ETCD):
         return call_etcd(node, "range", key=target)["kvs"][0]
-    status, _, text = node.request("GET", target)
+    status, _, text = names.ask(node, "GET", target)
     return status if status != 200 else json.loads(text) if text.startswith("{") else text
 
 
 def back_up(build, node, folder):
-    shell = [f"{build}/conure-repl", "--data-dir", node.folder]
+    shell = [f"{build}/conure-repl", "--data-dir", node.data]
     run(*shell, "backup", folder / "backup")
     revision = json.loads(run(*shell, "put", "backed-up", "1", "--json"))["revision"]
-    until = time.monotonic() + WAIT_S
-    while f"(revision {revision})" not in names.run(build, "conure-launch", "restore", folder / "continuous", "--list"):
-        assert time.monotonic() < until, f"the continuous backup lacks revision {revision}"
-        time.sleep(0.05)
-
-
-def kill(node):
-    pid = node.process.pid
-    pids = [pid, *map(int, pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split())]
-    for number in (signal.SIGSTOP, signal.SIGKILL):
-        for each in pids:
-            os.kill(each, number)
+    wait_for(f"the continuous backup has revision {revision}", lambda: f"(revision {revision})" in names.run(
+        build, "conure-launch", "restore", folder / "continuous", "--list"))
 
 
 def write(build, archive, folder):
@@ -131,8 +108,8 @@ def write(build, archive, folder):
             if prefix == "logged":
                 if has_backups:
                     back_up(build, node, folder)
-                run(f"{build}/conure-repl", "--data-dir", node.folder, "put", "last", "1")
-                kill(node)
+                run(f"{build}/conure-repl", "--data-dir", node.data, "put", "last", "1")
+                node.kill()
             elif has_users:
                 users.disable(node)
     run("tar", "-cJf", archive, "-C", folder, "--exclude=node1/run", "node1", "reads.json",
@@ -160,13 +137,13 @@ def check_node(build, folder, reads, known_users):
     with running(build, folder, 401 if known_users else 200) as node:
         if known_users:
             users.check(node, known_users)
-            node.wait()
+            names.wait_for_status(node)
         for target, expected in reads.items():
             found = read(node, target)
             assert contains(found, expected), f"GET {target}: {found} instead of {expected}"
         write_keys(node, "new")
         check_counting_continues(build, node, reads)
-    run(f"{build}/conure-storaged", "--check", f"{node.folder}/store/conure.db")
+    run(f"{build}/conure-storaged", "--check", f"{node.data}/store/conure.db")
 
 
 def check(build, archive, folder):

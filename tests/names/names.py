@@ -14,27 +14,25 @@ their openapi.json, and in the results of commands. released.txt has one name in
   promise METHOD PATH: NAME   a field, a header or =VALUE that openapi.json describes
   etcd METHOD PATH            a method of etcd's API, in gRPC or JSON (etcd_names.py)
 """
-import http.client
+import contextlib
 import json
 import os
 import re
-import ssl
 import subprocess
 import sys
 import tempfile
 import time
 
 import etcd_names
-
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
-from ports import free_port  # noqa: E402
+from lib.http_client import connect
+from lib.node import Node
+from lib.pki import self_signed
+from lib.timing import PATIENCE_S
 
 RELEASED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released.txt")
 PROGRAMS = ("conure-launch", "conure-doctor", "conure-storaged", "conure-raftd", "conure-httpd", "conure-etcdd",
             "conure-repl")
-START_SECONDS_MAX = 30
 WATCH_SECONDS_MAX = 10
-MISSING_SECONDS_MAX = 30  # some fields appear only after a few seconds
 WRITE_SECONDS = 15
 USUAL_HEADERS = {"connection", "keep-alive", "content-length", "content-type", "date", "transfer-encoding",
                  "x-content-type-options"}
@@ -168,50 +166,28 @@ def names_in_openapi(document):
 
 # ---- running nodes ----
 
-class Node:
-    def __init__(self, build, folder, name, **settings):
-        known, self.port = keys_of(build), free_port()
-        self.etcd_address = f"127.0.0.1:{free_port()}"
-        settings |= {"node_id": name, "data_dir": f"{folder}/{name}", "http_addr": f"127.0.0.1:{self.port}",
-                     "raft_addr": f"127.0.0.1:{free_port()}", "etcd_addr": self.etcd_address}
-        settings = {key: value for key, value in settings.items() if key in known}  # an older release has fewer
-        self.url = f"http{'s' if 'tls_cert' in settings else ''}://127.0.0.1:{self.port}"
-        self.folder, self.config, self.log = f"{folder}/{name}", f"{folder}/{name}.yaml", f"{folder}/{name}.log"
-        with open(self.config, "w", encoding="utf-8") as file:
-            file.writelines(f"{key}: {value}\n" for key, value in settings.items())
-        with open(self.log, "wb") as log:
-            self.process = subprocess.Popen([f"{build}/conure-launch", "--config", self.config], stdout=log, stderr=log)
+def make_node(build, folder, name, **settings):
+    """It has a configuration file, with only the keys that the release of `build` knows."""
+    known = keys_of(build)
+    return Node(build, name=name, folder=folder, source="file", has_etcd="etcd_addr" in known,
+                **{key: value for key, value in settings.items() if key in known})
 
-    def request(self, method, target, body=None, headers=None):
-        """The status, the names of the headers, and the text. A watch ends after the first key that has expired."""
-        if self.url.startswith("https"):
-            context = ssl._create_unverified_context()  # the node has signed its certificate itself
-            connection = http.client.HTTPSConnection("127.0.0.1", self.port, timeout=20, context=context)
-        else:
-            connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=20)
+
+def ask(node, method, target, body=None, headers=None):
+    """The status, the names of the headers, and the text. A watch ends after the first key that has expired."""
+    with contextlib.closing(connect(node.http, node.context)) as connection:
         connection.request(method, target, body, headers or {})
         answer, text, until = connection.getresponse(), b"", time.monotonic() + WATCH_SECONDS_MAX
         for line in answer:
             text += line
             if target.startswith("/watch") and (b'"expired":true' in line or time.monotonic() > until):
                 break
-        connection.close()
-        headers = {name.lower() for name in answer.headers} - USUAL_HEADERS
-        return answer.status, headers, text.decode(errors="replace")
+    return answer.status, {name.lower() for name in answer.headers} - USUAL_HEADERS, text.decode(errors="replace")
 
-    def wait(self, status=200):
-        """Until the node is ready, and a client without a token gets this status."""
-        until = time.monotonic() + START_SECONDS_MAX
-        while True:
-            try:
-                if self.request("GET", "/readyz")[0] == 200 and self.request("GET", "/status")[0] == status:
-                    return
-            except OSError:
-                pass
-            if time.monotonic() > until or self.process.poll() is not None:
-                with open(self.log, encoding="utf-8", errors="replace") as log:
-                    sys.exit(f"the node is not ready:\n{log.read()[-3000:]}")
-            time.sleep(0.05)
+
+def wait_for_status(node, status=200):
+    """Until a client without a token gets this status."""
+    node.wait_until(f"the status {status}", lambda: ask(node, "GET", "/status")[0] == status)
 
 
 def fields_in(value, prefix=""):
@@ -237,7 +213,7 @@ def names_in_answers(node, document):
         path = templates.get(re.sub(r"^(/\w+/).*", r"\1", target.split("?")[0])) or templates.get(target.split("?")[0])
         if method.lower() not in document["paths"].get(path, {}):
             continue  # an older release has fewer
-        status, found, text = node.request(method, target.replace("{lease}", lease), body, headers)
+        status, found, text = ask(node, method, target.replace("{lease}", lease), body, headers)
         lease = (re.findall(r'"(?:lease|id)":(\d+)', text) or [lease])[0]
         names = [*found, *(names_in_text(text) if path != "/backup" else [])]
         where = f"{method} {path}" if status < 400 else "(errors)"
@@ -245,7 +221,7 @@ def names_in_answers(node, document):
 
 
 def names_in_metrics(node):
-    for line in node.request("GET", "/metrics")[2].splitlines():
+    for line in ask(node, "GET", "/metrics")[2].splitlines():
         if not line.startswith("#"):
             name = re.match(r"\w+", line)[0]
             yield f"metric {name}"
@@ -256,7 +232,7 @@ def names_in_results(build, node, commands):
     """What commands of the shell print as JSON, and the variables that they set."""
     lease = "0"
     for command in commands:
-        where = ("--data-dir", node.folder) if commands is SHELL_TOKENS else ("--server", node.url)
+        where = ("--data-dir", node.data) if commands is SHELL_TOKENS else ("--server", node.url)
         text = run(build, "conure-repl", *where, "--json", *command.format(lease=lease).split())
         lease = (re.findall(r'^{"id":(\d+)', text) or [lease])[0]
         names = {"(success)", *names_in_text(text)} if text else []
@@ -265,7 +241,7 @@ def names_in_results(build, node, commands):
 
 
 def names_in_nodes(build, nodes):
-    document = json.loads(nodes[0].request("GET", "/openapi.json")[2])
+    document = json.loads(ask(nodes[0], "GET", "/openapi.json")[2])
     status = run(build, "conure-launch", "--config", nodes[0].config, "status", "--json")
     return {*names_in_openapi(document), *names_in_answers(nodes[0], document),
             *names_in_results(build, nodes[0], SHELL), *names_in_metrics(nodes[0]), *names_in_metrics(nodes[1]),
@@ -274,32 +250,20 @@ def names_in_nodes(build, nodes):
 
 def collect(build, released, seconds):
     """All names of the build. Asks again for those that are missing, until the time is over."""
-    names, nodes = {*names_in_help(build)}, []
+    names = {*names_in_help(build)}
     with tempfile.TemporaryDirectory(prefix="conure-names-") as folder:
-        certificate = {"tls_cert": f"{folder}/cert.pem", "tls_key": f"{folder}/key.pem"}
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                        "-subj", "/CN=names", "-days", "5", "-out", certificate["tls_cert"],
-                        "-keyout", certificate["tls_key"]], stderr=subprocess.DEVNULL, check=True)
         os.mkdir(f"{folder}/backup")
-        try:
-            # `proxy` is the former name of `forward`.
-            nodes.append(Node(build, folder, "node1", backup_dir=f"{folder}/backup", follower_mode="proxy"))
-            nodes[0].wait()
-            nodes.append(Node(build, folder, "node2", seeds=f"[{nodes[0].url}]", **certificate))
-            nodes[1].wait()
-            names |= {*etcd_names.names_at(nodes[0].etcd_address)}
-            names |= {*names_in_results(build, nodes[0], SHELL_TOKENS)}
-            nodes[0].wait()
-            nodes[1].wait()
+        # `proxy` is the former name of `forward`.
+        with make_node(build, folder, "node1", backup_dir=f"{folder}/backup", follower_mode="proxy") as first, \
+                make_node(build, folder, "node2", seeds=f"[{first.url}]", **self_signed(folder, "-days", "5")) as other:
+            names |= {*etcd_names.names_at(first.etcd), *names_in_results(build, first, SHELL_TOKENS)}
+            wait_for_status(first)
+            wait_for_status(other)
             until = time.monotonic() + seconds
             while released is None or released - names:
-                names |= names_in_nodes(build, nodes)
+                names |= names_in_nodes(build, [first, other])
                 if time.monotonic() > until:
                     break
-        finally:
-            for node in nodes:
-                node.process.terminate()
-                node.process.wait()
     return names
 
 
@@ -313,7 +277,7 @@ def main():
             file.writelines(f"{name}\n" for name in sorted(names))
         print(f"{len(names)} names, {len(names - released)} of them new")
         return 0
-    missing = released - collect(build, released, MISSING_SECONDS_MAX)
+    missing = released - collect(build, released, PATIENCE_S)  # some fields appear only after a few seconds
     for name in sorted(missing):
         print(f"missing: {name}")
     print(f"{len(released)} released names, {len(missing)} missing")

@@ -3,16 +3,17 @@
 
 usage: previous.py BUILD   with the folder of the previous release in $CONURE_PREVIOUS
 """
+import contextlib
 import os
 import pathlib
 import re
 import subprocess
 import sys
 import tempfile
-import time
 
 import files
 import names
+from lib.timing import wait_for
 
 BUILD, PREVIOUS = sys.argv[1], os.environ["CONURE_PREVIOUS"]
 
@@ -30,20 +31,15 @@ def check_restores(build: str, backup: pathlib.Path, expected: dict[str, int], *
     folder, error = restore(build, backup, *options)
     assert not error, error
     with files.running(build, folder) as node:
-        found = {key: node.request("GET", f"/kv/{key}")[0] for key in expected}
+        found = {key: names.ask(node, "GET", f"/kv/{key}")[0] for key in expected}
     assert found == expected, f"{backup}: {found} instead of {expected}"
 
 
 def start_and_be_refused(folder: pathlib.Path) -> None:
-    node = names.Node(PREVIOUS, folder, "node1", backup_dir=folder / "continuous")
-    try:
-        until = time.monotonic() + files.WAIT_S
-        while not all(event in pathlib.Path(node.log).read_text() for event in ("storaged_refused", "backup_opened")):
-            assert time.monotonic() < until, pathlib.Path(node.log).read_text()
-            time.sleep(0.05)
-    finally:
-        node.process.terminate()
-        node.process.wait()
+    with contextlib.closing(names.make_node(PREVIOUS, folder, "node1", backup_dir=folder / "continuous")) as node:
+        node.log.unlink()
+        node.spawn()
+        wait_for("the refusal", lambda: all(event in node.output() for event in ("storaged_refused", "backup_opened")))
 
 
 def check(folder: pathlib.Path) -> None:

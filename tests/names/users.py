@@ -1,13 +1,11 @@
 """For files.py: etcd's users and roles in the files of a release. Each user owns one prefix, with a leased key."""
 import base64
-import contextlib
-import http.client
 import json
 from typing import Any
 
-import names
+from lib.http_client import exchange
+from lib.node import Node
 
-WAIT_S = 30
 DENIED = "permission denied"
 Fields = dict[str, Any]
 
@@ -16,21 +14,20 @@ def encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def send(node: names.Node, login: str, method: str, fields: Fields) -> tuple[int, Fields]:
-    with contextlib.closing(http.client.HTTPConnection(node.etcd_address, timeout=WAIT_S)) as connection:
-        connection.request("POST", f"/v3/{method}", json.dumps(fields), {"Authorization": login} if login else {})
-        response = connection.getresponse()
-        return response.status, json.load(response)
+def send(node: Node, login: str, method: str, fields: Fields) -> tuple[int, Fields]:
+    headers = {"Authorization": login} if login else {}
+    status, _, body = exchange(node.etcd, "POST", f"/v3/{method}", json.dumps(fields), headers)
+    return status, json.loads(body)
 
 
-def call(node: names.Node, login: str, method: str, **fields: Any) -> Fields:
+def call(node: Node, login: str, method: str, **fields: Any) -> Fields:
     status, response = send(node, login, method, fields)
     assert status == 200, f"{method}: {status} {response}"
     del response["header"]
     return response
 
 
-def check_refused(node: names.Node, login: str, reason: str, method: str, **fields: Any) -> None:
+def check_refused(node: Node, login: str, reason: str, method: str, **fields: Any) -> None:
     status, response = send(node, login, method, fields)
     assert status != 200 and reason in response["message"], f"{method}: {status} {response} instead of {reason}"
 
@@ -39,11 +36,11 @@ def credentials(name: str) -> Fields:
     return {"name": name, "password": f"{name}'s password"}
 
 
-def log_in(node: names.Node, name: str) -> str:
+def log_in(node: Node, name: str) -> str:
     return call(node, "", "auth/authenticate", **credentials(name))["token"]
 
 
-def add_user(node: names.Node, name: str) -> None:
+def add_user(node: Node, name: str) -> None:
     call(node, "", "auth/role/add", name=name)
     call(node, "", "auth/user/add", **credentials(name))
     call(node, "", "auth/user/grant", user=name, role=name)
@@ -53,7 +50,7 @@ def leased_key(name: str) -> str:
     return encoded(f"users/{name}/leased")
 
 
-def write(node: names.Node, name: str) -> None:
+def write(node: Node, name: str) -> None:
     """Adds a user with a role of the same name, and enables auth."""
     if "root" not in call(node, "", "auth/user/list").get("users", []):
         add_user(node, "root")
@@ -67,23 +64,23 @@ def write(node: names.Node, name: str) -> None:
     call(node, login, "kv/put", key=leased_key(name), value=encoded(name), lease=lease)
 
 
-def disable(node: names.Node) -> None:
+def disable(node: Node) -> None:
     call(node, log_in(node, "root"), "auth/disable")
 
 
-def describe(node: names.Node, name: str, login: str) -> Fields:
+def describe(node: Node, name: str, login: str) -> Fields:
     return {"login": login, "user": call(node, login, "auth/user/get", name=name),
             "role": call(node, login, "auth/role/get", role=name),
             "record": call(node, login, "kv/range", key=leased_key(name))["kvs"][0]}
 
 
-def read(node: names.Node) -> Fields:
+def read(node: Node) -> Fields:
     """What each user sees, with a login that stays valid."""
     users = call(node, log_in(node, "root"), "auth/user/list")["users"]
     return {name: describe(node, name, log_in(node, name)) for name in users if name != "root"}
 
 
-def check(node: names.Node, users: Fields) -> None:
+def check(node: Node, users: Fields) -> None:
     """`users` is a result of `read`. Revokes the leases, and disables auth."""
     root = log_in(node, "root")
     for method, field in (("auth/user/list", "users"), ("auth/role/list", "roles")):

@@ -18,10 +18,9 @@ import time
 from pathlib import Path
 
 import bare_root
+from docs import examples
 
 SOURCE = Path(__file__).resolve().parents[2]
-sys.path.append(str(SOURCE / "tests/docs"))
-import examples  # noqa: E402
 
 SECONDS_MAX = 120
 DAEMONS = ["conure-storaged", "conure-raftd", "conure-httpd", "conure-etcdd"]

@@ -8,9 +8,9 @@ import pathlib
 import subprocess
 import sys
 
+from programs import install
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/programs"))
-import install  # noqa: E402
 
 GCC = "x86_64-conda-linux-gnu-gcc"
 # The headers and libraries of this machine, instead of those of conda-forge.

@@ -9,7 +9,9 @@ import subprocess
 import threading
 import time
 
-from harness import servers
+from lib.http_client import figures
+from lib.ports import free_ports
+from lib.process import Process
 
 PACKAGE = "kubernetes-server=1.34"
 TIMEOUT_S = 90
@@ -22,35 +24,29 @@ class Refused(OSError):
         self.status = status
 
 
-class ApiServer(servers.Server):
-    name = "kube-apiserver"
-
-    def __init__(self, folder, store, *flags):
-        self.flags = [f"--etcd-servers={','.join(store.urls)}", *flags]
+class ApiServer(Process):
+    def __init__(self, store, *flags):
+        super().__init__("kube-apiserver")
+        flags = [f"--etcd-servers={','.join(store.urls)}", *flags]
         self.token, self.local = secrets.token_hex(), threading.local()
-        self.port, = servers.free_ports(1)
-        super().__init__(folder, 1, None)
-
-    def start(self):
+        self.port, = free_ports(1)
         key, cert, tokens = (pathlib.Path(self.folder, name) for name in ("key", "cert", "tokens"))
         subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", cert,
                         "-subj", "/CN=kube", "-addext", "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True)
         tokens.write_text(f"{self.token},admin,admin,system:masters\n")
         self.tls = ssl.create_default_context(cafile=cert)
         # The endpoint reconciler refuses a loopback address.
-        self.spawn("kube-apiserver", *self.flags, "--bind-address=127.0.0.1",
-                   f"--secure-port={self.port}", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
-                   "--authorization-mode=AlwaysAllow", f"--token-auth-file={tokens}", f"--tls-cert-file={cert}",
-                   f"--tls-private-key-file={key}", "--service-account-issuer=https://localhost",
-                   f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}",
-                   "--service-cluster-ip-range=10.96.0.0/24")
+        self.words = ["kube-apiserver", *flags, "--bind-address=127.0.0.1",
+                      f"--secure-port={self.port}", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
+                      "--authorization-mode=AlwaysAllow", f"--token-auth-file={tokens}", f"--tls-cert-file={cert}",
+                      f"--tls-private-key-file={key}", "--service-account-issuer=https://localhost",
+                      f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}",
+                      "--service-cluster-ip-range=10.96.0.0/24"]
 
     def restart(self):
-        child = self.children.pop()
-        child.kill()
-        child.wait()
+        self.kill()
         self.local = threading.local()
-        self.spawn(*self.commands.pop())
+        self.spawn()
 
     def connect(self):
         return http.client.HTTPSConnection("127.0.0.1", self.port, context=self.tls, timeout=TIMEOUT_S)
@@ -94,4 +90,4 @@ class ApiServer(servers.Server):
     def metric(self, name, *labels):
         """The sum of the series that have all these labels."""
         lines = [line for line in self.text("GET", "/metrics").splitlines() if all(each in line for each in labels)]
-        return servers.figures("\n".join(lines)).get(name, 0)
+        return figures("\n".join(lines)).get(name, 0)

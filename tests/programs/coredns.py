@@ -3,9 +3,9 @@
 import json
 import pathlib
 
-import harness
-import install
-from harness import servers
+from lib.ports import free_ports
+from lib.timing import wait_for
+from programs import harness, install
 
 ZONE = "/skydns/test"
 
@@ -19,13 +19,13 @@ def test(store, folder):
         return harness.call("dig", "-r", "@127.0.0.1", "-p", str(port), *arguments)
 
     def expect(name, kind, *records):
-        servers.wait_for(f"{name} is {records}", lambda: sorted(dig("+short", name, kind).splitlines()) == [*records])
+        wait_for(f"{name} is {records}", lambda: sorted(dig("+short", name, kind).splitlines()) == [*records])
 
-    port, = servers.free_ports(1)
+    port, = free_ports(1)
     config = pathlib.Path(folder, "Corefile")
     config.write_text(f"test:{port} {{\n bind 127.0.0.1\n errors\n etcd {{\n endpoint {' '.join(store.urls)}\n }}\n}}")
     harness.put(store, {f"{ZONE}/db/a": record("192.0.2.1"), f"{ZONE}/db/b": record("192.0.2.2", 20)})
-    with harness.background(folder, "coredns", "coredns", "-conf", config):
+    with harness.Program("coredns", "coredns", "-conf", config):
         expect("a.db.test", "A", "192.0.2.1")
         expect("db.test", "A", "192.0.2.1", "192.0.2.2")
         expect("db.test", "SRV", "10 100 5432 a.db.test.", "20 100 5432 b.db.test.")

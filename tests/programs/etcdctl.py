@@ -6,9 +6,10 @@ import os
 import pathlib
 import shutil
 
-import harness
-import install
-from harness import equal, servers, stores
+from lib.node import EtcdNode
+from lib.timing import wait_for
+from programs import harness, install
+from programs.harness import equal
 
 
 class Checks:
@@ -22,7 +23,7 @@ class Checks:
         return harness.call(*self.command(address), *arguments, **options).split()
 
     def start(self, name, *arguments, address=None):
-        return harness.background(self.folder, name, *self.command(address), *arguments)
+        return harness.Program(name, *self.command(address), *arguments)
 
     def put(self, key, value):
         return json.loads(self.run("put", key, value, "-w", "json")[0])["header"]["revision"]
@@ -71,7 +72,7 @@ class Checks:
             first.wait_for("first")
             see.wait_for("first")
             with self.start("second", "elect", "chair", "second") as second:
-                servers.wait_for("two candidates", lambda: "second" in self.run("get", "--prefix", "chair/"))
+                wait_for("two candidates", lambda: "second" in self.run("get", "--prefix", "chair/"))
                 equal(second.output(), "")
                 first.stop()
                 second.wait_for("second")
@@ -79,7 +80,7 @@ class Checks:
 
     def mirror(self, prefix, source, target):
         def expect(*words):
-            servers.wait_for("the copy", lambda: self.run("get", "--prefix", prefix, address=target) == [*words])
+            wait_for("the copy", lambda: self.run("get", "--prefix", prefix, address=target) == [*words])
         self.run("put", f"{prefix}old", "1", address=source)
         with self.start("mirror", "make-mirror", f"--prefix={prefix}", f"--dest-prefix={prefix}", target,
                         address=source):
@@ -89,9 +90,9 @@ class Checks:
             expect(f"{prefix}new", "2")
 
     def copies_from_and_to_etcd(self):
-        with stores.running(stores.Etcd(self.folder)) as etcd:
-            self.mirror("from/", etcd.address, self.store.addresses[0])
-            self.mirror("to/", self.store.addresses[0], etcd.address)
+        with EtcdNode() as etcd:
+            self.mirror("from/", etcd.etcd, self.store.addresses[0])
+            self.mirror("to/", self.store.addresses[0], etcd.etcd)
 
 
 def test(store, folder):

@@ -3,8 +3,7 @@
 import os
 import pathlib
 
-import harness
-import install
+from programs import harness, install
 
 SOURCES = pathlib.Path("/usr/share/gocode/src")
 

@@ -2,46 +2,31 @@
 import argparse
 import json
 import os
-import pathlib
-import signal
 import subprocess
 import sys
 import tempfile
 import time
 
-import install
+from lib import timing
+from lib.cluster import HOSTS, Cluster, EtcdCluster
+from lib.pki import Pki
+from lib.process import Process
+from lib.timing import wait_for
+from programs import install
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[1] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
-from pki import Pki  # noqa: E402
-
-TIMEOUT_S = servers.READY_S = 300  # large programs start slowly on a busy machine
+TIMEOUT_S = timing.PATIENCE_S = 300  # large programs start slowly on a busy machine
 NAMES = [f"etcd-{i}.test" for i in range(3)]  # in the certificate of the nodes
 
 
-class Program(servers.Server):
-    def __init__(self, folder, name, command):
-        self.name, self.command = name, command
-        super().__init__(folder, 1, None)
-
-    def start(self):
-        self.spawn(*self.command)
-
-    def output(self):
-        return pathlib.Path(self.folder, "log0").read_text()
+class Program(Process):
+    """It runs until the end of a `with` block."""
 
     def wait_for(self, text):
-        servers.wait_for(f"{self.name} prints {text!r}", lambda: text in self.output())
-
-
-def background(folder, name, *command):
-    """Runs a program until the end of the `with` block."""
-    return stores.running(Program(folder, name, command))
+        wait_for(f"{self.name} prints {text!r}", lambda: text in self.output())
 
 
 def call(*command, **options):
-    """The output of a program. Raises OSError if it fails, so that servers.wait_for tries again."""
+    """The output of a program. Raises OSError if it fails, so that wait_for tries again."""
     result = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, **options)
     if result.returncode:
         raise OSError(f"{command}: exit code {result.returncode}\n{result.stdout}{result.stderr}")
@@ -79,11 +64,10 @@ def main(test, *needs, mtls=False, from_etcd=False):
     install.provide(options.build, needs)
     if options.etcd or from_etcd:
         install.require("etcd")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
-    cluster = stores.EtcdCluster if options.etcd else stores.ConureCluster
+    cluster = EtcdCluster if options.etcd else Cluster
     with tempfile.TemporaryDirectory(prefix="conure-programs-") as folder:
-        pki = Pki(folder, cluster.HOSTS, NAMES) if mtls else None
-        with stores.running((stores.EtcdCluster if from_etcd else cluster)(folder, options.build, pki)) as store:
+        pki = Pki(folder, HOSTS, NAMES) if mtls else None
+        with (EtcdCluster if from_etcd else cluster)(options.build, pki=pki) as store:
             began = time.monotonic()
             for step in test(store, folder, cluster) if from_etcd else test(store, folder):
                 print(f"{cluster.name} {time.monotonic() - began:6.1f} s  {step}", flush=True)

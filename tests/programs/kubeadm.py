@@ -6,9 +6,7 @@ import json
 import pathlib
 import subprocess
 
-import apiserver
-import harness
-import install
+from programs import apiserver, harness, install
 
 UNSHARE = "unshare", "--map-root-user", "--mount"
 CHECK = "ExternalEtcdVersion"
@@ -17,7 +15,7 @@ CHECK = "ExternalEtcdVersion"
 def preflight(store, folder):
     """The output, in which each failed check is a warning."""
     hosts, config = pathlib.Path(folder, "hosts"), pathlib.Path(folder, "kubeadm.yaml")
-    hosts.write_text("".join(f"{host} {name}\n" for host, name in zip(store.HOSTS, harness.NAMES)))
+    hosts.write_text("".join(f"{host} {name}\n" for host, name in zip(store.hosts, harness.NAMES)))
     external = {"endpoints": [f"https://{name}:{store.ports[0]}" for name in harness.NAMES],
                 "caFile": store.pki.ca, "certFile": store.pki.cert, "keyFile": store.pki.key}
     documents = [{"kind": "InitConfiguration", "localAPIEndpoint": {"advertiseAddress": "192.0.2.1"},

@@ -2,10 +2,9 @@
 """A real kube-apiserver: objects, lists in pages, watches, custom resources and leases."""
 import concurrent.futures
 
-import apiserver
-import harness
-import install
-from harness import equal, servers, stores
+from lib.timing import wait_for
+from programs import apiserver, harness, install
+from programs.harness import equal
 
 SPACE = "/api/v1/namespaces/test"
 MAPS, SECRETS = f"{SPACE}/configmaps", f"{SPACE}/secrets"  # the second has no watch cache, so the store serves it
@@ -21,7 +20,7 @@ def named(name, **fields):
 
 
 def watch_from_now(api, path):
-    return api.watch(path, servers.wait_for(path, lambda: api.request("GET", path))["metadata"]["resourceVersion"])
+    return api.watch(path, wait_for(path, lambda: api.request("GET", path))["metadata"]["resourceVersion"])
 
 
 def write(api, path, watch, prefix):
@@ -76,8 +75,8 @@ def custom_resources(api):
 
 
 def test(store, folder):
-    with stores.running(apiserver.ApiServer(folder, store, "--event-ttl=15s", "--watch-cache-sizes=secrets#0")) as api:
-        servers.wait_for("kube-apiserver is ready", lambda: api.text("GET", "/readyz"))
+    with apiserver.ApiServer(store, "--event-ttl=15s", "--watch-cache-sizes=secrets#0") as api:
+        wait_for("kube-apiserver is ready", lambda: api.text("GET", "/readyz"))
         api.request("POST", "/api/v1/namespaces", named("test"))
         api.request("POST", f"{SPACE}/events", named("event", involvedObject={"namespace": "test"}))
         yield "start"
@@ -98,7 +97,7 @@ def test(store, folder):
         yield "elections with a Lease"
         custom_resources(api)
         yield "custom resources"
-        servers.wait_for("the Event expires", lambda: api.status("GET", f"{SPACE}/events/event") == 404)
+        wait_for("the Event expires", lambda: api.status("GET", f"{SPACE}/events/event") == 404)
         yield "an Event expires with its lease in the store"
 
 

@@ -5,11 +5,10 @@ except for etcd_addr.
 """
 import concurrent.futures
 
-import apiserver
-import harness
-import install
-from harness import equal, servers, stores
 from kubernetes_restart import MAPS, OBJECTS, PAGE, WRITERS, check_items, config_map, create, identity
+from lib.timing import wait_for
+from programs import apiserver, harness, install
+from programs.harness import equal
 
 UPDATES = 12_000
 SECRETS = "/api/v1/namespaces/test/secrets"
@@ -24,7 +23,7 @@ def cache_loads(api):
         for resource in api.request("GET", group)["resources"]:
             if "watch" in resource["verbs"]:
                 path = f"{group}/{resource['name']}?labelSelector=none"
-                servers.wait_for(path, lambda: api.request("GET", path))
+                wait_for(path, lambda: api.request("GET", path))
     return int(api.metric("apiserver_watch_cache_initializations_total"))
 
 
@@ -40,8 +39,8 @@ def items_from(api, page):
 
 
 def test(store, folder):
-    with stores.running(apiserver.ApiServer(folder, store, *FLAGS)) as api:
-        servers.wait_for("kube-apiserver is ready", lambda: api.text("GET", "/readyz"))
+    with apiserver.ApiServer(store, *FLAGS) as api:
+        wait_for("kube-apiserver is ready", lambda: api.text("GET", "/readyz"))
         loads = cache_loads(api)
         assert loads, "the metric is missing"
         yield f"start with {loads} watch caches"

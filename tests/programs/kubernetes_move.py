@@ -14,10 +14,12 @@ import pathlib
 import threading
 import time
 
-import apiserver
-import harness
-import install
-from harness import equal, servers, stores
+from lib.cluster import EtcdCluster
+from lib.http_client import fetch
+from lib.ports import free_ports
+from lib.timing import wait_for
+from programs import apiserver, harness, install
+from programs.harness import equal
 
 SPACE = "/api/v1/namespaces/test"
 MAPS, PODS = f"{SPACE}/configmaps", f"{SPACE}/pods"
@@ -32,7 +34,7 @@ def fill(store, megabytes):
         puts = [{"request_put": {"key": encode(b"/fill/%d/%d" % (batch, i)), "value": encode(os.urandom(10_000))}}
                 for i in range(100)]
         body = json.dumps({"success": puts}).encode()
-        servers.wait_for("a write", lambda: servers.fetch(f"{store.urls[0]}/v3/kv/txn", body))
+        wait_for("a write", lambda: fetch(f"{store.urls[0]}/v3/kv/txn", body))
 
 
 def controllers(folder, api):
@@ -43,9 +45,9 @@ def controllers(folder, api):
         "apiVersion": "v1", "kind": "Config", "current-context": "a", "clusters": [{"name": "a", "cluster": cluster}],
         "users": [{"name": "a", "user": {"token": api.token}}],
         "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}]}))
-    return harness.background(folder, "controllers", "kube-controller-manager", f"--kubeconfig={config}",
-                              "--secure-port=0", "--controllers=deployment,replicaset,serviceaccount",
-                              "--leader-elect-lease-duration=16m", "--leader-elect-renew-deadline=15m")
+    return harness.Program("controllers", "kube-controller-manager", f"--kubeconfig={config}",
+                           "--secure-port=0", "--controllers=deployment,replicaset,serviceaccount",
+                           "--leader-elect-lease-duration=16m", "--leader-elect-renew-deadline=15m")
 
 
 def deployment(replicas):
@@ -58,9 +60,9 @@ def deployment(replicas):
 def scale(api, replicas):
     """The status is right only if the controllers get the events of Deployments, ReplicaSets and Pods."""
     path = f"{DEPLOYMENTS}/web"
-    servers.wait_for("the update", lambda: api.request("PUT", path, deployment(replicas)))
-    servers.wait_for("the status", lambda: api.request("GET", path)["status"]["replicas"] == replicas)
-    servers.wait_for(f"{replicas} Pods", lambda: len(api.request("GET", PODS)["items"]) == replicas)
+    wait_for("the update", lambda: api.request("PUT", path, deployment(replicas)))
+    wait_for("the status", lambda: api.request("GET", path)["status"]["replicas"] == replicas)
+    wait_for(f"{replicas} Pods", lambda: len(api.request("GET", PODS)["items"]) == replicas)
 
 
 class Writer:
@@ -78,7 +80,7 @@ class Writer:
     def wait(self):
         """Returns the longest pause since the last call."""
         count = len(self.times)
-        servers.wait_for("further writes", lambda: len(self.times) > count + 10)
+        wait_for("further writes", lambda: len(self.times) > count + 10)
         times, self.times = self.times, self.times[-1:]
         return max(after - before for before, after in itertools.pairwise(times))
 
@@ -93,21 +95,18 @@ class Writer:
 
 def hide(store):
     """A rolling restart with a client port that no client knows. The pause begins with the last node."""
-    port, = servers.free_ports(1)
-    for node, host in enumerate(store.HOSTS):
+    port, = free_ports(1)
+    for node, host in zip(store.nodes, store.hosts):
         store.wait_until_healthy()
-        store.children[node].terminate()
-        store.children[node].wait()
-        old, new = store.addresses[node], f"{host}:{port}"
-        store.commands[node] = [word.replace(old, new) for word in store.commands[node]]
-        store.addresses[node], store.urls[node] = new, f"https://{new}"
-        store.revive(node)
+        node.stop()
+        node.etcd = f"{host}:{port}"
+        node.spawn()
 
 
 def save(store, path):
     """A snapshot has what its node has applied. After a linearizable read, that is every acknowledged write."""
     etcdctl = harness.etcdctl(store.addresses[0], pki=store.pki)
-    servers.wait_for("a linearizable read", lambda: harness.call(*etcdctl, "get", "any") == "")
+    wait_for("a linearizable read", lambda: harness.call(*etcdctl, "get", "any") == "")
     harness.call(*etcdctl, f"--command-timeout={harness.TIMEOUT_S}s", "snapshot", "save", path)
 
 
@@ -115,10 +114,10 @@ def test(store, folder, target):
     pki, snapshot = store.pki, f"{folder}/snapshot.db"
     fill(store, int(os.environ.get("CONURE_MOVE_MB", 1)))
     with contextlib.ExitStack() as stack:
-        api = stack.enter_context(stores.running(apiserver.ApiServer(
-            folder, store, f"--etcd-cafile={pki.ca}", f"--etcd-certfile={pki.cert}", f"--etcd-keyfile={pki.key}",
-            "--watch-cache-sizes=configmaps#0")))
-        servers.wait_for("kube-apiserver is ready", lambda: api.text("GET", "/readyz"))
+        api = stack.enter_context(apiserver.ApiServer(
+            store, f"--etcd-cafile={pki.ca}", f"--etcd-certfile={pki.cert}", f"--etcd-keyfile={pki.key}",
+            "--watch-cache-sizes=configmaps#0"))
+        wait_for("kube-apiserver is ready", lambda: api.text("GET", "/readyz"))
         manager = stack.enter_context(controllers(folder, api))
         api.request("POST", "/api/v1/namespaces", {"metadata": {"name": "test"}})
         api.request("POST", DEPLOYMENTS, deployment(1))
@@ -128,22 +127,22 @@ def test(store, folder, target):
         stack.callback(writer.stopped.set)
         writer.wait()
         yield "start"
-        for kind, replicas in (target, 5), (stores.EtcdCluster, 3):
+        for kind, replicas in (target, 5), (EtcdCluster, 3):
             hide(store)
             yield f"move {store.name} to another port"
             save(store, snapshot)
             yield f"save {os.path.getsize(snapshot) / 1e6:.0f} MB"
-            for node in range(store.nodes):
+            for node in range(len(store.nodes)):
                 store.kill(node)  # after SIGTERM, etcd's leader would look for a successor for 7 seconds
-            store.stop()
+            store.close()
             yield "stop"
-            store = stack.enter_context(stores.running(kind(folder, store.build, pki, store.ports, snapshot)))
+            store = stack.enter_context(kind(store.build, pki=pki, ports=store.ports, snapshot=snapshot))
             yield f"restore into {store.name}, until three nodes are healthy"
             yield f"writes have paused for {writer.wait():.1f} s"
             writer.check()
             scale(api, replicas)
-            servers.wait_for("kube-apiserver is ready again", lambda: api.text("GET", "/readyz"))
-            equal([each.children[0].poll() for each in (api, manager)], [None, None])
+            wait_for("kube-apiserver is ready again", lambda: api.text("GET", "/readyz"))
+            equal([each.child.poll() for each in (api, manager)], [None, None])
             yield f"all {len(writer.written)} writes are there, and the Deployment has {replicas} Pods"
 
 

@@ -6,10 +6,8 @@ import concurrent.futures
 import itertools
 import random
 
-import apiserver
-import harness
-import install
-from harness import servers, stores
+from lib.timing import wait_for
+from programs import apiserver, harness, install
 
 MAPS = "/api/v1/namespaces/test/configmaps"
 OF_MAPS = 'resource="configmaps"'
@@ -83,16 +81,16 @@ def check_watches(api, created):
 
 def steps(api, count):
     """Yields the name of each step when it has ended."""
-    servers.wait_for("kube-apiserver is ready", lambda: api.text("GET", "/readyz"))
+    wait_for("kube-apiserver is ready", lambda: api.text("GET", "/readyz"))
     yield "first start"
     created = create(api, count)
     api.request("POST", "/api/v1/namespaces", {"metadata": {"name": "later"}})  # a revision after all of them
     yield f"create {count} ConfigMaps"
     api.restart()
-    servers.wait_for("the watch cache is loaded", lambda: has_cache(api))
+    wait_for("the watch cache is loaded", lambda: has_cache(api))
     yield "restart until the watch cache serves a list"
     assert cache_loads(api), "the list did not come from the cache"
-    servers.wait_for("kube-apiserver is ready again", lambda: api.text("GET", "/readyz"))
+    wait_for("kube-apiserver is ready again", lambda: api.text("GET", "/readyz"))
     yield "ready again"
     check_lists(api, created)
     yield "four lists"
@@ -102,7 +100,7 @@ def steps(api, count):
 
 
 def test(store, folder):
-    with stores.running(apiserver.ApiServer(folder, store)) as api:
+    with apiserver.ApiServer(store) as api:
         pids = store.pids()
         yield from steps(api, OBJECTS)
         assert store.pids() == pids, "a daemon was restarted"

@@ -2,8 +2,7 @@
 """etcd3 for Node.js: keys, transactions, leases, locks, elections and watches. node_etcd3.mjs has the checks."""
 import pathlib
 
-import harness
-import install
+from programs import harness, install
 
 
 def test(store, folder):
@@ -11,7 +10,7 @@ def test(store, folder):
     for step in ("keys", "transactions", "leases", "locks", "elections"):
         harness.call(*command, step)
         yield step
-    with harness.background(folder, "node", *command, "watch") as watch:
+    with harness.Program("node", *command, "watch") as watch:
         watch.wait_for("watching\n")
         harness.put(store, {"watched": "1"})
         watch.wait_for("none to 1\n")

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """@keyv/etcd, which lists the roles to check its connection."""
-import harness
-import install
+
+from programs import harness, install
 
 SCRIPT = """
 const store = new (require("@keyv/etcd").default)(process.argv[1]);

@@ -3,8 +3,7 @@
 import importlib.metadata
 import unittest
 
-import harness
-import install
+from programs import harness, install
 
 NO_STORE = "test_connection_error_bad_host"  # connects to a fixed port instead
 WAITS = "test_get_lock_concurrency_locking_same_lock"  # python-etcd3 cannot wait with Debian's version of tenacity

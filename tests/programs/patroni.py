@@ -4,14 +4,15 @@ import contextlib
 import glob
 import json
 import os
-import pathlib
 import shutil
 import subprocess
 import time
 
-import harness
-import install
-from harness import equal, servers, stores
+from lib.http_client import fetch
+from lib.process import Process
+from lib.timing import wait_for
+from programs import harness, install
+from programs.harness import equal
 
 TTL_S = 20  # the minimum of Patroni 4
 # PostgreSQL refuses to run as root.
@@ -19,15 +20,16 @@ USER = {"user": "postgres", "group": "postgres", "extra_groups": []} if os.geteu
 REPLICAS = "select sync_state from pg_stat_replication where state = 'streaming' and application_name like 'pg_'"
 
 
-class Member(servers.Server):
+class Member(Process):
     """Patroni and its PostgreSQL."""
 
-    def __init__(self, folder, name, host, store):
-        self.name, self.store = name, store
+    def __init__(self, name, host, store):
+        super().__init__(name, "patroni")
+        self.store = store
         self.address, self.api = f"{host}:15432", f"{host}:18008"
         self.bin = os.path.dirname(max(glob.glob("/usr/lib/postgresql/*/bin/postgres")))
-        self.config = pathlib.Path(folder, name, "patroni.json")
-        super().__init__(folder, 1, None)
+        self.config = self.folder / "patroni.json"
+        self.words.append(self.config)
 
     def settings(self):
         return {
@@ -42,20 +44,18 @@ class Member(servers.Server):
                 "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "postgres"}},
                 "basebackup": [{"checkpoint": "fast"}, "no-sync"],
                 "pg_hba": ["host all,replication all 127.0.0.0/8 trust"],
-                "parameters": {"shared_buffers": "16MB", "fsync": "off", "unix_socket_directories": self.folder}}}
+                "parameters": {"shared_buffers": "16MB", "fsync": "off", "unix_socket_directories": str(self.folder)}}}
 
     def start(self):
         self.config.write_text(json.dumps(self.settings()))
         if USER:
             shutil.chown(self.folder, USER["user"])
-        with open(f"{self.folder}/log0", "a") as log:
-            self.children = [subprocess.Popen(["patroni", self.config], cwd=self.folder, stdout=log, stderr=log,
-                                              env={"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8"}, **USER)]
+        self.spawn(cwd=self.folder, env={"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8"}, **USER)
 
     def stop(self):
         """A crash: Patroni does not release its lease, and the files remain."""
-        self.children[0].kill()
-        self.children[0].wait()
+        self.child.kill()
+        self.child.wait()
         subprocess.run([f"{self.bin}/pg_ctl", "stop", "--mode=immediate", "--pgdata=data"], cwd=self.folder,
                        capture_output=True, **USER)
 
@@ -63,7 +63,7 @@ class Member(servers.Server):
         return harness.call(f"{self.bin}/psql", "-XqtA", f"postgresql://postgres@{self.address}", "-c", command).split()
 
     def get(self, path):
-        return json.loads(servers.fetch(f"http://{self.api}{path}"))
+        return json.loads(fetch(f"http://{self.api}{path}"))
 
 
 def roles(members):
@@ -74,44 +74,42 @@ def roles(members):
         primary, standby = ({each.name: each for each in members}[names[role]] for role in ("leader", "sync_standby"))
         replicas = primary.sql(REPLICAS)
         return len(replicas) == len(members) - 1 and "sync" in replicas and (primary, standby)
-    return servers.wait_for("a primary with streaming replicas", look)
+    return wait_for("a primary with streaming replicas", look)
 
 
 def steps(store, members):
-    servers.wait_for("the first server", lambda: members[0].get("/health"))
+    wait_for("the first server", lambda: members[0].get("/health"))
     primary, _ = roles(members)
     primary.sql("create table rows as select 1 as number")
     yield "a primary and two replicas"
     started = primary.sql("select pg_postmaster_start_time()")  # a demotion restarts it
     store.restart(store.leader())
     expiry = time.time() + TTL_S  # of a lease that is no longer renewed
-    servers.wait_for("all still use the store",
-                     lambda: all(each.get("/health")["dcs_last_seen"] > expiry for each in members))
+    wait_for("all still use the store",
+             lambda: all(each.get("/health")["dcs_last_seen"] > expiry for each in members))
     equal(primary.sql("select pg_postmaster_start_time()"), started)
     primary.sql("insert into rows values (2)")
     yield "a restart of the store's leader causes no failover"
     _, standby = roles(members)
     harness.call("patronictl", "-c", primary.config, "switchover", "test", "--leader", primary.name,
                  "--candidate", standby.name, "--force")
-    servers.wait_for("the candidate is the primary", lambda: standby.get("/primary"))
+    wait_for("the candidate is the primary", lambda: standby.get("/primary"))
     primary, standby = roles(members)
     primary.sql("insert into rows values (3)")
     yield "switchover"
     primary.stop()
-    servers.wait_for("the standby is the primary", lambda: standby.get("/primary"))
+    wait_for("the standby is the primary", lambda: standby.get("/primary"))
     primary.start()
     equal(roles(members)[0].name, standby.name)
     standby.sql("insert into rows values (4)")
     for member in members:
-        servers.wait_for(f"{member.name} has all rows", lambda: sorted(member.sql("table rows")) == list("1234"))
+        wait_for(f"{member.name} has all rows", lambda: sorted(member.sql("table rows")) == list("1234"))
     yield "failover, and the old primary becomes a replica"
 
 
 def test(store, folder):
-    os.chmod(folder, 0o711)
     with contextlib.ExitStack() as stack:
-        members = [stack.enter_context(stores.running(Member(folder, f"pg{i}", host, store)))
-                   for i, host in enumerate(store.HOSTS)]
+        members = [stack.enter_context(Member(f"pg{i}", host, store)) for i, host in enumerate(store.hosts)]
         yield from steps(store, members)
 
 

@@ -5,9 +5,11 @@ import json
 import pathlib
 import urllib.parse
 
-import harness
-import install
-from harness import equal, servers
+from lib.http_client import fetch
+from lib.ports import free_ports
+from lib.timing import wait_for
+from programs import harness, install
+from programs.harness import equal
 
 ELECTIONS = 4
 SLOW_DISK = "strace", "-Df", "--seccomp-bpf", "-o/dev/null", "-etrace=fdatasync", "-einject=fdatasync:delay_exit=600ms"
@@ -27,12 +29,12 @@ def member_id(store, node):
 
 def write(store, node):
     with contextlib.suppress(OSError):
-        servers.fetch(f"{store.urls[node]}/v3/kv/put", b'{"key": "aw=="}')
+        fetch(f"{store.urls[node]}/v3/kv/put", b'{"key": "aw=="}')
 
 
 def faults(store, nodes_with):
     def expect(expression, *nodes, action=lambda: None):
-        servers.wait_for(f"{expression} on {nodes}", lambda: action() or nodes_with(expression) == {*nodes})
+        wait_for(f"{expression} on {nodes}", lambda: action() or nodes_with(expression) == {*nodes})
 
     for series in POSITIVE:
         expect(f"{series} > 0", 0, 1, 2)
@@ -48,8 +50,8 @@ def faults(store, nodes_with):
     first, second = {0, 1, 2} - {leader}
     lost = member_id(store, first)
     store.kill(first)
-    servers.wait_for("lost messages",
-                     lambda: nodes_with(f'increase(etcd_network_peer_sent_failures_total{{To="{lost}"}}[5s]) > 5'))
+    wait_for("lost messages",
+             lambda: nodes_with(f'increase(etcd_network_peer_sent_failures_total{{To="{lost}"}}[5s]) > 5'))
     yield "a member is down"
     store.kill(second)
     expect("etcd_server_has_leader < 1", leader)
@@ -58,7 +60,7 @@ def faults(store, nodes_with):
     yield "no leader, and failed writes"
     store.revive(second)
     expect("etcd_server_has_leader > 0", leader, second)
-    store.commands[first] = *SLOW_DISK, *store.commands[first]
+    store.nodes[first].prefix = SLOW_DISK
     store.revive(first)
     expect(SLOW_SYNCS, first, action=lambda: write(store, leader))
     yield "slow syncs"
@@ -66,16 +68,16 @@ def faults(store, nodes_with):
 
 def test(store, folder):
     def nodes_with(expression):
-        response = json.loads(servers.fetch(f"http://{address}/api/v1/query?query={urllib.parse.quote(expression)}"))
+        response = json.loads(fetch(f"http://{address}/api/v1/query?query={urllib.parse.quote(expression)}"))
         return {store.addresses.index(each["metric"]["instance"]) for each in response["data"]["result"]}
 
-    address, config = f"127.0.0.1:{servers.free_ports(1)[0]}", pathlib.Path(folder, "prometheus.yml")
+    address, config = f"127.0.0.1:{free_ports(1)[0]}", pathlib.Path(folder, "prometheus.yml")
     config.write_text(json.dumps({"scrape_configs": [{
         "job_name": "etcd", "scrape_interval": "1s", "static_configs": [{"targets": store.addresses}],
         "scheme": "https",
         "tls_config": {"ca_file": store.pki.ca, "cert_file": store.pki.cert, "key_file": store.pki.key}}]}))
-    with harness.background(folder, "prometheus", "prometheus", f"--config.file={config}",
-                            f"--web.listen-address={address}", f"--storage.tsdb.path={folder}/tsdb"):
+    with harness.Program("prometheus", "prometheus", f"--config.file={config}",
+                         f"--web.listen-address={address}", f"--storage.tsdb.path={folder}/tsdb"):
         yield from faults(store, nodes_with)
 
 

@@ -5,9 +5,9 @@ import contextlib
 import queue
 import threading
 
-import harness
-import install
-from harness import equal, servers
+from lib.timing import wait_for
+from programs import harness, install
+from programs.harness import equal
 
 
 def keys(client):
@@ -36,14 +36,14 @@ def leases(client):
     lease.revoke()
     equal(client.get("leased"), (None, None))
     short = client.lease(2)
-    servers.wait_for("the lease expires", lambda: short.remaining_ttl == -1)
+    wait_for("the lease expires", lambda: short.remaining_ttl == -1)
 
 
 def locks(client):
     def add(_):
         lock = client.lock("lock", ttl=600)
         # The library's own waiting does not work with Debian's version of tenacity.
-        servers.wait_for("the lock", lambda: lock.acquire(timeout=0))
+        wait_for("the lock", lambda: lock.acquire(timeout=0))
         client.put("counter", str(int(client.get("counter")[0] or 0) + 1))
         assert lock.release()
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
@@ -79,7 +79,7 @@ def test(store, _):
 
     def restart_of_its_node(_):
         store.restart(node)
-        equal(servers.wait_for("the client reconnects", reconnected)[0], b"2")
+        equal(wait_for("the client reconnects", reconnected)[0], b"2")
 
     node = store.leader()
     threads = set(threading.enumerate())
@@ -89,7 +89,7 @@ def test(store, _):
             yield step.__name__
         # The library's watch thread ends only with an exception. If it still runs at the exit, gRPC may crash.
         threading.excepthook = lambda _: None
-    servers.wait_for("the threads of the client end", lambda: set(threading.enumerate()) <= threads)
+    wait_for("the threads of the client end", lambda: set(threading.enumerate()) <= threads)
 
 
 harness.main(test, install.debian)

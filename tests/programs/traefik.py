@@ -4,9 +4,10 @@ import http.server
 import threading
 import urllib.error
 
-import harness
-import install
-from harness import servers
+from lib.http_client import fetch
+from lib.ports import free_ports
+from lib.timing import wait_for
+from programs import harness, install
 
 TARGET = "traefik/http/services/web/loadbalancer/servers/0/url"
 
@@ -27,20 +28,20 @@ def route(name):
 
 def page(url):
     try:
-        return servers.fetch(url)
+        return fetch(url)
     except urllib.error.HTTPError as error:
         return error.code
 
 
 def test(store, folder):
     def expect(name, response):
-        servers.wait_for(f"/{name} is {response}", lambda: page(f"http://127.0.0.1:{port}/{name}") == response)
+        wait_for(f"/{name} is {response}", lambda: page(f"http://127.0.0.1:{port}/{name}") == response)
 
-    port, = servers.free_ports(1)
+    port, = free_ports(1)
     harness.put(store, route("a") | {TARGET: backend("first")})
-    with harness.background(folder, "traefik", "traefik", f"--providers.etcd.endpoints={','.join(store.addresses)}",
-                            f"--entrypoints.web.address=127.0.0.1:{port}", "--global.checknewversion=false",
-                            "--global.sendanonymoususage=false") as traefik:
+    with harness.Program("traefik", "traefik", f"--providers.etcd.endpoints={','.join(store.addresses)}",
+                         f"--entrypoints.web.address=127.0.0.1:{port}", "--global.checknewversion=false",
+                         "--global.sendanonymoususage=false") as traefik:
         expect("a", "first")
         expect("b", 404)
         yield "a route from three keys"

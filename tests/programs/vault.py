@@ -6,23 +6,24 @@ import json
 import pathlib
 import urllib.request
 
-import harness
-import install
-from harness import equal, servers, stores
+from lib.ports import free_ports
+from lib.timing import wait_for
+from programs import harness, install
+from programs.harness import equal
 
 
 class Vault(harness.Program):
     token = ""
 
     def __init__(self, folder, name, store):
-        address, peer = (f"127.0.0.1:{port}" for port in servers.free_ports(2))
+        address, peer = (f"127.0.0.1:{port}" for port in free_ports(2))
         self.url, config = f"http://{address}", pathlib.Path(folder, f"{name}.json")
         config.write_text(json.dumps({
             "storage": {"etcd": {"address": ",".join(store.urls), "ha_enabled": "true", "tls_ca_file": store.pki.ca,
                                  "tls_cert_file": store.pki.cert, "tls_key_file": store.pki.key}},
             "listener": {"tcp": {"address": address, "cluster_address": peer, "tls_disable": True}},
             "api_addr": self.url, "cluster_addr": f"https://{peer}", "disable_mlock": True}))
-        super().__init__(folder, name, ["vault", "server", f"-config={config}"])
+        super().__init__(name, "vault", "server", f"-config={config}")
 
     def once(self, path, body=None):
         request = urllib.request.Request(f"{self.url}/v1/{path}", None if body is None else json.dumps(body).encode(),
@@ -31,7 +32,7 @@ class Vault(harness.Program):
             return json.loads(response.read() or "true")
 
     def request(self, path, body=None):
-        return servers.wait_for(f"{self.name}: {path}", lambda: self.once(path, body))
+        return wait_for(f"{self.name}: {path}", lambda: self.once(path, body))
 
 
 def roles(*vaults):
@@ -40,11 +41,11 @@ def roles(*vaults):
         url, = {each.once("sys/leader")["leader_address"] for each in vaults}
         ordered = sorted(vaults, key=lambda each: each.url != url)
         return ordered[0].url == url and ordered[0].once("sys/health") and ordered
-    return servers.wait_for("one active server", agreed)
+    return wait_for("one active server", agreed)
 
 
 def test(store, folder):
-    with stores.running(Vault(folder, "one", store)) as one, stores.running(Vault(folder, "two", store)) as two:
+    with Vault(folder, "one", store) as one, Vault(folder, "two", store) as two:
         keys = one.request("sys/init", {"secret_shares": 1, "secret_threshold": 1})
         for vault in one, two:
             vault.token = keys["root_token"]
@@ -54,14 +55,14 @@ def test(store, folder):
         standby.request("secret/a", {"text": "a"})
         yield "initialize, unseal, and write through the standby"
         active.once("sys/step-down", {})
-        servers.wait_for("the standby takes over", lambda: roles(one, two)[0] is standby)
+        wait_for("the standby takes over", lambda: roles(one, two)[0] is standby)
         standby.request("secret/b", {"text": "b"})
         yield "step down"
         store.restart_all()
         active, standby = roles(one, two)
         active.request("secret/c", {"text": "c"})
         yield "restart each node"
-        active.children[0].kill()
+        active.child.kill()
         roles(standby)
         equal(standby.request("secret?list=true")["data"]["keys"], [*"abc"])
         equal([standby.request(f"secret/{name}")["data"]["text"] for name in "abc"], [*"abc"])

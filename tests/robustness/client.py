@@ -1,42 +1,27 @@
 """A gRPC connection to one node, which records its calls in the history."""
 import asyncio
-import pathlib
-import runpy
 import time
 
 import grpc
 
 from history import NOT_CAPABLE, Call, Compare, Header, Operation, Record, Txn, digest
+from lib.etcd_clients import METHODS, message_name
+from lib.etcd_messages import TYPES
 
 TIMEOUT_S = 10
 RETRY_S = 0.05
 OPTIONS = {"use_local_subchannel_pool": 1, "enable_http_proxy": 0, "enable_retries": 0,
            "max_receive_message_length": -1, "initial_reconnect_backoff_ms": 100, "max_reconnect_backoff_ms": 200,
            "http2.bdp_probe": 0}  # the window stays small, so the server notices a paused client
-SERVICES = {"etcdserverpb.KV": "Range Put DeleteRange Txn Compact", "etcdserverpb.Watch": "Watch",
-            "etcdserverpb.Lease": "LeaseGrant LeaseRevoke LeaseKeepAlive", "v3lockpb.Lock": "Lock Unlock",
-            "etcdserverpb.Maintenance": "Status MoveLeader", "etcdserverpb.Cluster": "MemberList MemberRemove",
-            "etcdserverpb.Auth": "AuthEnable Authenticate UserAdd UserGrantRole UserRevokeRole RoleAdd RoleDelete "
-                                 "RoleGrantPermission RoleRevokePermission"}
-PATHS = {method: f"/{service}/{method}" for service, methods in SERVICES.items() for method in methods.split()}
 OPERATIONS = {"get": ("Range", "range"), "put": ("Put", "put"), "delete": ("DeleteRange", "delete_range"),
               "txn": ("Txn", "txn")}
 REFUSALS = {"INVALID_ARGUMENT", "UNIMPLEMENTED", "OUT_OF_RANGE"}
 
 
-def load_messages():
-    """The test of the codec describes etcd's messages."""
-    script = pathlib.Path(__file__).parents[1] / "unit/httpd/etcd/messages.py"
-    return runpy.run_path(str(script))["load_messages"]()
-
-
-MESSAGES = load_messages()
-
-
 def signature(method):
-    name = "Compaction" if method == "Compact" else "Auth" * method.startswith(("User", "Role")) + method
-    return (PATHS[method], lambda fields: MESSAGES[f"{name}Request"](**fields).SerializeToString(),
-            MESSAGES[f"{name}Response"].FromString)
+    name = message_name(method)
+    return (METHODS[name][0], lambda fields: TYPES[f"{name}Request"](**fields).SerializeToString(),
+            TYPES[f"{name}Response"].FromString)
 
 
 def range_of(keys):
@@ -88,8 +73,8 @@ class Client:
         """The certificate is only used if the node has TLS."""
         self.history, self.node, self.timeout_s = history, node, timeout_s
         options = [(f"grpc.{k}", v) for k, v in OPTIONS.items()]
-        self.channel = (grpc.aio.secure_channel(node.grpc, node.tls.for_grpc[certificate], options) if node.tls
-                        else grpc.aio.insecure_channel(node.grpc, options))
+        self.channel = (grpc.aio.secure_channel(node.etcd, node.tls.for_grpc[certificate], options) if node.tls
+                        else grpc.aio.insecure_channel(node.etcd, options))
         self.error = None  # the status of the last call that failed
 
     async def __aenter__(self):

@@ -7,20 +7,13 @@ import signal
 import time
 
 from history import Watch
-from nodes import send
+from lib.process import frozen, send
 from streams import EtcdStream, NativeStream
 from traffic import KEYS
 from world import cancel
 
 BULK_KEYS, BULK_BYTES = 12, 500_000
 GREEDY_WATCHES = 160
-
-
-@contextlib.contextmanager
-def frozen(pids):
-    send(pids, signal.SIGSTOP)
-    yield
-    send(pids, signal.SIGCONT)
 
 
 @contextlib.contextmanager
@@ -58,23 +51,23 @@ async def ending(world, node, native, why):
 async def kill_node(world, node):
     node.kill()
     await world.more_writes()
-    node.start(world.nodes)
+    node.spawn()
 
 
 async def kill_cluster(world, _):
     for node in world.nodes:
         node.kill()
     for node in world.nodes:
-        node.start(world.nodes)
+        node.spawn()
 
 
 async def freeze_node(world, node):
-    with frozen(node.pids()):
+    with frozen(*node.pids()):
         await world.more_writes()
 
 
 async def one_process(world, node, daemon):
-    pids = await world.until(f"{daemon} of {node.name}", lambda: node.pids(daemon))
+    pids = await world.until(f"{daemon} of {node.name}", lambda: [*node.pids(daemon)])
     return [pids[int(world.chance.random() * len(pids))]]
 
 
@@ -84,7 +77,7 @@ async def kill_daemon(daemon, world, node):
 
 async def freeze_daemon(world, node):
     """It has a duration, because all writes may wait for this daemon."""
-    with frozen(await one_process(world, node, world.chance.choice(["storaged", "raftd", "etcdd"]))):
+    with frozen(*await one_process(world, node, world.chance.choice(["storaged", "raftd", "etcdd"]))):
         await asyncio.sleep(world.chance.uniform(0.3, 1.5))
 
 
@@ -116,7 +109,7 @@ async def snapshot(world, node):
     """The node keeps its watches while it falls behind. Without compactions, they cannot simply end."""
     before, others = node.snapshots(), world.others(node)
     world.may_compact = world.chance.random() < 0.3
-    with partitioned(world, node) if node.host.can_partition else frozen(node.pids()):
+    with partitioned(world, node) if node.host.can_partition else frozen(*node.pids()):
         await world.more_writes()
         await world.write(others[0])
         index = (await world.status(others[0])).raftIndex
@@ -212,7 +205,7 @@ async def lose_disk(world, node):
     shutil.rmtree(node.data)
     committed = await world.write(world.others(node)[0])
     world.history.joins.append((node.name, time.monotonic(), committed))
-    node.start(world.nodes)
+    node.spawn()
     if node.host.can_partition and world.chance.random() < 0.3:
         with partitioned(world, node):
             await world.more_writes()

@@ -85,6 +85,7 @@ async def record_round(nodes, seed, seconds, options):
     finally:
         for node in nodes:
             node.kill()
+            node.close()
         await world.close()
     return world.history
 

@@ -1,13 +1,11 @@
 """The cluster key and the certificates of a round in the security mode."""
 import pathlib
 import ssl
-import subprocess
-import sys
 
 import grpc
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "lib"))
-from pki import Pki  # noqa: E402
+from lib.node import new_secret
+from lib.pki import Pki
 
 # With mTLS, every client has a certificate. One without a common name says nothing about its client.
 SUBJECTS = {"root": "/CN=root", "certified-user": "/CN=certified-user", "certified-token": "/CN=certified-token",
@@ -17,7 +15,7 @@ SUBJECTS = {"root": "/CN=root", "certified-user": "/CN=certified-user", "certifi
 class Tls:
     def __init__(self, nodes):
         key, folder = nodes[0].data.with_name("cluster.key"), nodes[0].data.with_name("tls")
-        subprocess.run([nodes[0].target / "conure-launch", "new-key", key], check=True, capture_output=True)
+        new_secret(nodes[0].build, "key", key)
         folder.mkdir()
         pki = Pki(folder, {node.host.address for node in nodes})
         self.flags = [f"--cluster-key-file={key}", f"--tls-cert={pki.server_cert}", f"--tls-key={pki.server_key}",

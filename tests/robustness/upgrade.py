@@ -29,7 +29,7 @@ async def lead(world, node):
 
 
 async def finish(node):
-    command = [node.target / "conure-repl", "--server", f"http://{node.http}", "finish-upgrade"]
+    command = [node.build / "conure-repl", "--server", f"http://{node.http}", "finish-upgrade"]
     return not await asyncio.to_thread(subprocess.call, command)
 
 
@@ -37,11 +37,11 @@ async def replace(world, node, previous):
     """Each mix of releases runs with a leader of each release."""
     action = "downgrade" if previous else "upgrade"
     print(f"{time.monotonic():.3f} revision {world.history.complete}: {action} {node.name}", flush=True)
-    node.process.terminate()
-    await world.until(f"{node.name} to stop", lambda: node.process.poll() is not None)
-    node.previous = previous
-    node.start(world.nodes)
-    leaders = [node, *[other for other in world.nodes if other.previous != previous][:1]]
+    node.child.terminate()
+    await world.until(f"{node.name} to stop", lambda: node.child.poll() is not None)
+    node.release = previous
+    node.spawn()
+    leaders = [node, *[other for other in world.nodes if other.release != previous][:1]]
     for leader in world.chance.sample(leaders, len(leaders)):
         await lead(world, leader)
         await stage(world)
@@ -50,7 +50,7 @@ async def replace(world, node, previous):
 async def exercise(world, previous):
     """Upgrades all nodes, takes one of them back and forth, and finishes the upgrade."""
     for node in world.nodes:
-        node.previous = previous
+        node.release = previous
     await world.start()
     await world.more_writes(100)
     for node in world.chance.sample(world.nodes, len(world.nodes)):

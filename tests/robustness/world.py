@@ -121,7 +121,7 @@ class World:
 
     async def start(self):
         for node in self.nodes:
-            node.start(self.nodes)
+            node.spawn()
         await self.until("all voters", self.has_all_voters)
         self.spawn(watchers.reference(self))
         await self.settle()

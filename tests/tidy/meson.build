@@ -2,6 +2,7 @@
 python = find_program('python3')
 test('format_tables', python, args: [files('format_tables.py'), meson.project_source_root()], suite: ['unit', 'tidy'])
 test('includes', python, args: [files('includes.py'), meson.project_source_root()], suite: ['unit', 'tidy'])
+test('imports', python, args: [files('imports.py'), meson.project_source_root()], suite: ['unit', 'tidy'])
 test('releases', python, args: [files('releases.py'), meson.project_source_root()], suite: ['unit', 'tidy'])
 test('english', python, args: [files('english.py'), meson.project_source_root()], suite: ['unit', 'tidy'])
 # Not in the suite `unit`, because it needs a complete clone and the linters.

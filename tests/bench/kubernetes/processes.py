@@ -5,21 +5,22 @@ import pathlib
 import select
 import socket
 import subprocess
-import sys
 import time
 from typing import Any, Optional
 
+from lib import timing
+from lib.cluster import HOSTS, Cluster, EtcdCluster
+from lib.node import Member
+from lib.pki import Pki
+from lib.timing import wait_for
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path += [str(HERE.parent), str(HERE.parents[1] / "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
-from pki import Pki  # noqa: E402
 
 Figures = dict[str, Any]  # or only "error"
 GO = {"GOPATH": "/usr/share/gocode", "GO111MODULE": "off"}
 SAMPLE_S = 0.05
 RESERVE_MIB = 1024  # with less available memory, a store is killed before the kernel picks a process
-servers.READY_S = 300
+timing.PATIENCE_S = 300
 
 
 def build_go(name: str, folder: pathlib.Path) -> pathlib.Path:
@@ -37,7 +38,7 @@ def available_mib() -> float:
     return int(pathlib.Path("/proc/meminfo").read_text().split("MemAvailable:")[1].split()[0]) / 1024
 
 
-def warm(store: stores.Cluster) -> None:
+def warm(store: Cluster) -> None:
     """Reads its database files into the page cache, from which some virtual machines evict idle pages."""
     with open(os.devnull, "wb") as nowhere:
         for path in pathlib.Path(store.folder).glob("n*/*/**/*db"):
@@ -47,45 +48,48 @@ def warm(store: stores.Cluster) -> None:
 
 
 def make_pki(folder: pathlib.Path) -> Pki:
-    return Pki(folder, stores.Cluster.HOSTS)
+    return Pki(folder, HOSTS)
 
 
-class Ceiling(stores.Cluster):
-    name = "ceiling"
+class Ceiling(Cluster):
     REVISIONS = {"first": 1, "old": 1}
 
-    def start(self) -> None:
+    def make_node(self, *flags: str, program: pathlib.Path, **options: Any) -> Member:
+        node = Member(None, **options)
         tls = [self.pki.ca, self.pki.server_cert, self.pki.server_key] if self.pki else []
-        self.spawn(self.program, self.addresses[0], f"{self.folder}/entries", *self.flags, *tls)
+        node.words = [program, node.etcd, self.folder / "entries", *flags, *tls]
+        return node
 
     def wait_until_healthy(self) -> None:
-        servers.wait_for("the ceiling", lambda: socket.create_connection((self.HOSTS[0], self.ports[0])))
+        wait_for("the ceiling", lambda: socket.create_connection(self.addresses[0].split(":")))
 
 
-KINDS = {"conure": stores.ConureCluster, "etcd": stores.EtcdCluster, "ceiling": Ceiling}
+KINDS = {"conure": Cluster, "etcd": EtcdCluster, "ceiling": Ceiling}
 
 
-def start(name: str, nodes: int, program: Optional[pathlib.Path], *arguments: Any, **options: Any) -> stores.Cluster:
-    """The remaining arguments are those of stores.Cluster."""
-    settings = {"name": name, "HOSTS": stores.Cluster.HOSTS[:nodes], "program": program}
-    return type(name, (KINDS[name],), settings)(*arguments, **options)
+def make_store(name: str, nodes: int, program: Optional[pathlib.Path], build: Any, *flags: str,
+               **options: Any) -> Cluster:
+    """The options are those of Cluster."""
+    store = KINDS[name](build, *flags, hosts=HOSTS[:nodes], **options, **{"program": program} if program else {})
+    store.name = name
+    return store
 
 
-def recover(store: stores.Cluster) -> None:
+def recover(store: Cluster) -> None:
     """Starts the nodes that have ended, so that one failure does not spoil the remaining workloads."""
-    ended = [node for node, child in enumerate(store.children) if child.poll() is not None]
+    ended = [node for node in store.nodes if not node.is_running()]
     for node in ended:
-        store.revive(node)
+        node.spawn()
     if ended:
         store.wait_until_healthy()
 
 
-def kill_largest(candidates: set[stores.Cluster]) -> stores.Cluster:
+def kill_largest(candidates: set[Cluster]) -> Cluster:
     """It need not be the store that is measured, because an idle one keeps its memory for a while."""
-    alive = [store for store in candidates if all(child.poll() is None for child in store.children)]
+    alive = [store for store in candidates if all(node.is_running() for node in store.nodes)]
     largest = max(alive, key=lambda store: store.memory_kib()[1])
-    for node in range(largest.nodes):
-        largest.kill(node)
+    for node in largest.nodes:
+        node.kill()
     return largest
 
 
@@ -95,7 +99,7 @@ class Client:
     def __init__(self, program: pathlib.Path) -> None:
         self.program = program
         self.child: Any = None
-        self.stores: set[stores.Cluster] = set()
+        self.stores: set[Cluster] = set()
 
     def close(self) -> None:
         if self.child:
@@ -113,7 +117,7 @@ class Client:
             return json.loads(line)
         raise RuntimeError("the client has ended")
 
-    def observe(self, store: stores.Cluster, command: Figures) -> Figures:
+    def observe(self, store: Cluster, command: Figures) -> Figures:
         pids = list(store.pids())
         store_s, client_s = cpu_s(pids), cpu_s([self.child.pid]) if self.child else 0
         self.send(command)
@@ -121,7 +125,7 @@ class Client:
         while not select.select([self.child.stdout], [], [], SAMPLE_S)[0]:
             if available_mib() < RESERVE_MIB and kill_largest(self.stores) is store:
                 raise RuntimeError("out of memory")
-            if any(child.poll() is not None for child in store.children):
+            if not all(node.is_running() for node in store.nodes):
                 raise RuntimeError("a node has ended")
             samples.append(store.memory_kib())
         figures = self.receive()
@@ -131,7 +135,7 @@ class Client:
         return figures | {"cpu_s": cpu_s(pids) - store_s, "client_cpu_s": cpu_s([self.child.pid]) - client_s,
                           "rss_mib": resident / 1024, "anonymous_mib": anonymous / 1024}
 
-    def run(self, store: stores.Cluster, do: str, **command: Any) -> Figures:
+    def run(self, store: Cluster, do: str, **command: Any) -> Figures:
         """The result of a command, with the CPU time and the peak memory of all processes of the store."""
         tls = {"ca": store.pki.ca, "cert": store.pki.cert, "key": store.pki.key} if store.pki else {}
         self.stores.add(store)

@@ -10,7 +10,6 @@ import itertools
 import json
 import math
 import pathlib
-import signal
 import statistics
 import sys
 import tempfile
@@ -20,7 +19,8 @@ from typing import Any, Iterator
 import debian_etcd
 import processes
 import report
-from processes import Figures, stores
+from lib.cluster import Cluster
+from processes import Figures
 
 LIMIT_MS = 100  # for the p99 of writes and of watch delivery in the mixed workload
 RESOLUTION = 1.15
@@ -61,10 +61,10 @@ class Benchmark:
         """The flags only let the stores hold the data."""
         history = [f"--history={2 * self.options.history_mb + 2048}MiB"] if self.overwrites else []
         flags = {"conure": history, "etcd": [f"--quota-backend-bytes={ETCD_QUOTA}"], "ceiling": [str(objects)]}
-        return stores.running(processes.start(name, nodes, self.programs[name], self.folder, self.options.build,
-                                              self.pki if tls else None, flags=flags[name]))
+        return processes.make_store(name, nodes, self.programs[name], self.options.build, *flags[name],
+                                    parent=self.folder, pki=self.pki if tls else None)
 
-    def measure(self, store: stores.Cluster, contents: Figures, workload: Figures) -> Figures:
+    def measure(self, store: Cluster, contents: Figures, workload: Figures) -> Figures:
         if "error" in contents:
             return {"error": f"filling: {contents['error']}"}
         processes.warm(store)
@@ -78,7 +78,7 @@ class Benchmark:
                 figures["object_us"] = 1e6 / figures["per_second"] / contents["objects"]
         return figures
 
-    def compare(self, filled: dict[stores.Cluster, Figures], workload: Figures) -> Figures:
+    def compare(self, filled: dict[Cluster, Figures], workload: Figures) -> Figures:
         """Each round begins with another store. A store that has failed takes no further turn."""
         order = [store for store in filled if store.name != "ceiling" or "contended" not in workload["tags"]]
         rounds: dict[str, list[Figures]] = {store.name: [] for store in order}
@@ -106,7 +106,7 @@ class Benchmark:
                 for workload in self.workloads:
                     yield {"objects": objects, "history_mb": self.options.history_mb} | self.compare(filled, workload)
 
-    def step(self, store: stores.Cluster, size: int) -> Figures:
+    def step(self, store: Cluster, size: int) -> Figures:
         figures = self.client.run(store, "mixed", nodes=size, seconds=0)
         if "error" not in figures:
             figures = self.client.run(store, "mixed", nodes=size, seconds=self.options.step_seconds)
@@ -117,7 +117,7 @@ class Benchmark:
             print(report.step_line(store.name, figures), flush=True)
         return figures
 
-    def search(self, store: stores.Cluster) -> Figures:
+    def search(self, store: Cluster) -> Figures:
         """Doubles or halves the simulated cluster until the result changes, and then bisects."""
         least, size, most = self.options.cluster
         best: Figures = {"size": 0}
@@ -191,7 +191,6 @@ def parse() -> argparse.Namespace:
 
 def main() -> int:
     options = parse()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     into = options.into or options.build / "bench"
     results = into / "kubernetes.json"
     if options.report:

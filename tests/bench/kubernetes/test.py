@@ -14,7 +14,7 @@ import tempfile
 import xml.etree.ElementTree
 
 import processes
-from processes import servers, stores
+from lib.http_client import fetch
 
 SKIPPED = 77  # the exit code for meson
 OBJECTS = 1100  # the last page is shorter
@@ -41,7 +41,7 @@ def test_runs_add_up(build: str, folder: pathlib.Path) -> None:
 
 def test_failures(build: str, folder: pathlib.Path) -> None:
     with contextlib.closing(processes.Client(processes.build_go("load", folder))) as client, \
-            stores.running(processes.start("conure", 1, None, folder, build)) as store:
+            processes.make_store("conure", 1, None, build, parent=folder) as store:
         contents = {"objects": OBJECTS} | client.run(store, "fill", objects=OBJECTS)
 
         def error(workload: str, **changes: int) -> str:
@@ -53,7 +53,7 @@ def test_failures(build: str, folder: pathlib.Path) -> None:
         assert error("paged list") == "", "the store is started again"
         pair = {"key": b"/registry/pods/ns-007/pod-00000007", "value": b"other"}
         body = json.dumps({name: base64.b64encode(data).decode() for name, data in pair.items()})
-        servers.fetch(f"{store.urls[0]}/v3/kv/put", body.encode())
+        fetch(f"{store.urls[0]}/v3/kv/put", body.encode())
         for workload in ("paged list", "one namespace", "unpaged list"):
             assert "another value" in error(workload), workload
 

@@ -13,8 +13,8 @@ import tempfile
 import time
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
-import stores  # noqa: E402
+from lib.node import Node
+from lib.testing import run_tests
 
 BUILD = os.path.abspath(sys.argv.pop(1))
 DEPLOY = pathlib.Path(__file__).resolve().parents[3] / "deploy"
@@ -42,8 +42,7 @@ CASES = [
 class Completion(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="conure-completion-")))
-        store = self.enterContext(stores.running(stores.Conure(str(self.folder), BUILD)))
-        self.url = f"http://127.0.0.1:{store.http[0]}"
+        self.url = self.enterContext(Node(BUILD)).url
         keys = ["app/a b", "user:42", "many/b", *(f"many/a{number}" for number in range(101))]
         rows = "".join(f"{key},1\n" for key in keys)
         subprocess.run([f"{BUILD}/conure-repl", "--server", self.url, "import", "--csv", "--timeout", "60s"],
@@ -98,4 +97,4 @@ class Completion(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

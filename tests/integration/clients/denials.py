@@ -6,14 +6,9 @@ usage: denials.py BUILD [CLASS[.TEST] ...]
 import base64
 import concurrent.futures
 import contextlib
-import http.client
 import json
-import os
-import pathlib
 import re
 import shutil
-import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -22,17 +17,17 @@ import urllib.error
 
 import grpc
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import pki  # noqa: E402
-import servers  # noqa: E402
-import stores  # noqa: E402
-from etcd_clients import METHODS, TYPES, Grpc, Json  # noqa: E402
+from lib.cluster import HOSTS, Cluster
+from lib.etcd_clients import Grpc, Json
+from lib.etcd_messages import TYPES
+from lib.http_client import connect, fetch, request
+from lib.node import STABLE_LEADER, new_secret
+from lib.pki import Pki
+from lib.process import frozen
+from lib.testing import run_tests
+from lib.timing import wait_for
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
-METHODS.update({f"Auth{name}": (f"Auth/{name}", None)
-                for name in ("UserAdd", "RoleAdd", "UserGrantRole", "RoleGrantPermission")},
-               AuthEnable=("Auth/AuthEnable", None), AuthDisable=("Auth/AuthDisable", None),
-               Authenticate=("Auth/Authenticate", None))
 NODE = 2  # a follower
 WRONG_TOKEN = "conure_wrong_" + "w" * 43
 PACE_S = 0.005  # HTTPD_REFRESH_PACE_MS
@@ -40,33 +35,20 @@ PACE_S = 0.005  # HTTPD_REFRESH_PACE_MS
 
 class Case(unittest.TestCase):
     def setUp(self):
-        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-denials-"))
-        subprocess.run([f"{BUILD}/conure-launch", "new-key", f"{folder}/key"], check=True, capture_output=True)
-        flags = [*stores.STABLE_LEADER, f"--cluster-key-file={folder}/key", "--barrier-timeout=20s"]
-        self.cluster = self.enterContext(stores.running(stores.ConureCluster(folder, BUILD, flags=flags)))
+        self.cluster = self.enterContext(Cluster(BUILD, *STABLE_LEADER, "--barrier-timeout=20s", has_key=True))
+        self.shell, self.node = self.cluster.nodes[0].shell, self.cluster.nodes[NODE]
         self.pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(16))
 
-    def shell(self, *words, node=0):
-        command = [f"{BUILD}/conure-repl", "--data-dir", f"{self.cluster.folder}/n{node}", *words]
-        return subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL).strip()
-
     def ask(self, method, path, token=None, body=None):
-        with contextlib.closing(http.client.HTTPConnection(self.cluster.http[NODE], timeout=60)) as connection:
-            connection.request(method, path, body, {"Authorization": f"Bearer {token}"} if token else {})
-            response = connection.getresponse()
-            return response.status, response.read()
+        return request(self.node.http, f"{method} {path}", token, body)
 
     def after_lag(self, change, *requests):
         """The node's storaged misses the change until the node has the requests. Each gets the result of the change."""
-        storaged = int(pathlib.Path(f"{self.cluster.folder}/n{NODE}/run/storaged.lock").read_text())
-        os.kill(storaged, signal.SIGSTOP)
-        try:
+        with frozen(self.node.pid("storaged")):
             result = change()
-            futures = [self.pool.submit(request, result) for request in requests]
+            futures = [self.pool.submit(each, result) for each in requests]
             # A wrong denial would come at once. If the machine is slower than this, the test only proves less.
             concurrent.futures.wait(futures, 0.5)
-        finally:
-            os.kill(storaged, signal.SIGCONT)
         return [future.result() for future in futures]
 
 
@@ -94,7 +76,7 @@ class Tokens(Case):
         self.cluster.kill(1)
         requests = (("/kv/a?stale=true", token), ("/kv/b?stale=true", token), ("/kv/a?stale=true", WRONG_TOKEN),
                     ("/kv/a?stale=true", None), ("/whoami", None))
-        responses = self.pool.map(lambda request: self.ask("GET", *request), requests)
+        responses = self.pool.map(lambda each: self.ask("GET", *each), requests)
         self.assertEqual([status for status, _ in responses], [200, 503, 503, 503, 401])
 
     def test_wrong_tokens_do_not_load_the_leader(self):
@@ -107,7 +89,7 @@ class Tokens(Case):
         statuses = {status for status, _ in self.pool.map(lambda _: self.ask("GET", "/kv/a", WRONG_TOKEN), range(800))}
         count = rounds() - before
         self.assertEqual(statuses, {401, 429})
-        front_ends = len(list(pathlib.Path(f"{self.cluster.folder}/n{NODE}/run").glob("httpd*.lock")))
+        front_ends = len(list(self.node.data.glob("run/httpd*.lock")))
         self.assertLessEqual(count, front_ends * ((time.monotonic() - began) / PACE_S + 2))
 
 
@@ -132,9 +114,9 @@ class Users(Case):
         self.root.call("AuthRoleGrantPermission", name="app", perm={"permType": 2, "key": b"a", "range_end": b"b"})
 
     def stream(self, path, token, response, *requests):
-        client = Grpc(self.cluster.addresses[NODE], token)
+        client = Grpc(self.node.etcd, token)
         call = client.channel.stream_stream(path, None, TYPES[response].FromString)
-        return call(iter([request.SerializeToString() for request in requests]), **client.options)
+        return call(iter([each.SerializeToString() for each in requests]), **client.options)
 
     def watch(self, token, *keys):
         """Returns why each watch was refused."""
@@ -144,13 +126,13 @@ class Users(Case):
         return [next(reasons) for _ in keys]
 
     def watch_with_json(self, token, key):
-        with contextlib.closing(http.client.HTTPConnection(self.cluster.addresses[NODE], timeout=60)) as connection:
+        with contextlib.closing(connect(self.node.etcd)) as connection:
             body = json.dumps({"create_request": {"key": base64.b64encode(key).decode()}})
             connection.request("POST", "/v3/watch", body, {"Authorization": token})
             return json.loads(connection.getresponse().readline())["result"].get("cancel_reason", "")
 
     def code(self, token, method, **fields):
-        return Grpc(self.cluster.addresses[NODE], token).start(method, **fields).code().name
+        return Grpc(self.node.etcd, token).start(method, **fields).code().name
 
     def test_a_new_permission_counts_at_once(self):
         app = self.enable()
@@ -166,7 +148,7 @@ class Users(Case):
             lambda _: self.code(app, "LeaseGrant", TTL=60),
             lambda _: self.code(app, "Campaign", name=b"a2"),
             lambda _: self.code(app, "Put", key=b"b"),
-            lambda _: Json(self.cluster.addresses[NODE], app).call("Put", key=b"a3").header.revision > 0,
+            lambda _: Json(self.node.etcd, app).call("Put", key=b"a3").header.revision > 0,
             lambda _: self.watch(app, b"a", b"b", b"a1"),
             lambda _: self.watch_with_json(app, b"a"),
             lambda _: next(self.stream(*observe)).kv.value)
@@ -177,14 +159,10 @@ class Users(Case):
         """The node's raftd lags here, because storaged takes part in creating a watch."""
         app = self.enable()
         self.assertEqual(self.watch(app, b"a"), ["etcdserver: permission denied"])
-        raftd = int(pathlib.Path(f"{self.cluster.folder}/n{NODE}/run/raftd.lock").read_text())
-        os.kill(raftd, signal.SIGSTOP)
-        try:
+        with frozen(self.node.pid("raftd")):
             self.grant()
             futures = [self.pool.submit(self.watch, app, b"a"), self.pool.submit(self.watch_with_json, app, b"a")]
             concurrent.futures.wait(futures, 0.3)
-        finally:
-            os.kill(raftd, signal.SIGCONT)
         self.assertEqual([future.result() for future in futures], [[""], ""])
 
     def test_enabling_and_disabling_count_at_once(self):
@@ -202,22 +180,18 @@ class Users(Case):
 class Certificates(unittest.TestCase):
     def test_an_empty_node_is_unavailable(self):
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-denials-"))
-        for kind in ("key", "token"):
-            subprocess.run([f"{BUILD}/conure-launch", f"new-{kind}", f"{folder}/{kind}"], check=True,
-                           capture_output=True)
-        flags = [*stores.STABLE_LEADER, f"--cluster-key-file={folder}/key", f"--initial-token-file={folder}/token"]
-        certificates = pki.Pki(folder, stores.Cluster.HOSTS)
-        cluster = self.enterContext(stores.running(stores.ConureCluster(folder, BUILD, certificates, flags=flags)))
+        cluster = self.enterContext(Cluster(BUILD, *STABLE_LEADER, has_key=True, pki=Pki(folder, HOSTS),
+                                            initial_token_file=new_secret(BUILD, "token", f"{folder}/token")))
         for node in range(3):
             cluster.kill(node)
-        shutil.rmtree(f"{cluster.folder}/n{NODE}")
+        shutil.rmtree(cluster.nodes[NODE].data)
         cluster.revive(NODE)
-        servers.wait_for("the node answers", lambda: servers.fetch(f"{cluster.urls[NODE]}/livez"))
+        wait_for("the node answers", lambda: fetch(f"{cluster.urls[NODE]}/livez"))
         for path in ("kv/range", "kv/put", "watch"):
             with self.assertRaises(urllib.error.HTTPError) as raised:
-                servers.fetch(f"{cluster.urls[NODE]}/v3/{path}", b'{"key": "YQ=="}')
+                fetch(f"{cluster.urls[NODE]}/v3/{path}", b'{"key": "YQ=="}')
             self.assertEqual(json.load(raised.exception)["code"], grpc.StatusCode.UNAVAILABLE.value[0], path)
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")
+    run_tests(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")

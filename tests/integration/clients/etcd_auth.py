@@ -1,22 +1,15 @@
 #!/usr/bin/python3
 """Users and roles on three nodes. usage: etcd_auth.py BUILD [--large] [--etcd]; --etcd runs etcd 3.5 from the PATH."""
 import contextlib
-import pathlib
-import re
-import subprocess
 import sys
-import tempfile
 
 import grpc
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
-import stores  # noqa: E402
-from etcd_clients import METHODS, TYPES, Grpc, Json  # noqa: E402
-
-METHODS.update({name: (f"Auth/{name}", None) for name in ("AuthEnable", "AuthDisable")},
-               Authenticate=("Auth/Authenticate", "auth/authenticate"))
-METHODS.update({f"Auth{found[1]}{found[2]}": (f"Auth/{found[1]}{found[2]}", f"auth/{found[1]}/{found[2]}".lower())
-                for name in TYPES if (found := re.fullmatch(r"Auth(User|Role)(\w+)Request", name))})
+from lib.cluster import Cluster, EtcdCluster
+from lib.etcd_clients import Grpc, Json
+from lib.etcd_messages import TYPES
+from lib.http_client import fetch
+from lib.node import STABLE_LEADER
 
 
 @contextlib.contextmanager
@@ -32,7 +25,7 @@ def refused(text):
 def log_in(store, name, password="secret", kind=Grpc):
     """At one node, for use at another."""
     token = kind(store.addresses[0]).call("Authenticate", name=name, password=password).token
-    return kind(store.addresses[1], token, 20)
+    return kind(store.addresses[1], token)
 
 
 def check_setup(store):
@@ -107,9 +100,8 @@ def check_limit(store):
 
 def check_tokens(store):
     with refused("401"):
-        stores.servers.fetch(f"http://{store.http[0]}/kv/a")
-    token = subprocess.check_output([f"{store.build}/conure-repl", "--data-dir", f"{store.folder}/n0",
-                                     "token", "create", "rescue", "--all"], text=True).strip()
+        fetch(f"{store.nodes[0].url}/kv/a")
+    token = store.nodes[0].shell("token", "create", "rescue", "--all")
     Grpc(store.addresses[0], token).call("AuthUserChangePassword", name="root", password="new")
     root = log_in(store, "root", "new")
     root.call("AuthDisable")
@@ -121,8 +113,7 @@ def check_tokens(store):
 
 def main():
     is_etcd = "--etcd" in sys.argv
-    cluster = stores.EtcdCluster if is_etcd else stores.ConureCluster
-    with tempfile.TemporaryDirectory() as folder, stores.running(cluster(folder, sys.argv[1])) as store:
+    with EtcdCluster(None) if is_etcd else Cluster(sys.argv[1], *STABLE_LEADER) as store:
         large = [check_limit] if "--large" in sys.argv else []
         own = [] if is_etcd else [check_watch_ends, *large, check_restart, check_tokens]
         for check in [check_setup, check_rights, *own]:

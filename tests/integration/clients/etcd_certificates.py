@@ -12,9 +12,9 @@ import sys
 import tempfile
 import unittest
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
+from lib.node import EtcdNode, Node
+from lib.testing import run_tests
+from lib.timing import PATIENCE_S, wait_for
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 IS_ETCD = BUILD == "--etcd"
@@ -39,22 +39,11 @@ class Certificates(unittest.TestCase):
         subprocess.run(["openssl", "x509", "-in", self.ca, "-out", self.trusted], check=True)
         self.root = self.issue("/CN=root", ca=self.ca)
         own = self.issue("/CN=node", NO_SIGNATURES, "subjectAltName=IP:127.0.0.1", key=RSA, ca=self.ca)
-        self.address, http, peer = (f"127.0.0.1:{port}" for port in servers.free_ports(3))
-        url = f"https://{self.address}"
-        command = (["etcd", f"--listen-client-urls={url}", f"--advertise-client-urls={url}", f"--cert-file={own}",
-                    f"--listen-peer-urls=http://{peer}", f"--key-file={own}", f"--trusted-ca-file={self.trusted}",
-                    "--client-cert-auth"] if IS_ETCD else
-                   [f"{BUILD}/conure-launch", f"--etcd-addr={self.address}", f"--http-addr={http}",
-                    f"--raft-addr={peer}", f"--tls-cert={own}", f"--tls-key={own}",
-                    f"--tls-client-ca={self.trusted}", "--etcd-trust-client-ca"])
-
-        class Node(servers.Server):
-            name = "node"
-
-            def start(self):
-                self.spawn(*command, f"--data-dir={self.folder}/data")
-        self.enterContext(stores.running(Node(self.folder, 1, BUILD)))
-        servers.wait_for("the node serves", lambda: self.etcdctl(self.root, "put", "key", "value") == "OK")
+        tls = {"tls_cert": own, "tls_key": own, "tls_client_ca": self.trusted}
+        node = EtcdNode(**tls) if IS_ETCD else Node(BUILD, "--etcd-trust-client-ca", **tls)
+        node.context.load_cert_chain(self.root)
+        self.address = self.enterContext(node).etcd
+        wait_for("a write", lambda: self.etcdctl(self.root, "put", "key", "value") == "OK")
 
     def etcdctl(self, certificate, *arguments):
         """Returns its last line."""
@@ -67,7 +56,7 @@ class Certificates(unittest.TestCase):
         context.minimum_version = context.maximum_version = version
         context.load_verify_locations(self.trusted)
         context.load_cert_chain(certificate)
-        with contextlib.suppress(OSError), socket.create_connection(self.address.split(":"), 30) as plain, \
+        with contextlib.suppress(OSError), socket.create_connection(self.address.split(":"), PATIENCE_S) as plain, \
                 context.wrap_socket(plain, server_hostname="127.0.0.1") as stream:
             stream.sendall(b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n")
             return stream.recv(1024).startswith(b"HTTP/1.1 200")
@@ -117,4 +106,4 @@ class Certificates(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")
+    run_tests(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")

@@ -4,26 +4,23 @@
 usage: etcd_contention.py BUILD|--etcd
 """
 import concurrent.futures
-import pathlib
 import sys
-import tempfile
 import unittest
 
 import grpc
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
-import stores  # noqa: E402
-from etcd_clients import Grpc  # noqa: E402
+from lib.cluster import Cluster, EtcdCluster
+from lib.etcd_clients import Grpc
+from lib.node import STABLE_LEADER
+from lib.testing import run_tests
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 CLIENTS, ROUNDS, BURST = 100, 10, 20
 
 
 def setUpModule():
-    folder = unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="conure-contention-"))
-    Leader.cluster = (stores.EtcdCluster(folder, None) if BUILD == "--etcd"
-                      else stores.ConureCluster(folder, BUILD, flags=stores.STABLE_LEADER))
-    unittest.enterModuleContext(stores.running(Leader.cluster))
+    cluster = EtcdCluster(None) if BUILD == "--etcd" else Cluster(BUILD, *STABLE_LEADER)
+    Leader.cluster = unittest.enterModuleContext(cluster)
 
 
 class Leader(unittest.TestCase):
@@ -91,4 +88,4 @@ class Follower(Leader):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[1:], verbosity=2, warnings="ignore")
+    run_tests(argv=sys.argv[1:], verbosity=2, warnings="ignore")

@@ -7,20 +7,18 @@ usage: etcd_defaults.py BUILD|--etcd [CLASS[.TEST] ...]
 """
 import base64
 import json
-import pathlib
 import random
 import subprocess
 import sys
-import tempfile
 import unittest
-import urllib.request
 
 import grpc
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
-from etcd_clients import TIMEOUT_S, TYPES, Grpc, Json  # noqa: E402
+from lib.etcd_clients import TIMEOUT_S, Grpc, Json
+from lib.etcd_messages import TYPES
+from lib.node import EtcdNode, Node
+from lib.testing import run_tests
+from lib.timing import wait_for
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 IS_ETCD = BUILD == "--etcd"
@@ -32,11 +30,8 @@ not_on_etcd = unittest.skipIf(IS_ETCD, "specific to ConureDB")
 
 class Case(unittest.TestCase):
     def start(self, *flags):
-        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-test-defaults-"))
-        node = stores.Etcd(folder) if IS_ETCD else stores.Conure(folder, BUILD, *flags)
-        self.node = self.enterContext(stores.running(node))
-        self.client = Grpc(node.address)
-        self.url = None if IS_ETCD else f"http://127.0.0.1:{node.http[0]}"
+        self.node = self.enterContext(EtcdNode() if IS_ETCD else Node(BUILD, *flags))
+        self.client = Grpc(self.node.etcd)
 
     def put(self, value):
         return self.client.call("Put", key=b"k", value=value).header.revision
@@ -45,7 +40,7 @@ class Case(unittest.TestCase):
         return self.client.call("Range", key=b"k", revision=revision).kvs[0].value
 
     def native(self, target):
-        return self.enterContext(urllib.request.urlopen(self.url + target, timeout=TIMEOUT_S))
+        return self.enterContext(self.node.open(target))
 
     def event_at(self, revision):
         watch = self.client.channel.stream_stream("/etcdserverpb.Watch/Watch", None, TYPES["WatchResponse"].FromString)
@@ -83,7 +78,7 @@ class Sizes(Case):
 
     def test_largest_requests(self):
         self.start()
-        for client in (self.client, Json(self.node.address)):
+        for client in (self.client, Json(self.node.etcd)):
             self.check_keys(client)
             self.check_election(client)
         self.assertRaisesRegex(grpc.RpcError, "request is too large", self.put, bytes(LIMIT + 1))
@@ -96,7 +91,7 @@ class Sizes(Case):
         lines = self.native(f"/watch?key=k&from={revision}")
         events = (json.loads(line[5:]) for line in lines if line.startswith(b"data:"))
         self.assertEqual(base64.b64decode(next(each for each in events if "key" in each)["value_base64"]), self.old)
-        shell = [f"{BUILD}/conure-repl", "--server", self.url]
+        shell = [f"{BUILD}/conure-repl", "--server", self.node.url]
         for value in (self.old, b"\1" * LIMIT):  # JSON may need six characters for a byte
             self.put(value)
             exported = subprocess.check_output([*shell, "export"])
@@ -114,23 +109,23 @@ class Sizes(Case):
 @not_on_etcd
 class History(Case):
     def metric(self, name):
-        return servers.figures(servers.fetch(f"{self.url}/metrics"))[f"conure_store_{name}"]
+        return self.node.figures()[f"conure_store_{name}"]
 
     def fill(self, mib):
         return [self.put(bytes([i]) * MIB) for i in range(mib)]
 
     def compact(self, revision, mib_left):
         self.client.call("Compaction", revision=revision)
-        servers.wait_for("the history is released", lambda: self.metric("history_bytes") <= mib_left * MIB)
+        wait_for("the history is released", lambda: self.metric("history_bytes") <= mib_left * MIB)
         self.assertEqual(self.metric("compacted_revision"), revision)
         self.assertEqual(self.metric("history_dropped_bytes_total"), 0)
 
     def test_kept_until_compacted(self):
         self.start()
         revisions = self.fill(90)
-        self.node.health = "/health"
-        self.node.restart_s()
-        self.client = Grpc(self.node.address)
+        self.node.kill()
+        self.node.start()
+        self.client = Grpc(self.node.etcd)
         self.assertEqual(self.get(revisions[0])[0], 0)
         self.compact(revisions[10], 82)
         self.assertEqual(self.get(revisions[10])[0], 10)
@@ -147,4 +142,4 @@ class History(Case):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[1:], verbosity=2, warnings="ignore")
+    run_tests(argv=sys.argv[1:], verbosity=2, warnings="ignore")

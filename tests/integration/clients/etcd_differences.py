@@ -5,27 +5,25 @@ usage: etcd_differences.py BUILD|--etcd [CLASS[.TEST] ...]
 
 --etcd checks what the manual says about etcd.
 """
-import pathlib
 import sys
-import tempfile
 import unittest
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import stores  # noqa: E402
-from etcd_clients import TYPES, Grpc, prefix  # noqa: E402
+from lib.cluster import Cluster, EtcdCluster
+from lib.etcd_clients import Grpc, prefix
+from lib.etcd_messages import TYPES
+from lib.node import STABLE_LEADER
+from lib.testing import run_tests
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 IS_ETCD = BUILD == "--etcd"
 
 
 class Differences(unittest.TestCase):
-    def start(self, *flags: str) -> stores.Cluster:
-        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-differences-"))
-        cluster = stores.EtcdCluster(folder, BUILD) if IS_ETCD else stores.ConureCluster(folder, BUILD, flags=flags)
-        return self.enterContext(stores.running(cluster))
+    def start(self, *flags: str) -> Cluster:
+        return self.enterContext(EtcdCluster(BUILD) if IS_ETCD else Cluster(BUILD, *flags))
 
     def test_revisions_and_watch_responses(self) -> None:
-        client = Grpc(self.start(*stores.STABLE_LEADER).addresses[0])
+        client = Grpc(self.start(*STABLE_LEADER).addresses[0])
         revision = client.call("Put", key=b"a").header.revision
         for name, request in [
             ("Compaction", {"revision": revision}),
@@ -61,4 +59,4 @@ class Differences(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[1:], verbosity=2, warnings="ignore")
+    run_tests(argv=sys.argv[1:], verbosity=2, warnings="ignore")

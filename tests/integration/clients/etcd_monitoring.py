@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """etcd's metrics, gRPC's health service, and the names in the certificate, on real nodes. Usage: BUILD [TEST]"""
 import os
-import pathlib
 import signal
 import sys
 import tempfile
@@ -11,10 +10,12 @@ import urllib.request
 
 import grpc
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
-import pki  # noqa: E402
-import stores  # noqa: E402
-from stores import servers  # noqa: E402
+from lib.cluster import HOSTS, Cluster
+from lib.http_client import fetch, figures
+from lib.node import STABLE_LEADER
+from lib.pki import Pki
+from lib.testing import run_tests
+from lib.timing import PATIENCE_S, wait_for
 
 BUILD = os.path.abspath(sys.argv.pop(1))
 HANDLED = "grpc_server_handled_total"
@@ -24,33 +25,30 @@ PUT = KEY + b"\x12\x80\x80\x40" + bytes(1 << 20)
 
 
 class Monitoring(unittest.TestCase):
-    def setUp(self):
-        self.folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-monitoring-"))
-
-    def start(self, **options):
-        self.store = self.enterContext(stores.running(stores.ConureCluster(self.folder, BUILD, **options)))
+    def start(self, *flags, **options):
+        self.store = self.enterContext(Cluster(BUILD, *flags, **options))
         self.channel = self.enterContext(grpc.insecure_channel(self.store.addresses[0]))
 
     def call(self, method, message=b""):
-        return self.channel.unary_unary(method)(message, timeout=60, wait_for_ready=True)
+        return self.channel.unary_unary(method)(message, timeout=PATIENCE_S, wait_for_ready=True)
 
     def metric(self, name, *labels):
-        lines = servers.fetch(f"{self.store.urls[0]}/metrics").splitlines()
-        return servers.figures("\n".join(line for line in lines if all(f'"{each}"' in line for each in labels)))[name]
+        lines = fetch(f"{self.store.urls[0]}/metrics").splitlines()
+        return figures("\n".join(line for line in lines if all(f'"{each}"' in line for each in labels)))[name]
 
     def expect(self, value, *series):
-        servers.wait_for(f"{series} is {value}", lambda: self.metric(*series) == value)
+        wait_for(f"{series} is {value}", lambda: self.metric(*series) == value)
 
     def kill(self, daemon):
-        os.kill(int(pathlib.Path(self.store.folder, f"n0/run/{daemon}.lock").read_text()), signal.SIGKILL)
+        os.kill(self.store.nodes[0].pid(daemon), signal.SIGKILL)
 
     def test_calls_are_counted(self):
-        self.start(flags=["--etcd-processes=1"])
+        self.start(*STABLE_LEADER, "--etcd-processes=1")
         self.call("/etcdserverpb.KV/Put", PUT)
         self.call("/etcdserverpb.KV/Range", KEY)
         self.call("/etcdserverpb.KV/Range", KEY + b"\x12\x01z")
         self.assertRaises(grpc.RpcError, self.call, "/etcdserverpb.KV/Put")
-        self.assertRaises(urllib.error.HTTPError, self.store.post, 0, "kv/put")
+        self.assertRaises(urllib.error.HTTPError, self.store.nodes[0].v3, "kv/put")
         self.expect(1, HANDLED, "Put", "OK", "unary", "etcdserverpb.KV")
         self.expect(2, HANDLED, "Put", "InvalidArgument")
         self.expect(2, HANDLED, "Range", "OK")
@@ -84,18 +82,19 @@ class Monitoring(unittest.TestCase):
         self.expect(0, "etcd_server_leader_changes_seen_total")  # from the next raftd
         self.assertEqual(health(), NOT_SERVING)
         self.store.revive(1)
-        servers.wait_for("the node serves", lambda: health() == SERVING)
+        wait_for("the node serves", lambda: health() == SERVING)
 
     def test_names_in_the_certificate_are_own_names(self):
         def open_page(address, host):
             headers = {"Host": host, "Sec-Fetch-Site": "same-origin"}
             urllib.request.urlopen(urllib.request.Request(f"https://{address}/livez", headers=headers)).close()
 
-        self.start(pki=pki.Pki(self.folder, stores.Cluster.HOSTS, ["db.example", "*.apps.example"]))
-        for address in self.store.addresses[0], self.store.http[0]:
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-monitoring-"))
+        self.start(pki=Pki(folder, HOSTS, ["db.example", "*.apps.example"]))
+        for address in self.store.addresses[0], self.store.nodes[0].http:
             open_page(address, "DB.example.:443")
             for host in "other.apps.example", "db.example.test":
                 self.assertRaisesRegex(urllib.error.HTTPError, "421", open_page, address, host)
 
 
-unittest.main(warnings="ignore")
+run_tests(warnings="ignore")

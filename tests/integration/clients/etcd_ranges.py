@@ -10,23 +10,21 @@ import concurrent.futures
 import http.client
 import itertools
 import os
-import pathlib
 import random
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import unittest
-import urllib.request
 
 import grpc
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import parallel_lists  # noqa: E402
-import servers  # noqa: E402
-import stores  # noqa: E402
-from etcd_clients import TIMEOUT_S, Grpc, Json, RangeStream, Relay, prefix  # noqa: E402
+import parallel_lists
+from lib.etcd_clients import TIMEOUT_S, Grpc, Json, RangeStream, Relay, prefix
+from lib.http_client import figures
+from lib.node import EtcdNode, Node
+from lib.testing import run_tests
+from lib.timing import wait_for
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 IS_ETCD = BUILD == "--etcd"
@@ -61,18 +59,15 @@ class Case(unittest.TestCase):
     token = None
 
     def setUp(self):
-        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-ranges-"))
         self.pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(64))
-        self.server = stores.Etcd(folder) if IS_ETCD else self.start(folder)
-        self.addCleanup(self.server.stop)
-        servers.wait_for("etcd's API", lambda: servers.fetch(f"http://{self.server.address}/health"))
-        self.client, self.state, self.chance = Grpc(self.server.address), {}, random.Random(1)
+        self.server = self.enterContext(EtcdNode() if IS_ETCD else self.make_node())
+        self.client, self.state, self.chance = Grpc(self.server.etcd), {}, random.Random(1)
         self.idle_bytes = IS_ETCD or self.metric("http_response_bytes")  # /metrics counts its own response
         self.lease = self.client.call("LeaseGrant", TTL=3600).ID
         self.fill(b"a/", 8)
 
-    def start(self, folder, build=BUILD):
-        return stores.Conure(folder, build, "--etcd-processes=1")
+    def make_node(self, build=BUILD):
+        return Node(build, "--etcd-processes=1")
 
     def put(self, values):
         puts = [{"key": key, "value": value, "lease": self.lease if key.endswith(b"7") else 0}
@@ -111,11 +106,11 @@ class Case(unittest.TestCase):
     def check(self, request, state=None, clients=CLIENTS):
         for kind in clients:
             with self.subTest(client=kind.__name__, **request):
-                self.assert_range(kind(self.server.address).call("Range", **request), request, state)
+                self.assert_range(kind(self.server.etcd).call("Range", **request), request, state)
 
     def paused(self, kind, name, request, bytes_per_s=0, **options):
         """Stops reading in mid-response. Returns a function that reads the rest."""
-        relay = Relay(self.server.address, bytes_per_s)
+        relay = Relay(self.server.etcd, bytes_per_s)
         self.addCleanup(relay.resume.set)
         call = self.pool.submit(kind(relay.address, **options).call, name, **request)
         if not relay.is_paused.wait(options.get("timeout", TIMEOUT_S)):
@@ -125,13 +120,10 @@ class Case(unittest.TestCase):
         return lambda: relay.resume.set() or call.result()
 
     def metric(self, name):
-        request = urllib.request.Request(f"http://127.0.0.1:{self.server.http[0]}/metrics",
-                                         headers={"Authorization": f"Bearer {self.token}"} if self.token else {})
-        with urllib.request.urlopen(request, timeout=TIMEOUT_S) as response:
-            return servers.figures(response.read().decode())[f"conure_{name}"]
+        return figures(self.server.ask("GET", "/metrics", token=self.token))[f"conure_{name}"]
 
     def wait_until_freed(self):
-        servers.wait_for("free memory", lambda: IS_ETCD or self.metric("http_response_bytes") == self.idle_bytes)
+        wait_for("free memory", lambda: IS_ETCD or self.metric("http_response_bytes") == self.idle_bytes)
 
     def options(self):
         count = sum(key.startswith(b"a/") for key in self.state)
@@ -147,13 +139,13 @@ class Case(unittest.TestCase):
                   prefix(b"a/", sort_target=VALUE, sort_order=ASCEND)]
         reads = [{"request_range": request} for request in ranges]
         nested = {"compare": [{"key": b"none", "version": 1}], "failure": reads[1:4]}
-        first, inner, last = kind(self.server.address).call(
+        first, inner, last = kind(self.server.etcd).call(
             "Txn", success=[reads[0], {"request_txn": nested}, reads[4]]).responses
         for response, request in zip([first, *inner.response_txn.responses, last], ranges, strict=True):
             self.assert_range(response.response_range, request)
 
     def check_previous_values(self, kind):
-        client = kind(self.server.address)
+        client = kind(self.server.etcd)
         self.fill(b"d/", 6)
         self.put({b"p": bytes(MIB)})
         self.assert_records(records_of([client.call("Put", key=b"p", prev_kv=True).prev_kv]), [self.state[b"p"]])
@@ -177,7 +169,7 @@ class Results(Case):
 
     @not_on_etcd
     def test_a_stream_is_complete_at_its_last_key(self):
-        client, revision = RangeStream(self.server.address), self.revision
+        client, revision = RangeStream(self.server.etcd), self.revision
         ends = list(itertools.accumulate(len(part.range_response.kvs) for part in client.parts(**prefix(b"a/"))))
         self.assertGreater(len(ends), 8)
         limits = {end + more for end in ends[:6] + ends[-2:] for more in (-1, 0, 1) if end + more}
@@ -195,7 +187,7 @@ class Results(Case):
 
     @not_on_etcd
     def test_pages_of_streams_keep_the_first_revision(self):
-        client, state, request, found = RangeStream(self.server.address), dict(self.state), prefix(b"a/", limit=96), []
+        client, state, request, found = RangeStream(self.server.etcd), dict(self.state), prefix(b"a/", limit=96), []
         while True:
             page = client.page(**request)
             self.assertEqual(page.count, len(state) - len(found))
@@ -227,11 +219,12 @@ class Results(Case):
 
 @not_on_etcd
 class OlderStoraged(Case):
-    def start(self, folder):
+    def make_node(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-ranges-"))
         for name in ("launch", "admin", "raftd", "httpd", "etcdd"):
             shutil.copy(f"{BUILD}/conure-{name}", folder)
         shutil.copy(f"{BUILD}/tests/integration/integration_older_storaged", f"{folder}/conure-storaged")
-        return super().start(folder, folder)
+        return super().make_node(folder)
 
     def test_ranges_are_complete(self):
         self.fill(b"a/", 20)
@@ -278,18 +271,17 @@ class Interruptions(Case):
     @not_on_etcd
     def test_deleted_token(self):
         def token(*arguments):
-            command = [f"{BUILD}/conure-repl", "--data-dir", f"{self.server.folder}/n0", "token", *arguments]
-            return subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
+            return self.server.shell("token", *arguments)
         self.token = token("create", "admin", "--all")
-        self.client = Grpc(self.server.address, self.token)
+        self.client = Grpc(self.server.etcd, self.token)
         self.check_failure(lambda: token("delete", "reader"), "UNAUTHENTICATED",
                            token=token("create", "reader", "--read", "a/"))
 
     @not_on_etcd
     def test_killed_storaged(self):
         def kill():
-            os.kill(next(pid for pid, name in self.server.pids().items() if name == "conure-storaged"), signal.SIGKILL)
-            servers.wait_for("storaged", lambda: not self.client.start("Range", key=b"a").exception())
+            os.kill(self.server.pid("storaged"), signal.SIGKILL)
+            wait_for("storaged", lambda: not self.client.start("Range", key=b"a").exception())
         self.check_failure(kill, "UNAVAILABLE")
 
 
@@ -303,38 +295,38 @@ class Shortage(Case):
         for number in range(4):
             self.put({b"s/%d" % number: bytes(MIB)})
         self.stall(60, "s/")
-        servers.wait_for("no spare memory", lambda: self.metric("http_response_bytes") > 60 * MIB)
+        wait_for("no spare memory", lambda: self.metric("http_response_bytes") > 60 * MIB)
 
     @not_on_etcd
     def test_a_pause_with_one_chunk_is_not_blamed_for_the_shortage(self):
         self.use_spare_memory()
         finish = self.paused(RangeStream, "Range", prefix(b"a/"))
         self.stall(190, "s/")
-        servers.wait_for("a second round of aborts", lambda: self.metric("limit_reached_total") >= 140)
+        wait_for("a second round of aborts", lambda: self.metric("limit_reached_total") >= 140)
         self.assert_range(finish(), prefix(b"a/"))
 
     @not_on_etcd
     def test_a_paused_range_is_not_read_ahead(self):
         self.fill(b"a/", 48)
         for request in (prefix(b"a/"), prefix(b"a/", min_mod_revision=self.revision - 24)):
-            relay = Relay(self.server.address, first_bytes=6 * MIB)  # after the part that is kept in memory
+            relay = Relay(self.server.etcd, first_bytes=6 * MIB)  # after the part that is kept in memory
             self.addCleanup(relay.resume.set)
             call = Grpc(relay.address).start("Range", **request)
             self.assertTrue(relay.is_paused.wait(TIMEOUT_S))
             self.check(prefix(b"a/"), clients=[Grpc])
-            servers.wait_for("little memory", lambda: self.metric("http_response_bytes") < 2 * MIB)
+            wait_for("little memory", lambda: self.metric("http_response_bytes") < 2 * MIB)
             relay.resume.set()
             self.assert_range(call.result(), request)
 
     def test_more_ranges_than_views(self):
         request = prefix(b"a/", limit=20)
-        clients = [Grpc(self.server.address) for _ in range(18)]
+        clients = [Grpc(self.server.etcd) for _ in range(18)]
         for call in [client.start("Range", **request) for client in clients for _ in range(20)]:
             self.assert_range(call.result(), request)
         self.wait_until_freed()
 
     def test_compaction_while_transactions_wait_for_a_view(self):
-        relay = Relay(self.server.address)
+        relay = Relay(self.server.etcd)
         self.addCleanup(relay.resume.set)
         client = Grpc(relay.address)
         calls = [client.start("Txn", success=[{"request_range": prefix(b"a/")}]) for _ in range(20)]
@@ -349,14 +341,14 @@ class Shortage(Case):
     @not_on_etcd
     def test_stalled_clients_have_all_views(self):
         self.stall(270, "a/")
-        servers.wait_for("a reclaimed view", lambda: self.check(prefix(b"a/")) or self.metric("limit_reached_total"))
+        wait_for("a reclaimed view", lambda: self.check(prefix(b"a/")) or self.metric("limit_reached_total"))
 
     @not_on_etcd
     def test_stalled_clients_have_the_memory(self):
         options = self.options()
         self.use_spare_memory()
         self.stall(140, "s/")
-        servers.wait_for("a shortage", lambda: self.metric("http_response_waits"))
+        wait_for("a shortage", lambda: self.metric("http_response_waits"))
         requests = [prefix(b"a/", **option) for option in options]
         calls = [self.client.start("Range", **request) for request in requests]
         transaction = self.pool.submit(self.check_transaction, Grpc)
@@ -370,4 +362,4 @@ class Shortage(Case):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[1:], verbosity=2, warnings="ignore")
+    run_tests(argv=sys.argv[1:], verbosity=2, warnings="ignore")

@@ -4,34 +4,27 @@
 usage: etcd_txn.py BUILD|--etcd [CLASS[.TEST] ...]
 """
 import json
-import pathlib
 import re
 import sys
-import tempfile
 import unittest
 
 import grpc
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
-from etcd_clients import Grpc, prefix  # noqa: E402
+from lib.cluster import Cluster, EtcdCluster
+from lib.etcd_clients import Grpc, prefix
+from lib.http_client import fetch
+from lib.testing import run_tests
+from lib.timing import wait_for
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 IS_ETCD = BUILD == "--etcd"
 not_on_etcd = unittest.skipIf(IS_ETCD, "specific to ConureDB")
 
 
-class ClusterWithoutHistory(stores.ConureCluster):
-    def spawn(self, *command):
-        super().spawn(*command, "--history=1KiB", "--election-timeout=5s", "--etcd-processes=1")
-
-
 def setUpModule():
     global CLUSTER
-    folder = unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="conure-txn-"))
-    kind = stores.EtcdCluster if IS_ETCD else ClusterWithoutHistory
-    CLUSTER = unittest.enterModuleContext(stores.running(kind(folder, BUILD)))
+    flags = "--history=1KiB", "--election-timeout=5s", "--etcd-processes=1"
+    CLUSTER = unittest.enterModuleContext(EtcdCluster(BUILD) if IS_ETCD else Cluster(BUILD, *flags))
 
 
 def put(key, value=b"", **options):
@@ -75,7 +68,7 @@ class AtLeader(unittest.TestCase):
 
     def count_calls(self):
         """Without the messages that the node sends by itself."""
-        text = servers.fetch(f"http://{CLUSTER.http[self.node]}/metrics")
+        text = fetch(f"{CLUSTER.nodes[self.node].url}/metrics")
         calls = re.findall(r'^conure_http_backend_calls_total{message="(\w+)"} (\d+)', text, re.M)
         return {name: int(count) for name, count in calls if not re.search("STATUS|PROCESS|TOKENS|AVAILABILITY", name)}
 
@@ -115,7 +108,7 @@ class AtLeader(unittest.TestCase):
         self.assertTrue(response.response_put.prev_kv.value == old)
         # By default, etcd accepts 128 levels. Python's protobuf parses fewer.
         request = json.dumps({"success": [nest(127, delete(key="YS8wMDA=", prev_kv=True))]})
-        response = json.loads(servers.fetch(f"{CLUSTER.urls[self.node]}/v3/kv/txn", request.encode()))
+        response = json.loads(fetch(f"{CLUSTER.urls[self.node]}/v3/kv/txn", request.encode()))
         for _ in range(127):
             response = response["responses"][0]["response_txn"]
         self.assertEqual(response["responses"][0]["response_delete_range"]["prev_kvs"][0]["value"], "bmV3")
@@ -138,14 +131,14 @@ class AtLeader(unittest.TestCase):
     def test_a_revision_that_only_this_node_lacks(self):
         self.fill(1, 100_000)
         old = {"key": b"a/000", "revision": self.revision}
-        servers.wait_for("the revision is dropped",
-                         lambda: self.fill(1, 100_000) and self.client.start("Range", **old).exception())
+        wait_for("the revision is dropped",
+                 lambda: self.fill(1, 100_000) and self.client.start("Range", **old).exception())
         self.assert_refused("compacted", get(**old))
 
     @not_on_etcd
     def test_ignore_lease_keeps_a_native_ttl(self):
         request = json.dumps({"then": [{"put": {"key": "a/ttl", "value": "1", "ttl": "1h"}}]})
-        servers.fetch(f"http://{CLUSTER.http[CLUSTER.leader()]}/txn", request.encode())
+        fetch(f"{CLUSTER.nodes[CLUSTER.leader()].url}/txn", request.encode())
         old, new = self.txn(put(b"a/ttl", b"2", ignore_lease=True, prev_kv=True), get(key=b"a/ttl")).responses
         self.assertNotEqual(old.response_put.prev_kv.lease, 0)
         self.assertEqual(new.response_range.kvs[0].lease, old.response_put.prev_kv.lease)
@@ -172,4 +165,4 @@ class AtFollower(AtLeader):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[1:], verbosity=2, warnings="ignore")
+    run_tests(argv=sys.argv[1:], verbosity=2, warnings="ignore")

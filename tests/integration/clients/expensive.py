@@ -10,10 +10,8 @@ import collections
 import concurrent.futures
 import json
 import multiprocessing
-import pathlib
 import re
 import sys
-import tempfile
 import threading
 import time
 import unittest
@@ -21,15 +19,14 @@ import urllib.request
 
 import grpc
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
-from etcd_clients import METHODS, TYPES, Grpc, prefix  # noqa: E402
+from lib.cluster import Cluster
+from lib.etcd_clients import METHODS, Grpc, prefix
+from lib.etcd_messages import TYPES
+from lib.http_client import fetch
+from lib.node import STABLE_LEADER
+from lib.testing import run_tests
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
-METHODS.update({f"Auth{name}": (f"Auth/{name}", None)
-                for name in ("UserAdd", "UserGrantRole", "RoleAdd", "RoleGrantPermission")},
-               AuthEnable=("Auth/AuthEnable", None), Authenticate=("Auth/Authenticate", None))
 OPERATIONS = 1024
 LEASE_KEYS = 262_144
 FLOOD_S = 20
@@ -57,20 +54,14 @@ class ThreeNodes(unittest.TestCase):
     FLAGS = []
 
     def setUp(self):
-        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-expensive-"))
-        flags = [*stores.STABLE_LEADER, "--etcd-processes=1", *self.FLAGS]
-        cluster = stores.ConureCluster(folder, BUILD, flags=flags)
-        self.cluster = self.enterContext(stores.running(cluster))
+        self.cluster = cluster = self.enterContext(Cluster(BUILD, *STABLE_LEADER, "--etcd-processes=1", *self.FLAGS))
         self.follower = cluster.leader() - 1
         self.address = cluster.addresses[self.follower]
         self.client = Grpc(self.address)
-        self.pids = self.list_pids()
+        self.pids = self.cluster.pids()
 
     def tearDown(self):
-        self.assertEqual(self.list_pids(), self.pids, "a daemon was restarted")
-
-    def list_pids(self):
-        return [sorted(self.cluster.pids_of(child)) for child in self.cluster.children]
+        self.assertEqual(self.cluster.pids(), self.pids, "a daemon was restarted")
 
     def log_in_with_permissions(self, roles, each):
         """Returns the tokens of root, and of a user who may write every other key of "t/%07d"."""
@@ -94,7 +85,7 @@ class Results(ThreeNodes):
     FLAGS = ["--barrier-timeout=15s"]
 
     def count_calls(self):
-        text = servers.fetch(f"http://{self.cluster.http[self.follower]}/metrics")
+        text = fetch(f"{self.cluster.nodes[self.follower].url}/metrics")
         calls = re.findall(r'^conure_http_backend_calls_total{message="(PROPOSE|EVALUATE)(\w*)"} (\d+)', text, re.M)
         return sum(int(count) for _, _, count in calls)
 
@@ -123,7 +114,7 @@ class Results(ThreeNodes):
 
     def test_repeated_request_with_an_idempotency_key(self):
         fill(self.client, b"a/", 5000)
-        url = f"http://{self.cluster.http[self.cluster.leader()]}/kv?prefix=a/"
+        url = f"{self.cluster.nodes[self.cluster.leader()].url}/kv?prefix=a/"
         for _ in ("first", "retry"):
             request = urllib.request.Request(url, method="DELETE", headers={"Idempotency-Key": "one"})
             with urllib.request.urlopen(request) as response:
@@ -172,7 +163,7 @@ class Results(ThreeNodes):
 def repeat(address, token, in_flight, name, fields):
     """Returns how often each status came."""
     client, codes, slots = Grpc(address, token), collections.Counter(), threading.Semaphore(in_flight)
-    method = client.channel.unary_unary(f"/etcdserverpb.{METHODS[name][0]}")
+    method = client.channel.unary_unary(METHODS[name][0])
     request = TYPES[f"{name}Request"](**fields).SerializeToString()
     until = time.monotonic() + FLOOD_S
 
@@ -241,4 +232,4 @@ class Floods(ThreeNodes):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")
+    run_tests(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")

@@ -6,38 +6,31 @@ usage: joining.py BUILD [CLASS[.TEST] ...]
 import concurrent.futures
 import contextlib
 import http.client
-import pathlib
 import shutil
-import subprocess
 import sys
-import tempfile
 import threading
 import unittest
 import urllib.request
 
 import grpc
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
-from etcd_clients import METHODS, Grpc, prefix  # noqa: E402
+from lib.cluster import Cluster
+from lib.etcd_clients import Grpc, prefix
+from lib.node import STABLE_LEADER
+from lib.testing import run_tests
+from lib.timing import wait_for
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
-METHODS.update(AuthUserAdd=("Auth/UserAdd", None), AuthUserGrantRole=("Auth/UserGrantRole", None),
-               AuthEnable=("Auth/AuthEnable", None), Authenticate=("Auth/Authenticate", None))
 NODE = 2
 SECRET = "c2VjcmV0"  # the key "secret"
 
 
 class Joining(unittest.TestCase):
     def setUp(self):
-        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-joining-"))
-        subprocess.run([f"{BUILD}/conure-launch", "new-key", f"{folder}/key"], check=True, capture_output=True)
-        cluster = stores.ConureCluster(folder, BUILD, flags=[*stores.STABLE_LEADER, f"--cluster-key-file={folder}/key"])
-        self.cluster = self.enterContext(stores.running(cluster))
+        self.cluster = cluster = self.enterContext(Cluster(BUILD, *STABLE_LEADER, has_key=True))
         self.client = Grpc(cluster.addresses[0])
         cluster.kill(NODE)
-        shutil.rmtree(f"{cluster.folder}/n{NODE}")
+        shutil.rmtree(cluster.nodes[NODE].data)
         self.client.call("Put", key=b"secret", value=b"value")
         # Small entries that take long to apply, so the node has the whole log long before it has applied it.
         self.client.call("Txn", success=[{"request_put": {"key": b"a/%d" % i}} for i in range(1000)])
@@ -55,7 +48,7 @@ class Joining(unittest.TestCase):
         return leaks
 
     def join(self, token):
-        web, etcd = (f"http://{addresses[NODE]}" for addresses in (self.cluster.http, self.cluster.addresses))
+        web, etcd = self.cluster.nodes[NODE].url, self.cluster.urls[NODE]
         requests = ((f"{web}/kv/secret?stale=true", None), (f"{web}/kv?prefix=s&stale=true", None),
                     (f"{web}/watch?key=secret&from=1", None),
                     (f"{etcd}/v3/kv/range", f'{{"key": "{SECRET}", "serializable": true}}'),
@@ -64,8 +57,7 @@ class Joining(unittest.TestCase):
         with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
             clients = [pool.submit(self.ask_until, done, *request) for request in requests]
             try:
-                self.cluster.revive(NODE)
-                servers.wait_for("the node is ready", lambda: servers.fetch(f"{web}/readyz"))
+                self.cluster.nodes[NODE].start()
             finally:
                 done.set()
         self.assertEqual([leak for client in clients for leak in client.result()], [])
@@ -78,7 +70,7 @@ class Joining(unittest.TestCase):
         for node in range(3):
             self.cluster.kill(node)
         self.cluster.revive(NODE)
-        self.assertEqual(servers.wait_for("a stale read", read)[0].value, b"value")
+        self.assertEqual(wait_for("a stale read", read)[0].value, b"value")
 
     def test_users(self):
         self.client.call("AuthUserAdd", name="root", password="secret")
@@ -87,9 +79,8 @@ class Joining(unittest.TestCase):
         self.join(self.client.call("Authenticate", name="root", password="secret").token)
 
     def test_tokens(self):
-        command = [f"{BUILD}/conure-repl", "--data-dir", f"{self.cluster.folder}/n0", "token", "create", "a", "--all"]
-        self.join(subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL).strip())
+        self.join(self.cluster.nodes[0].shell("token", "create", "a", "--all"))
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")
+    run_tests(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")

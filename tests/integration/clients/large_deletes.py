@@ -11,9 +11,7 @@ import contextlib
 import ctypes
 import json
 import os
-import pathlib
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -24,9 +22,12 @@ import uuid
 
 import grpc
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
-from etcd_clients import TIMEOUT_S, TYPES, Grpc, Json, prefix  # noqa: E402
-from local_reads import Node, frozen, servers  # noqa: E402
+from lib.cluster import Cluster
+from lib.etcd_clients import TIMEOUT_S, Grpc, Json, prefix
+from lib.etcd_messages import TYPES
+from lib.process import cpu_s_of, frozen
+from lib.testing import run_tests
+from lib.timing import wait_for
 
 LIMIT = 262144
 MANY = LIMIT if os.environ.get("CONURE_NIGHTLY") == "1" else 70000  # more than HISTORY_CHANGES_MAX
@@ -36,7 +37,7 @@ CLONE_NEWNS = 0x20000
 def ask(node, method, path, body=None):
     """Returns the status and the text. A write that takes too long is retried."""
     headers = {} if method == "GET" else {"Idempotency-Key": uuid.uuid4().hex}
-    request = urllib.request.Request(f"http://{node.address}{path}", body and json.dumps(body).encode(), headers,
+    request = urllib.request.Request(f"{node.url}{path}", body and json.dumps(body).encode(), headers,
                                      method=method)
 
     def attempt():
@@ -45,7 +46,7 @@ def ask(node, method, path, body=None):
                 return response.status, response.read().decode()
         except urllib.error.HTTPError as error:
             return error.code < 500 and (error.code, error.read().decode())
-    return servers.wait_for(path, attempt)
+    return wait_for(path, attempt)
 
 
 def lines(node, path):
@@ -74,7 +75,7 @@ def fill(node, keys, value_bytes=100, **more):
 
 
 def delete_in_shell(node):
-    command = [f"{node.build}/conure-repl", "--server", node.address, "--json", "delete", "k/", "--prefix"]
+    command = [f"{node.build}/conure-repl", "--server", node.http, "--json", "delete", "k/", "--prefix"]
     return json.loads(subprocess.check_output(command))["deleted"]
 
 
@@ -104,7 +105,7 @@ def renewing(node, lease):
 def watch_http(node, since, number):
     """Returns the key and the revision of each event."""
     events = []
-    with urllib.request.urlopen(f"http://{node.address}/watch?prefix=k/&from={since}", timeout=TIMEOUT_S) as stream:
+    with urllib.request.urlopen(f"{node.url}/watch?prefix=k/&from={since}", timeout=TIMEOUT_S) as stream:
         for line in stream:
             if line.startswith(b"data:"):
                 event = json.loads(line[5:])
@@ -124,18 +125,12 @@ def watch_etcd(node, since, **options):
 
 
 class Case(unittest.TestCase):
-    def folder(self):
-        return self.enterContext(tempfile.TemporaryDirectory())
-
     def start(self, *folders, flags=()):
-        """The first node is the leader."""
-        nodes = []
+        """One node for each folder; None: any. The first node is the leader."""
+        cluster = Cluster(os.environ["CONURE_BIN"], "--follower-mode=forward", *flags, hosts=[])
         for folder in folders:
-            seeds = ["--seeds", f"http://{nodes[0].address}"] if nodes else []
-            nodes.append(Node(folder, *seeds, *flags))
-            self.addCleanup(nodes[-1].stop)
-            servers.wait_for("ready", lambda: nodes[-1].http("/readyz").read() or True)
-        return nodes
+            cluster.add(folder=folder)
+        return self.enterContext(cluster).nodes
 
     def assert_refused(self, response, status, text):
         self.assertEqual(response[0], status, response)
@@ -149,7 +144,7 @@ class Case(unittest.TestCase):
 
 class Atomic(Case):
     def cluster(self, *flags):
-        self.nodes = self.start(self.folder(), self.folder(), self.folder(), flags=flags)
+        self.nodes = self.start(None, None, None, flags=flags)
         return self.nodes[1]
 
     def undisturbed(self):
@@ -159,7 +154,7 @@ class Atomic(Case):
     def deleting(self, keys, **options):
         """The keys disappear in one revision, while another client writes and renews its lease."""
         node, before = self.nodes[1], self.undisturbed()
-        since = node.put_http() + 1
+        since = node.put("k", "v") + 1
         with (concurrent.futures.ThreadPoolExecutor() as pool, renewing(node, grant(node, "3s")),
               meanwhile(lambda: ask(node, "PUT", "/kv/other", "v"))):
             native = pool.submit(watch_http, node, since, len(keys))
@@ -211,8 +206,8 @@ class Atomic(Case):
         with self.deleting(keys), concurrent.futures.ThreadPoolExecutor() as pool:
             revoked = pool.submit(ask, node, "DELETE", f"/leases/{lease}")
             for _ in range(18):  # for longer than the other lease lives
-                used = servers.cpu_s_of(pid)
-                while not revoked.done() and servers.cpu_s_of(pid) < used + 0.001:
+                used = cpu_s_of(pid)
+                while not revoked.done() and cpu_s_of(pid) < used + 0.001:
                     time.sleep(0.001)
                 with frozen(pid):
                     time.sleep(0.2)  # the length of the fault
@@ -221,7 +216,7 @@ class Atomic(Case):
 
 class Limits(Case):
     def test_errors_name_the_limit_and_the_shell_exceeds_it(self):
-        node, = self.start(self.folder())
+        node, = self.start(None)
         lease = grant(node)
         fill(node, names(LIMIT), 0, lease=lease)
         full, many = f"a lease holds at most {LIMIT} keys", f"a request deletes at most {LIMIT} keys"
@@ -234,7 +229,7 @@ class Limits(Case):
         self.assertEqual([line["key"] for line in lines(node, "/kv?prefix=")[:-1]], ["k", "k0"])
 
     def test_keys_of_a_lease_are_listed(self):
-        node, = self.start(self.folder())
+        node, = self.start(None)
         fill(node, ["k/before"], lease=grant(node))
         for keys in names(1025), names(12000, 1024):
             lease = grant(node)
@@ -256,7 +251,7 @@ class Limits(Case):
         self.assertEqual(counts, [1, 1, 0, 0])
 
     def test_listing_needs_the_right_for_every_key(self):
-        node, = self.start(self.folder())
+        node, = self.start(None)
 
         def token(name, start):
             command = [f"{node.build}/conure-repl", "--data-dir", node.data, "token", "create", name]
@@ -266,7 +261,7 @@ class Limits(Case):
 
         def attach(keys):
             body = json.dumps({"then": [{"put": {"key": key, "value": "", "lease": lease}} for key in keys]})
-            urllib.request.urlopen(urllib.request.Request(f"http://{node.address}/txn", body.encode(),
+            urllib.request.urlopen(urllib.request.Request(f"{node.url}/txn", body.encode(),
                                                           {"Authorization": f"Bearer {everything}"})).close()
         attach(names(1000))
         attach(names(2000)[1000:])
@@ -282,7 +277,7 @@ class FullDisk(Case):
         if ctypes.CDLL(None).unshare(CLONE_NEWNS) or subprocess.call(["mount", "--make-rprivate", "/"]):
             print("skipped: cannot mount a file system")
             self.skipTest("no right to mount")
-        folder = self.folder()
+        folder = self.enterContext(tempfile.TemporaryDirectory())
         subprocess.check_call(["mount", "-t", "tmpfs", "-o", "mode=0700,size=400m", "tmpfs", folder])
         self.addCleanup(subprocess.check_call, ["umount", "--lazy", folder])
         return folder
@@ -299,17 +294,17 @@ class FullDisk(Case):
             fill(node, keys, 1000)
             fill(node, keys[1:6000:3], 1000, ttl="1h")  # the shell needs its smallest steps
             fill(node, keys[::3], 1000, lease=lease)
-            servers.wait_for("a checkpoint", is_durable)
+            wait_for("a checkpoint", is_durable)
             free = os.statvfs(disk)
             with open(f"{disk}/filled", "wb") as file:
                 os.posix_fallocate(file.fileno(), 0, free.f_bavail * free.f_frsize - (4 << 20))
-            servers.wait_for("a sample", lambda: any(
+            wait_for("a sample", lambda: any(
                 sample["disk_free_bytes"] < 64 << 20
                 for member in lines(node, "/nodes")[0]["members"] for sample in member["samples"]))
             if len(nodes) == 1:
                 with self.assertRaisesRegex(urllib.error.HTTPError, "503"):
                     for i in range(4000):
-                        node.http(f"/kv/rest/{i}", b"v" * 100000, "PUT").close()
+                        node.open(f"/kv/rest/{i}", b"v" * 100000, "PUT").close()
             since = node.status()["applied_index"] + 1
             short = "at most 16384 keys, or 1024 leased keys, while a member is short of disk space"
             self.assert_refused(ask(node, "DELETE", "/kv?prefix=k/"), 413, short)
@@ -318,9 +313,9 @@ class FullDisk(Case):
         left = len(keys) - len(keys[::3])
         steps = collections.Counter(revision for _, revision in watch_http(node, since, len(keys) - left))
         self.assertEqual((max(steps.values()), count(node)), (1024, left))
-        servers.wait_for("a checkpoint after the expiry", is_durable)
+        wait_for("a checkpoint after the expiry", is_durable)
         self.assertEqual(delete_in_shell(node), left)
-        servers.wait_for("a checkpoint after the deletes", is_durable)
+        wait_for("a checkpoint after the deletes", is_durable)
         fill(node, keys[:1000], 1000)
 
     def test_single_node(self):
@@ -329,8 +324,8 @@ class FullDisk(Case):
 
     def test_follower(self):
         disk = self.disk()
-        self.check(self.start(self.folder(), self.folder(), disk), disk)
+        self.check(self.start(None, None, disk), disk)
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -4,19 +4,22 @@
 usage: CONURE_BIN=BUILD lease_times.py [CLASS[.TEST]]
 """
 import json
+import os
 import subprocess
-import tempfile
 import time
 import unittest
 import urllib.error
 
-from local_reads import Node, frozen, servers
+from lib.cluster import Cluster, one_host
+from lib.process import frozen
+from lib.testing import run_tests
+from lib.timing import wait_for
 
 
 def lease(node, path, method="GET"):
     """None if there is no such lease."""
     try:
-        return json.load(node.http("/leases" + path, method=method))
+        return json.load(node.open("/leases" + path, method=method))
     except urllib.error.HTTPError as error:
         if error.code != 404:
             raise
@@ -28,26 +31,23 @@ def grant(node, ttl):
 
 
 def remaining(node, path):
-    return servers.wait_for("the lease", lambda: [lease(node, path)])[0]["remaining_s"]
+    return wait_for("the lease", lambda: [lease(node, path)])[0]["remaining_s"]
 
 
-class Cluster(unittest.TestCase):
+class Case(unittest.TestCase):
     def nodes(self, count):
-        nodes = []
-        for _ in range(count):
-            seeds = ["--seeds", f"http://{nodes[0].address}"] if nodes else []
-            nodes.append(Node(self.enterContext(tempfile.TemporaryDirectory()), *seeds))
-            self.addCleanup(nodes[-1].stop)
-            servers.wait_for("ready", lambda: nodes[-1].http("/readyz").read() or True)
-        return sorted(nodes, key=lambda node: not node.status()["is_leader"])
+        """The first one is the leader."""
+        cluster = self.enterContext(Cluster(os.environ["CONURE_BIN"], "--follower-mode=forward", hosts=one_host(count)))
+        leader = cluster.nodes[cluster.leader()]
+        return sorted(cluster.nodes, key=lambda node: node is not leader)
 
 
-class Elapsed(Cluster):
+class Elapsed(Case):
     def test_time_is_carried_across_leaders_and_restarts(self):
         nodes = self.nodes(3)
         node, began = nodes[1], time.monotonic()
         idle, renewed, short = grant(node, "300s"), grant(node, "300s"), grant(node, "13s")
-        servers.wait_for("two saves of the clock", lambda: remaining(node, idle) <= 288)
+        wait_for("two saves of the clock", lambda: remaining(node, idle) <= 288)
         renewed_at = time.monotonic()
         self.assertGreaterEqual(lease(node, renewed, "POST")["remaining_s"], 299 - (time.monotonic() - renewed_at))
 
@@ -56,17 +56,17 @@ class Elapsed(Cluster):
             self.assertGreaterEqual(remaining(node, idle), 299 - (time.monotonic() - began))
             self.assertGreaterEqual(remaining(node, renewed), 299 - (time.monotonic() - renewed_at))
 
-        subprocess.run([f"{node.build}/conure-repl", "--server", f"http://{node.address}", "transfer"], check=True)
+        subprocess.run([f"{node.build}/conure-repl", "--server", node.url, "transfer"], check=True)
         check()
         for each in nodes:
             each.kill()
         for each in nodes:
-            each.start()
+            each.spawn()
         check()
-        servers.wait_for("expiry", lambda: not lease(node, short))
+        wait_for("expiry", lambda: not lease(node, short))
 
 
-class Stalls(Cluster):
+class Stalls(Case):
     def test_time_in_which_a_daemon_hangs_does_not_count(self):
         node, = self.nodes(1)
         for daemon in "storaged", "raftd":
@@ -79,17 +79,17 @@ class Stalls(Cluster):
                 if renewed or time.monotonic() - began - 3.5 < 1:
                     break
             self.assertTrue(renewed, daemon)
-        servers.wait_for("expiry", lambda: not lease(node, path))
+        wait_for("expiry", lambda: not lease(node, path))
 
     def test_a_renewal_alone_replaces_a_leader_whose_storaged_hangs(self):
         nodes = self.nodes(3)
         for through in 0, 1:
-            nodes.sort(key=lambda node: not node.status()["is_leader"])
+            nodes.sort(key=lambda node: not node.is_leader())
             path = grant(nodes[through], "60s")
             with frozen(nodes[0].pid("storaged")):
                 self.assertTrue(lease(nodes[through], path, "POST"))
-                self.assertTrue(any(node.status()["is_leader"] for node in nodes[1:]))
+                self.assertTrue(any(node.is_leader() for node in nodes[1:]))
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

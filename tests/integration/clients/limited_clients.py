@@ -7,62 +7,42 @@ With SHOW=1, the class Responses prints all that these clients get.
 """
 import contextlib
 import ctypes
-import http.client
 import json
 import os
 import pathlib
 import re
 import shutil
 import struct
-import subprocess
 import sys
-import tempfile
 import unittest
 
 import grpc
 
-SOURCE = pathlib.Path(__file__).parents[3]
-sys.path[:0] = [str(SOURCE / "tests" / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
-from etcd_clients import METHODS, TYPES, Grpc, prefix  # noqa: E402
+import lib.cluster
+from lib.etcd_clients import Grpc, prefix
+from lib.etcd_messages import TYPES
+from lib.http_client import bearer, exchange
+from lib.node import STABLE_LEADER, Node
+from lib.testing import run_tests
+from lib.timing import wait_for
 
+SOURCE = pathlib.Path(__file__).parents[3]
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
-METHODS.update({f"Auth{name}": (f"Auth/{name}", None) for name in (
-    "UserAdd", "UserGrantRole", "RoleAdd", "RoleGrantPermission")},
-    AuthEnable=("Auth/AuthEnable", None), Authenticate=("Auth/Authenticate", None), HashKV=("Maintenance/HashKV", None))
 WRITE, READ_WRITE = 1, 2
 
 
-class Node(unittest.TestCase):
+class Case(unittest.TestCase):
     def setUp(self):
-        self.folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-limited-"))
-        self.etcd, self.http, raft = (f"127.0.0.1:{port}" for port in servers.free_ports(3))
-        flags = (f"--data-dir={self.folder}/n0", f"--raft-addr={raft}", f"--http-addr={self.http}",
-                 f"--etcd-addr={self.etcd}")
-
-        class One(servers.Server):
-            name = "conure"
-
-            def start(self):
-                self.spawn(f"{BUILD}/conure-launch", *flags)
-        self.node = self.enterContext(stores.running(One(self.folder, 1, BUILD)))
-        servers.wait_for("the node is ready", lambda: servers.fetch(f"http://{self.etcd}/health"))
-        self.root = Grpc(self.etcd)
-
-    def shell(self, *arguments):
-        return subprocess.check_output([f"{BUILD}/conure-repl", "--data-dir", f"{self.folder}/n0", *arguments],
-                                       text=True, stderr=subprocess.DEVNULL).strip()
+        self.node = self.enterContext(Node(BUILD))
+        self.etcd, self.root = self.node.etcd, Grpc(self.node.etcd)
 
     def token(self, *arguments):
-        return self.shell("token", "create", *arguments)
+        return self.node.shell("token", "create", *arguments)
 
     def web(self, method, target, token, body=None, address=None, **headers):
         """Returns the status, the headers and the body."""
-        with contextlib.closing(http.client.HTTPConnection(address or self.http, timeout=60)) as connection:
-            connection.request(method, target, body, headers | ({"Authorization": f"Bearer {token}"} if token else {}))
-            response = connection.getresponse()
-            return response.status, str(response.headers), response.read()
+        status, fields, text = exchange(address or self.node.http, method, target, body, headers | bearer(token))
+        return status, str(fields), text
 
     def log_in(self, name):
         return Grpc(self.etcd, Grpc(self.etcd).call("Authenticate", name=name, password="secret").token)
@@ -95,7 +75,7 @@ def renew(client, *leases):
     return [response.TTL for response in method(iter(requests), **client.options)]
 
 
-class Leases(Node):
+class Leases(Case):
     def test_user_needs_the_right_to_write_each_key(self):
         self.enable_auth()
         owner, guest = self.user("owner", prefix(b"a/", permType=WRITE)), self.user("guest")
@@ -115,13 +95,17 @@ class Leases(Node):
     def test_denied_renewals_do_not_delay_the_expiry(self):
         self.enable_auth()
         guest = self.user("guest")
-        lease = self.root.call("LeaseGrant", TTL=2).ID
-        self.root.call("Put", key=b"leader", lease=lease)
+
+        def attach():
+            """On a busy machine, the lease may expire first."""
+            lease = self.root.call("LeaseGrant", TTL=2).ID
+            return not self.root.start("Put", key=b"leader", lease=lease).exception() and lease
+        lease = wait_for("a lease with a key", attach)
 
         def has_expired():
             with contextlib.suppress(grpc.RpcError):
                 return renew(guest, lease) == [0]
-        servers.wait_for("the lease expires", has_expired)
+        wait_for("the lease expires", has_expired)
 
     def test_leases_and_locks_of_a_token(self):
         self.enable_auth()
@@ -150,7 +134,7 @@ class Leases(Node):
                          ["600"] * len(leases))
 
 
-class Puts(Node):
+class Puts(Case):
     def test_keeping_the_value_or_the_lease_needs_only_the_right_to_write(self):
         self.enable_auth()
         user = self.user("user", prefix(b"a/", permType=WRITE))
@@ -176,7 +160,7 @@ def record_hash(key, value, revision):
     return function(record, ctypes.c_size_t(len(record))).low % 2**32
 
 
-class Hashes(Node):
+class Hashes(Case):
     def status(self, token):
         return json.loads(self.web("GET", "/status", token)[2])
 
@@ -205,16 +189,15 @@ class Hashes(Node):
         admin = self.token("admin", "--all")
         self.assertEqual(self.web("PUT", "/kv/key", admin, "value")[0], 200)
         before = self.status(admin)["state_hash"]
-        backup = pathlib.Path(self.folder, "backup")
+        backup = self.node.folder / "backup"
         backup.write_bytes(self.web("GET", "/backup", admin)[2])
-        self.node.children[0].terminate()
-        self.node.children.pop().wait()
-        shutil.rmtree(f"{self.folder}/n0")
-        subprocess.run([f"{BUILD}/conure-launch", "restore", backup, f"--data-dir={self.folder}/n0"], check=True,
-                       capture_output=True)
-        self.node.spawn(*self.node.commands[0])
-        servers.wait_for("the node serves", lambda: self.web("GET", "/kv/key", admin)[0] == 200)
-        self.assertEqual(self.status(admin)["state_hash"], before)
+        self.node.stop()
+        shutil.rmtree(self.node.data)
+        self.node.restore(backup)
+        self.node.start()
+        self.assertEqual(self.web("GET", "/kv/key", admin)[0], 200)
+        # The node is ready before it has applied its first configuration, which enables the key of the hash.
+        wait_for(f"the hash {before}", lambda: self.status(admin)["state_hash"] == before)
 
     def test_password_of_root_is_a_key(self):
         self.enable_auth()
@@ -225,7 +208,7 @@ class Hashes(Node):
         token = self.token("app", "--read", "app/", "--write", "")
         self.assertNotIn("state_hash", self.status(token))
         self.assert_denied(Grpc(self.etcd, token).call, "HashKV")
-        self.assertIn("state_hash", self.shell("status"))
+        self.assertIn("state_hash", self.node.shell("status"))
         self.token("reader", "--read", "")
         self.assertIn("state_hash", self.status(token))
 
@@ -233,13 +216,9 @@ class Hashes(Node):
 class Cluster(unittest.TestCase):
     def test_nodes_show_the_same_hash(self):
         """Only one node has derived the key before the second token, and one has restarted since."""
-        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-limited-"))
-        subprocess.run([f"{BUILD}/conure-launch", "new-key", f"{folder}/key"], check=True, capture_output=True)
-        cluster = stores.ConureCluster(folder, BUILD, flags=[*stores.STABLE_LEADER, f"--cluster-key-file={folder}/key"])
-        self.enterContext(stores.running(cluster))
+        cluster = self.enterContext(lib.cluster.Cluster(BUILD, *STABLE_LEADER, has_key=True))
         for name in "ab":
-            command = [f"{BUILD}/conure-repl", f"--data-dir={cluster.folder}/n0", "token", "create", name, "--all"]
-            token = subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL).strip()
+            token = cluster.nodes[0].shell("token", "create", name, "--all")
             Grpc(cluster.addresses[0], token).call("HashKV")
         cluster.kill(2)
         cluster.revive(2)
@@ -248,10 +227,10 @@ class Cluster(unittest.TestCase):
             with contextlib.suppress(grpc.RpcError):
                 responses = [Grpc(address, token).call("HashKV") for address in cluster.addresses]
                 return len({each.hash_revision for each in responses}) == 1 and {each.hash for each in responses}
-        self.assertEqual(len(servers.wait_for("the nodes have the same revision", hashes_at_one_revision)), 1)
+        self.assertEqual(len(wait_for("the nodes have the same revision", hashes_at_one_revision)), 1)
 
 
-class Responses(Node):
+class Responses(Case):
     """The names and values of others contain "hidden". No request does."""
 
     def http_requests(self, lease):
@@ -306,8 +285,8 @@ class Responses(Node):
         plain = self.root.call("LeaseGrant", TTL=600).ID
         for key, its_lease in (b"hidden/1", lease), (b"hidden/2", plain), (b"another/hidden", 0):
             self.root.call("Put", key=key, value=b"hidden", lease=its_lease)
-        servers.wait_for("a busy prefix", lambda: self.root.call("Range", key=b"hidden/1")
-                         and b"hidden" in self.web("GET", "/status", admin)[2])
+        wait_for("a busy prefix", lambda: self.root.call("Range", key=b"hidden/1")
+                 and b"hidden" in self.web("GET", "/status", admin)[2])
         tokens = {"anonymous": None, "app": self.token("app", "--read", "app/", "--write", "app/")}
         clients = {name: Grpc(self.etcd, token) for name, token in tokens.items()}
         clients.update(guest=self.user("guest"), user=self.user("user", prefix(b"app/", permType=READ_WRITE)))
@@ -331,4 +310,4 @@ class Responses(Node):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")
+    run_tests(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")

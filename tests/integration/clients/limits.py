@@ -7,16 +7,19 @@ import collections
 import http.client
 import json
 import os
-import pathlib
 import re
 import resource
 import select
 import socket
 import struct
-import tempfile
 import unittest
 
-from parallel_lists import GrpcList, b64, fill, servers, stores
+from lib.http_client import figures
+from lib.node import Node
+from lib.ports import port_of
+from lib.testing import run_tests
+from lib.timing import wait_for
+from parallel_lists import GrpcList, b64, fill
 
 frame, string = GrpcList.frame, GrpcList.string
 DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
@@ -92,12 +95,9 @@ class Http2:
 
 class NodeTest(unittest.TestCase):
     def setUp(self):
-        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-limits-"))
-        self.node = stores.Conure(folder, os.environ["CONURE_BIN"], "--value-bytes-max=16MiB", "--http-processes=1",
-                                  "--etcd-processes=1")
-        self.addCleanup(self.node.stop)
-        self.http, self.etcd = self.node.http[0], int(self.node.address.split(":")[1])
-        servers.wait_for("etcd's API", lambda: servers.fetch(f"http://{self.node.address}/health"))
+        self.node = self.enterContext(Node(os.environ["CONURE_BIN"], "--value-bytes-max=16MiB", "--http-processes=1",
+                                           "--etcd-processes=1"))
+        self.http, self.etcd = port_of(self.node.http), port_of(self.node.etcd)
         self.monitor = http.client.HTTPConnection("127.0.0.1", self.http, TIMEOUT_S)
         self.addCleanup(self.monitor.close)
 
@@ -116,14 +116,14 @@ class NodeTest(unittest.TestCase):
         return self.monitor.getresponse().read().decode()
 
     def figure(self, name):
-        return servers.figures(self.metrics())[f"conure_http_{name}"]
+        return figures(self.metrics())[f"conure_http_{name}"]
 
     def counts(self):
         found = re.findall(r'^conure_limit_reached_total{limit="(\w+)"} (\d+)', self.metrics(), re.M)
         return +collections.Counter({name: int(count) for name, count in found})
 
     def log_lines(self, limit):
-        return pathlib.Path(self.node.folder, "log0").read_text().count(f"event=limit_reached limit={limit} ")
+        return self.node.output().count(f"event=limit_reached limit={limit} ")
 
 
 class Visibility(NodeTest):
@@ -131,7 +131,7 @@ class Visibility(NodeTest):
         before = self.counts()
         self.assertEqual(self.ask(*arguments), (status, limit))
         self.assertEqual(self.counts() - before, {limit: 1} if limit else {})
-        servers.wait_for("the log", lambda: not limit or self.log_lines(limit))
+        wait_for("the log", lambda: not limit or self.log_lines(limit))
 
     def test_single_requests(self):
         key, huge = "k" * 1025, f"Content-Length: {17 * MIB}"
@@ -164,7 +164,7 @@ class Visibility(NodeTest):
         wait = head("POST /locks/a?ttl=5m&wait=5m")
         for _ in range(1024):
             self.send(self.http, wait)
-        servers.wait_for("the waits", lambda: self.figure("lock_waits") == 1024)
+        wait_for("the waits", lambda: self.figure("lock_waits") == 1024)
         self.expect("lock_waits", 503, self.http, wait)
 
     def test_connections(self):
@@ -229,7 +229,7 @@ class BackPressure(NodeTest):
         client.sync()
         for _ in range(30):
             fill(self.node, "e/", 1, MIB)
-        servers.wait_for("the first message", lambda: self.figure("response_bytes") >= MIB)
+        wait_for("the first message", lambda: self.figure("response_bytes") >= MIB)
         self.assertLess(self.figure("response_bytes"), 5 * MIB)
         self.assertEqual(self.counts(), {})
 
@@ -240,8 +240,8 @@ class BackPressure(NodeTest):
     def leave_unread(self):
         fill(self.node, "k", 1, 8 * MIB)
         clients = [self.send(self.http, head("GET /kv/k000000000")) for _ in range(60)]
-        servers.wait_for("waiting requests", lambda: self.figure("response_bytes") >= 128 * MIB
-                         and self.begun_or_waiting(clients) == 60)
+        wait_for("waiting requests", lambda: self.figure("response_bytes") >= 128 * MIB
+                 and self.begun_or_waiting(clients) == 60)
         return clients
 
     def test_unread_http1_responses_have_a_common_limit(self):
@@ -250,13 +250,13 @@ class BackPressure(NodeTest):
         self.assertGreater(self.figure("response_waits"), 0)
         self.assertLessEqual(self.figure("response_bytes"), 192 * MIB)
         self.assertEqual(self.ask(self.http, head("GET /kv/small")), (404, None))
-        servers.wait_for("a disconnect", lambda: self.counts()["response_memory"])
+        wait_for("a disconnect", lambda: self.counts()["response_memory"])
 
     def test_etcdd_waits_for_the_memory_that_httpd_holds(self):
         clients = self.leave_unread()
         client = Http2(self.send(self.etcd), 1 << 30)
         call = client.call(RANGE, message("k000000000"))
-        servers.wait_for("the wait of etcdd", lambda: self.begun_or_waiting(clients) > len(clients))
+        wait_for("the wait of etcdd", lambda: self.begun_or_waiting(clients) > len(clients))
         for each in clients:
             each.close()
         client.read_until(lambda: call in client.ended)
@@ -284,4 +284,4 @@ class BackPressure(NodeTest):
 
 if __name__ == "__main__":
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    unittest.main(warnings="ignore")
+    run_tests(warnings="ignore")

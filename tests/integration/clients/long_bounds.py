@@ -8,10 +8,8 @@ usage: long_bounds.py BUILD|--etcd [CLASS[.TEST] ...]
 import base64
 import itertools
 import json
-import pathlib
 import subprocess
 import sys
-import tempfile
 import unittest
 import urllib.parse
 import urllib.request
@@ -20,10 +18,11 @@ from typing import Any
 
 import grpc
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
-from etcd_clients import TIMEOUT_S, TYPES, Grpc, Json, RangeStream  # noqa: E402
+from lib.etcd_clients import TIMEOUT_S, Grpc, Json, RangeStream
+from lib.etcd_messages import TYPES
+from lib.http_client import fetch
+from lib.node import EtcdNode, Node
+from lib.testing import run_tests
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 IS_ETCD = BUILD == "--etcd"
@@ -50,11 +49,8 @@ def keys_of(kvs: Any) -> list[bytes]:
 
 class Case(unittest.TestCase):
     def setUp(self) -> None:
-        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-bounds-"))
-        server = stores.Etcd(folder) if IS_ETCD else stores.Conure(folder, BUILD)
-        self.server = self.enterContext(stores.running(server))
-        servers.wait_for("etcd's API", lambda: servers.fetch(f"http://{self.server.address}/health"))
-        self.client = Grpc(self.server.address)
+        self.server = self.enterContext(EtcdNode() if IS_ETCD else Node(BUILD))
+        self.client = Grpc(self.server.etcd)
         self.revision = self.fill()
 
     def fill(self) -> int:
@@ -69,7 +65,7 @@ class Case(unittest.TestCase):
 class EtcdApi(Case):
     def test_pages(self) -> None:
         for kind in (Grpc, Json) if IS_ETCD else (Grpc, Json, RangeStream):
-            client, start = kind(self.server.address), b"\0"
+            client, start = kind(self.server.etcd), b"\0"
             for number, key in enumerate(KEYS):
                 page = client.call("Range", key=start, range_end=OPEN, limit=1)
                 self.assertEqual((keys_of(page.kvs), page.count), ([key], len(KEYS) - number))
@@ -120,7 +116,7 @@ class EtcdApi(Case):
     def test_rights_are_those_of_the_bounds(self) -> None:
         """storaged checks them again with the shortened bounds."""
         def etcdctl(*arguments: str) -> None:
-            subprocess.run(["etcdctl", f"--endpoints={self.server.address}", *arguments], check=True,
+            subprocess.run(["etcdctl", f"--endpoints={self.server.etcd}", *arguments], check=True,
                            capture_output=True)
         for name in "root", "a":
             etcdctl("user", "add", f"{name}:password")
@@ -128,9 +124,9 @@ class EtcdApi(Case):
             etcdctl("user", "grant-role", name, name)
         etcdctl("role", "grant-permission", "a", "--prefix", "readwrite", "a/")
         etcdctl("auth", "enable")
-        login = servers.fetch(f"http://{self.server.address}/v3/auth/authenticate",
-                              b'{"name":"a","password":"password"}')
-        client = Grpc(self.server.address, json.loads(login)["token"])
+        login = fetch(f"http://{self.server.etcd}/v3/auth/authenticate",
+                      b'{"name":"a","password":"password"}')
+        client = Grpc(self.server.etcd, json.loads(login)["token"])
         for start, end, _ in ranges(ONE):
             if end and start >= end:
                 continue
@@ -143,7 +139,7 @@ class EtcdApi(Case):
 class HttpApi(Case):
     def ask(self, method: str, start: bytes, end: bytes, **others: Any) -> list[Any]:
         query = urllib.parse.urlencode({"start": start, "end": b"" if end == OPEN else end, **others})
-        request = urllib.request.Request(f"http://127.0.0.1:{self.server.http[0]}/kv?{query}", method=method)
+        request = urllib.request.Request(f"{self.server.url}/kv?{query}", method=method)
         with urllib.request.urlopen(request, timeout=TIMEOUT_S) as response:
             return [json.loads(line) for line in response]
 
@@ -168,4 +164,4 @@ class HttpApi(Case):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[1:], verbosity=2, warnings="ignore")
+    run_tests(argv=sys.argv[1:], verbosity=2, warnings="ignore")

@@ -18,19 +18,16 @@ import socket
 import struct
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import stores  # noqa: E402
-import timing  # noqa: E402
+from lib.node import EtcdNode, Node
+from lib.timing import PATIENCE_S, exceeds
 
 LARGE, SMALL = "listed-keys/", "small/"  # a multiple of 3 bytes, so that all keys also begin alike in base64
 SMALL_KEYS = 10
 SMALL_PAUSE_S = 0.02
-SMALL_TIMEOUT_S = timing.PATIENCE_S
+SMALL_TIMEOUT_S = PATIENCE_S
 TXN_PUTS_MAX, TXN_BYTES_MAX = 128, 1_000_000  # etcd's limits
 REVISION_BYTES_MAX = 8  # lists differ only in the revision of the store
 ABORT_MIB = 4096  # protects the machine
@@ -59,7 +56,7 @@ def request(connection, method, target, body):
 
 def fill(server, prefix, count, value_bytes):
     value, step = b64("v" * value_bytes), max(1, min(TXN_PUTS_MAX, TXN_BYTES_MAX // value_bytes))
-    with contextlib.closing(http.client.HTTPConnection(server.address, timeout=SMALL_TIMEOUT_S)) as connection:
+    with contextlib.closing(http.client.HTTPConnection(server.etcd, timeout=SMALL_TIMEOUT_S)) as connection:
         for first in range(0, count, step):
             puts = [{"request_put": {"key": b64(f"{prefix}{i:09}"), "value": value}}
                     for i in range(first, min(first + step, count))]
@@ -96,7 +93,7 @@ class HttpList(List):
     method = "GET"
 
     def __init__(self, server, prefix):
-        self.address, self.marker = f"127.0.0.1:{server.http[0]}", prefix.encode()
+        self.address, self.marker = server.http, prefix.encode()
         self.target = f"/kv?prefix={prefix}"
 
 
@@ -104,7 +101,7 @@ class JsonList(List):
     target = "/v3/kv/range"
 
     def __init__(self, server, prefix):
-        self.address, self.marker, self.body = server.address, b64(prefix).encode(), range_of(prefix).encode()
+        self.address, self.marker, self.body = server.etcd, b64(prefix).encode(), range_of(prefix).encode()
 
 
 class GrpcList(List):
@@ -115,7 +112,7 @@ class GrpcList(List):
 
     def __init__(self, server, prefix):
         message = b"\x0a" + self.string(prefix) + b"\x12" + self.string(end_of(prefix))
-        self.address, self.marker = server.address, prefix.encode()
+        self.address, self.marker = server.etcd, prefix.encode()
         self.body = struct.pack(">BI", 0, len(message)) + message
 
     @staticmethod
@@ -170,14 +167,14 @@ def count_keys(large_list, seconds):
 
 def small_requests(server):
     """The address, method, target, body, and a part of the response, by name."""
-    key, address = f"{SMALL}{0:09}", server.address
+    key, address = f"{SMALL}{0:09}", server.etcd
     found = {
         "etcd get": (address, "POST", "/v3/kv/range", json.dumps({"key": b64(key)}), '"count":"1"'),
         "etcd range": (address, "POST", "/v3/kv/range", range_of(SMALL), f'"count":"{SMALL_KEYS}"'),
         "etcd put": (address, "POST", "/v3/kv/put", json.dumps({"key": b64("put"), "value": b64("v")}), "revision"),
     }
-    if isinstance(server, servers.Conure):
-        address = f"127.0.0.1:{server.http[0]}"
+    if isinstance(server, Node):
+        address = server.http
         found |= {"http get": (address, "GET", f"/kv/{key}", None, "vvv"),
                   "http range": (address, "GET", f"/kv?prefix={SMALL}", None, f'"count":{SMALL_KEYS},'),
                   "http put": (address, "PUT", "/kv/put", "v", "OK")}
@@ -236,7 +233,7 @@ def problems_of_small_requests(results, options):
         print(f"{name}: {len(latencies)} requests, p99 {p99:.0f} ms, max {latencies[-1]:.0f} ms")
         if errors:
             yield f"{name}: {len(errors)} requests failed, the first with {errors[0]}"
-        if timing.exceeds(p99, options.p99_ms) and not options.etcd:
+        if exceeds(p99, options.p99_ms) and not options.etcd:
             yield f"{name}: p99 is over {options.p99_ms} ms"
 
 
@@ -287,13 +284,9 @@ def main():
     options = parse_options()
     sys.stdout.reconfigure(line_buffering=True)
     flags = [f"--{name}-processes={options.processes}" for name in ("http", "etcd") if options.processes]
-    with tempfile.TemporaryDirectory(prefix="conure-lists-") as folder:
-        server = stores.Etcd(folder) if options.etcd else stores.Conure(folder, options.build, *flags)
-        with stores.running(server):
-            servers.wait_for("etcd's API", lambda: servers.fetch(f"http://{server.address}/health"))
-            found = list(problems(server, options))
-            if found:
-                sys.exit("\n".join(found))
+    with EtcdNode() if options.etcd else Node(options.build, *flags) as server:
+        if found := list(problems(server, options)):
+            sys.exit("\n".join(found))
 
 
 if __name__ == "__main__":

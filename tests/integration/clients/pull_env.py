@@ -13,53 +13,23 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import unittest
-import urllib.parse
-import urllib.request
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import servers  # noqa: E402
-import timing  # noqa: E402
+from lib.http_client import fetch
+from lib.node import Node
+from lib.ports import free_ports
+from lib.testing import run_tests
+from lib.timing import PATIENCE_S, wait_for
 
 BUILD = os.path.abspath(os.environ["CONURE_BIN"])
 NGINX = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
-servers.READY_S = timing.PATIENCE_S
-wait_for = servers.wait_for
 
 
 def runs(pid):
     with contextlib.suppress(OSError):
         return pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0] != "Z"
     return False
-
-
-class Node:
-    def __init__(self, folder, *flags):
-        self.url, self.raft = (f"127.0.0.1:{port}" for port in servers.free_ports(2))
-        self.flags, self.id = flags, "n" + self.raft.split(":")[1]
-        self.data, self.process = folder / self.id, None
-
-    def start(self):
-        with open(f"{self.data}.log", "a") as log:
-            self.process = subprocess.Popen(
-                [f"{BUILD}/conure-launch", "--node-id", self.id, "--data-dir", self.data, "--http-addr", self.url,
-                 "--raft-addr", self.raft, *self.flags], stdout=log, stderr=log)
-        wait_for("ready", lambda: self.get("/readyz"))
-
-    def get(self, path):
-        return servers.fetch(f"http://{self.url}{path}")
-
-    def stop(self):
-        self.process.terminate()
-        self.process.wait()
-
-    def kill(self):
-        for pid in servers.Server.pids_of(self.process):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
-        self.process.wait()
 
 
 class Case(unittest.TestCase):
@@ -71,19 +41,16 @@ class Case(unittest.TestCase):
         self.node = self.add_node(*self.flags)
 
     def add_node(self, *flags):
-        node = Node(self.folder, *flags)
-        self.addCleanup(node.stop)
-        self.nodes.append(node)
-        node.start()
-        return node
+        self.nodes.append(self.enterContext(Node(BUILD, *flags, name=f"n{len(self.nodes)}", has_etcd=False)))
+        return self.nodes[-1]
 
     def command(self, *words):
-        urls = ",".join(node.url for node in self.nodes)
+        urls = ",".join(node.http for node in self.nodes)
         return [f"{BUILD}/conure-repl", "--server", urls, "--timeout", "120s", *words]
 
     def repl(self, *words, code=0, **options):
         result = subprocess.run(self.command(*words), cwd=self.folder, capture_output=True, text=True, errors="replace",
-                                timeout=timing.PATIENCE_S, **options)
+                                timeout=PATIENCE_S, **options)
         self.assertEqual(result.returncode, code, result.stderr)
         return result.stdout + result.stderr
 
@@ -96,15 +63,13 @@ class Case(unittest.TestCase):
         return process
 
     def put(self, key, value=b"x"):
-        url = f"http://{self.node.url}/kv?key={urllib.parse.quote(key, safe='')}"
-        urllib.request.urlopen(urllib.request.Request(url, value, method="PUT"), timeout=timing.PATIENCE_S).close()
+        self.node.put(key, value)
 
     def change(self, changes):
         """One revision. None deletes a key."""
         operations = [{"delete": {"key": key}} if value is None else {"put": {"key": key, "value": value}}
                       for key, value in changes.items()]
-        body = json.dumps({"then": operations}).encode()
-        urllib.request.urlopen(f"http://{self.node.url}/txn", body, timing.PATIENCE_S).close()
+        self.node.ask("POST", "/txn", json.dumps({"then": operations}))
 
     def lines(self, name):
         path = self.folder / name
@@ -297,8 +262,7 @@ class Outages(Case):
         self.expect("runs", ["1", "2"])
         self.node.stop()
         shutil.rmtree(self.node.data)
-        subprocess.run([f"{BUILD}/conure-launch", "restore", self.folder / "backup", "--node-id", self.node.id,
-                        "--data-dir", self.node.data, "--raft-addr", self.node.raft], check=True)
+        self.node.restore(self.folder / "backup")
         self.node.start()
         self.expect("runs", ["1", "2", "1"])
         self.node.stop()
@@ -337,7 +301,7 @@ class Nginx(Case):
 
     def expect_state(self, state, files, reloads):
         def is_served():
-            served = servers.fetch(f"http://127.0.0.1:{self.port}/")
+            served = fetch(f"http://127.0.0.1:{self.port}/")
             self.assertIn(served, ("blue blue", "green green"))
             return served == f"{state} {state}" and self.reloads() >= reloads and len(self.lines("runs")) >= reloads
         wait_for(state, is_served)
@@ -345,20 +309,20 @@ class Nginx(Case):
 
     def test_push_failover_and_revert(self):
         for _ in range(2):
-            self.add_node(*self.flags, "--seeds", f"http://{self.node.url}")
-        wait_for("three voters", lambda: all(node.get("/raft/config").count('"voter"') == 3 for node in self.nodes))
-        self.port, = servers.free_ports(1)
+            self.add_node(*self.flags, "--seeds", self.node.url)
+        wait_for("three voters", lambda: all(node.voters() == 3 for node in self.nodes))
+        self.port, = free_ports(1)
         blue = self.push("blue")
         revision = json.loads(self.repl("pull", "app/", "out", "--json"))["revision"]
         nginx = [NGINX, "-p", str(self.folder), "-c", str(self.out / "nginx.conf"), "-e", "nginx.log"]
         self.spawn([*nginx, "-g", "daemon off;"], "nginx.out")
         self.expect_state("blue", blue, 0)
-        self.assertTrue(json.loads(self.node.get("/status"))["is_leader"])  # it is also the one that pull watches
+        self.assertTrue(self.node.is_leader())  # it is also the one that pull watches
         pull = self.spawn(self.command("pull", "app/", "out", "--watch", "--", "sh", "-c",
                                        '"$@" -s reload; echo $? >> runs', "sh", *nginx))
         self.expect_state("blue", blue, 1)
         self.node.kill()
-        wait_for("a new leader", lambda: self.nodes[1].get("/kv/app/nginx.conf"))
+        wait_for("a new leader", lambda: self.nodes[1].get("app/nginx.conf"))
         self.expect_state("green", self.push("green"), 2)
         self.repl("revert", "app/", "--prefix", "--at", str(revision))
         self.expect_state("blue", blue, 3)
@@ -452,4 +416,4 @@ class Env(Case):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

@@ -18,7 +18,10 @@ import time
 import unittest
 from subprocess import PIPE
 
-from local_reads import Node, servers
+from lib.http_client import request
+from lib.node import Node
+from lib.testing import run_tests
+from lib.timing import wait_for
 
 MIB = 1 << 20
 ODD_FILES = {b"empty": b"", b"binary": bytes(range(256)), b"a b/ c\t\n": b"no newline", b"\xff\xfe": b"\r\n",
@@ -36,15 +39,13 @@ class Case(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.node = Node(cls.enterClassContext(tempfile.TemporaryDirectory()), *cls.flags)
-        cls.addClassCleanup(cls.node.stop)
-        servers.wait_for("ready", lambda: cls.node.http("/readyz").read() or True)
+        cls.node = cls.enterClassContext(Node(os.environ["CONURE_BIN"], "--follower-mode=forward", *cls.flags))
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "conf")
         self.folder.mkdir()
         self.prefix = self._testMethodName + "/"
-        self.server, self.token, self.wrapper = self.node.address, "", []
+        self.server, self.token, self.wrapper = self.node.http, "", []
 
     def shell(self, *words, status=0, stdin=""):
         command = [*self.wrapper, f"{self.node.build}/conure-repl", "--server", self.server, "--timeout", "120s"]
@@ -68,10 +69,7 @@ class Case(unittest.TestCase):
             path.write_bytes(content)
 
     def get(self, path):
-        headers = {"Authorization": "Bearer " + self.token} if self.token else {}
-        with contextlib.closing(http.client.HTTPConnection(self.node.address, timeout=120)) as connection:
-            connection.request("GET", path, headers=headers)
-            return [json.loads(line) for line in connection.getresponse().read().splitlines()]
+        return [json.loads(line) for line in request(self.node.http, f"GET {path}", self.token)[1].splitlines()]
 
     def records(self):
         lines = self.get(f"/kv?prefix={self.prefix}&leases=true")
@@ -100,7 +98,7 @@ class Case(unittest.TestCase):
 
         Yields the list of all responses so far.
         """
-        address, seen, responses = self.node.address, [], []
+        address, seen, responses = self.node.http, [], []
 
         class Proxy(http.server.BaseHTTPRequestHandler):
             def forward(self):
@@ -134,7 +132,7 @@ class Case(unittest.TestCase):
                 thread.join()
 
     def other_client(self, name, value):
-        command = [f"{self.node.build}/conure-repl", "--server", self.node.address, "--timeout", "120s"]
+        command = [f"{self.node.build}/conure-repl", "--server", self.node.http, "--timeout", "120s"]
         return lambda: subprocess.run([*command, "put", self.prefix + name, value], capture_output=True, check=True)
 
 
@@ -272,7 +270,7 @@ class Push(Case):
     def test_interruption_names_the_unknown_outcomes(self):
         def interrupt():
             self.process.terminate()
-            servers.wait_for("the exit", lambda: self.process.returncode is not None)
+            wait_for("the exit", lambda: self.process.returncode is not None)
         self.write(numbered(2049))
         with self.before_transaction(2, interrupt):
             done = self.push(status=5)
@@ -409,7 +407,7 @@ class Copy(Case):
 
         def lease_of(name):
             return self.get(f"/leases/{self.records()[name]['lease']}")[0]
-        servers.wait_for("aging", lambda: lease_of(b"a/own")["remaining_s"] < 7199)
+        wait_for("aging", lambda: lease_of(b"a/own")["remaining_s"] < 7199)
         with self.before_transaction(0, None) as responses:
             self.run_on("copy", "a/", "b/", "--prefix", "--overwrite")
             self.run_on("move", "a/", "c/", "--prefix")
@@ -446,7 +444,7 @@ class Tokens(Case):
     def create_token(self, name, *rights):
         command = [f"{self.node.build}/conure-repl", "--data-dir", self.node.data, "--timeout", "120s", "--json"]
         self.token = json.loads(subprocess.check_output([*command, "token", "create", name, *rights]))["token"]
-        servers.wait_for("the token", lambda: "count" in self.get(f"/kv?prefix={self.prefix}&limit=1")[-1])
+        wait_for("the token", lambda: "count" in self.get(f"/kv?prefix={self.prefix}&limit=1")[-1])
 
     def test_rights_for_a_prefix(self):
         a, b, c = (self.prefix + name for name in ("a/", "b/", "c/"))
@@ -469,4 +467,4 @@ class Tokens(Case):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

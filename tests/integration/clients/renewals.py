@@ -12,20 +12,20 @@ import contextlib
 import http.client
 import json
 import os
-import pathlib
 import statistics
 import sys
-import tempfile
 import time
 import unittest
-import unittest.mock
 from typing import Coroutine
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
-from lease_times import Cluster, grant, lease  # noqa: E402
-from local_reads import Node, frozen, servers  # noqa: E402
-from renewal_load import GrpcClient, HttpClient, Stream, grpc_message, slow_link  # noqa: E402
-from timing import PATIENCE_S, exceeds  # noqa: E402
+from lease_times import Case, grant, lease
+from lib.cluster import Cluster, one_host
+from lib.node import Node
+from lib.ports import port_of
+from lib.process import frozen
+from lib.renewal_load import GrpcClient, HttpClient, Stream, grpc_message, slow_link
+from lib.testing import run_tests
+from lib.timing import PATIENCE_S, exceeds, wait_for
 
 IS_NIGHTLY = os.environ.get("CONURE_NIGHTLY") == "1"
 LEASES, SECONDS = (10000, 300) if IS_NIGHTLY else (1500, 9)
@@ -37,19 +37,15 @@ def leases_of(node: Node) -> set[int]:
     return {int(each["ID"]) for each in node.v3("lease/leases").get("leases", [])}
 
 
-class DistantNode(Node):
-    def __init__(self, stack: contextlib.ExitStack, *flags: str) -> None:
-        self.stack = stack
-        super().__init__(stack.enter_context(tempfile.TemporaryDirectory()), *flags)
-        stack.callback(self.stop)
-
-    def start(self) -> None:
-        port = self.stack.enter_context(slow_link(int(self.raft.split(":")[1]), DELAY_S))
-        self.flags += ("--raft-advertise-addr", f"127.0.0.1:{port}")
-        slow_sync = {"LD_PRELOAD": f"{self.build}/tests/integration/slow_sync_preload.so",
-                     "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
-        with unittest.mock.patch.dict(os.environ, slow_sync):
-            super().start()
+def distant_nodes(test: unittest.TestCase, count: int) -> list[Node]:
+    """Their syncs are slow, too."""
+    build = os.environ["CONURE_BIN"]
+    slow_sync = {"LD_PRELOAD": f"{build}/tests/integration/slow_sync_preload.so",
+                 "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+    cluster = Cluster(build, "--follower-mode=forward", hosts=one_host(count), environment=slow_sync)
+    for node in cluster.nodes:
+        node.settings["raft_advertise_addr"] = f"127.0.0.1:{test.enterContext(slow_link(port_of(node.raft), DELAY_S))}"
+    return test.enterContext(cluster).nodes
 
 
 class Load:
@@ -128,7 +124,7 @@ class Load:
 
     async def run(self) -> set[int]:
         """Returns the leases that exist at the end."""
-        self.http = [HttpClient(node.address) for node in self.nodes]
+        self.http = [HttpClient(node.http) for node in self.nodes]
         for client in 2 * self.http:
             self.start(self.write(client))
         self.start(self.keep_renewing())
@@ -147,11 +143,7 @@ class Distant(unittest.TestCase):
     """Three nodes, 100 ms apart, whose syncs take 20 ms, with six writers."""
 
     def check(self, *apis: str) -> None:
-        stack, nodes = self.enterContext(contextlib.ExitStack()), []
-        for _ in range(3):
-            nodes.append(DistantNode(stack, *(["--seeds", f"http://{nodes[0].address}"] if nodes else [])))
-            servers.wait_for("ready", lambda: nodes[-1].http("/readyz").read() or True)
-        load = Load(nodes, list(apis))
+        load = Load(distant_nodes(self, 3), list(apis))
         found = asyncio.run(asyncio.wait_for(load.run(), SECONDS + PATIENCE_S))
         renewed = set(load.sent_at) - (set() if IS_NIGHTLY else load.neglected)
         print(f"{len(renewed - found)} of {len(renewed)} leases expired; renewals and writes: {dict(load.counts)}; "
@@ -177,13 +169,13 @@ class Distant(unittest.TestCase):
         self.check("etcd")
 
 
-class Queues(Cluster):
+class Queues(Case):
     def renew_in_frozen(self, leader: Node, node: Node, daemon: str) -> bool | None:
         """The renewal arrives before the deadline, and is read after it. None: the machine was too slow."""
         began = time.monotonic()
         path = grant(leader, "1s")
         address, target, body = ((node.etcd, "/v3/lease/keepalive", json.dumps({"ID": path[1:]})) if daemon == "etcdd"
-                                 else (node.address, "/leases" + path, None))
+                                 else (node.http, "/leases" + path, None))
         with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE_S)) as connection:
             connection.request("GET", "/health" if daemon == "etcdd" else "/healthz")
             connection.getresponse().read()
@@ -199,15 +191,15 @@ class Queues(Cluster):
     def test_a_renewal_that_waits_at_any_node_keeps_its_lease(self) -> None:
         leader, follower, _ = self.nodes(3)
         for node, daemon in (leader, "httpd"), (follower, "etcdd"), (follower, "raftd"):
-            outcome = servers.wait_for("an attempt in time",
-                                       lambda: {self.renew_in_frozen(leader, node, daemon)} - {None})
+            outcome = wait_for("an attempt in time",
+                               lambda: {self.renew_in_frozen(leader, node, daemon)} - {None})
             self.assertEqual(outcome, {True}, daemon)
 
     def test_hung_processes_do_not_keep_a_lease(self) -> None:
         leader, first, second = self.nodes(3)
         with frozen(leader.pid("etcdd")), frozen(first.pid("httpd")), frozen(second.pid("raftd")):
             path = grant(leader, "1s")
-            servers.wait_for("expiry", lambda: not lease(leader, path))
+            wait_for("expiry", lambda: not lease(leader, path))
 
     def test_responses_of_one_stream_have_the_order_of_its_messages(self) -> None:
         node, = self.nodes(1)
@@ -224,18 +216,14 @@ class Queues(Cluster):
         self.assertEqual(at, len(data))
 
 
-class SameId(Cluster):
+class SameId(Case):
     def test_a_late_expiry_spares_the_new_lease(self) -> None:
-        with contextlib.ExitStack() as stack:
-            nodes = [DistantNode(stack)]
-            servers.wait_for("ready", lambda: nodes[0].http("/readyz").read() or True)
-            nodes.append(DistantNode(stack, "--seeds", f"http://{nodes[0].address}"))
-            servers.wait_for("ready", lambda: nodes[1].http("/readyz").read() or True)
-            granted = asyncio.run(asyncio.wait_for(self.replace_all(nodes[0]), PATIENCE_S))
-            path = grant(nodes[0], "1s")
-            servers.wait_for("a later expiry", lambda: not lease(nodes[0], path))
-            self.assertTrue(granted)
-            self.assertEqual(set(granted) - leases_of(nodes[0]), set())
+        node, _ = distant_nodes(self, 2)
+        granted = asyncio.run(asyncio.wait_for(self.replace_all(node), PATIENCE_S))
+        path = grant(node, "1s")
+        wait_for("a later expiry", lambda: not lease(node, path))
+        self.assertTrue(granted)
+        self.assertEqual(set(granted) - leases_of(node), set())
 
     async def replace_all(self, node: Node) -> list[int]:
         """Leases are replaced at many moments around their expiry, while each commit takes long."""
@@ -265,4 +253,4 @@ class SameId(Cluster):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    run_tests()

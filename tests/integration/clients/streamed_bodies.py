@@ -6,19 +6,15 @@ usage: CONURE_BIN=BUILD streamed_bodies.py [CLASS[.TEST]]
 import concurrent.futures
 import io
 import os
-import pathlib
 import subprocess
-import sys
-import tempfile
 import unittest
 
 import requests
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
-import stores  # noqa: E402
-from timing import PATIENCE_S  # noqa: E402
-
-stores.servers.READY_S = PATIENCE_S
+from lib.cluster import Cluster
+from lib.node import STABLE_LEADER
+from lib.testing import run_tests
+from lib.timing import PATIENCE_S, wait_for
 
 
 def send(method, url, make_body=lambda: None, **options):
@@ -40,13 +36,11 @@ def pipe_with(content):
 class Streamed(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        folder = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="conure-streamed-"))
-        cluster = stores.ConureCluster(folder, os.environ["CONURE_BIN"], flags=stores.STABLE_LEADER)
-        cls.cluster = cls.enterClassContext(stores.running(cluster))
+        cls.cluster = cls.enterClassContext(Cluster(os.environ["CONURE_BIN"], *STABLE_LEADER))
 
     def setUp(self):
         self.leading = self.cluster.leader()
-        self.leader, self.follower = (f"http://{self.cluster.http[self.leading - i]}" for i in (0, 1))
+        self.leader, self.follower = (self.cluster.nodes[self.leading - i].url for i in (0, 1))
 
     def expect(self, response, key, value, redirects=0):
         self.assertEqual((response.status_code, len(response.history)), (200, redirects), response.text)
@@ -83,8 +77,8 @@ class Streamed(unittest.TestCase):
             responses = list(pool.map(put, range(120)))
         for i, response in enumerate(responses):
             self.expect(response, f"m{i}", b"%d" % i, 0 if i % 2 else len(response.history))
-        stores.servers.wait_for("the follower redirects again",
-                                lambda: send("PUT", f"{self.follower}/kv/m", lambda: b"v").history)
+        wait_for("the follower redirects again",
+                 lambda: send("PUT", f"{self.follower}/kv/m", lambda: b"v").history)
 
     def test_streams_name_their_charset(self):
         revision = send("PUT", f"{self.leader}/kv/u", "ü".encode).headers["X-Conure-Revision"]
@@ -104,4 +98,4 @@ class Streamed(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(warnings="ignore")
+    run_tests(warnings="ignore")

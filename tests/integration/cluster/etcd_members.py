@@ -4,69 +4,54 @@
 usage: CONURE_BIN=BUILD etcd_members.py [CLASS[.TEST]]
        ETCD=PROGRAM etcd_members.py LikeEtcd            checks the expectations against etcd
 """
-import contextlib
-import json
 import os
-import pathlib
 import shutil
 import subprocess
-import sys
-import tempfile
 import unittest
 
 import grpc
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "lib"))
-from stores import running, servers  # noqa: E402
+from lib.http_client import fetch
+from lib.node import EtcdNode, Node
+from lib.ports import free_address
+from lib.testing import run_tests
+from lib.timing import wait_for
 
 ETCD, BUILD = os.environ.get("ETCD"), os.environ.get("CONURE_BIN")
-wait_for = servers.wait_for
 
 
-def free_address():
-    return f"127.0.0.1:{servers.free_port()}"
-
-
-class Node(servers.Server):
-    def __init__(self, folder, name):
-        self.name, self.http, self.peer, self.client = name, free_address(), free_address(), free_address()
-        super().__init__(folder, 1, BUILD)
-
-    def start(self):
-        """Tests call `run` when the member has been added."""
+class Operated(EtcdNode if ETCD else Node):
+    """A node with what an operator does to it."""
 
     def run(self, *others):
-        data = f"--data-dir={self.folder}/data"
+        """Tests call it when the member has been added."""
         if ETCD:
-            cluster = ",".join(f"{node.name}=http://{node.peer}" for node in (self, *others))
-            self.spawn(ETCD, f"--name={self.name}", data, f"--initial-cluster={cluster}",
-                       f"--initial-cluster-state={'existing' if others else 'new'}", "--strict-reconfig-check=false",
-                       f"--listen-client-urls=http://{self.client}", f"--advertise-client-urls=http://{self.client}",
-                       f"--listen-peer-urls=http://{self.peer}", f"--initial-advertise-peer-urls=http://{self.peer}")
+            self.program, self.members = ETCD, [self, *others]
+            self.flags = [f"--initial-cluster-state={'existing' if others else 'new'}", "--strict-reconfig-check=false"]
         else:
-            self.spawn(f"{self.build}/conure-launch", f"--node-id={self.name}", data, f"--raft-addr={self.peer}",
-                       f"--http-addr={self.http}", f"--etcd-addr={self.client}",
-                       *(f"--seeds=http://{node.http}" for node in others[:1]))
-        return self
+            self.settings["seeds"] = others[0].url if others else None
+        return self.spawn()
+
+    def is_ready(self):
+        """A learner of etcd is never healthy."""
+        return self.status()["leader"] and (ETCD or super().is_ready())
 
     def ready(self):
-        wait_for(self.name, lambda: self.status()["leader"] and (ETCD or servers.fetch(f"http://{self.http}/readyz")))
-        return self
+        return self.wait_until_ready()
 
     def halt(self, wipe=False):
-        self.children[0].terminate()
-        self.children.pop().wait()
+        self.stop()
         if wipe:
-            shutil.rmtree(f"{self.folder}/data")
+            shutil.rmtree(self.data)
 
     def ctl(self, *words):
-        return output_of("etcdctl", f"--endpoints={self.client}", *words)
+        return printed_by("etcdctl", f"--endpoints={self.etcd}", *words)
 
     def shell(self, *words):
-        return output_of(f"{self.build}/conure-repl", "--server", f"http://{self.http}", *words)
+        return printed_by(f"{self.build}/conure-repl", "--server", self.url, *words)
 
     def status(self):
-        return json.loads(servers.fetch(f"http://{self.client}/v3/maintenance/status", b"{}"))
+        return self.v3("maintenance/status")
 
     def id(self):
         return f"{int(self.status()['header']['member_id']):x}"
@@ -79,39 +64,38 @@ class Node(servers.Server):
     def update(self, member, address):
         return self.ctl("member", "update", member, f"--peer-urls=http://{address}")
 
-    def members(self):
+    def listing(self):
         return dict(line.partition(", ")[::2] for line in self.ctl("member", "list").splitlines())
 
     def shows(self, member, row):
-        wait_for(f"{self.name} lists {row}", lambda: self.members().get(member) == row)
+        wait_for(f"{self.name} lists {row}", lambda: self.listing().get(member) == row)
 
     def row(self, learner="false"):
-        return f"started, {self.name}, http://{self.peer}, http://{self.client}, {learner}"
+        return f"started, {self.name}, http://{self.raft}, http://{self.etcd}, {learner}"
 
     def writes(self):
         wait_for(f"{self.name} writes", lambda: self.ctl("put", "k", "v") == "OK\n")
 
 
-def output_of(*command):
+def printed_by(*command):
     return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60).stdout
 
 
 class Base(unittest.TestCase):
     def setUp(self):
-        stack = contextlib.ExitStack()
-        self.addCleanup(stack.close)
-        folder = stack.enter_context(tempfile.TemporaryDirectory())
-        self.nodes = [stack.enter_context(running(Node(folder, name))) for name in "abc"]
+        self.nodes = [Operated(name=name) if ETCD else Operated(BUILD, name=name) for name in "abc"]
+        for node in self.nodes:
+            self.addCleanup(node.close)
 
 
 class LikeEtcd(Base):
     def test_life_of_a_learner(self):
         a, b, _ = self.nodes
         a.run().ready().writes()
-        member = a.add(b.peer, "--learner")
-        self.assertEqual(a.members(), {a.id(): a.row(), member: f"unstarted, , http://{b.peer}, , true"})
-        self.assertIn("Peer URLs already exists", a.update(member, a.peer))
-        self.assertIn("Peer URLs already exists", a.ctl("member", "add", "x", f"--peer-urls=http://{a.peer}"))
+        member = a.add(b.raft, "--learner")
+        self.assertEqual(a.listing(), {a.id(): a.row(), member: f"unstarted, , http://{b.raft}, , true"})
+        self.assertIn("Peer URLs already exists", a.update(member, a.raft))
+        self.assertIn("Peer URLs already exists", a.ctl("member", "add", "x", f"--peer-urls=http://{a.raft}"))
         self.assertIn("in sync with leader", a.ctl("member", "promote", member))
 
         self.assertEqual(b.run(a).ready().id(), member)
@@ -120,40 +104,40 @@ class LikeEtcd(Base):
         wait_for("the learner has the key", lambda: b.ctl("get", "k", "--consistency=s") == "k\nnew\n")
         self.assertIn("rpc not supported for learner", b.ctl("put", "k", "v"))
         for method in ("KV/Range", "Cluster/MemberList", "Watch/Watch"):
-            with grpc.insecure_channel(b.client) as channel, self.assertRaisesRegex(grpc.RpcError, "for learner"):
+            with grpc.insecure_channel(b.etcd) as channel, self.assertRaisesRegex(grpc.RpcError, "for learner"):
                 next(channel.stream_stream(f"/etcdserverpb.{method}")(iter([b""]), timeout=20))
         self.assertIn("bad leader transferee", a.ctl("move-leader", member))
         self.assertTrue(b.status()["isLearner"])
-        self.assertIn(f'To="{member}"', servers.fetch(f"http://{a.client}/metrics"))
-        self.assertIn(f'server_id="{member}"', servers.fetch(f"http://{b.client}/metrics"))
+        self.assertIn(f'To="{member}"', fetch(f"http://{a.etcd}/metrics"))
+        self.assertIn(f'server_id="{member}"', fetch(f"http://{b.etcd}/metrics"))
 
         wait_for("the promotion", lambda: "promoted in cluster" in a.ctl("member", "promote", member))
         b.writes()
-        self.assertEqual(b.members(), {a.id(): a.row(), member: b.row()})
+        self.assertEqual(b.listing(), {a.id(): a.row(), member: b.row()})
         self.assertIn("can only promote a learner member\n", a.ctl("member", "promote", member))
         self.assertIn("removed from cluster", a.ctl("member", "remove", member))
-        for text in (a.ctl("member", "remove", member), a.ctl("member", "promote", member), a.update(member, b.peer)):
+        for text in (a.ctl("member", "remove", member), a.ctl("member", "promote", member), a.update(member, b.raft)):
             self.assertIn("member not found", text)
-        self.assertNotEqual(a.add(b.peer, "--learner"), member)
+        self.assertNotEqual(a.add(b.raft, "--learner"), member)
 
     def test_move_and_restart(self):
         a, b, c = self.nodes
-        second = a.run().ready().add(b.peer)
+        second = a.run().ready().add(b.raft)
         b.run(a).ready().writes()
         third = b.add(free_address())
-        self.assertIn("updated in cluster", b.update(third, c.peer))
-        self.assertEqual(b.members()[third], f"unstarted, , http://{c.peer}, , false")
-        a.peer, first = free_address(), a.id()
-        self.assertIn("updated in cluster", b.update(first, a.peer))
+        self.assertIn("updated in cluster", b.update(third, c.raft))
+        self.assertEqual(b.listing()[third], f"unstarted, , http://{c.raft}, , false")
+        a.raft, first = free_address(), a.id()
+        self.assertIn("updated in cluster", b.update(first, a.raft))
         wait_for("b leads", lambda: a.ctl("move-leader", second) and int(b.status()["leader"]) == int(second, 16))
         a.writes()
-        expected = {first: a.row(), second: b.row(), third: f"unstarted, , http://{c.peer}, , false"}
-        self.assertEqual(a.members(), expected)
+        expected = {first: a.row(), second: b.row(), third: f"unstarted, , http://{c.raft}, , false"}
+        self.assertEqual(a.listing(), expected)
         a.halt()
         b.halt()
         for node in (a.run(), b.run()):
             node.ready().writes()
-            self.assertEqual(node.members(), expected)
+            self.assertEqual(node.listing(), expected)
         self.assertEqual(c.run(a, b).ready().id(), third)
         a.shows(third, c.row())
 
@@ -161,23 +145,23 @@ class LikeEtcd(Base):
 class Native(Base):
     def test_unstarted_members(self):
         a, b, c = self.nodes
-        member = a.run().ready().add(b.peer)
-        self.assertIn("https://[::1]:1", a.ctl("member", "add", "x", f"--peer-urls=https://[::1]:1,http://{c.peer}"))
+        member = a.run().ready().add(b.raft)
+        self.assertIn("https://[::1]:1", a.ctl("member", "add", "x", f"--peer-urls=https://[::1]:1,http://{c.raft}"))
         self.assertEqual(a.ctl("put", "k", "v"), "OK\n")
-        self.assertRegex(a.shell("members"), f"unstarted-{member} +staging +unstarted +- +{b.peer}")
+        self.assertRegex(a.shell("members"), f"unstarted-{member} +staging +unstarted +- +{b.raft}")
         self.assertEqual(a.shell("remove", f"unstarted-{member}"), "OK\n")
-        self.assertNotIn(member, a.members())
+        self.assertNotIn(member, a.listing())
 
     def test_ids_of_replaced_and_removed_nodes(self):
         a, b, _ = self.nodes
-        ids = [a.run().ready().add(b.peer, "--learner")]
+        ids = [a.run().ready().add(b.raft, "--learner")]
         b.run(a).ready().halt(wipe=True)
-        b.client, b.peer = free_address(), free_address()
-        self.assertIn("updated in cluster", a.update(ids[0], b.peer))
+        b.etcd, b.raft = free_address(), free_address()
+        self.assertIn("updated in cluster", a.update(ids[0], b.raft))
         self.assertEqual(b.run(a).ready().id(), ids[0])
         a.shows(ids[0], b.row("true"))
         self.assertEqual(a.shell("remove", "b"), "OK\n")
-        wait_for("the learner knows", lambda: '"removed"' in servers.fetch(f"http://{b.http}/status"))
+        wait_for("the learner knows", lambda: '"removed"' in fetch(f"http://{b.http}/status"))
         for _ in range(2):
             b.halt(wipe=True)
             ids.append(b.run(a).ready().id())
@@ -188,7 +172,7 @@ class Native(Base):
         a, b, _ = self.nodes
         b.run(a)
         wait_for("b serves", b.status)
-        with grpc.insecure_channel(b.client) as channel:
+        with grpc.insecure_channel(b.etcd) as channel:
             def refuses(method):
                 with self.assertRaisesRegex(grpc.RpcError, "UNAVAILABLE(?s:.*)etcdserver: no leader"):
                     channel.unary_unary(f"/etcdserverpb.{method}")(b"", timeout=60)
@@ -204,8 +188,8 @@ class Native(Base):
         self.assertIn("updated in cluster", a.update(member, wrong))
         a.halt()
         a.run().ready().writes()
-        self.assertIn(wrong, a.members()[member])
+        self.assertIn(wrong, a.listing()[member])
 
 
 if __name__ == "__main__":
-    unittest.main(warnings="ignore")
+    run_tests(warnings="ignore")

@@ -3,6 +3,7 @@
 
 usage: from_etcd.py BUILD [CLASS[.TEST] ...]
 """
+import contextlib
 import json
 import pathlib
 import re
@@ -12,9 +13,10 @@ import sys
 import tempfile
 import unittest
 
-sys.path[:0] = [str(pathlib.Path(__file__).parents[2] / folder) for folder in ("bench", "lib")]
-import ports  # noqa: E402
-import stores  # noqa: E402
+from lib.cluster import Cluster, EtcdCluster
+from lib.node import output_of
+from lib.ports import free_port, reserve
+from lib.testing import run_tests
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 PLAIN = {"name": "cp1", "listen-client-urls": "https://127.0.0.1:2379,https://192.0.2.1:2379",
@@ -72,21 +74,23 @@ def convert(*words, **variables):
                           capture_output=True)
 
 
-class Converted(stores.EtcdCluster):
-    """Starts nodes in place of the members."""
-
-    def start(self):
-        while not ports.reserve(port := ports.free_port() - 5701):  # the HTTP port follows from it
-            continue
-        self.peers = [f"{host}:{port}" for host in self.HOSTS]
-        super().start()
-
-    def spawn(self, _, *flags):
-        launch, key, path = f"{BUILD}/conure-launch", f"{self.folder}/key", f"{self.folder}/{len(self.children)}"
-        if not self.children:
-            subprocess.run([launch, "new-key", key], check=True)
-        pathlib.Path(f"{path}.yaml").write_bytes(subprocess.check_output([launch, "from-etcd", *flags]))
-        super().spawn(launch, f"--config={path}.yaml", f"--data-dir={path}", f"--cluster-key-file={key}")
+@contextlib.contextmanager
+def converted_cluster():
+    """Nodes whose configuration is made from the flags of three members."""
+    while not reserve(port := free_port() - 5701):  # the HTTP port follows from it
+        continue
+    ports = free_port(), port, port + 5701
+    cluster, etcd = Cluster(BUILD, ports=ports, has_key=True), EtcdCluster(None, ports=ports)
+    for node, member in zip(cluster.nodes, etcd.nodes):
+        node.config.write_text(output_of(f"{BUILD}/conure-launch", "from-etcd", *member.command()[1:]))
+        node.source = None
+        node.flags = [f"--config={node.config}", f"--data-dir={node.data}", f"--cluster-key-file={cluster.folder}/key"]
+    etcd.close()
+    with contextlib.closing(cluster):
+        for node in cluster.nodes:  # each has all others as seeds
+            node.spawn()
+        cluster.wait_until_healthy()
+        yield cluster
 
 
 class FromEtcd(unittest.TestCase):
@@ -152,10 +156,10 @@ class FromEtcd(unittest.TestCase):
         self.assertEqual([flag for flag in flags if "not a known" in convert(flag).stdout], [])
 
     def test_the_flags_of_three_members_give_a_cluster(self):
-        with stores.running(Converted(str(self.path.parent), BUILD)) as cluster:
-            members = cluster.post(0, "cluster/member/list")["members"]
-            self.assertEqual(sorted(member["clientURLs"][0] for member in members), cluster.urls)
+        cluster = self.enterContext(converted_cluster())
+        members = cluster.nodes[0].v3("cluster/member/list")["members"]
+        self.assertEqual(sorted(member["clientURLs"][0] for member in members), cluster.urls)
 
 
 if __name__ == "__main__":
-    unittest.main(argv=sys.argv[1:], verbosity=2, warnings="ignore")
+    run_tests(argv=sys.argv[1:], verbosity=2, warnings="ignore")

@@ -9,13 +9,11 @@ import pathlib
 import re
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "bench"))
-import servers  # noqa: E402
+from lib.node import Node
 
 BUILD = os.environ["CONURE_BIN"]
 KEYS = 10_000_000
@@ -39,45 +37,39 @@ def make_cgroup(stack):
     return group
 
 
-class Node(servers.Conure):
-    def __init__(self, folder, group):
-        self.group = group
-        super().__init__(folder, 1, BUILD)
+def import_keys(node, numbers, letter):
+    path = node.folder / "keys.csv"
+    with open(path, "w") as file:
+        file.write("key,value\n")
+        file.writelines(f"key/{number:07},{letter * 200}\n" for number in numbers)
+    subprocess.run([f"{BUILD}/conure-repl", "--server", node.url, "import", path], check=True)
 
-    def spawn(self, *command):
-        super().spawn("sh", "-c", 'echo $$ > "$0" && exec "$@"', self.group / "cgroup.procs", *command)
 
-    def get(self, path):
-        return urllib.request.urlopen(f"http://{self.address}{path}", timeout=600)
+def get(node, target):
+    return urllib.request.urlopen(node.url + target, timeout=600)
 
-    def import_keys(self, numbers, letter):
-        path = f"{self.folder}/keys.csv"
-        with open(path, "w") as file:
-            file.write("key,value\n")
-            file.writelines(f"key/{number:07},{letter * 200}\n" for number in numbers)
-        subprocess.run([f"{BUILD}/conure-repl", "--server", f"http://{self.address}", "import", path], check=True)
 
-    @contextlib.contextmanager
-    def measured(self, what):
-        """The page cache fills the rest of the cgroup, so only anonymous memory is of interest."""
-        began, done, samples = time.monotonic(), threading.Event(), [0]
+@contextlib.contextmanager
+def measured(group, what):
+    """The page cache fills the rest of the cgroup, so only anonymous memory is of interest."""
+    began, done, samples = time.monotonic(), threading.Event(), [0]
 
-        def sample():
-            while not done.wait(0.1):
-                samples.append(int(re.search(r"^(rss|anon) (\d+)", (self.group / "memory.stat").read_text(), re.M)[2]))
-        threading.Thread(target=sample, daemon=True).start()
-        try:
-            yield
-        finally:
-            done.set()
-            print(f"{what}: {time.monotonic() - began:.0f} s, at most {max(samples) >> 20} MiB", flush=True)
+    def sample():
+        while not done.wait(0.1):
+            samples.append(int(re.search(r"^(rss|anon) (\d+)", (group / "memory.stat").read_text(), re.M)[2]))
+    threading.Thread(target=sample, daemon=True).start()
+    try:
+        yield
+    finally:
+        done.set()
+        print(f"{what}: {time.monotonic() - began:.0f} s, at most {max(samples) >> 20} MiB", flush=True)
 
 
 def check_list(node, prefix, keys):
     """In pages, because a single list expires after two minutes."""
     lines, end = 0, {"more": True, "next": prefix}
     while end["more"]:
-        page = node.get(f"/kv?prefix={prefix}&limit=100000&after={end['next']}").read()
+        page = get(node, f"/kv?prefix={prefix}&limit=100000&after={end['next']}").read()
         lines += page.count(b"\n") - 1
         end = json.loads(page[-1000:].splitlines()[-1])
     assert lines == keys, (lines, end)
@@ -98,17 +90,18 @@ def check_backup(response):
 
 def main(stack):
     pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(WATCHES + 3))
-    node = Node(stack.enter_context(tempfile.TemporaryDirectory(prefix="conure-cap-")), make_cgroup(stack))
-    stack.callback(node.stop)
-    stack.callback(lambda: print(pathlib.Path(node.folder, "log0").read_text()))
+    group = make_cgroup(stack)
+    enter = "sh", "-c", 'echo $$ > "$0" && exec "$@"', group / "cgroup.procs"
+    node = stack.enter_context(Node(BUILD, prefix=enter, has_etcd=False))
+    stack.callback(lambda: print(node.output()))
     pids = node.pids()
-    with node.measured("import"):
-        node.import_keys(range(KEYS), "a")
-    with node.measured("lists, watches, a backup and writes"):
-        jobs = [pool.submit(check_watch, node.get(f"/watch?prefix=key/{digit}"), digit) for digit in range(WATCHES)]
-        jobs += [pool.submit(check_backup, node.get("/backup")), pool.submit(check_list, node, "key/", KEYS),
+    with measured(group, "import"):
+        import_keys(node, range(KEYS), "a")
+    with measured(group, "lists, watches, a backup and writes"):
+        jobs = [pool.submit(check_watch, get(node, f"/watch?prefix=key/{digit}"), digit) for digit in range(WATCHES)]
+        jobs += [pool.submit(check_backup, get(node, "/backup")), pool.submit(check_list, node, "key/", KEYS),
                  pool.submit(check_list, node, "key/7", KEYS // 10)]
-        node.import_keys(OVERWRITTEN, "b")
+        import_keys(node, OVERWRITTEN, "b")
         for job in jobs:
             job.result()
     assert node.pids() == pids, "a daemon has restarted"

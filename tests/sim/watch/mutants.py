@@ -12,9 +12,9 @@ import os
 import shutil
 import sys
 
+from sim.mutants import apply_bug, compile_all, first_violation, link
+
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from mutants import apply_bug, compile_all, first_violation, link  # noqa: E402
 
 SEEDS = 5000  # as in CI
 
