@@ -70,15 +70,15 @@ static bool must_hold(const struct router *router, const struct request *request
 {
     const struct router_options *options = &router->options;
     const struct raft *raft = router->raft;
-    bool expects_leader = loop_now_ms(options->loop) - router->lost_ms < election_ms_max(router);
-    if (options->writes->is_draining || !may_hold(router, request))
+    bool is_running = consensus_is_running(options->consensus);
+    bool leads = is_running && raft->leader == raft->self;
+    if ((leads && !raft->transfer_to) || options->writes->is_draining || !may_hold(router, request))
         return false;
-    if (!consensus_is_running(options->consensus))
-        return consensus_is_starting(options->consensus) && expects_leader;
-    if (raft->leader == raft->self)
-        return raft->transfer_to && propose_is(request->type);
-    if (!raft->leader)
-        return expects_leader;
+    if (leads)
+        return propose_is(request->type);
+    if (!is_running || !raft->leader)
+        return (is_running || consensus_is_starting(options->consensus)) &&
+               loop_now_ms(options->loop) - router->lost_ms < election_ms_max(router);
     bool is_forwarded = is_forwardable(router, request);
     bool survives_leader = is_forwarded && rule_of(router, request)->retry == IF_LOST;
     return (!survives_leader &&
