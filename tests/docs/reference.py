@@ -70,7 +70,7 @@ def check_names(root):
                       for path in glob.glob(os.path.join(root, folder, "**", "*.c"), recursive=True))
     text = "".join(read(path) for path in glob.glob(os.path.join(root, "deploy/docs/*.md")))
     rows = re.findall(r"^\| (`.*?) \|", read(root, "deploy/docs/monitoring.md").split("\n## Log events\n")[1], re.M)
-    for name in re.findall(r"`(\w+)`", " ".join(rows)) + re.findall(r"\bconure_\w+", text):
+    for name in re.findall(r"`(\w+)`", " ".join(rows)) + re.findall(r'(?<!"token":")\bconure_\w+', text):
         if f'"{name}' not in sources:
             yield f"deploy/docs: there is no log event or metric {name}"
 
