@@ -7,16 +7,10 @@
 #include "httpd/api/node_status.h"
 #include "httpd/api/scans.h"
 #include "httpd/api/watches.h"
-#include "httpd/backend/changes.h"
 #include "httpd/backend/front.h"
-#include "httpd/backend/reads.h"
 #include "httpd/report/sampling.h"
 #include "httpd/routes.h"
 #include "proto/message.h"
-
-static const struct read_call read_call = {.type = PROTO_READ, .reply = &read_ok_format};
-static const struct watch_call watch_call = {
-    .type = PROTO_WATCH, .format = &watch_format, .reply = &watch_ok_format};
 
 static void at_turn_end(struct front *front)
 {
@@ -35,8 +29,6 @@ int lifecycle_start(struct front *front, int listen_fd, int admin_fd, struct err
     struct httpd *httpd = httpd_of(front);
     front->hello = hello_of(PROTO_ROLE_HTTPD, entropy_number(), front->config->node_id);
     front->routes = routes;
-    front->read_call = &read_call;
-    front->watch_call = &watch_call;
     front->answer_status = answer_status;
     front->at_turn_end = at_turn_end;
     front->check_streams = check_streams;

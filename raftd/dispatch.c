@@ -3,6 +3,7 @@
 
 #include "common/datadir.h"
 #include "common/limits.h"
+#include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/members.h"
 #include "proto/status/nodes.h"
@@ -207,6 +208,7 @@ static int raftd_on_hello(void *context, struct wire_reader *body, uint32_t *ret
         return code;
     *ret_peer = (uint32_t)peer.role;
     bus_server_name_client(raftd->server, peer.boot_epoch);
+    bus_server_convert_client(raftd->server, converter_for(&raftd->hello, &peer));
     node_state_on_hello(&raftd->node_state, &peer);
     lease_barrier_on_hello(raftd->lease_barrier, &peer);
     hello_encode(welcome, &raftd->hello);

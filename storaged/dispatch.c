@@ -6,6 +6,7 @@
 #include "common/logger.h"
 #include "common/process/watchdog.h"
 #include "proto/commands/token.h"
+#include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
 #include "proto/status/process.h"
@@ -271,9 +272,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_APPLY] = storaged_on_apply,
     [PROTO_APPLY_AND_ANSWER] = storaged_on_apply,
     [PROTO_READ] = pass_to_reads_on_request,
-    [PROTO_LOOKUP] = pass_to_reads_on_request,
     [PROTO_EVALUATE] = pass_to_evaluations_on_request,
-    [PROTO_EVALUATE_LONG] = pass_to_evaluations_on_request,
     [PROTO_STORE_STATUS] = storaged_on_store_status,
     [PROTO_SNAPSHOT_OPEN] = pass_to_snapshots_on_open,
     [PROTO_SNAPSHOT_READ] = pass_to_snapshots_on_read,
@@ -282,17 +281,9 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_INSTALL_CHUNK] = pass_to_install_on_request,
     [PROTO_INSTALL_END] = pass_to_install_on_request,
     [PROTO_SCAN_OPEN] = pass_to_scans_on_open,
-    [PROTO_SCAN_OPEN_TIME] = pass_to_scans_on_open,
-    [PROTO_LIST_OPEN] = pass_to_scans_on_open,
     [PROTO_SCAN_NEXT] = pass_to_scans_on_next,
     [PROTO_SCAN_CLOSE] = pass_to_scans_on_close,
-    [PROTO_RECORDS_OPEN] = pass_to_scans_on_open,
-    [PROTO_LEASE_KEYS_OPEN] = pass_to_scans_on_open,
-    [PROTO_RECORDS_SEEK] = pass_to_scans_on_open,
-    [PROTO_RECORDS_NEXT] = pass_to_scans_on_next,
     [PROTO_WATCH] = pass_to_watches_on_request,
-    [PROTO_FOLLOW] = pass_to_watches_on_request,
-    [PROTO_EVENTS] = pass_to_watches_on_request,
     [PROTO_LEASE_POLL] = pass_to_expiry_on_poll,
     [PROTO_LEASE_USE] = pass_to_expiry_on_use,
     [PROTO_LEASE_LIST_USE] = pass_to_expiry_on_list,
@@ -351,6 +342,7 @@ static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *
         token_calls_on_old_front(storaged->token_calls);
     *ret_peer = (uint32_t)peer.role;
     bus_server_name_client(storaged->server, peer.boot_epoch);
+    bus_server_convert_client(storaged->server, converter_for(&storaged->hello, &peer));
     /* There is only one raftd, so its previous connection is gone. */
     if (peer.role == PROTO_ROLE_RAFTD) {
         storaged->raftd_name = peer.boot_epoch;

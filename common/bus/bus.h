@@ -36,6 +36,16 @@ struct tls; /* common/bus/tls.h */
 /* The text in REFUSED with its NUL. Longer texts are truncated. */
 #define BUS_REFUSAL_BYTES_MAX 512u
 
+/* Converts the messages of a connection to a process of another release. Both functions return the type of
+ * the result, and let `body` point to its bytes, which are in `space` unless they have not changed. An
+ * invalid message gets body->failed. */
+struct bus_converter {
+    uint16_t (*received)(uint16_t type, struct wire_reader *body, struct buffer *space);
+    /* For a reply, `call` is the type that the peer has sent; otherwise 0. */
+    uint16_t (*to_send)(uint16_t call, uint16_t type, struct wire_reader *body,
+                        struct buffer *space);
+};
+
 /* ---- caller ---- */
 
 enum bus_end {
@@ -126,6 +136,7 @@ struct bus_route {
     struct bus_server *server;
     uint64_t link; /* the caller's connection */
     uint64_t correlation;
+    uint16_t type; /* of the call, before a conversion */
 };
 
 struct bus_request {
@@ -184,6 +195,8 @@ void bus_server_greet_deferred(struct bus_server *server);
 pid_t bus_server_greeting_pid(const struct bus_server *server);
 /* During on_hello: gives the client a name, by which others can refer to it. 0: none. */
 void bus_server_name_client(struct bus_server *server, uint64_t name);
+/* During on_hello: converts the client's requests and all messages to it. NULL: none. */
+void bus_server_convert_client(struct bus_server *server, const struct bus_converter *converter);
 /* The name of the client that waits for this reply; 0: it has none, or has disconnected. */
 uint64_t bus_route_name(const struct bus_route *route);
 bool bus_server_has_client(const struct bus_server *server, uint64_t name);

@@ -22,8 +22,9 @@ struct link {
     struct bus_server *server;
     struct bus_stream *stream;
     bool is_greeted;
-    uint32_t peer; /* set by on_hello */
-    uint64_t name; /* bus_server_name_client */
+    uint32_t peer;                         /* set by on_hello */
+    uint64_t name;                         /* bus_server_name_client */
+    const struct bus_converter *converter; /* NULL: none */
     struct loop_timer greeting_timer;
     struct buffer deferred_hello;
     struct bus_route deferred_route; /* zeros: no HELLO is deferred */
@@ -56,15 +57,21 @@ void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body
     if (!route->server)
         return;
     struct link *link = link_find(route->server, route->link);
+    if (!link)
+        return;
+    struct wire_reader bytes = wire_reader_of(body ? body->bytes : NULL, body ? body->length : 0);
+    struct buffer space = {0};
+    if (link->converter)
+        type = link->converter->to_send(route->type, type, &bytes, &space);
     struct frame frame = {
         .type = type,
         .correlation = route->correlation,
         .epoch = route->server->options.epoch,
-        .body = body ? body->bytes : NULL,
-        .body_bytes = body ? (uint32_t)body->length : 0,
+        .body = bytes.at,
+        .body_bytes = (uint32_t)bytes.left,
     };
-    if (link)
-        bus_stream_send(link->stream, &frame, body);
+    bus_stream_send(link->stream, &frame, space.bytes ? NULL : body);
+    free(space.bytes);
 }
 
 uint64_t bus_route_name(const struct bus_route *route)
@@ -153,6 +160,7 @@ static void link_on_hello(struct link *link, struct bus_request *request)
     link_disconnected(link);
     server->greeting = link;
     link->name = 0;
+    link->converter = NULL;
     link->deferred_route = (struct bus_route){0};
     struct wire_reader body = request->body;
     int code =
@@ -192,7 +200,10 @@ static void link_on_frame(void *context, const struct frame *frame)
     struct link *link = context;
     struct bus_server *server = link->server;
     struct bus_request request = {
-        .route = {.server = server, .link = link->number, .correlation = frame->correlation},
+        .route = {.server = server,
+                  .link = link->number,
+                  .correlation = frame->correlation,
+                  .type = frame->type},
         .type = frame->type,
         .peer = link->peer,
         .body = wire_reader_of(frame->body, frame->body_bytes),
@@ -205,8 +216,12 @@ static void link_on_frame(void *context, const struct frame *frame)
     } else if (!link->is_greeted) {
         bus_refuse(&request.route, BUS_STATUS_NOT_GREETED, "the first message must be HELLO");
     } else {
+        struct buffer space = {0};
+        if (link->converter)
+            request.type = link->converter->received(request.type, &request.body, &space);
         server->counters.requests++;
         server->options.on_request(server->options.context, &request);
+        free(space.bytes);
     }
 }
 
@@ -483,6 +498,11 @@ void bus_server_free(struct bus_server *server)
 pid_t bus_server_greeting_pid(const struct bus_server *server)
 {
     return bus_stream_peer_pid(server->greeting->stream);
+}
+
+void bus_server_convert_client(struct bus_server *server, const struct bus_converter *converter)
+{
+    server->greeting->converter = converter;
 }
 
 void bus_server_name_client(struct bus_server *server, uint64_t name)

@@ -25,10 +25,9 @@ struct scans {
     struct watcher watcher;     /* waits for the first revision of `future` */
 };
 
-/* A part is the body of a SCAN_CHUNK, or with the leases of the keys of a RECORDS_CHUNK. */
+/* A part is the body of a SCAN_CHUNK. */
 struct scan {
     struct parts parts; /* first */
-    const struct format *format;
     uint8_t flags;
     struct scan_chunk_head head;
     struct message_list records; /* of the chunk, those that were not rendered yet */
@@ -122,7 +121,7 @@ static unsigned read_chunk(struct parts *parts)
 {
     struct scan *scan = (struct scan *)parts;
     struct wire_reader reader = wire_reader_of(parts->bytes.bytes, parts->bytes.length);
-    bool is_damaged = format_decode_list(&reader, scan->format, &scan->head, &scan->records);
+    bool is_damaged = scan_chunk_decode(&reader, &scan->head, &scan->records);
     parts->view = is_damaged ? 0 : scan->head.scan;
     parts->is_empty = !scan->records.left;
     return is_damaged ? PROTO_STATUS_UNAVAILABLE : scan->head.status;
@@ -131,7 +130,7 @@ static unsigned read_chunk(struct parts *parts)
 /* A chunk that only counts keys has no record, or only the last key. */
 static bool next_record(struct scan *scan)
 {
-    if (!format_next(&scan->records, scan->format->record, &scan->record))
+    if (!scan_chunk_next(&scan->records, &scan->record))
         return false;
     if (scan->records.left == 0) {
         memcpy(scan->last_key, scan->record.key, scan->record.key_bytes);
@@ -298,31 +297,21 @@ static struct buffer *next_message(uint64_t view, uint32_t number)
     return scan_next_message(&(struct scan_next){.scan = view, .chunk = number});
 }
 
-#define SCAN_KIND(next_type)                                                                       \
+static struct buffer *next_lineage_message(uint64_t view, uint32_t number)
+{
+    return scan_next_message(
+        &(struct scan_next){.scan = view, .chunk = number, .with_lineage = true});
+}
+
+#define SCAN_KIND(class, message)                                                                  \
     {                                                                                              \
-        .next = (next_type), .close = PROTO_SCAN_CLOSE, .next_message = next_message,              \
-        .close_message = scan_close_message, .read = read_chunk, .begin = begin, .render = render, \
-        .end = end, .ms_max = HTTPD_SCAN_MS_MAX                                                    \
+        .next = PROTO_SCAN_NEXT, .next_class = (class), .close = PROTO_SCAN_CLOSE,                 \
+        .next_message = (message), .close_message = scan_close_message, .read = read_chunk,        \
+        .begin = begin, .render = render, .end = end, .ms_max = HTTPD_SCAN_MS_MAX                  \
     }
 
-static const struct parts_kind scan_kind = SCAN_KIND(PROTO_SCAN_NEXT);
-static const struct parts_kind records_kind = SCAN_KIND(PROTO_RECORDS_NEXT);
-
-static void open_view(struct scan *scan, struct request *request, const struct scan_open *open,
-                      uint64_t ms_max)
-{
-    const struct kv_read *read = read_of(request);
-    if (open->lease)
-        parts_open(&scan->parts, request, PROTO_LEASE_KEYS_OPEN, lease_keys_open_message(open),
-                   ms_max);
-    else if (read->range->has_leases)
-        parts_open(&scan->parts, request, PROTO_RECORDS_OPEN, records_open_message(open), ms_max);
-    else if (open->delimiter_bytes || open->search_bytes)
-        parts_open(&scan->parts, request, PROTO_LIST_OPEN, list_open_message(open), ms_max);
-    else
-        parts_open(&scan->parts, request, read->at_ms ? PROTO_SCAN_OPEN_TIME : PROTO_SCAN_OPEN,
-                   scan_open_message(open), ms_max);
-}
+static const struct parts_kind scan_kind = SCAN_KIND(RPC_PLAIN, next_message);
+static const struct parts_kind lineage_kind = SCAN_KIND(RPC_LINEAGE, next_lineage_message);
 
 /* Without a free view, storaged answers only if the scan fits into one chunk, and otherwise with
  * BUSY. A single value needs a view only for a long search. If a given revision is not applied yet, it answers immediately, so that such requests
@@ -346,12 +335,13 @@ static void add(struct request *request)
         open.flags |= SCAN_KEYS_ONLY;
         open.keys_max = 1;
     }
-    bool has_records = read->range->has_leases || open.lease;
+    open.with_lineage = read->range->has_leases || open.lease;
     scan->flags = open.flags;
-    scan->format = has_records ? &records_chunk_format : &scan_chunk_format;
-    scan->parts.kind = has_records ? &records_kind : &scan_kind;
+    scan->parts.kind = open.with_lineage ? &lineage_kind : &scan_kind;
+    scan->parts.open_class = rpc_class_of_scan(&open);
     scan->parts.is_single = open.flags & SCAN_SHORT;
-    open_view(scan, request, &open, wait_ms + HTTPD_CALL_SLACK_MS);
+    parts_open(&scan->parts, request, PROTO_SCAN_OPEN, scan_open_message(&open),
+               wait_ms + HTTPD_CALL_SLACK_MS);
 }
 
 /* ---- requests ---- */

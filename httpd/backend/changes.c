@@ -8,7 +8,6 @@
 
 struct changes {
     struct front *front;
-    const struct watch_call *call;
     uint64_t
         news_ms; /* since when the watchers of the tail's last changes are told; 0: they were */
     struct loop_timer pause; /* before the tail is read again */
@@ -33,14 +32,19 @@ static void on_reply(void *context, unsigned status, struct wire_reader *reply)
 static void ask(struct changes *changes, struct feed_read *read)
 {
     struct front *front = changes->front;
-    bool follows = changes->call->type == PROTO_EVENTS && read->follows;
-    read->watch.wait_ms = read->waits ? HTTPD_WATCH_BEAT_MS : 0;
-    question_ask(front, &(struct question_options){
-                            .type = follows ? PROTO_FOLLOW : changes->call->type,
-                            .body = format_message(changes->call->format, &read->watch),
-                            .on_end = on_reply,
-                            .context = read,
-                            .ms_max = read->watch.wait_ms + HTTPD_WATCH_CALL_MS_MAX});
+    struct watch *watch = &read->watch;
+    watch->wait_ms = read->waits ? HTTPD_WATCH_BEAT_MS : 0;
+    watch->with_lineage = front->needs_lineage;
+    watch->hides_compacted = front->needs_lineage && !read->follows;
+    question_ask(front,
+                 &(struct question_options){.type = PROTO_WATCH,
+                                            .class = !front->needs_lineage ? RPC_PLAIN
+                                                     : read->follows       ? RPC_FOLLOW
+                                                                           : RPC_LINEAGE,
+                                            .body = watch_message(watch),
+                                            .on_end = on_reply,
+                                            .context = read,
+                                            .ms_max = watch->wait_ms + HTTPD_WATCH_CALL_MS_MAX});
 }
 
 /* An event for thousands of clients takes many milliseconds. So that requests are served meanwhile,
@@ -75,12 +79,11 @@ void changes_ask(struct changes *changes)
         loop_again(front->loop);
 }
 
-struct changes *changes_new(struct front *front, const struct watch_call *call)
+struct changes *changes_new(struct front *front)
 {
     struct changes *changes = memory_new_zeroed(1, sizeof(*changes));
     changes->front = front;
-    changes->call = call;
-    front->feed = feed_new(&(struct feed_options){.reply = call->reply,
+    front->feed = feed_new(&(struct feed_options){.reply = &watch_ok_format,
                                                   .tail_bytes_soft = HTTPD_WATCH_CHUNK_BYTES_SOFT,
                                                   .read_bytes_soft = HTTPD_WATCH_CHUNK_BYTES_SOFT,
                                                   .cache_bytes_max = HTTPD_WATCH_CACHE_BYTES_MAX,

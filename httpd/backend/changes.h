@@ -5,15 +5,8 @@
 #include "httpd/backend/front_state.h"
 #include "httpd/feed/feed.h"
 
-/* The message that asks storaged: WATCH; or EVENTS, for watchers of ranges and for the lineage of
- * records. */
-struct watch_call {
-    uint16_t type;
-    const struct format *format, *reply;
-};
-
 /* Sets front->feed. */
-struct changes *changes_new(struct front *front, const struct watch_call *call);
+struct changes *changes_new(struct front *front);
 /* There must be no watcher. */
 void changes_free(struct changes *changes);
 /* At the end of each turn: before the streams are continued, and after them. */

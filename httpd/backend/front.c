@@ -139,10 +139,10 @@ int front_open(struct front *front, int listen_fd, int admin_fd, struct error *e
     front->questions = questions_new();
     front->views = views_new();
     front->writes = writes_new(front);
-    front->reads = reads_new(front, front->read_call);
+    front->reads = reads_new(front);
     front->renewals = renewals_new(front);
     front->gather = gather_new(front->loop);
-    front->changes = changes_new(front, front->watch_call);
+    front->changes = changes_new(front);
     front->liveness = liveness_new(front);
     front->access = access_new(front);
     front->refresh = refresh_new(front);

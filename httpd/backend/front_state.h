@@ -18,8 +18,9 @@ struct upstream {
     struct front *front;
     enum upstream_peer peer;
     struct bus_client *client;
-    uint64_t connections; /* how often it was connected */
-    uint16_t version_max; /* of its last greeting (proto/hello.h) */
+    uint64_t connections;                  /* how often it was connected */
+    uint16_t version_max;                  /* of its last greeting (proto/hello.h) */
+    const struct bus_converter *converter; /* NULL, unless it is of the previous release */
 };
 
 /* Counts refusals, so that a client cannot flood the audit log (audit.h). */
@@ -50,8 +51,7 @@ struct front {
     /* In what front ends differ. Set before front_open. */
     struct hello hello; /* how this process introduces itself to raftd and storaged */
     const struct route *routes;
-    const struct read_call *read_call;   /* the message that reads keys (reads.h) */
-    const struct watch_call *watch_call; /* the message that reads changes (changes.h) */
+    bool needs_lineage; /* of the keys that it reads and watches */
     /* Answers a request that has failed with this PROTO_STATUS. `hint` may be NULL. */
     void (*answer_status)(struct request *request, unsigned status, const struct leader_hint *hint);
     bool always_forwards; /* clients cannot be redirected to the leader */

@@ -95,6 +95,7 @@ static void ask_part(struct parts *parts)
 {
     const struct parts_kind *kind = parts->kind;
     ask(parts, (struct question_options){.type = kind->next,
+                                         .class = kind->next_class,
                                          .body = kind->next_message(parts->view, parts->number),
                                          .on_end = on_part});
 }
@@ -197,8 +198,11 @@ void parts_open(struct parts *parts, struct request *request, uint16_t type, str
     parts->out = (struct stream){.render = render, .free = leave};
     TAILQ_INSERT_TAIL(&parts->front->parts, parts, link);
     request_take_slot(request, &parts->out.request);
-    ask(parts, (struct question_options){
-                   .type = type, .body = message, .on_end = on_part, .ms_max = ms_max});
+    ask(parts, (struct question_options){.type = type,
+                                         .class = parts->open_class,
+                                         .body = message,
+                                         .on_end = on_part,
+                                         .ms_max = ms_max});
 }
 
 void parts_answer(struct parts *parts, struct reply reply)

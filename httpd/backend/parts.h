@@ -7,7 +7,7 @@
  * no view for it any more, even if the client has left. */
 #pragma once
 
-#include "httpd/backend/front_state.h"
+#include "httpd/backend/question.h"
 #include "httpd/http/stream.h"
 
 /* As long as storaged keeps the view of a backup. */
@@ -20,6 +20,7 @@ struct parts;
 
 struct parts_kind {
     uint16_t next, close; /* messages; their replies are a part, and nothing */
+    enum rpc_class next_class;
     struct buffer *(*next_message)(uint64_t view, uint32_t number);
     struct buffer *(*close_message)(uint64_t view);
     /* Reads the part in `bytes`: sets `view` and `is_empty`, and returns the status. */
@@ -40,6 +41,7 @@ struct parts {
     struct stream out; /* first; its request is NULL if the client has left */
     /* Set by the owner. */
     const struct parts_kind *kind;
+    enum rpc_class open_class;
     bool is_single;    /* storaged answers with one part or an error, and keeps no view */
     bool has_trailers; /* `end` has put the error there, so the answer does not break off */
     /* Until then, the answer does not begin with an empty part, so that it can still be an error. */

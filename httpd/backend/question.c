@@ -7,6 +7,7 @@
 #include "httpd/http/connection.h"
 #include "httpd/http/share.h"
 #include "proto/message.h"
+#include "proto/reads/scan.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -43,22 +44,21 @@ static const struct question_row rows[] = {
     {RAFTD(RAFTD_PROCESS, RAFTD_PROCESS_OK),            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(NODES, NODES_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {STORAGED(READ, READ_OK),                           2 * HTTPD_READ_CALLS_MAX,   GIVEN,                    READS},
-    {STORAGED(LOOKUP, LOOKUP_OK),                       2 * HTTPD_READ_CALLS_MAX,   GIVEN,                    READS},
     {STORAGED(EVALUATE, EVALUATED),                     2,                          GIVEN,                    READS},
-    {STORAGED(EVALUATE_LONG, EVALUATED),                1,                          GIVEN,                    READS},
+    {STORAGED(EVALUATE, EVALUATED),                     1,                          GIVEN,                    READS, .class = RPC_LONG},
     {STORAGED(STORE_STATUS, STORE_STATUS_OK),           1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {STORAGED(SCAN_CLOSE, SCAN_CLOSED),                 1,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS},
     {STORAGED(SCAN_NEXT, SCAN_CHUNK),                   2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .pace_ms = HTTPD_SCAN_PACE_MS},
+    {STORAGED(SCAN_NEXT, SCAN_CHUNK),                   2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .class = RPC_LINEAGE, .pace_ms = ETCD_RANGE_PACE_MS},
     {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS},
-    {STORAGED(SCAN_OPEN_TIME, SCAN_CHUNK),              2,                          GIVEN,                    READS},
-    {STORAGED(LIST_OPEN, SCAN_CHUNK),                   HTTPD_LIST_CALLS_MAX,       GIVEN,                    READS},
-    {STORAGED(RECORDS_NEXT, RECORDS_CHUNK),             2,                          HTTPD_SCAN_CHUNK_MS_MAX,  READS, .pace_ms = ETCD_RANGE_PACE_MS},
-    {STORAGED(RECORDS_OPEN, RECORDS_CHUNK),             HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS},
-    {STORAGED(RECORDS_SEEK, RECORDS_CHUNK),             2,                          GIVEN,                    READS},
-    {STORAGED(LEASE_KEYS_OPEN, RECORDS_CHUNK),          1,                          GIVEN,                    READS},
+    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   HTTPD_SCAN_CALLS_MAX,       GIVEN,                    READS, .class = RPC_LINEAGE},
+    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   2,                          GIVEN,                    READS, .class = RPC_TIME},
+    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   HTTPD_LIST_CALLS_MAX,       GIVEN,                    READS, .class = RPC_LIST},
+    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   1,                          GIVEN,                    READS, .class = RPC_LEASE},
+    {STORAGED(SCAN_OPEN, SCAN_CHUNK),                   2,                          GIVEN,                    READS, .class = RPC_PIN},
     {STORAGED(WATCH, WATCH_OK),                         HTTPD_WATCH_CALLS_MAX,      HTTPD_WATCH_CALL_MS_MAX,  READS},
-    {STORAGED(EVENTS, EVENTS_OK),                       ETCD_WATCH_CALLS_MAX,       HTTPD_WATCH_CALL_MS_MAX,  READS},
-    {STORAGED(FOLLOW, EVENTS_OK),                       ETCD_WATCH_CALLS_MAX,       GIVEN,                    READS},
+    {STORAGED(WATCH, WATCH_OK),                         ETCD_WATCH_CALLS_MAX,       HTTPD_WATCH_CALL_MS_MAX,  READS, .class = RPC_LINEAGE},
+    {STORAGED(WATCH, WATCH_OK),                         ETCD_WATCH_CALLS_MAX,       GIVEN,                    READS, .class = RPC_FOLLOW},
     {STORAGED(LOCK_WAIT, LOCK_WAIT_OK),                 HTTPD_LOCK_WAIT_CALLS_MAX,  HTTPD_AVAILABILITY_MS,    READS},
     {STORAGED(TOKENS, TOKENS_OK),                       1,                          HTTPD_AVAILABILITY_MS,    READS},
     {STORAGED(BACKUP, BACKUP_PART),                     1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
@@ -105,10 +105,20 @@ const struct question_row *question_row_at(unsigned index)
     return index < ROWS_COUNT ? &rows[index] : NULL;
 }
 
-static const struct question_row *row_of(uint16_t type)
+enum rpc_class rpc_class_of_scan(const struct scan_open *open)
+{
+    return open->pins                                    ? RPC_PIN
+           : open->lease                                 ? RPC_LEASE
+           : open->with_lineage                          ? RPC_LINEAGE
+           : open->delimiter_bytes || open->search_bytes ? RPC_LIST
+           : open->is_time                               ? RPC_TIME
+                                                         : RPC_PLAIN;
+}
+
+static const struct question_row *row_of(uint16_t type, enum rpc_class class)
 {
     for (unsigned i = 0; i < ROWS_COUNT; i++)
-        if (rows[i].call == type)
+        if (rows[i].call == type && rows[i].class == class)
             return &rows[i];
     assert(false); /* the table has every message that is asked */
     return NULL;
@@ -116,7 +126,8 @@ static const struct question_row *row_of(uint16_t type)
 
 static struct queue *queue_of(const struct front *front, const struct question_row *row)
 {
-    return &front->questions->queues[(row->counts_as ? row_of(row->counts_as) : row) - rows];
+    return &front->questions
+                ->queues[(row->counts_as ? row_of(row->counts_as, RPC_PLAIN) : row) - rows];
 }
 
 /* ---- the end ---- */
@@ -229,6 +240,10 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
     struct question *question = context;
     const struct question_row *row = question->row;
     struct front *front = question->front;
+    const struct bus_converter *converter = front->upstreams[row->peer].converter;
+    struct buffer space = {0};
+    if (converter && body)
+        type = converter->received(type, body, &space);
     queue_of(front, row)->in_flight--;
     if (needs_pulse(row))
         front->pulse.calls_in_flight--;
@@ -246,6 +261,7 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
     } else {
         end(question, PROTO_STATUS_OK, body);
     }
+    free(space.bytes);
 }
 
 /* ---- sending ---- */
@@ -254,7 +270,7 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
 static uint64_t pause_end_ms(const struct front *front, const struct question_row *row)
 {
     const struct queue *queue = queue_of(front, row);
-    bool is_paced = row->pace_ms && queue_of(front, row_of(PROTO_PROPOSE))->in_flight;
+    bool is_paced = row->pace_ms && queue_of(front, row_of(PROTO_PROPOSE, RPC_PLAIN))->in_flight;
     uint64_t pace_end_ms = is_paced ? queue->sent_ms + row->pace_ms : 0;
     return pace_end_ms > queue->pause_end_ms ? pace_end_ms : queue->pause_end_ms;
 }
@@ -267,17 +283,35 @@ static bool is_possible(const struct front *front, const struct question_row *ro
            loop_now_ms(front->loop) >= pause_end_ms(front, row);
 }
 
+/* Returns the same as bus_call. */
+static int call_upstream(struct question *question, struct buffer *body)
+{
+    const struct upstream *upstream = &question->front->upstreams[question->row->peer];
+    uint16_t type = question->row->call;
+    struct buffer space = {0};
+    if (upstream->converter && body) {
+        struct wire_reader bytes = wire_reader_of(body->bytes, body->length);
+        type = upstream->converter->to_send(0, type, &bytes, &space);
+    }
+    int code = bus_call(upstream->client, type, space.bytes ? &space : body, question->deadline_ms,
+                        on_reply, question);
+    free(space.bytes);
+    return code;
+}
+
 /* `body` is that of the question, or was not copied yet. false: not possible now. */
 static bool send_now(struct question *question, struct buffer *body)
 {
     struct front *front = question->front;
     const struct question_row *row = question->row;
     struct queue *queue = queue_of(front, row);
-    if (!is_possible(front, row) || bus_call(front->upstreams[row->peer].client, row->call, body,
-                                             question->deadline_ms, on_reply, question))
+    if (!is_possible(front, row) || call_upstream(question, body))
         return false;
     queue->in_flight++;
-    share_own()->figures.backend_calls[row - rows]++;
+    const struct question_row *plain = row;
+    while (plain->class != RPC_PLAIN)
+        plain--;
+    share_own()->figures.backend_calls[plain - rows]++;
     queue->sent_ms = loop_now_ms(front->loop);
     if (needs_pulse(row))
         pulse_on_call(front);
@@ -287,7 +321,7 @@ static bool send_now(struct question *question, struct buffer *body)
 /* Questions with a pace are sent at the end of the turn, because writes of this turn come first. */
 void question_ask(struct front *front, const struct question_options *options)
 {
-    const struct question_row *row = row_of(options->type);
+    const struct question_row *row = row_of(options->type, options->class);
     struct queue *queue = queue_of(front, row);
     struct question *question = memory_new_zeroed(1, sizeof(*question));
     question->front = front;
@@ -346,7 +380,7 @@ void questions_at_turn_end(struct front *front)
 
 bool question_is_possible(const struct front *front, uint16_t type)
 {
-    return is_possible(front, row_of(type));
+    return is_possible(front, row_of(type, RPC_PLAIN));
 }
 
 /* ---- life ---- */

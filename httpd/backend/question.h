@@ -12,6 +12,22 @@
 
 struct question;
 
+/* Calls with the same message, but another cost or duration, have separate limits, so that they do not
+ * wait for each other. */
+enum rpc_class {
+    RPC_PLAIN,
+    RPC_LINEAGE, /* of scans and watches */
+    RPC_FOLLOW,  /* WATCH with lineage, for watches that have begun */
+    RPC_LONG,    /* EVALUATE */
+    /* Of SCAN_OPEN: */
+    RPC_TIME,
+    RPC_LIST,
+    RPC_LEASE,
+    RPC_PIN,
+};
+struct scan_open;
+enum rpc_class rpc_class_of_scan(const struct scan_open *open);
+
 /* Never called from question_ask. `status` is PROTO_STATUS_OK, and `body` the reply. Or `body` is NULL
  * and the status says why:
  *   BUSY         its time was over before it was sent
@@ -21,7 +37,8 @@ struct question;
 typedef void question_fn(void *context, unsigned status, struct wire_reader *body);
 
 struct question_options {
-    uint16_t type;       /* of the message */
+    uint16_t type; /* of the message */
+    enum rpc_class class;
     struct buffer *body; /* NULL: empty. If it is large, the bus takes its memory (bus_call) */
     question_fn *on_end; /* NULL: nobody waits for the reply */
     void *context;
@@ -59,7 +76,8 @@ struct question_row {
     unsigned pace_ms;   /* while writes wait for their results, only one is sent in this time */
     unsigned
         busy_ms; /* if the reply begins with BUSY, the question is sent again after this time */
-    uint16_t counts_as; /* a call whose queue and limit it shares; 0: it has its own */
+    uint16_t counts_as;   /* a call whose queue and limit it shares; 0: it has its own */
+    enum rpc_class class; /* the rows of other classes follow the plain one */
 };
-/* `index` is also that in share_figures.backend_calls. NULL: there is none. */
+/* NULL: there is none. share_figures.backend_calls counts each message at the index of its plain row. */
 const struct question_row *question_row_at(unsigned index);

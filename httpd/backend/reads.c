@@ -37,7 +37,6 @@ struct read_queue {
 
 struct reads {
     struct front *front;
-    const struct read_call *call;
     struct request_list new;
     reads_index_fn *on_index; /* waits with them; may be NULL */
     uint64_t last_index;      /* that a READ_INDEX returned; 0: the last one failed */
@@ -114,18 +113,16 @@ static void read_answer(struct request *request, const struct read_record *recor
 /* Returns how many requests of the batch were answered or are read again. */
 static unsigned batch_answer(struct read_batch *batch, struct wire_reader *body)
 {
-    const struct format *format = batch->reads->call->reply;
     struct message_list list;
     struct read_record record = {0};
     struct read_ok_head head;
     unsigned done = 0;
-    if (format_decode_list(body, format, &head, &list)) {
-        logger_error("message_damaged", "reply_to=%s",
-                     proto_entry_of(batch->reads->call->type)->name);
+    if (read_ok_decode(body, &head, &list)) {
+        logger_error("message_damaged", "reply_to=READ");
         return 0;
     }
     bool is_valid = head.applied_index >= batch->index_min;
-    for (; done < batch->count && format_next(&list, format->record, &record); done++)
+    for (; done < batch->count && read_ok_next(&list, &record); done++)
         if (!batch->slots[done])
             continue;
         else if (is_valid)
@@ -240,7 +237,8 @@ static unsigned reads_encode(struct reads *reads, const struct request_list *lis
 {
     struct request *request;
     unsigned count = 0;
-    read_begin(&reads->message, &(struct read_head){index_min, (uint32_t)wait_ms});
+    read_begin(&reads->message,
+               &(struct read_head){index_min, (uint32_t)wait_ms, reads->front->needs_lineage});
     TAILQ_FOREACH(request, list, link)
     {
         const struct read *read = request->read;
@@ -279,7 +277,7 @@ static struct read_batch *reads_send(struct reads *reads, struct request_list *l
         return NULL;
     }
     question_ask(reads->front,
-                 &(struct question_options){.type = reads->call->type,
+                 &(struct question_options){.type = PROTO_READ,
                                             .body = &reads->message,
                                             .on_end = on_read,
                                             .context = batch,
@@ -392,11 +390,10 @@ void reads_ask_index(struct reads *reads, reads_index_fn *on_index)
     reads->on_index = on_index;
 }
 
-struct reads *reads_new(struct front *front, const struct read_call *call)
+struct reads *reads_new(struct front *front)
 {
     struct reads *reads = memory_new_zeroed(1, sizeof(*reads));
     reads->front = front;
-    reads->call = call;
     TAILQ_INIT(&reads->new);
     TAILQ_INIT(&reads->confirmed.requests);
     TAILQ_INIT(&reads->local.requests);

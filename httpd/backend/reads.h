@@ -27,15 +27,9 @@ struct read {
     void (*on_index)(struct request *request, uint64_t index);
 };
 
-/* The message that reads keys. It has the format of READ. */
-struct read_call {
-    uint16_t type;
-    const struct format *reply; /* a struct read_ok_head and a list of struct read_record */
-};
-
 struct reads;
 
-struct reads *reads_new(struct front *front, const struct read_call *call);
+struct reads *reads_new(struct front *front);
 void reads_free(struct reads *reads);
 /* The request has its `read`. */
 void reads_add(struct reads *reads, struct request *request);

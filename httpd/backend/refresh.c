@@ -28,9 +28,8 @@ static void on_read(void *context, unsigned status, struct wire_reader *body)
     struct refresh *refresh = context;
     struct read_ok_head head;
     struct message_list list;
-    bool is_current = !status &&
-                      !format_decode_list(body, refresh->front->read_call->reply, &head, &list) &&
-                      head.applied_index >= refresh->index;
+    bool is_current =
+        !status && !read_ok_decode(body, &head, &list) && head.applied_index >= refresh->index;
     end_round(refresh, is_current ? KNOWLEDGE_CURRENT : KNOWLEDGE_UNOBTAINABLE);
 }
 
@@ -46,7 +45,7 @@ static void on_index(struct front *front, unsigned status, uint64_t index)
     }
     refresh->index = index;
     read_begin(&message, &(struct read_head){index, wait_ms});
-    question_ask(front, &(struct question_options){.type = front->read_call->type,
+    question_ask(front, &(struct question_options){.type = PROTO_READ,
                                                    .body = &message,
                                                    .on_end = on_read,
                                                    .context = refresh,

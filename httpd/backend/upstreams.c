@@ -3,6 +3,7 @@
 #include "common/datadir.h"
 #include "common/logger.h"
 #include "httpd/backend/access.h"
+#include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
 #include "proto/raft/renewal.h"
@@ -59,6 +60,7 @@ static int on_welcome(void *context, struct wire_reader *body, uint64_t *ret_epo
     }
     *ret_epoch = peer.boot_epoch;
     upstream->version_max = peer.version_max;
+    upstream->converter = converter_for(&upstream->front->hello, &peer);
     return 0;
 }
 

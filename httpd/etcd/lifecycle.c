@@ -1,9 +1,7 @@
 #include "httpd/etcd/lifecycle.h"
 
 #include "common/entropy.h"
-#include "httpd/backend/changes.h"
 #include "httpd/backend/front.h"
-#include "httpd/backend/reads.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/bcrypt.h"
 #include "httpd/etcd/grpc_series.h"
@@ -36,15 +34,12 @@ static void at_turn_end(struct front *front)
 
 int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *error)
 {
-    static const struct read_call lookup = {.type = PROTO_LOOKUP, .reply = &lookup_ok_format};
-    static const struct watch_call events = {PROTO_EVENTS, &events_format, &events_ok_format};
     struct etcd *etcd = etcd_of(front);
     front->hello = hello_of(PROTO_ROLE_HTTPD, entropy_number(), front->config->node_id);
     front->routes = etcd_routes;
     front->server.http2 = &http2_functions;
     front->server.programs_use_any_name = true;
-    front->read_call = &lookup;
-    front->watch_call = &events;
+    front->needs_lineage = true;
     front->answer_status = etcd_answer_status;
     front->server.answer_problem = etcd_answer_problem;
     front->check_streams = check_streams;

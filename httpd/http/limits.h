@@ -266,7 +266,7 @@
 /* Those of etcd's clients. Many share a connection, so each needs less memory. */
 #define ETCD_WATCHES_MAX 131072u
 #define HTTPD_WATCH_CALLS_MAX 4u
-/* For each of EVENTS and FOLLOW: one more than can wait for changes (FEED_TAILS_MAX). */
+/* For each of the two classes of WATCH in etcdd: one more than can wait for changes (FEED_TAILS_MAX). */
 #define ETCD_WATCH_CALLS_MAX 3u
 /* The changes in one reply. A larger revision is read twice for etcd (etcd/watch/events.h). */
 #define HTTPD_WATCH_CHUNK_BYTES_SOFT (256u << 10)

@@ -333,8 +333,10 @@ static void put_calls(struct buffer *into, const struct share_figures *total)
     put_head(into, "conure_http_backend_calls_total",
              "Messages that httpd sent to raftd and storaged.");
     for (unsigned i = 0; (row = question_row_at(i)); i++)
-        buffer_printf(into, "conure_http_backend_calls_total{message=\"%s\"} %llu\n",
-                      proto_entry_of(row->call)->name, (unsigned long long)total->backend_calls[i]);
+        if (row->class == RPC_PLAIN)
+            buffer_printf(into, "conure_http_backend_calls_total{message=\"%s\"} %llu\n",
+                          proto_entry_of(row->call)->name,
+                          (unsigned long long)total->backend_calls[i]);
 }
 
 static void put_overruns(struct buffer *into, const struct share_figures *total)

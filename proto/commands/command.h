@@ -107,7 +107,7 @@ void count_versions_encode(struct buffer *into);
 /* Returns 0 or -EPROTO. */
 int count_versions_decode(const uint8_t *bytes, size_t length);
 
-/* RECORDS_OPEN and EVENTS no longer return anything of earlier revisions. The result is GAP if these were
+/* Scans and new watches with lineage no longer return earlier revisions. The result is GAP if these were
  * compacted before, and REFUSED if the revision is in the future. */
 struct forget_before {
     uint64_t revision;

@@ -94,11 +94,16 @@ int eval_decode(const uint8_t *bytes, size_t length, struct eval *ret_eval)
                : -EPROTO;
 }
 
-/* ---- the call and the result ---- */
+/* ---- the result ---- */
 
-const struct format evaluate_format = {
-    sizeof(struct evaluate), MEMBERS(MEMBER(evaluate, index_min), MEMBER(evaluate, wait_ms),
-                                     BLOB(evaluate, command, 0, EVAL_BYTES_MAX))};
+static const struct format record_format = {
+    sizeof(struct scan_record),
+    MEMBERS(MEMBER(scan_record, revision), LINEAGE(scan_record, lineage),
+            BLOB(scan_record, key, 1, LIMIT_KEY_BYTES_CAP),
+            BLOB(scan_record, value, 0, LIMIT_VALUE_BYTES_CAP))};
+
+const struct format eval_chunk_format = {sizeof(struct scan_chunk_head),
+                                         MEMBERS(SCAN_CHUNK_MEMBERS), .record = &record_format};
 
 static const struct format outcome_format = {
     sizeof(struct eval_outcome),

@@ -15,6 +15,7 @@
 
 #include "common/limits.h"
 #include "proto/commands/command.h"
+#include "proto/reads/scan.h"
 
 /* The MESSAGES_VERSION (hello.h) that has added the command and the call. */
 #define EVAL_SINCE 7u
@@ -92,18 +93,6 @@ static inline bool eval_is_write(const struct eval_item *item)
     return item->kind == EVAL_PUT || item->kind == EVAL_DELETE;
 }
 
-/* EVALUATE. For a command with writes, it only determines `oldest`. One without writes may be in a
- * WITH_WORK_LIMIT (work.h). After the status AGAIN, the front end repeats it without a limit in
- * EVALUATE_LONG, which has a queue of its own in both processes. */
-#define EVALUATE_LONG_SINCE 8u
-struct evaluate {
-    uint64_t index_min; /* lowest applied index at which storaged may respond */
-    uint32_t wait_ms;   /* how long to wait for this index */
-    const uint8_t *command;
-    size_t command_bytes;
-};
-MESSAGE_FORMAT(evaluate, evaluate)
-
 /* Sizes without records. */
 #define EVAL_RESULT_HEAD_BYTES 24u
 #define EVAL_OUTCOME_BYTES 12u
@@ -121,8 +110,10 @@ struct eval_result {
 struct eval_outcome {
     uint32_t count;   /* of changed keys. EVAL_BEGIN: 1 if its compares hold */
     uint32_t changes; /* its records are those after so many changes of the entry */
-    /* The only RECORDS_CHUNK of a scan with SCAN_COUNT_ALL; empty: the records are not included. */
+    /* An eval_chunk; empty: the records are not included. */
     const uint8_t *chunk;
     size_t chunk_bytes;
 };
 LIST_FORMAT(eval_result, eval_result, eval_outcome)
+/* The only chunk of a scan with lineage and SCAN_COUNT_ALL. Unlike SCAN_CHUNK, it is frozen. */
+LIST_FORMAT(eval_chunk, scan_chunk_head, scan_record)

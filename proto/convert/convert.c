@@ -1,7 +1,7 @@
 #include "proto/convert/convert.h"
 
-#include "proto/commands/eval.h"
-#include "proto/hello.h"
+#include "proto/previous/reads.h"
+#include "proto/reads/evaluate.h"
 #include "proto/reads/read.h"
 #include "proto/reads/scan.h"
 #include "proto/reads/watch.h"
@@ -23,31 +23,50 @@ const struct format *extensible_format(uint16_t type)
     return type < PROTO_NUMBERS_END ? extensible[type] : NULL;
 }
 
+static struct format_version current(uint16_t type)
+{
+    return (struct format_version){extensible_format(type), MESSAGES_VERSION};
+}
+
+/* The handshake refuses releases that are even older. */
+static struct format_version previous(uint16_t type)
+{
+    const struct previous_read *read = previous_read_of(type);
+    return (struct format_version){read ? read->format : extensible_format(type),
+                                   MESSAGES_VERSION - 1};
+}
+
 static void convert(struct wire_reader *body, struct format_version from, struct format_version to,
                     const void *defaults, struct buffer *space)
 {
-    int code = format_convert(*body, from, to, defaults, space);
-    *body =
-        code ? (struct wire_reader){.failed = true} : wire_reader_of(space->bytes, space->length);
+    if (from.format)
+        *body = format_convert(*body, from, to, defaults, space)
+                    ? (struct wire_reader){.failed = true}
+                    : wire_reader_of(space->bytes, space->length);
 }
 
-uint16_t convert_received(uint16_t version, uint16_t type, struct wire_reader *body,
-                          struct buffer *space)
+static uint16_t from_previous(uint16_t type, struct wire_reader *body, struct buffer *space)
 {
-    const struct format *format = extensible_format(type);
-    if (format)
-        convert(body, (struct format_version){format, version},
-                (struct format_version){format, MESSAGES_VERSION}, NULL, space);
-    return type;
+    const struct previous_read *read = previous_read_of(type);
+    uint16_t current_type = read ? read->current : type;
+    convert(body, previous(type), current(current_type), read ? &read->implied : NULL, space);
+    return current_type;
 }
 
-uint16_t convert_to_send(uint16_t version, uint16_t call, uint16_t type, struct wire_reader *body,
-                         struct buffer *space)
+static uint16_t to_previous(uint16_t call, uint16_t type, struct wire_reader *body,
+                            struct buffer *space)
 {
-    const struct format *format = extensible_format(type);
-    (void)call;
-    if (format)
-        convert(body, (struct format_version){format, MESSAGES_VERSION},
-                (struct format_version){format, version}, NULL, space);
-    return type;
+    const struct previous_read *read = previous_read_of(call);
+    uint16_t previous_type =
+        read && type != PROTO_REFUSED ? read->reply : previous_read_type(type, *body);
+    convert(body, current(type), previous(previous_type), NULL, space);
+    return previous_type;
+}
+
+const struct bus_converter *converter_for(const struct hello *own, const struct hello *peer)
+{
+    static const struct bus_converter converter = {.received = from_previous,
+                                                   .to_send = to_previous};
+    bool is_current = own->version_max >= MESSAGES_VERSION && peer->version_max >= MESSAGES_VERSION;
+    return is_current ? NULL : &converter;
 }

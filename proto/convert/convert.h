@@ -6,17 +6,11 @@
  * same release convert nothing. */
 #pragma once
 
-#include "proto/format.h"
+#include "common/bus/bus.h"
+#include "proto/hello.h"
 
 /* Returns the format of a message that may get further members. NULL: it is frozen. */
 const struct format *extensible_format(uint16_t type);
 
-/* Both functions return the type of the converted message. They let `body` point to its bytes, which are
- * in `space` unless they have not changed. */
-
-/* For a message from a peer with this MESSAGES_VERSION. If it is invalid, body->failed is set. */
-uint16_t convert_received(uint16_t version, uint16_t type, struct wire_reader *body,
-                          struct buffer *space);
-/* For a message to such a peer. If it is a reply, `call` is the type that the peer has sent; else 0. */
-uint16_t convert_to_send(uint16_t version, uint16_t call, uint16_t type, struct wire_reader *body,
-                         struct buffer *space);
+/* Returns NULL if the messages between these daemons need no conversion. */
+const struct bus_converter *converter_for(const struct hello *own, const struct hello *peer);

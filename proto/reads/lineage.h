@@ -1,6 +1,5 @@
 /* What a record tells about the earlier writes of its key, and its lease. It never changes: each write
- * makes a new record. storaged sends it in LOOKUP_OK, RECORDS_CHUNK and EVENTS_OK, which contain the
- * same as READ_OK, SCAN_CHUNK and WATCH_OK otherwise. */
+ * makes a new record. storaged sends it if a call has `with_lineage`, and zeros otherwise. */
 #pragma once
 
 #include <stdint.h>
@@ -11,6 +10,8 @@ struct lineage {
     uint64_t lease;   /* 0: none */
 };
 
-/* Its members in a format (format_table.h). */
+/* Its row in a format (format_table.h), which copies the three numbers at once. */
 #define LINEAGE(type, name)                                                                        \
-    MEMBER(type, name.created), MEMBER(type, name.version), MEMBER(type, name.lease)
+    FORMAT_ROW(type, name, .kind = FORMAT_BYTES, .bytes = 3 * sizeof(uint64_t))
+_Static_assert(sizeof(struct lineage) == 3 * sizeof(uint64_t),
+               "commands contain it, so it is frozen");

@@ -1,7 +1,6 @@
 /* httpd reads keys from storaged, many with one message.
  *
- * READ has the keys, and READ_OK one result for each of them, in the same order. LOOKUP is the same
- * call, and LOOKUP_OK also contains the lineage of each record. */
+ * READ has the keys, and READ_OK one result for each of them, in the same order. */
 #pragma once
 
 #include "proto/format.h"
@@ -12,6 +11,7 @@
 struct read_head {
     uint64_t index_min; /* lowest applied index at which storaged may answer; 0: any */
     uint32_t wait_ms;   /* how long to wait for this index */
+    bool with_lineage;
 };
 struct read_key {
     const uint8_t *key;
@@ -29,7 +29,6 @@ struct read_record {
     uint64_t revision;
     const uint8_t *value;
     size_t value_bytes;
-    struct lineage lineage; /* only in LOOKUP_OK */
+    struct lineage lineage;
 };
 LIST_FORMAT(read_ok, read_ok_head, read_record)
-LIST_FORMAT(lookup_ok, read_ok_head, read_record)

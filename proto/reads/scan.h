@@ -8,14 +8,10 @@
  * A chunk may have no records although others follow. storaged also waits until it has applied
  * the revision whose state is read.
  *
- * LIST_OPEN is a SCAN_OPEN that can also search a text, and combine the keys of a folder. A record
- * with the revision 0 is a folder: its key is what the keys in it have in common, up to and
+ * A record with the revision 0 is a folder: its key is what the keys in it have in common, up to and
  * including the delimiter.
  *
- * RECORDS_OPEN, RECORDS_NEXT and RECORDS_CHUNK are the same for clients that also need the lineage
- * of each record, but do not return versions. SCAN_CLOSE ends both.
- *
- * RECORDS_SEEK gives such a scan, or a new one, another range, and pins it: from then on it reads
+ * With `pins`, SCAN_OPEN gives a scan, or a new one, another range, and pins it: from then on it reads
  * everything from one view, also earlier revisions, and outlives the last chunk of a range. So a
  * front end can first add up the sizes of the records and then send exactly these records. The reply
  * is chunk 0, without records. */
@@ -34,14 +30,11 @@ enum scan_flags {
     SCAN_COUNT_ONLY = 4, /* no records except the last one, if there are more keys */
     SCAN_SHORT = 8,      /* BUSY if the result needs more than one chunk or call */
     SCAN_VERSIONS = 16,  /* all known versions of the first key, the oldest first */
-    /* Only in RECORDS_OPEN: */
+    /* Only with `with_lineage`: */
     SCAN_COUNT_ALL = 32, /* also count the keys that follow after the limit */
     SCAN_LEASES = 64,    /* the keys are the ids of all current leases (8 bytes, big-endian) */
 };
-#define SCAN_FLAGS_MAX                                                                             \
-    (SCAN_REVERSE | SCAN_KEYS_ONLY | SCAN_COUNT_ONLY | SCAN_SHORT | SCAN_VERSIONS)
-#define LIST_FLAGS_MAX (SCAN_FLAGS_MAX & ~SCAN_VERSIONS)
-#define RECORDS_FLAGS_MAX (SCAN_FLAGS_MAX | SCAN_COUNT_ALL | SCAN_LEASES)
+#define SCAN_FLAGS_MAX (2 * SCAN_LEASES - 1)
 
 /* The state that an operation of a transaction has seen (eval.h). Compactions do not hide it. */
 struct scan_entry {
@@ -58,31 +51,31 @@ struct scan_open {
     uint32_t wait_ms;   /* how long to wait for this index */
     uint8_t flags;
     uint64_t keys_max; /* 0: no limit */
-    uint64_t at; /* revision; 0: the current state. In SCAN_OPEN_TIME, the time in ms since 1970 */
+    uint64_t at;       /* revision; 0: the current state */
     const uint8_t *start, *end, *after;
     size_t start_bytes, end_bytes, after_bytes;
-    /* Only in LIST_OPEN: */
-    bool is_time;             /* `at` is a time, as in SCAN_OPEN_TIME */
+    bool is_time; /* `at` is a time in ms since 1970 */
+    /* Not with SCAN_VERSIONS or a time. COMPACT hides earlier revisions from such a scan. */
+    bool with_lineage;
+    /* Only without `with_lineage` and SCAN_VERSIONS: */
     uint16_t delimiter_from;  /* the delimiter counts only after so many bytes of a key */
     const uint8_t *delimiter; /* keys that contain it are returned as folders; empty: none are */
     const uint8_t *search;    /* only keys that contain it, or whose value does; empty: all */
     size_t delimiter_bytes, search_bytes;
-    /* Only in RECORDS_SEEK: */
+    /* Only with `with_lineage`: */
+    uint64_t lease; /* only its current keys, without values and lineage; 0: all keys */
+    bool pins;
+    /* Ignored without `pins`: */
     uint64_t scan;           /* 0: a new one */
     bool sizes_only;         /* each value is replaced by its length, a u32 */
     struct scan_entry entry; /* read in place of the current state */
-    /* Only in RECORDS_SEEK and in LEASE_KEYS_OPEN, which is otherwise RECORDS_OPEN: */
-    uint64_t lease; /* only its current keys, without values and lineage; 0: all keys */
 };
 MESSAGE_FORMAT(scan_open, scan_open)
-MESSAGE_FORMAT(list_open, scan_open)
-MESSAGE_FORMAT(records_open, scan_open)
-MESSAGE_FORMAT(lease_keys_open, scan_open)
-MESSAGE_FORMAT(records_seek, scan_open)
 
 struct scan_next {
     uint64_t scan;
-    uint32_t chunk; /* the reply to SCAN_OPEN is chunk 0 */
+    uint32_t chunk;    /* the reply to SCAN_OPEN is chunk 0 */
+    bool with_lineage; /* as in SCAN_OPEN */
 };
 MESSAGE_FORMAT(scan_next, scan_next)
 NUMBER_FORMAT(scan_close)
@@ -104,7 +97,19 @@ struct scan_record {
     uint64_t time_ms; /* when a version was written, since 1970; 0: unknown, or not a version */
     const uint8_t *key, *value;
     size_t key_bytes, value_bytes;
-    struct lineage lineage; /* only in RECORDS_CHUNK, which has no deletion and no time */
+    struct lineage lineage;
 };
 LIST_FORMAT(scan_chunk, scan_chunk_head, scan_record)
-LIST_FORMAT(records_chunk, scan_chunk_head, scan_record)
+
+/* Rows that are frozen, because other formats have them, too (format_table.h). */
+#define SCAN_OPEN_MEMBERS                                                                          \
+    MEMBER(scan_open, index_min), MEMBER(scan_open, wait_ms),                                      \
+        MEMBER_UP_TO(scan_open, flags, SCAN_FLAGS_MAX), MEMBER(scan_open, keys_max),               \
+        MEMBER(scan_open, at), BLOB(scan_open, start, 0, LIMIT_KEY_BYTES_CAP),                     \
+        BLOB(scan_open, end, 0, LIMIT_KEY_BYTES_CAP + 1),                                          \
+        BLOB(scan_open, after, 0, LIMIT_KEY_BYTES_CAP)
+#define SCAN_CHUNK_MEMBERS                                                                         \
+    MEMBER_UP_TO(scan_chunk_head, status, PROTO_STATUS_UNREACHABLE),                               \
+        MEMBER(scan_chunk_head, scan), MEMBER(scan_chunk_head, index),                             \
+        MEMBER(scan_chunk_head, oldest), MEMBER(scan_chunk_head, keys),                            \
+        MEMBER(scan_chunk_head, more)

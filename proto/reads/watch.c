@@ -6,16 +6,10 @@
 
 #include <string.h>
 
-#define WATCH_MEMBERS(filter_max)                                                                  \
-    MEMBER(watch, from), MEMBER(watch, skip), MEMBER_UP_TO(watch, filter, filter_max),             \
-        MEMBER(watch, with_replaced), MEMBER(watch, wait_ms), MEMBER(watch, bytes_soft),           \
-        BLOB(watch, key, 0, LIMIT_KEY_BYTES_CAP)
-
-const struct format watch_format = {sizeof(struct watch), MEMBERS(WATCH_MEMBERS(WATCH_PREFIX))};
-
-const struct format events_format = {
+const struct format watch_format = {
     sizeof(struct watch),
-    MEMBERS(WATCH_MEMBERS(WATCH_RANGE), BLOB(watch, end, 0, LIMIT_KEY_BYTES_CAP + 1))};
+    MEMBERS(WATCH_MEMBERS, SINCE(8), BLOB(watch, end, 0, LIMIT_KEY_BYTES_CAP + 1),
+            MEMBER(watch, with_lineage), MEMBER(watch, hides_compacted))};
 
 bool watch_accepts(const struct watch *watch, const uint8_t *key, size_t key_bytes)
 {
@@ -51,30 +45,13 @@ static bool change_is_valid(const void *value)
            (change->kind == WATCH_PUT || (is_deletion && !change->value_bytes));
 }
 
-#define HEAD_MEMBERS                                                                               \
-    MEMBERS(MEMBER_UP_TO(watch_head, status, PROTO_STATUS_UNREACHABLE),                            \
-            MEMBER(watch_head, oldest), MEMBER(watch_head, applied), MEMBER(watch_head, next),     \
-            MEMBER(watch_head, next_skip))
-#define CHANGE_MEMBERS                                                                             \
-    MEMBER(watch_change, index), MEMBER(watch_change, ordinal), MEMBER(watch_change, kind),        \
-        MEMBER(watch_change, time_ms), MEMBER(watch_change, replaced_revision)
-#define CHANGE_BLOBS                                                                               \
-    BLOB(watch_change, key, 1, LIMIT_KEY_BYTES_CAP),                                               \
-        BLOB(watch_change, value, 0, LIMIT_VALUE_BYTES_CAP),                                       \
-        BLOB(watch_change, replaced_value, 0, LIMIT_VALUE_BYTES_CAP)
+static const struct format change_format = {
+    sizeof(struct watch_change),
+    MEMBERS(WATCH_CHANGE_NUMBERS, BLOB(watch_change, key, 1, LIMIT_KEY_BYTES_CAP),
+            BLOB(watch_change, value, 0, LIMIT_VALUE_BYTES_CAP),
+            BLOB(watch_change, replaced_value, 0, LIMIT_VALUE_BYTES_CAP), SINCE(8),
+            LINEAGE(watch_change, lineage), LINEAGE(watch_change, replaced_lineage)),
+    .is_valid = change_is_valid};
 
-static const struct format change_format = {sizeof(struct watch_change),
-                                            MEMBERS(CHANGE_MEMBERS, CHANGE_BLOBS),
-                                            .is_valid = change_is_valid};
-
-const struct format watch_ok_format = {sizeof(struct watch_head), HEAD_MEMBERS,
+const struct format watch_ok_format = {sizeof(struct watch_head), MEMBERS(WATCH_HEAD_MEMBERS),
                                        .record = &change_format};
-
-static const struct format event_format = {sizeof(struct watch_change),
-                                           MEMBERS(CHANGE_MEMBERS, LINEAGE(watch_change, lineage),
-                                                   LINEAGE(watch_change, replaced_lineage),
-                                                   CHANGE_BLOBS),
-                                           .is_valid = change_is_valid};
-
-const struct format events_ok_format = {sizeof(struct watch_head), HEAD_MEMBERS,
-                                        .record = &event_format};

@@ -3,12 +3,7 @@
  * storaged answers WATCH when the first index has been applied, or after the time to wait. The
  * status of WATCH_OK is OK, or GAP if not all changes since the first index are available any
  * more. If storaged has to search the history, a reply may have no change although some follow, and
- * may even continue where the call began. The next call then continues the search.
- *
- * EVENTS is the same call with any range of keys, and EVENTS_OK also contains the lineage of the
- * records before and after each change. FOLLOW is EVENTS for watches that have begun: COMPACT hides
- * nothing from it. Since the version that has added FOLLOW, `oldest` in the reply to EVENTS with
- * WATCH_NOTHING is the revision of the last COMPACT. */
+ * may even continue where the call began. The next call then continues the search. */
 #pragma once
 
 #include "proto/format.h"
@@ -21,7 +16,7 @@ enum watch_filter {
     WATCH_NOTHING = 0, /* no changes; only waits until the index is applied */
     WATCH_KEY = 1,
     WATCH_PREFIX = 2,
-    WATCH_RANGE = 3, /* only in EVENTS */
+    WATCH_RANGE = 3,
 };
 
 /* WATCH_EXPIRE is a delete because the lease of the key has expired. */
@@ -38,9 +33,11 @@ struct watch {
     size_t key_bytes;
     const uint8_t *end; /* of the range, which does not contain it; empty: all further keys */
     size_t end_bytes;
+    bool with_lineage;
+    /* Changes before the last COMPACT give GAP. With WATCH_NOTHING, `oldest` is its revision. */
+    bool hides_compacted;
 };
 MESSAGE_FORMAT(watch, watch)
-MESSAGE_FORMAT(events, watch)
 /* Whether the key passes the filter. */
 bool watch_accepts(const struct watch *watch, const uint8_t *key, size_t key_bytes);
 /* A copy whose keys are in `into`, which has space for `key_bytes` and `end_bytes`. */
@@ -53,20 +50,29 @@ struct watch_head {
     uint64_t next; /* where to continue: the first index of the next WATCH, and its `skip` */
     uint32_t next_skip;
 };
-/* The size of a change without its key and values. */
-#define WATCH_CHANGE_BYTES 41u
 struct watch_change {
     uint64_t index;
     uint32_t ordinal; /* position among the changes of this index, from 1; 0 for the last one that
                        * matches the filter */
     uint8_t kind;
     uint64_t time_ms; /* when the leader added the entry to its log, since 1970; 0: unknown */
-    uint64_t replaced_revision; /* 0: the key did not exist, or a WATCH did not ask for it */
+    uint64_t
+        replaced_revision; /* 0: the key did not exist, or the call has neither `with_` option */
     const uint8_t *key, *value, *replaced_value;
     size_t key_bytes, value_bytes, replaced_value_bytes;
-    /* Only in EVENTS_OK: of the new record, which a deletion does not have, and of the replaced
-     * one. */
+    /* Of the new record, which a deletion does not have, and of the replaced one. */
     struct lineage lineage, replaced_lineage;
 };
 LIST_FORMAT(watch_ok, watch_head, watch_change)
-LIST_FORMAT(events_ok, watch_head, watch_change)
+
+/* Rows that are frozen, because other formats have them, too (format_table.h). */
+#define WATCH_MEMBERS                                                                              \
+    MEMBER(watch, from), MEMBER(watch, skip), MEMBER_UP_TO(watch, filter, WATCH_RANGE),            \
+        MEMBER(watch, with_replaced), MEMBER(watch, wait_ms), MEMBER(watch, bytes_soft),           \
+        BLOB(watch, key, 0, LIMIT_KEY_BYTES_CAP)
+#define WATCH_HEAD_MEMBERS                                                                         \
+    MEMBER_UP_TO(watch_head, status, PROTO_STATUS_UNREACHABLE), MEMBER(watch_head, oldest),        \
+        MEMBER(watch_head, applied), MEMBER(watch_head, next), MEMBER(watch_head, next_skip)
+#define WATCH_CHANGE_NUMBERS                                                                       \
+    MEMBER(watch_change, index), MEMBER(watch_change, ordinal), MEMBER(watch_change, kind),        \
+        MEMBER(watch_change, time_ms), MEMBER(watch_change, replaced_revision)

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
+#include "proto/reads/evaluate.h"
 #include "storaged/history/range.h"
 #include "storaged/store/eval.h"
 
@@ -10,7 +11,7 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
-/* An EVALUATE_LONG whose index is applied. Each front end has one in flight. */
+/* A long call whose index is applied. Each front end has one in flight. */
 struct long_call {
     TAILQ_ENTRY(long_call) link;
     struct bus_route route;
@@ -115,7 +116,7 @@ static void on_index(void *context, struct bus_request *request, bool in_time)
     struct evaluations *evaluations = context;
     struct wire_reader body = request->body;
     struct evaluate decoded;
-    if (!in_time || request->type != PROTO_EVALUATE_LONG || evaluate_decode(&body, &decoded)) {
+    if (!in_time || evaluate_decode(&body, &decoded) || !decoded.is_long) {
         respond(evaluations->store, &request->route, request->body, in_time);
         return;
     }

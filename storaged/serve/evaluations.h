@@ -1,4 +1,4 @@
-/* Serves the calls EVALUATE and EVALUATE_LONG (proto/commands/eval.h). Owner: storaged.
+/* Serves the call EVALUATE (proto/reads/evaluate.h). Owner: storaged.
  *
  * An evaluation is not interrupted. So only one long one runs in a turn of the event loop, and entries
  * and other reads are served between two of them. One that has waited longer than its caller does not

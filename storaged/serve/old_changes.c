@@ -16,7 +16,7 @@
 struct old_watch {
     TAILQ_ENTRY(old_watch) link;
     struct old_changes *old;
-    struct watch_reply reply_to;
+    struct bus_route route;
     struct steps_work work;
     struct log_position next; /* the reply has all changes before it */
     struct lookahead *ahead;
@@ -73,9 +73,8 @@ static void watch_free(struct old_watch *watch)
 
 /* ---- the reply ---- */
 
-void watch_reply_add(const struct watch_reply *reply, struct buffer *into,
-                     const struct change *change, struct bytes value, const struct tree_record *old,
-                     bool is_last)
+void watch_reply_add(const struct watch *watch, struct buffer *into, const struct change *change,
+                     struct bytes value, const struct tree_record *old, bool is_last)
 {
     struct watch_change added = {.index = change->revision,
                                  .ordinal = is_last ? 0 : change->ordinal,
@@ -88,9 +87,9 @@ void watch_reply_add(const struct watch_reply *reply, struct buffer *into,
                                  .replaced_revision = old->revision,
                                  .replaced_value = old->value.bytes,
                                  .replaced_value_bytes = old->value.length};
-    if (reply->type == PROTO_EVENTS_OK)
+    if (watch->with_lineage)
         lineage_describe(&added, change->old_revision, &change->old_lineage, change->lease);
-    format_add(into, reply->format, &added);
+    watch_ok_add(into, &added);
 }
 
 static int load_lease(struct lineages *lineages, const struct tree_record *record,
@@ -145,7 +144,7 @@ static int add_to_reply(struct old_watch *watch, const struct view *view, struct
         return code;
     watch->has_changes = true;
     watch->next = position_of(watch->ahead, index + 1);
-    watch_reply_add(&watch->reply_to, &watch->reply, change, record.value, &old,
+    watch_reply_add(&watch->watch, &watch->reply, change, record.value, &old,
                     watch->next.revision != change->revision);
     return 0;
 }
@@ -157,8 +156,8 @@ static void finish(struct old_watch *watch, uint16_t status, uint64_t oldest)
                               .applied = store_applied_index(watch->old->store),
                               .next = watch->next.revision,
                               .next_skip = watch->next.ordinal};
-    format_finish(&watch->reply, watch->reply_to.format, &head);
-    bus_reply(&watch->reply_to.route, watch->reply_to.type, &watch->reply);
+    watch_ok_finish(&watch->reply, &head);
+    bus_reply(&watch->route, PROTO_WATCH_OK, &watch->reply);
     watch_free(watch);
 }
 
@@ -167,7 +166,7 @@ static void finish(struct old_watch *watch, uint16_t status, uint64_t oldest)
 static void answer_gap(struct old_watch *watch, uint64_t oldest)
 {
     uint64_t in_memory = history_oldest(store_history(watch->old->store));
-    format_begin(&watch->reply, watch->reply_to.format, NULL);
+    watch_ok_begin(&watch->reply, NULL);
     finish(watch, PROTO_STATUS_GAP,
            watch->watch.with_replaced || oldest < in_memory ? oldest : in_memory);
 }
@@ -180,7 +179,7 @@ static bool end_all_if_replaced(struct old_changes *old)
     old->store_number = store_replacements(old->store);
     for (struct old_watch *watch = TAILQ_FIRST(&old->watches), *next; watch; watch = next) {
         next = TAILQ_NEXT(watch, link);
-        format_begin(&watch->reply, watch->reply_to.format, NULL);
+        watch_ok_begin(&watch->reply, NULL);
         watch->next = (struct log_position){watch->watch.from, watch->watch.skip};
         finish(watch, PROTO_STATUS_OK, history_oldest(store_history(old->store)));
     }
@@ -257,7 +256,7 @@ static void avoid_part_of_revision(struct old_watch *watch)
     if (!watch->is_unknown || !watch->has_searched || watch->next.revision != asked.revision ||
         log_position_is_before(asked, watch->ahead->begin))
         return;
-    format_begin(&watch->reply, watch->reply_to.format, NULL);
+    watch_ok_begin(&watch->reply, NULL);
     watch->next = asked;
 }
 
@@ -287,17 +286,17 @@ static bool step(void *context)
     return false;
 }
 
-void old_changes_answer(struct old_changes *old, const struct watch_reply *reply,
+void old_changes_answer(struct old_changes *old, const struct bus_route *route,
                         const struct watch *watch)
 {
     (void)end_all_if_replaced(old);
     struct old_watch *added =
         memory_new_zeroed(1, sizeof(*added) + watch->key_bytes + watch->end_bytes);
     added->old = old;
-    added->reply_to = *reply;
+    added->route = *route;
     added->watch = watch_copy(watch, added->keys);
     added->next = (struct log_position){watch->from, watch->skip};
-    format_begin(&added->reply, reply->format, NULL);
+    watch_ok_begin(&added->reply, NULL);
     TAILQ_INSERT_TAIL(&old->watches, added, link);
     steps_begin(old->steps, &added->work, step, added);
 }
@@ -306,7 +305,7 @@ void old_changes_on_gone(struct old_changes *old, uint64_t link)
 {
     for (struct old_watch *watch = TAILQ_FIRST(&old->watches), *next; watch; watch = next) {
         next = TAILQ_NEXT(watch, link);
-        if (watch->reply_to.route.link == link)
+        if (watch->route.link == link)
             watch_free(watch);
     }
 }

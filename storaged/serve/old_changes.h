@@ -1,4 +1,4 @@
-/* Answers a WATCH or EVENTS with changes from the change log (change_log.h), if they are not in
+/* Answers a WATCH with changes from the change log (change_log.h), if they are not in
  * memory any more. Owner: storaged.
  *
  * The log contains only replaced values. The new value of a change is the replaced value of the next
@@ -17,18 +17,10 @@
 #define OLD_CHANGES_KEPT_MS 60000u
 #define OLD_CHANGES_SEARCH_KEPT_MS 600000u
 
-/* Where the reply goes, and what it is: WATCH_OK or EVENTS_OK. */
-struct watch_reply {
-    struct bus_route route;
-    uint16_t type;
-    const struct format *format;
-};
-
 /* Adds the change with its new value. `old` is the replaced record if it was requested, and otherwise
  * empty. `is_last`: the client gets no further change of the same entry. */
-void watch_reply_add(const struct watch_reply *reply, struct buffer *into,
-                     const struct change *change, struct bytes value, const struct tree_record *old,
-                     bool is_last);
+void watch_reply_add(const struct watch *watch, struct buffer *into, const struct change *change,
+                     struct bytes value, const struct tree_record *old, bool is_last);
 
 struct old_changes;
 
@@ -36,7 +28,7 @@ struct old_changes *old_changes_new(struct loop *loop, struct steps *steps, stru
 struct lookaheads *old_changes_lookaheads(struct old_changes *old);
 void old_changes_free(struct old_changes *old);
 /* Replies, in a later turn if this takes long. `watch->from` must have been applied. */
-void old_changes_answer(struct old_changes *old, const struct watch_reply *reply,
+void old_changes_answer(struct old_changes *old, const struct bus_route *route,
                         const struct watch *watch);
 /* The client has disconnected. */
 void old_changes_on_gone(struct old_changes *old, uint64_t link);

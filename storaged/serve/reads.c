@@ -11,7 +11,7 @@
 struct reads {
     struct wait_queue *wait_queue;
     struct store *store;
-    struct lineages lineages; /* while LOOKUP is being answered */
+    struct lineages lineages; /* while a call with lineage is being answered */
     struct buffer reply;
 };
 
@@ -58,8 +58,7 @@ static void read_lineage(struct reads *reads, const struct tree_record *found,
 }
 
 /* Reads up to MEMTABLE_LOADS_MAX keys. Returns false if they were the last ones. */
-static bool read_next_keys(struct reads *reads, const struct format *format,
-                           struct message_list *list)
+static bool read_next_keys(struct reads *reads, bool with_lineage, struct message_list *list)
 {
     struct memtable_load loads[MEMTABLE_LOADS_MAX];
     struct read_key key;
@@ -71,35 +70,25 @@ static bool read_next_keys(struct reads *reads, const struct format *format,
     for (unsigned i = 0; i < count; i++) {
         struct read_record record;
         read_fill(reads, &loads[i], &record);
-        if (format == &lookup_ok_format)
+        if (with_lineage)
             read_lineage(reads, &loads[i].record, &record);
-        format_add(&reads->reply, format, &record);
+        read_ok_add(&reads->reply, &record);
     }
     return count == MEMTABLE_LOADS_MAX;
 }
 
-static void reads_answer_late(struct reads *reads, const struct format *format,
-                              struct message_list *list)
-{
-    struct read_record record = {.status = PROTO_STATUS_TIMEOUT};
-    struct read_key key;
-    while (read_next(list, &key))
-        format_add(&reads->reply, format, &record);
-}
-
-static void reads_answer(struct reads *reads, const struct bus_request *request,
+static void reads_answer(struct reads *reads, const struct bus_request *request, bool with_lineage,
                          struct message_list list, bool in_time)
 {
-    bool is_lookup = request->type == PROTO_LOOKUP;
-    const struct format *format = is_lookup ? &lookup_ok_format : &read_ok_format;
-    format_begin(&reads->reply, format, &(struct read_ok_head){store_applied_index(reads->store)});
-    if (is_lookup)
+    struct read_key key;
+    read_ok_begin(&reads->reply, &(struct read_ok_head){store_applied_index(reads->store)});
+    if (with_lineage)
         reads->lineages = lineages_now(reads->store);
-    if (!in_time)
-        reads_answer_late(reads, format, &list);
-    while (in_time && read_next_keys(reads, format, &list))
+    while (!in_time && read_next(&list, &key))
+        read_ok_add(&reads->reply, &(struct read_record){.status = PROTO_STATUS_TIMEOUT});
+    while (in_time && read_next_keys(reads, with_lineage, &list))
         watchdog_pulse();
-    bus_reply(&request->route, is_lookup ? PROTO_LOOKUP_OK : PROTO_READ_OK, &reads->reply);
+    bus_reply(&request->route, PROTO_READ_OK, &reads->reply);
     buffer_clear(&reads->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
 
@@ -108,7 +97,7 @@ static void reads_answer_waiting(void *context, struct bus_request *request, boo
     struct message_list list;
     struct read_head head;
     if (!read_decode(&request->body, &head, &list))
-        reads_answer(context, request, list, in_time);
+        reads_answer(context, request, head.with_lineage, list, in_time);
 }
 
 int reads_on_request(struct reads *reads, struct bus_request *request)
@@ -123,7 +112,7 @@ int reads_on_request(struct reads *reads, struct bus_request *request)
     options.index_min = head.index_min;
     options.wait_ms = head.wait_ms;
     if (options.index_min <= store_applied_index(reads->store))
-        reads_answer(reads, request, list, true);
+        reads_answer(reads, request, head.with_lineage, list, true);
     else
         wait_queue_add(reads->wait_queue, unread, &options);
     return 0;

@@ -1,4 +1,4 @@
-/* Answers READ and LOOKUP, which ask for the records of single keys. A request waits until its
+/* Answers READ, which asks for the records of single keys. A request waits until its
  * index is applied:
  *
  *   arrives --index is applied--------------------------------------> answered

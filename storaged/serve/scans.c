@@ -34,14 +34,14 @@ struct scan {
     struct change_search search; /* for the revision of a time; time_ms 0: none was given */
     struct text_search text;     /* that the records must contain */
     struct versions versions;    /* only with SCAN_VERSIONS */
-    struct lineages lineages;    /* of the view, only for RECORDS_CHUNK */
+    struct lineages lineages;    /* of the view, only with `with_lineage` */
     unsigned store_number;       /* store_replacements when the scan began */
     uint8_t flags;
-    bool is_of_leases;          /* or of the keys of one */
-    size_t prefix_bytes;        /* of each key, which are not sent */
-    bool is_pinned, sizes_only; /* RECORDS_SEEK */
-    bool is_open;               /* the range has its position in the view */
-    uint64_t compacted;         /* lineage_oldest when the view was opened */
+    bool is_of_leases;   /* or of the keys of one */
+    size_t prefix_bytes; /* of each key, which are not sent */
+    bool with_lineage, is_pinned, sizes_only;
+    bool is_open;       /* the range has its position in the view */
+    uint64_t compacted; /* lineage_oldest when the view was opened */
     uint64_t keys, keys_max;
     uint64_t sent_keys;     /* of `keys`, while the rest is counted */
     bool has_more;          /* there are more keys than the limit allows */
@@ -49,8 +49,7 @@ struct scan {
     size_t last_bytes;
     uint8_t last_key[LIMIT_STORED_KEY_BYTES_MAX];
     uint32_t next_chunk;
-    const struct format *format; /* of the chunk that is being read */
-    struct bus_route route;      /* of the request for it */
+    struct bus_route route; /* of the call for the chunk that is being read */
     struct steps_work work;
 };
 
@@ -68,28 +67,6 @@ struct scans {
     struct loop_timer cache_timer;
     struct buffer reply;
 };
-
-/* ---- the two kinds of replies ---- */
-
-static const struct format *reply_format(const struct bus_request *request)
-{
-    return request->type == PROTO_RECORDS_OPEN || request->type == PROTO_RECORDS_NEXT ||
-                   request->type == PROTO_RECORDS_SEEK || request->type == PROTO_LEASE_KEYS_OPEN
-               ? &records_chunk_format
-               : &scan_chunk_format;
-}
-
-static void send_reply(struct scans *scans, const struct bus_route *route,
-                       const struct format *format)
-{
-    bus_reply(route, format == &scan_chunk_format ? PROTO_SCAN_CHUNK : PROTO_RECORDS_CHUNK,
-              &scans->reply);
-}
-
-static bool has_lineage(const struct scan *scan)
-{
-    return scan->format == &records_chunk_format;
-}
 
 /* ---- beginning and ending ---- */
 
@@ -141,7 +118,8 @@ static void scan_set_range(struct scan *scan, const struct scan_open *open)
 {
     scan->keys = scan->sent_keys = scan->next_chunk = 0;
     scan->has_more = scan->is_open = false;
-    scan->sizes_only = open->sizes_only;
+    scan->with_lineage = open->with_lineage;
+    scan->sizes_only = open->pins && open->sizes_only;
     scan->flags = open->flags;
     scan->keys_max = open->keys_max ? open->keys_max : UINT64_MAX;
     scan->is_of_leases = open->flags & SCAN_LEASES || open->lease;
@@ -198,14 +176,14 @@ static void chunk_add(struct buffer *into, const struct scan *scan,
         line.value = size;
         line.value_bytes = sizeof(size);
     }
-    format_add(into, scan->format, &line);
+    scan_chunk_add(into, &line);
 }
 
 /* Of a record that was replaced since, the history has it. */
 static int read_lineage(struct scan *scan, const struct tree_record *record,
                         struct lineage *ret_lineage)
 {
-    if (!has_lineage(scan) || scan->is_of_leases)
+    if (!scan->with_lineage || scan->is_of_leases)
         return 0;
     if (!scan->range.is_old)
         return lineage_read(&scan->lineages, record, ret_lineage);
@@ -375,8 +353,8 @@ static void scan_answer(struct scan *scan, int code)
                                    .more = scan->has_more};
     if (code == -ERANGE)
         head.oldest = scan->range.oldest;
-    format_finish(&scans->reply, scan->format, &head);
-    send_reply(scans, &scan->route, scan->format);
+    scan_chunk_finish(&scans->reply, &head);
+    bus_reply(&scan->route, PROTO_SCAN_CHUNK, &scans->reply);
     buffer_clear(&scans->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
     TAILQ_REMOVE(&scans->list, scan, link);
     TAILQ_INSERT_TAIL(&scans->list, scan, link);
@@ -385,9 +363,8 @@ static void scan_answer(struct scan *scan, int code)
 
 static void answer_status(struct scans *scans, const struct bus_request *request, uint16_t status)
 {
-    const struct format *format = reply_format(request);
-    format_begin(&scans->reply, format, &(struct scan_chunk_head){.status = status});
-    send_reply(scans, &request->route, format);
+    scan_chunk_begin(&scans->reply, &(struct scan_chunk_head){.status = status});
+    bus_reply(&request->route, PROTO_SCAN_CHUNK, &scans->reply);
 }
 
 /* ---- steps ---- */
@@ -410,7 +387,7 @@ static int scan_find_revision(struct scan *scan)
 /* Whether COMPACT has hidden the revision. */
 static bool is_compacted(const struct scan *scan)
 {
-    return has_lineage(scan) && scan->range.span.at && scan->range.span.at < scan->compacted;
+    return scan->with_lineage && scan->range.span.at && scan->range.span.at < scan->compacted;
 }
 
 static int scan_borrow_view(struct scan *scan)
@@ -418,7 +395,7 @@ static int scan_borrow_view(struct scan *scan)
     struct store *store = scan->scans->store;
     scan->view = store_borrow_view(store);
     scan->compacted = lineage_oldest(store);
-    if (has_lineage(scan))
+    if (scan->with_lineage)
         scan->lineages = lineages_of_view(scan->view);
     return scan->store_number == store_replacements(store) ? 0 : -ESTALE;
 }
@@ -474,7 +451,7 @@ static bool scan_read_chunk(void *context)
 {
     struct scan *scan = context;
     struct buffer *reply = &scan->scans->reply;
-    format_begin(reply, scan->format, NULL);
+    scan_chunk_begin(reply, NULL);
     size_t empty_bytes = reply->length;
     int code = scan_open_view(scan);
     if (!code)
@@ -500,7 +477,6 @@ static bool scan_read_chunk(void *context)
 static void scan_request_chunk(struct scan *scan, const struct bus_request *request)
 {
     struct scans *scans = scan->scans;
-    scan->format = reply_format(request);
     scan->route = request->route;
     if (is_past(scan) && !loop_timer_is_set(&scans->cache_timer))
         loop_timer_set(scans->loop, &scans->cache_timer,
@@ -509,21 +485,6 @@ static void scan_request_chunk(struct scan *scan, const struct bus_request *requ
 }
 
 /* ---- messages ---- */
-
-static int decode_open(struct bus_request *request, struct scan_open *ret_open)
-{
-    if (request->type == PROTO_LIST_OPEN)
-        return list_open_decode(&request->body, ret_open);
-    if (request->type == PROTO_RECORDS_OPEN)
-        return records_open_decode(&request->body, ret_open);
-    if (request->type == PROTO_RECORDS_SEEK)
-        return records_seek_decode(&request->body, ret_open);
-    if (request->type == PROTO_LEASE_KEYS_OPEN)
-        return lease_keys_open_decode(&request->body, ret_open);
-    int code = scan_open_decode(&request->body, ret_open);
-    ret_open->is_time = request->type == PROTO_SCAN_OPEN_TIME;
-    return code;
-}
 
 /* Without a view of this state, the history has it. */
 static void scan_enter_entry(struct scan *scan, const struct scan_entry *entry)
@@ -557,21 +518,20 @@ static int scan_pin(struct scan *scan, const struct scan_entry *entry)
     return newest > view_state(scan->view)->applied_index ? -ESTALE : 0;
 }
 
-static void answer_seek(struct scans *scans, const struct bus_request *request,
-                        const struct scan_open *open)
+static void answer_pin(struct scans *scans, const struct bus_request *request,
+                       const struct scan_open *open)
 {
     struct scan *scan =
         open->scan ? scans_find(scans, open->scan) : scan_new(scans, request->route.link, open);
-    if (!scan || scan->work.is_queued || (open->scan && !has_lineage(scan))) {
+    if (!scan || scan->work.is_queued || (open->scan && !scan->with_lineage)) {
         answer_status(scans, request, PROTO_STATUS_NOT_FOUND);
         return;
     }
     range_free(&scan->range);
     scan_set_range(scan, open);
-    scan->format = &records_chunk_format;
     scan->route = request->route;
     int code = scan_pin(scan, &open->entry);
-    format_begin(&scans->reply, scan->format, NULL);
+    scan_chunk_begin(&scans->reply, NULL);
     scan_answer(scan, code);
     if (code)
         scan_end(scan);
@@ -581,10 +541,10 @@ static void answer_open(void *context, struct bus_request *request, bool in_time
 {
     struct scans *scans = context;
     struct scan_open open;
-    if (decode_open(request, &open))
+    if (scan_open_decode(&request->body, &open))
         return; /* cannot happen: it was decoded before it waited */
-    if (in_time && request->type == PROTO_RECORDS_SEEK)
-        answer_seek(scans, request, &open);
+    if (in_time && open.pins)
+        answer_pin(scans, request, &open);
     else if (in_time)
         scan_request_chunk(scan_new(scans, request->route.link, &open), request);
     else
@@ -595,7 +555,7 @@ int scans_on_open(struct scans *scans, struct bus_request *request)
 {
     struct bus_request unread = *request;
     struct scan_open open;
-    int code = decode_open(request, &open);
+    int code = scan_open_decode(&request->body, &open);
     if (code)
         return code;
     struct wait_options options = {
@@ -613,7 +573,8 @@ int scans_on_next(struct scans *scans, struct bus_request *request)
     if (code)
         return code;
     struct scan *scan = scans_find(scans, next.scan);
-    if (scan && next.chunk == scan->next_chunk && !scan->work.is_queued)
+    if (scan && next.chunk == scan->next_chunk && next.with_lineage == scan->with_lineage &&
+        !scan->work.is_queued)
         scan_request_chunk(scan, request);
     else
         answer_status(scans, request, PROTO_STATUS_NOT_FOUND);

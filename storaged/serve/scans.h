@@ -1,4 +1,4 @@
-/* Answers SCAN_OPEN, SCAN_NEXT, RECORDS_* and SCAN_CLOSE: ranges of keys, in
+/* Answers SCAN_OPEN, SCAN_NEXT and SCAN_CLOSE: ranges of keys, in
  * chunks that the client requests one after the other. Owner: storaged.
  *
  * The size of a chunk is limited, so that the event loop is not blocked for long. All chunks show

@@ -57,8 +57,8 @@ static bool has_more(const struct history *history, const struct watch *watch, u
 
 /* Adds the changes from entry watch->from on, which is in the history. `view` has the replaced
  * records; NULL: they were not requested. Returns 0 or why one of them cannot be read. */
-static int add_changes(struct watches *watches, const struct watch_reply *reply,
-                       const struct watch *watch, const struct view *view, struct watch_head *head)
+static int add_changes(struct watches *watches, const struct watch *watch, const struct view *view,
+                       struct watch_head *head)
 {
     const struct history *history = store_history(watches->store);
     uint64_t position = history_find(history, watch->from, watch->skip);
@@ -82,7 +82,7 @@ static int add_changes(struct watches *watches, const struct watch_reply *reply,
             code = change->revision < logged_from
                        ? -ERANGE
                        : past_load(view, change->revision, change->ordinal, &old);
-        watch_reply_add(reply, &watches->reply, change, next->value, &old,
+        watch_reply_add(watch, &watches->reply, change, next->value, &old,
                         !has_more(history, watch, position));
     }
     return code;
@@ -90,68 +90,43 @@ static int add_changes(struct watches *watches, const struct watch_reply *reply,
 
 /* Adds the changes, or returns false if they are not in memory, or the replaced records are not in
  * the change log. */
-static bool add_from_memory(struct watches *watches, const struct watch_reply *reply,
-                            const struct watch *watch, struct watch_head *head)
+static bool add_from_memory(struct watches *watches, const struct watch *watch,
+                            struct watch_head *head)
 {
     if (watch->from < head->oldest)
         return false;
     if (!watch->with_replaced)
-        return !add_changes(watches, reply, watch, NULL, head);
+        return !add_changes(watches, watch, NULL, head);
     struct view *view = store_borrow_view(watches->store);
-    bool is_possible = !add_changes(watches, reply, watch, view, head);
+    bool is_possible = !add_changes(watches, watch, view, head);
     view_close(view);
     return is_possible;
-}
-
-static struct watch_reply reply_to(const struct bus_request *request)
-{
-    return request->type != PROTO_WATCH
-               ? (struct watch_reply){request->route, PROTO_EVENTS_OK, &events_ok_format}
-               : (struct watch_reply){request->route, PROTO_WATCH_OK, &watch_ok_format};
-}
-
-static int decode(struct bus_request *request, struct watch *ret_watch)
-{
-    return request->type != PROTO_WATCH ? events_decode(&request->body, ret_watch)
-                                        : watch_decode(&request->body, ret_watch);
-}
-
-/* COMPACT hides earlier changes from EVENTS. Returns whether some of those that are asked for are
- * hidden. */
-static bool hide_compacted(const struct watches *watches, const struct bus_request *request,
-                           const struct watch *watch, struct watch_head *head)
-{
-    uint64_t oldest = request->type == PROTO_EVENTS ? lineage_oldest(watches->store) : 0;
-    if (watch->from >= oldest)
-        return false;
-    head->status = PROTO_STATUS_GAP;
-    head->oldest = oldest;
-    return true;
 }
 
 static void watches_answer(void *context, struct bus_request *request, bool in_time)
 {
     struct watches *watches = context;
-    struct watch_reply reply = reply_to(request);
     struct watch watch;
     (void)in_time;
-    if (decode(request, &watch))
+    if (watch_decode(&request->body, &watch))
         return;
+    uint64_t compacted = watch.hides_compacted ? lineage_oldest(watches->store) : 0;
     uint64_t applied = store_applied_index(watches->store);
     bool has_changes = watch.from && watch.from <= applied && watch.filter != WATCH_NOTHING;
     struct watch_head head = {.status = PROTO_STATUS_OK,
                               .oldest = history_oldest(store_history(watches->store)),
                               .applied = applied,
                               .next = watch.from > applied + 1 ? watch.from : applied + 1};
-    if (request->type == PROTO_EVENTS && watch.filter == WATCH_NOTHING)
-        head.oldest = lineage_oldest(watches->store);
-    format_begin(&watches->reply, reply.format, NULL);
-    if (has_changes && !hide_compacted(watches, request, &watch, &head) &&
-        !add_from_memory(watches, &reply, &watch, &head)) {
-        old_changes_answer(watches->old, &reply, &watch);
+    if (has_changes && watch.from < compacted)
+        head.status = PROTO_STATUS_GAP;
+    if (head.status || (watch.hides_compacted && watch.filter == WATCH_NOTHING))
+        head.oldest = compacted;
+    watch_ok_begin(&watches->reply, NULL);
+    if (has_changes && !head.status && !add_from_memory(watches, &watch, &head)) {
+        old_changes_answer(watches->old, &request->route, &watch);
     } else {
-        format_finish(&watches->reply, reply.format, &head);
-        bus_reply(&reply.route, reply.type, &watches->reply);
+        watch_ok_finish(&watches->reply, &head);
+        bus_reply(&request->route, PROTO_WATCH_OK, &watches->reply);
     }
     buffer_clear(&watches->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
@@ -161,7 +136,7 @@ int watches_on_request(struct watches *watches, struct bus_request *request)
     struct wait_options options = {.fn = watches_answer, .context = watches};
     struct bus_request unread = *request;
     struct watch watch;
-    if (decode(request, &watch))
+    if (watch_decode(&request->body, &watch))
         return -EPROTO;
     options.index_min = watch.wait_ms ? watch.from : 0;
     options.wait_ms = watch.wait_ms;

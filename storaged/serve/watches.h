@@ -1,4 +1,4 @@
-/* Answers WATCH and EVENTS (proto/reads/watch.h): changes of keys, from memory (history/recent.h) or the
+/* Answers WATCH (proto/reads/watch.h): changes of keys, from memory (history/recent.h) or the
  * change log (old_changes.h). A request for changes that have not happened yet waits in the wait
  * queue. Each reply says where the next request must continue.
  * Owner: storaged. */

@@ -151,7 +151,7 @@ static int add_record(struct walk *walk, struct buffer *chunk)
     record.key = walk->record.key.bytes;
     record.key_bytes = walk->record.key.length;
     record.value = walk->record.value.bytes;
-    records_chunk_add(chunk, &record);
+    eval_chunk_add(chunk, &record);
     return walk_next(walk);
 }
 
@@ -189,12 +189,12 @@ int eval_keys_read(struct store *store, const struct eval_item *item, struct eva
 {
     struct scan_chunk_head head = {0};
     struct walk walk;
-    records_chunk_begin(chunk, NULL);
+    eval_chunk_begin(chunk, NULL);
     int code = walk_begin(&walk, store, item);
     if (!code)
         code = fill_chunk(&walk, budget, &head, chunk);
     view_close(walk.view);
-    records_chunk_finish(chunk, &head);
+    eval_chunk_finish(chunk, &head);
     if (code == CURSOR_END && chunk->length <= budget->bytes && head.keys <= budget->keys) {
         budget->bytes -= chunk->length;
         budget->keys -= head.keys;

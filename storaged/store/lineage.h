@@ -48,7 +48,7 @@ static inline struct lineage lineage_of_replaced(struct lineage known, uint64_t 
                ? known
                : (struct lineage){.created = revision, .version = 1, .lease = known.lease};
 }
-/* Fills in what only EVENTS_OK says about a change. `lease` is that of the new record. So a client
+/* Fills in the lineage of a change. `lease` is that of the new record. So a client
  * always sees whether a record was replaced: the version of the new one is then at least 2. */
 void lineage_describe(struct watch_change *event, uint64_t old_revision,
                       const struct lineage *old_lineage, uint64_t lease);

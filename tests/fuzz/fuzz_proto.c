@@ -5,6 +5,7 @@
 
 #include "common/bus/frame.h"
 #include "common/crc32c.h"
+#include "proto/convert/convert.h"
 #include "raftd/disk/membership.h"
 #include "raftd/disk/record.h"
 #include "raftd/disk/segment.h"
@@ -27,6 +28,23 @@ static void message(uint16_t number, const uint8_t *bytes, size_t length)
         (again.length != length || (length && memcmp(again.bytes, bytes, length))))
         abort(); /* the same message has two encodings */
     buffer_free(&again);
+}
+
+/* The same bytes from a daemon of the previous release. What was converted can be converted back. */
+static void previous_message(uint16_t number, const uint8_t *bytes, size_t length)
+{
+    const struct bus_converter *converter = converter_for(&(struct hello){0}, &(struct hello){0});
+    struct wire_reader body = wire_reader_of(bytes, length);
+    struct buffer received = {0}, sent = {0};
+    uint16_t type = converter->received(number, &body, &received);
+    if (received.length && !body.failed &&
+        !message_rewrite(message_formats[type], body.at, body.left, &sent)) {
+        (void)converter->to_send(0, type, &body, &sent);
+        if (body.failed)
+            abort();
+    }
+    buffer_free(&received);
+    buffer_free(&sent);
 }
 
 /* ---- commands, and what has a format of its own ---- */
@@ -146,6 +164,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length)
         others[which - PROTO_NUMBERS_END](exact, length - 1);
     else if (message_formats[which])
         message((uint16_t)which, exact, length - 1);
+    if (which < PROTO_NUMBERS_END)
+        previous_message((uint16_t)which, exact, length - 1);
     free(exact);
     return 0;
 }

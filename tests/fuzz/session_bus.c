@@ -179,6 +179,13 @@ void bus_refuse(const struct bus_route *route, uint16_t status, const char *text
     bus_reply(route, FRAME_TYPE_REFUSED, NULL);
 }
 
+/* All daemons are of this release. */
+void bus_server_convert_client(struct bus_server *server, const struct bus_converter *converter)
+{
+    (void)server;
+    (void)converter;
+}
+
 void bus_server_name_client(struct bus_server *server, uint64_t name)
 {
     server->greeting->name = name;

@@ -330,6 +330,7 @@ test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, 
 
 # It builds the previous release first.
 upgrade = executable('integration_test_upgrade', 'cluster/test_upgrade.c', 'cluster/upgrade_work.c',
+  'cluster/upgrade_reads.c',
   c_args: '-DFILES_OF_0_3="@0@"'.format(meson.project_source_root() / 'tests/names/files/0.3.0-2af833fe-etcd.tar.xz'),
   link_with: integration_lib,
   dependencies: [tests_dep, proto_dep, check, curl, threads], implicit_include_directories: false)

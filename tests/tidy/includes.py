@@ -25,11 +25,11 @@ ALLOWED = {
     "common/bus": COMMON,
     "proto": [*COMMON, "common/bus"],
     "proto/raft": ["proto", *COMMON, "common/bus", "raftd/core"],  # the struct of a Raft message
-    "proto/commands": ["proto", "proto/raft", *COMMON],
+    "proto/commands": ["proto", "proto/raft", "proto/reads", *COMMON],
     "proto/reads": ["proto", "common"],
     "proto/status": ["proto", "proto/raft", *COMMON],
     "proto/previous": ["proto", "proto/commands", "proto/raft", "proto/reads", "proto/status", "common"],
-    "proto/convert": ["proto", "proto/commands", "proto/reads", "proto/status", "proto/previous"],
+    "proto/convert": ["proto", "common/bus", "proto/commands", "proto/reads", "proto/status", "proto/previous"],
     CONTRACTS: ["common"],
     "storaged/tree": ["common"],
     "storaged/history": ["storaged/tree", *MESSAGES],

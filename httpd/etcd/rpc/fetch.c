@@ -5,6 +5,7 @@
 #include "httpd/backend/views.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/keys.h"
+#include "proto/commands/eval.h"
 #include "proto/commands/token.h"
 #include "proto/message.h"
 
@@ -154,16 +155,15 @@ static unsigned decode(unsigned status, struct wire_reader *body, struct chunk *
 {
     if (status)
         return status;
-    return records_chunk_decode(body, &ret_chunk->head, &ret_chunk->records)
-               ? PROTO_STATUS_UNAVAILABLE
-               : ret_chunk->head.status;
+    return scan_chunk_decode(body, &ret_chunk->head, &ret_chunk->records) ? PROTO_STATUS_UNAVAILABLE
+                                                                          : ret_chunk->head.status;
 }
 
 /* The rights for a range are checked beforehand, but a lease can have any keys. */
 static bool may_read(const struct request *request, struct message_list records)
 {
     struct scan_record record;
-    while (records_chunk_next(&records, &record))
+    while (scan_chunk_next(&records, &record))
         if (keys_check_access(request, TOKEN_READ, (struct bytes){record.key, record.key_bytes},
                               (struct bytes){0}))
             return false;
@@ -175,7 +175,7 @@ static unsigned take(struct fetch_range *range, struct chunk *chunk)
     bool was_keeping = range->selection.state == SELECTION_KEEPING;
     if (range->selection.lease && !may_read(range->fetch->request, chunk->records))
         return PROTO_STATUS_FORBIDDEN;
-    if (!selection_take(&range->selection, &chunk->head, &chunk->records))
+    if (!selection_take(&range->selection, &scan_chunk_format, &chunk->head, &chunk->records))
         return PROTO_STATUS_UNKNOWN;
     if (was_keeping)
         keep_or_measure(range);
@@ -191,12 +191,11 @@ static void ask_pass(struct fetch_range *range, uint8_t flags, struct question_o
     open.scan = fetch->view.scan;
     open.index_min = fetch->options.index_min;
     open.wait_ms = (uint32_t)fetch->front->config->barrier_timeout_ms;
-    options.type = fetch->is_pinned ? PROTO_RECORDS_SEEK : PROTO_RECORDS_OPEN;
-    options.body = fetch->is_pinned ? records_seek_message(&open) : records_open_message(&open);
-    if (open.lease && !fetch->is_pinned) {
-        options.type = PROTO_LEASE_KEYS_OPEN;
-        options.body = lease_keys_open_message(&open);
-    }
+    open.with_lineage = true;
+    open.pins = fetch->is_pinned;
+    options.type = PROTO_SCAN_OPEN;
+    options.class = rpc_class_of_scan(&open);
+    options.body = scan_open_message(&open);
     options.ms_max = open.wait_ms + HTTPD_SCAN_CHUNK_MS_MAX;
     question_ask(fetch->front, &options);
 }
@@ -276,8 +275,10 @@ static void ask_chunk(struct fetch *fetch)
     if (fetch->view.scan && !views_has_scan(fetch->front, &fetch->view)) {
         report(fetch, PROTO_STATUS_UNAVAILABLE);
     } else if (fetch->chunk) {
-        options.type = PROTO_RECORDS_NEXT;
-        options.body = scan_next_message(&(struct scan_next){fetch->view.scan, fetch->chunk});
+        options.type = PROTO_SCAN_NEXT;
+        options.class = RPC_LINEAGE;
+        options.body = scan_next_message(
+            &(struct scan_next){fetch->view.scan, fetch->chunk, .with_lineage = true});
         question_ask(fetch->front, &options);
     } else {
         fetch->is_pinned = fetch->is_pinned || fetch->current->selection.state != SELECTION_KEEPING;
@@ -408,9 +409,10 @@ void fetch_give(struct fetch *fetch, struct bytes bytes)
     uint8_t end[LIMIT_KEY_BYTES_CAP + 1];
     struct chunk chunk;
     (void)selection_begin_pass(&range->selection, end);
-    range->is_given = !decode(PROTO_STATUS_OK, &body, &chunk) &&
-                      selection_take(&range->selection, &chunk.head, &chunk.records) &&
-                      range->selection.state == SELECTION_DONE;
+    range->is_given =
+        !eval_chunk_decode(&body, &chunk.head, &chunk.records) && !chunk.head.status &&
+        selection_take(&range->selection, &eval_chunk_format, &chunk.head, &chunk.records) &&
+        range->selection.state == SELECTION_DONE;
     if (!range->is_given)
         selection_reset(&range->selection);
     count_memory(range);

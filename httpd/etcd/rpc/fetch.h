@@ -3,7 +3,7 @@
  *   fetch_new, fetch_add ..., fetch_begin --> on_end: all sizes are known --> fetch_read ... --> fetch_free
  *
  * A message of gRPC begins with its length. Most ranges are small, and are simply kept until all have
- * arrived. What does not fit is measured on a pinned view (RECORDS_SEEK), and read from that view again
+ * arrived. What does not fit is measured on a pinned view, and read from that view again
  * as fast as the client takes it. All ranges of a request share the view. */
 #pragma once
 
@@ -24,7 +24,7 @@ struct fetch_options {
 struct fetch *fetch_new(struct request *request, size_t ranges_max);
 /* Copies what the owner of a selection sets. Its keys must remain valid. */
 struct selection *fetch_add(struct fetch *fetch, const struct selection *selection);
-/* The range that was added last needs no read, because this RECORDS_CHUNK has all its records. */
+/* The range that was added last needs no read, because this eval_chunk has all its records. */
 void fetch_give(struct fetch *fetch, struct bytes bytes);
 /* Whether all ranges were given, so that fetch_read follows without fetch_begin. */
 bool fetch_is_complete(const struct fetch *fetch);

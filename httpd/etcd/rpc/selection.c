@@ -241,13 +241,13 @@ static void end_pass(struct selection *selection, const struct scan_chunk_head *
     }
 }
 
-bool selection_take(struct selection *selection, const struct scan_chunk_head *head,
-                    struct message_list *records)
+bool selection_take(struct selection *selection, const struct format *format,
+                    const struct scan_chunk_head *head, struct message_list *records)
 {
     struct etcd_key_value record = {0};
     struct scan_record found;
     begin_piece(selection, records->left ? records->reader.left : 0);
-    while (records_chunk_next(records, &found)) {
+    while (format_next(records, format->record, &found)) {
         record = (struct etcd_key_value){.key = {found.key, found.key_bytes},
                                          .value = {found.value, found.value_bytes},
                                          .create_revision = (int64_t)found.lineage.created,

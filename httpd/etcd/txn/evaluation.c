@@ -8,6 +8,8 @@
 #include "proto/commands/eval.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
+#include "proto/previous/reads.h"
+#include "proto/reads/evaluate.h"
 
 /* The steps that EVALUATE allows a read-only transaction, besides those of its operations. The front end
  * may have thousands in its queue. */
@@ -192,7 +194,7 @@ static void take_oldest(struct txn_call *call, struct wire_reader body)
 
 /* ---- at the local storaged ---- */
 
-static void ask(struct txn_call *call, uint16_t type, uint32_t steps_max);
+static void ask(struct txn_call *call, enum rpc_class class, uint32_t steps_max);
 
 static void on_evaluated(void *context, unsigned status, struct wire_reader *body)
 {
@@ -200,24 +202,27 @@ static void on_evaluated(void *context, unsigned status, struct wire_reader *bod
     if (status)
         call_fail_status(&call->call, status);
     else if (body->left >= 2 && wire_load_u16(body->at) == PROTO_STATUS_AGAIN)
-        ask(call, PROTO_EVALUATE_LONG, 0);
+        ask(call, RPC_LONG, 0);
     else
         (has_writes(call) ? take_oldest : take_result)(call, *body);
 }
 
-static void ask(struct txn_call *call, uint16_t type, uint32_t steps_max)
+static void ask(struct txn_call *call, enum rpc_class class, uint32_t steps_max)
 {
     struct request *request = call->call.request;
     uint64_t wait_ms = request->front->config->barrier_timeout_ms;
-    struct buffer message = {0};
-    evaluate_encode(&message,
-                    &(struct evaluate){.index_min = call->index, .wait_ms = (uint32_t)wait_ms});
-    size_t start = message.length;
+    struct buffer command = {0}, message = {0};
     if (steps_max)
-        with_work_limit_encode(&message, &(struct with_work_limit){.steps = steps_max});
-    encode(request, &message);
-    wire_end_blob(&message, start);
-    question_ask_for(request, (struct question_options){.type = type,
+        with_work_limit_encode(&command, &(struct with_work_limit){.steps = steps_max});
+    encode(request, &command);
+    evaluate_encode(&message, &(struct evaluate){.index_min = call->index,
+                                                 .wait_ms = (uint32_t)wait_ms,
+                                                 .command = command.bytes,
+                                                 .command_bytes = command.length,
+                                                 .is_long = class == RPC_LONG});
+    buffer_free(&command);
+    question_ask_for(request, (struct question_options){.type = PROTO_EVALUATE,
+                                                        .class = class,
                                                         .body = &message,
                                                         .on_end = on_evaluated,
                                                         .ms_max = wait_ms + HTTPD_CALL_SLACK_MS});
@@ -229,12 +234,12 @@ static void on_index(struct request *request, uint64_t index)
     struct txn_call *call = request->data;
     call->index = index;
     if (has_writes(call) ||
-        request->front->upstreams[UPSTREAM_STORAGED].version_max < EVALUATE_LONG_SINCE)
-        ask(call, PROTO_EVALUATE, 0);
+        request->front->upstreams[UPSTREAM_STORAGED].version_max < EVALUATE_WORK_LIMIT_SINCE)
+        ask(call, RPC_PLAIN, 0);
     else if (steps_of_items(call) > SHORT_STEPS || call->call.body.length > LIMIT_BATCH_BYTES_SOFT)
-        ask(call, PROTO_EVALUATE_LONG, 0);
+        ask(call, RPC_LONG, 0);
     else
-        ask(call, PROTO_EVALUATE, steps_of_items(call) + SHORT_STEPS);
+        ask(call, RPC_PLAIN, steps_of_items(call) + SHORT_STEPS);
 }
 
 /* ---- begin ---- */

@@ -35,7 +35,7 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
     struct front *front = stream->duplex.front;
     struct watch_head head;
     struct message_list list;
-    if (status || events_ok_decode(body, &head, &list) || head.applied < stream->revision_min ||
+    if (status || watch_ok_decode(body, &head, &list) || head.applied < stream->revision_min ||
         front->availability.state.kind == AVAILABILITY_UNKNOWN || availability_is_joining(front)) {
         loop_timer_set(front->loop, &stream->retry_timer,
                        loop_now_ms(front->loop) + REVISION_PAUSE_MS, wake, stream);
@@ -57,10 +57,13 @@ static void ask_revision(struct duplex *duplex, size_t bytes)
     stream->revision_min = writes_acknowledged(duplex->front);
     const struct watch nothing = {.from = stream->revision_min,
                                   .filter = WATCH_NOTHING,
-                                  .wait_ms = stream->revision_min ? HTTPD_STALE_READ_MS_MAX : 0};
+                                  .wait_ms = stream->revision_min ? HTTPD_STALE_READ_MS_MAX : 0,
+                                  .with_lineage = true,
+                                  .hides_compacted = true};
     question_ask(stream->duplex.front,
-                 &(struct question_options){.type = PROTO_EVENTS,
-                                            .body = events_message(&nothing),
+                 &(struct question_options){.type = PROTO_WATCH,
+                                            .class = RPC_LINEAGE,
+                                            .body = watch_message(&nothing),
                                             .on_end = on_revision,
                                             .context = stream,
                                             .slot = &stream->question,

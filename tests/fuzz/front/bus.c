@@ -221,6 +221,13 @@ pid_t bus_server_greeting_pid(const struct bus_server *server)
     return getpid();
 }
 
+/* All daemons are of this release. */
+void bus_server_convert_client(struct bus_server *server, const struct bus_converter *converter)
+{
+    (void)server;
+    (void)converter;
+}
+
 void bus_server_name_client(struct bus_server *server, uint64_t name)
 {
     (void)server, (void)name;

@@ -6,6 +6,7 @@
 #include "tests/unit/unit.h"
 
 #include "proto/hello.h"
+#include "tests/integration/cluster/upgrade_reads.h"
 #include "tests/integration/cluster/upgrade_work.h"
 #include "tests/integration/lib/chaos.h"
 #include "tests/integration/lib/clients.h"
@@ -361,6 +362,31 @@ START_TEST(test_upgrade_daemons_one_at_a_time)
         node_start(node);
     }
     finish(&cluster, clients, began_ns);
+}
+END_TEST
+
+/* First the front ends are newer than storaged, then older, and then all are new. */
+START_TEST(test_upgrade_reads_are_the_same_with_mixed_daemons)
+{
+    static struct cluster cluster;
+    struct node *node = &cluster.nodes[0];
+    cluster_new(&cluster, &(struct cluster_options){.count = 1, .has_etcd = true});
+    install_first(node, previous_release());
+    cluster_start(&cluster);
+    reads_record(&cluster);
+    for (unsigned is_new = 1; is_new <= 3; is_new++) {
+        node_stop(node);
+        install(node, "conure-httpd", is_new & 1 ? this_release() : previous_release());
+        install(node, "conure-etcdd", is_new & 1 ? this_release() : previous_release());
+        install(node, "conure-storaged", is_new & 2 ? this_release() : previous_release());
+        node_start(node);
+        CLUSTER_WAIT(&cluster, cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
+        CLUSTER_WAIT(&cluster, etcd_call(node, "kv/range", GET_E, "revision") == 200,
+                     SERVES_MS_MAX);
+        reads_compare(&cluster);
+    }
+    cluster_check_logs(&cluster);
+    cluster_free(&cluster);
 }
 END_TEST
 
@@ -758,7 +784,9 @@ START_TEST(test_upgrade_two_old_nodes_of_three_under_faults)
 END_TEST
 
 UNIT_MAIN_WITHIN(3600, "upgrade", test_upgrade_nodes_one_at_a_time_and_back,
-                 test_upgrade_daemons_one_at_a_time, test_upgrade_shell_in_a_mixed_cluster,
+                 test_upgrade_daemons_one_at_a_time,
+                 test_upgrade_reads_are_the_same_with_mixed_daemons,
+                 test_upgrade_shell_in_a_mixed_cluster,
                  test_upgrade_new_command_needs_all_nodes_and_ends_downgrades,
                  test_upgrade_work_limits_begin_when_it_is_finished,
                  test_upgrade_after_an_unfinished_one,

@@ -35,7 +35,7 @@ static void on_first_reply(void *context, unsigned status, struct wire_reader *b
     struct wire_reader copy = body ? *body : wire_reader_of(NULL, 0);
     struct watch_head head;
     struct message_list list;
-    if (status || events_ok_decode(&copy, &head, &list) || head.status) {
+    if (status || watch_ok_decode(&copy, &head, &list) || head.status) {
         end(owner);
         return;
     }
@@ -68,11 +68,12 @@ static void begin(struct owner *owner)
           watch.from, watch.skip, until, watch.filter, (int)watch.key_bytes,
           watch.key ? (const char *)watch.key : "", watch.with_replaced);
     set_watch(owner, watch, until);
+    watch.with_lineage = watch.hides_compacted = true;
     if (watch.from && one_in(2))
         watcher_begin(sim.etcd.front.feed, &owner->watcher);
     else
-        question_ask(&sim.etcd.front, &(struct question_options){.type = PROTO_EVENTS,
-                                                                 .body = events_message(&watch),
+        question_ask(&sim.etcd.front, &(struct question_options){.type = PROTO_WATCH,
+                                                                 .body = watch_message(&watch),
                                                                  .on_end = on_first_reply,
                                                                  .context = owner,
                                                                  .slot = &owner->question});

@@ -110,7 +110,8 @@ void question_ask(struct front *front, const struct question_options *options)
     question->options = *options;
     buffer_append(&question->body, options->body->bytes, options->body->length);
     struct wire_reader body = wire_reader_of(question->body.bytes, question->body.length);
-    CHECK(!events_decode(&body, &question->watch), "a call is not valid");
+    CHECK(!watch_decode(&body, &question->watch), "a call is not valid");
+    CHECK(question->watch.with_lineage, "a call does not ask for the lineage");
     CHECK(questions_count < COUNT_OF(questions), "there are too many calls");
     questions[questions_count++] = question;
     if (options->slot)
@@ -151,7 +152,7 @@ bool process_answer(void)
         if (question->watch.wait_ms && question->watch.from > store.applied &&
             !question->has_waited)
             continue;
-        store_answer(question->options.type, &question->watch, &question->reply);
+        store_answer(&question->watch, &question->reply);
         *slot = questions[replies_count];
         questions[replies_count++] = question;
         return true;
@@ -340,16 +341,16 @@ struct share_gauges share_now(void)
 
 void process_open(void)
 {
-    static const struct watch_call call = {PROTO_EVENTS, &events_format, &events_ok_format};
     static const struct config config = {.etcd_progress_interval_ms = NOTIFY_MS};
     struct front *front = &sim.etcd.front;
     front->availability.state.kind = AVAILABILITY_MEMBER;
     TAILQ_INIT(&sim.etcd.streams);
     TAILQ_INIT(&front->server.streaming);
     front->config = &config;
+    front->needs_lineage = true;
     front->upstreams[UPSTREAM_STORAGED].version_max = MESSAGES_VERSION;
-    front->changes = changes_new(front, &call);
-    struct feed_options tiny = {.reply = call.reply, .context = front->changes};
+    front->changes = changes_new(front);
+    struct feed_options tiny = {.reply = &watch_ok_format, .context = front->changes};
     tiny.cache_bytes_max = (size_t)256 << below(8);
     tiny.cache_chunks_max = 1 + below(8);
     feed_free(front->feed);

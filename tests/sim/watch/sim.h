@@ -66,7 +66,7 @@ void store_catch_up(void);
 void store_trim(void);
 void store_restart(void);
 void store_replace(void);
-void store_answer(uint16_t type, const struct watch *watch, struct buffer *into);
+void store_answer(const struct watch *watch, struct buffer *into);
 
 /* ---- process.c: the event loop, questions and the budget ---- */
 

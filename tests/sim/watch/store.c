@@ -167,14 +167,14 @@ static bool add_changes(const struct watch *watch, bool is_old, struct watch_hea
             return false;
         if (!has_more(watch, i) && !(is_old && head->next == change.index))
             change.ordinal = 0;
-        events_ok_add(into, &change);
+        watch_ok_add(into, &change);
     }
     return true;
 }
 
 static void answer_old(const struct watch *watch, struct watch_head *head, struct buffer *into)
 {
-    format_begin(into, &events_ok_format, NULL);
+    format_begin(into, &watch_ok_format, NULL);
     head->oldest = store.log_from;
     if (watch->from < store.log_from) {
         head->status = PROTO_STATUS_GAP;
@@ -189,27 +189,27 @@ static void answer_old(const struct watch *watch, struct watch_head *head, struc
     }
 }
 
-void store_answer(uint16_t type, const struct watch *watch, struct buffer *into)
+void store_answer(const struct watch *watch, struct buffer *into)
 {
     bool has_changes =
         watch->from && watch->from <= store.applied && watch->filter != WATCH_NOTHING;
     struct watch_head head = {.oldest = store.memory_from,
                               .applied = store.applied,
                               .next = MAX(watch->from, store.applied + 1)};
-    format_begin(into, &events_ok_format, NULL);
-    if (type == PROTO_EVENTS && watch->filter == WATCH_NOTHING)
+    format_begin(into, &watch_ok_format, NULL);
+    if (watch->hides_compacted && watch->filter == WATCH_NOTHING)
         head.oldest = store.compacted;
-    if (has_changes && type == PROTO_EVENTS && watch->from < store.compacted) {
+    if (has_changes && watch->hides_compacted && watch->from < store.compacted) {
         head.status = PROTO_STATUS_GAP;
         head.oldest = store.compacted;
     } else if (has_changes &&
                (watch->from < store.memory_from || !add_changes(watch, false, &head, into))) {
         answer_old(watch, &head, into);
     }
-    events_ok_finish(into, &head);
+    watch_ok_finish(into, &head);
     TRACE("store: %s %lu.%u, filter %u \"%.*s\", replaced %d: status %u, %u changes, next %lu.%u, "
           "applied %lu",
           watch->wait_ms ? "tail" : "read", watch->from, watch->skip, watch->filter,
           (int)watch->key_bytes, (const char *)watch->key, watch->with_replaced, head.status,
-          format_count(into, &events_ok_format), head.next, head.next_skip, head.applied);
+          format_count(into, &watch_ok_format), head.next, head.next_skip, head.applied);
 }

@@ -313,15 +313,13 @@ static void answer_tokens(struct fixture *fixture)
 /* Its READ has no keys. */
 static bool answer_refresh(struct fixture *fixture, const struct bus_request *request)
 {
-    const struct read_call *call = fixture->front.read_call;
     struct wire_reader body = request->body;
     struct message_list list;
     struct read_head head;
-    if (request->type != call->type || read_decode(&body, &head, &list) || list.left)
+    if (request->type != PROTO_READ || read_decode(&body, &head, &list) || list.left)
         return false;
-    format_begin(&fixture->reply, call->reply, &(struct read_ok_head){head.index_min});
-    bus_reply(&request->route, call->type == PROTO_READ ? PROTO_READ_OK : PROTO_LOOKUP_OK,
-              &fixture->reply);
+    read_ok_begin(&fixture->reply, &(struct read_ok_head){head.index_min});
+    bus_reply(&request->route, PROTO_READ_OK, &fixture->reply);
     return true;
 }
 
@@ -342,8 +340,6 @@ static void storaged_request(void *context, struct bus_request *request)
         bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "no");
         return;
     }
-    if (request->type == PROTO_FOLLOW)
-        request->type = PROTO_EVENTS; /* they differ only after a compaction */
     if (!answer_refresh(fixture, request) && fixture->on_storaged)
         fixture->on_storaged(fixture, request);
 }

@@ -1,4 +1,4 @@
-/* Watchers of a front end that asks with EVENTS: any range of keys, and the lineage of records. The
+/* Watchers of a front end that needs lineage: any range of keys, and the lineage of records. The
  * tests of GET /watch cover the rest. */
 #include "tests/unit/httpd/fixture.h"
 
@@ -11,13 +11,10 @@
 #include <stdio.h>
 #include <string.h>
 
-static const struct watch_call watch_call = {
-    .type = PROTO_EVENTS, .format = &events_format, .reply = &events_ok_format};
-
 #define QUIET_MS 1500u
 
 static struct fixture fixture;
-static struct bus_route asked; /* the last EVENTS */
+static struct bus_route asked; /* the last WATCH */
 static struct watch question;
 static char question_key[LIMIT_KEY_BYTES_CAP + 1], question_end[LIMIT_KEY_BYTES_CAP + 2];
 static unsigned questions;
@@ -33,9 +30,10 @@ static void copy_text(char *into, const uint8_t *bytes, size_t length)
 static void on_storaged(struct fixture *which, struct bus_request *request)
 {
     (void)which;
-    if (request->type != PROTO_EVENTS)
+    if (request->type != PROTO_WATCH)
         return;
-    ck_assert_int_eq(events_decode(&request->body, &question), 0);
+    ck_assert_int_eq(watch_decode(&request->body, &question), 0);
+    ck_assert(question.with_lineage);
     copy_text(question_key, question.key, question.key_bytes);
     copy_text(question_end, question.end, question.end_bytes);
     asked = request->route;
@@ -59,18 +57,18 @@ static void expect_question(uint8_t filter, const char *key, const char *end)
 static void answer_part(uint64_t first, const char *const *keys, uint64_t applied)
 {
     struct buffer reply = {0};
-    events_ok_begin(&reply, NULL);
+    watch_ok_begin(&reply, NULL);
     for (; *keys; keys++, first++)
-        events_ok_add(&reply, &(struct watch_change){.index = first,
-                                                     .kind = WATCH_PUT,
-                                                     .key = (const uint8_t *)*keys,
-                                                     .key_bytes = strlen(*keys),
-                                                     .lineage = {first, 1, 1024}});
+        watch_ok_add(&reply, &(struct watch_change){.index = first,
+                                                    .kind = WATCH_PUT,
+                                                    .key = (const uint8_t *)*keys,
+                                                    .key_bytes = strlen(*keys),
+                                                    .lineage = {first, 1, 1024}});
     applied = applied ? applied : first - 1;
     last_applied = applied > last_applied ? applied : last_applied;
-    events_ok_finish(&reply,
-                     &(struct watch_head){.oldest = 1, .applied = last_applied, .next = first});
-    bus_reply(&asked, PROTO_EVENTS_OK, &reply);
+    watch_ok_finish(&reply,
+                    &(struct watch_head){.oldest = 1, .applied = last_applied, .next = first});
+    bus_reply(&asked, PROTO_WATCH_OK, &reply);
     buffer_free(&reply);
 }
 
@@ -142,8 +140,7 @@ static void open_fixture(void)
 {
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.on_storaged = on_storaged;
-    changes_free(fixture.front.changes);
-    fixture.front.changes = changes_new(&fixture.front, &watch_call);
+    fixture.front.needs_lineage = true;
     last_applied = 5;
     with_replaced = false;
     questions = 0;

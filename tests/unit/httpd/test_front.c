@@ -134,8 +134,6 @@ static const struct route routes[] = {
     {"/local", ROUTE_EXACT, METHOD_GET, ACCESS_KEYS, no_parameters, 0, NULL, serve_local_index},
     {0},
 };
-static const struct read_call read_call = {.type = PROTO_LOOKUP, .reply = &lookup_ok_format};
-static const struct watch_call watch_call = {PROTO_EVENTS, &events_format, &events_ok_format};
 
 static void do_nothing(struct front *front)
 {
@@ -146,8 +144,7 @@ int lifecycle_start(struct front *front, int listen_fd, int admin_fd, struct err
 {
     front->hello = hello_of(PROTO_ROLE_HTTPD, 1, front->config->node_id);
     front->routes = routes;
-    front->read_call = &read_call;
-    front->watch_call = &watch_call;
+    front->needs_lineage = true;
     front->answer_status = answer_failure;
     front->at_turn_end = front->check_streams = do_nothing;
     return front_open(front, listen_fd, admin_fd, error);
@@ -170,15 +167,16 @@ static void on_storaged(struct fixture *context, struct bus_request *request)
     struct read_head head;
     struct buffer reply = {0};
     (void)context;
-    ck_assert_uint_eq(request->type, PROTO_LOOKUP);
+    ck_assert_uint_eq(request->type, PROTO_READ);
     ck_assert_int_eq(read_decode(&request->body, &head, &list), 0);
+    ck_assert(head.with_lineage);
     ck_assert_uint_eq(list.left, 1);
     if (has_key)
         record = (struct read_record){
             .value = (const uint8_t *)"v", .value_bytes = 1, .lineage.version = 3};
-    lookup_ok_begin(&reply, &(struct read_ok_head){APPLIED_INDEX});
-    lookup_ok_add(&reply, &record);
-    bus_reply(&request->route, PROTO_LOOKUP_OK, &reply);
+    read_ok_begin(&reply, &(struct read_ok_head){APPLIED_INDEX});
+    read_ok_add(&reply, &record);
+    bus_reply(&request->route, PROTO_READ_OK, &reply);
     buffer_free(&reply);
 }
 

@@ -3,6 +3,7 @@
 
 #include "common/limits.h"
 #include "proto/message.h"
+#include "proto/previous/reads.h"
 
 #include "tests/unit/unit.h"
 
@@ -22,7 +23,7 @@ START_TEST(test_question_covers_the_message_table)
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         bool sent = entry->kind == PROTO_KIND_CALL && entry->from == PROTO_ROLE_HTTPD;
         bool received = entry->kind == PROTO_KIND_REPLY && entry->to == PROTO_ROLE_HTTPD;
-        if (!sent && !received)
+        if ((!sent && !received) || previous_read_of(entry->number))
             continue;
         count++;
         ck_assert_msg(is_listed(entry->number), "%s", entry->name);

@@ -130,8 +130,8 @@ static void play_folders(struct fixture *which, struct bus_request *request)
         {.key = (const uint8_t *)"k/\xff/", .key_bytes = 4},
     };
     (void)which;
-    ck_assert_uint_eq(request->type, PROTO_LIST_OPEN);
-    ck_assert_int_eq(list_open_decode(&request->body, &store.last_open), 0);
+    ck_assert_uint_eq(request->type, PROTO_SCAN_OPEN);
+    ck_assert_int_eq(scan_open_decode(&request->body, &store.last_open), 0);
     scan_chunk_begin(&fixture.reply,
                      &(struct scan_chunk_head){.index = 9, .keys = 3, .more = true});
     for (unsigned i = 0; i < 3; i++)
@@ -170,12 +170,16 @@ static void play_leases(struct fixture *which, struct bus_request *request)
         {.revision = 5, .key = (const uint8_t *)"b", .key_bytes = 1},
     };
     (void)which;
-    bool is_first = request->type == PROTO_RECORDS_OPEN;
-    ck_assert(is_first || request->type == PROTO_RECORDS_NEXT);
-    records_chunk_begin(&fixture.reply,
-                        &(struct scan_chunk_head){.index = 9, .scan = is_first ? 3 : 0, .keys = 2});
-    records_chunk_add(&fixture.reply, &records[!is_first]);
-    bus_reply(&request->route, PROTO_RECORDS_CHUNK, &fixture.reply);
+    struct scan_open open;
+    struct scan_next next;
+    bool is_first = request->type == PROTO_SCAN_OPEN;
+    ck_assert(is_first || request->type == PROTO_SCAN_NEXT);
+    ck_assert(is_first ? !scan_open_decode(&request->body, &open) && open.with_lineage
+                       : !scan_next_decode(&request->body, &next) && next.with_lineage);
+    scan_chunk_begin(&fixture.reply,
+                     &(struct scan_chunk_head){.index = 9, .scan = is_first ? 3 : 0, .keys = 2});
+    scan_chunk_add(&fixture.reply, &records[!is_first]);
+    bus_reply(&request->route, PROTO_SCAN_CHUNK, &fixture.reply);
 }
 
 START_TEST(test_scans_show_leases)

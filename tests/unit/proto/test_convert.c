@@ -3,6 +3,9 @@
 
 #include "proto/convert/convert.h"
 #include "tests/lib/message_formats.h"
+#include "tests/unit/proto/samples.h"
+
+#include <stdlib.h>
 
 struct grown {
     uint32_t first, second;
@@ -92,6 +95,8 @@ START_TEST(test_only_local_reads_and_status_grow)
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         const struct format *format = message_formats[entry->number];
         bool has_grown = last_version(format) || (format->record && last_version(format->record));
+        if (previous_read_of(entry->number))
+            continue;
         if (!has_grown && !extensible_format(entry->number))
             continue;
         ck_assert_msg(is_local_read_or_status(entry), "%s is frozen", entry->name);
@@ -101,5 +106,86 @@ START_TEST(test_only_local_reads_and_status_grow)
 }
 END_TEST
 
+/* ---- the previous release ---- */
+
+static const struct bus_converter *converter(void)
+{
+    struct hello own = hello_of(PROTO_ROLE_HTTPD, 1, "n"), peer = own;
+    ck_assert_ptr_null(converter_for(&own, &peer));
+    peer.version_max++; /* the newer one converts */
+    ck_assert_ptr_null(converter_for(&own, &peer));
+    peer.version_max = MESSAGES_VERSION - 1;
+    return converter_for(&own, &peer);
+}
+
+static struct buffer released_bytes(uint16_t type)
+{
+    const struct sample *sample = samples;
+    struct buffer bytes = {0};
+    while (sample->number != type)
+        sample++;
+    for (const char *hex = sample->golden; *hex; hex += 2)
+        wire_put_u8(&bytes, (uint8_t)strtoul((char[]){hex[0], hex[1], 0}, NULL, 16));
+    return bytes;
+}
+
+/* The message of 0.4 becomes a valid one of this release, and then the same bytes again. */
+static void check_round_trip(uint16_t call, uint16_t type, uint16_t current)
+{
+    struct buffer released = released_bytes(type), received = {0}, sent = {0};
+    struct wire_reader body = wire_reader_of(released.bytes, released.length);
+    ck_assert_uint_eq(converter()->received(type, &body, &received), current);
+    ck_assert_int_eq(message_rewrite(message_formats[current], body.at, body.left, &sent), 0);
+    ck_assert_uint_eq(converter()->to_send(call, current, &body, &sent), type);
+    ck_assert_uint_eq(body.left, released.length);
+    ck_assert_mem_eq(body.at, released.bytes, released.length);
+    body = wire_reader_of(released.bytes, released.length - 1);
+    (void)converter()->received(type, &body, &received);
+    ck_assert(body.failed);
+    buffer_free(&released);
+    buffer_free(&received);
+    buffer_free(&sent);
+}
+
+START_TEST(test_reads_of_the_previous_release_are_converted_in_both_directions)
+{
+    static const struct {
+        uint16_t call, reply, current_call, current_reply;
+    } reads[] = {
+        {PROTO_READ, PROTO_READ_OK, PROTO_READ, PROTO_READ_OK},
+        {PROTO_LOOKUP, PROTO_LOOKUP_OK, PROTO_READ, PROTO_READ_OK},
+        {PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
+        {PROTO_SCAN_OPEN_TIME, PROTO_SCAN_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
+        {PROTO_LIST_OPEN, PROTO_SCAN_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
+        {PROTO_RECORDS_OPEN, PROTO_RECORDS_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
+        {PROTO_LEASE_KEYS_OPEN, PROTO_RECORDS_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
+        {PROTO_RECORDS_SEEK, PROTO_RECORDS_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
+        {PROTO_SCAN_NEXT, PROTO_SCAN_CHUNK, PROTO_SCAN_NEXT, PROTO_SCAN_CHUNK},
+        {PROTO_RECORDS_NEXT, PROTO_RECORDS_CHUNK, PROTO_SCAN_NEXT, PROTO_SCAN_CHUNK},
+        {PROTO_WATCH, PROTO_WATCH_OK, PROTO_WATCH, PROTO_WATCH_OK},
+        {PROTO_EVENTS, PROTO_EVENTS_OK, PROTO_WATCH, PROTO_WATCH_OK},
+        {PROTO_FOLLOW, PROTO_EVENTS_OK, PROTO_WATCH, PROTO_WATCH_OK},
+    };
+    for (size_t i = 0; i < sizeof(reads) / sizeof(*reads); i++) {
+        check_round_trip(0, reads[i].call, reads[i].current_call);
+        check_round_trip(reads[i].call, reads[i].reply, reads[i].current_reply);
+    }
+    check_round_trip(0, PROTO_EVALUATE, PROTO_EVALUATE);
+}
+END_TEST
+
+START_TEST(test_refusals_are_not_converted)
+{
+    struct buffer space = {0};
+    struct wire_reader body = wire_reader_of("no", 2);
+    ck_assert_uint_eq(converter()->to_send(PROTO_LOOKUP, PROTO_REFUSED, &body, &space),
+                      PROTO_REFUSED);
+    ck_assert_uint_eq(converter()->received(PROTO_REFUSED, &body, &space), PROTO_REFUSED);
+    ck_assert(body.left == 2 && !body.failed && !space.bytes);
+}
+END_TEST
+
 UNIT_MAIN("convert", test_members_of_later_versions_are_left_out_and_read_as_zeros,
-          test_only_local_reads_and_status_grow)
+          test_only_local_reads_and_status_grow,
+          test_reads_of_the_previous_release_are_converted_in_both_directions,
+          test_refusals_are_not_converted)

@@ -58,9 +58,18 @@ START_TEST(test_messages_every_entry_of_the_table_has_golden_bytes)
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         const struct sample *sample = sample_of(entry->number);
         ck_assert_msg(sample != NULL, "no sample of %s", entry->name);
-        struct buffer body = sample_build(sample);
-        ck_assert_uint_le(body.length, entry->body_bytes_max);
-        assert_bytes(entry->name, &body, sample->golden);
+        const struct format *format = message_formats[entry->number];
+        struct buffer body = sample_build(sample), first = {0};
+        ck_assert_int_eq(format_convert(wire_reader_of(body.bytes, body.length),
+                                        (struct format_version){format, 8},
+                                        (struct format_version){format, 7}, NULL, &first),
+                         0);
+        assert_bytes(entry->name, &first, sample->golden);
+        bool is_previous = previous_read_of(entry->number);
+        if (!is_previous)
+            assert_bytes(entry->name, &body, sample->golden_8 ? sample->golden_8 : sample->golden);
+        ck_assert_uint_le(is_previous ? first.length : body.length, entry->body_bytes_max);
+        buffer_free(&first);
         ck_assert_int_eq(decode_exactly(sample, body.bytes, body.length), 0);
         buffer_free(&body);
     }

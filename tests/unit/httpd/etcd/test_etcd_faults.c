@@ -45,13 +45,13 @@ static void answer_part(const struct bus_route *route, const char *key, bool is_
     struct buffer reply = {0};
     struct scan_chunk_head head = {
         .status = scan_status, .index = APPLIED, .keys = 2, .scan = is_last ? 0 : VIEW};
-    records_chunk_begin(&reply, NULL);
-    records_chunk_add(&reply, &(struct scan_record){.revision = 60,
-                                                    .key = (const uint8_t *)key,
-                                                    .key_bytes = 1,
-                                                    .lineage = {60, 1, 0}});
-    records_chunk_finish(&reply, &head);
-    bus_reply(route, PROTO_RECORDS_CHUNK, &reply);
+    scan_chunk_begin(&reply, NULL);
+    scan_chunk_add(&reply, &(struct scan_record){.revision = 60,
+                                                 .key = (const uint8_t *)key,
+                                                 .key_bytes = 1,
+                                                 .lineage = {60, 1, 0}});
+    scan_chunk_finish(&reply, &head);
+    bus_reply(route, PROTO_SCAN_CHUNK, &reply);
     buffer_free(&reply);
 }
 
@@ -61,10 +61,10 @@ static void answer_lookup(struct bus_request *request)
     struct message_list list;
     struct read_head head;
     ck_assert_int_eq(read_decode(&request->body, &head, &list), 0);
-    lookup_ok_begin(&reply, &(struct read_ok_head){APPLIED});
+    read_ok_begin(&reply, &(struct read_ok_head){APPLIED});
     for (uint32_t i = 0; i < list.left; i++)
-        lookup_ok_add(&reply, &(struct read_record){.revision = 60, .lineage = {60, 1, 0}});
-    bus_reply(&request->route, PROTO_LOOKUP_OK, &reply);
+        read_ok_add(&reply, &(struct read_record){.revision = 60, .lineage = {60, 1, 0}});
+    bus_reply(&request->route, PROTO_READ_OK, &reply);
     buffer_free(&reply);
 }
 
@@ -82,10 +82,10 @@ static void answer_evaluate(const struct bus_route *route)
 static void answer_events(const struct bus_route *route)
 {
     struct buffer reply = {0};
-    events_ok_begin(&reply, NULL);
-    events_ok_finish(&reply,
-                     &(struct watch_head){.oldest = 1, .applied = APPLIED, .next = APPLIED + 1});
-    bus_reply(route, PROTO_EVENTS_OK, &reply);
+    watch_ok_begin(&reply, NULL);
+    watch_ok_finish(&reply,
+                    &(struct watch_head){.oldest = 1, .applied = APPLIED, .next = APPLIED + 1});
+    bus_reply(route, PROTO_WATCH_OK, &reply);
     buffer_free(&reply);
 }
 
@@ -94,16 +94,16 @@ static void answer_change(const struct bus_route *route, uint64_t revision)
     static uint8_t value[EVENT_BYTES];
     uint64_t newest_event = events_end > revision ? events_end - 1 : revision;
     struct buffer reply = {0};
-    events_ok_begin(&reply, NULL);
-    events_ok_add(&reply, &(struct watch_change){.index = revision,
-                                                 .kind = WATCH_PUT,
-                                                 .key = (const uint8_t *)"a",
-                                                 .key_bytes = 1,
-                                                 .value = value,
-                                                 .value_bytes = sizeof(value)});
-    events_ok_finish(
+    watch_ok_begin(&reply, NULL);
+    watch_ok_add(&reply, &(struct watch_change){.index = revision,
+                                                .kind = WATCH_PUT,
+                                                .key = (const uint8_t *)"a",
+                                                .key_bytes = 1,
+                                                .value = value,
+                                                .value_bytes = sizeof(value)});
+    watch_ok_finish(
         &reply, &(struct watch_head){.oldest = 1, .applied = newest_event, .next = revision + 1});
-    bus_reply(route, PROTO_EVENTS_OK, &reply);
+    bus_reply(route, PROTO_WATCH_OK, &reply);
     buffer_free(&reply);
     events_sent++;
 }
@@ -113,7 +113,7 @@ static void play_storaged(struct fixture *which, struct bus_request *request)
     struct buffer nothing = {0};
     struct watch watch;
     (void)which;
-    bool opens = request->type == PROTO_RECORDS_OPEN || request->type == PROTO_RECORDS_SEEK;
+    bool opens = request->type == PROTO_SCAN_OPEN;
     opened += opens;
     closed += request->type == PROTO_SCAN_CLOSE;
     if (request->type == held_type) {
@@ -123,16 +123,16 @@ static void play_storaged(struct fixture *which, struct bus_request *request)
         answer_evaluate(&request->route);
     } else if (opens) {
         answer_part(&request->route, "a", scan_status);
-    } else if (request->type == PROTO_RECORDS_NEXT) {
+    } else if (request->type == PROTO_SCAN_NEXT) {
         answer_part(&request->route, "b", true);
     } else if (request->type == PROTO_SCAN_CLOSE) {
         bus_reply(&request->route, PROTO_SCAN_CLOSED, &nothing);
-    } else if (request->type == PROTO_LOOKUP) {
+    } else if (request->type == PROTO_READ) {
         answer_lookup(request);
-    } else if (request->type == PROTO_EVENTS && !events_decode(&request->body, &watch) &&
+    } else if (request->type == PROTO_WATCH && !watch_decode(&request->body, &watch) &&
                !watch.from) {
         answer_events(&request->route);
-    } else if (request->type == PROTO_EVENTS && watch.from < events_end) {
+    } else if (request->type == PROTO_WATCH && watch.from < events_end) {
         answer_change(&request->route, watch.from);
     } else {
         waiting = request->route; /* until something changes */
@@ -203,25 +203,25 @@ static const struct {
     uint16_t type;
 } steps[] = {
     {"kv/range", "{\"key\":\"YQ==\"}", 0},
-    {"kv/range", "{\"key\":\"YQ==\"}", PROTO_LOOKUP},
-    {"kv/range", RANGE, PROTO_RECORDS_OPEN},
-    {"kv/range", RANGE, PROTO_RECORDS_NEXT},
+    {"kv/range", "{\"key\":\"YQ==\"}", PROTO_READ},
+    {"kv/range", RANGE, PROTO_SCAN_OPEN},
+    {"kv/range", RANGE, PROTO_SCAN_NEXT},
     {"kv/put", PUT, 0},
     {"kv/put", PUT_PREV, 0},
-    {"kv/put", PUT_PREV, PROTO_RECORDS_SEEK},
-    {"kv/put", PUT_PREV, PROTO_RECORDS_NEXT},
+    {"kv/put", PUT_PREV, PROTO_SCAN_OPEN},
+    {"kv/put", PUT_PREV, PROTO_SCAN_NEXT},
     {"kv/txn", PUT_AND_PAST, 0},
     {"kv/txn", PUT_AND_PAST, PROTO_EVALUATE},
     {"kv/txn", COMPARE, 0},
     {"kv/txn", COMPARE, PROTO_EVALUATE},
-    {"kv/txn", COMPARE, PROTO_RECORDS_SEEK},
-    {"kv/txn", COMPARE, PROTO_RECORDS_NEXT},
+    {"kv/txn", COMPARE, PROTO_SCAN_OPEN},
+    {"kv/txn", COMPARE, PROTO_SCAN_NEXT},
     {"lease/grant", "{\"TTL\":5}", 0},
     {"lease/keepalive", "{\"ID\":5}{\"ID\":6}", 0},
     {"lease/timetolive", "{\"ID\":5}", 0},
-    {"lease/leases", "{}", PROTO_RECORDS_OPEN},
-    {"lease/leases", "{}", PROTO_RECORDS_NEXT},
-    {"watch", "{\"create_request\":{\"key\":\"YQ==\"}}{\"progress_request\":{}}", PROTO_EVENTS},
+    {"lease/leases", "{}", PROTO_SCAN_OPEN},
+    {"lease/leases", "{}", PROTO_SCAN_NEXT},
+    {"watch", "{\"create_request\":{\"key\":\"YQ==\"}}{\"progress_request\":{}}", PROTO_WATCH},
 };
 #define STEPS_COUNT (sizeof(steps) / sizeof(*steps))
 
@@ -255,8 +255,7 @@ START_TEST(test_etcd_clients_may_leave_at_each_step)
         begin_step(i);
         http2_call_cancel(&call);
         HTTP2_WAIT_FOR(&client, !fixture.front.server.streams_count);
-        if (held_type == PROTO_RECORDS_OPEN || held_type == PROTO_RECORDS_SEEK ||
-            held_type == PROTO_RECORDS_NEXT) {
+        if (held_type == PROTO_SCAN_OPEN || held_type == PROTO_SCAN_NEXT) {
             answer_part(&held, "a", false);
             HTTP2_WAIT_FOR(&client, closed); /* storaged need not keep the view */
         }
@@ -287,10 +286,10 @@ START_TEST(test_etcd_reads_begin_again_with_another_storaged)
     static const struct {
         const char *path, *body;
         uint16_t type;
-    } reads[] = {{"kv/range", RANGE, PROTO_RECORDS_NEXT},
+    } reads[] = {{"kv/range", RANGE, PROTO_SCAN_NEXT},
                  {"kv/txn", COMPARE, PROTO_EVALUATE},
-                 {"kv/txn", COMPARE, PROTO_RECORDS_NEXT},
-                 {"lease/leases", "{}", PROTO_RECORDS_NEXT}};
+                 {"kv/txn", COMPARE, PROTO_SCAN_NEXT},
+                 {"lease/leases", "{}", PROTO_SCAN_NEXT}};
     for (unsigned i = 0; i < sizeof(reads) / sizeof(*reads); i++) {
         char answer[4096] = "";
         open_fixture();
@@ -311,7 +310,7 @@ END_TEST
 START_TEST(test_etcd_long_range_ends_when_its_client_has_left)
 {
     open_fixture();
-    held_type = PROTO_RECORDS_NEXT;
+    held_type = PROTO_SCAN_NEXT;
     int fd = begin("kv/range", RANGE);
     WAIT_FOR(is_held);
     close(fd);

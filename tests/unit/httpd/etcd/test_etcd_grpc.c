@@ -39,17 +39,17 @@ static void play_storaged(struct fixture *which, struct bus_request *request)
     static const char *const keys[] = {"n/01", "n/1a"};
     struct buffer reply = {0};
     (void)which;
-    is_watching = is_watching || request->type == PROTO_EVENTS;
-    if (request->type != PROTO_RECORDS_OPEN)
+    is_watching = is_watching || request->type == PROTO_WATCH;
+    if (request->type != PROTO_SCAN_OPEN)
         return;
-    records_chunk_begin(&reply, NULL);
+    scan_chunk_begin(&reply, NULL);
     for (unsigned i = 0; i < COUNT(keys); i++)
-        records_chunk_add(&reply, &(struct scan_record){.revision = 76 + i,
-                                                        .key = (const uint8_t *)keys[i],
-                                                        .key_bytes = strlen(keys[i]),
-                                                        .lineage.created = 76 + i});
-    records_chunk_finish(&reply, &(struct scan_chunk_head){.index = 77, .keys = COUNT(keys)});
-    bus_reply(&request->route, PROTO_RECORDS_CHUNK, &reply);
+        scan_chunk_add(&reply, &(struct scan_record){.revision = 76 + i,
+                                                     .key = (const uint8_t *)keys[i],
+                                                     .key_bytes = strlen(keys[i]),
+                                                     .lineage.created = 76 + i});
+    scan_chunk_finish(&reply, &(struct scan_chunk_head){.index = 77, .keys = COUNT(keys)});
+    bus_reply(&request->route, PROTO_SCAN_CHUNK, &reply);
     buffer_free(&reply);
 }
 

@@ -30,14 +30,14 @@ static uint64_t watch_from, applied;
 static void answer_records(struct bus_request *request)
 {
     struct buffer reply = {0};
-    records_chunk_begin(&reply, NULL);
+    scan_chunk_begin(&reply, NULL);
     for (unsigned i = 0; i < queue_count; i++)
-        records_chunk_add(&reply, &(struct scan_record){.revision = queue[i].created,
-                                                        .key = (const uint8_t *)queue[i].key,
-                                                        .key_bytes = strlen(queue[i].key),
-                                                        .lineage.created = queue[i].created});
-    records_chunk_finish(&reply, &(struct scan_chunk_head){.index = applied, .keys = queue_count});
-    bus_reply(&request->route, PROTO_RECORDS_CHUNK, &reply);
+        scan_chunk_add(&reply, &(struct scan_record){.revision = queue[i].created,
+                                                     .key = (const uint8_t *)queue[i].key,
+                                                     .key_bytes = strlen(queue[i].key),
+                                                     .lineage.created = queue[i].created});
+    scan_chunk_finish(&reply, &(struct scan_chunk_head){.index = applied, .keys = queue_count});
+    bus_reply(&request->route, PROTO_SCAN_CHUNK, &reply);
     buffer_free(&reply);
     reads++;
 }
@@ -47,11 +47,11 @@ static void play_storaged(struct fixture *which, struct bus_request *request)
 {
     struct watch watch;
     (void)which;
-    if (request->type == PROTO_RECORDS_OPEN)
+    if (request->type == PROTO_SCAN_OPEN)
         answer_records(request);
-    if (request->type != PROTO_EVENTS)
+    if (request->type != PROTO_WATCH)
         return;
-    ck_assert_int_eq(events_decode(&request->body, &watch), 0);
+    ck_assert_int_eq(watch_decode(&request->body, &watch), 0);
     watch_route = request->route;
     watch_from = watch.from;
 }
@@ -62,16 +62,16 @@ static void delete_first(void)
     struct buffer reply = {0};
     const char *key = queue[0].key;
     applied++;
-    events_ok_begin(&reply, NULL);
-    events_ok_add(&reply, &(struct watch_change){.index = applied,
-                                                 .kind = WATCH_DELETE,
-                                                 .key = (const uint8_t *)key,
-                                                 .key_bytes = strlen(key)});
-    events_ok_finish(&reply,
-                     &(struct watch_head){.oldest = 1, .applied = applied, .next = applied + 1});
+    watch_ok_begin(&reply, NULL);
+    watch_ok_add(&reply, &(struct watch_change){.index = applied,
+                                                .kind = WATCH_DELETE,
+                                                .key = (const uint8_t *)key,
+                                                .key_bytes = strlen(key)});
+    watch_ok_finish(&reply,
+                    &(struct watch_head){.oldest = 1, .applied = applied, .next = applied + 1});
     memmove(queue, queue + 1, --queue_count * sizeof(*queue));
     watch_from = 0;
-    bus_reply(&watch_route, PROTO_EVENTS_OK, &reply);
+    bus_reply(&watch_route, PROTO_WATCH_OK, &reply);
     buffer_free(&reply);
 }
 

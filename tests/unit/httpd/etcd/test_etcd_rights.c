@@ -237,10 +237,10 @@ static bool is_refused(const struct http2_call *call, char who)
 static void on_storaged(struct fixture *opened, struct bus_request *request)
 {
     struct watch watch;
-    if (request->type == PROTO_EVENTS && !events_decode(&request->body, &watch) && !watch.from &&
+    if (request->type == PROTO_WATCH && !watch_decode(&request->body, &watch) && !watch.from &&
         watch.filter == WATCH_NOTHING) {
-        events_ok_begin(&opened->reply, &(struct watch_head){.oldest = 1, .applied = 1, .next = 2});
-        bus_reply(&request->route, PROTO_EVENTS_OK, &opened->reply);
+        watch_ok_begin(&opened->reply, &(struct watch_head){.oldest = 1, .applied = 1, .next = 2});
+        bus_reply(&request->route, PROTO_WATCH_OK, &opened->reply);
         return;
     }
     storaged_calls++;

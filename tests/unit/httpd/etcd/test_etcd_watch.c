@@ -19,9 +19,9 @@ static unsigned told, refused;
 static void answer(const struct bus_route *route, uint64_t next)
 {
     struct buffer reply = {0};
-    events_ok_begin(&reply, NULL);
-    events_ok_finish(&reply, &(struct watch_head){.oldest = 1, .applied = applied, .next = next});
-    bus_reply(route, PROTO_EVENTS_OK, &reply);
+    watch_ok_begin(&reply, NULL);
+    watch_ok_finish(&reply, &(struct watch_head){.oldest = 1, .applied = applied, .next = next});
+    bus_reply(route, PROTO_WATCH_OK, &reply);
     buffer_free(&reply);
 }
 
@@ -29,8 +29,8 @@ static void on_storaged(struct fixture *which, struct bus_request *request)
 {
     struct watch watch;
     (void)which;
-    ck_assert_uint_eq(request->type, PROTO_EVENTS);
-    ck_assert_int_eq(events_decode(&request->body, &watch), 0);
+    ck_assert_uint_eq(request->type, PROTO_WATCH);
+    ck_assert_int_eq(watch_decode(&request->body, &watch), 0);
     if (watch.from) {
         changes_route = request->route;
         changes_from = watch.from;

@@ -26,20 +26,18 @@ struct wanted {
 
 static struct message_list list;
 static struct scan_chunk_head head;
-static bool has_lineage; /* asks with RECORDS_OPEN or EVENTS */
+static bool has_lineage;
 
 static void call_scans(uint16_t type, struct buffer *body)
 {
-    const struct format *format = has_lineage ? &records_chunk_format : &scan_chunk_format;
-    struct wire_reader reply =
-        call(type, body, has_lineage ? PROTO_RECORDS_CHUNK : PROTO_SCAN_CHUNK);
-    ck_assert_int_eq(format_decode_list(&reply, format, &head, &list), 0);
+    struct wire_reader reply = call(type, body, PROTO_SCAN_CHUNK);
+    ck_assert_int_eq(scan_chunk_decode(&reply, &head, &list), 0);
     buffer_free(body);
 }
 
 static bool next_record(struct scan_record *ret_record)
 {
-    return has_lineage ? records_chunk_next(&list, ret_record) : scan_chunk_next(&list, ret_record);
+    return scan_chunk_next(&list, ret_record);
 }
 
 static void check_lineage(const struct lineage *found, const struct lineage *expected)
@@ -58,6 +56,8 @@ static void open_scan(const struct wanted *wanted)
     struct scan_open open = {.flags = wanted->flags,
                              .wait_ms = 50,
                              .at = wanted->time_ms ? wanted->time_ms : wanted->at,
+                             .is_time = wanted->time_ms,
+                             .with_lineage = has_lineage,
                              .keys_max = wanted->keys_max,
                              .start = start,
                              .end = end,
@@ -66,18 +66,15 @@ static void open_scan(const struct wanted *wanted)
     open.end_bytes = wanted->until < keys_count ? key_of(wanted->until, end) : 0;
     open.after_bytes = wanted->after >= 0 ? key_of((unsigned)wanted->after, after) : 0;
     scan_open_encode(&body, &open);
-    call_scans(wanted->time_ms ? PROTO_SCAN_OPEN_TIME
-               : has_lineage   ? PROTO_RECORDS_OPEN
-                               : PROTO_SCAN_OPEN,
-               &body);
+    call_scans(PROTO_SCAN_OPEN, &body);
 }
 
 static void next_chunk(uint32_t chunk)
 {
     struct buffer body = {0};
-    struct scan_next next = {.scan = head.scan, .chunk = chunk};
+    struct scan_next next = {.scan = head.scan, .chunk = chunk, .with_lineage = has_lineage};
     scan_next_encode(&body, &next);
-    call_scans(has_lineage ? PROTO_RECORDS_NEXT : PROTO_SCAN_NEXT, &body);
+    call_scans(PROTO_SCAN_NEXT, &body);
 }
 
 /* Returns the first key from *i on, in the direction of the scan, that it must return. */

@@ -12,8 +12,9 @@ static void check_key(unsigned number, uint64_t at)
     open.start_bytes = key_of(number, start);
     memcpy(end, start, open.start_bytes);
     open.end_bytes = open.start_bytes + 1;
+    open.with_lineage = has_lineage;
     scan_open_encode(&body, &open);
-    call_scans(has_lineage ? PROTO_RECORDS_OPEN : PROTO_SCAN_OPEN, &body);
+    call_scans(PROTO_SCAN_OPEN, &body);
     ck_assert_uint_eq(head.status, PROTO_STATUS_OK);
     ck_assert_uint_eq(head.scan, 0);
     ck_assert_uint_eq(head.keys, expected != NULL);
@@ -32,12 +33,11 @@ static struct watch_head watch_head;
 static void send_watch(const struct watch *watch)
 {
     struct buffer body = {0};
-    (has_lineage ? events_encode : watch_encode)(&body, watch);
-    struct wire_reader reply = call(has_lineage ? PROTO_EVENTS : PROTO_WATCH, &body,
-                                    has_lineage ? PROTO_EVENTS_OK : PROTO_WATCH_OK);
-    ck_assert_int_eq(has_lineage ? events_ok_decode(&reply, &watch_head, &list)
-                                 : watch_ok_decode(&reply, &watch_head, &list),
-                     0);
+    struct watch sent = *watch;
+    sent.with_lineage = sent.hides_compacted = has_lineage;
+    watch_encode(&body, &sent);
+    struct wire_reader reply = call(PROTO_WATCH, &body, PROTO_WATCH_OK);
+    ck_assert_int_eq(watch_ok_decode(&reply, &watch_head, &list), 0);
     buffer_free(&body);
 }
 
@@ -74,7 +74,7 @@ static int check_changes(const struct watch *watch, int i)
 {
     uint8_t key[LIMIT_KEY_BYTES_CAP];
     struct watch_change change;
-    while (has_lineage ? events_ok_next(&list, &change) : watch_ok_next(&list, &change)) {
+    while (watch_ok_next(&list, &change)) {
         i = next_watched(watch, i);
         REQUIRE(i < changes_count);
         const struct model_change *expected = &changes[i];

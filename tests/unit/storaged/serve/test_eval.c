@@ -115,14 +115,14 @@ static struct eval_item random_item(void)
 static struct scan_record model[KEYS]; /* revision 0: absent */
 
 /* Compares the records with the model from `key` on, and returns the key after the last one. */
-static const uint8_t *check_chunk(struct wire_reader reader, const uint8_t *key,
-                                  struct scan_chunk_head *head)
+static const uint8_t *check_chunk(const struct format *format, struct wire_reader reader,
+                                  const uint8_t *key, struct scan_chunk_head *head)
 {
     struct message_list list;
     struct scan_record found;
-    ck_assert_int_eq(records_chunk_decode(&reader, head, &list), 0);
+    ck_assert_int_eq(format_decode_list(&reader, format, head, &list), 0);
     ck_assert_uint_eq(head->status, PROTO_STATUS_OK);
-    for (; records_chunk_next(&list, &found); key++) {
+    for (; format_next(&list, format->record, &found); key++) {
         for (; *key != *found.key; key++)
             ck_assert_uint_eq(model[key - names].revision, 0);
         const struct scan_record *expected = &model[key - names];
@@ -143,16 +143,19 @@ static const uint8_t *check_scan(const struct eval_item *item, uint32_t changes,
                              .start_bytes = 1,
                              .end = has_end ? item->end : after_key,
                              .end_bytes = has_end ? 1 : 2,
+                             .with_lineage = true,
+                             .pins = true,
                              .scan = *scan,
                              .entry = {.index = result.entry, .changes = changes}};
-    check_chunk(
-        caller_call(&caller, PROTO_RECORDS_SEEK, records_seek_message(&open), PROTO_RECORDS_CHUNK),
-        key, &head);
+    check_chunk(&scan_chunk_format,
+                caller_call(&caller, PROTO_SCAN_OPEN, scan_open_message(&open), PROTO_SCAN_CHUNK),
+                key, &head);
     *scan = head.scan;
-    for (struct scan_next next = {*scan, 1}; head.scan; next.chunk++)
+    for (struct scan_next next = {*scan, 1, true}; head.scan; next.chunk++)
         key = check_chunk(
-            caller_call(&caller, PROTO_RECORDS_NEXT, scan_next_message(&next), PROTO_RECORDS_CHUNK),
-            key, &head);
+            &scan_chunk_format,
+            caller_call(&caller, PROTO_SCAN_NEXT, scan_next_message(&next), PROTO_SCAN_CHUNK), key,
+            &head);
     return key;
 }
 
@@ -191,7 +194,8 @@ static unsigned check_random_transaction(struct eval_head head)
     for (const struct eval_item *item = items; item < items + OPERATIONS; item++) {
         struct eval_outcome outcome = next_outcome();
         const uint8_t *key = outcome.chunk_bytes
-                                 ? check_chunk(wire_reader_of(outcome.chunk, outcome.chunk_bytes),
+                                 ? check_chunk(&eval_chunk_format,
+                                               wire_reader_of(outcome.chunk, outcome.chunk_bytes),
                                                item->key, &(struct scan_chunk_head){0})
                                  : check_scan(item, outcome.changes, &scan);
         ck_assert(key == item->key || key <= item->end);

@@ -1,4 +1,4 @@
-/* Lists with folders and searches (LIST_OPEN), compared with what a loop over all keys finds. */
+/* Lists with folders and searches, compared with what a loop over all keys finds. */
 #include "tests/unit/storaged/caller.h"
 
 #include "proto/reads/scan.h"
@@ -153,8 +153,8 @@ static struct scan_chunk_head open_list(const struct wanted *wanted)
                              .delimiter_from = (uint16_t)wanted->delimiter_from,
                              .search = (const uint8_t *)wanted->search,
                              .search_bytes = wanted->search ? strlen(wanted->search) : 0};
-    list_open_encode(&body, &open);
-    return call(PROTO_LIST_OPEN, &body);
+    scan_open_encode(&body, &open);
+    return call(PROTO_SCAN_OPEN, &body);
 }
 
 static struct scan_chunk_head next_chunk(uint64_t scan, uint32_t chunk)
@@ -329,9 +329,9 @@ static uint64_t list_us(const char *start)
                              .delimiter_bytes = 1};
     for (unsigned i = 0; i < 50; i++) {
         struct buffer body = {0};
-        list_open_encode(&body, &open);
+        scan_open_encode(&body, &open);
         uint64_t began_us = clock_monotonic_us();
-        ck_assert_uint_eq(call(PROTO_LIST_OPEN, &body).keys, 1);
+        ck_assert_uint_eq(call(PROTO_SCAN_OPEN, &body).keys, 1);
         uint64_t took_us = clock_monotonic_us() - began_us;
         shortest_us = took_us < shortest_us ? took_us : shortest_us;
     }
@@ -361,8 +361,8 @@ START_TEST(test_folders_of_several_chunks_show_one_moment)
     caller_open(&caller);
     for (unsigned i = 0; i < FOLDERS; i++)
         put_folder(i * 2, 3);
-    list_open_encode(&body, &open);
-    struct scan_chunk_head head = call(PROTO_LIST_OPEN, &body);
+    scan_open_encode(&body, &open);
+    struct scan_chunk_head head = call(PROTO_SCAN_OPEN, &body);
     for (;; head = next_chunk(head.scan, chunk++)) {
         for (; scan_chunk_next(&list, &record); lines_count++)
             ck_assert_uint_eq(record.revision, 0);

@@ -97,20 +97,24 @@ static void open_with_jobs(unsigned jobs, unsigned entries)
 
 /* ---- watches ---- */
 
+enum watcher_kind { NATIVE, BEGINNING, FOLLOWING };
+
 struct watcher {
     char key[16];
     struct watch watch;
-    uint16_t type;
     unsigned first, jobs, events;
 };
 
 /* It watches one job, or all. */
-static void watcher_init(struct watcher *watcher, uint16_t type, unsigned first, unsigned jobs)
+static void watcher_init(struct watcher *watcher, enum watcher_kind kind, unsigned first,
+                         unsigned jobs)
 {
-    *watcher = (struct watcher){.type = type, .first = first, .jobs = jobs};
+    *watcher = (struct watcher){.first = first, .jobs = jobs};
     size_t bytes = job_key(first, watcher->key);
     watcher->watch = (struct watch){.from = 2,
                                     .filter = jobs > 1 ? WATCH_PREFIX : WATCH_KEY,
+                                    .with_lineage = kind != NATIVE,
+                                    .hides_compacted = kind == BEGINNING,
                                     .bytes_soft = 16u << 10,
                                     .key = (uint8_t *)watcher->key,
                                     .key_bytes = jobs > 1 ? strlen("job/") : bytes};
@@ -129,19 +133,15 @@ static void check_event(struct watcher *watcher, const struct watch_change *chan
 /* One call. Returns false if the watcher has all its events. */
 static bool watcher_ask(struct watcher *watcher)
 {
-    bool is_native = watcher->type == PROTO_WATCH;
-    const struct format *format = is_native ? &watch_ok_format : &events_ok_format;
     struct watch_head head;
     struct message_list list;
     struct watch_change change;
     if (watcher->events == 2 * watcher->jobs)
         return false;
-    struct wire_reader reply = call(
-        watcher->type, is_native ? watch_message(&watcher->watch) : events_message(&watcher->watch),
-        is_native ? PROTO_WATCH_OK : PROTO_EVENTS_OK);
-    ck_assert_int_eq(format_decode_list(&reply, format, &head, &list), 0);
+    struct wire_reader reply = call(PROTO_WATCH, watch_message(&watcher->watch), PROTO_WATCH_OK);
+    ck_assert_int_eq(watch_ok_decode(&reply, &head, &list), 0);
     ck_assert_uint_eq(head.status, PROTO_STATUS_OK);
-    while (format_next(&list, format->record, &change))
+    while (watch_ok_next(&list, &change))
         check_event(watcher, &change);
     watcher->watch.from = head.next;
     watcher->watch.skip = head.next_skip;
@@ -162,11 +162,11 @@ static void ask_all(struct watcher *watchers, unsigned count)
 
 START_TEST(test_long_watches_share_one_search_that_rests_between_calls)
 {
-    static const uint16_t types[] = {PROTO_WATCH, PROTO_EVENTS, PROTO_FOLLOW};
+    static const enum watcher_kind kinds[] = {NATIVE, BEGINNING, FOLLOWING};
     struct watcher watchers[64];
     open_with_jobs(1, LONG_ENTRIES);
     for (unsigned i = 0; i < 64; i++)
-        watcher_init(&watchers[i], types[i % 3], 0, 1);
+        watcher_init(&watchers[i], kinds[i % 3], 0, 1);
     ck_assert(watcher_ask(&watchers[0]));
     ck_assert_uint_eq(watchers[0].events, 0);
     ck_assert_uint_le(steps_done(storaged()->steps), STEPS_OF_FIRST_CALL_MAX);
@@ -185,7 +185,7 @@ START_TEST(test_long_watch_finds_the_values_of_many_replies_in_one_pass)
 {
     struct watcher watcher;
     open_with_jobs(10000, LONG_ENTRIES);
-    watcher_init(&watcher, PROTO_WATCH, 0, 10000);
+    watcher_init(&watcher, NATIVE, 0, 10000);
     ask_all(&watcher, 1);
     ck_assert_uint_le(lookaheads()->changes_read, all_changes);
     caller_close(&caller);
@@ -200,7 +200,7 @@ START_TEST(test_long_watches_make_progress_with_little_memory)
     open_with_jobs(JOBS, LONG_ENTRIES);
     lookaheads()->all_bytes_max = 64u << 10;
     for (unsigned i = 0; i < WATCHERS; i++)
-        watcher_init(&watchers[i], PROTO_FOLLOW, i, i ? 1 : JOBS);
+        watcher_init(&watchers[i], FOLLOWING, i, i ? 1 : JOBS);
     ask_all(watchers, WATCHERS);
     ck_assert_uint_le(lookaheads()->changes_read, (WATCHERS + JOBS / 100) * all_changes);
     caller_close(&caller);
@@ -219,7 +219,7 @@ START_TEST(test_long_search_does_not_divide_a_revision)
                                              .thens_count = 2,
                                              .result_bytes_max = TXN_RESULT_BYTES_MAX});
     (void)caller_apply(&caller, &command);
-    watcher_init(&watcher, PROTO_FOLLOW, 0, 2);
+    watcher_init(&watcher, FOLLOWING, 0, 2);
     watcher.watch.from = store_applied_index(caller_store(&caller));
     put_others(LONG_ENTRIES);
     (void)del(caller_store(&caller), keys[1], 9);
@@ -237,7 +237,7 @@ START_TEST(test_long_watch_searches_again_in_a_replaced_store)
     struct watcher watcher;
     open_with_jobs(1, LONG_ENTRIES);
     struct capture *capture = capture_new(&caller.harness);
-    watcher_init(&watcher, PROTO_WATCH, 0, 1);
+    watcher_init(&watcher, NATIVE, 0, 1);
     ck_assert(watcher_ask(&watcher));
     uint64_t before = lookaheads()->changes_read;
     harness_install(&caller.harness, capture);
@@ -253,7 +253,7 @@ START_TEST(test_long_call_is_answered_in_time_on_a_busy_node)
 {
     struct watcher watcher;
     open_with_jobs(1, LONG_ENTRIES);
-    watcher_init(&watcher, PROTO_WATCH, 0, 1);
+    watcher_init(&watcher, NATIVE, 0, 1);
     struct buffer *body = watch_message(&watcher.watch);
     struct bus_request request = {.type = PROTO_WATCH,
                                   .body = wire_reader_of(body->bytes, body->length)};
@@ -291,12 +291,20 @@ static struct scan_open first_job(uint8_t flags, uint64_t at)
                               .end_bytes = sizeof(key)};
 }
 
+static struct scan_open first_job_at_time(uint8_t flags, uint64_t time_ms)
+{
+    struct scan_open open = first_job(flags, time_ms);
+    open.is_time = true;
+    return open;
+}
+
 /* Asks until there is a record, which must be the value of the first job. Returns the number of calls. */
-static unsigned read_first_job(uint16_t type, struct scan_open open)
+static unsigned read_first_job(struct scan_open open)
 {
     struct scan_record record;
     unsigned calls = 1;
-    for (call_scans(type, scan_open_message(&open)); !scan_chunk_next(&records, &record); calls++) {
+    for (call_scans(PROTO_SCAN_OPEN, scan_open_message(&open)); !scan_chunk_next(&records, &record);
+         calls++) {
         ck_assert_uint_eq(chunk.status,
                           open.flags & SCAN_SHORT ? PROTO_STATUS_BUSY : PROTO_STATUS_OK);
         ck_assert_uint_lt(calls, CALLS_MAX);
@@ -304,7 +312,7 @@ static unsigned read_first_job(uint16_t type, struct scan_open open)
         if (chunk.scan)
             call_scans(PROTO_SCAN_NEXT, scan_next_message(&(struct scan_next){chunk.scan, calls}));
         else
-            call_scans(type, scan_open_message(&open));
+            call_scans(PROTO_SCAN_OPEN, scan_open_message(&open));
     }
     ck_assert_uint_eq(record.revision, 2);
     ck_assert_uint_eq(record.value_bytes, open.start_bytes);
@@ -319,10 +327,10 @@ START_TEST(test_long_scans_continue_their_search)
     for (unsigned flags = 0; flags <= SCAN_SHORT; flags += SCAN_SHORT) {
         overlays_forget(caller_overlays(&caller));
         caller_overlays(&caller)->changes_read = 0;
-        ck_assert_uint_gt(read_first_job(PROTO_SCAN_OPEN, first_job((uint8_t)flags, 2)), 2);
+        ck_assert_uint_gt(read_first_job(first_job((uint8_t)flags, 2)), 2);
         ck_assert_uint_eq(caller_overlays(&caller)->changes_read, all_changes - 1);
     }
-    ck_assert_uint_gt(read_first_job(PROTO_SCAN_OPEN, first_job(SCAN_VERSIONS, 0)), 2);
+    ck_assert_uint_gt(read_first_job(first_job(SCAN_VERSIONS, 0)), 2);
     caller_close(&caller);
 }
 END_TEST
@@ -334,9 +342,9 @@ START_TEST(test_long_scans_continue_to_search_their_time)
         fill_value(value, 1000, i);
         (void)put(caller_store(&caller), "other", 5, value, 1000);
     }
-    unsigned calls = read_first_job(PROTO_SCAN_OPEN_TIME, first_job(0, 1500));
+    unsigned calls = read_first_job(first_job_at_time(0, 1500));
     ck_assert_uint_gt(calls, 2);
-    ck_assert_uint_gt(read_first_job(PROTO_SCAN_OPEN_TIME, first_job(SCAN_SHORT, 1500)), 2);
+    ck_assert_uint_gt(read_first_job(first_job_at_time(SCAN_SHORT, 1500)), 2);
     caller_close(&caller);
 }
 END_TEST
@@ -352,10 +360,12 @@ START_TEST(test_long_calls_end_with_their_connection)
     open_with_jobs(1, LONG_ENTRIES);
     struct bus_client *leaving = harness_dial_as(&caller.harness, PROTO_ROLE_HTTPD, 9, NULL, NULL);
     uint64_t next = store_applied_index(caller_store(&caller)) + 1;
-    records_seek_encode(&body,
-                        &(struct scan_open){.index_min = next, .wait_ms = WAIT_QUEUE_MS_MAX});
-    harness_call(&caller.harness, leaving, PROTO_RECORDS_SEEK, &body, &answers[0]);
-    watcher_init(&watcher, PROTO_WATCH, 0, 1);
+    scan_open_encode(&body, &(struct scan_open){.with_lineage = true,
+                                                .pins = true,
+                                                .index_min = next,
+                                                .wait_ms = WAIT_QUEUE_MS_MAX});
+    harness_call(&caller.harness, leaving, PROTO_SCAN_OPEN, &body, &answers[0]);
+    watcher_init(&watcher, NATIVE, 0, 1);
     watch_encode(&body, &watcher.watch);
     harness_call(&caller.harness, leaving, PROTO_WATCH, &body, &answers[1]);
     loop_again(storaged()->loop);

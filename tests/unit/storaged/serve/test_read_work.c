@@ -366,14 +366,12 @@ static void try_gets(void)
     struct buffer body = {0};
     uint8_t key[LIMIT_KEY_BYTES_CAP + 1];
     uint64_t letter = random_folder();
-    bool is_lookup = PICK(0, 1);
-    read_begin(&body, &(struct read_head){0});
+    read_begin(&body, &(struct read_head){.with_lineage = PICK(0, 1)});
     for (unsigned i = 0; i < LIMIT_BATCH_RECORDS_MAX; i++) {
         unsigned number = letter == LARGE ? 1 + i % (LARGE_KEYS - 1) : i * 997 % world.keys;
         read_add(&body, &(struct read_key){key, key_of(letter, number, key).length});
     }
-    (void)call(GETS, is_lookup ? PROTO_LOOKUP : PROTO_READ, &body,
-               is_lookup ? PROTO_LOOKUP_OK : PROTO_READ_OK);
+    (void)call(GETS, PROTO_READ, &body, PROTO_READ_OK);
     buffer_free(&body);
 }
 
@@ -393,19 +391,13 @@ static void try_watch(void)
                           .end_bytes = end.length};
     if (watch.filter == WATCH_PREFIX)
         watch.key_bytes = PICK(0, world.key_bytes - 5, world.key_bytes - 5);
-    uint16_t type = (uint16_t)PICK(PROTO_EVENTS, PROTO_FOLLOW,
-                                   watch.filter == WATCH_RANGE ? PROTO_EVENTS : PROTO_WATCH);
-    bool is_native = type == PROTO_WATCH;
+    watch.with_lineage = PICK(1, 1, 0);
+    watch.hides_compacted = watch.with_lineage && PICK(0, 1);
     for (unsigned i = 0; i < 3; i++) {
-        uint64_t steps = measure(caller.client, type,
-                                 is_native ? watch_message(&watch) : events_message(&watch));
+        uint64_t steps = measure(caller.client, PROTO_WATCH, watch_message(&watch));
         check_work(steps ? OLD_CHANGES : RECENT);
-        struct wire_reader reply =
-            answer_body(&caller.answer, is_native ? PROTO_WATCH_OK : PROTO_EVENTS_OK);
-        ck_assert_int_eq(format_decode_list(&reply,
-                                            is_native ? &watch_ok_format : &events_ok_format, &head,
-                                            &list),
-                         0);
+        struct wire_reader reply = answer_body(&caller.answer, PROTO_WATCH_OK);
+        ck_assert_int_eq(watch_ok_decode(&reply, &head, &list), 0);
         ck_assert_uint_eq(head.status, PROTO_STATUS_OK);
         watch.from = head.next;
         watch.skip = head.next_skip;
@@ -413,25 +405,21 @@ static void try_watch(void)
 }
 
 /* Reads some chunks. */
-static void try_scan(uint16_t type, const struct format *format, const struct scan_open *open)
+static void try_scan(const struct scan_open *open)
 {
-    bool is_native = format == &scan_open_format || format == &list_open_format;
+    uint16_t type = PROTO_SCAN_OPEN;
     enum kind kind = open->flags & (SCAN_COUNT_ONLY | SCAN_COUNT_ALL) && !open->at ? COUNTS : SCANS;
-    struct buffer *body = format_message(format, open);
+    struct buffer *body = scan_open_message(open);
     struct scan_chunk_head head = {.scan = 1};
     struct message_list list;
     uint64_t scan = 0;
     for (uint32_t chunk = 0; chunk < 4 && head.scan; chunk++) {
-        struct wire_reader reply =
-            call(kind, type, body, is_native ? PROTO_SCAN_CHUNK : PROTO_RECORDS_CHUNK);
-        ck_assert_int_eq(format_decode_list(&reply,
-                                            is_native ? &scan_chunk_format : &records_chunk_format,
-                                            &head, &list),
-                         0);
+        struct wire_reader reply = call(kind, type, body, PROTO_SCAN_CHUNK);
+        ck_assert_int_eq(scan_chunk_decode(&reply, &head, &list), 0);
         ck_assert(!head.status || (head.status == PROTO_STATUS_BUSY && open->flags & SCAN_SHORT));
         scan = MAX(scan, head.scan);
-        type = is_native ? PROTO_SCAN_NEXT : PROTO_RECORDS_NEXT;
-        body = scan_next_message(&(struct scan_next){scan, chunk + 1});
+        type = PROTO_SCAN_NEXT;
+        body = scan_next_message(&(struct scan_next){scan, chunk + 1, open->with_lineage});
     }
     (void)call(kind, PROTO_SCAN_CLOSE, scan_close_message(scan), PROTO_SCAN_CLOSED);
 }
@@ -459,14 +447,14 @@ static uint64_t random_time(void)
 static void try_range(void)
 {
     struct scan_open open = random_open();
-    bool is_time = PICK(0, 0, 1);
-    if (is_time) {
+    open.is_time = PICK(0, 0, 1);
+    if (open.is_time) {
         open.at = random_time();
     } else if (PICK(0, 1)) {
         open.flags = SCAN_VERSIONS;
         open.at = 0;
     }
-    try_scan(is_time ? PROTO_SCAN_OPEN_TIME : PROTO_SCAN_OPEN, &scan_open_format, &open);
+    try_scan(&open);
 }
 
 /* Nearly every place in the keys and values begins and ends like the text and the delimiter. */
@@ -483,32 +471,34 @@ static void try_list(void)
     open.delimiter_bytes = PICK(0, open.delimiter == text ? bytes : 1);
     open.is_time = PICK(0, 0, 1);
     open.at = open.is_time ? random_time() : open.at;
-    try_scan(PROTO_LIST_OPEN, &list_open_format, &open);
+    try_scan(&open);
 }
 
 static void try_records(void)
 {
     struct scan_open open = random_open();
+    open.with_lineage = true;
     open.flags |= (uint8_t)PICK(0, SCAN_COUNT_ALL);
     if (PICK(0, 1)) {
-        try_scan(PROTO_RECORDS_OPEN, &records_open_format, &open);
+        try_scan(&open);
         return;
     }
     open.flags &= (uint8_t)~SCAN_SHORT;
+    open.pins = true;
     open.sizes_only = PICK(0, 1);
     if (PICK(0, 1)) /* within a transaction whose view is gone */
         open.entry = (struct scan_entry){.index = random_revision(), .changes = 1};
     open.at = open.entry.index ? 0 : open.at;
-    try_scan(PROTO_RECORDS_SEEK, &records_seek_format, &open);
+    try_scan(&open);
 }
 
 static void try_leases(void)
 {
     struct scan_open open = {.flags = (uint8_t)PICK(0, SCAN_COUNT_ONLY),
+                             .with_lineage = true,
                              .lease = PICK(0, world.lease)};
     open.flags |= open.lease ? 0 : SCAN_LEASES;
-    try_scan(open.lease ? PROTO_LEASE_KEYS_OPEN : PROTO_RECORDS_OPEN,
-             open.lease ? &lease_keys_open_format : &records_open_format, &open);
+    try_scan(&open);
     struct lease_list_use use = {.leadership = 1,
                                  .list = {.is_of_locks = PICK(0, 1), .count_max = LEASE_LIST_MAX}};
     (void)call(LEASE_LISTS, PROTO_LEASE_LIST_USE, lease_list_use_message(&use),

@@ -1,5 +1,4 @@
-/* The messages whose records have a lineage: LOOKUP and RECORDS_OPEN. The tests of scans and of the
- * past use RECORDS_OPEN, too. */
+/* Reads and scans with lineage. The tests of scans and of the past also ask for it. */
 #include "tests/unit/storaged/caller.h"
 
 #include "proto/commands/lease.h"
@@ -37,11 +36,12 @@ static void assert_lineage(struct lineage found, uint64_t created, uint64_t vers
     ck_assert_uint_eq(found.lease, lease);
 }
 
-/* ---- LOOKUP ---- */
+/* ---- READ ---- */
 
 static void begin_lookup(struct buffer *body, const char *const *keys, uint64_t index_min)
 {
-    read_begin(body, &(struct read_head){.index_min = index_min, .wait_ms = 50});
+    read_begin(body,
+               &(struct read_head){.index_min = index_min, .wait_ms = 50, .with_lineage = true});
     for (; *keys; keys++)
         read_add(body, &(struct read_key){(const uint8_t *)*keys, strlen(*keys)});
 }
@@ -51,8 +51,8 @@ static void lookup(const char *const *keys, uint64_t index_min)
     struct buffer body = {0};
     struct read_ok_head head;
     begin_lookup(&body, keys, index_min);
-    struct wire_reader reply = caller_call(&caller, PROTO_LOOKUP, &body, PROTO_LOOKUP_OK);
-    ck_assert_int_eq(lookup_ok_decode(&reply, &head, &list), 0);
+    struct wire_reader reply = caller_call(&caller, PROTO_READ, &body, PROTO_READ_OK);
+    ck_assert_int_eq(read_ok_decode(&reply, &head, &list), 0);
     ck_assert_uint_eq(head.applied_index, store_applied_index(caller_store(&caller)));
     buffer_free(&body);
 }
@@ -60,7 +60,7 @@ static void lookup(const char *const *keys, uint64_t index_min)
 static struct read_record next_found(void)
 {
     struct read_record record;
-    ck_assert(lookup_ok_next(&list, &record));
+    ck_assert(read_ok_next(&list, &record));
     return record;
 }
 
@@ -93,29 +93,32 @@ START_TEST(test_records_lookup_waits_for_its_index)
     caller_open(&caller);
     lookup((const char *const[]){"k", NULL}, 1); /* until its time is over */
     ck_assert_uint_eq(next_found().status, PROTO_STATUS_TIMEOUT);
-    read_begin(&body, &(struct read_head){.index_min = 1, .wait_ms = HARNESS_WAIT_MS});
+    read_begin(&body, &(struct read_head){
+                          .index_min = 1, .wait_ms = HARNESS_WAIT_MS, .with_lineage = true});
     read_add(&body, &(struct read_key){(const uint8_t *)"k", 1});
-    caller_send(&caller, PROTO_LOOKUP, &body);
-    harness_status(&caller.harness); /* LOOKUP has arrived before */
+    caller_send(&caller, PROTO_READ, &body);
+    harness_status(&caller.harness); /* READ has arrived before */
     harness_put(&caller.harness, "k", 1, "v", 1);
     HARNESS_UNTIL(&caller.harness, caller.answer.is_there);
-    struct wire_reader reply = answer_body(&caller.answer, PROTO_LOOKUP_OK);
-    ck_assert_int_eq(lookup_ok_decode(&reply, &head, &list), 0);
+    struct wire_reader reply = answer_body(&caller.answer, PROTO_READ_OK);
+    ck_assert_int_eq(read_ok_decode(&reply, &head, &list), 0);
     assert_lineage(next_found().lineage, 1, 1, 0);
     buffer_free(&body);
     caller_close(&caller);
 }
 END_TEST
 
-/* ---- RECORDS_OPEN ---- */
+/* ---- SCAN_OPEN ---- */
 
 static struct scan_chunk_head open_records(const struct scan_open *open)
 {
     struct buffer body = {0};
     struct scan_chunk_head head;
-    records_open_encode(&body, open);
-    struct wire_reader reply = caller_call(&caller, PROTO_RECORDS_OPEN, &body, PROTO_RECORDS_CHUNK);
-    ck_assert_int_eq(records_chunk_decode(&reply, &head, &list), 0);
+    struct scan_open sent = *open;
+    sent.with_lineage = true;
+    scan_open_encode(&body, &sent);
+    struct wire_reader reply = caller_call(&caller, PROTO_SCAN_OPEN, &body, PROTO_SCAN_CHUNK);
+    ck_assert_int_eq(scan_chunk_decode(&reply, &head, &list), 0);
     ck_assert_uint_eq(head.status, PROTO_STATUS_OK);
     ck_assert_uint_eq(head.scan, 0);
     buffer_free(&body);
@@ -130,14 +133,14 @@ START_TEST(test_records_of_a_range_have_a_lineage)
     uint64_t lease = grant(), first = put_text("a", "1", lease), other = put_text("b", "1", 0);
     uint64_t second = put_text("b", "2", lease);
     ck_assert_uint_eq(open_records(&(struct scan_open){.keys_max = 5}).keys, 2);
-    ck_assert(records_chunk_next(&list, &record));
+    ck_assert(scan_chunk_next(&list, &record));
     assert_lineage(record.lineage, first, 1, lease);
-    ck_assert(records_chunk_next(&list, &record));
+    ck_assert(scan_chunk_next(&list, &record));
     assert_lineage(record.lineage, second, 1, lease);
     ck_assert_uint_eq(open_records(&(struct scan_open){.at = other}).keys, 2);
-    ck_assert(records_chunk_next(&list, &record));
+    ck_assert(scan_chunk_next(&list, &record));
     assert_lineage(record.lineage, first, 1, lease);
-    ck_assert(records_chunk_next(&list, &record));
+    ck_assert(scan_chunk_next(&list, &record));
     assert_lineage(record.lineage, other, 1, 0);
     caller_close(&caller);
 }
@@ -155,7 +158,7 @@ START_TEST(test_records_can_be_the_ids_of_leases)
     ck_assert_uint_eq(open_records(&(struct scan_open){.flags = SCAN_LEASES}).keys, 100);
     for (unsigned i = 0; i < 100; i++) {
         uint64_t id;
-        ck_assert(records_chunk_next(&list, &record));
+        ck_assert(scan_chunk_next(&list, &record));
         ck_assert_uint_eq(record.key_bytes, sizeof(id));
         memcpy(&id, record.key, sizeof(id));
         ck_assert_uint_eq(be64toh(id), leases[i]);
@@ -167,16 +170,27 @@ START_TEST(test_records_can_be_the_ids_of_leases)
 }
 END_TEST
 
-/* These flags cannot be combined. */
-START_TEST(test_records_refuse_versions_and_earlier_leases)
+/* These options cannot be combined. */
+START_TEST(test_scans_refuse_options_that_exclude_each_other)
 {
-    static const struct scan_open refused[] = {{.flags = SCAN_VERSIONS},
-                                               {.flags = SCAN_LEASES, .at = 1}};
+    static const struct scan_open refused[] = {
+        {.with_lineage = true, .flags = SCAN_VERSIONS},
+        {.with_lineage = true, .flags = SCAN_LEASES, .at = 1},
+        {.with_lineage = true, .is_time = true, .at = 1},
+        {.with_lineage = true, .search = (const uint8_t *)"s", .search_bytes = 1},
+        {.with_lineage = true, .pins = true, .flags = SCAN_SHORT},
+        {.with_lineage = true, .pins = true, .lease = 1, .entry.index = 1},
+        {.pins = true},
+        {.lease = 1},
+        {.flags = SCAN_LEASES},
+        {.flags = SCAN_COUNT_ALL},
+        {.flags = SCAN_VERSIONS, .delimiter = (const uint8_t *)"/", .delimiter_bytes = 1},
+    };
     struct buffer body = {0};
     caller_open(&caller);
-    for (unsigned i = 0; i < 2; i++) {
-        records_open_encode(&body, &refused[i]);
-        (void)caller_call(&caller, PROTO_RECORDS_OPEN, &body, PROTO_REFUSED);
+    for (unsigned i = 0; i < sizeof(refused) / sizeof(*refused); i++) {
+        scan_open_encode(&body, &refused[i]);
+        (void)caller_call(&caller, PROTO_SCAN_OPEN, &body, PROTO_REFUSED);
     }
     buffer_free(&body);
     caller_close(&caller);
@@ -185,4 +199,4 @@ END_TEST
 
 UNIT_MAIN("records", test_records_lookup_returns_the_lineage,
           test_records_lookup_waits_for_its_index, test_records_of_a_range_have_a_lineage,
-          test_records_can_be_the_ids_of_leases, test_records_refuse_versions_and_earlier_leases)
+          test_records_can_be_the_ids_of_leases, test_scans_refuse_options_that_exclude_each_other)

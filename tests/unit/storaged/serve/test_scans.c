@@ -91,27 +91,24 @@ static void assert_record(const struct wanted *wanted, const struct scan_record 
 
 static struct message_list list;
 
-/* With RECORDS_OPEN, the flags that SCAN_OPEN does not know are possible. */
+/* With lineage, further flags are possible. */
 static bool is_records;
 
 static struct scan_chunk_head take_chunk(struct wire_reader body)
 {
     struct scan_chunk_head head;
-    const struct format *format = is_records ? &records_chunk_format : &scan_chunk_format;
-    ck_assert_int_eq(format_decode_list(&body, format, &head, &list), 0);
+    ck_assert_int_eq(scan_chunk_decode(&body, &head, &list), 0);
     return head;
 }
 
 static bool next_record(struct scan_record *ret_record)
 {
-    return is_records ? records_chunk_next(&list, ret_record) : scan_chunk_next(&list, ret_record);
+    return scan_chunk_next(&list, ret_record);
 }
 
-static struct scan_chunk_head call(uint16_t scan_type, uint16_t records_type, struct buffer *body)
+static struct scan_chunk_head call(uint16_t type, struct buffer *body)
 {
-    struct scan_chunk_head head =
-        take_chunk(caller_call(&caller, is_records ? records_type : scan_type, body,
-                               is_records ? PROTO_RECORDS_CHUNK : PROTO_SCAN_CHUNK));
+    struct scan_chunk_head head = take_chunk(caller_call(&caller, type, body, PROTO_SCAN_CHUNK));
     buffer_free(body);
     return head;
 }
@@ -123,6 +120,7 @@ static struct scan_chunk_head open_scan(const struct wanted *wanted)
     struct scan_open open = {.index_min = wanted->index_min,
                              .wait_ms = 50,
                              .flags = wanted->flags,
+                             .with_lineage = is_records,
                              .keys_max = wanted->keys_max,
                              .start = start,
                              .end = end,
@@ -131,15 +129,15 @@ static struct scan_chunk_head open_scan(const struct wanted *wanted)
     open.end_bytes = wanted->until < KEYS ? key_of(wanted->until, end) : 0;
     open.after_bytes = wanted->after >= 0 ? key_of((unsigned)wanted->after, after) : 0;
     scan_open_encode(&body, &open);
-    return call(PROTO_SCAN_OPEN, PROTO_RECORDS_OPEN, &body);
+    return call(PROTO_SCAN_OPEN, &body);
 }
 
 static struct scan_chunk_head next_chunk(uint64_t scan, uint32_t chunk)
 {
     struct buffer body = {0};
-    struct scan_next next = {.scan = scan, .chunk = chunk};
+    struct scan_next next = {.scan = scan, .chunk = chunk, .with_lineage = is_records};
     scan_next_encode(&body, &next);
-    return call(PROTO_SCAN_NEXT, PROTO_RECORDS_NEXT, &body);
+    return call(PROTO_SCAN_NEXT, &body);
 }
 
 /* Compares the records of a chunk and returns the next expected key. */

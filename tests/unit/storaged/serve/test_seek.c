@@ -1,4 +1,4 @@
-/* RECORDS_SEEK: all passes of a pinned scan read the same state. */
+/* All passes of a pinned scan read the same state. */
 #include "tests/unit/storaged/caller.h"
 
 #include "proto/commands/lease.h"
@@ -60,31 +60,32 @@ static uint64_t grant(void)
 
 static unsigned ask(uint16_t type, const struct buffer *body)
 {
-    struct wire_reader reply = caller_call(&caller, type, body, PROTO_RECORDS_CHUNK);
-    ck_assert_int_eq(records_chunk_decode(&reply, &head, &list), 0);
-    next = (struct scan_next){head.scan ? head.scan : next.scan, next.chunk + 1};
+    struct wire_reader reply = caller_call(&caller, type, body, PROTO_SCAN_CHUNK);
+    ck_assert_int_eq(scan_chunk_decode(&reply, &head, &list), 0);
+    next = (struct scan_next){head.scan ? head.scan : next.scan, next.chunk + 1, true};
     return head.status;
 }
 
 static unsigned seek(struct scan_open open)
 {
+    open.with_lineage = open.pins = true;
     open.scan = next.scan;
     next.chunk = 0;
-    unsigned status = ask(PROTO_RECORDS_SEEK, records_seek_message(&open));
+    unsigned status = ask(PROTO_SCAN_OPEN, scan_open_message(&open));
     ck_assert_uint_eq(list.left, 0);
     return status;
 }
 
 static unsigned ask_next(void)
 {
-    return ask(PROTO_RECORDS_NEXT, scan_next_message(&next));
+    return ask(PROTO_SCAN_NEXT, scan_next_message(&next));
 }
 
 static bool next_record(struct scan_record *ret_record)
 {
     while (!list.left && head.scan)
         ck_assert_uint_eq(ask_next(), PROTO_STATUS_OK);
-    return records_chunk_next(&list, ret_record);
+    return scan_chunk_next(&list, ret_record);
 }
 
 static void assert_pass(struct scan_open open, unsigned round)
@@ -148,10 +149,11 @@ START_TEST(test_seek_ignores_later_changes_that_another_scan_has_collected)
     del(store, "\1", 1);
     put(store, "\2new", 4, "", 0);
     for (unsigned flags = 0; flags <= SCAN_REVERSE; flags++) {
-        struct scan_open other = {.at = first, .flags = (uint8_t)(flags | SCAN_COUNT_ONLY)};
-        struct wire_reader reply = caller_call(&caller, PROTO_RECORDS_OPEN,
-                                               records_open_message(&other), PROTO_RECORDS_CHUNK);
-        ck_assert_int_eq(records_chunk_decode(&reply, &head, &list), 0);
+        struct scan_open other = {
+            .with_lineage = true, .at = first, .flags = (uint8_t)(flags | SCAN_COUNT_ONLY)};
+        struct wire_reader reply =
+            caller_call(&caller, PROTO_SCAN_OPEN, scan_open_message(&other), PROTO_SCAN_CHUNK);
+        ck_assert_int_eq(scan_chunk_decode(&reply, &head, &list), 0);
         ck_assert_uint_eq(head.keys, KEYS);
     }
     assert_passes(first, 0);
@@ -163,8 +165,9 @@ START_TEST(test_seek_pins_a_scan_that_has_begun)
 {
     begin();
     for (unsigned round = 0; round < 2; round++) {
-        struct scan_open open = {.at = round ? store_applied_index(store) : 0};
-        ck_assert_uint_eq(ask(PROTO_RECORDS_OPEN, records_open_message(&open)), PROTO_STATUS_OK);
+        struct scan_open open = {.with_lineage = true,
+                                 .at = round ? store_applied_index(store) : 0};
+        ck_assert_uint_eq(ask(PROTO_SCAN_OPEN, scan_open_message(&open)), PROTO_STATUS_OK);
         write_round(round + 1);
         assert_passes(open.at, round);
     }

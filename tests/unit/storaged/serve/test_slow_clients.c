@@ -43,11 +43,11 @@ static uint16_t begin_scan(struct bus_client *front)
     struct answer answer;
     struct scan_chunk_head head;
     struct message_list list;
-    records_seek_encode(&body, &(struct scan_open){0});
-    harness_call(&caller.harness, front, PROTO_RECORDS_SEEK, &body, &answer);
+    scan_open_encode(&body, &(struct scan_open){.with_lineage = true, .pins = true});
+    harness_call(&caller.harness, front, PROTO_SCAN_OPEN, &body, &answer);
     HARNESS_UNTIL(&caller.harness, answer.is_there);
-    struct wire_reader reply = answer_body(&answer, PROTO_RECORDS_CHUNK);
-    ck_assert_int_eq(records_chunk_decode(&reply, &head, &list), 0);
+    struct wire_reader reply = answer_body(&answer, PROTO_SCAN_CHUNK);
+    ck_assert_int_eq(scan_chunk_decode(&reply, &head, &list), 0);
     answer_free(&answer);
     return head.status;
 }

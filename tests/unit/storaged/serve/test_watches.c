@@ -203,10 +203,16 @@ START_TEST(test_watches_report_what_the_history_has_forgotten)
 }
 END_TEST
 
-static void ask_events(uint16_t type, const struct watch *watch)
+enum { FOLLOWING, BEGINNING };
+
+static void ask_events(unsigned state, const struct watch *watch)
 {
-    struct wire_reader body = caller_call(&caller, type, events_message(watch), PROTO_EVENTS_OK);
-    ck_assert_int_eq(events_ok_decode(&body, &head, &list), 0);
+    struct watch sent = *watch;
+    sent.with_lineage = true;
+    sent.hides_compacted = state == BEGINNING;
+    struct wire_reader body =
+        caller_call(&caller, PROTO_WATCH, watch_message(&sent), PROTO_WATCH_OK);
+    ck_assert_int_eq(watch_ok_decode(&body, &head, &list), 0);
 }
 
 static void expect_gap(uint64_t oldest)
@@ -219,7 +225,7 @@ static void expect_gap(uint64_t oldest)
 static void expect_event(uint64_t index, const char *replaced)
 {
     struct watch_change change;
-    ck_assert(events_ok_next(&list, &change));
+    ck_assert(watch_ok_next(&list, &change));
     ck_assert_uint_eq(change.index, index);
     ck_assert_uint_eq(change.replaced_value_bytes, strlen(replaced));
     if (replaced[0])
@@ -235,14 +241,14 @@ START_TEST(test_watches_follow_ignores_a_compaction)
     fill();
     compact_encode(&command, &(struct forget_before){4});
     caller_apply(&caller, &command);
-    ask_events(PROTO_EVENTS, &request);
+    ask_events(BEGINNING, &request);
     expect_gap(4);
-    ask_events(PROTO_FOLLOW, &request);
+    ask_events(FOLLOWING, &request);
     expect_event(3, "one");
     expect_event(4, "");
     expect_end(7, 0);
     request.from = 4;
-    ask_events(PROTO_EVENTS, &request);
+    ask_events(BEGINNING, &request);
     expect_event(4, "");
     expect_end(7, 0);
     caller_close(&caller);
@@ -260,18 +266,18 @@ START_TEST(test_watches_need_only_the_replaced_values_of_their_keys)
     put_text("lost", "three");
     store_limit_history(caller_store(&caller), LIMIT_HISTORY_BYTES_DEFAULT, 0);
     put_text("kept", "four");
-    ask_events(PROTO_EVENTS, &lost);
+    ask_events(BEGINNING, &lost);
     expect_event(2, "");
     expect_event(3, "");
     expect_end(5, 0);
     lost.with_replaced = kept.with_replaced = true;
-    ask_events(PROTO_EVENTS, &kept);
+    ask_events(BEGINNING, &kept);
     expect_event(1, "");
     expect_event(4, "one");
     expect_end(5, 0);
-    ask_events(PROTO_EVENTS, &lost);
+    ask_events(BEGINNING, &lost);
     expect_gap(4);
-    ask_events(PROTO_FOLLOW, &lost);
+    ask_events(FOLLOWING, &lost);
     expect_gap(4);
     caller_close(&caller);
 }
