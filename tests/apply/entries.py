@@ -36,7 +36,7 @@ class Entries:
         self.index = 0
         self.leases, self.locks, self.users, self.tokens = {}, {}, {}, []
         self.has_auth = False
-        self.sent = []
+        self.sent, self.planned = [], []
         self.has_access_control = self.chance(0.75)
 
     def learn(self, line):
@@ -113,11 +113,16 @@ class Entries:
         return (pack("BI", 3, self.pick(40, 1 << 20, 1 << 20, 1 << 20)) + counted(self.some(self.txn_compare, 2)) +
                 counted(self.some(self.txn_operation, 5)) + counted(self.some(self.txn_operation, 3)))
 
-    def large_txn(self):
-        """Two of these give a lease more keys than the smallest key budget. Few ranges contain them."""
-        prefix, lease = self.pick(b"0/", b"0/", b"a/") + b"%d/" % self.index, next(iter(self.leases), 1)
-        puts = [b"\5" + blob(prefix + b"%d" % i) + blob(b"") + pack("QQ", lease, 0) for i in range(600)]
-        return pack("BI", 3, 1 << 20) + counted([]) + counted(puts) + counted([])
+    def large_lease(self):
+        """Commands that give a lease more keys than the smallest key budget, and then delete them."""
+        lease = self.index + 3
+        commands = [pack("BQQ", 15, 5000, lease)]
+        for half in range(2):
+            puts = [b"\5" + blob(b"a/%d/%d" % (half, i)) + blob(b"") + pack("QQ", lease, 0) for i in range(520)]
+            commands.append(pack("BI", 3, 1 << 20) + counted([]) + counted(puts) + counted([]))
+        commands = [pack("BI", 22, 1024) + pack("BQ", 13, ADMIN) + command for command in commands]
+        revokes = [pack("BQ?", 6, lease, self.chance(0.5)) for _ in range(2)]
+        return commands + [self.wrappers(revoke) + revoke for revoke in revokes]
 
     def eval_item(self, kind, branch):
         flags = self.pick(*{1: [0], 2: [0, 1], 3: [0, 1, 17, 33, 65], 4: [0, 0, 2, 4, 8], 5: [0, 1, 2, 3]}[kind])
@@ -176,7 +181,7 @@ class Entries:
     def unknown(self):
         return self.pick(b"", b"\0", b"\xff", b"\x80" + self.key_command())
 
-    COMMANDS = [(key_command, 40), (txn, 24), (large_txn, 1), (eval, 24), (grant, 10), (revoke, 14), (deadlines, 6),
+    COMMANDS = [(key_command, 40), (txn, 24), (eval, 24), (grant, 10), (revoke, 14), (deadlines, 6),
                 (acquire, 12), (release, 8), (token, 8), (auth, 24), (housekeeping, 8), (unknown, 2)]
     WEIGHTED = [make for make, weight in COMMANDS for _ in range(weight)]
 
@@ -225,6 +230,10 @@ class Entries:
                          data[:at] + byte + data[at + 1:], data[:at] + byte + data[at:], data[:at] + data[at + 1:])
 
     def command(self):
+        if not self.planned and self.chance(0.002):
+            self.planned = self.large_lease()
+        if self.planned:
+            return self.planned.pop(0)
         if self.sent and self.chance(0.04):  # a retry
             return self.pick(*self.sent)
         command = self.pick(*self.WEIGHTED)(self)
