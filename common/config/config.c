@@ -1,6 +1,5 @@
 #include "common/config/config.h"
 
-#include "common/buffer.h"
 #include "common/config/environment.h"
 #include "common/config/value.h"
 #include "common/datadir.h"
@@ -517,22 +516,6 @@ int config_load(struct config *config, const struct config_program *program, int
         return code;
     *ret_operands = reader.at;
     return 0;
-}
-
-void config_append_changes(const struct config *before, const struct config *after,
-                           enum config_scope scope, struct buffer *into)
-{
-    for (const struct config_key *key = config_keys; key->name; key++)
-        if (key->scope == scope && memcmp((const char *)before + key->offset,
-                                          (const char *)after + key->offset, key->bytes))
-            buffer_printf(into, "%s%s", into->length ? ", " : "", key->name);
-}
-
-void config_take_changes(struct config *config, const struct config *from, enum config_scope scope)
-{
-    for (const struct config_key *key = config_keys; key->name; key++)
-        if (key->scope == scope)
-            memcpy((char *)config + key->offset, (const char *)from + key->offset, key->bytes);
 }
 
 void config_exit(const struct config_program *program, const struct error *error)

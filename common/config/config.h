@@ -107,13 +107,6 @@ bool config_takes_next(const struct config_program *program, const char *argumen
  * clients. */
 enum config_scope { SCOPE_NODE, SCOPE_STORAGED, SCOPE_RAFTD, SCOPE_FRONTS, SCOPES_COUNT };
 
-/* Appends the names of the keys with this scope that differ. */
-struct buffer;
-void config_append_changes(const struct config *before, const struct config *after,
-                           enum config_scope scope, struct buffer *into);
-/* Copies the values of the keys with this scope. */
-void config_take_changes(struct config *config, const struct config *from, enum config_scope scope);
-
 /* Prints the error of a configuration and exits. */
 void config_exit(const struct config_program *program, const struct error *error)
     __attribute__((noreturn));

@@ -2,10 +2,9 @@
 
 #include "common/buffer.h"
 #include "common/datadir.h"
+#include "deploy/admin/admin_limits.h"
+#include "deploy/admin/kinds.h"
 #include "deploy/admin/table.h"
-#include "deploy/launch/kinds.h"
-#include "deploy/launch/launch_limits.h"
-#include "deploy/launch/request.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -119,25 +118,51 @@ static int client_show(const struct buffer *text)
     return exit_code;
 }
 
-int client_run(const struct config *config, int words_count, char **words)
+static int client_send(const struct config *config, const char *line)
 {
     struct error error = {""};
-    struct request request;
-    struct buffer line = {0}, reply = {0};
-    int exit_code;
-    for (int i = 0; i < words_count; i++)
-        buffer_printf(&line, "%s%s", i ? " " : "", words[i]);
-    buffer_append(&line, "", 1);
-    const char *text = (const char *)line.bytes;
-    if (is_json && strcmp(words[0], "status") != 0)
-        exit_code = fail(EXIT_CODE_USAGE, "--json: only the command status has this flag");
-    else if (request_parse(text, &request, &error))
-        exit_code = fail(EXIT_CODE_USAGE, error.text);
-    else if (client_ask(config->data_dir, text, &reply, &error))
-        exit_code = fail(EXIT_CODE_FAILURE, error.text);
-    else
-        exit_code = client_show(&reply);
-    buffer_free(&line);
+    struct buffer reply = {0};
+    if (is_json && strcmp(line, "status") != 0)
+        return fail(EXIT_CODE_USAGE, "--json: only the command status has this flag");
+    int exit_code = client_ask(config->data_dir, line, &reply, &error)
+                        ? fail(EXIT_CODE_FAILURE, error.text)
+                        : client_show(&reply);
     buffer_free(&reply);
     return exit_code;
+}
+
+int client_run(const struct config *config, int words_count, char **words)
+{
+    if (words_count == 1)
+        return client_send(config, words[0]);
+    fprintf(stderr, "conure-launch: %s: unexpected argument \"%.40s\"\n", words[0], words[1]);
+    return EXIT_CODE_USAGE;
+}
+
+int client_run_for_daemon(const struct config *config, int words_count, char **words)
+{
+    char line[LAUNCH_REQUEST_BYTES_MAX];
+    const char *names[KINDS_COUNT + 1] = {NULL};
+    if (words_count != 2) {
+        fprintf(stderr, "conure-launch: %s: name one daemon: " KINDS_NAMES "\n", words[0]);
+        return EXIT_CODE_USAGE;
+    }
+    for (unsigned i = 0; i < KINDS_COUNT; i++)
+        names[i] = kinds[i].name;
+    if (!kinds_find(words[1]))
+        return client_fail_unknown("daemon", words[1], names);
+    snprintf(line, sizeof(line), "%s %s", words[0], words[1]);
+    return client_send(config, line);
+}
+
+int client_fail_unknown(const char *what, const char *word, const char *const *allowed)
+{
+    const char *near = config_suggest(word, allowed);
+    fprintf(stderr, "conure-launch: unknown %s \"%.40s\": ", what, word);
+    if (near)
+        fprintf(stderr, "did you mean %s?", near);
+    for (unsigned i = 0; !near && allowed[i]; i++)
+        fprintf(stderr, "%s%s", !i ? "use " : allowed[i + 1] ? ", " : " or ", allowed[i]);
+    fputc('\n', stderr);
+    return EXIT_CODE_USAGE;
 }

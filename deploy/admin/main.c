@@ -1,43 +1,101 @@
-/* conure-admin carries out the commands of conure-launch, whose arguments it receives unchanged. */
+/* conure-admin receives the arguments of conure-launch unchanged. It carries out the command, or
+ * starts a node if there is none. */
+#include "common/buffer.h"
+#include "common/config/environment.h"
 #include "deploy/admin/client.h"
 #include "deploy/admin/doctor/doctor.h"
 #include "deploy/admin/from_etcd/from_etcd.h"
+#include "deploy/admin/kinds.h"
 #include "deploy/admin/new_key.h"
 #include "deploy/admin/ready.h"
 #include "deploy/admin/recover.h"
+#include "deploy/admin/refuse.h"
+#include "deploy/admin/reload.h"
 #include "deploy/admin/restore.h"
 #include "deploy/admin/self_test.h"
-#include "deploy/launch/command.h"
+#include "deploy/admin/start.h"
+#include "deploy/launch/plan.h"
 
 #include <string.h>
+
+static struct config_program launch_program = {
+    .name = "conure-launch",
+    .purpose =
+        "Starts the daemons of a ConureDB node and keeps them running. A command is sent to the "
+        "launcher in the\ndata directory; D is " KINDS_NAMES ". new-key creates a "
+        "cluster_key_file,\nnew-token an initial_token_file. ready exits with 0 if the node is "
+        "ready.\nself-test shows whether the sandboxes of the daemons work on this "
+        "machine. from-etcd converts etcd's settings.",
+    .has_late_flags = true, /* the operands are those of `commands` */
+};
 
 /* Returns the exit code. words[0] is the name of the command, if its program has operands. */
 typedef int command_fn(const struct config *config, int words_count, char **words);
 
 static const struct command {
     const char *name;
+    const char *usage; /* what follows the name; NULL: the command is not for users */
     command_fn *run;
     const struct config_program *program; /* its flags and --help; NULL: it reads them itself */
 } commands[] = {
-    {"doctor", doctor_run, &doctor_program},       {"from-etcd", from_etcd_run, NULL},
-    {"new-key", new_key_run, &launch_program},     {"recover", recover_run, &recover_program},
-    {"restore", restore_run, &restore_program},    {"self-test", self_test_run, &launch_program},
-    {"new-token", new_token_run, &launch_program}, {"ready", ready_run, &ready_program},
-    {NULL, client_run, &client_program}, /* all others are sent to the running launcher */
+    {"status", " [--json]", client_run, &client_program},
+    {"start", " D", client_run_for_daemon, &client_program},
+    {"stop", " D", client_run_for_daemon, &client_program},
+    {"restart", " D", client_run_for_daemon, &client_program},
+    {"reload", "", client_run, &client_program},
+    {"doctor", "", doctor_run, &doctor_program},
+    {"restore", " FILE", restore_run, &restore_program},
+    {"recover", "", recover_run, &recover_program},
+    {"from-etcd", " [FILE]", from_etcd_run, NULL},
+    {"ready", "", ready_run, &ready_program},
+    {"new-key", " [FILE]", new_key_run, &launch_program},
+    {"new-token", " [FILE]", new_token_run, &launch_program},
+    {"self-test", "", self_test_run, &launch_program},
+    {PLAN_RELOAD, NULL, reload_run, NULL},
+    {PLAN_RESTART, NULL, reload_note_restart, NULL},
+    {PLAN_REFUSE, NULL, refuse_run, NULL},
 };
+#define COMMANDS (sizeof(commands) / sizeof(*commands))
+
+/* Returns the index of the command, or argc if there is none. Flags may precede it. */
+static int find_word(int argc, char **argv)
+{
+    int at = 1;
+    while (at < argc && argv[at][0] == '-' && strcmp(argv[at], "--") != 0) {
+        bool takes_next = false;
+        for (size_t i = 0; i < COMMANDS; i++)
+            takes_next |= commands[i].program && config_takes_next(commands[i].program, argv[at]);
+        at += takes_next ? 2 : 1;
+    }
+    at += at < argc && !strcmp(argv[at], "--");
+    return at < argc ? at : argc;
+}
 
 int main(int argc, char **argv)
 {
     static struct config config;
-    /* Only restore has a flag of its own that takes a value. */
-    int word = command_find(&restore_program, argc, argv);
-    if (word == argc) {
-        (void)config_load_or_exit(&config, &launch_program, argc, argv);
-        config_exit(&launch_program, &(struct error){"conure-admin needs a command"});
+    static struct buffer usage;
+    const char *names[COMMANDS + 1] = {NULL};
+    const struct command *command = NULL;
+    int word = find_word(argc, argv);
+    for (size_t i = 0, listed = 0; i < COMMANDS; i++) {
+        if (word < argc && !strcmp(argv[word], commands[i].name))
+            command = &commands[i];
+        if (!commands[i].usage)
+            continue;
+        buffer_printf(&usage, "%s%s%s", listed ? " | " : "[", commands[i].name, commands[i].usage);
+        names[listed++] = commands[i].name;
     }
-    const struct command *command = commands;
-    while (command->name && strcmp(argv[word], command->name) != 0)
-        command++;
+    buffer_append(&usage, "]", sizeof("]"));
+    launch_program.operands = (const char *)usage.bytes;
+
+    if (!command || command->usage)
+        environment_warn(launch_program.name, stderr);
+    if (!command) {
+        const char *unknown = word < argc ? argv[word] : NULL;
+        (void)config_load_or_exit(&config, unknown ? &client_program : &launch_program, argc, argv);
+        return unknown ? client_fail_unknown("command", unknown, names) : start_run(&config, argv);
+    }
     if (!command->program && word > 1)
         config_exit(&launch_program, &(struct error){"the flags of this command must follow it"});
     if (!command->program)

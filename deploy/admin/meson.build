@@ -1,12 +1,18 @@
 admin_lib = static_library('admin',
   'client.c',
   'founder.c',
+  'kinds.c',
+  'listener.c',
   'new_key.c',
   'offline.c',
   'ready.c',
   'recover.c',
+  'refuse.c',
+  'reload.c',
   'restore.c',
   'self_test.c',
+  'staging.c',
+  'start.c',
   'table.c',
   'doctor/client.c',
   'doctor/cluster.c',
@@ -20,5 +26,5 @@ admin_lib = static_library('admin',
   'from_etcd/from_etcd.c',
   'from_etcd/reasons.c',
   'from_etcd/settings.c',
-  dependencies: [launch_dep, front_dep, tls_dep, curl], implicit_include_directories: false)
-admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, tls_dep, curl])
+  dependencies: [launch_dep, front_dep, tls_dep, cjson, curl], implicit_include_directories: false)
+admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, tls_dep, cjson, curl])

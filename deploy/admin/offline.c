@@ -1,7 +1,8 @@
 #include "deploy/admin/offline.h"
 
 #include "common/config/environment.h"
-#include "deploy/launch/kinds.h"
+#include "deploy/admin/kinds.h"
+#include "deploy/launch/child.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -64,7 +65,7 @@ int offline_run(const struct offline_task *task, char ret_output[OFFLINE_OUTPUT_
     char directory[PATH_MAX], path[PATH_MAX + 32];
     struct error error = {""};
     int fds[2], status = 0;
-    int code = kinds_find_programs(directory, NULL, &error);
+    int code = child_find_programs(directory, &error);
     if (code)
         return offline_fail(code, &error);
     snprintf(path, sizeof(path), "%s/%s", directory, kinds[task->kind].program);

@@ -3,11 +3,11 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/moment.h"
+#include "deploy/admin/admin_limits.h"
 #include "deploy/admin/founder.h"
+#include "deploy/admin/kinds.h"
 #include "deploy/admin/offline.h"
-#include "deploy/launch/kinds.h"
-#include "deploy/launch/launch_limits.h"
-#include "deploy/launch/staging.h"
+#include "deploy/admin/staging.h"
 #include "proto/contracts/revisions.h"
 
 #include <errno.h>

@@ -1,8 +1,9 @@
-/* The launcher has only one thread, so the child process may call any function between fork and
+/* The supervisor has only one thread, so the child process may call any function between fork and
  * exec. If exec fails, the child sends the errno through a pipe. If it succeeds, the pipe closes
  * without data. */
 #include "deploy/launch/child.h"
 
+#include "common/buffer.h"
 #include "common/datadir.h"
 #include "common/process/daemon.h"
 #include "common/process/inherit.h"
@@ -11,138 +12,140 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/close_range.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define CHILD_LISTEN_FD 3 /* required by sd_listen_fds(3) */
-#define CHILD_SHARED_FD 4
-#define CHILD_REPORT_FD_MIN CHILD_OWN_FD_MIN
+#define SHARED_FD (INHERIT_LISTEN_FD + 1)
 
-static int child_environment(const struct child_plan *plan)
+static int set_number(const char *variable, long number)
 {
-    char pid[16], watchdog_us[16], restarts[16], number[16];
-    snprintf(pid, sizeof(pid), "%ld", (long)getpid());
-    snprintf(watchdog_us, sizeof(watchdog_us), "%u", LAUNCH_WATCHDOG_MS * 1000u);
-    snprintf(restarts, sizeof(restarts), "%u", plan->restarts);
-    snprintf(number, sizeof(number), "%u", plan->number);
-    if (unsetenv("LISTEN_FDNAMES") || unsetenv("LISTEN_FDS") || unsetenv("LISTEN_PID") ||
-        unsetenv("WATCHDOG_PID") || setenv("WATCHDOG_USEC", watchdog_us, 1) ||
-        setenv("NOTIFY_SOCKET", DATADIR_NOTIFY_PATH, 1) ||
-        setenv(DAEMON_RESTARTS_VARIABLE, restarts, 1) || setenv(DAEMON_NUMBER_VARIABLE, number, 1))
-        return -errno;
-    if (plan->listen_fd >= 0 && (setenv("LISTEN_FDS", "1", 1) || setenv("LISTEN_PID", pid, 1)))
-        return -errno;
-    snprintf(number, sizeof(number), "%d", CHILD_SHARED_FD);
-    if (plan->shared_fd >= 0 && setenv(INHERIT_SHARED_VARIABLE, number, 1))
-        return -errno;
-    return 0;
+    char text[24];
+    snprintf(text, sizeof(text), "%ld", number);
+    return setenv(variable, text, 1);
 }
 
-/* Sets up the descriptors 0, 1, 2 and possibly 3 and 4. All others are closed by exec, including those
- * that the launcher itself inherited. */
-static int child_descriptors(const struct child_plan *plan)
+/* The descriptor `to` becomes a copy of `fd` that survives exec. */
+static int pass_fd(int fd, int to)
 {
-    int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    if (null_fd < 0 || dup2(null_fd, STDIN_FILENO) < 0 ||
-        dup2(plan->output_fd, STDOUT_FILENO) < 0 || dup2(plan->output_fd, STDERR_FILENO) < 0)
-        return -errno;
-    unsigned rest = STDERR_FILENO + 1;
-    if (plan->listen_fd >= 0) {
-        if (plan->listen_fd != CHILD_LISTEN_FD && dup2(plan->listen_fd, CHILD_LISTEN_FD) < 0)
-            return -errno;
-        if (fcntl(CHILD_LISTEN_FD, F_SETFD, 0) < 0)
-            return -errno;
-        rest = CHILD_LISTEN_FD + 1;
-    }
-    if (plan->shared_fd >= 0) {
-        if (dup2(plan->shared_fd, CHILD_SHARED_FD) < 0)
-            return -errno;
-        rest = CHILD_SHARED_FD + 1;
-    }
-    /* Fails on old kernels, but the launcher has opened its own descriptors with close-on-exec. */
-    (void)syscall(__NR_close_range, rest, ~0u, CLOSE_RANGE_CLOEXEC);
-    return 0;
+    return dup2(fd, to) < 0 ? -1 : fcntl(to, F_SETFD, 0);
 }
 
-static int child_signals(pid_t parent)
+/* Runs in the child. Returns only if it fails, with errno set. */
+static void become(const struct child_plan *plan, const char *path, pid_t parent)
 {
     sigset_t none;
     sigemptyset(&none);
-    if (setpgid(0, 0) < 0 || prctl(PR_SET_PDEATHSIG, SIGTERM) < 0)
-        return -errno;
-    if (getppid() != parent)
-        return -ESRCH; /* the launcher died before the call of prctl */
-    if (signal(SIGPIPE, SIG_DFL) == SIG_ERR || sigprocmask(SIG_SETMASK, &none, NULL) < 0)
-        return -errno;
-    return 0;
-}
+    errno = ESRCH; /* if the supervisor has died before the call of prctl */
+    if (setpgid(0, 0) || prctl(PR_SET_PDEATHSIG, SIGTERM) || getppid() != parent ||
+        signal(SIGPIPE, SIG_DFL) == SIG_ERR || sigprocmask(SIG_SETMASK, &none, NULL) ||
+        fchdir(plan->directory_fd))
+        return;
 
-static int child_become(const struct child_plan *plan, pid_t parent)
-{
-    int code = child_signals(parent);
-    if (!code && fchdir(plan->directory_fd) < 0)
-        code = -errno;
-    if (!code)
-        code = child_environment(plan);
-    if (!code)
-        code = child_descriptors(plan);
-    if (code)
-        return code;
-    execv(plan->path, plan->argv);
-    return -errno;
-}
+    /* conure-admin has removed the LISTEN_ variables of systemd. */
+    if (unsetenv("WATCHDOG_PID") || set_number("WATCHDOG_USEC", LAUNCH_WATCHDOG_MS * 1000L) ||
+        setenv("NOTIFY_SOCKET", DATADIR_NOTIFY_PATH, 1) ||
+        set_number(DAEMON_RESTARTS_VARIABLE, plan->restarts) ||
+        set_number(DAEMON_NUMBER_VARIABLE, plan->number))
+        return;
 
-/* Creates a pipe whose ends close on exec. The written end must not be one of the descriptors 0 to
- * 3. */
-static int report_open(int fds[2])
-{
-    if (pipe2(fds, O_CLOEXEC) < 0)
-        return -errno;
-    int moved = fcntl(fds[1], F_DUPFD_CLOEXEC, CHILD_REPORT_FD_MIN);
-    int code = moved < 0 ? -errno : 0;
-    (void)close(fds[1]);
-    if (code)
-        (void)close(fds[0]);
-    fds[1] = moved;
-    return code;
-}
+    /* For the descriptors that the supervisor has inherited. Fails on old kernels, but its own are
+     * close-on-exec anyway. */
+    (void)syscall(__NR_close_range, STDERR_FILENO + 1, ~0u, CLOSE_RANGE_CLOEXEC);
+    int shared_fd = fcntl(plan->shared_fd, F_DUPFD_CLOEXEC, SHARED_FD + 1); /* it may be 3 */
+    if (pass_fd(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO) ||
+        pass_fd(plan->output_fd, STDOUT_FILENO) || pass_fd(plan->error_fd, STDERR_FILENO))
+        return;
+    if (plan->listen_fd >= 0 && (pass_fd(plan->listen_fd, INHERIT_LISTEN_FD) ||
+                                 set_number("LISTEN_FDS", 1) || set_number("LISTEN_PID", getpid())))
+        return;
+    if (plan->shared_fd >= 0 &&
+        (pass_fd(shared_fd, SHARED_FD) || set_number(INHERIT_SHARED_VARIABLE, SHARED_FD)))
+        return;
 
-/* Returns 0 when the program runs, or the errno of the child. */
-static int report_read(int fd)
-{
-    int code = 0;
-    ssize_t length;
-    do {
-        length = read(fd, &code, sizeof(code));
-    } while (length < 0 && errno == EINTR);
-    return length == (ssize_t)sizeof(code) ? code : 0;
+    struct buffer argv = {0};
+    const char *program = strrchr(path, '/') + 1;
+    buffer_append(&argv, &program, sizeof(program));
+    for (unsigned i = 0; i < CHILD_WORDS_MAX && plan->words[i]; i++)
+        buffer_append(&argv, &plan->words[i], sizeof(char *));
+    for (unsigned i = 0; i == 0 || plan->flags[i - 1]; i++) /* with the final NULL */
+        buffer_append(&argv, &plan->flags[i], sizeof(char *));
+    execv(path, (void *)argv.bytes);
 }
 
 int child_spawn(const struct child_plan *plan, pid_t *ret_pid, struct error *error)
 {
+    char path[PATH_MAX + 32];
     int report[2];
-    int code = report_open(report);
-    if (code)
-        return error_set_errno(error, code, "cannot start %s", plan->path);
-    pid_t parent = getpid();
-    pid_t pid = fork();
+    snprintf(path, sizeof(path), "%s/conure-%s", plan->programs, plan->name);
+    if (pipe2(report, O_CLOEXEC) < 0)
+        return error_set_errno(error, -errno, "cannot start %s", path);
+    pid_t parent = getpid(), pid = fork();
+    int code = pid < 0 ? -errno : 0;
     if (pid == 0) {
-        code = child_become(plan, parent);
-        ssize_t written = write(report[1], &code, sizeof(code));
-        _exit(written == (ssize_t)sizeof(code) ? 127 : 126);
+        int fd = fcntl(report[1], F_DUPFD_CLOEXEC, SHARED_FD + 1); /* lower ones are replaced */
+        become(plan, path, parent);
+        code = -errno;
+        _exit(write(fd, &code, sizeof(code)) < 0 ? 126 : 127);
     }
-    code = pid < 0 ? -errno : 0;
     (void)close(report[1]);
-    if (!code && (code = report_read(report[0])))
+    if (pid > 0 && TEMP_FAILURE_RETRY(read(report[0], &code, sizeof(code))) > 0)
         (void)waitpid(pid, NULL, 0);
     (void)close(report[0]);
     if (code)
-        return error_set_errno(error, code, "cannot start %s", plan->path);
+        return error_set_errno(error, code, "cannot start %s", path);
     *ret_pid = pid;
     return 0;
+}
+
+int child_run(struct child_plan plan, char *output, size_t output_bytes, struct error *error)
+{
+    int fds[2];
+    pid_t pid = 0;
+    size_t length = 0;
+    if (pipe2(fds, O_CLOEXEC) < 0)
+        return error_set_errno(error, -errno, "cannot create a pipe");
+    plan.output_fd = fds[1];
+    int code = child_spawn(&plan, &pid, error);
+    (void)close(fds[1]);
+    for (ssize_t count = 1; !code && count > 0; length += count > 0 ? (size_t)count : 0) {
+        struct pollfd readable = {.fd = fds[0], .events = POLLIN};
+        if (poll(&readable, 1, LAUNCH_ADMIN_MS_MAX) != 1)
+            code = error_set(error, -ETIMEDOUT, "conure-%s does not respond", plan.name);
+        count = code ? 0 : read(fds[0], output + length, output_bytes - 1 - length);
+    }
+    output[length] = '\0';
+    (void)close(fds[0]);
+    if (pid && !kill(pid, SIGKILL) && !code) /* one that hangs is reaped by the loop */
+        (void)waitpid(pid, NULL, 0);
+    return code;
+}
+
+int child_find_programs(char ret_directory[PATH_MAX], struct error *error)
+{
+    ssize_t length = readlink("/proc/self/exe", ret_directory, PATH_MAX - 1);
+    if (length < 0)
+        return error_set_errno(error, -errno, "cannot read /proc/self/exe");
+    ret_directory[length] = '\0';
+    *strrchr(ret_directory, '/') = '\0';
+    return 0;
+}
+
+int child_become_admin(char **argv)
+{
+    char directory[PATH_MAX], path[PATH_MAX + 32];
+    struct error error = {""};
+    if (!child_find_programs(directory, &error)) {
+        snprintf(path, sizeof(path), "%s/conure-admin", directory);
+        execv(path, argv);
+        (void)error_set_errno(&error, -errno, "cannot run %s", path);
+    }
+    fprintf(stderr, "conure-launch: %s\n", error.text);
+    return EXIT_CODE_USAGE;
 }

@@ -1,161 +1,307 @@
-/* After the command has been read, the connection is only watched for its end. If the caller
- * disconnects, the command continues. */
+/* start, stop and restart get their response when the daemon has reached the requested state or
+ * cannot reach it soon. If a daemon exits while it is starting, the command fails, although the
+ * supervisor will try again. If the caller disconnects, the command continues. */
 #include "deploy/launch/control.h"
 
 #include "common/datadir.h"
+#include "common/logger.h"
+#include "common/text.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
-static void call_end(struct control_call *call)
+/* ---- responses ---- */
+
+static void call_end(void *context)
 {
-    loop_timer_cancel(call->control->loop, &call->timer);
-    loop_unwatch(call->control->loop, call->source);
+    struct control_call *call = context;
+    loop_timer_cancel(call->control->node->loop, &call->timer);
+    loop_unwatch(call->control->node->loop, call->source);
     (void)close(call->fd);
-    call->fd = -1;
+    *call = (struct control_call){.control = NULL};
 }
 
-static void call_on_no_request(void *context)
+static void call_send(struct control_call *call, struct buffer *text)
 {
-    call_end(context);
-}
-
-static void call_on_late(void *context)
-{
-    struct control_call *call = context;
-    call->control->handlers.on_late(call->control->handlers.context, call);
-}
-
-static void call_on_line(struct control_call *call, size_t length)
-{
-    struct control *control = call->control;
-    call->line[length] = '\0';
-    call->asked = true;
-    loop_timer_set(control->loop, &call->timer, loop_now_ms(control->loop) + LAUNCH_COMMAND_MS_MAX,
-                   call_on_late, call);
-    if (loop_watch_change(control->loop, call->source, 0)) /* reports only EPOLLHUP and EPOLLERR */
-        call_end(call);
-    else
-        control->handlers.on_request(control->handlers.context, call, call->line);
-}
-
-static void call_read(struct control_call *call)
-{
-    size_t space = sizeof(call->line) - call->length;
-    ssize_t length = recv(call->fd, call->line + call->length, space, MSG_DONTWAIT);
-    if (length < 0 && (errno == EINTR || errno == EAGAIN))
-        return;
-    if (length <= 0) {
-        call_end(call);
-        return;
-    }
-    call->length += (size_t)length;
-    char *newline = memchr(call->line, '\n', call->length);
-    if (newline)
-        call_on_line(call, (size_t)(newline - call->line));
-    else if (call->length == sizeof(call->line))
-        control_answer(call, "{\"ok\":false,\"message\":\"line too long\"}");
-}
-
-static void call_on_ready(void *context, uint32_t epoll_events)
-{
-    struct control_call *call = context;
-    if (!call->asked && (epoll_events & EPOLLIN))
-        call_read(call);
-    else if (epoll_events & (EPOLLHUP | EPOLLERR))
-        call_end(call);
-}
-
-void control_answer(struct control_call *call, const char *text)
-{
-    size_t length = strlen(text);
-    struct iovec parts[] = {{.iov_base = (char *)(uintptr_t)text, .iov_len = length},
-                            {.iov_base = (char[]){'\n'}, .iov_len = 1}};
-    struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
-    assert(length <= LAUNCH_REPLY_BYTES_MAX); /* so it fits into the empty buffer of the socket */
-    (void)sendmsg(call->fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+    assert(text->length <= LAUNCH_REPLY_BYTES_MAX); /* so it fits into the socket's empty buffer */
+    (void)send(call->fd, text->bytes, text->length, MSG_DONTWAIT | MSG_NOSIGNAL);
+    buffer_free(text);
     call_end(call);
 }
 
-/* ---- the listening socket ---- */
-
-static struct control_call *control_find_slot(struct control *control)
+static void respond(struct control_call *call, bool ok, const char *message)
 {
-    for (unsigned i = 0; i < LAUNCH_CONTROL_CONNECTIONS_MAX; i++)
-        if (control->calls[i].fd < 0)
-            return &control->calls[i];
-    return NULL;
+    struct buffer text = {0};
+    buffer_printf(&text, "{\"ok\":%s,\"message\":", ok ? "true" : "false");
+    json_append_string(&text, message, strlen(message));
+    buffer_printf(&text, "}\n");
+    call_send(call, &text);
 }
 
-static void control_on_connection(void *context, uint32_t epoll_events)
+/* A call fails if one of its daemons fails, and otherwise waits for the last one. */
+static void respond_if_finished(struct control_call *call, bool is_late)
+{
+    const struct node *node = call->control->node;
+    const struct service *about = NULL; /* that daemon, or the first if all are at the goal */
+    bool is_pending = false;
+    for (unsigned i = 0; i < node->services_count; i++) {
+        const struct service *service = &node->services[i];
+        enum state state = service->state;
+        if (!(call->awaited >> (service->kind - node->plan->kinds) & 1) ||
+            (about && state == call->goal))
+            continue;
+        about = service;
+        is_pending =
+            state == STATE_STOPPING ||
+            (call->goal == STATE_READY && (state == STATE_STARTING || state == STATE_RESTARTING));
+        if (state != call->goal && !is_pending)
+            break;
+    }
+    if (!about || (is_pending && !is_late))
+        return;
+
+    bool ok = about->state == call->goal, will_retry = about->state == STATE_BACKOFF;
+    bool must_catch_up = ok && call->goal == STATE_READY && !kind_is_front(about->kind);
+    if (must_catch_up && node_is_catching_up(node)) {
+        if (is_late)
+            respond(call, false, "the node is still catching up: /readyz shows its progress");
+        return;
+    }
+    const char *why = ok ? "" : about->last_exit;
+    if (!ok || !call->note[0])
+        snprintf(call->note, sizeof(call->note), "%s is %s%s%s%s%s", about->name,
+                 will_retry || about->state == STATE_FAILED ? "not running"
+                                                            : state_name(about->state),
+                 why[0] ? ": " : "", why, will_retry ? "; it will be started again" : "",
+                 must_catch_up && node_is_behind(node)
+                     ? ", but the node cannot catch up now: /readyz has the reason"
+                     : "");
+    respond(call, ok, call->note);
+}
+
+static void on_turn_end(void *context)
 {
     struct control *control = context;
+    for (unsigned i = 0; i < LAUNCH_CONTROL_CONNECTIONS_MAX; i++)
+        if (control->calls[i].awaited)
+            respond_if_finished(&control->calls[i], false);
+}
+
+static void on_late(void *context)
+{
+    respond_if_finished(context, true);
+}
+
+/* ---- status ---- */
+
+static void append_process(struct buffer *into, const char *state, pid_t pid, uint64_t uptime_ms)
+{
+    char path[40], bytes[24] = "null";
+    unsigned long long pages;
+    snprintf(path, sizeof(path), "/proc/%ld/statm", (long)pid);
+    FILE *file = pid ? fopen(path, "re") : NULL;
+    if (file && fscanf(file, "%*u %llu", &pages) == 1)
+        snprintf(bytes, sizeof(bytes), "%llu", pages * (unsigned)getpagesize());
+    if (file)
+        (void)fclose(file);
+    if (pid)
+        buffer_printf(into, "\"state\":\"%s\",\"pid\":%ld,\"uptime_ms\":%llu,\"rss_bytes\":%s",
+                      state, (long)pid, (unsigned long long)uptime_ms, bytes);
+    else
+        buffer_printf(into, "\"state\":\"%s\",\"pid\":null,\"uptime_ms\":null,\"rss_bytes\":null",
+                      state);
+}
+
+static void send_status(const struct node *node, struct control_call *call)
+{
+    struct buffer text = {0};
+    uint64_t now_ms = loop_now_ms(node->loop);
+    const char *state = node->is_announced ? "ready" : "starting";
+    buffer_printf(&text, "{%s,\"launch\":{", node->plan->status_fields);
+    append_process(&text, node->phase == NODE_STOPPING ? "stopping" : state, getpid(),
+                   now_ms - node->begun_ms);
+    buffer_printf(&text, "},\"daemons\":[");
+    for (unsigned i = 0; i < node->services_count; i++) {
+        const struct service *service = &node->services[i];
+        uint64_t due_ms = service->timer.due_ms;
+        buffer_printf(&text, "%s{\"name\":\"%s\",", i ? "," : "", service->name);
+        append_process(&text, state_name(service->state), service->pid,
+                       now_ms - service->started_ms);
+        buffer_printf(&text, ",\"restarts\":%u", service->plan.restarts);
+        if (service->last_exit[0])
+            buffer_printf(&text, ",\"last_exit\":\"%s\"", service->last_exit);
+        if (service->state == STATE_BACKOFF)
+            buffer_printf(&text, ",\"retry_in_ms\":%llu",
+                          (unsigned long long)(due_ms > now_ms ? due_ms - now_ms : 0));
+        buffer_printf(&text, "}");
+    }
+    buffer_printf(&text, "]}\n");
+    call_send(call, &text);
+}
+
+/* ---- commands ---- */
+
+static void send_event(struct node *node, unsigned kinds, enum event event)
+{
+    for (unsigned i = 0; i < node->services_count; i++)
+        if (kinds >> (node->services[i].kind - node->plan->kinds) & 1)
+            service_event(&node->services[i], event);
+}
+
+/* Lets conure-admin compare the configuration (plan.h). Returns whether that has succeeded, and the
+ * bits of the kinds that must be restarted. */
+static bool reload(struct node *node, unsigned *ret_kinds, char note[LAUNCH_NOTE_BYTES])
+{
+    char output[LAUNCH_NOTE_BYTES], result[16] = "";
+    struct error error = {"conure-admin has failed or belongs to an earlier release"};
+    struct child_plan plan = node->admin;
+    int message_at = 0;
+    plan.words[0] = PLAN_RELOAD;
+    if (!child_run(plan, output, sizeof(output), &error))
+        (void)sscanf(output, "%15s %n", result, &message_at);
+    if (message_at)
+        snprintf(note, LAUNCH_NOTE_BYTES, "%s", output + message_at);
+    else
+        snprintf(note, LAUNCH_NOTE_BYTES, "nothing was changed: %s", error.text);
+    *ret_kinds = 0;
+    for (unsigned i = 0; i < PLAN_KINDS && !strcmp(result, "restart"); i++)
+        *ret_kinds |= kind_is_front(&node->plan->kinds[i]) ? 1u << i : 0;
+    return *ret_kinds || !strcmp(result, "done");
+}
+
+static void on_hangup(void *context, int signal_number)
+{
+    struct node *node = context;
+    char note[LAUNCH_NOTE_BYTES], quoted[1024];
+    unsigned kinds;
+    (void)signal_number;
+    if (node->phase != NODE_RUNNING)
+        return;
+    bool ok = reload(node, &kinds, note);
+    logger_event(ok ? LOGGER_INFO : LOGGER_ERROR, "reload", "result=%s",
+                 logger_quoted(quoted, sizeof(quoted), note));
+    send_event(node, kinds, EVENT_RESTART);
+}
+
+static void call_reload(struct node *node, struct control_call *call)
+{
+    bool ok = reload(node, &call->awaited, call->note);
+    call->goal = STATE_READY;
+    send_event(node, call->awaited, EVENT_RESTART);
+    if (!call->awaited)
+        respond(call, ok, call->note);
+}
+
+static void call_change(struct node *node, struct control_call *call, const char *verb,
+                        enum event event, const struct service_kind *kind)
+{
+    if (event != EVENT_STOP) { /* if this fails, `reload` only names the settings again */
+        char output[16];
+        struct child_plan plan = node->admin;
+        plan.words[0] = PLAN_RESTART, plan.words[1] = kind->name;
+        (void)child_run(plan, output, sizeof(output), NULL);
+    }
+    logger_info("command", "command=%s child=%s", verb, kind->name);
+    call->awaited = 1u << (kind - node->plan->kinds);
+    call->goal = event == EVENT_STOP ? STATE_STOPPED : STATE_READY;
+    send_event(node, call->awaited, event);
+}
+
+static void call_execute(struct node *node, struct control_call *call)
+{
+    static const char *const verbs[] = {
+        [EVENT_START] = "start", [EVENT_STOP] = "stop", [EVENT_RESTART] = "restart"};
+    char verb[16] = "", name[32] = "", extra;
+    int words = sscanf(call->line, "%15s %31s %c", verb, name, &extra);
+    const char *short_name = name + (strncmp(name, "conure-", 7) ? 0 : 7);
+    const struct service_kind *kind = NULL;
+    enum event event = EVENT_COUNT;
+    for (unsigned i = 0; i < PLAN_KINDS; i++)
+        kind = strcmp(short_name, node->plan->kinds[i].name) ? kind : &node->plan->kinds[i];
+    for (unsigned i = 0; i < sizeof(verbs) / sizeof(*verbs); i++)
+        event = strcmp(verb, verbs[i]) ? event : (enum event)i;
+    bool is_reload = words == 1 && !strcmp(verb, "reload");
+
+    /* The daemons run as the same user, so they can open the socket. An attacker who controls one of
+     * them must not be able to stop the others. */
+    struct ucred peer;
+    if (getsockopt(call->fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)}) < 0 ||
+        node_service_of(node, peer.pid))
+        respond(call, false, "daemons may not send commands");
+    else if (words == 1 && !strcmp(verb, "status"))
+        send_status(node, call);
+    else if (!is_reload && (words != 2 || !kind || event == EVENT_COUNT))
+        respond(call, false, "unknown command");
+    else if (node->phase == NODE_STOPPING)
+        respond(call, false, "the node is stopping");
+    else if (is_reload)
+        call_reload(node, call);
+    else if (!kind->count)
+        respond(call, false, kind->absence);
+    else
+        call_change(node, call, verb, event, kind);
+}
+
+/* ---- connections ---- */
+
+static void on_readable(void *context, uint32_t epoll_events)
+{
+    struct control_call *call = context;
+    struct node *node = call->control->node;
+    (void)epoll_events;
+    /* After the command, the only event is the end of the connection. */
+    ssize_t count = call->awaited ? 0
+                                  : recv(call->fd, call->line + call->length,
+                                         sizeof(call->line) - call->length, MSG_DONTWAIT);
+    if (count < 0 && (errno == EINTR || errno == EAGAIN))
+        return;
+    call->length += count > 0 ? (size_t)count : 0;
+    char *newline = memchr(call->line, '\n', call->length);
+    if (count <= 0 || (newline && loop_watch_change(node->loop, call->source, 0))) {
+        call_end(call);
+    } else if (newline) {
+        *newline = '\0';
+        loop_timer_set(node->loop, &call->timer, loop_now_ms(node->loop) + LAUNCH_COMMAND_MS_MAX,
+                       on_late, call);
+        call_execute(node, call);
+    } else if (call->length == sizeof(call->line)) {
+        respond(call, false, "line too long");
+    }
+}
+
+static void on_connection(void *context, uint32_t epoll_events)
+{
+    struct control *control = context;
+    struct loop *loop = control->node->loop;
+    struct control_call *call = control->calls, *end = call + LAUNCH_CONTROL_CONNECTIONS_MAX;
     (void)epoll_events;
     int fd = accept4(control->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0)
         return;
-    struct control_call *call = control_find_slot(control);
-    if (!call) {
+    while (call < end && call->control)
+        call++;
+    if (call == end || loop_watch(loop, fd, EPOLLIN, on_readable, call, &call->source)) {
         (void)close(fd);
         return;
     }
-    *call = (struct control_call){.control = control, .fd = fd};
-    if (loop_watch(control->loop, fd, EPOLLIN, call_on_ready, call, &call->source)) {
-        (void)close(fd);
-        call->fd = -1;
-        return;
-    }
-    loop_timer_set(control->loop, &call->timer, loop_now_ms(control->loop) + LAUNCH_REQUEST_MS_MAX,
-                   call_on_no_request, call);
+    call->control = control;
+    call->fd = fd;
+    loop_timer_set(loop, &call->timer, loop_now_ms(loop) + LAUNCH_REQUEST_MS_MAX, call_end, call);
 }
 
-static int control_listen(int fd)
+int control_open(struct control *control, struct node *node, struct error *error)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = DATADIR_CONTROL_PATH};
-    if (unlink(DATADIR_CONTROL_PATH) < 0 && errno != ENOENT)
-        return -errno;
-    if (bind(fd, (const struct sockaddr *)&address, sizeof(address)) < 0 ||
-        listen(fd, LAUNCH_CONTROL_CONNECTIONS_MAX) < 0)
-        return -errno;
-    return 0;
-}
-
-int control_open(struct control *control, struct loop *loop, struct control_handlers handlers,
-                 struct error *error)
-{
-    *control = (struct control){.loop = loop, .handlers = handlers};
-    for (unsigned i = 0; i < LAUNCH_CONTROL_CONNECTIONS_MAX; i++)
-        control->calls[i].fd = -1;
-    control->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    int code = control->fd < 0 ? -errno : control_listen(control->fd);
-    if (!code)
-        code = loop_watch(loop, control->fd, EPOLLIN, control_on_connection, control,
-                          &control->source);
-    if (!code)
-        return 0;
-    if (control->fd >= 0)
-        (void)close(control->fd);
-    return error_set_errno(error, code, "cannot listen on " DATADIR_CONTROL_PATH);
-}
-
-void control_each(struct control *control, control_call_fn *fn, void *context)
-{
-    for (unsigned i = 0; i < LAUNCH_CONTROL_CONNECTIONS_MAX; i++)
-        if (control->calls[i].fd >= 0 && control->calls[i].asked)
-            fn(context, &control->calls[i]);
-}
-
-void control_close(struct control *control)
-{
-    for (unsigned i = 0; i < LAUNCH_CONTROL_CONNECTIONS_MAX; i++)
-        if (control->calls[i].fd >= 0)
-            call_end(&control->calls[i]);
-    loop_unwatch(control->loop, control->source);
-    (void)close(control->fd);
-    (void)unlink(DATADIR_CONTROL_PATH);
+    *control = (struct control){.node = node};
+    int code = loop_signal(node->loop, SIGHUP, on_hangup, node);
+    if (code)
+        return error_set_errno(error, code, "cannot set up the event loop");
+    loop_at_turn_end(node->loop, on_turn_end, control); /* after that of the node */
+    return node_listen(node, DATADIR_CONTROL_PATH, SOCK_STREAM, on_connection, control,
+                       &control->fd, error);
 }

@@ -1,4 +1,4 @@
-/* The limits of the launcher, each with its reason and what happens when it is reached. */
+/* The limits of the supervisor, each with its reason and what happens when it is reached. */
 #pragma once
 
 /* The delay before a daemon that has exited is started again. It doubles from MIN to MAX, less up
@@ -19,20 +19,12 @@
  * daemons are ready, so that clients get an answer. Shorter starts are not noticed by them. */
 #define LAUNCH_ANSWER_MS 3000u
 
-/* A node that cannot catch up for this long is reported as ready anyway (readiness.h). This is enough
+/* A node that cannot catch up for this long is reported as ready anyway (node.h). This is enough
  * to connect to the other members, and for an election with the default timeout. */
 #define LAUNCH_BLOCKED_MS 3000u
 /* A command that has started raftd or storaged waits at least so long, until httpd and etcdd have
  * connected to it: twice LIMIT_RECONNECT_MS_MAX. */
 #define LAUNCH_RECONNECT_MS 200u
-
-/* The time between SIGTERM and SIGKILL. storaged gets more, because it writes a checkpoint. */
-#define LAUNCH_STOP_MS 10000u
-#define LAUNCH_STOP_STORAGED_MS 60000u
-/* If a daemon is not ready after this time, a warning is logged. It is not stopped, because
- * replaying a long log takes time. */
-#define LAUNCH_SLOW_MS 60000u
-#define LAUNCH_SLOW_STORAGED_MS 300000u
 
 /* A daemon that is ready but has not sent WATCHDOG=1 for this time is killed and started again.
  * Clients may have to wait for this, so the time is short. Daemons send the message every 2.5
@@ -54,35 +46,20 @@
 /* A command, which consists of two words. Longer ones are refused. */
 #define LAUNCH_REQUEST_BYTES_MAX 128u
 /* A connection that has not sent a command by then is closed. */
+#define LAUNCH_REQUEST_MS_MAX 5000u
 /* What reload has found. Longer texts are truncated. */
 #define LAUNCH_NOTE_BYTES 600u
-#define LAUNCH_REQUEST_MS_MAX 5000u
+/* The supervisor waits so long for conure-admin to read the configuration, which normally takes
+ * milliseconds, and then kills it. This is at most one period of the watchdog. */
+#define LAUNCH_ADMIN_MS_MAX 5000
 /* A command fails if the daemon has not reached the requested state by then. This is enough for a
  * slow stop and a slow start. */
 #define LAUNCH_COMMAND_MS_MAX 420000u
-/* How long the client waits for the answer. */
-#define LAUNCH_ANSWER_MS_MAX (LAUNCH_COMMAND_MS_MAX + 5000u)
 /* An answer. The status of three daemons has less than 2 KiB. */
 #define LAUNCH_REPLY_BYTES_MAX 16384u
 
-/* Clients that the launcher refuses at the same time, because httpd cannot run. A further one takes the
- * place of the oldest, which has probably been answered. */
-#define LAUNCH_REFUSALS_MAX 32u
-/* A client that has not sent a request or read the answer by then is disconnected. */
-#define LAUNCH_REFUSAL_MS_MAX 5000u
-/* The answer, of which less than half is the reason. */
-#define LAUNCH_REFUSAL_BYTES_MAX 1024u
-
-/* A message of a daemon (notify.h). The rest of a longer one is ignored. */
+/* A message of a daemon. The rest of a longer one is ignored. */
 #define LAUNCH_NOTIFY_BYTES_MAX 4096u
 /* Messages that are read in one turn of the loop: as many as can wait in the socket
  * (net.unix.max_dgram_qlen is 10, or 512 with systemd). */
 #define LAUNCH_NOTIFY_PER_TURN 512u
-
-/* How long the launcher waits for another one that is leaving the data directory. */
-#define LAUNCH_LOCK_WAIT_MS 1000u
-/* How long the launcher waits for a port after its previous owner has released its lock. */
-#define LAUNCH_BIND_RETRY_MS 200u
-
-_Static_assert(LAUNCH_COMMAND_MS_MAX > LAUNCH_STOP_STORAGED_MS + LAUNCH_SLOW_STORAGED_MS,
-               "a restart must not time out while it makes progress");

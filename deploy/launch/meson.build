@@ -1,23 +1,8 @@
 launch_lib = static_library('launch',
-  'backoff.c',
   'child.c',
-  'command.c',
   'control.c',
-  'dispatch.c',
-  'journal.c',
-  'kinds.c',
-  'line.c',
-  'listener.c',
   'node.c',
-  'notify.c',
-  'output.c',
-  'readiness.c',
-  'refusals.c',
-  'reload.c',
-  'report.c',
-  'request.c',
+  'relay.c',
   'service.c',
-  'staging.c',
-  'state.c',
-  dependencies: [common_dep, cjson], implicit_include_directories: false)
-launch_dep = declare_dependency(link_with: launch_lib, dependencies: [common_dep, cjson])
+  dependencies: common_dep, implicit_include_directories: false)
+launch_dep = declare_dependency(link_with: launch_lib, dependencies: common_dep)

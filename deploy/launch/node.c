@@ -1,145 +1,81 @@
-/* Every change of a service's state calls node_on_change, which takes the next step of the current
- * phase. If a daemon exits while the node runs, only this daemon is restarted (invariant 12).
+/* Signals, messages and timers only change the states of services. At the end of each turn,
+ * node_advance looks at these states and takes the next step. If a daemon exits while the node runs,
+ * only this daemon is restarted (invariant 12).
  *
- * If a daemon fails permanently while the node starts or shortly afterwards, the launcher stops the
+ * If a daemon fails permanently while the node starts or shortly afterwards, the supervisor stops the
  * other daemons and exits. Later, only this daemon remains stopped. */
 #include "deploy/launch/node.h"
 
-#include "common/buffer.h"
 #include "common/datadir.h"
 #include "common/logger.h"
 #include "common/process/inherit.h"
+#include "common/process/watchdog.h"
 #include "common/signal_names.h"
-#include "deploy/launch/dispatch.h"
-#include "deploy/launch/reload.h"
 
-#include <fcntl.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/mman.h>
+#include <sys/param.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* ---- phases ---- */
-
-/* While a daemon cannot start, or is slow, clients learn the reason from httpd. Otherwise they would
- * wait in the backlog of its socket. */
-static void node_answer_clients(struct node *node)
-{
-    for (unsigned i = 0; i < node->services_count; i++)
-        if (node->services[i].kind->protocol && node->services[i].state == STATE_STOPPED)
-            service_event(&node->services[i], EVENT_START);
-}
-
-static void node_on_slow_start(void *context)
-{
-    struct node *node = context;
-    if (node->phase == NODE_STARTING)
-        node_answer_clients(node);
-}
-
-/* Returns false if this daemon serves clients, or will do so soon: it is starting, or will be started
- * again after a delay that also occurs after the crash of a daemon that works. */
-static bool is_missing(const struct node *node, const struct service *front, char reason[256])
-{
-    const char *name = front->kind->name;
-    bool is_stopped = front->state == STATE_STOPPED && node->phase == NODE_RUNNING;
-    bool has_failed = front->state == STATE_FAILED ||
-                      (front->state == STATE_BACKOFF &&
-                       front->retry_ms > loop_now_ms(node->loop) + LAUNCH_BACKOFF_READY_MS_MAX);
-    if (is_stopped)
-        snprintf(reason, 256, "%s of this node was stopped: use conure-launch start %s", name,
-                 name);
-    else if (has_failed)
-        snprintf(reason, 256, "%s of this node cannot run (%s); the log of the node has the reason",
-                 name, front->last_exit);
-    return is_stopped || has_failed;
-}
-
-/* If no daemon of a kind can run, its clients learn this from the launcher. */
-static void node_refuse_clients(struct node *node)
-{
-    for (unsigned kind = KIND_HTTPD; kind < KINDS_COUNT; kind++) {
-        char reason[256] = "";
-        bool is_served = false;
-        for (unsigned i = 0; i < node->services_count; i++)
-            is_served = is_served || (node->services[i].kind == &kinds[kind] &&
-                                      !is_missing(node, &node->services[i], reason));
-        if (is_served || !reason[0])
-            refusals_end(&node->refusals[kind]);
-        else
-            refusals_begin(&node->refusals[kind], reason);
-    }
-}
-
-/* Whether the daemons that were started are ready, or were stopped by a command. */
-static bool are_started_ready(struct node *node)
-{
-    for (unsigned i = 0; i < node->started_count; i++) {
-        enum state state = node->services[i].state;
-        if (state == STATE_BACKOFF)
-            node_answer_clients(node);
-        if (state != STATE_READY && state != STATE_STOPPED)
-            return false;
-    }
-    return true;
-}
+/* ---- the order ---- */
 
 static bool start_together(const struct service *a, const struct service *b)
 {
-    return a->kind == b->kind || (a->kind->protocol && b->kind->protocol);
+    return a->kind == b->kind || (kind_is_front(a->kind) && kind_is_front(b->kind));
 }
 
-/* Starts the next daemon, or all that serve clients, if the previous ones are ready. */
-static void node_start_next(struct node *node)
+/* While a daemon cannot start, or is slow, clients learn the reason from the front ends. Otherwise
+ * they would wait in the backlog of the socket. */
+static void start_fronts_early(void *context)
 {
-    while (node->phase == NODE_STARTING && are_started_ready(node)) {
-        if (node->started_count == node->services_count) {
-            node->phase = NODE_RUNNING;
-            node->running_ms = loop_now_ms(node->loop);
+    struct node *node = context;
+    for (unsigned i = 0; i < node->services_count && node->phase == NODE_STARTING; i++)
+        if (kind_is_front(node->services[i].kind) && node->services[i].state == STATE_STOPPED)
+            service_event(&node->services[i], EVENT_START);
+}
+
+/* Starts the next daemon, or all front ends, if the previous ones are ready or were stopped by a
+ * command. */
+static void start_next(struct node *node)
+{
+    for (unsigned i = 0; i < node->services_count; i++) {
+        struct service *service = &node->services[i];
+        if (i == node->started_count)
+            while (node->started_count < node->services_count &&
+                   start_together(service, &node->services[node->started_count]))
+                service_event(&node->services[node->started_count++], EVENT_START);
+        if (service->state == STATE_BACKOFF)
+            start_fronts_early(node);
+        if (service->state != STATE_READY && service->state != STATE_STOPPED)
             return;
-        }
-        const struct service *first = &node->services[node->started_count];
-        while (node->started_count < node->services_count &&
-               start_together(first, &node->services[node->started_count]))
-            service_event(&node->services[node->started_count++], EVENT_START);
     }
+    node->phase = NODE_RUNNING;
+    node->running_ms = loop_now_ms(node->loop);
 }
 
-/* Cancels the restarts of daemons that are not running. Their order does not matter. */
-static void node_cancel_restarts(struct node *node)
+/* Stops all front ends, and then each of the others. Pending restarts are cancelled at once. */
+static void stop_next(struct node *node)
 {
-    for (unsigned i = 0; i < node->services_count; i++)
-        if (node->services[i].state == STATE_BACKOFF || node->services[i].state == STATE_FAILED)
-            service_event(&node->services[i], EVENT_STOP);
-}
-
-/* Stops one daemon. Returns whether it has stopped. */
-static bool has_stopped(struct node *node, struct service *service)
-{
-    if (service->state != STATE_STOPPED && service->state != STATE_STOPPING)
-        service_event(service, EVENT_STOP);
-    if (service->state == STATE_STOPPING && node->kills_remaining)
-        service_event(service, EVENT_TIMEOUT);
-    return service->state == STATE_STOPPED;
-}
-
-/* Stops all daemons that serve clients, and then each of the others. */
-static void node_stop_next(struct node *node)
-{
-    while (node->left_count > 0) {
-        const struct service *last = &node->services[node->left_count - 1];
-        unsigned first = node->left_count;
-        bool have_stopped = true;
-        for (; first > 0 && start_together(last, &node->services[first - 1]); first--)
-            have_stopped &= has_stopped(node, &node->services[first - 1]);
-        if (!have_stopped || !node->left_count)
-            return;
-        node->left_count = first;
+    const struct service *last = NULL; /* that still runs */
+    for (unsigned i = node->services_count; i-- > 0;) {
+        struct service *service = &node->services[i];
+        bool is_due = !last || start_together(last, service);
+        if (is_due || !service->pid)
+            service_event(service, EVENT_STOP);
+        if (is_due && node->kills_remaining && loop_timer_is_set(&service->timer))
+            service_event(service, EVENT_TIMEOUT);
+        if (!last && service->pid)
+            last = service;
     }
-    loop_stop(node->loop, node->exit_code);
+    if (!last)
+        loop_stop(node->loop, node->exit_code);
 }
 
 void node_stop(struct node *node, int exit_code)
@@ -148,37 +84,157 @@ void node_stop(struct node *node, int exit_code)
         return;
     node->phase = NODE_STOPPING;
     node->exit_code = exit_code;
-    node->left_count = node->services_count;
     inherit_notify("STOPPING=1");
-    node_cancel_restarts(node);
-    node_stop_next(node);
 }
 
-/* raftd detects only after it is ready that its log and the store do not belong together. */
-static bool node_is_new(const struct node *node)
-{
-    return node->phase == NODE_STARTING ||
-           loop_now_ms(node->loop) - node->running_ms < LAUNCH_NEW_MS;
-}
+/* ---- readiness ---- */
 
-static void node_on_change(void *context, struct service *service)
+/* The daemon that says whether the node has caught up, if all except the front ends are ready.
+ * *ret_ready_ms is since when they are. */
+static const struct service *find_reporter(const struct node *node, uint64_t *ret_ready_ms)
 {
-    struct node *node = context;
-    if (service->state == STATE_FAILED && node_is_new(node))
-        node_stop(node, service->exit_code);
-    else if (node->phase == NODE_STARTING)
-        node_start_next(node);
-    if (node->phase == NODE_STOPPING) {
-        node_cancel_restarts(node);
-        node_stop_next(node);
+    const struct service *reporter = NULL;
+    *ret_ready_ms = 0;
+    for (unsigned i = 0; i < node->services_count && !kind_is_front(node->services[i].kind); i++) {
+        const struct service *service = &node->services[i];
+        if (service->state != STATE_READY)
+            return NULL;
+        *ret_ready_ms = MAX(*ret_ready_ms, service->ready_ms);
+        reporter = service->catch_up ? service : reporter;
     }
-    node_refuse_clients(node);
-    readiness_update(node);
+    return reporter;
+}
+
+/* When the wait for the node to catch up ends, unless something changes. */
+static uint64_t catch_up_due_ms(const struct node *node)
+{
+    uint64_t ready_ms;
+    const struct service *reporter = find_reporter(node, &ready_ms);
+    if (!reporter)
+        return 0;
+    if (reporter->catch_up == CATCH_UP_RUNNING)
+        return UINT64_MAX;
+    if (reporter->catch_up == CATCH_UP_BLOCKED)
+        return MAX(ready_ms, reporter->catch_up_ms) + LAUNCH_BLOCKED_MS;
+    return node->is_announced ? ready_ms + LAUNCH_RECONNECT_MS : 0;
+}
+
+bool node_is_catching_up(const struct node *node)
+{
+    return loop_now_ms(node->loop) < catch_up_due_ms(node);
+}
+
+bool node_is_behind(const struct node *node)
+{
+    uint64_t ready_ms;
+    const struct service *reporter = find_reporter(node, &ready_ms);
+    return reporter && reporter->catch_up != CATCH_UP_DONE;
+}
+
+/* Waits until the daemons behind the front ends are ready, or will not become so by themselves. */
+static void announce_if_ready(struct node *node)
+{
+    for (unsigned i = 0; i < node->services_count && !kind_is_front(node->services[i].kind); i++) {
+        enum state state = node->services[i].state;
+        if (state != STATE_READY && state != STATE_STOPPED && state != STATE_FAILED)
+            return;
+    }
+    logger_info("ready", "%s start_ms=%llu%s", node->plan->log_fields,
+                (unsigned long long)(loop_now_ms(node->loop) - node->begun_ms),
+                node_is_behind(node) ? " caught_up=false" : "");
+    inherit_notify("READY=1"); /* for systemd, if it has started the supervisor */
+    watchdog_start(node->loop);
+    node->is_announced = true;
+}
+
+/* ---- responders ---- */
+
+/* Why no daemon of this kind serves clients. Empty if one does, or will do so soon: it is starting,
+ * or will be started again after a delay that also occurs after the crash of a daemon that works. */
+static const char *why_unserved(const struct node *node, const struct service_kind *kind)
+{
+    const char *reason = "";
+    for (unsigned i = 0; i < node->services_count && kind_is_front(kind); i++) {
+        const struct service *front = &node->services[i];
+        if (front->kind != kind)
+            continue;
+        if (front->state == STATE_STOPPED && node->phase == NODE_RUNNING)
+            reason = PLAN_STOPPED;
+        else if (front->state == STATE_FAILED ||
+                 (front->state == STATE_BACKOFF && front->delay_ms > LAUNCH_BACKOFF_READY_MS_MAX))
+            reason = front->last_exit;
+        else
+            return "";
+    }
+    return reason;
+}
+
+static void responder_on_timer(void *context)
+{
+    ((struct responder *)context)->reason[0] = '\0'; /* so responder_update starts it again */
+}
+
+static void responder_on_exit(struct node *node, struct responder *responder)
+{
+    responder->pid = 0;
+    if (responder->reason[0])
+        loop_timer_set(node->loop, &responder->timer,
+                       loop_now_ms(node->loop) + backoff_next(&responder->backoff_ms, -1, 0),
+                       responder_on_timer, responder);
+}
+
+static void responder_update(struct node *node, struct responder *responder,
+                             const struct service_kind *kind)
+{
+    const char *reason = why_unserved(node, kind);
+    if (!strcmp(reason, responder->reason))
+        return;
+    snprintf(responder->reason, sizeof(responder->reason), "%s", reason);
+    loop_timer_cancel(node->loop, &responder->timer);
+    if (responder->pid) /* after SIGTERM, it still responds on the connections that it has */
+        (void)kill(responder->pid, reason[0] ? SIGKILL : SIGTERM);
+    if (!reason[0]) {
+        responder->backoff_ms = 0;
+        return;
+    }
+    struct error error;
+    struct child_plan plan = node->admin;
+    plan.words[0] = PLAN_REFUSE, plan.words[1] = kind->name, plan.words[2] = reason;
+    plan.listen_fd = kind->listen_fd;
+    plan.shared_fd = -1;
+    if (child_spawn(&plan, &responder->pid, &error)) {
+        char quoted[ERROR_TEXT_BYTES];
+        logger_error("child_not_started", "child=admin reason=%s",
+                     logger_quoted(quoted, sizeof(quoted), error.text));
+        responder_on_exit(node, responder);
+    }
 }
 
 /* ---- callbacks of the loop ---- */
 
-static void node_on_stop_signal(void *context, int signal_number)
+static void node_advance(void *context)
+{
+    struct node *node = context;
+    /* raftd detects only after it is ready that its log and the store do not belong together. */
+    bool is_new =
+        node->phase == NODE_STARTING || loop_now_ms(node->loop) - node->running_ms < LAUNCH_NEW_MS;
+    for (unsigned i = 0; i < node->services_count && is_new; i++)
+        if (node->services[i].state == STATE_FAILED)
+            node_stop(node, node->services[i].exit_code);
+
+    if (node->phase == NODE_STARTING)
+        start_next(node);
+    if (node->phase == NODE_STOPPING)
+        stop_next(node);
+    if (node->phase == NODE_RUNNING && !node->is_announced && !node_is_catching_up(node))
+        announce_if_ready(node);
+    if (node_is_catching_up(node) && catch_up_due_ms(node) != UINT64_MAX)
+        loop_again_at(node->loop, &node->catch_up_timer, catch_up_due_ms(node));
+    for (unsigned i = 0; i < PLAN_KINDS; i++)
+        responder_update(node, &node->responders[i], &node->plan->kinds[i]);
+}
+
+static void on_stop_signal(void *context, int signal_number)
 {
     struct node *node = context;
     if (node->phase != NODE_STOPPING) {
@@ -188,162 +244,133 @@ static void node_on_stop_signal(void *context, int signal_number)
         logger_warning("stopping",
                        "signal=SIGINT reason=\"second signal: killing the remaining daemons\"");
         node->kills_remaining = true;
-        node_stop_next(node);
     }
 }
 
-static struct service *node_service_of(struct node *node, pid_t pid)
+struct service *node_service_of(struct node *node, pid_t pid)
 {
-    for (unsigned i = 0; i < node->services_count; i++)
+    for (unsigned i = 0; i < node->services_count && pid > 0; i++)
         if (node->services[i].pid == pid)
             return &node->services[i];
     return NULL;
 }
 
-/* Waits for all child processes. As the first process of a container, the launcher also becomes the
- * parent of orphans. */
-static void node_on_child_signal(void *context, int signal_number)
+/* Waits for all child processes. As the first process of a container, the supervisor also becomes
+ * the parent of orphans. */
+static void on_child_signal(void *context, int signal_number)
 {
     struct node *node = context;
     int wait_status;
-    pid_t pid;
     (void)signal_number;
-    while ((pid = waitpid(-1, &wait_status, WNOHANG)) > 0) {
+    for (pid_t pid; (pid = waitpid(-1, &wait_status, WNOHANG)) > 0;) {
         struct service *service = node_service_of(node, pid);
         if (service)
             service_on_exit(service, wait_status);
+        for (unsigned i = 0; i < PLAN_KINDS; i++)
+            if (node->responders[i].pid == pid)
+                responder_on_exit(node, &node->responders[i]);
     }
 }
 
-static void node_on_notified(void *context, pid_t pid, enum event event)
+/* Reads all waiting messages of daemons (sd_notify(3)). The loop runs its timers after this, and a
+ * daemon whose message is still unread must not be considered silent. The kernel adds the sender.
+ * There is no space for descriptors, so it closes those that are sent with a message. */
+static void on_messages(void *context, uint32_t epoll_events)
 {
-    struct service *service = node_service_of(context, pid);
-    if (service)
-        service_event(service, event);
-    readiness_on_event(context, pid, event);
+    struct node *node = context;
+    (void)epoll_events;
+    for (unsigned count = 0; count < LAUNCH_NOTIFY_PER_TURN; count++) {
+        char lines[LAUNCH_NOTIFY_BYTES_MAX + 1];
+        struct ucred sender = {.pid = 0};
+        union {
+            struct cmsghdr header;
+            char bytes[CMSG_SPACE(sizeof(sender))];
+        } control = {.bytes = ""};
+        struct msghdr message = {.msg_iov = &(struct iovec){lines, sizeof(lines) - 1},
+                                 .msg_iovlen = 1,
+                                 .msg_control = &control,
+                                 .msg_controllen = sizeof(control)};
+        ssize_t length = recvmsg(node->notify_fd, &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+        if (length < 0)
+            return;
+        lines[length] = '\0';
+        if (control.header.cmsg_type == SCM_CREDENTIALS)
+            memcpy(&sender, CMSG_DATA(&control.header), sizeof(sender));
+        struct service *service = node_service_of(node, sender.pid);
+        for (char *rest = lines; service && rest;)
+            service_on_message(service, strsep(&rest, "\n"));
+    }
 }
 
 /* ---- opening and closing ---- */
 
-static char **node_argv(const struct node_plan *plan, const char *program)
+int node_listen(struct node *node, const char *path, int type, loop_ready_fn *fn, void *context,
+                int *ret_fd, struct error *error)
 {
-    char **argv = memory_new_zeroed(plan->flags_count + 2, sizeof(*argv));
-    argv[0] = memory_copy_string(program);
-    for (unsigned i = 0; i < plan->flags_count; i++)
-        argv[i + 1] = plan->flags[i];
-    return argv;
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    struct loop_source *source;
+    int fd = *ret_fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
+    bool has_failed =
+        fd < 0 || (unlink(path) && errno != ENOENT) ||
+        (type == SOCK_DGRAM && setsockopt(fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int))) ||
+        bind(fd, (const struct sockaddr *)&address, sizeof(address)) ||
+        (type == SOCK_STREAM && listen(fd, LAUNCH_CONTROL_CONNECTIONS_MAX));
+    int code = has_failed ? -errno : loop_watch(node->loop, fd, EPOLLIN, fn, context, &source);
+    return code ? error_set_errno(error, code, "cannot listen on %s", path) : 0;
 }
 
-static char *node_program_path(const struct node_plan *plan, const char *program)
+static int add_service(struct node *node, const struct service_kind *kind, unsigned number,
+                       int shared_fd)
 {
-    size_t bytes = strlen(plan->program_directory) + strlen(program) + 2;
-    char *path = memory_new(bytes);
-    snprintf(path, bytes, "%s/%s", plan->program_directory, program);
-    return path;
-}
-
-/* Daemons of the same kind are numbered from 1. */
-static void node_add_service(struct node *node, enum kind place, unsigned number,
-                             const struct node_plan *plan)
-{
-    const struct service_kind *kind = &kinds[place];
-    struct service *service = &node->services[node->services_count++];
-    *service = (struct service){
-        .kind = kind,
-        .loop = node->loop,
-        .on_change = node_on_change,
-        .context = node,
-        .plan = {.path = node_program_path(plan, kind->program),
-                 .argv = node_argv(plan, kind->program),
-                 .directory_fd = plan->directory_fd,
-                 .listen_fd = plan->listen_fds[place],
-                 .shared_fd = kind->protocol ? node->shared_fd : -1,
-                 .number = number},
-    };
+    struct service *service = &node->services[node->services_count];
+    *service = (struct service){.kind = kind, .loop = node->loop, .plan = node->admin};
     datadir_lock_name(kind->name, number, service->name);
+    int code = relay_open(&service->relay, node->loop, service->name, node->services_count++);
+    service->plan.name = kind->name;
+    service->plan.output_fd = service->plan.error_fd = service->relay.write_fd;
+    service->plan.listen_fd = kind->listen_fd;
+    service->plan.shared_fd = kind_is_front(kind) ? shared_fd : -1;
+    service->plan.number = number;
+    return code;
 }
 
-/* Without this memory, each daemon that serves clients knows only itself. */
-static int make_shared_memory(void)
+int node_open(struct node *node, struct loop *loop, const struct plan *plan, const char *programs,
+              char *const *flags, struct error *error)
 {
-    int fd = memfd_create("conure-share", MFD_CLOEXEC);
-    int moved = fd < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, CHILD_OWN_FD_MIN);
-    if (fd >= 0)
-        (void)close(fd);
-    return moved;
-}
-
-static int node_open_services(struct node *node, const struct node_plan *plan, struct error *error)
-{
-    node->shared_fd = make_shared_memory();
-    for (unsigned i = 0; i < KINDS_COUNT; i++)
-        for (unsigned number = 1; number <= kinds_wanted(&kinds[i], plan->config); number++)
-            node_add_service(node, (enum kind)i, number, plan);
-    for (unsigned i = 0; i < node->services_count; i++) {
-        int code = service_open(&node->services[i], &node->output, i);
-        if (code)
-            return error_set_errno(error, code, "cannot create a pipe");
-    }
-    return 0;
-}
-
-static int node_catch_signals(struct node *node, struct error *error)
-{
-    int code = loop_signal(node->loop, SIGCHLD, node_on_child_signal, node);
-    if (!code)
-        code = loop_signal(node->loop, SIGTERM, node_on_stop_signal, node);
-    if (!code)
-        code = loop_signal(node->loop, SIGINT, node_on_stop_signal, node);
-    return code ? error_set_errno(error, code, "cannot set up the event loop") : 0;
-}
-
-int node_open(struct node *node, struct loop *loop, const struct node_plan *plan,
-              struct error *error)
-{
-    *node = (struct node){.config = *plan->config,
-                          .directory_fd = plan->directory_fd,
-                          .loop = loop,
-                          .output = output_of(STDERR_FILENO)};
-    for (unsigned kind = KIND_HTTPD; kind < KINDS_COUNT; kind++)
-        node->refusals[kind] =
-            (struct refusals){.loop = loop,
-                              .listen_fd = plan->listen_fds[kind],
-                              .explains_only_gets = kinds[kind].explains_only_gets};
-    node->begun_ms = loop_now_ms(loop);
-    struct control_handlers handlers = {
-        .on_request = dispatch_on_request, .on_late = dispatch_on_late, .context = node};
-    int code = node_catch_signals(node, error);
-    if (!code)
-        code = node_open_services(node, plan, error);
-    if (!code)
-        code = notify_open(&node->notify, loop, node_on_notified, node, error);
-    if (!code)
-        code = control_open(&node->control, loop, handlers, error);
-    if (!code)
-        code = reload_open(node);
-    if (code)
-        return code;
-    loop_timer_set(loop, &node->answer_timer, node->begun_ms + LAUNCH_ANSWER_MS, node_on_slow_start,
+    *node = (struct node){.plan = plan, .loop = loop, .begun_ms = loop_now_ms(loop)};
+    node->admin = (struct child_plan){.programs = programs,
+                                      .name = "admin",
+                                      .flags = flags,
+                                      .directory_fd = plan->directory_fd,
+                                      .output_fd = STDERR_FILENO,
+                                      .error_fd = STDERR_FILENO,
+                                      .listen_fd = -1,
+                                      .shared_fd = plan->settings_fd};
+    int code;
+    if ((code = loop_signal(loop, SIGCHLD, on_child_signal, node)) ||
+        (code = loop_signal(loop, SIGTERM, on_stop_signal, node)) ||
+        (code = loop_signal(loop, SIGINT, on_stop_signal, node)))
+        return error_set_errno(error, code, "cannot set up the event loop");
+    /* Without this memory, each front end knows only itself. */
+    int shared_fd = memfd_create("conure-share", MFD_CLOEXEC);
+    for (unsigned i = 0; i < PLAN_KINDS; i++)
+        for (unsigned number = 1; number <= plan->kinds[i].count; number++)
+            if ((code = add_service(node, &plan->kinds[i], number, shared_fd)))
+                return error_set_errno(error, code, "cannot create a pipe");
+    loop_timer_set(loop, &node->answer_timer, node->begun_ms + LAUNCH_ANSWER_MS, start_fronts_early,
                    node);
-    node_start_next(node);
-    return 0;
+    loop_at_turn_end(loop, node_advance, node);
+    loop_again(loop);
+    return node_listen(node, DATADIR_NOTIFY_PATH, SOCK_DGRAM, on_messages, node, &node->notify_fd,
+                       error);
 }
 
 void node_close(struct node *node)
 {
-    for (unsigned i = 0; i < node->services_count; i++) {
-        struct service *service = &node->services[i];
-        service_close(service);
-        free((char *)(uintptr_t)service->plan.path);
-        free(service->plan.argv[0]);
-        free((char **)(uintptr_t)service->plan.argv);
-    }
-    if (node->shared_fd >= 0)
-        (void)close(node->shared_fd);
-    loop_timer_cancel(node->loop, &node->answer_timer);
-    loop_timer_cancel(node->loop, &node->readiness.timer);
-    for (unsigned kind = KIND_HTTPD; kind < KINDS_COUNT; kind++)
-        refusals_close(&node->refusals[kind]);
-    control_close(&node->control);
-    notify_close(&node->notify, node->loop);
+    for (unsigned i = 0; i < PLAN_KINDS; i++)
+        if (node->responders[i].pid && !kill(node->responders[i].pid, SIGKILL))
+            (void)waitpid(node->responders[i].pid, NULL, 0);
+    (void)unlink(DATADIR_CONTROL_PATH);
+    (void)unlink(DATADIR_NOTIFY_PATH);
 }

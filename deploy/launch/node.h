@@ -1,13 +1,12 @@
-/* The node: daemons that start one after the other, run independently, and stop in reverse order. */
+/* The node: daemons that start one after the other, run independently, and stop in reverse order.
+ *
+ * The node counts as ready, and raftd or storaged as started, only when raftd says that the node has
+ * caught up with its cluster. So a rolling restart does not go on too early. If the node cannot
+ * catch up, the wait ends after LAUNCH_BLOCKED_MS: the next node of a stopped cluster may be started
+ * only after this one is ready. */
 #pragma once
 
-#include "common/config/config.h"
-#include "deploy/launch/control.h"
-#include "deploy/launch/kinds.h"
-#include "deploy/launch/notify.h"
-#include "deploy/launch/output.h"
-#include "deploy/launch/readiness.h"
-#include "deploy/launch/refusals.h"
+#include "common/limits.h"
 #include "deploy/launch/service.h"
 
 enum node_phase {
@@ -16,47 +15,57 @@ enum node_phase {
     NODE_STOPPING,
 };
 
-#define NODE_SERVICES_MAX (KIND_HTTPD + (KINDS_COUNT - KIND_HTTPD) * LIMIT_FRONTS_MAX)
+/* The conure-admin that responds to clients while no front end of a kind can run. Otherwise they
+ * would wait in the backlog of the socket. */
+struct responder {
+    char reason[64]; /* empty: it is not needed, and exits */
+    pid_t pid;       /* 0: no process */
+    uint32_t backoff_ms;
+    struct loop_timer timer; /* for its restart */
+};
 
 struct node {
-    struct config config; /* what the node uses; the file may have changed since (reload.h) */
-    int directory_fd;     /* the working directory when the launcher started */
+    const struct plan *plan;
     struct loop *loop;
-    struct output output;
-    struct notify notify;
-    struct control control;
-    struct refusals refusals[KINDS_COUNT];      /* for the kinds that serve clients */
-    struct service services[NODE_SERVICES_MAX]; /* in the order of their kinds */
+    struct child_plan admin;                                /* runs conure-admin, given the words */
+    struct service services[PLAN_KINDS * LIMIT_FRONTS_MAX]; /* in the order of their kinds */
     unsigned services_count;
-    int shared_fd; /* memory for all daemons that serve clients */
+    struct responder responders[PLAN_KINDS];
+    int notify_fd;
     enum node_phase phase;
-    struct readiness readiness;
-    struct loop_timer answer_timer; /* LAUNCH_ANSWER_MS */
-    unsigned started_count;         /* in NODE_STARTING: number of services that were started */
-    unsigned left_count;  /* in NODE_STOPPING: number of services that have not stopped yet */
-    bool kills_remaining; /* the remaining daemons get SIGKILL */
+    unsigned started_count; /* in NODE_STARTING: number of services that were started */
+    bool is_announced;      /* the supervisor has reported that the node is ready */
+    bool kills_remaining;   /* in NODE_STOPPING: the remaining daemons get SIGKILL */
     int exit_code;
     uint64_t begun_ms;
-    uint64_t running_ms; /* when NODE_RUNNING began */
+    uint64_t running_ms;            /* when NODE_RUNNING began */
+    struct loop_timer answer_timer; /* LAUNCH_ANSWER_MS */
+    struct loop_timer catch_up_timer;
 };
 
-/* The settings for the processes of the daemons. All of them must exist as long as the node. */
-struct node_plan {
-    const struct config *config;
-    const char *program_directory;
-    char *const *flags; /* the launcher's own flags, which the daemons get, too; ends with NULL */
-    unsigned flags_count;
-    int directory_fd;
-    int listen_fds[KINDS_COUNT]; /* the sockets for clients; -1: this kind has none */
-};
-
-/* Opens the sockets in run/ and starts the first daemon. The data directory must be entered and
- * locked. `loop` handles SIGCHLD, SIGTERM and SIGINT from now on. When the node has stopped, it
- * calls loop_stop with the exit code: 0 if it was asked to stop, or that of the daemon that cannot
+/* The daemons start in the first turn of `loop`, from the directory `programs` and with the `flags`,
+ * which end with NULL. All arguments must exist as long as the node. When the node has stopped, it
+ * calls loop_stop with the exit code: 0 after SIGTERM or SIGINT, or that of the daemon that cannot
  * be started (EXIT_CODE_USAGE, EXIT_CODE_PERMANENT). Errors: negative errno with a line. */
-int node_open(struct node *node, struct loop *loop, const struct node_plan *plan,
-              struct error *error);
+int node_open(struct node *node, struct loop *loop, const struct plan *plan, const char *programs,
+              char *const *flags, struct error *error);
+/* Removes what would outlast the process: the sockets in run/, and the responders. */
 void node_close(struct node *node);
-
-/* Stops httpd, raftd and storaged, one after the other. */
 void node_stop(struct node *node, int exit_code);
+
+/* Whether the wait for the node to catch up continues. */
+bool node_is_catching_up(const struct node *node);
+/* Whether raftd says that the node has not caught up. */
+bool node_is_behind(const struct node *node);
+
+/* Returns NULL if no daemon has this pid. */
+struct service *node_service_of(struct node *node, pid_t pid);
+/* Creates a Unix socket of this type, and calls `fn` when it is readable. Replaces an existing one,
+ * because the data directory is locked. Errors: negative errno with a line. */
+int node_listen(struct node *node, const char *path, int type, loop_ready_fn *fn, void *context,
+                int *ret_fd, struct error *error);
+
+static inline bool kind_is_front(const struct service_kind *kind)
+{
+    return kind->listen_fd >= 0;
+}

@@ -1,18 +1,109 @@
-/* service_event looks up the transition, changes the state, carries out the action and calls
- * on_change. Each state has its own use of the timer: the actions that enter a state set or cancel
- * it. */
+/* The table contains what can happen. In all other cases, the state stays the same, and there is no
+ * action.
+ *
+ * - A process exists in STARTING, READY, STOPPING, RESTARTING and ENDING, and in no other state.
+ *   The action SPAWN is the only way into STARTING, and an exit the only way out of these five.
+ * - An exit that was requested is never treated as a crash, regardless of its code.
+ * - Each state has its own use of the timer: the actions that enter a state set or cancel it. */
 #include "deploy/launch/service.h"
 
-#include "common/error.h"
 #include "common/logger.h"
+#include "common/process/inherit.h"
 #include "common/signal_names.h"
-#include "deploy/launch/launch_limits.h"
 
+#include <assert.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/wait.h>
+
+static const struct {
+    enum state state;
+    enum event event;
+    struct transition transition;
+} table[] = {
+    {STATE_STOPPED, EVENT_START, {STATE_STARTING, ACTION_SPAWN}},
+    {STATE_STOPPED, EVENT_RESTART, {STATE_STARTING, ACTION_SPAWN}},
+
+    {STATE_STARTING, EVENT_STOP, {STATE_STOPPING, ACTION_TERMINATE}},
+    {STATE_STARTING, EVENT_RESTART, {STATE_RESTARTING, ACTION_TERMINATE}},
+    {STATE_STARTING, EVENT_READY, {STATE_READY, ACTION_NOTE_READY}},
+    {STATE_STARTING, EVENT_EXITED, {STATE_BACKOFF, ACTION_DELAY}},
+    {STATE_STARTING, EVENT_EXITED_FATAL, {STATE_FAILED, ACTION_NOTE_EXIT}},
+    {STATE_STARTING, EVENT_TIMEOUT, {STATE_STARTING, ACTION_WARN}},
+
+    {STATE_READY, EVENT_STOP, {STATE_STOPPING, ACTION_TERMINATE}},
+    {STATE_READY, EVENT_RESTART, {STATE_RESTARTING, ACTION_TERMINATE}},
+    {STATE_READY, EVENT_ALIVE, {STATE_READY, ACTION_WATCH}},
+    {STATE_READY, EVENT_ENDING, {STATE_ENDING, ACTION_AWAIT_EXIT}},
+    {STATE_READY, EVENT_SILENT, {STATE_ENDING, ACTION_KILL_HUNG}},
+    {STATE_READY, EVENT_EXITED, {STATE_BACKOFF, ACTION_DELAY}},
+    {STATE_READY, EVENT_EXITED_FATAL, {STATE_FAILED, ACTION_NOTE_EXIT}},
+    {STATE_READY, EVENT_TIMEOUT, {STATE_READY, ACTION_COUNT_SILENCE}},
+
+    {STATE_STOPPING, EVENT_START, {STATE_RESTARTING, ACTION_NONE}},
+    {STATE_STOPPING, EVENT_RESTART, {STATE_RESTARTING, ACTION_NONE}},
+    {STATE_STOPPING, EVENT_EXITED, {STATE_STOPPED, ACTION_NOTE_EXIT}},
+    {STATE_STOPPING, EVENT_EXITED_FATAL, {STATE_STOPPED, ACTION_NOTE_EXIT}},
+    {STATE_STOPPING, EVENT_TIMEOUT, {STATE_STOPPING, ACTION_KILL}},
+
+    {STATE_RESTARTING, EVENT_STOP, {STATE_STOPPING, ACTION_NONE}},
+    {STATE_RESTARTING, EVENT_EXITED, {STATE_STARTING, ACTION_SPAWN}},
+    {STATE_RESTARTING, EVENT_EXITED_FATAL, {STATE_STARTING, ACTION_SPAWN}},
+    {STATE_RESTARTING, EVENT_TIMEOUT, {STATE_RESTARTING, ACTION_KILL}},
+
+    {STATE_ENDING, EVENT_START, {STATE_RESTARTING, ACTION_NONE}},
+    {STATE_ENDING, EVENT_STOP, {STATE_STOPPING, ACTION_NONE}},
+    {STATE_ENDING, EVENT_RESTART, {STATE_RESTARTING, ACTION_NONE}},
+    {STATE_ENDING, EVENT_EXITED, {STATE_BACKOFF, ACTION_DELAY}},
+    {STATE_ENDING, EVENT_EXITED_FATAL, {STATE_FAILED, ACTION_NOTE_EXIT}},
+    {STATE_ENDING, EVENT_TIMEOUT, {STATE_ENDING, ACTION_KILL}},
+
+    {STATE_BACKOFF, EVENT_START, {STATE_STARTING, ACTION_SPAWN}},
+    {STATE_BACKOFF, EVENT_STOP, {STATE_STOPPED, ACTION_NOTE_EXIT}},
+    {STATE_BACKOFF, EVENT_RESTART, {STATE_STARTING, ACTION_SPAWN}},
+    {STATE_BACKOFF, EVENT_TIMEOUT, {STATE_STARTING, ACTION_SPAWN}},
+
+    {STATE_FAILED, EVENT_START, {STATE_STARTING, ACTION_SPAWN}},
+    {STATE_FAILED, EVENT_STOP, {STATE_STOPPED, ACTION_NOTE_EXIT}},
+    {STATE_FAILED, EVENT_RESTART, {STATE_STARTING, ACTION_SPAWN}},
+};
+
+struct transition state_transition(enum state state, enum event event)
+{
+    assert(state < STATE_COUNT && event < EVENT_COUNT);
+    for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++)
+        if (table[i].state == state && table[i].event == event)
+            return table[i].transition;
+    return (struct transition){state, ACTION_NONE};
+}
+
+const char *state_name(enum state state)
+{
+    static const char *const names[STATE_COUNT] = {
+        [STATE_STOPPED] = "stopped",   [STATE_STARTING] = "starting",     [STATE_READY] = "ready",
+        [STATE_STOPPING] = "stopping", [STATE_RESTARTING] = "restarting", [STATE_ENDING] = "ending",
+        [STATE_BACKOFF] = "backoff",   [STATE_FAILED] = "failed",
+    };
+    assert(state < STATE_COUNT);
+    return names[state];
+}
+
+/* The delay doubles, so that a broken daemon does not occupy a processor and fill the log. But a
+ * daemon that works and gets killed must come back quickly. */
+uint32_t backoff_next(uint32_t *backoff_ms, int64_t ready_ms, uint32_t random)
+{
+    uint32_t ceiling = ready_ms >= 0 ? LAUNCH_BACKOFF_READY_MS_MAX : LAUNCH_BACKOFF_MS_MAX;
+    if (*backoff_ms == 0 || ready_ms >= LAUNCH_BACKOFF_RESET_MS)
+        *backoff_ms = LAUNCH_BACKOFF_MS_MIN;
+    else
+        *backoff_ms = MIN(*backoff_ms * 2, ceiling);
+    return *backoff_ms - (uint32_t)(((uint64_t)*backoff_ms / 4 * random) >> 32);
+}
+
+/* ---- actions ---- */
 
 static void service_on_timer(void *context)
 {
@@ -30,13 +121,6 @@ static unsigned long long service_run_ms(const struct service *service)
     return (unsigned long long)(loop_now_ms(service->loop) - service->started_ms);
 }
 
-static bool service_was_ready(const struct service *service)
-{
-    return service->ready_ms != 0;
-}
-
-/* ---- actions ---- */
-
 static void act_none(struct service *service)
 {
     (void)service;
@@ -47,7 +131,7 @@ static void act_spawn(struct service *service)
     struct error error = {""};
     service->started_ms = loop_now_ms(service->loop);
     service->ready_ms = 0;
-    service->plan.restarts = service->restarts;
+    service->catch_up = CATCH_UP_UNKNOWN;
     if (child_spawn(&service->plan, &service->pid, &error)) {
         char reason[ERROR_TEXT_BYTES];
         logger_error("child_not_started", "child=%s reason=%s", service->name,
@@ -58,7 +142,7 @@ static void act_spawn(struct service *service)
         return;
     }
     logger_info("child_started", "child=%s pid=%ld restarts=%u", service->name, (long)service->pid,
-                service->restarts);
+                service->plan.restarts);
     service_set_timer(service, service->kind->slow_ms);
 }
 
@@ -115,19 +199,17 @@ static void act_kill_hung(struct service *service)
 
 static void act_delay(struct service *service)
 {
-    struct backoff_run run = {.was_ready = service_was_ready(service)};
-    uint32_t random = 0;
-    if (run.was_ready)
-        run.ready_ms = loop_now_ms(service->loop) - service->ready_ms;
-    (void)!getrandom(&random, sizeof(random),
-                     GRND_NONBLOCK); /* without a random number there is no jitter */
-    uint32_t delay_ms = backoff_next(&service->backoff, run, random);
-    service->restarts++;
-    service->retry_ms = loop_now_ms(service->loop) + delay_ms;
-    service_set_timer(service, delay_ms);
+    uint64_t now_ms = loop_now_ms(service->loop);
+    uint32_t random = 0; /* no jitter if getrandom fails */
+    (void)!getrandom(&random, sizeof(random), GRND_NONBLOCK);
+    service->delay_ms =
+        backoff_next(&service->backoff_ms,
+                     service->ready_ms ? (int64_t)(now_ms - service->ready_ms) : -1, random);
+    service->plan.restarts++;
+    service_set_timer(service, service->delay_ms);
     logger_warning("child_restart", "child=%s reason=\"%s\" ran_ms=%llu restarts=%u backoff_ms=%u",
-                   service->name, service->last_exit, service_run_ms(service), service->restarts,
-                   delay_ms);
+                   service->name, service->last_exit, service_run_ms(service),
+                   service->plan.restarts, service->delay_ms);
 }
 
 static void act_warn(struct service *service)
@@ -164,49 +246,51 @@ void service_event(struct service *service, enum event event)
         [ACTION_WARN] = act_warn,
         [ACTION_NOTE_EXIT] = act_note_exit,
     };
-    enum state before = service->state;
-    struct transition transition = state_transition(before, event);
+    struct transition transition = state_transition(service->state, event);
     service->state = transition.next;
     actions[transition.action](service);
-    if (service->state != before)
-        service->on_change(service->context, service);
 }
 
-static enum event service_note_exit(struct service *service, int wait_status)
+void service_on_message(struct service *service, const char *line)
 {
-    if (WIFSIGNALED(wait_status)) {
-        int number = WTERMSIG(wait_status);
-        const char *name = sigabbrev_np(number);
-        snprintf(service->last_exit, sizeof(service->last_exit), "killed by signal %d (SIG%s)",
-                 number, name ? name : "?");
-        service->exit_code = 128 + number;
-        return EVENT_EXITED;
+    static const struct {
+        const char *line;
+        enum event event;
+        enum catch_up catch_up; /* instead of the event */
+    } messages[] = {
+        {"READY=1", EVENT_READY},
+        {"WATCHDOG=1", EVENT_ALIVE},
+        {"STOPPING=1", EVENT_ENDING},
+        {INHERIT_CAUGHT_UP, .catch_up = CATCH_UP_DONE},
+        {INHERIT_BEHIND, .catch_up = CATCH_UP_RUNNING},
+        {INHERIT_BLOCKED, .catch_up = CATCH_UP_BLOCKED},
+    };
+    for (size_t i = 0; i < sizeof(messages) / sizeof(*messages); i++) {
+        if (strcmp(line, messages[i].line) != 0)
+            continue;
+        if (!messages[i].catch_up) {
+            service_event(service, messages[i].event);
+        } else if (service->catch_up != messages[i].catch_up) {
+            service->catch_up = messages[i].catch_up;
+            service->catch_up_ms = loop_now_ms(service->loop);
+        }
     }
-    service->exit_code = WEXITSTATUS(wait_status);
-    snprintf(service->last_exit, sizeof(service->last_exit), "exited with code %d",
-             service->exit_code);
-    bool fatal = service->exit_code == EXIT_CODE_USAGE || service->exit_code == EXIT_CODE_PERMANENT;
-    return fatal ? EVENT_EXITED_FATAL : EVENT_EXITED;
 }
 
 void service_on_exit(struct service *service, int wait_status)
 {
-    journal_drain(
-        &service->journal); /* prints the last lines of the process before the launcher's own */
+    relay_drain(&service->relay); /* the last lines of the process precede the supervisor's own */
     service->pid = 0;
-    service_event(service, service_note_exit(service, wait_status));
-}
-
-int service_open(struct service *service, struct output *output, unsigned colour)
-{
-    int code = journal_open(&service->journal, service->loop, output, service->name, colour);
-    if (!code)
-        service->plan.output_fd = service->journal.write_fd;
-    return code;
-}
-
-void service_close(struct service *service)
-{
-    loop_timer_cancel(service->loop, &service->timer);
-    journal_close(&service->journal, service->loop);
+    if (WIFSIGNALED(wait_status)) {
+        const char *name = sigabbrev_np(WTERMSIG(wait_status));
+        service->exit_code = 128 + WTERMSIG(wait_status);
+        snprintf(service->last_exit, sizeof(service->last_exit), "killed by signal %d (SIG%s)",
+                 WTERMSIG(wait_status), name ? name : "?");
+    } else {
+        service->exit_code = WEXITSTATUS(wait_status);
+        snprintf(service->last_exit, sizeof(service->last_exit), "exited with code %d",
+                 service->exit_code);
+    }
+    bool fatal = service->exit_code == EXIT_CODE_USAGE || service->exit_code == EXIT_CODE_PERMANENT;
+    service_event(service, fatal ? EVENT_EXITED_FATAL : EVENT_EXITED);
 }

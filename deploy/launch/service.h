@@ -1,64 +1,93 @@
-/* A daemon with its process, state and timer. state.h contains the table of its states. */
+/* A daemon with its process, state and timer. State and event determine the next state and an
+ * action: service.c has the table. */
 #pragma once
 
-#include "common/config/config.h"
 #include "common/loop.h"
-#include "deploy/launch/backoff.h"
 #include "deploy/launch/child.h"
-#include "deploy/launch/journal.h"
-#include "deploy/launch/state.h"
+#include "deploy/launch/plan.h"
+#include "deploy/launch/relay.h"
 
-#include <stddef.h>
-#include <stdint.h>
-#include <sys/types.h>
-
-/* The properties of a daemon that never change. */
-struct service_kind {
-    const char *name;        /* "storaged" */
-    const char *program;     /* "conure-storaged" */
-    uint32_t stop_ms;        /* time between SIGTERM and SIGKILL */
-    uint32_t slow_ms;        /* time after which a warning is logged if it is not ready */
-    enum config_scope scope; /* of the settings that a restart changes */
-    /* Only if it serves clients. */
-    const char *protocol;            /* "HTTP"; NULL: it serves none */
-    const char *address_key;         /* "http_addr" */
-    size_t address_at, processes_at; /* of its address and number of processes in struct config */
-    /* While it cannot run, the launcher answers only requests that begin with GET (refusals.h). */
-    bool explains_only_gets;
+enum state {
+    STATE_STOPPED,    /* no process, as requested */
+    STATE_STARTING,   /* the process runs but has not sent READY=1 */
+    STATE_READY,      /* the process is ready */
+    STATE_STOPPING,   /* SIGTERM was sent */
+    STATE_RESTARTING, /* SIGTERM was sent; the daemon starts again afterwards */
+    STATE_ENDING,     /* the process exits by itself, or was killed because it hung */
+    STATE_BACKOFF,    /* the process has exited by itself and will be started after a delay */
+    STATE_FAILED,     /* the process has exited and must not be started again */
+    STATE_COUNT,
 };
 
-struct service;
+enum event {
+    EVENT_START,
+    EVENT_STOP,
+    EVENT_RESTART,
+    EVENT_READY,        /* the process has sent READY=1 */
+    EVENT_ALIVE,        /* the process has sent WATCHDOG=1 */
+    EVENT_ENDING,       /* the process has sent STOPPING=1 */
+    EVENT_SILENT,       /* the process has not sent WATCHDOG=1 for LAUNCH_WATCHDOG_MS */
+    EVENT_EXITED,       /* the process has exited or could not be started */
+    EVENT_EXITED_FATAL, /* the process has exited with EXIT_CODE_USAGE or EXIT_CODE_PERMANENT */
+    EVENT_TIMEOUT, /* the state's timer has expired, or the user does not want to wait for it */
+    EVENT_COUNT,
+};
 
-/* Called after every change of state. */
-typedef void service_fn(void *context, struct service *service);
+enum action {
+    ACTION_NONE,
+    ACTION_SPAWN,         /* start the process, and the timer for the warning that it is slow */
+    ACTION_NOTE_READY,    /* log that it is ready, and start the watchdog */
+    ACTION_WATCH,         /* restart the time of the watchdog */
+    ACTION_COUNT_SILENCE, /* count a period without a message; EVENT_SILENT after the last one */
+    ACTION_AWAIT_EXIT,    /* start the timer for SIGKILL */
+    ACTION_TERMINATE,     /* send SIGTERM and start the timer for SIGKILL */
+    ACTION_KILL,          /* send SIGKILL, because SIGTERM had no effect */
+    ACTION_KILL_HUNG,     /* send SIGKILL, because the process hangs */
+    ACTION_DELAY,         /* start the timer for the next start */
+    ACTION_WARN,          /* log that the process is slow */
+    ACTION_NOTE_EXIT,     /* cancel the timer and log why the process has exited */
+};
+
+struct transition {
+    enum state next;
+    enum action action;
+};
+
+/* What the process says about the node and its cluster (inherit.h). Only raftd does. */
+enum catch_up { CATCH_UP_UNKNOWN, CATCH_UP_DONE, CATCH_UP_RUNNING, CATCH_UP_BLOCKED };
 
 struct service {
     const struct service_kind *kind;
     char name[32]; /* that of the kind, with a number if it is not the first one */
     struct loop *loop;
-    service_fn *on_change;
-    void *context;
     struct child_plan plan;
-    struct journal journal;
+    struct relay relay;
     struct loop_timer timer;
-    struct backoff backoff;
     enum state state;
     pid_t pid;                     /* 0: no process */
-    uint64_t started_ms, ready_ms; /* of the current or last process */
-    uint64_t retry_ms;             /* in STATE_BACKOFF: when it will be started */
-    uint32_t restarts;             /* number of restarts after it exited by itself */
+    uint64_t started_ms, ready_ms; /* of the current or last process; 0: it was not ready */
+    uint32_t backoff_ms;           /* see backoff_next */
+    uint32_t delay_ms;             /* of the last restart */
     unsigned silent_periods;       /* in STATE_READY: periods without WATCHDOG=1 */
-    int exit_code;                 /* of the last process; 128 + signal if it was killed */
-    char last_exit[64];            /* the reason as text; "" if no process has exited */
+    enum catch_up catch_up;
+    uint64_t catch_up_ms; /* when that changed */
+    int exit_code;        /* of the last process; 128 + signal if it was killed */
+    char last_exit[64];   /* the reason as text; "" if no process has exited */
 };
 
-/* Creates the journal. The caller must set `kind`, `name`, `loop`, `on_change`, `context` and `plan` except
- * its output_fd; everything else must be zero. Returns 0 or a negative errno. */
-int service_open(struct service *service, struct output *output, unsigned colour);
-void service_close(struct service *service);
-
-/* Handles a command or a message of the process. Exits are reported to service_on_exit. */
+/* Handles a command. */
 void service_event(struct service *service, enum event event);
-
+/* Handles a line that the process has sent to the supervisor (sd_notify(3)). */
+void service_on_message(struct service *service, const char *line);
 /* Must be called when the process has exited, with the status of waitpid. */
 void service_on_exit(struct service *service, int wait_status);
+
+/* The table. It has no side effects. */
+struct transition state_transition(enum state state, enum event event);
+/* Returns the name for logs and status, for example "starting". */
+const char *state_name(enum state state);
+
+/* Returns the delay before a restart. *backoff_ms is the previous one without jitter, or 0.
+ * `ready_ms` is how long the process was ready; negative: never. `random` may be any number, and
+ * reduces the delay by up to a quarter. */
+uint32_t backoff_next(uint32_t *backoff_ms, int64_t ready_ms, uint32_t random);

@@ -328,7 +328,12 @@ test('parallel_lists', parallel_lists, suite: 'integration', timeout: 300,
 test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), '--megabytes', '500'], env: {'CONURE_BENCH': '1'})
 
-# It builds the previous release first.
+# These build the previous release first.
+upgrade_launcher = executable('integration_test_upgrade_launcher', 'cluster/test_upgrade_launcher.c',
+  link_with: integration_lib, dependencies: [tests_dep, proto_dep, check, curl, threads], implicit_include_directories: false)
+test('test_upgrade_launcher', find_program('previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600,
+  args: [meson.project_build_root(), upgrade_launcher], depends: binaries,
+  env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
 upgrade = executable('integration_test_upgrade', 'cluster/test_upgrade.c', 'cluster/upgrade_work.c',
   'cluster/upgrade_reads.c',
   c_args: '-DFILES_OF_0_3="@0@"'.format(meson.project_source_root() / 'tests/names/files/0.3.0-2af833fe-etcd.tar.xz'),

@@ -71,7 +71,7 @@ ALLOWED = {
     "httpd/report": ["httpd/http", "httpd/backend", "httpd/api", *MESSAGES],
     "httpd": ["httpd/http", "httpd/backend", "httpd/api", "httpd/console", "httpd/report", *MESSAGES],
     "deploy/archive": [],
-    "deploy/launch": [*COMMON, CONTRACTS],
+    "deploy/launch": ["common", "common/process"],  # neither configuration nor protocols
     "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/launch", "common/bus", *COMMON,
                      CONTRACTS],
     "deploy/admin/from_etcd": [*COMMON, CONTRACTS],

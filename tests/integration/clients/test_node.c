@@ -259,6 +259,12 @@ START_TEST(test_node_reload_applies_what_it_can)
     NODE_WAIT(&node, node_log_count(&node, "event=reload", "value_bytes_max: applied", NULL) == 1,
               5000);
     NODE_WAIT(&node, client_do(client, "PUT", "/kv/a", "123456", 6, NULL).status == 200, 5000);
+    /* A setting is named until the daemon has been restarted with it. */
+    char output[256];
+    expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 0, "history: apply it with");
+    expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 0, "history: apply it with");
+    ck_assert_int_eq(node_launch_command(&node, "restart storaged", output, sizeof(output)), 0);
+    expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 0, "has not changed");
     client_free(client);
     node_free(&node);
 }

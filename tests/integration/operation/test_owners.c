@@ -47,7 +47,8 @@ static void run_as_root(void)
     snprintf(more, sizeof(more), "backup_dir: %s/backup\n", node.folder);
     node_configure(&node, more);
     ck_assert(!run_command(output, sizeof(output), "cp %s*d %s %s", binary("conure-"),
-                           "\"$CONURE_BIN\"/conure-launch", node.folder));
+                           "\"$CONURE_BIN\"/conure-launch \"$CONURE_BIN\"/conure-admin",
+                           node.folder));
     shell("mkdir backup; chmod a+rX . node.yaml conure-*");
     node_start(&node);
     NODE_WAIT(&node, !run_command(output, sizeof(output), "ls %s/backup/*/*", node.folder), 20000);

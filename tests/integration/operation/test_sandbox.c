@@ -59,12 +59,13 @@ START_TEST(test_sandbox_attacker_in_httpd_cannot_change_the_store)
     struct node node;
     char output[4096];
     node_new(&node, NULL);
-    int code = run_command(output, sizeof(output),
-                           "mkdir %s/bin && cp %s %s/bin/ && ln -s $(realpath %s %s) %s/bin/ && "
-                           "ln -s $(realpath %s) %s/bin/conure-httpd",
-                           node.folder, binary("conure-launch"), node.folder,
-                           binary("conure-storaged"), binary("conure-raftd"), node.folder,
-                           binary("tests/integration/integration_intruder"), node.folder);
+    int code =
+        run_command(output, sizeof(output),
+                    "mkdir %s/bin && cp %s %s %s/bin/ && ln -s $(realpath %s %s) %s/bin/ && "
+                    "ln -s $(realpath %s) %s/bin/conure-httpd",
+                    node.folder, binary("conure-launch"), binary("conure-admin"), node.folder,
+                    binary("conure-storaged"), binary("conure-raftd"), node.folder,
+                    binary("tests/integration/integration_intruder"), node.folder);
     ck_assert_msg(code == 0, "%s", output);
     snprintf(node.programs, sizeof(node.programs), "%s/bin", node.folder);
     node_launch(&node);

@@ -1,7 +1,7 @@
 #include "tests/unit/unit.h"
 
 #include "common/process/listen.h"
-#include "deploy/launch/listener.h"
+#include "deploy/admin/listener.h"
 
 #include "tests/lib/ports.h"
 

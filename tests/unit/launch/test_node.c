@@ -1,10 +1,13 @@
-/* Tests the launcher with fake daemons: this program under their names (fake_daemon.h). */
+/* Tests the supervisor with fake daemons: this program under their names (fake_daemon.h). conure-admin
+ * is the real one, in $CONURE_BIN. */
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/process/inherit.h"
-#include "deploy/launch/node.h"
+#include "deploy/admin/reload.h"
+#include "deploy/admin/start.h"
+#include "deploy/launch/control.h"
 #include "tests/unit/launch/fake_daemon.h"
 
 #include <errno.h>
@@ -25,11 +28,29 @@
 
 static struct config config = {
     .node_id = "n", .http_address.port = 1, .http_processes = 1, .etcd_processes = 1};
+static struct plan plan;
 static struct node node;
+static struct control control;
 static struct loop *loop;
 static char program_directory[] = "/tmp/conure-test-node-XXXXXX";
 static char data_dir[64];
 static int log_fds[2];
+
+/* Replaces conure-admin by this script, or by the real one for "". NULL removes it. */
+static void install_admin(const char *script)
+{
+    char real[4096], path[128];
+    snprintf(real, sizeof(real), "%s/conure-admin", getenv("CONURE_BIN"));
+    snprintf(path, sizeof(path), "%s/conure-admin", program_directory);
+    (void)unlink(path);
+    if (script && !script[0]) {
+        ck_assert_int_eq(symlink(real, path), 0);
+    } else if (script) {
+        int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0700);
+        ck_assert_int_gt(dprintf(fd, "#!/bin/sh\n%s\n", script), 0);
+        close(fd);
+    }
+}
 
 static void make_fake_daemons(void)
 {
@@ -49,6 +70,7 @@ static void setup(void)
 {
     struct error error = {""};
     make_fake_daemons();
+    install_admin("");
     snprintf(data_dir, sizeof(data_dir), "%s/data", program_directory);
     ck_assert_int_eq(pipe2(log_fds, O_NONBLOCK | O_CLOEXEC), 0);
     ck_assert_int_ge(dup2(log_fds[1], STDERR_FILENO), 0);
@@ -72,24 +94,28 @@ static void set_mode(unsigned place, const char *mode)
 /* The system chooses the port. */
 static int open_listener(void)
 {
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     ck_assert_int_eq(listen(fd, 1), 0);
     return fd;
 }
 
 static void open_node(void)
 {
-    static char *flags[] = {"--data-dir", data_dir, NULL};
-    static struct node_plan plan = {.config = &config,
-                                    .program_directory = program_directory,
-                                    .flags = flags,
-                                    .flags_count = 2};
+    static char *words[] = {"conure-launch", "--data-dir", data_dir, NULL};
+    static struct config loaded; /* what conure-admin finds with these flags */
     struct error error = {""};
+    int fds[KINDS_COUNT];
+    (void)config_load_or_exit(&loaded, &(struct config_program){.name = words[0]}, 3, words);
+    plan.settings_fd = reload_open(&loaded);
+    ck_assert_int_eq(fcntl(plan.settings_fd, F_SETFD, FD_CLOEXEC), 0);
     plan.directory_fd = open("/", O_PATH | O_CLOEXEC);
     for (unsigned i = 0; i < KINDS_COUNT; i++)
-        plan.listen_fds[i] = kinds_address(&kinds[i], &config) ? open_listener() : -1;
+        fds[i] = kinds_address(&kinds[i], &config) ? open_listener() : -1;
+    start_describe(&config, fds, &plan);
     ck_assert_int_eq(loop_new(&loop), 0);
-    ck_assert_msg(node_open(&node, loop, &plan, &error) == 0, "%s", error.text);
+    ck_assert_msg(!node_open(&node, loop, &plan, program_directory, words + 1, &error) &&
+                      !control_open(&control, &node, &error),
+                  "%s", error.text);
 }
 
 #define TURN_UNTIL(condition) WAIT_UNTIL(condition, loop_turn(loop, 100))
@@ -202,7 +228,7 @@ START_TEST(test_node_only_the_killed_daemon_is_restarted)
         TURN_UNTIL(node.services[i].state == STATE_BACKOFF);
         TURN_UNTIL(node.services[i].state == STATE_READY);
         ck_assert_int_ne(node.services[i].pid, pids[i]);
-        ck_assert_uint_eq(node.services[i].restarts, 1);
+        ck_assert_uint_eq(node.services[i].plan.restarts, 1);
         for (unsigned j = 0; j < node.services_count; j++)
             if (j != i)
                 ck_assert_int_eq(node.services[j].pid, pids[j]);
@@ -233,12 +259,12 @@ START_TEST(test_node_temporary_failure_at_the_start_is_retried)
     setup();
     set_mode(0, "exit:1");
     open_node();
-    TURN_UNTIL(node.services[0].restarts == 2);
+    TURN_UNTIL(node.services[0].plan.restarts == 2);
     TURN_UNTIL(node.services[2].state == STATE_READY);
     ck_assert_ptr_null(strstr(read_trace(), "start raftd"));
     set_mode(0, "ready");
     TURN_UNTIL(node.phase == NODE_RUNNING);
-    ck_assert_uint_eq(node.services[2].restarts, 0);
+    ck_assert_uint_eq(node.services[2].plan.restarts, 0);
     teardown();
 }
 END_TEST
@@ -296,14 +322,11 @@ END_TEST
 
 START_TEST(test_node_daemon_that_ignores_sigterm_is_killed)
 {
-    static struct service_kind hasty;
     setup();
     set_mode(2, "ignore-sigterm");
     open_node();
     TURN_UNTIL(node.phase == NODE_RUNNING);
-    hasty = *node.services[2].kind;
-    hasty.stop_ms = 100;
-    node.services[2].kind = &hasty;
+    plan.kinds[KIND_HTTPD].stop_ms = 100;
     raise(SIGTERM);
     TURN_UNTIL(all_stopped());
     ck_assert_int_eq(node.services[2].exit_code, 128 + SIGKILL);
@@ -330,8 +353,8 @@ START_TEST(test_node_silent_daemon_is_killed_and_started_again)
     TURN_UNTIL(node.services[1].state == STATE_BACKOFF);
     TURN_UNTIL(node.services[1].state == STATE_READY);
     ck_assert_int_ne(node.services[1].pid, before);
-    ck_assert_uint_eq(node.services[1].restarts, 1);
-    ck_assert_uint_eq(node.services[0].restarts + node.services[2].restarts, 0);
+    ck_assert_uint_eq(node.services[1].plan.restarts, 1);
+    ck_assert_uint_eq(node.services[0].plan.restarts + node.services[2].plan.restarts, 0);
     const char *log = read_text(log_fds[0]);
     ck_assert_ptr_nonnull(strstr(log, "level=error daemon=unnamed event=child_killed child=raftd"));
     ck_assert_ptr_nonnull(strstr(log, "reason=\"hung: it has not responded for 10 seconds\""));
@@ -363,14 +386,10 @@ END_TEST
 
 START_TEST(test_node_slow_daemon_is_logged_and_not_killed)
 {
-    static struct service_kind hasty;
     setup();
     set_mode(0, "silent");
     open_node();
-    hasty = *node.services[0].kind;
-    hasty.slow_ms = 50;
-    node.services[0].kind = &hasty;
-    service_event(&node.services[0], EVENT_RESTART);
+    plan.kinds[KIND_STORAGED].slow_ms = 50;
     TURN_UNTIL(strstr(read_text(log_fds[0]), "event=child_slow child=storaged"));
     ck_assert_int_eq(node.services[0].state, STATE_STARTING);
     teardown();
@@ -413,10 +432,11 @@ START_TEST(test_node_commands_are_answered_when_the_state_is_reached)
     ck_assert_str_eq(answer_to("restart httpd\n"),
                      "{\"ok\":true,\"message\":\"httpd is ready\"}\n");
     ck_assert_int_ne(node.services[2].pid, before);
-    ck_assert_uint_eq(node.services[2].restarts, 0);
+    ck_assert_uint_eq(node.services[2].plan.restarts, 0);
     ck_assert_str_eq(answer_to("stop raftd\n"), "{\"ok\":true,\"message\":\"raftd is stopped\"}\n");
     ck_assert_int_eq(node.services[1].pid, 0);
-    ck_assert_str_eq(answer_to("start raftd\n"), "{\"ok\":true,\"message\":\"raftd is ready\"}\n");
+    ck_assert_str_eq(answer_to("  start   conure-raftd \n"),
+                     "{\"ok\":true,\"message\":\"raftd is ready\"}\n");
     set_mode(1, "exit:1");
     ck_assert_str_eq(
         answer_to("restart raftd\n"),
@@ -425,7 +445,11 @@ START_TEST(test_node_commands_are_answered_when_the_state_is_reached)
     set_mode(1, "exit:125");
     ck_assert_str_eq(answer_to("restart raftd\n"),
                      "{\"ok\":false,\"message\":\"raftd is not running: exited with code 125\"}\n");
-    ck_assert_str_eq(answer_to("frobnicate\n"), "{\"ok\":false,\"message\":\"unknown command\"}\n");
+    static const char *const unknown[] = {
+        "frobnicate\n",       "\n",           "stop\n",        "stop all\n",
+        "stop httpd raftd\n", "status all\n", "reload httpd\n"};
+    for (unsigned i = 0; i < sizeof(unknown) / sizeof(*unknown); i++)
+        ck_assert_str_eq(answer_to(unknown[i]), "{\"ok\":false,\"message\":\"unknown command\"}\n");
     teardown();
 }
 END_TEST
@@ -571,8 +595,38 @@ START_TEST(test_node_refuses_clients_of_a_stopped_etcdd)
     ck_assert_ptr_nonnull(
         strstr(ask_front("httpd", "POST /txn HTTP/1.1\r\n\r\n"), "httpd of this node was stopped"));
     ck_assert_str_eq(answer_to("start etcdd\n"), "{\"ok\":true,\"message\":\"etcdd is ready\"}\n");
-    ck_assert_ptr_null(node.refusals[KIND_ETCDD].source);
-    ck_assert_ptr_nonnull(node.refusals[KIND_HTTPD].source);
+    TURN_UNTIL(!node.responders[KIND_ETCDD].pid);
+    ck_assert_int_gt(node.responders[KIND_HTTPD].pid, 0);
+    teardown();
+}
+END_TEST
+
+/* Only reload and the responder need conure-admin, and both work again when it is back. */
+START_TEST(test_node_survives_without_a_working_admin)
+{
+    static const struct {
+        const char *script, *reason;
+    } admins[] = {
+        {NULL, "conure-admin: No such file or directory"},
+        {"echo unknown command >&2; exit 2", "belongs to an earlier release"},
+        {"test $1 = " PLAN_RELOAD " && exec sleep 600", "conure-admin does not respond"},
+    };
+    open_node_with_etcdd(1);
+    for (unsigned i = 0; i < sizeof(admins) / sizeof(*admins); i++) {
+        install_admin(admins[i].script);
+        const char *text = answer_to("reload\n");
+        ck_assert_msg(strstr(text, "false,\"message\":\"nothing was changed: ") &&
+                          strstr(text, admins[i].reason),
+                      "%s", text);
+        ck_assert_ptr_nonnull(strstr(answer_to("restart raftd\n"), "raftd is ready"));
+        ck_assert_ptr_nonnull(strstr(answer_to("stop httpd\n"), "httpd is stopped"));
+        TURN_UNTIL(!node.responders[KIND_HTTPD].pid);
+        install_admin("");
+        ck_assert_ptr_nonnull(strstr(ask_front("httpd", "GET / HTTP/1.1\r\n\r\n"), " 503 "));
+        ck_assert_ptr_nonnull(strstr(answer_to("start httpd\n"), "httpd is ready"));
+        ck_assert_ptr_nonnull(strstr(answer_to("reload\n"), "the configuration has not changed"));
+        TURN_UNTIL(!node.responders[KIND_HTTPD].pid);
+    }
     teardown();
 }
 END_TEST
@@ -619,7 +673,7 @@ UNIT_MAIN("launch/node", test_node_starts_in_order_and_stops_in_reverse,
           test_node_status_names_all_daemons, test_node_faulty_callers_are_limited_and_harmless,
           test_node_etcdd_has_a_socket_and_the_memory_of_httpd, test_node_commands_for_etcdd,
           test_node_without_etcd_addr_says_so, test_node_refuses_clients_of_a_stopped_etcdd,
-          test_node_daemons_end_with_a_killed_launcher)
+          test_node_survives_without_a_working_admin, test_node_daemons_end_with_a_killed_launcher)
 #undef main
 
 int main(int argc, char **argv)

@@ -1,6 +1,6 @@
 #include "tests/unit/unit.h"
 
-#include "deploy/launch/state.h"
+#include "deploy/launch/service.h"
 
 #include <stdio.h>
 #include <string.h>

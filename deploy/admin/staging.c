@@ -1,4 +1,4 @@
-#include "deploy/launch/staging.h"
+#include "deploy/admin/staging.h"
 
 #include "common/datadir.h"
 #include "common/file.h"

@@ -1,15 +1,12 @@
-#include "deploy/launch/kinds.h"
+#include "deploy/admin/kinds.h"
 
-#include "deploy/launch/launch_limits.h"
+#include "deploy/admin/admin_limits.h"
 
-#include <errno.h>
 #include <sched.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
-const struct service_kind kinds[KINDS_COUNT] = {
+const struct kind kinds[KINDS_COUNT] = {
     {.name = "storaged",
      .program = "conure-storaged",
      .stop_ms = LAUNCH_STOP_STORAGED_MS,
@@ -56,24 +53,23 @@ static unsigned count_cores(void)
     return cores;
 }
 
-const struct config_address *kinds_address(const struct service_kind *kind,
-                                           const struct config *config)
+const struct config_address *kinds_address(const struct kind *kind, const struct config *config)
 {
     const char *at = (const char *)config + kind->address_at;
     const struct config_address *address = (const struct config_address *)(const void *)at;
     return kind->protocol && address->port ? address : NULL;
 }
 
-unsigned kinds_with_clients(void)
+const struct kind *kinds_find(const char *name)
 {
-    unsigned found = 0;
     for (unsigned i = 0; i < KINDS_COUNT; i++)
-        found |= kinds[i].protocol ? 1u << i : 0;
-    return found;
+        if (!strcmp(name, kinds[i].name) || !strcmp(name, kinds[i].program))
+            return &kinds[i];
+    return NULL;
 }
 
 /* storaged and raftd need the second core. */
-unsigned kinds_wanted(const struct service_kind *kind, const struct config *config)
+unsigned kinds_wanted(const struct kind *kind, const struct config *config)
 {
     uint64_t processes;
     if (!kind->protocol)
@@ -85,23 +81,4 @@ unsigned kinds_wanted(const struct service_kind *kind, const struct config *conf
         return (unsigned)processes;
     unsigned cores = count_cores();
     return cores <= 2 ? 1 : cores < LIMIT_FRONTS_MAX ? cores : LIMIT_FRONTS_MAX;
-}
-
-int kinds_find_programs(char ret_directory[PATH_MAX], const struct config *config,
-                        struct error *error)
-{
-    char path[PATH_MAX + 32];
-    ssize_t length = readlink("/proc/self/exe", ret_directory, PATH_MAX - 1);
-    if (length < 0)
-        return error_set_errno(error, -errno, "cannot read /proc/self/exe");
-    ret_directory[length] = '\0';
-    *strrchr(ret_directory, '/') = '\0';
-    for (unsigned i = 0; i < KINDS_COUNT && config; i++) {
-        if (!kinds_wanted(&kinds[i], config))
-            continue;
-        snprintf(path, sizeof(path), "%s/%s", ret_directory, kinds[i].program);
-        if (access(path, X_OK) < 0)
-            return error_set_errno(error, -errno, "cannot run %s", path);
-    }
-    return 0;
 }

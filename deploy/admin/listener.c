@@ -1,4 +1,4 @@
-#include "deploy/launch/listener.h"
+#include "deploy/admin/listener.h"
 
 #include "common/buffer.h"
 #include "common/limits.h"

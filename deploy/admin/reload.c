@@ -1,0 +1,118 @@
+/* The settings that the node uses are in a file in memory, which the supervisor keeps open. A later
+ * release of this program may read it, so it has the name of each key and a checksum of the value,
+ * and not a struct config. A key that is missing there counts as changed. */
+#include "deploy/admin/reload.h"
+
+#include "common/buffer.h"
+#include "common/config/value.h"
+#include "common/crc32c.h"
+#include "common/process/inherit.h"
+#include "deploy/admin/admin_limits.h"
+#include "deploy/admin/kinds.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+static struct setting {
+    char name[60]; /* empty: the slot is free */
+    uint32_t checksum;
+} settings[LAUNCH_SETTINGS_MAX];
+
+/* Remembers the values of the keys with this scope. If any has changed, appends their names and
+ * `advice` to the message, as in "; history: restart storaged", and returns true. */
+static bool take_changes(const struct config *config, enum config_scope scope, const char *advice,
+                         struct buffer *message)
+{
+    bool has_changed = false;
+    for (const struct config_key *key = config_keys; key->name; key++) {
+        uint32_t checksum = crc32c(0, (const char *)config + key->offset, key->bytes);
+        struct setting *setting = settings;
+        while (setting->name[0] && strcmp(setting->name, key->name) != 0)
+            setting++;
+        assert(setting < settings + LAUNCH_SETTINGS_MAX - 1);
+        if (key->scope != scope || (setting->name[0] && setting->checksum == checksum))
+            continue;
+        snprintf(setting->name, sizeof(setting->name), "%s", key->name);
+        setting->checksum = checksum;
+        if (message)
+            buffer_printf(message, "%s%s",
+                          has_changed       ? ", "
+                          : message->length ? "; "
+                                            : "",
+                          key->name);
+        has_changed = true;
+    }
+    if (has_changed && message)
+        buffer_printf(message, ": %s", advice);
+    return has_changed;
+}
+
+static int save(int fd)
+{
+    return pwrite(fd, settings, sizeof(settings), 0) < 0 ? -errno : 0;
+}
+
+/* words[0] is ignored, and the others are the node's flags. */
+static int load(struct config *config, int words_count, char **words, struct error *error)
+{
+    static const struct config_program program = {.name = "conure-launch"};
+    int operands;
+    if (words_count < 1 || pread(inherit_shared_fd(), settings, sizeof(settings), 0) <= 0)
+        return error_set(error, -EINVAL, "only the launcher can run this command");
+    return config_load(config, &program, words_count, words, &operands, error);
+}
+
+int reload_open(const struct config *config)
+{
+    for (unsigned scope = 0; scope < SCOPES_COUNT; scope++)
+        (void)take_changes(config, (enum config_scope)scope, NULL, NULL);
+    int fd = memfd_create("conure-settings", 0);
+    int code = fd < 0 ? -errno : save(fd);
+    return code ? code : fd;
+}
+
+int reload_run(const struct config *unused, int words_count, char **words)
+{
+    static struct config config;
+    struct error error = {""};
+    struct buffer message = {0};
+    const char *result = "failed";
+    (void)unused;
+    if (load(&config, words_count, words, &error)) {
+        buffer_printf(&message, "nothing was changed: %s", error.text);
+    } else if (!take_changes(&config, SCOPE_NODE,
+                             "restart the node to apply this; until then, nothing is applied",
+                             &message)) {
+        result = take_changes(&config, SCOPE_FRONTS, "applied", &message) ? "restart" : "done";
+        (void)save(inherit_shared_fd()); /* without the following changes, which are not applied */
+        (void)take_changes(&config, SCOPE_STORAGED, "apply it with conure-launch restart storaged",
+                           &message);
+        (void)take_changes(&config, SCOPE_RAFTD, "apply it with conure-launch restart raftd",
+                           &message);
+    }
+    if (!message.length)
+        buffer_printf(&message, "the configuration has not changed");
+    printf("%s %.*s", result, (int)message.length, (const char *)message.bytes);
+    buffer_free(&message);
+    return strcmp(result, "failed") ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
+}
+
+int reload_note_restart(const struct config *unused, int words_count, char **words)
+{
+    static struct config config;
+    struct error error;
+    (void)unused;
+    const struct kind *kind = words_count > 1 ? kinds_find(words[1]) : NULL;
+    if (!kind || load(&config, words_count - 1, words + 1, &error))
+        return EXIT_CODE_FAILURE;
+    /* If another kind has the same settings, it keeps the earlier ones: `reload` must replace both. */
+    for (const struct kind *other = kinds; other < kinds + KINDS_COUNT; other++)
+        if (other != kind && other->scope == kind->scope && kinds_wanted(other, &config))
+            return EXIT_CODE_OK;
+    (void)take_changes(&config, kind->scope, NULL, NULL);
+    return save(inherit_shared_fd()) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+}

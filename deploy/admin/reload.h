@@ -1,0 +1,15 @@
+/* `conure-launch reload` and SIGHUP: reads the configuration again. Settings that only the front ends
+ * use are applied by replacing these, which fails no request. For the others, the response names what
+ * must be restarted. If the node itself must be restarted, nothing is applied, because a new httpd
+ * would not fit the other daemons.
+ *
+ * The supervisor runs these commands (deploy/launch/plan.h), so they see the flags, variables and
+ * working directory with which the node was started. */
+#pragma once
+
+#include "common/config/config.h"
+
+/* Remembers the settings of a node that starts. Returns a descriptor or a negative errno. */
+int reload_open(const struct config *config);
+int reload_run(const struct config *unused, int words_count, char **words);
+int reload_note_restart(const struct config *unused, int words_count, char **words);

@@ -1,0 +1,10 @@
+/* conure-launch without a command. */
+#pragma once
+
+#include "deploy/admin/kinds.h"
+
+/* Prepares the node, and replaces this process with the supervisor, which gets `argv`. Returns the
+ * exit code if that fails. */
+int start_run(const struct config *config, char **argv);
+/* Fills in the kinds and the texts of the plan. `fds` are the sockets for clients. */
+void start_describe(const struct config *config, const int fds[KINDS_COUNT], struct plan *plan);

@@ -1,0 +1,43 @@
+/* What conure-admin hands to the supervisor, once it has read the configuration, opened the sockets
+ * and entered and locked the data directory. It writes the struct to a file in memory, and executes
+ * conure-launch with that descriptor in PLAN_VARIABLE. Both must be of the same release. */
+#pragma once
+
+#include <stdint.h>
+
+#define PLAN_VARIABLE "CONURE_PLAN_FD"
+#define PLAN_KINDS 4u
+
+/* The daemons that run the same program. Those with a socket for clients are the front ends. */
+struct service_kind {
+    char name[16];    /* "httpd"; the program is conure-NAME */
+    unsigned count;   /* of processes, at most LIMIT_FRONTS_MAX */
+    char absence[96]; /* if the count is 0: the response to a command for this kind */
+    uint32_t stop_ms; /* time between SIGTERM and SIGKILL */
+    uint32_t slow_ms; /* time after which a warning is logged if it is not ready */
+    int listen_fd;    /* -1: none */
+};
+
+struct plan {
+    char version[32];                      /* CONURE_VERSION */
+    struct service_kind kinds[PLAN_KINDS]; /* in the order in which they start; front ends last */
+    int lock_fd;                           /* only kept open */
+    int directory_fd;         /* the working directory when conure-launch was started */
+    int settings_fd;          /* only passed back to conure-admin */
+    char log_fields[512];     /* identify the node in the log event "ready" */
+    char status_fields[1024]; /* identify the node in the status */
+};
+
+/* The commands of conure-admin that only the supervisor runs, followed by the node's flags. The
+ * program may have been replaced by a later release since the start, so these must not change.
+ *
+ *   internal-reload          prints "done", "restart" (the front ends) or "failed", and a message
+ *   internal-restart KIND    notes that these daemons get the current settings
+ *   internal-refuse KIND WHY responds to clients on the kind's socket until SIGTERM; WHY is
+ *                            PLAN_STOPPED, or how the daemon has exited
+ *
+ * The first two inherit settings_fd as shared memory (inherit.h). */
+#define PLAN_RELOAD "internal-reload"
+#define PLAN_RESTART "internal-restart"
+#define PLAN_REFUSE "internal-refuse"
+#define PLAN_STOPPED "stopped"
