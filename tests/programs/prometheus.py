@@ -24,7 +24,7 @@ POSITIVE = ("etcd_server_has_leader", "etcd_mvcc_db_total_size_in_bytes", "proce
 
 
 def member_id(store, node):
-    return f"{int(store.post(node, 'maintenance/status')['header']['member_id']):x}"
+    return f"{int(store.nodes[node].v3('maintenance/status')['header']['member_id']):x}"
 
 
 def write(store, node):

@@ -14,8 +14,6 @@ import sys
 
 from sim.mutants import apply_bug, compile_all, first_violation, link
 
-sys.dont_write_bytecode = True
-
 SEEDS = 5000  # as in CI
 
 # For each file of httpd/: the bug, a text, and what replaces it. The rules are those of httpd/feed/README.md.
