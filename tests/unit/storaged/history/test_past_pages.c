@@ -86,9 +86,9 @@ START_TEST(test_past_pages_outlast_their_overlay)
     forget_everything(3000);
     apply_random(4000);
     has_lineage = true;
-    for (uint8_t flags = 0; flags <= SCAN_REVERSE; flags++) {
+    for (unsigned flags = 0; flags <= SCAN_REVERSE; flags++) {
         struct wanted page = first_page(store_applied_index(caller_store(&caller)), 10);
-        page.flags = flags;
+        page.flags = (uint8_t)flags;
         ck_assert(check_scan(&page, 0));
         for (unsigned i = 0; i < 1000; i++)
             put_random(3 * i);
