@@ -223,7 +223,7 @@ static void on_wait_reply(void *context, unsigned status, struct wire_reader *bo
     struct message_list leases;
     struct lock_lease lease;
     waits->wait_calls--;
-    /* An earlier release of storaged refuses the message. */
+    /* A call that storaged has refused is not repeated at once. */
     bool is_refused =
         status == PROTO_STATUS_UNAVAILABLE && upstream_is_up(waits->front, UPSTREAM_STORAGED);
     waits->needs_wait_call = waits->needs_wait_call || (!waits->wait_calls && !is_refused);

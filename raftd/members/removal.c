@@ -27,9 +27,8 @@ static bool is_agreed(const struct member_list *list, const struct membership *m
             (answers[i] == LIST_SILENT && !member_list_contains(list, server->id)))
             continue;
         snprintf(removal->reason, sizeof(removal->reason), "%s %s", server->id,
-                 answers[i] == LIST_OTHER
-                     ? "has a different members_file, or no valid one"
-                     : "is listed in members_file, but is down or runs an earlier release");
+                 answers[i] == LIST_OTHER ? "has a different members_file, or no valid one"
+                                          : "is listed in members_file, but is down");
         return false;
     }
     if (agreeing >= quorum_of(voters))

@@ -10,9 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* From this MESSAGES_VERSION on, a leader appends forwarded commands only in the term of FORWARD. */
-#define SAME_TERM_SINCE 7u
-
 /* RENEW in flight to the leader. Further ones are held, so that reads and PING, which use the same
  * connection, always find a free call. */
 #define RENEWS_MAX (LIMIT_BUS_CALLS_MAX / 2)
@@ -195,7 +192,7 @@ static void forward(struct router *router, struct request *request)
     }
     request = request_keep(request, term);
     request->router = router;
-    request->entry_term = version >= SAME_TERM_SINCE ? term : 0;
+    request->entry_term = term;
     /* A request that must not get lost only goes to a leader that has answered a PING since it
      * arrived. */
     int outcome = BUS_DOWN;

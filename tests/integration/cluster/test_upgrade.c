@@ -539,11 +539,11 @@ END_TEST
 /* ---- an earlier upgrade that was never finished ---- */
 
 /* The cluster was created by 0.3, and runs the previous release. Its last node leads. */
-static void start_unfinished(struct cluster *cluster)
+static void start_unfinished(struct cluster *cluster, bool forwards)
 {
     char output[512];
     struct cluster_options patient = options;
-    patient.more = "follower_mode: forward\n" CLUSTER_PATIENT;
+    patient.more = forwards ? "follower_mode: forward\n" CLUSTER_PATIENT : CLUSTER_PATIENT;
     cluster_new(cluster, &patient);
     const char *data = cluster->nodes[0].data;
     int code =
@@ -573,7 +573,7 @@ static void write_strictly(const struct node *node)
             ck_abort_msg("write %u through %s: %d", i, node->id, statuses[i]);
 }
 
-/* A client that writes through all nodes, except the one that is being replaced. */
+/* A client that writes through all nodes, except those whose bits are in `avoided`. */
 static struct {
     atomic_uint avoided, rounds;
     atomic_bool is_stopping;
@@ -584,7 +584,7 @@ static void *write_through_others(void *context)
     const struct node *nodes = context;
     for (; !strict.is_stopping; strict.rounds++) {
         for (unsigned i = 0; i < NODES; i++)
-            if (i != strict.avoided)
+            if (!(strict.avoided >> i & 1))
                 write_strictly(&nodes[i]);
         usleep(WRITER_PAUSE_MS * 1000);
     }
@@ -603,15 +603,16 @@ START_TEST(test_upgrade_after_an_unfinished_one)
 {
     static struct cluster cluster;
     pthread_t thread;
-    start_unfinished(&cluster);
+    start_unfinished(&cluster, true);
     work_prepare(&cluster);
     ck_assert_int_eq(pthread_create(&thread, NULL, write_through_others, cluster.nodes), 0);
     wait_for_whole_round(&cluster);
     ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 0);
     for (unsigned i = 0; i < NODES; i++) {
-        strict.avoided = i;
+        strict.avoided |= 1u << i;
         wait_for_whole_round(&cluster);
         node_stop(&cluster.nodes[i]);
+        strict.avoided = 1u << i; /* only now does the node before get its first transaction */
         wait_for_whole_round(&cluster);
         install_all(&cluster.nodes[i], this_release());
         node_start(&cluster.nodes[i]);
@@ -645,7 +646,7 @@ START_TEST(test_upgrade_after_an_unfinished_one_with_a_member_down)
 {
     static struct cluster cluster;
     struct node *node = &cluster.nodes[0];
-    start_unfinished(&cluster);
+    start_unfinished(&cluster, true);
     node_stop(node);
     write_strictly(&cluster.nodes[2]); /* so the first node cannot win an election */
     node_stop(&cluster.nodes[1]);
@@ -669,17 +670,21 @@ START_TEST(test_upgrade_after_an_unfinished_one_with_a_member_down)
 }
 END_TEST
 
-/* The other daemons of the node are still of the previous release. */
+/* The other daemons of the node are still of the previous release, and it redirects its clients. */
 START_TEST(test_upgrade_after_an_unfinished_one_begins_with_a_front_end)
 {
     static struct cluster cluster;
-    start_unfinished(&cluster);
-    install(&cluster.nodes[0], "conure-etcdd", this_release());
-    node_kill_daemon(&cluster.nodes[0], "etcdd");
-    CLUSTER_WAIT(&cluster, required_count(&cluster, MESSAGES_VERSION_MIN) == 1, CLUSTER_SETTLE_MS);
-    node_stop(&cluster.nodes[1]);
-    write_strictly(&cluster.nodes[0]);
-    cluster_free(&cluster);
+    static const char *const fronts[] = {"conure-httpd", "conure-etcdd"};
+    for (unsigned i = 0; i < 2; i++) {
+        start_unfinished(&cluster, false);
+        install(&cluster.nodes[0], fronts[i], this_release());
+        node_kill_daemon(&cluster.nodes[0], fronts[i] + strlen("conure-"));
+        CLUSTER_WAIT(&cluster, required_count(&cluster, MESSAGES_VERSION_MIN) == 1,
+                     CLUSTER_SETTLE_MS);
+        node_stop(&cluster.nodes[1]);
+        ck_assert_int_eq(etcd_call(&cluster.nodes[0], "kv/deleterange", GET_E, "revision"), 200);
+        cluster_free(&cluster);
+    }
 }
 END_TEST
 

@@ -197,20 +197,15 @@ END_TEST
 START_TEST(test_follower_learns_the_commit_index_from_a_result)
 {
     static const struct {
-        uint16_t version, status;
+        uint16_t status;
         bool is_missing, has_other_term, is_committed;
     } rows[] = {
-        {MESSAGES_VERSION, .is_committed = true},
-        {.version = 6}, /* such a leader may have appended it in another term */
-        {MESSAGES_VERSION, .status = PROTO_STATUS_UNKNOWN},
-        {MESSAGES_VERSION, .is_missing = true},
-        {MESSAGES_VERSION, .has_other_term = true},
-        {MESSAGES_VERSION, .is_committed = true},
+        {.is_committed = true},   {.status = PROTO_STATUS_UNKNOWN}, {.is_missing = true},
+        {.has_other_term = true}, {.is_committed = true},
     };
     start_follower();
     for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
         uint64_t before = core()->commit_index, index = receive_entry();
-        members.version = rows[i].version;
         members_lead(core()->hard_state.term + rows[i].has_other_term);
         struct call *call = call_propose(1, 1);
         ck_assert_uint_eq(status_of(call), PENDING);
@@ -227,11 +222,10 @@ END_TEST
 START_TEST(test_follower_remembers_a_result_after_a_restart)
 {
     static const struct {
-        bool is_missing, has_other_term, has_old_leader;
-    } rows[] = {{false}, {.has_other_term = true}, {.has_old_leader = true}, {.is_missing = true}};
+        bool is_missing, has_other_term;
+    } rows[] = {{false}, {.has_other_term = true}, {.is_missing = true}};
     world_start(3);
     for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
-        members.version = rows[i].has_old_leader ? 6 : MESSAGES_VERSION;
         members_lead(core()->hard_state.term + 1);
         uint64_t index = receive_entry() + rows[i].is_missing;
         members_lead(core()->hard_state.term + rows[i].has_other_term);
