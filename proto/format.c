@@ -24,6 +24,19 @@ static const void *pointer_of(const struct format_member *member, const char *va
     return pointer;
 }
 
+/* With a constant size, the compiler replaces memcpy by a single instruction. */
+static inline void copy_number(void *into, const void *from, size_t bytes)
+{
+    if (bytes == sizeof(uint64_t))
+        memcpy(into, from, sizeof(uint64_t));
+    else if (bytes == sizeof(uint32_t))
+        memcpy(into, from, sizeof(uint32_t));
+    else if (bytes == sizeof(uint16_t))
+        memcpy(into, from, sizeof(uint16_t));
+    else
+        memcpy(into, from, 1);
+}
+
 static void member_put(struct buffer *into, const struct format_member *member, const char *value)
 {
     const char *at = value + member->offset;
@@ -31,9 +44,12 @@ static void member_put(struct buffer *into, const struct format_member *member, 
     case FORMAT_TAG:
         wire_put_u8(into, (uint8_t)member->min);
         break;
-    case FORMAT_NUMBER:
+    case FORMAT_NUMBER: /* little-endian (wire.h) */
+        copy_number(buffer_reserve(into, member->bytes), at, member->bytes);
+        into->length += member->bytes;
+        break;
     case FORMAT_BYTES:
-        wire_put_bytes(into, at, member->bytes); /* little-endian (wire.h) */
+        wire_put_bytes(into, at, member->bytes);
         break;
     case FORMAT_TEXT:
         wire_put_text(into, at);
@@ -50,15 +66,6 @@ static void member_put(struct buffer *into, const struct format_member *member, 
     case FORMAT_SINCE:
         break;
     }
-}
-
-/* With a constant size, the compiler replaces memcpy by a single instruction. */
-static void copy_number(void *into, const void *from, size_t bytes)
-{
-    if (bytes == sizeof(uint64_t))
-        memcpy(into, from, sizeof(uint64_t));
-    else
-        memcpy(into, from, bytes);
 }
 
 static bool get_number(struct wire_reader *reader, const struct format_member *member, char *into)
@@ -123,20 +130,39 @@ static bool member_get(struct wire_reader *reader, const struct format_member *m
     return false;
 }
 
+/* Whether the member, and so the rest of its format, is missing in this version. */
+static bool is_end(const struct format_member *member, uint16_t version)
+{
+    return !member->size || (member->kind == FORMAT_SINCE && member->min > version);
+}
+
+static void members_put(struct buffer *into, struct format_version to, const void *value)
+{
+    for (const struct format_member *member = to.format->members; !is_end(member, to.version);
+         member++)
+        member_put(into, member, value);
+}
+
+static bool members_get(struct wire_reader *reader, struct format_version from, void *value)
+{
+    for (const struct format_member *member = from.format->members; !is_end(member, from.version);
+         member++)
+        if (!member_get(reader, member, value))
+            return false;
+    return true;
+}
+
 void format_put(struct buffer *into, const struct format *format, const void *value)
 {
-    for (const struct format_member *member = format->members; member->size; member++)
-        member_put(into, member, value);
+    members_put(into, (struct format_version){format, UINT16_MAX}, value);
 }
 
 bool format_get(struct wire_reader *reader, const struct format *format, void *ret_value)
 {
-    bool is_valid = true;
     if (format->struct_bytes)
         memset(ret_value, 0, format->struct_bytes);
-    for (const struct format_member *member = format->members; is_valid && member->size; member++)
-        is_valid = member_get(reader, member, ret_value);
-    is_valid = is_valid && (!format->is_valid || format->is_valid(ret_value));
+    bool is_valid = members_get(reader, (struct format_version){format, UINT16_MAX}, ret_value) &&
+                    (!format->is_valid || format->is_valid(ret_value));
     reader->failed = reader->failed || !is_valid;
     return is_valid;
 }
@@ -247,21 +273,13 @@ bool format_next(struct message_list *list, const struct format *record, void *r
 
 /* ---- other versions ---- */
 
-static bool is_in_version(const struct format_member *member, uint16_t version)
-{
-    return member->size && (member->kind != FORMAT_SINCE || member->min <= version);
-}
-
 static bool convert_members(struct wire_reader *body, struct format_version from,
                             struct format_version to, void *value, struct buffer *into)
 {
-    const struct format_member *member;
-    for (member = from.format->members; is_in_version(member, from.version); member++)
-        if (!member_get(body, member, value))
-            return false;
-    for (member = to.format->members; is_in_version(member, to.version); member++)
-        member_put(into, member, value);
-    return true;
+    bool is_valid = members_get(body, from, value);
+    if (is_valid)
+        members_put(into, to, value);
+    return is_valid;
 }
 
 int format_convert(struct wire_reader body, struct format_version from, struct format_version to,

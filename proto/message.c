@@ -13,6 +13,19 @@ static const struct proto_entry table[] = {
     {0},
 };
 
+/* The row of each number in the table, from 1. */
+enum {
+    ROW_NONE,
+#define MESSAGE(number, name, ...) ROW_##name,
+#include "proto/messages.def"
+#undef MESSAGE
+};
+static const uint8_t rows[PROTO_NUMBERS_END] = {
+#define MESSAGE(number, name, ...) [number] = ROW_##name,
+#include "proto/messages.def"
+#undef MESSAGE
+};
+
 _Static_assert(PROTO_HELLO == FRAME_TYPE_HELLO, "the bus must use the same numbers");
 _Static_assert(PROTO_WELCOME == FRAME_TYPE_WELCOME, "the bus must use the same numbers");
 _Static_assert(PROTO_REFUSED == FRAME_TYPE_REFUSED, "the bus must use the same numbers");
@@ -30,10 +43,7 @@ const struct proto_entry *proto_table(void)
 
 const struct proto_entry *proto_entry_of(uint16_t number)
 {
-    for (const struct proto_entry *entry = table; entry->number; entry++)
-        if (entry->number == number)
-            return entry;
-    return NULL;
+    return number < PROTO_NUMBERS_END && rows[number] ? &table[rows[number] - 1] : NULL;
 }
 
 static bool role_fits(enum proto_role wanted, enum proto_role role)
