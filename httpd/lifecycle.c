@@ -4,7 +4,6 @@
 #include "httpd/api/answer.h"
 #include "httpd/api/httpd.h"
 #include "httpd/api/lock_waits.h"
-#include "httpd/api/node_status.h"
 #include "httpd/api/scans.h"
 #include "httpd/api/watches.h"
 #include "httpd/backend/front.h"
@@ -35,7 +34,6 @@ int lifecycle_start(struct front *front, int listen_fd, int admin_fd, struct err
     TAILQ_INIT(&httpd->watches);
     httpd->scans = scans_new(front);
     httpd->lock_waits = lock_waits_new(front);
-    httpd->node_status = node_status_new(front);
     return front_open(front, listen_fd, admin_fd, error);
 }
 
@@ -45,7 +43,6 @@ void lifecycle_end(struct front *front)
     front_close(front);
     scans_free(httpd->scans);
     lock_waits_free(httpd->lock_waits);
-    node_status_free(httpd->node_status);
     sampling_free(httpd->sampling);
     front_free(front);
 }

@@ -44,7 +44,7 @@ struct format_member {
 };
 
 /* The largest struct of a record. */
-#define FORMAT_RECORD_BYTES_MAX 1024u
+#define FORMAT_RECORD_BYTES_MAX 2048u
 
 struct format {
     size_t struct_bytes;

@@ -46,6 +46,9 @@
 #define COPY(type, name)                                                                           \
     FORMAT_ROW(type, name, .kind = FORMAT_COPY, FORMAT_LENGTH(type, name),                         \
                .max = sizeof(FORMAT_MEMBER(type, name)))
+/* A struct histogram. It is copied as bytes, which are little-endian (wire.h). */
+#define HISTOGRAM(type, name)                                                                      \
+    FORMAT_ROW(type, name, .kind = FORMAT_BYTES, .bytes = sizeof(struct histogram))
 /* All remaining bytes, as a pointer with a length. */
 #define REST(type, name, least)                                                                    \
     FORMAT_ROW(type, name, .kind = FORMAT_REST, FORMAT_LENGTH(type, name), .min = least)

@@ -17,6 +17,7 @@ proto_sources = files(
   'contracts/backup_file.c',
   'convert/convert.c',
   'previous/reads.c',
+  'previous/status.c',
   'raft/apply.c',
   'raft/members.c',
   'raft/peer.c',
@@ -32,7 +33,6 @@ proto_sources = files(
   'status/availability.c',
   'status/nodes.c',
   'status/process.c',
-  'status/raft_metrics.c',
   'status/status.c',
 )
 proto_lib = static_library('proto', proto_sources,

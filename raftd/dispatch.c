@@ -7,7 +7,6 @@
 #include "proto/message.h"
 #include "proto/raft/members.h"
 #include "proto/status/nodes.h"
-#include "proto/status/process.h"
 #include "proto/status/status.h"
 
 #include <errno.h>
@@ -57,31 +56,6 @@ static int raftd_on_availability(struct raftd *raftd, struct request *request)
     if (code)
         return code;
     availability_on_call(raftd->availability, &request->route, &call);
-    return 0;
-}
-
-static int raftd_on_raft_status(struct raftd *raftd, struct request *request)
-{
-    static struct raft_status status;
-    raftd_fill_status(raftd, &status);
-    raft_status_encode(&raftd->reply, &status);
-    bus_reply(&request->route, PROTO_RAFT_STATUS_OK, &raftd->reply);
-    return 0;
-}
-
-static int raftd_on_metrics(struct raftd *raftd, struct request *request)
-{
-    raftd_encode_metrics(raftd, &raftd->reply);
-    bus_reply(&request->route, PROTO_RAFT_METRICS_OK, &raftd->reply);
-    return 0;
-}
-
-static int raftd_on_process(struct raftd *raftd, struct request *request)
-{
-    struct process process;
-    process_describe(DATADIR_RAFT_PATH, &process);
-    process_encode(&raftd->reply, &process);
-    bus_reply(&request->route, PROTO_RAFTD_PROCESS_OK, &raftd->reply);
     return 0;
 }
 
@@ -149,15 +123,6 @@ static int raftd_on_edit(struct raftd *raftd, struct request *request)
     return code;
 }
 
-static int raftd_on_members(struct raftd *raftd, struct request *request)
-{
-    static struct raft_status status;
-    raftd_fill_status(raftd, &status);
-    member_status_encode(&raftd->reply, &status);
-    bus_reply(&request->route, PROTO_MEMBER_STATUS_OK, &raftd->reply);
-    return 0;
-}
-
 /* ---- the table ---- */
 
 #define WRITE_MS LIMIT_WRITE_MS_MAX
@@ -178,10 +143,7 @@ const struct router_rule raftd_rules[PROTO_NUMBERS_END] = {
     [PROTO_TRANSFER]       = {raftd_on_transfer,   LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
     [PROTO_BARRIER_PASSED] = {raftd_on_barrier,      .server = ANY_NODE},
     [PROTO_AVAILABILITY]   = {raftd_on_availability, .server = ANY_NODE},
-    [PROTO_RAFT_STATUS]    = {raftd_on_raft_status,  .server = ANY_NODE},
-    [PROTO_MEMBER_STATUS]  = {raftd_on_members,      .server = ANY_NODE},
-    [PROTO_RAFT_METRICS]   = {raftd_on_metrics,      .server = ANY_NODE},
-    [PROTO_RAFTD_PROCESS]  = {raftd_on_process,      .server = ANY_NODE},
+    [PROTO_RAFT_STATUS]    = {raftd_on_status,       .server = ANY_NODE},
     [PROTO_SAMPLE]         = {raftd_on_sample,       .server = ANY_NODE},
     [PROTO_NODES]          = {raftd_on_nodes,        .server = ANY_NODE},
 };

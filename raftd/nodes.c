@@ -171,7 +171,7 @@ void nodes_answer(struct nodes *nodes, const struct bus_route *route, uint64_t s
     struct nodes_head head = {.time_ms = clock_wall_ms()};
     uint64_t oldest_ms = head.time_ms - SAMPLES_MS; /* a member may have been down for longer */
     raftd_fill_status(nodes->raftd, &status);
-    raft_status_encode(&nodes->status, &status);
+    raft_status_encode(&nodes->status, &raft_summary_format, &status);
     head.status = nodes->status.bytes;
     head.status_bytes = nodes->status.length;
     nodes_ok_begin(&nodes->message, &head);

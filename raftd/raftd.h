@@ -108,4 +108,4 @@ extern const struct router_rule raftd_rules[];
 void raftd_watch_network_files(struct raftd *raftd);
 /* status.c */
 void raftd_fill_status(const struct raftd *raftd, struct raft_status *status);
-void raftd_encode_metrics(const struct raftd *raftd, struct buffer *into);
+int raftd_on_status(struct raftd *raftd, struct request *request);

@@ -1,7 +1,7 @@
-/* The status of raftd, for /status, /raft/config and /raft/stats. */
+/* The status of raftd, for RAFT_STATUS and NODES. */
 #include "raftd/raftd.h"
 
-#include "proto/status/raft_metrics.h"
+#include "common/datadir.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -17,6 +17,7 @@ static void fill_log(const struct raftd *raftd, struct raft_status *status)
     status->last_log_term = log_last_term(log);
     status->log_bytes = log_bytes(log);
     status->syncs = log_syncs(log);
+    status->metrics.syncs = *log_sync_times(log);
     status->entries_written = log_entries_written(log);
     status->last_snapshot_index = hard_state->compacted_index;
     status->last_snapshot_term = hard_state->compacted_term;
@@ -34,6 +35,9 @@ static void fill_peer(const struct raftd *raftd, uint64_t number, struct raft_pe
     peer->messages_dropped = counters.messages_dropped;
     peer->entries_sent = counters.entries_sent;
     peer->connects = counters.connects;
+    peer->bytes_sent = counters.bytes_sent;
+    peer->bytes_received = counters.bytes_received;
+    peer->round_trips = peers_round_trips(raftd->peers, number);
     if (raft->role == RAFT_LEADER && progress && number != raft->self) {
         peer->match_index = progress->match;
         peer->silence_ms = progress->silence_ms;
@@ -61,6 +65,7 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
     status->diverged_index = state_check_diverged_index(raftd->state_check);
     status->state_differences = state_check_differences(raftd->state_check);
     status->configuration_index = membership->index;
+    status->metrics.leaders = raftd->leaders;
     status->instance = raftd->instance;
     status->availability = *availability_state(raftd->availability);
     catch_up_explain(&raftd->catch_up, &status->availability);
@@ -71,25 +76,19 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
         fill_peer(raftd, membership->numbers[i], &status->peers[i]);
 }
 
-void raftd_encode_metrics(const struct raftd *raftd, struct buffer *into)
+int raftd_on_status(struct raftd *raftd, struct request *request)
 {
-    const struct membership *membership = consensus_membership(raftd->consensus);
-    const struct log *log = consensus_log(raftd->consensus);
-    struct raft_metrics metrics = {.leaders = raftd->leaders};
-    if (log)
-        metrics.syncs = *log_sync_times(log);
-    raft_metrics_begin(into, &metrics);
-    for (uint32_t i = 0; i < membership->count; i++) {
-        uint64_t number = membership->numbers[i];
-        struct peers_counters counters = peers_counters(raftd->peers, number);
-        struct peer_metrics peer = {.bytes_sent = counters.bytes_sent,
-                                    .bytes_received = counters.bytes_received,
-                                    .messages_dropped = counters.messages_dropped,
-                                    .round_trips = peers_round_trips(raftd->peers, number)};
-        memcpy(peer.id, membership->servers[i].id, sizeof(peer.id));
-        if (number != consensus_raft(raftd->consensus)->self)
-            raft_metrics_add(into, &peer);
-    }
+    static struct raft_status status;
+    struct status_request wanted;
+    int code = status_request_decode(&request->body, &wanted);
+    if (code)
+        return code;
+    raftd_fill_status(raftd, &status);
+    if (wanted.wants_metrics)
+        process_describe(DATADIR_RAFT_PATH, &status.process);
+    raft_status_encode(&raftd->reply, &raft_status_format, &status);
+    bus_reply(&request->route, PROTO_RAFT_STATUS_OK, &raftd->reply);
+    return 0;
 }
 
 _Static_assert((int)RAFT_STATE_LEADER == (int)RAFT_LEADER &&

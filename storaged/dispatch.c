@@ -9,7 +9,7 @@
 #include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
-#include "proto/status/process.h"
+#include "storaged/store/shown_hash.h"
 
 #include <errno.h>
 #include <string.h>
@@ -170,10 +170,20 @@ static int storaged_on_apply(struct storaged *storaged, struct bus_request *requ
     return 0;
 }
 
-static void storaged_send_status(struct storaged *storaged, const struct bus_route *route)
+static void storaged_send_status(struct storaged *storaged, const struct bus_route *route,
+                                 struct status_request wanted)
 {
     struct store_status status;
-    store_fill_status(storaged->store, &status);
+    store_fill_status_without_hash(storaged->store, &status);
+    if (!wanted.omits_hash)
+        shown_hash_get(storaged->store, status.state_hash);
+    if (storaged->archive)
+        archive_fill_status(storaged->archive, &status.archive);
+    else
+        strcpy(status.archive.reason, "backup_dir is not set");
+    status.history = store_history_status(storaged->store);
+    if (wanted.wants_metrics)
+        process_describe(DATADIR_STORE_PATH, &status.process);
     store_status_encode(&storaged->reply, &status);
     bus_reply(route, PROTO_STORE_STATUS_OK, &storaged->reply);
 }
@@ -182,29 +192,16 @@ static void storaged_send_status(struct storaged *storaged, const struct bus_rou
  * reply is then sent afterwards. raftd may ask several times; only the last request is answered. */
 static int storaged_on_store_status(struct storaged *storaged, struct bus_request *request)
 {
+    struct status_request wanted;
+    int code = status_request_decode(&request->body, &wanted);
+    if (code)
+        return code;
     if (request->peer == PROTO_ROLE_RAFTD && install_is_ending(storaged->install)) {
         storaged->must_report_status = true;
         storaged->status_route = request->route;
     } else {
-        storaged_send_status(storaged, &request->route);
+        storaged_send_status(storaged, &request->route, wanted);
     }
-    return 0;
-}
-
-static int storaged_on_history_status(struct storaged *storaged, struct bus_request *request)
-{
-    struct history_status status = store_history_status(storaged->store);
-    history_status_encode(&storaged->reply, &status);
-    bus_reply(&request->route, PROTO_HISTORY_STATUS_OK, &storaged->reply);
-    return 0;
-}
-
-static int storaged_on_process(struct storaged *storaged, struct bus_request *request)
-{
-    struct process process;
-    process_describe(DATADIR_STORE_PATH, &process);
-    process_encode(&storaged->reply, &process);
-    bus_reply(&request->route, PROTO_STORAGED_PROCESS_OK, &storaged->reply);
     return 0;
 }
 
@@ -223,19 +220,10 @@ void storaged_on_install_ended(void *context, bool is_installed)
     if (is_installed && !storaged->damaged)
         wait_queue_on_applied(storaged->wait_queue);
     if (storaged->must_report_status)
-        storaged_send_status(storaged, &storaged->status_route);
+        storaged_send_status(storaged, &storaged->status_route,
+                             (struct status_request){.omits_hash = true});
     storaged->must_report_status = false;
     buffer_clear(&storaged->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
-}
-
-static int storaged_on_archive_status(struct storaged *storaged, struct bus_request *request)
-{
-    struct archive_status status = {.reason = "backup_dir is not set"};
-    if (storaged->archive)
-        archive_fill_status(storaged->archive, &status);
-    archive_status_encode(&storaged->reply, &status);
-    bus_reply(&request->route, PROTO_ARCHIVE_STATUS_OK, &storaged->reply);
-    return 0;
 }
 
 /* ---- the table of handlers ---- */
@@ -295,9 +283,6 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_BACKUP_CLOSE] = pass_to_backups_on_close,
     [PROTO_EXPORT] = pass_to_exports_on_request,
     [PROTO_EXPORT_CLOSE] = pass_to_exports_on_close,
-    [PROTO_ARCHIVE_STATUS] = storaged_on_archive_status,
-    [PROTO_HISTORY_STATUS] = storaged_on_history_status,
-    [PROTO_STORAGED_PROCESS] = storaged_on_process,
 };
 
 bool storaged_handles(uint16_t type)

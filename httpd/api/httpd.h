@@ -9,7 +9,6 @@ struct httpd {
     TAILQ_HEAD(, watch_stream) watches; /* answers in progress (api/watches.h) */
     uint64_t watches_probed_ms;         /* when disconnected clients were searched last */
     struct lock_waits *lock_waits;
-    struct node_status *node_status;
     struct sampling *sampling; /* only in the first httpd (report/sampling.h) */
 };
 

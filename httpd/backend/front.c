@@ -3,6 +3,7 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/changes.h"
+#include "httpd/backend/collector.h"
 #include "httpd/backend/figures.h"
 #include "httpd/backend/gather.h"
 #include "httpd/backend/initial_token.h"
@@ -143,6 +144,7 @@ int front_open(struct front *front, int listen_fd, int admin_fd, struct error *e
     front->renewals = renewals_new(front);
     front->gather = gather_new(front->loop);
     front->changes = changes_new(front);
+    front->collector = collector_new(front);
     front->liveness = liveness_new(front);
     front->access = access_new(front);
     front->refresh = refresh_new(front);
@@ -197,6 +199,7 @@ void front_free(struct front *front)
     renewals_free(front->renewals);
     gather_free(front->gather);
     changes_free(front->changes);
+    collector_free(front->collector);
     liveness_free(front->liveness);
     refresh_free(front->refresh);
     access_free(front->access);

@@ -79,6 +79,7 @@ struct front {
     /* Called when a connection was established. If one is lost, question.c ends the questions. */
     void (*on_upstream_up)(struct front *front, enum upstream_peer peer);
     struct pulse pulse;
+    struct collector *collector;
     struct liveness *liveness;
     struct node_state node_state;           /* the newest of raftd; zeros: there is none yet */
     struct availability_reply availability; /* the newest of raftd (availability_watch.h) */

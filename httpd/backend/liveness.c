@@ -1,10 +1,9 @@
 #include "httpd/backend/liveness.h"
 
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/collector.h"
 #include "httpd/backend/upstreams.h"
 #include "proto/message.h"
-#include "proto/status/status.h"
 
 #include <stdlib.h>
 
@@ -15,9 +14,8 @@ struct liveness {
     unsigned faults;                        /* a bit for each one that counts */
     struct loop_timer due_timer, probe_timer;
 
-    struct question *raft_probe, *store_probe;
-    uint64_t committed, applied;
-    uint64_t expected; /* what was committed when store_probe was sent */
+    bool is_probing;
+    uint64_t committed, applied; /* at the last probe */
     bool is_store_silent, is_store_stuck;
 };
 
@@ -37,35 +35,20 @@ static const struct {
 
 /* ---- probes ---- */
 
-/* If there is no reply, pulse.c notices it. */
-static void on_raft_status(void *context, unsigned status, struct wire_reader *body)
+/* If raftd does not reply, pulse.c notices it. */
+static void on_status(void *context, const struct node_status *status)
 {
     struct liveness *liveness = context;
-    struct raft_status raft;
-    if (!status && !raft_status_decode(body, &raft))
-        liveness->committed = raft.commit_index;
-}
-
-static void on_store_status(void *context, unsigned status, struct wire_reader *body)
-{
-    struct liveness *liveness = context;
-    struct store_status store;
-    liveness->is_store_silent = status == PROTO_STATUS_TIMEOUT || status == PROTO_STATUS_BUSY;
-    liveness->is_store_stuck = false;
-    if (status || store_status_decode(body, &store))
-        return;
+    unsigned error = status->errors[UPSTREAM_STORAGED];
+    uint64_t applied = status->store.applied_index;
+    liveness->is_probing = false;
+    liveness->is_store_silent = error == PROTO_STATUS_TIMEOUT || error == PROTO_STATUS_BUSY;
     liveness->is_store_stuck =
-        store.applied_index == liveness->applied && store.applied_index < liveness->expected;
-    liveness->applied = store.applied_index;
-}
-
-static void ask(struct liveness *liveness, uint16_t type, question_fn *on_end,
-                struct question **slot)
-{
-    if (!*slot)
-        question_ask(liveness->front,
-                     &(struct question_options){
-                         .type = type, .on_end = on_end, .context = liveness, .slot = slot});
+        status->storaged_up && applied == liveness->applied && applied < liveness->committed;
+    if (status->storaged_up)
+        liveness->applied = applied;
+    if (status->raftd_up)
+        liveness->committed = status->raft.commit_index;
 }
 
 static void check_streams(struct front *front)
@@ -77,9 +60,9 @@ static void check_streams(struct front *front)
 static void probe(void *context)
 {
     struct liveness *liveness = context;
-    liveness->expected = liveness->committed;
-    ask(liveness, PROTO_RAFT_STATUS, on_raft_status, &liveness->raft_probe);
-    ask(liveness, PROTO_STORE_STATUS, on_store_status, &liveness->store_probe);
+    if (!liveness->is_probing)
+        collector_ask(liveness->front, COLLECT_BOTH, on_status, liveness);
+    liveness->is_probing = true;
     if (liveness->faults)
         check_streams(liveness->front);
 }

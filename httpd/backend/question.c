@@ -6,6 +6,7 @@
 #include "httpd/backend/upstreams.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/share.h"
+#include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/reads/scan.h"
 
@@ -35,13 +36,10 @@ static const struct question_row rows[] = {
     {RAFTD(REMOVE, MEMBERS_OK),                         HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
     {RAFTD(TRANSFER, MEMBERS_OK),                       HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
     {RAFTD(MEMBER_EDIT, MEMBERS_OK),                    1,                          MEMBERS_MS,               CHANGES},
-    {RAFTD(MEMBER_STATUS, MEMBER_STATUS_OK),            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS},
     {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS},
     {RAFTD(RENEW, RENEWED),                             HTTPD_RENEW_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES},
     {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS},
-    {RAFTD(RAFT_METRICS, RAFT_METRICS_OK),              1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
-    {RAFTD(RAFTD_PROCESS, RAFTD_PROCESS_OK),            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(NODES, NODES_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {STORAGED(READ, READ_OK),                           2 * HTTPD_READ_CALLS_MAX,   GIVEN,                    READS},
     {STORAGED(EVALUATE, EVALUATED),                     2,                          GIVEN,                    READS},
@@ -65,9 +63,6 @@ static const struct question_row rows[] = {
     {STORAGED(BACKUP_CLOSE, BACKUP_CLOSED),             1,                          HTTPD_BACKUP_PART_MS_MAX, READS},
     {STORAGED(EXPORT, EXPORT_PART),                     1,                          HTTPD_BACKUP_PART_MS_MAX, READS, .pace_ms = HTTPD_BACKUP_PACE_MS},
     {STORAGED(EXPORT_CLOSE, EXPORT_CLOSED),             1,                          HTTPD_BACKUP_PART_MS_MAX, READS},
-    {STORAGED(ARCHIVE_STATUS, ARCHIVE_STATUS_OK),       1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
-    {STORAGED(HISTORY_STATUS, HISTORY_STATUS_OK),       1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
-    {STORAGED(STORAGED_PROCESS, STORAGED_PROCESS_OK),   1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
 };
 /* clang-format on */
 #define ROWS_COUNT (sizeof(rows) / sizeof(*rows))
@@ -283,29 +278,16 @@ static bool is_possible(const struct front *front, const struct question_row *ro
            loop_now_ms(front->loop) >= pause_end_ms(front, row);
 }
 
-/* Returns the same as bus_call. */
-static int call_upstream(struct question *question, struct buffer *body)
-{
-    const struct upstream *upstream = &question->front->upstreams[question->row->peer];
-    uint16_t type = question->row->call;
-    struct buffer space = {0};
-    if (upstream->converter && body) {
-        struct wire_reader bytes = wire_reader_of(body->bytes, body->length);
-        type = upstream->converter->to_send(0, type, &bytes, &space);
-    }
-    int code = bus_call(upstream->client, type, space.bytes ? &space : body, question->deadline_ms,
-                        on_reply, question);
-    free(space.bytes);
-    return code;
-}
-
 /* `body` is that of the question, or was not copied yet. false: not possible now. */
 static bool send_now(struct question *question, struct buffer *body)
 {
     struct front *front = question->front;
     const struct question_row *row = question->row;
     struct queue *queue = queue_of(front, row);
-    if (!is_possible(front, row) || call_upstream(question, body))
+    const struct upstream *upstream = &front->upstreams[row->peer];
+    if (!is_possible(front, row) ||
+        convert_and_call(upstream->converter, upstream->client, row->call, body,
+                         question->deadline_ms, on_reply, question))
         return false;
     queue->in_flight++;
     const struct question_row *plain = row;

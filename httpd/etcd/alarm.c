@@ -1,6 +1,7 @@
 #include "httpd/etcd/alarm.h"
 
 #include "httpd/backend/access.h"
+#include "httpd/backend/collector.h"
 #include "httpd/backend/confirm.h"
 #include "httpd/backend/question.h"
 #include "httpd/etcd/rpc/call.h"
@@ -87,22 +88,19 @@ static void add_alarm(struct alarm_call *call, bool is_on, enum etcd_alarm_type 
         call->alarms[call->response.alarms_count++] = (struct etcd_alarm_member){id, type};
 }
 
-static void on_store_status(void *context, unsigned status, struct wire_reader *body)
+static void on_status(struct request *request, const struct node_status *node)
 {
-    struct request *request = context;
     struct alarm_call *call = request->data;
     const struct etcd_alarm_request *message = call->call.message;
-    struct store_status store;
-    if (!status && store_status_decode(body, &store))
-        status = PROTO_STATUS_UNAVAILABLE;
-    if (status) {
-        call_fail_status(&call->call, status);
+    if (!node->storaged_up) {
+        call_fail_status(&call->call, node->errors[UPSTREAM_STORAGED]);
         return;
     }
     call->response.alarms = call->alarms;
-    add_alarm(call, store.health == PROTO_STATUS_NO_SPACE || count_refusals(), ETCD_ALARM_NOSPACE);
+    add_alarm(call, node->store.health == PROTO_STATUS_NO_SPACE || count_refusals(),
+              ETCD_ALARM_NOSPACE);
     bool is_full = call->response.alarms_count;
-    add_alarm(call, store.health == PROTO_STATUS_DAMAGED, ETCD_ALARM_CORRUPT);
+    add_alarm(call, node->store.health == PROTO_STATUS_DAMAGED, ETCD_ALARM_CORRUPT);
     if (message->action == ETCD_ALARM_DEACTIVATE && is_full)
         try_write(call);
     else
@@ -130,6 +128,5 @@ void alarm_serve(struct request *request)
     else if (message->action == ETCD_ALARM_ACTIVATE)
         call_fail(&call->call, &etcd_unsupported);
     else
-        question_ask_for(request, (struct question_options){.type = PROTO_STORE_STATUS,
-                                                            .on_end = on_store_status});
+        collector_ask_for(request, COLLECT_STORE, on_status);
 }

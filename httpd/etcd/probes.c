@@ -1,7 +1,7 @@
 #include "httpd/etcd/probes.h"
 
 #include "httpd/backend/access.h"
-#include "httpd/etcd/findings.h"
+#include "httpd/backend/collector.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "proto/message.h"
 
@@ -10,44 +10,44 @@
 
 /* ---- checks, which return the reason of a failure, or NULL ---- */
 
-static const char *check_corruption(const struct findings *found)
+static const char *check_corruption(const struct node_status *node)
 {
-    bool is_corrupt = found->store.health == PROTO_STATUS_DAMAGED || found->raft.diverged_index;
+    bool is_corrupt = node->store.health == PROTO_STATUS_DAMAGED || node->raft.diverged_index;
     return is_corrupt ? "alarm activated: CORRUPT" : NULL;
 }
 
-static const char *check_store(const struct findings *found)
+static const char *check_store(const struct node_status *node)
 {
-    return found->known & FINDING_STORE ? NULL : "storaged does not respond";
+    return node->storaged_up ? NULL : "storaged does not respond";
 }
 
-static const char *check_quorum(const struct findings *found)
+static const char *check_quorum(const struct node_status *node)
 {
-    const struct availability_state *state = &found->raft.availability;
-    if (!(found->known & FINDING_RAFT))
+    const struct availability_state *state = &node->raft.availability;
+    if (!node->raftd_up)
         return "raftd does not respond";
-    if (!found->raft.leader.id[0])
+    if (!node->raft.leader.id[0])
         return etcd_no_leader.text;
     if (state->kind != AVAILABILITY_MEMBER || availability_is_behind(state))
         return "this node has not caught up with its cluster";
-    return check_store(found);
+    return check_store(node);
 }
 
-static const char *check_voter(const struct findings *found)
+static const char *check_voter(const struct node_status *node)
 {
-    return findings_is_voter(&found->raft) ? NULL : "this node is not known to be a voter";
+    return raft_status_is_voter(&node->raft) ? NULL : "this node is not known to be a voter";
 }
 
 static const struct check {
     const char *probe, *name;
-    unsigned needs; /* enum finding */
-    const char *(*run)(const struct findings *found);
+    unsigned needs; /* enum collect */
+    const char *(*run)(const struct node_status *node);
 } checks[] = {
-    {"/livez", "serializable_read", FINDING_STORE, check_store},
-    {"/readyz", "data_corruption", FINDING_RAFT | FINDING_STORE, check_corruption},
-    {"/readyz", "serializable_read", FINDING_STORE, check_store},
-    {"/readyz", "linearizable_read", FINDING_RAFT | FINDING_STORE, check_quorum},
-    {"/readyz", "non_learner", FINDING_RAFT, check_voter},
+    {"/livez", "serializable_read", COLLECT_STORE, check_store},
+    {"/readyz", "data_corruption", COLLECT_BOTH, check_corruption},
+    {"/readyz", "serializable_read", COLLECT_STORE, check_store},
+    {"/readyz", "linearizable_read", COLLECT_BOTH, check_quorum},
+    {"/readyz", "non_learner", COLLECT_RAFT, check_voter},
     {NULL},
 };
 
@@ -66,14 +66,14 @@ static bool is_wanted(const struct uri *uri, const struct check *check)
     return is_in_path(uri, check) && !uri_has(uri, "exclude", check->name);
 }
 
-static void respond(struct request *request)
+static void respond(struct request *request, const struct node_status *node)
 {
     struct buffer text = {0};
     bool has_failed = false;
     for (const struct check *check = checks; check->name; check++) {
         if (!is_wanted(&request->uri, check))
             continue;
-        const char *reason = check->run(request->data);
+        const char *reason = check->run(node);
         if (!reason && check->run == check_quorum && access_awaits_token(request->front))
             reason = ACCESS_AWAITS_TOKEN;
         if (reason)
@@ -99,7 +99,7 @@ void probes_serve(struct request *request)
         needs |= is_wanted(&request->uri, check) ? check->needs : 0;
     }
     if (exists)
-        findings_ask(request, needs, respond);
+        collector_ask_for(request, needs, respond);
     else
         request_answer(request, HTTP_NOT_FOUND, reply_static("no such check\n", "text/plain"));
 }

@@ -2,10 +2,9 @@
 
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/collector.h"
 #include "httpd/backend/upstreams.h"
 #include "proto/message.h"
-#include "proto/status/status.h"
 
 #define TYPE_JSON "application/json"
 
@@ -26,14 +25,19 @@ static void answer_health(struct request *request, bool is_healthy)
                    reply_static(is_healthy ? good : bad, TYPE_JSON));
 }
 
-static void on_store_status(void *context, unsigned status, struct wire_reader *body)
+static void check_store(struct request *request, const struct node_status *node)
 {
-    struct request *request = context;
-    struct store_status store;
-    bool is_known = !status && !store_status_decode(body, &store);
-    bool is_full = is_known && store.health == PROTO_STATUS_NO_SPACE;
+    bool is_full = node->store.health == PROTO_STATUS_NO_SPACE;
     answer_health(request, is_full ? uri_has(&request->uri, "exclude", "NOSPACE")
-                                   : is_known && store.health == PROTO_STATUS_OK);
+                                   : node->storaged_up && node->store.health == PROTO_STATUS_OK);
+}
+
+static void check_both(struct request *request, const struct node_status *node)
+{
+    if (!node->raftd_up || availability_is_behind(&node->raft.availability))
+        answer_health(request, false);
+    else
+        check_store(request, node);
 }
 
 static bool has_leader(const struct front *front)
@@ -42,31 +46,12 @@ static bool has_leader(const struct front *front)
            !front->availability.state.reason[0];
 }
 
-static void check_store(struct request *request)
-{
-    if (upstream_is_up(request->front, UPSTREAM_STORAGED))
-        question_ask_for(request, (struct question_options){.type = PROTO_STORE_STATUS,
-                                                            .on_end = on_store_status});
-    else
-        answer_health(request, false);
-}
-
-static void on_raft_status(void *context, unsigned status, struct wire_reader *body)
-{
-    static struct raft_status raft;
-    if (status || raft_status_decode(body, &raft) || availability_is_behind(&raft.availability))
-        answer_health(context, false);
-    else
-        check_store(context);
-}
-
 void version_serve_health(struct request *request)
 {
     if (uri_has(&request->uri, "serializable", "true"))
-        check_store(request);
+        collector_ask_for(request, COLLECT_STORE, check_store);
     else if (has_leader(request->front) && !access_awaits_token(request->front))
-        question_ask_for(request, (struct question_options){.type = PROTO_RAFT_STATUS,
-                                                            .on_end = on_raft_status});
+        collector_ask_for(request, COLLECT_BOTH, check_both);
     else
         answer_health(request, false);
 }

@@ -213,20 +213,18 @@ static void put_figures(struct buffer *into, const void *from, const struct figu
 
 /* ---- the node ---- */
 
-static void put_node(struct buffer *into, const struct front *front,
-                     const struct status_findings *findings)
+static void put_node(struct buffer *into, const struct front *front, const struct node_status *node)
 {
     char id[160], cluster[160];
     put_head(into, "conure_node_info", "The id and version of the node; always 1.");
     buffer_printf(into, "conure_node_info{node_id=\"%s\",cluster_id=\"%s\",version=\"%s\"} 1\n",
                   label(front->config->node_id, id),
-                  label(findings->raftd_up ? findings->raft.cluster_id : "", cluster),
-                  CONURE_VERSION);
+                  label(node->raftd_up ? node->raft.cluster_id : "", cluster), CONURE_VERSION);
     put_head(into, "conure_daemon_up", "1 if the daemon answers.");
     buffer_printf(into,
                   "conure_daemon_up{daemon=\"httpd\"} 1\nconure_daemon_up{daemon=\"raftd\"} %d\n",
-                  findings->raftd_up);
-    buffer_printf(into, "conure_daemon_up{daemon=\"storaged\"} %d\n", findings->storaged_up);
+                  node->raftd_up);
+    buffer_printf(into, "conure_daemon_up{daemon=\"storaged\"} %d\n", node->storaged_up);
     if (front->config->etcd_address.port)
         buffer_printf(into, "conure_daemon_up{daemon=\"etcdd\"} %d\n", share_is_up(SHARE_ETCDD));
 }
@@ -390,19 +388,18 @@ static struct process process_of(const struct share_figures *figures)
 }
 
 static void put_processes(struct buffer *into, const struct front *front,
-                          const struct status_findings *findings, const struct totals *totals)
+                          const struct node_status *node, const struct totals *totals)
 {
-    const struct process *raftd = &findings->processes[UPSTREAM_RAFTD];
-    const struct process *storaged = &findings->processes[UPSTREAM_STORAGED];
+    const struct process *raftd = &node->raft.process;
+    const struct process *storaged = &node->store.process;
     struct process own = process_of(&totals->kinds[SHARE_HTTPD]);
     struct process etcdd = process_of(&totals->kinds[SHARE_ETCDD]);
     const struct process *const daemons[DAEMONS_COUNT] = {
-        &own, findings->has_process[UPSTREAM_RAFTD] ? raftd : NULL,
-        findings->has_process[UPSTREAM_STORAGED] ? storaged : NULL,
+        &own, node->raftd_up ? raftd : NULL, node->storaged_up ? storaged : NULL,
         front->config->etcd_address.port ? &etcdd : NULL};
     for (size_t i = 0; i < COUNT(process_figures); i++)
         put_per_daemon(into, &process_figures[i], daemons);
-    if (findings->has_process[UPSTREAM_STORAGED])
+    if (node->storaged_up)
         put_figures(into, storaged, disk_figures, COUNT(disk_figures));
 }
 
@@ -428,7 +425,7 @@ static void put_former_names(struct buffer *into)
     buffer_free(&repeated);
 }
 
-char *exposition_render(const struct front *front, const struct status_findings *findings)
+char *exposition_render(const struct front *front, const struct node_status *node)
 {
     struct buffer text = {0};
     static struct totals totals;
@@ -436,32 +433,32 @@ char *exposition_render(const struct front *front, const struct status_findings 
     share_total(SHARE_ALL, &totals.all);
     for (unsigned kind = 0; kind < SHARE_KINDS; kind++)
         share_total((enum share_kind)kind, &totals.kinds[kind]);
-    put_node(&text, front, findings);
-    if (findings->raftd_up)
-        put_raft(&text, &findings->raft);
-    if (findings->storaged_up) {
+    put_node(&text, front, node);
+    if (node->raftd_up)
+        put_raft(&text, &node->raft);
+    if (node->storaged_up) {
         put_single(&text, "conure_store_healthy", "0 if the data is damaged or the disk is full.",
-                   findings->store.health == PROTO_STATUS_OK);
-        put_figures(&text, &findings->store, store_figures, COUNT(store_figures));
+                   node->store.health == PROTO_STATUS_OK);
+        put_figures(&text, &node->store, store_figures, COUNT(store_figures));
     }
-    if (findings->has_history)
-        put_figures(&text, &findings->history, history_figures, COUNT(history_figures));
-    if (findings->has_archive)
-        put_figures(&text, &findings->archive, archive_figures, COUNT(archive_figures));
+    if (node->storaged_up && front->config->etcd_address.port)
+        put_figures(&text, &node->store.history, history_figures, COUNT(history_figures));
+    if (node->storaged_up && front->config->backup_dir[0])
+        put_figures(&text, &node->store.archive, archive_figures, COUNT(archive_figures));
     put_clients(&text, &totals);
-    put_processes(&text, front, findings, &totals);
+    put_processes(&text, front, node, &totals);
     put_former_names(&text);
     buffer_append(&text, "", 1);
     return (char *)text.bytes;
 }
 
-static void answer(struct request *request, const struct status_findings *findings)
+static void answer(struct request *request, const struct node_status *node)
 {
-    char *text = exposition_render(request->front, findings);
+    char *text = exposition_render(request->front, node);
     request_answer(request, HTTP_OK, reply_typed(text, PROMETHEUS_TYPE));
 }
 
 void exposition_serve(struct request *request)
 {
-    node_status_ask(request, answer, true);
+    collector_ask_for(request, COLLECT_BOTH | COLLECT_METRICS, answer);
 }

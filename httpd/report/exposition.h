@@ -2,10 +2,10 @@
  * Prometheus, version 0.0.4. */
 #pragma once
 
-#include "httpd/api/node_status.h"
+#include "httpd/backend/collector.h"
 #include "httpd/http/request.h"
 
 void exposition_serve(struct request *request);
 
 /* The text, which the caller frees. */
-char *exposition_render(const struct front *front, const struct status_findings *findings);
+char *exposition_render(const struct front *front, const struct node_status *node);

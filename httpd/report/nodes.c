@@ -267,7 +267,7 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
         status = PROTO_STATUS_UNAVAILABLE;
     struct wire_reader encoded =
         status ? (struct wire_reader){0} : wire_reader_of(head.status, head.status_bytes);
-    if (status || raft_status_decode(&encoded, &raft)) {
+    if (status || raft_status_decode(&encoded, &raft_summary_format, &raft)) {
         answer_unavailable(request, "raftd does not answer on this node");
         return;
     }

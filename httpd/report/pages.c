@@ -132,43 +132,42 @@ static void status_add_busy(cJSON *object, const struct busy_list *busy)
     buffer_free(&text);
 }
 
-char *pages_render_status(const struct status_findings *findings, const struct config *config,
+char *pages_render_status(const struct node_status *node, const struct config *config,
                           const struct busy_list *busy, bool shows_hash)
 {
     static const struct raft_status nothing;
     cJSON *object = cJSON_CreateObject();
-    const struct raft_status *raft = findings->raftd_up ? &findings->raft : &nothing;
+    const struct raft_status *raft = node->raftd_up ? &node->raft : &nothing;
     status_add_raft(object, raft);
     status_add_seeds(object, raft, config);
     status_add_former(object, raft, config);
     cJSON_AddStringToObject(object, "node_id", config->node_id);
     cJSON_AddStringToObject(object, "version", CONURE_VERSION);
     cJSON_AddBoolToObject(object, "insecure", config->insecure);
-    cJSON_AddBoolToObject(object, "raftd_up", findings->raftd_up);
-    cJSON_AddBoolToObject(object, "storaged_up", findings->storaged_up);
-    if (findings->storaged_up)
-        status_add_store(object, &findings->store, shows_hash);
-    if (findings->has_archive)
-        status_add_archive(object, &findings->archive);
+    cJSON_AddBoolToObject(object, "raftd_up", node->raftd_up);
+    cJSON_AddBoolToObject(object, "storaged_up", node->storaged_up);
+    if (node->storaged_up)
+        status_add_store(object, &node->store, shows_hash);
+    if (node->storaged_up && config->backup_dir[0])
+        status_add_archive(object, &node->store.archive);
     if (busy)
         status_add_busy(object, busy);
     return json_to_line(object);
 }
 
-static void answer_status_page(struct request *request, const struct status_findings *findings)
+static void answer_status_page(struct request *request, const struct node_status *node)
 {
     struct front *front = request->front;
     const struct busy_list *busy = NULL;
     if (access_may_read_all(request))
         busy = share_busy_prefixes(loop_now_ms(front->loop));
-    char *text =
-        pages_render_status(findings, front->config, busy, hash_access_is_allowed(request));
+    char *text = pages_render_status(node, front->config, busy, hash_access_is_allowed(request));
     request_answer(request, HTTP_OK, reply_typed(text, "application/json"));
 }
 
 void pages_serve_status(struct request *request)
 {
-    node_status_ask(request, answer_status_page, false);
+    collector_ask_for(request, COLLECT_BOTH | COLLECT_HASH, answer_status_page);
 }
 
 /* ---- /raft/... ---- */
@@ -263,33 +262,33 @@ char *pages_render_raft_stats(const struct raft_status *raft)
 }
 
 /* Answers with the text that `render` makes of raftd's status, or with 503. */
-static void answer_raft(struct request *request, const struct status_findings *findings,
+static void answer_raft(struct request *request, const struct node_status *node,
                         char *(*render)(const struct raft_status *))
 {
-    if (findings->raftd_up)
-        request_answer(request, HTTP_OK, reply_typed(render(&findings->raft), "application/json"));
+    if (node->raftd_up)
+        request_answer(request, HTTP_OK, reply_typed(render(&node->raft), "application/json"));
     else
         answer_unavailable(request, "raftd does not answer on this node");
 }
 
-static void answer_raft_config(struct request *request, const struct status_findings *findings)
+static void answer_raft_config(struct request *request, const struct node_status *node)
 {
-    answer_raft(request, findings, pages_render_raft_config);
+    answer_raft(request, node, pages_render_raft_config);
 }
 
-static void answer_raft_stats(struct request *request, const struct status_findings *findings)
+static void answer_raft_stats(struct request *request, const struct node_status *node)
 {
-    answer_raft(request, findings, pages_render_raft_stats);
+    answer_raft(request, node, pages_render_raft_stats);
 }
 
 void pages_serve_raft_config(struct request *request)
 {
-    node_status_ask(request, answer_raft_config, false);
+    collector_ask_for(request, COLLECT_RAFT, answer_raft_config);
 }
 
 void pages_serve_raft_stats(struct request *request)
 {
-    node_status_ask(request, answer_raft_stats, false);
+    collector_ask_for(request, COLLECT_RAFT, answer_raft_stats);
 }
 
 /* ---- probes ---- */
@@ -316,24 +315,23 @@ struct check {
 
 #define CHECKS_COUNT 6u
 
-static void make_checks(const struct status_findings *findings, const struct front *front,
+static void make_checks(const struct node_status *node, const struct front *front,
                         struct check checks[CHECKS_COUNT])
 {
-    bool has_leader = findings->raftd_up && findings->raft.leader.raft_address[0];
-    const struct availability_state *state = &findings->raft.availability;
-    bool is_member = !findings->raftd_up || state->kind == AVAILABILITY_MEMBER;
+    bool has_leader = node->raftd_up && node->raft.leader.raft_address[0];
+    const struct availability_state *state = &node->raft.availability;
+    bool is_member = !node->raftd_up || state->kind == AVAILABILITY_MEMBER;
     const char *reason = is_member && state->reason[0] ? state->reason : "no leader is known";
-    bool healthy = findings->storaged_up && findings->store.health == PROTO_STATUS_OK;
-    const char *health =
-        findings->storaged_up ? findings->store.health_text : "storaged does not answer";
+    bool healthy = node->storaged_up && node->store.health == PROTO_STATUS_OK;
+    const char *health = node->storaged_up ? node->store.health_text : "storaged does not answer";
     /* If the node cannot catch up, a later check has the cause. */
-    bool is_behind = findings->raftd_up && healthy && !findings->raft.diverged_index &&
-                     availability_is_behind(state);
-    checks[0] = (struct check){"raftd", findings->raftd_up ? NULL : "does not answer"};
+    bool is_behind =
+        node->raftd_up && healthy && !node->raft.diverged_index && availability_is_behind(state);
+    checks[0] = (struct check){"raftd", node->raftd_up ? NULL : "does not answer"};
     checks[1] = (struct check){"membership", is_member && !is_behind ? NULL : state->reason};
     checks[2] = (struct check){"leader", has_leader ? NULL : reason};
     checks[3] = (struct check){"storaged", healthy ? NULL : health};
-    checks[4] = (struct check){"state_hash", findings->raftd_up && findings->raft.diverged_index
+    checks[4] = (struct check){"state_hash", node->raftd_up && node->raft.diverged_index
                                                  ? "differs from the leader's state (other hash)"
                                                  : NULL};
     checks[5] =
@@ -364,12 +362,12 @@ static char *render_checks(const struct check checks[CHECKS_COUNT])
     return (char *)text.bytes;
 }
 
-static void answer_ready(struct request *request, const struct status_findings *findings)
+static void answer_ready(struct request *request, const struct node_status *node)
 {
     struct check checks[CHECKS_COUNT];
     const struct check *failed = NULL;
     struct problem problem;
-    make_checks(findings, request->front, checks);
+    make_checks(node, request->front, checks);
     for (unsigned i = 0; i < CHECKS_COUNT && !failed; i++)
         if (checks[i].failure)
             failed = &checks[i];
@@ -386,5 +384,5 @@ static void answer_ready(struct request *request, const struct status_findings *
 
 void pages_serve_ready(struct request *request)
 {
-    node_status_ask(request, answer_ready, false);
+    collector_ask_for(request, COLLECT_BOTH, answer_ready);
 }

@@ -2,7 +2,7 @@
  * /livez and /readyz. */
 #pragma once
 
-#include "httpd/api/node_status.h"
+#include "httpd/backend/collector.h"
 #include "httpd/http/request.h"
 
 void pages_serve_status(struct request *request);
@@ -19,7 +19,7 @@ void pages_serve_ready(struct request *request);
 
 /* The JSON texts, which the caller frees; for tests. */
 /* `busy` may be NULL: it contains keys, which not every client may know. */
-char *pages_render_status(const struct status_findings *findings, const struct config *config,
+char *pages_render_status(const struct node_status *node, const struct config *config,
                           const struct busy_list *busy, bool shows_hash);
 char *pages_render_raft_config(const struct raft_status *raft);
 char *pages_render_raft_stats(const struct raft_status *raft);

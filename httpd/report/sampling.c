@@ -2,13 +2,11 @@
 
 #include "common/bus/bus.h"
 #include "common/clock.h"
+#include "httpd/backend/collector.h"
 #include "httpd/backend/figures.h"
-#include "httpd/backend/question.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
 #include "proto/message.h"
-#include "proto/status/process.h"
-#include "proto/status/status.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +17,7 @@ struct sampling {
     struct front *front;
     struct loop_timer timer;
     struct node_sample sample;
-    unsigned questions; /* to storaged, in flight */
+    bool is_collecting; /* the status of storaged */
 };
 
 /* ---- clients ---- */
@@ -90,44 +88,21 @@ void sampling_add_clients(struct node_sample *sample)
 
 /* ---- storaged ---- */
 
-static void send_sample(struct sampling *sampling)
-{
-    const struct upstream *raftd = &sampling->front->upstreams[UPSTREAM_RAFTD];
-    if (raftd->client) /* else there is a gap */
-        (void)bus_cast(raftd->client, PROTO_SAMPLE, node_sample_message(&sampling->sample));
-}
-
-static void on_store_status(void *context, unsigned status, struct wire_reader *body)
+static void on_status(void *context, const struct node_status *status)
 {
     struct sampling *sampling = context;
-    struct store_status store;
-    if (!status && !store_status_decode(body, &store)) {
-        sampling->sample.keys = store.keys;
-        sampling->sample.file_bytes = store.file_bytes;
-        sampling->sample.clock_ms = store.clock_ms;
-    }
-    if (!--sampling->questions)
-        send_sample(sampling);
-}
-
-static void on_process(void *context, unsigned status, struct wire_reader *body)
-{
-    struct sampling *sampling = context;
-    struct process process;
-    if (!status && !process_decode(body, &process)) {
-        sampling->sample.restarts[NODE_STORAGED] = process.restarts;
-        sampling->sample.memory_bytes[NODE_STORAGED] = process.memory_bytes;
-        sampling->sample.cpu_us[NODE_STORAGED] = process.cpu_us;
-    }
-    if (!--sampling->questions)
-        send_sample(sampling);
-}
-
-static void ask(struct sampling *sampling, uint16_t type, question_fn *on_end)
-{
-    sampling->questions++;
-    question_ask(sampling->front,
-                 &(struct question_options){.type = type, .on_end = on_end, .context = sampling});
+    struct node_sample *sample = &sampling->sample;
+    const struct store_status *store = &status->store;
+    struct bus_client *raftd = sampling->front->upstreams[UPSTREAM_RAFTD].client;
+    sampling->is_collecting = false;
+    sample->keys = store->keys;
+    sample->file_bytes = store->file_bytes;
+    sample->clock_ms = store->clock_ms;
+    sample->restarts[NODE_STORAGED] = store->process.restarts;
+    sample->memory_bytes[NODE_STORAGED] = store->process.memory_bytes;
+    sample->cpu_us[NODE_STORAGED] = store->process.cpu_us;
+    if (raftd) /* else there is a gap */
+        (void)bus_cast(raftd, PROTO_SAMPLE, node_sample_message(sample));
 }
 
 /* ---- the timer ---- */
@@ -148,7 +123,7 @@ static void on_timer(void *context)
     struct sampling *sampling = context;
     uint64_t now_ms = clock_wall_ms(), before_ms = sampling->sample.time_ms;
     wait(sampling);
-    if (sampling->questions) /* the clock was changed */
+    if (sampling->is_collecting) /* the clock was changed */
         return;
     /* The timer can be a little too early for this clock, and then ends twice. */
     if (now_ms >= before_ms && now_ms - before_ms < NODE_SAMPLE_MS / 2)
@@ -156,8 +131,8 @@ static void on_timer(void *context)
     sampling->sample = (struct node_sample){.time_ms = now_ms, .version = CONURE_VERSION};
     figures_publish_process();
     sampling_add_clients(&sampling->sample);
-    ask(sampling, PROTO_STORE_STATUS, on_store_status);
-    ask(sampling, PROTO_STORAGED_PROCESS, on_process);
+    sampling->is_collecting = true;
+    collector_ask(sampling->front, COLLECT_STORE | COLLECT_METRICS, on_status, sampling);
 }
 
 struct sampling *sampling_new(struct front *front)

@@ -14,3 +14,7 @@ const struct format *extensible_format(uint16_t type);
 
 /* Returns NULL if the messages between these daemons need no conversion. */
 const struct bus_converter *converter_for(const struct hello *own, const struct hello *peer);
+/* As bus_call. `converter` may be NULL; otherwise `fn` must pass the reply to its `received`. */
+int convert_and_call(const struct bus_converter *converter, struct bus_client *client,
+                     uint16_t type, struct buffer *body, uint64_t deadline_ms, bus_reply_fn *fn,
+                     void *context);

@@ -33,8 +33,3 @@ const struct format export_part_format = {
     sizeof(struct export_part), MEMBERS(MEMBER_UP_TO(export_part, status, PROTO_STATUS_UNREACHABLE),
                                         MEMBER(export_part, view), MEMBER(export_part, remaining),
                                         BLOB(export_part, part, 0, LIMIT_FRAME_BODY_BYTES_MAX))};
-
-const struct format archive_status_format = {
-    sizeof(struct archive_status),
-    MEMBERS(MEMBER(archive_status, is_healthy), MEMBER(archive_status, index),
-            MEMBER(archive_status, time_ms), MEMBER(archive_status, reason))};

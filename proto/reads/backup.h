@@ -41,16 +41,3 @@ struct export_part {
     size_t part_bytes;
 };
 MESSAGE_FORMAT(export_part, export_part)
-
-/* ---- the continuous backup ---- */
-
-/* httpd asks storaged for its state. The call ARCHIVE_STATUS is empty. */
-#define ARCHIVE_REASON_BYTES_MAX 512u
-
-struct archive_status {
-    bool is_healthy;  /* everything that was applied a few seconds ago is in the backup */
-    uint64_t index;   /* the last one in the backup */
-    uint64_t time_ms; /* until when the backup is complete, since 1970; 0: unknown */
-    char reason[ARCHIVE_REASON_BYTES_MAX]; /* if it is not up to date */
-};
-MESSAGE_FORMAT(archive_status, archive_status)

@@ -67,7 +67,7 @@ NUMBER_FORMAT(nodes)
 
 struct nodes_head {
     uint64_t time_ms;      /* for the next question */
-    const uint8_t *status; /* a RAFT_STATUS_OK */
+    const uint8_t *status; /* in raft_summary_format (status.h) */
     size_t status_bytes;
 };
 LIST_FORMAT(nodes_ok, nodes_head, node_sample)

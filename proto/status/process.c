@@ -1,7 +1,6 @@
 #include "proto/status/process.h"
 
 #include "common/process/daemon.h"
-#include "proto/format_table.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,8 +41,3 @@ void process_describe(const char *directory, struct process *ret_process)
         ret_process->disk_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
     }
 }
-
-const struct format process_format = {
-    sizeof(struct process),
-    MEMBERS(MEMBER(process, restarts), MEMBER(process, memory_bytes), MEMBER(process, cpu_us),
-            MEMBER(process, disk_free_bytes), MEMBER(process, disk_bytes))};

@@ -1,9 +1,8 @@
-/* What a daemon knows about its own process and disk, in the messages RAFTD_PROCESS_OK and
- * STORAGED_PROCESS_OK. The requests for them are empty. httpd needs these messages for /metrics,
- * because its sandbox hides other processes. */
+/* What a daemon knows about its own process and disk. It is part of its status (status.h), because
+ * the sandbox of httpd hides other processes. */
 #pragma once
 
-#include "proto/format.h"
+#include <stdint.h>
 
 struct process {
     uint64_t restarts;     /* after the daemon ended by itself, since the launcher was started */
@@ -12,7 +11,6 @@ struct process {
     uint64_t disk_free_bytes; /* of its directory; both are 0 for httpd */
     uint64_t disk_bytes;
 };
-MESSAGE_FORMAT(process, process)
 
 /* Describes the calling process. `directory` is that of its files, or NULL. */
 void process_describe(const char *directory, struct process *ret_process);

@@ -1,17 +1,29 @@
-/* The status of raftd and storaged, in the messages RAFT_STATUS_OK and STORE_STATUS_OK. The
- * requests for them are empty. */
+/* The status of raftd and storaged: the calls RAFT_STATUS and STORE_STATUS, and their replies. A new
+ * metric is a trailing member of a format in status.c. */
 #pragma once
 
 #include "common/buffer.h"
+#include "common/histogram.h"
 #include "common/limits.h"
 #include "proto/format.h"
 #include "proto/raft/propose.h"
 #include "proto/status/availability.h"
+#include "proto/status/process.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #define STATUS_SERVERS_MAX 16u
+
+/* Both calls. The costly parts of a status are computed only for callers that need them. */
+struct status_request {
+    bool
+        wants_metrics; /* otherwise `process`, `metrics`, `history` and the traffic of peers may be 0 */
+    bool omits_hash;
+};
+MESSAGE_FORMAT(status_request, status_request)
+
+/* ---- raftd ---- */
 
 enum raft_state { RAFT_STATE_FOLLOWER = 1, RAFT_STATE_CANDIDATE = 2, RAFT_STATE_LEADER = 3 };
 
@@ -32,8 +44,8 @@ struct raft_server {
     char id[LIMIT_NODE_ID_BYTES_MAX + 1];
     char raft_address[LIMIT_ADDRESS_BYTES_MAX];
     char http_url[LIMIT_URL_BYTES_MAX];
-    bool voter;                  /* otherwise staging: the node is still catching up */
-    struct member_traits traits; /* not in RAFT_STATUS_OK */
+    bool voter; /* otherwise staging: the node is still catching up */
+    struct member_traits traits;
 };
 
 /* False if the member was added, but no node has joined at its address yet. */
@@ -51,6 +63,14 @@ struct raft_peer {
     uint64_t silence_ms;    /* only on the leader: time since its last message */
     uint64_t round_trip_us; /* of the last ping */
     uint64_t messages_sent, messages_dropped, entries_sent, connects;
+    uint64_t bytes_sent, bytes_received;
+    struct histogram round_trips;
+};
+
+/* Since the start of raftd. */
+struct raft_metrics {
+    uint64_t leaders;       /* terms in which this node has known a leader */
+    struct histogram syncs; /* writing and syncing one batch of the log */
 };
 
 struct raft_status {
@@ -79,18 +99,51 @@ struct raft_status {
         instance; /* a random number for each start, which distinguishes nodes with the same name */
     struct availability_state availability;
     bool is_empty; /* the only member of its cluster, in which no command was ever stored */
+    struct raft_metrics metrics;
+    struct process process;
     uint32_t servers_count;
     struct raft_server servers[STATUS_SERVERS_MAX];
     struct raft_peer peers[STATUS_SERVERS_MAX]; /* one for each element of `servers` */
 };
 
+/* A record of the list in RAFT_STATUS_OK. */
+struct status_member {
+    struct raft_server server;
+    struct raft_peer peer;
+};
+
 extern const struct format raft_status_format;
-void raft_status_encode(struct buffer *into, const struct raft_status *status);
-int raft_status_decode(struct wire_reader *body, struct raft_status *ret_status);
-/* MEMBER_STATUS_OK: the same with the traits of the members, and without `peers`. */
-extern const struct format member_status_format;
-void member_status_encode(struct buffer *into, const struct raft_status *status);
-int member_status_decode(struct wire_reader *body, struct raft_status *ret_status);
+/* Only the members that RAFT_STATUS_OK had in version 7, for NODES_OK, which is frozen. */
+extern const struct format raft_summary_format;
+extern const struct format_member raft_summary_head[];
+void raft_status_encode(struct buffer *into, const struct format *format,
+                        const struct raft_status *status);
+int raft_status_decode(struct wire_reader *body, const struct format *format,
+                       struct raft_status *ret_status);
+/* The position of a member in `servers`; servers_count if there is none with this id. */
+uint32_t raft_status_find(const struct raft_status *status, const char *id);
+/* Whether the node itself votes. */
+bool raft_status_is_voter(const struct raft_status *status);
+/* Whether a member is another node, and has been started. */
+bool raft_status_is_peer(const struct raft_status *status, uint32_t index);
+
+/* ---- storaged ---- */
+
+struct history_status {
+    uint64_t compacted_revision; /* by etcd's clients; 0: none */
+    uint64_t limit_bytes;        /* above this size, uncompacted changes are dropped */
+    uint64_t dropped_bytes;      /* since this start */
+};
+
+#define ARCHIVE_REASON_BYTES_MAX 512u
+
+/* The continuous backup. */
+struct archive_status {
+    bool is_healthy;  /* everything that was applied a few seconds ago is in the backup */
+    uint64_t index;   /* the last one in the backup */
+    uint64_t time_ms; /* until when the backup is complete, since 1970; 0: unknown */
+    char reason[ARCHIVE_REASON_BYTES_MAX]; /* if it is not up to date */
+};
 
 struct store_status {
     uint16_t health; /* PROTO_STATUS_OK, DAMAGED or NO_SPACE */
@@ -106,13 +159,8 @@ struct store_status {
     uint64_t history_bytes;
     uint64_t oldest_revision; /* whose state can still be read */
     uint8_t state_hash[16];   /* as clients see it (storaged/store/shown_hash.h) */
+    struct archive_status archive;
+    struct history_status history;
+    struct process process;
 };
 MESSAGE_FORMAT(store_status, store_status)
-
-/* HISTORY_STATUS_OK */
-struct history_status {
-    uint64_t compacted_revision; /* by etcd's clients; 0: none */
-    uint64_t limit_bytes;        /* above this size, uncompacted changes are dropped */
-    uint64_t dropped_bytes;      /* since this start */
-};
-MESSAGE_FORMAT(history_status, history_status)

@@ -4,6 +4,7 @@
 #include "common/datadir.h"
 #include "common/limits.h"
 #include "common/logger.h"
+#include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
 #include "proto/raft/snapshot.h"
@@ -147,6 +148,18 @@ static void feed_ask_later(struct feed *feed, enum bus_end end)
                    feed_ask, feed);
 }
 
+static int decode_status(const struct feed *feed, struct wire_reader *body,
+                         struct store_status *ret_status)
+{
+    const struct bus_converter *converter = converter_for(feed->options.hello, &feed->storaged);
+    struct buffer space = {0};
+    if (converter)
+        converter->received(PROTO_STORE_STATUS_OK, body, &space);
+    int code = store_status_decode(body, ret_status);
+    buffer_free(&space);
+    return code;
+}
+
 static void feed_on_status(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
     struct feed *feed = context;
@@ -156,7 +169,7 @@ static void feed_on_status(void *context, enum bus_end end, uint16_t type, struc
         feed_on_answer(feed);
     if ((feed->state != FEED_ASKING && feed->state != FEED_FEEDING) || end == BUS_PEER_GONE)
         return;
-    if (end != BUS_REPLIED || type != PROTO_STORE_STATUS_OK || store_status_decode(body, &status)) {
+    if (end != BUS_REPLIED || type != PROTO_STORE_STATUS_OK || decode_status(feed, body, &status)) {
         feed_ask_later(feed, end);
         return;
     }
@@ -181,8 +194,10 @@ void feed_probe(struct feed *feed)
         feed->calls_count > 0)
         return;
     uint64_t deadline_ms = loop_now_ms(feed->options.loop) + ASK_MS_MAX;
+    struct buffer *body = status_request_message(&(struct status_request){.omits_hash = true});
     feed->asked =
-        !bus_call(feed->client, PROTO_STORE_STATUS, NULL, deadline_ms, feed_on_status, feed);
+        !convert_and_call(converter_for(feed->options.hello, &feed->storaged), feed->client,
+                          PROTO_STORE_STATUS, body, deadline_ms, feed_on_status, feed);
     if (feed->asked)
         feed_on_call(feed);
     else

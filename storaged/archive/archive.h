@@ -11,7 +11,7 @@
 #pragma once
 
 #include "common/worker.h"
-#include "proto/reads/backup.h"
+#include "proto/status/status.h"
 #include "storaged/store/store.h"
 
 #define ARCHIVE_WAIT_MS 1000u /* entries are written at the latest after this time */

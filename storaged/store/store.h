@@ -135,6 +135,7 @@ const char *store_damage(const struct store *store);
 void store_log_damage(const struct store *store);
 /* Also determines the free space of the disk. */
 void store_fill_status(struct store *store, struct store_status *status);
+void store_fill_status_without_hash(struct store *store, struct store_status *status);
 /* Fills in everything except the status. */
 void store_fill_applied(const struct store *store, struct applied_head *head);
 /* Whether the disk was too full for the last checkpoint. */

@@ -126,7 +126,7 @@ static void members(const uint8_t *bytes, size_t length)
     struct peer_hello hello;
     struct membership membership;
     struct wire_reader reader = wire_reader_of(bytes, length);
-    if (!raft_status_decode(&reader, &status))
+    if (!raft_status_decode(&reader, &raft_status_format, &status))
         touch(status.servers, sizeof(status.servers));
     reader = wire_reader_of(bytes, length);
     if (!peer_hello_decode(&reader, &hello))

@@ -312,6 +312,8 @@ static void client_reads(struct script *script)
     uint16_t type = types[script_next(script, 1) % 3];
     if (type == PROTO_AVAILABILITY)
         availability_encode(&body, &(struct availability_call){0, false});
+    if (type == PROTO_RAFT_STATUS)
+        status_request_encode(&body, &(struct status_request){0});
     client_calls(type, &body);
     buffer_free(&body);
 }

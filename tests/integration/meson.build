@@ -335,7 +335,7 @@ test('test_upgrade_launcher', find_program('previous_release.sh'), suite: ['nigh
   args: [meson.project_build_root(), upgrade_launcher], depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
 upgrade = executable('integration_test_upgrade', 'cluster/test_upgrade.c', 'cluster/upgrade_work.c',
-  'cluster/upgrade_reads.c',
+  'cluster/upgrade_reads.c', 'cluster/upgrade_status.c',
   c_args: '-DFILES_OF_0_3="@0@"'.format(meson.project_source_root() / 'tests/names/files/0.3.0-2af833fe-etcd.tar.xz'),
   link_with: integration_lib,
   dependencies: [tests_dep, proto_dep, check, curl, threads], implicit_include_directories: false)

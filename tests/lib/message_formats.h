@@ -15,6 +15,7 @@
 #include "proto/hello.h"
 #include "proto/message.h"
 #include "proto/previous/reads.h"
+#include "proto/previous/status.h"
 #include "proto/raft/apply.h"
 #include "proto/raft/members.h"
 #include "proto/raft/peer.h"
@@ -30,7 +31,6 @@
 #include "proto/status/availability.h"
 #include "proto/status/nodes.h"
 #include "proto/status/process.h"
-#include "proto/status/raft_metrics.h"
 #include "proto/status/status.h"
 
 #include <errno.h>

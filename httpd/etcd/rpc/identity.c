@@ -1,7 +1,7 @@
 #include "httpd/etcd/rpc/identity.h"
 
 #include "httpd/backend/access.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/collector.h"
 #include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/http/share.h"
@@ -17,7 +17,7 @@
 struct identity {
     struct etcd_response_header header;
     uint64_t asked_ms;
-    struct question *question;
+    bool is_refreshing;
 };
 
 /* ---- ids ---- */
@@ -38,10 +38,9 @@ uint64_t identity_of_server(const struct raft_server *server)
 
 uint64_t identity_of_node(const struct raft_status *status, const char *node_id)
 {
-    for (uint32_t i = 0; i < status->servers_count; i++)
-        if (!strcmp(status->servers[i].id, node_id))
-            return identity_of_server(&status->servers[i]);
-    return identity_of_member(node_id);
+    uint32_t i = raft_status_find(status, node_id);
+    return i < status->servers_count ? identity_of_server(&status->servers[i])
+                                     : identity_of_member(node_id);
 }
 
 bool identity_has_traits(const struct front *front)
@@ -67,25 +66,23 @@ static void take_status(struct front *front, const struct raft_status *status)
 
 /* ---- the header ---- */
 
-static void on_background_status(void *context, unsigned code, struct wire_reader *body)
+static void on_refreshed(void *context, const struct node_status *node)
 {
-    static struct raft_status status;
-    if (!code && !raft_status_decode(body, &status))
-        take_status(context, &status);
+    etcd_of(context)->identity->is_refreshing = false;
+    if (node->raftd_up)
+        take_status(context, &node->raft);
 }
 
 static void refresh(struct front *front)
 {
     struct identity *identity = etcd_of(front)->identity;
     uint64_t now_ms = loop_now_ms(front->loop);
-    if (identity->question ||
+    if (identity->is_refreshing ||
         (identity->header.cluster_id && now_ms < identity->asked_ms + STATUS_AGE_MS_MAX))
         return;
     identity->asked_ms = now_ms;
-    question_ask(front, &(struct question_options){.type = PROTO_RAFT_STATUS,
-                                                   .on_end = on_background_status,
-                                                   .context = front,
-                                                   .slot = &identity->question});
+    identity->is_refreshing = true;
+    collector_ask(front, COLLECT_RAFT, on_refreshed, front);
 }
 
 static uint64_t higher(uint64_t a, uint64_t b)
@@ -122,45 +119,22 @@ struct etcd_response_header identity_header(struct front *front, uint64_t revisi
 
 /* ---- the status of raftd ---- */
 
-static void pass_status(struct request *request, unsigned code, struct wire_reader *body,
-                        int (*decode)(struct wire_reader *body, struct raft_status *ret_status))
+static void on_status(struct request *request, const struct node_status *node)
 {
-    static struct raft_status status;
     struct call *call = request->data;
-    if (!code && decode(body, &status))
-        code = PROTO_STATUS_UNAVAILABLE;
-    if (code) {
-        call_fail_status(call, code);
+    if (!node->raftd_up) {
+        call_fail_status(call, node->errors[UPSTREAM_RAFTD]);
         return;
     }
-    take_status(request->front, &status);
-    call->on_status(call, &status);
-}
-
-static void on_member_status(void *context, unsigned code, struct wire_reader *body)
-{
-    pass_status(context, code, body, member_status_decode);
-}
-
-static void on_status(void *context, unsigned code, struct wire_reader *body)
-{
-    struct request *request = context;
-    struct call *call = request->data;
-    if (!code && identity_has_traits(request->front)) /* NODE_STATE has arrived meanwhile */
-        identity_ask(call, call->on_status);
-    else
-        pass_status(request, code, body, raft_status_decode);
+    take_status(request->front, &node->raft);
+    call->on_status(call, &node->raft);
 }
 
 void identity_ask(struct call *call,
                   void (*on_status_fn)(struct call *call, const struct raft_status *status))
 {
-    bool has_traits = identity_has_traits(call->request->front);
     call->on_status = on_status_fn;
-    question_ask_for(
-        call->request,
-        (struct question_options){.type = has_traits ? PROTO_MEMBER_STATUS : PROTO_RAFT_STATUS,
-                                  .on_end = has_traits ? on_member_status : on_status});
+    collector_ask_for(call->request, COLLECT_RAFT, on_status);
 }
 
 /* ---- life ---- */

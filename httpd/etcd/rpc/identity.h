@@ -28,6 +28,6 @@ uint64_t identity_of_server(const struct raft_server *server);
 uint64_t identity_of_node(const struct raft_status *status, const char *node_id);
 /* Whether the cluster stores the traits of its members. */
 bool identity_has_traits(const struct front *front);
-/* Asks raftd for its status, without `peers`. If it does not answer, the call fails. */
+/* Asks raftd for its status. If it does not answer, the call fails. */
 void identity_ask(struct call *call,
                   void (*on_status)(struct call *call, const struct raft_status *status));

@@ -109,18 +109,18 @@ static void on_availability(struct bus_request *request)
 static void on_status(struct bus_request *request)
 {
     static const struct raft_status status;
-    raft_status_encode(&reply, &status); /* without members, both replies are the same */
-    bus_reply(&request->route,
-              request->type == PROTO_RAFT_STATUS ? PROTO_RAFT_STATUS_OK : PROTO_MEMBER_STATUS_OK,
-              &reply);
+    raft_status_encode(&reply, &raft_status_format, &status);
+    bus_reply(&request->route, PROTO_RAFT_STATUS_OK, &reply);
 }
 
 static void on_request(void *context, struct bus_request *request)
 {
     static void (*const handlers[PROTO_NUMBERS_END])(struct bus_request *) = {
-        [PROTO_PROPOSE] = on_propose,       [PROTO_PROPOSE_SINCE] = on_propose,
-        [PROTO_READ_INDEX] = on_read_index, [PROTO_AVAILABILITY] = on_availability,
-        [PROTO_MEMBER_STATUS] = on_status,  [PROTO_RAFT_STATUS] = on_status};
+        [PROTO_PROPOSE] = on_propose,
+        [PROTO_PROPOSE_SINCE] = on_propose,
+        [PROTO_READ_INDEX] = on_read_index,
+        [PROTO_AVAILABILITY] = on_availability,
+        [PROTO_RAFT_STATUS] = on_status};
     (void)context;
     REQUIRE(handlers[request->type], "no client may cause %s", proto_entry_of(request->type)->name);
     handlers[request->type](request);

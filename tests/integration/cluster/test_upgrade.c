@@ -7,6 +7,7 @@
 
 #include "proto/hello.h"
 #include "tests/integration/cluster/upgrade_reads.h"
+#include "tests/integration/cluster/upgrade_status.h"
 #include "tests/integration/cluster/upgrade_work.h"
 #include "tests/integration/lib/chaos.h"
 #include "tests/integration/lib/clients.h"
@@ -386,6 +387,37 @@ START_TEST(test_upgrade_reads_are_the_same_with_mixed_daemons)
         reads_compare(&cluster);
     }
     cluster_check_logs(&cluster);
+    cluster_free(&cluster);
+}
+END_TEST
+
+START_TEST(test_upgrade_status_is_complete_with_mixed_daemons)
+{
+    static struct cluster cluster;
+    struct node *node = &cluster.nodes[0];
+    char more[128];
+    cluster_new(&cluster, &(struct cluster_options){.count = NODES, .has_etcd = true});
+    snprintf(more, sizeof(more), "backup_dir: %s/backups\n", node->folder);
+    node_configure(node, more);
+    ck_assert_int_eq(run_command(more, sizeof(more), "mkdir %s/backups", node->folder), 0);
+    for (unsigned i = 0; i < NODES; i++)
+        install_first(&cluster.nodes[i], previous_release());
+    cluster_start(&cluster);
+    unsigned new_daemons = 0;
+    for (unsigned step = 1; step < COMBINATIONS; step++) {
+        unsigned daemon = (unsigned)__builtin_ctz(step); /* a Gray code */
+        const char *program = programs[daemon + 1];
+        new_daemons ^= 1u << daemon;
+        const char *release = new_daemons >> daemon & 1 ? this_release() : previous_release();
+        fprintf(stderr, "%s: %s\n", program, name_of(release));
+        install(node, program, release);
+        node_kill_daemon(node, program + strlen("conure-"));
+        CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, 0), CLUSTER_SETTLE_MS);
+        status_pages_check(&cluster);
+        CLUSTER_WAIT(&cluster, etcd_call(node, "maintenance/status", "{}", "\"dbSize\"") == 200,
+                     SERVES_MS_MAX);
+    }
+    CLUSTER_CHECK(&cluster, !cluster_log_count(&cluster, "message_refused", NULL, NULL));
     cluster_free(&cluster);
 }
 END_TEST
@@ -788,15 +820,13 @@ START_TEST(test_upgrade_two_old_nodes_of_three_under_faults)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(3600, "upgrade", test_upgrade_nodes_one_at_a_time_and_back,
-                 test_upgrade_daemons_one_at_a_time,
-                 test_upgrade_reads_are_the_same_with_mixed_daemons,
-                 test_upgrade_shell_in_a_mixed_cluster,
-                 test_upgrade_new_command_needs_all_nodes_and_ends_downgrades,
-                 test_upgrade_work_limits_begin_when_it_is_finished,
-                 test_upgrade_after_an_unfinished_one,
-                 test_upgrade_after_an_unfinished_one_with_a_member_down,
-                 test_upgrade_after_an_unfinished_one_begins_with_a_front_end,
-                 test_upgrade_keeps_what_was_written,
-                 test_upgrade_one_old_node_of_three_under_faults,
-                 test_upgrade_two_old_nodes_of_three_under_faults)
+UNIT_MAIN_WITHIN(
+    3600, "upgrade", test_upgrade_nodes_one_at_a_time_and_back, test_upgrade_daemons_one_at_a_time,
+    test_upgrade_reads_are_the_same_with_mixed_daemons,
+    test_upgrade_status_is_complete_with_mixed_daemons, test_upgrade_shell_in_a_mixed_cluster,
+    test_upgrade_new_command_needs_all_nodes_and_ends_downgrades,
+    test_upgrade_work_limits_begin_when_it_is_finished, test_upgrade_after_an_unfinished_one,
+    test_upgrade_after_an_unfinished_one_with_a_member_down,
+    test_upgrade_after_an_unfinished_one_begins_with_a_front_end,
+    test_upgrade_keeps_what_was_written, test_upgrade_one_old_node_of_three_under_faults,
+    test_upgrade_two_old_nodes_of_three_under_faults)

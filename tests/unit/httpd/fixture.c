@@ -246,17 +246,11 @@ static void raftd_request(void *context, struct bus_request *request)
     if (!fixture->has_sent_node_state) /* before any reply, as in raftd */
         send_node_state(fixture);
     if (request->type == PROTO_RAFT_STATUS && fixture->raft_status) {
-        raft_status_encode(&fixture->reply, fixture->raft_status);
+        raft_status_encode(&fixture->reply, &raft_status_format, fixture->raft_status);
         bus_reply(&request->route, PROTO_RAFT_STATUS_OK, &fixture->reply);
         return;
     }
-    if (request->type == PROTO_MEMBER_STATUS && fixture->raft_status) {
-        member_status_encode(&fixture->reply, fixture->raft_status);
-        bus_reply(&request->route, PROTO_MEMBER_STATUS_OK, &fixture->reply);
-        return;
-    }
-    if (request->type == PROTO_RAFT_STATUS || request->type == PROTO_MEMBER_STATUS ||
-        request->type == PROTO_RAFTD_PROCESS || request->type == PROTO_NODES) {
+    if (request->type == PROTO_RAFT_STATUS || request->type == PROTO_NODES) {
         /* no other test needs an answer */
         bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "no");
         return;

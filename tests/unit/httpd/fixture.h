@@ -41,7 +41,7 @@ struct fixture {
     const struct listed_lease *listed;   /* for LEASE_LIST */
     unsigned listed_count;
     bool listed_more;
-    const struct raft_status *raft_status; /* also for MEMBER_STATUS; NULL: it refuses both */
+    const struct raft_status *raft_status; /* NULL: it refuses RAFT_STATUS */
     bool silent;                           /* it does not answer */
     bool refuses;                          /* it answers that the message is invalid */
     /* Called at the end of a turn in which raftd received one of these messages. */

@@ -11,35 +11,35 @@
 
 static struct front front;
 static struct config config = {.node_id = "node1"};
-static struct status_findings findings;
+static struct node_status node;
 static char *text;
 
 static void render(void)
 {
-    struct raft_status *raft = &findings.raft;
+    struct raft_status *raft = &node.raft;
     front.config = &config;
     share_name_routes(routes);
     front.questions = questions_new();
-    findings.raftd_up = findings.storaged_up = true;
+    node.raftd_up = node.storaged_up = true;
     strcpy(raft->node_id, "node1");
     strcpy(raft->cluster_id, "00ff");
     raft->state = RAFT_STATE_FOLLOWER;
     raft->commit_index = UINT64_MAX;
     raft->last_contact_ms = 1007;
+    raft->process.restarts = 3;
     raft->servers_count = 3;
     strcpy(raft->servers[0].id, "node1");
     strcpy(raft->servers[1].id, "node2");
     strcpy(raft->servers[2].id, "no\"de\\3\n");
     raft->servers[0].voter = raft->servers[1].voter = true;
     raft->peers[1] = (struct raft_peer){.connected = true, .round_trip_us = 250, .connects = 3};
-    findings.store.health = PROTO_STATUS_NO_SPACE;
-    findings.store.file_bytes = 4096;
-    findings.store.oldest_revision = 77;
-    findings.has_archive = true;
-    findings.archive = (struct archive_status){.is_healthy = true, .index = 5, .time_ms = 1500};
-    findings.has_process[UPSTREAM_STORAGED] = true;
-    findings.processes[UPSTREAM_STORAGED] = (struct process){.restarts = 4, .disk_free_bytes = 5};
-    text = exposition_render(&front, &findings);
+    node.store.health = PROTO_STATUS_NO_SPACE;
+    node.store.file_bytes = 4096;
+    node.store.oldest_revision = 77;
+    strcpy(config.backup_dir, "/backups");
+    node.store.archive = (struct archive_status){.is_healthy = true, .index = 5, .time_ms = 1500};
+    node.store.process = (struct process){.restarts = 4, .disk_free_bytes = 5};
+    text = exposition_render(&front, &node);
 }
 
 static bool has(const char *line)
@@ -83,8 +83,8 @@ START_TEST(test_exposition_shows_the_figures)
     render();
     for (unsigned i = 0; i < sizeof(lines) / sizeof(*lines); i++)
         ck_assert_msg(has(lines[i]), "no %s in:\n%s", lines[i], text);
-    ck_assert_ptr_null(strstr(text, "peer=\"node1\""));                   /* itself */
-    ck_assert_ptr_null(strstr(text, "restarts_total{daemon=\"raftd\"}")); /* it has not answered */
+    ck_assert_ptr_null(strstr(text, "peer=\"node1\"")); /* itself */
+    ck_assert(has("conure_daemon_restarts_total{daemon=\"raftd\"} 3"));
     ck_assert_int_eq(text[strlen(text) - 1], '\n');
     free(text);
 }
@@ -94,13 +94,14 @@ START_TEST(test_exposition_without_daemons_leaves_their_figures_out)
 {
     render();
     free(text);
-    findings.raftd_up = findings.storaged_up = findings.has_archive = false;
-    text = exposition_render(&front, &findings);
+    node.raftd_up = node.storaged_up = false;
+    text = exposition_render(&front, &node);
     ck_assert(has("conure_daemon_up{daemon=\"raftd\"} 0"));
     ck_assert_ptr_null(strstr(text, "conure_raft_"));
     ck_assert_ptr_null(strstr(text, "conure_store_"));
     ck_assert_ptr_null(strstr(text, "conure_backup_"));
     ck_assert_ptr_null(strstr(text, "00ff"));
+    ck_assert_ptr_null(strstr(text, "restarts_total{daemon=\"raftd\"}"));
     free(text);
 }
 END_TEST

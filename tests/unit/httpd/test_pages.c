@@ -8,16 +8,16 @@
 #include <stdio.h>
 #include <string.h>
 
-static struct status_findings findings;
+static struct node_status node;
 static struct config config;
 
-static void findings_fill(void)
+static void fill_status(void)
 {
     static const struct leader_hint leader = {"node1", "127.0.0.1:7001", "http://127.0.0.1:8081"};
-    struct raft_status *raft = &findings.raft;
-    memset(&findings, 0, sizeof(findings));
+    struct raft_status *raft = &node.raft;
+    memset(&node, 0, sizeof(node));
     strcpy(config.node_id, "node1");
-    findings.raftd_up = findings.storaged_up = true;
+    node.raftd_up = node.storaged_up = true;
     strcpy(raft->node_id, "node1");
     raft->state = RAFT_STATE_LEADER;
     raft->leader = leader;
@@ -34,7 +34,7 @@ static void findings_fill(void)
         raft->peers[i] = (struct raft_peer){
             .connected = i == 1, .match_index = 40 + i, .silence_ms = 7, .round_trip_us = 250};
     }
-    findings.store.state_hash[0] = 0xab;
+    node.store.state_hash[0] = 0xab;
 }
 
 static cJSON *parse(char *text)
@@ -55,15 +55,15 @@ static const char *string_of(const cJSON *object, const char *name)
 
 START_TEST(test_pages_status_of_a_leader)
 {
-    findings_fill();
-    cJSON *object = parse(pages_render_status(&findings, &config, NULL, true));
+    fill_status();
+    cJSON *object = parse(pages_render_status(&node, &config, NULL, true));
     ck_assert(cJSON_IsTrue(cJSON_GetObjectItem(object, "is_leader")));
     ck_assert_str_eq(string_of(object, "leader"), "127.0.0.1:7001");
     ck_assert_str_eq(string_of(object, "leader_url"), "http://127.0.0.1:8081");
     ck_assert_str_eq(string_of(object, "node_id"), "node1");
     ck_assert_str_eq(string_of(object, "state_hash"), "ab000000000000000000000000000000");
     cJSON_Delete(object);
-    char *text = pages_render_status(&findings, &config, NULL, true);
+    char *text = pages_render_status(&node, &config, NULL, true);
     ck_assert_ptr_nonnull(strstr(text, "\"commit_index\":18446744073709551615")); /* no rounding */
     free(text);
 }
@@ -71,9 +71,9 @@ END_TEST
 
 START_TEST(test_pages_status_without_daemons_names_no_leader)
 {
-    findings_fill(); /* the earlier answers must not appear */
-    findings.raftd_up = findings.storaged_up = false;
-    cJSON *object = parse(pages_render_status(&findings, &config, NULL, true));
+    fill_status(); /* the earlier answers must not appear */
+    node.raftd_up = node.storaged_up = false;
+    cJSON *object = parse(pages_render_status(&node, &config, NULL, true));
     ck_assert(cJSON_IsFalse(cJSON_GetObjectItem(object, "is_leader")));
     ck_assert_str_eq(string_of(object, "leader"), "");
     ck_assert(cJSON_IsFalse(cJSON_GetObjectItem(object, "raftd_up")));
@@ -102,13 +102,13 @@ START_TEST(test_pages_status_has_former_fields)
         {"ab", AVAILABILITY_MEMBER, false, true, 3, true, false, false},
     };
     for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
-        findings_fill();
-        strcpy(findings.raft.cluster_id, rows[i].cluster_id);
-        findings.raft.availability.kind = rows[i].availability;
-        findings.raft.is_empty = rows[i].is_empty;
-        findings.raft.servers_count = rows[i].members;
+        fill_status();
+        strcpy(node.raft.cluster_id, rows[i].cluster_id);
+        node.raft.availability.kind = rows[i].availability;
+        node.raft.is_empty = rows[i].is_empty;
+        node.raft.servers_count = rows[i].members;
         config.seeds_count = rows[i].has_seeds;
-        cJSON *object = parse(pages_render_status(&findings, &config, NULL, true));
+        cJSON *object = parse(pages_render_status(&node, &config, NULL, true));
         ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "settled")), rows[i].settled);
         ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "seeks")), rows[i].seeks);
         ck_assert_int_eq(cJSON_IsTrue(cJSON_GetObjectItem(object, "founds")), rows[i].founds);
@@ -120,8 +120,8 @@ END_TEST
 
 START_TEST(test_pages_raft_config_lists_servers)
 {
-    findings_fill();
-    cJSON *object = parse(pages_render_raft_config(&findings.raft));
+    fill_status();
+    cJSON *object = parse(pages_render_raft_config(&node.raft));
     cJSON *servers = cJSON_GetObjectItem(object, "servers");
     ck_assert_str_eq(string_of(object, "leader"), "127.0.0.1:7001");
     ck_assert_int_eq(cJSON_GetArraySize(servers), 3);
@@ -140,16 +140,16 @@ static bool has(const cJSON *servers, int index, const char *name)
 
 START_TEST(test_pages_raft_config_shows_peers)
 {
-    findings_fill();
-    cJSON *object = parse(pages_render_raft_config(&findings.raft));
+    fill_status();
+    cJSON *object = parse(pages_render_raft_config(&node.raft));
     const cJSON *servers = cJSON_GetObjectItem(object, "servers");
     ck_assert(!has(servers, 0, "connected")); /* itself */
     ck_assert(cJSON_IsTrue(cJSON_GetObjectItem(cJSON_GetArrayItem(servers, 1), "connected")));
     ck_assert(cJSON_IsFalse(cJSON_GetObjectItem(cJSON_GetArrayItem(servers, 2), "connected")));
     ck_assert(has(servers, 1, "match_index") && has(servers, 1, "last_contact_ms"));
     cJSON_Delete(object);
-    findings.raft.state = RAFT_STATE_FOLLOWER;
-    object = parse(pages_render_raft_config(&findings.raft));
+    node.raft.state = RAFT_STATE_FOLLOWER;
+    object = parse(pages_render_raft_config(&node.raft));
     servers = cJSON_GetObjectItem(object, "servers");
     ck_assert(has(servers, 1, "connected") && !has(servers, 1, "match_index"));
     cJSON_Delete(object);
@@ -158,11 +158,11 @@ END_TEST
 
 START_TEST(test_pages_raft_stats_nothing_is_pending_below_zero)
 {
-    findings_fill();
-    findings.raft.commit_index = 5;
-    findings.raft.applied_index = 9;
-    findings.raft.diverged_index = 3;
-    cJSON *object = parse(pages_render_raft_stats(&findings.raft));
+    fill_status();
+    node.raft.commit_index = 5;
+    node.raft.applied_index = 9;
+    node.raft.diverged_index = 3;
+    cJSON *object = parse(pages_render_raft_stats(&node.raft));
     ck_assert_str_eq(string_of(object, "fsm_pending"), "0");
     ck_assert_str_eq(string_of(object, "diverged_index"), "3"); /* the former name of: */
     ck_assert_str_eq(string_of(object, "state_hash_mismatch_index"), "3");
@@ -176,8 +176,8 @@ START_TEST(test_pages_raft_stats_are_strings)
         "state",        "term",          "last_log_index", "last_log_term",
         "commit_index", "applied_index", "fsm_pending",    "last_snapshot_index",
         "last_contact", "num_peers",     "first_log_index"};
-    findings_fill();
-    cJSON *object = parse(pages_render_raft_stats(&findings.raft));
+    fill_status();
+    cJSON *object = parse(pages_render_raft_stats(&node.raft));
     for (unsigned i = 0; i < sizeof(names) / sizeof(*names); i++)
         ck_assert_msg(cJSON_IsString(cJSON_GetObjectItem(object, names[i])), "%s", names[i]);
     ck_assert_str_eq(string_of(object, "state"), "Leader");
@@ -186,8 +186,8 @@ START_TEST(test_pages_raft_stats_are_strings)
     ck_assert_str_eq(string_of(object, "num_peers"), "1"); /* other voters */
     ck_assert_str_eq(string_of(object, "last_contact"), "0");
     cJSON_Delete(object);
-    findings.raft.state = RAFT_STATE_FOLLOWER;
-    object = parse(pages_render_raft_stats(&findings.raft));
+    node.raft.state = RAFT_STATE_FOLLOWER;
+    object = parse(pages_render_raft_stats(&node.raft));
     ck_assert_str_eq(string_of(object, "state"), "Follower");
     ck_assert_str_eq(string_of(object, "last_contact"), "12ms");
     cJSON_Delete(object);
@@ -197,10 +197,10 @@ END_TEST
 START_TEST(test_pages_status_shows_the_busiest_prefixes)
 {
     struct busy_list busy = {.count = 2, .began_ms = 1000, .ended_ms = 6000};
-    findings_fill();
+    fill_status();
     busy.rows[0] = (struct busy_prefix){.reads = 50, .writes = 5, .length = 4, .bytes = "app/"};
     busy.rows[1] = (struct busy_prefix){.reads = 5, .length = 2, .bytes = "\xff/"};
-    char *text = pages_render_status(&findings, &config, &busy, true);
+    char *text = pages_render_status(&node, &config, &busy, true);
     ck_assert_msg(
         strstr(text,
                "\"busy_prefixes\":["
@@ -214,9 +214,9 @@ END_TEST
 /* A later version may have further states. */
 START_TEST(test_pages_unknown_state_has_a_name)
 {
-    findings_fill();
-    findings.raft.state = 200;
-    cJSON *object = parse(pages_render_status(&findings, &config, NULL, true));
+    fill_status();
+    node.raft.state = 200;
+    cJSON *object = parse(pages_render_status(&node, &config, NULL, true));
     ck_assert_str_eq(string_of(object, "state"), "unknown");
     cJSON_Delete(object);
 }

@@ -4,6 +4,7 @@
 #include "common/limits.h"
 #include "proto/message.h"
 #include "proto/previous/reads.h"
+#include "proto/previous/status.h"
 
 #include "tests/unit/unit.h"
 
@@ -23,7 +24,8 @@ START_TEST(test_question_covers_the_message_table)
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         bool sent = entry->kind == PROTO_KIND_CALL && entry->from == PROTO_ROLE_HTTPD;
         bool received = entry->kind == PROTO_KIND_REPLY && entry->to == PROTO_ROLE_HTTPD;
-        if ((!sent && !received) || previous_read_of(entry->number))
+        if ((!sent && !received) || previous_read_of(entry->number) ||
+            previous_status_is_call(entry->number - received))
             continue;
         count++;
         ck_assert_msg(is_listed(entry->number), "%s", entry->name);

@@ -85,7 +85,8 @@ static bool is_local_read_or_status(const struct proto_entry *entry)
     bool is_status = strstr(entry->name, "STATUS");
     enum proto_role caller = entry->kind == PROTO_KIND_CALL ? entry->from : entry->to;
     enum proto_role callee = entry->kind == PROTO_KIND_CALL ? entry->to : entry->from;
-    return entry->kind != PROTO_KIND_CAST && caller == PROTO_ROLE_HTTPD &&
+    bool is_local = caller == PROTO_ROLE_HTTPD || (caller == PROTO_ROLE_ANY && is_status);
+    return entry->kind != PROTO_KIND_CAST && is_local &&
            (callee == PROTO_ROLE_STORAGED || (callee == PROTO_ROLE_RAFTD && is_status));
 }
 

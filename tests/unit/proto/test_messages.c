@@ -215,8 +215,8 @@ START_TEST(test_messages_only_the_named_sender_may_call)
     ck_assert(!proto_call_allowed(PROTO_APPLY, PROTO_ROLE_HTTPD, PROTO_ROLE_STORAGED, 100));
     ck_assert(!proto_call_allowed(PROTO_APPLY, PROTO_ROLE_RAFTD, PROTO_ROLE_RAFTD, 100));
     ck_assert(!proto_call_allowed(PROTO_APPLIED, PROTO_ROLE_STORAGED, PROTO_ROLE_RAFTD, 100));
-    ck_assert(!proto_call_allowed(PROTO_STORE_STATUS, PROTO_ROLE_TOOL, PROTO_ROLE_STORAGED, 1));
-    ck_assert(proto_call_allowed(PROTO_STORE_STATUS, PROTO_ROLE_TOOL, PROTO_ROLE_STORAGED, 0));
+    ck_assert(!proto_call_allowed(PROTO_STORE_STATUS, PROTO_ROLE_TOOL, PROTO_ROLE_STORAGED, 3));
+    ck_assert(proto_call_allowed(PROTO_STORE_STATUS, PROTO_ROLE_TOOL, PROTO_ROLE_STORAGED, 2));
     ck_assert(!proto_call_allowed(999, PROTO_ROLE_HTTPD, PROTO_ROLE_RAFTD, 0));
 }
 END_TEST

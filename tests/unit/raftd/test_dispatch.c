@@ -1,6 +1,7 @@
 #include "tests/unit/unit.h"
 
 #include "proto/message.h"
+#include "proto/previous/status.h"
 #include "raftd/raftd.h"
 
 /* Every message that messages.def addresses to raftd has a handler, and no other message has
@@ -9,9 +10,12 @@ START_TEST(test_dispatch_handles_what_the_table_addresses_here)
 {
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         const struct router_rule *rule = &raftd_rules[entry->number];
-        bool is_for_raftd = entry->to == PROTO_ROLE_RAFTD && entry->kind != PROTO_KIND_REPLY && entry->from != PROTO_ROLE_STORAGED;
+        bool is_for_raftd = entry->to == PROTO_ROLE_RAFTD && entry->kind != PROTO_KIND_REPLY &&
+                            entry->from != PROTO_ROLE_STORAGED &&
+                            !previous_status_is_call(entry->number);
         ck_assert_msg(!!rule->serve == is_for_raftd, "%s", entry->name);
-        ck_assert_msg((rule->refuse && rule->ms_max) == (rule->server == LEADER), "%s", entry->name);
+        ck_assert_msg((rule->refuse && rule->ms_max) == (rule->server == LEADER), "%s",
+                      entry->name);
     }
 }
 END_TEST

@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "common/datadir.h"
+#include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/status/status.h"
 #include "raftd/replication/feed.h"
@@ -45,6 +46,7 @@ static int on_hello(void *context, struct wire_reader *body, uint32_t *ret_peer,
 {
     struct hello own = hello_of(PROTO_ROLE_STORAGED, 7, "node1");
     own.version_max = storaged_version;
+    bus_server_convert_client(storaged, converter_for(&own, &hello));
     (void)context;
     (void)body;
     (void)error;

@@ -175,9 +175,9 @@ UNUSED static void harness_request(struct harness *harness, uint16_t type, struc
 UNUSED static struct store_status harness_status(struct harness *harness)
 {
     struct answer answer;
-    struct buffer none = {0};
     struct store_status status;
-    harness_request(harness, PROTO_STORE_STATUS, &none, &answer);
+    harness_request(harness, PROTO_STORE_STATUS,
+                    status_request_message(&(struct status_request){0}), &answer);
     struct wire_reader body = answer_body(&answer, PROTO_STORE_STATUS_OK);
     ck_assert_int_eq(store_status_decode(&body, &status), 0);
     answer_free(&answer);

@@ -429,7 +429,8 @@ START_TEST(test_limits_overlays_are_bounded_and_freed_when_idle)
     }
     caller_send(&caller, PROTO_SCAN_OPEN,
                 scan_open_message(&(struct scan_open){.at = KEYS, .flags = SCAN_COUNT_ONLY}));
-    harness_call(&caller.harness, caller.client, PROTO_STORE_STATUS, &(struct buffer){0}, &other);
+    harness_call(&caller.harness, caller.client, PROTO_STORE_STATUS,
+                 status_request_message(&(struct status_request){0}), &other);
     tick_us = 100;
     HARNESS_UNTIL(&caller.harness, other.is_there);
     ck_assert(!caller.answer.is_there);

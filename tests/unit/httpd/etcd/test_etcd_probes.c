@@ -1,6 +1,8 @@
-/* /livez and /readyz in each state of the daemons, and the host names that etcdd accepts. */
+/* /livez and /readyz in each state of the daemons, the collector of their status, and the host names
+ * that etcdd accepts. */
 #include "tests/unit/httpd/fixture.h"
 
+#include "httpd/backend/collector.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
@@ -93,6 +95,58 @@ START_TEST(test_probes_report_each_fault)
 }
 END_TEST
 
+/* ---- the collector ---- */
+
+static struct status_request requests[3]; /* by the applied_index of their replies */
+
+static void count_requests(struct fixture *which, struct bus_request *request)
+{
+    ck_assert_uint_lt(++store.applied_index, 3);
+    ck_assert_int_eq(status_request_decode(&request->body, &requests[store.applied_index]), 0);
+    play_storaged(which, request);
+}
+
+static void keep_status(void *context, const struct node_status *status)
+{
+    *(struct node_status *)context = *status;
+}
+
+START_TEST(test_callers_share_the_next_call_and_get_what_they_need)
+{
+    static struct node_status first, second, third;
+    open_fixture();
+    fixture.on_storaged = count_requests;
+    collector_ask(&fixture.front, COLLECT_STORE | COLLECT_HASH, keep_status, &first);
+    collector_ask(&fixture.front, COLLECT_STORE, keep_status, &second);
+    collector_ask(&fixture.front, COLLECT_BOTH | COLLECT_METRICS, keep_status, &third);
+    while (!third.raftd_up)
+        fixture_turn(&fixture, 1);
+    ck_assert_uint_eq(first.store.applied_index, 1);
+    ck_assert(!requests[1].omits_hash && !requests[1].wants_metrics);
+    ck_assert_uint_eq(second.store.applied_index, 2);
+    ck_assert_uint_eq(third.store.applied_index, 2);
+    ck_assert(requests[2].omits_hash && requests[2].wants_metrics);
+    fixture_close(&fixture);
+}
+END_TEST
+
+START_TEST(test_a_silent_daemon_delays_only_those_who_need_it)
+{
+    static struct node_status both, only_raft;
+    open_fixture();
+    fixture.on_storaged = NULL;
+    collector_ask(&fixture.front, COLLECT_BOTH, keep_status, &both);
+    collector_ask(&fixture.front, COLLECT_RAFT, keep_status, &only_raft);
+    while (!both.raftd_up)
+        fixture_turn(&fixture, 1);
+    ck_assert(!both.storaged_up && both.errors[UPSTREAM_STORAGED] == PROTO_STATUS_TIMEOUT);
+    ck_assert(only_raft.raftd_up && !only_raft.errors[UPSTREAM_STORAGED]);
+    fixture_close(&fixture);
+}
+END_TEST
+
+/* ---- host names ---- */
+
 #define LIST "POST /v3/cluster/member/list"
 
 START_TEST(test_programs_use_any_name_and_pages_do_not)
@@ -130,4 +184,6 @@ START_TEST(test_programs_use_any_name_and_pages_do_not)
 END_TEST
 
 UNIT_MAIN("etcd_probes", test_probes_select_checks_like_etcd, test_probes_report_each_fault,
+          test_callers_share_the_next_call_and_get_what_they_need,
+          test_a_silent_daemon_delays_only_those_who_need_it,
           test_programs_use_any_name_and_pages_do_not)

@@ -92,7 +92,8 @@ static void on_round_trip(void *context, enum bus_end end, uint16_t type, struct
 static void round_trip(struct bus_client *client)
 {
     bool has_ended = false;
-    if (bus_call(client, PROTO_RAFT_STATUS, NULL, now_ms + 1, on_round_trip, &has_ended))
+    if (bus_call(client, PROTO_RAFT_STATUS, status_request_message(&(struct status_request){0}),
+                 now_ms + 1, on_round_trip, &has_ended))
         return;
     while (!has_ended)
         loop_turn(raftd.loop, 1);

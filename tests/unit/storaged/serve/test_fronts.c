@@ -49,9 +49,9 @@ static struct wire_reader reply_to(unsigned front, uint16_t type)
 /* Messages of one client arrive in order. */
 static void settle(unsigned front)
 {
-    struct buffer none = {0};
     struct answer answer;
-    harness_call(&harness, fronts[front], PROTO_STORE_STATUS, &none, &answer);
+    harness_call(&harness, fronts[front], PROTO_STORE_STATUS,
+                 status_request_message(&(struct status_request){0}), &answer);
     HARNESS_UNTIL(&harness, answer.is_there);
     answer_free(&answer);
 }

@@ -167,7 +167,8 @@ static void install_on_failing_disk(void)
     }
     install_end_encode(&body, &capture->end);
     harness_call(&harness, harness.client, PROTO_INSTALL_END, &body, &end);
-    harness_call(&harness, harness.client, PROTO_STORE_STATUS, &body, &status);
+    harness_call(&harness, harness.client, PROTO_STORE_STATUS,
+                 status_request_message(&(struct status_request){0}), &status);
     HARNESS_UNTIL(&harness, harness.failed);
     ck_assert_int_eq(harness.failed, -EIO);
     for (unsigned i = 0; i < 10; i++)
@@ -227,13 +228,15 @@ static void install_slowly(void)
     harness_send_snapshot(&harness, capture);
     install_end_encode(&body, &capture->end);
     harness_call(&harness, harness.client, PROTO_INSTALL_END, &body, &end);
-    harness_call(&harness, harness.client, PROTO_STORE_STATUS, &body, &waiting);
+    harness_call(&harness, harness.client, PROTO_STORE_STATUS,
+                 status_request_message(&(struct status_request){0}), &waiting);
     for (unsigned i = 1; i <= 20; i++) {
         ck_assert_uint_eq(harness_put(&harness, "k", 1, "v", 1).applied_index, OLD_INDEX + i);
         read_begin(&body, &(struct read_head){0, 0});
         read_add(&body, &(struct read_key){(const uint8_t *)"k", 1});
         harness_call(&harness, httpd, PROTO_READ, &body, &read);
-        harness_call(&harness, httpd, PROTO_STORE_STATUS, &body, &status);
+        harness_call(&harness, httpd, PROTO_STORE_STATUS,
+                     status_request_message(&(struct status_request){0}), &status);
         HARNESS_UNTIL(&harness, read.is_there && status.is_there);
         struct wire_reader reader = answer_body(&read, PROTO_READ_OK);
         ck_assert_int_eq(read_ok_decode(&reader, &head, &list), 0);

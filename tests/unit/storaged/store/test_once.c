@@ -262,7 +262,8 @@ static void begin_leadership(uint64_t leadership)
     buffer_free(&body);
     /* LEASE_POLL has no reply yet, but calls are served in order. */
     struct answer status;
-    harness_call(&caller.harness, caller.client, PROTO_STORE_STATUS, &body, &status);
+    harness_call(&caller.harness, caller.client, PROTO_STORE_STATUS,
+                 status_request_message(&(struct status_request){0}), &status);
     loop_again(caller.harness.storaged.loop);
     HARNESS_UNTIL(&caller.harness, status.is_there);
     answer_free(&status);
