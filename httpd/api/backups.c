@@ -75,7 +75,7 @@ static void on_timeout(struct request *request)
     answer_status(request, PROTO_STATUS_TIMEOUT, NULL);
 }
 
-/* The question for part 0 of no view opens one. */
+/* The call for part 0 of no view opens one. */
 void backups_serve(struct request *request)
 {
     if (!availability_allows_local_reads(request->front)) {

@@ -4,7 +4,7 @@
 #include "httpd/api/answer.h"
 #include "httpd/api/range.h"
 #include "httpd/backend/access.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/http/reply.h"
 #include "proto/message.h"
 #include "proto/reads/lease_list.h"
@@ -139,9 +139,9 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
 
 void lease_lists_serve(struct request *request)
 {
-    question_ask_for(request, (struct question_options){.type = PROTO_LEASE_LIST,
-                                                        .body = lease_list_message(request->data),
-                                                        .on_end = on_reply});
+    rpc_call_for(request, (struct rpc_options){.type = PROTO_LEASE_LIST,
+                                               .body = lease_list_message(request->data),
+                                               .on_end = on_reply});
 }
 
 /* ---- the request ---- */

@@ -4,8 +4,8 @@
 #include "httpd/api/answer.h"
 #include "httpd/api/ttl.h"
 #include "httpd/backend/access.h"
-#include "httpd/backend/question.h"
 #include "httpd/backend/renewals.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "proto/message.h"
@@ -154,9 +154,9 @@ void leases_serve_use(struct request *request)
         renew(request);
         return;
     }
-    question_ask_for(request, (struct question_options){.type = PROTO_LEASE,
-                                                        .body = lease_message(&use),
-                                                        .on_end = on_reply});
+    rpc_call_for(
+        request,
+        (struct rpc_options){.type = PROTO_LEASE, .body = lease_message(&use), .on_end = on_reply});
 }
 
 /* ---- the request ---- */

@@ -5,8 +5,8 @@
 #include "httpd/api/httpd.h"
 #include "httpd/api/leases.h"
 #include "httpd/backend/access.h"
-#include "httpd/backend/question.h"
 #include "httpd/backend/renewals.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
@@ -21,12 +21,12 @@ struct lock_wait {
     struct lock_waits *waits;
     struct request *request; /* NULL: LEAVING */
     uint64_t lease, ttl_ms;
-    uint64_t token;            /* of the client */
-    enum lease_action action;  /* of the next LEASE */
-    struct question *question; /* the LEASE that was asked, or NULL */
-    struct renewal *renewal;   /* the same for LEASE_RENEW */
-    struct loop_timer timer;   /* when the next one is due */
-    bool has_key;              /* an Idempotency-Key */
+    uint64_t token;           /* of the client */
+    enum lease_action action; /* of the next LEASE */
+    struct rpc *rpc;          /* the LEASE that was asked, or NULL */
+    struct renewal *renewal;  /* the same for LEASE_RENEW */
+    struct loop_timer timer;  /* when the next one is due */
+    bool has_key;             /* an Idempotency-Key */
     bool only_confirms;
     bool is_told; /* storaged has answered that this lease does not wait any more */
     TAILQ_ENTRY(lock_wait) others;
@@ -70,18 +70,18 @@ static void ask(struct lock_wait *wait)
                                                       .context = wait,
                                                       .slot = &wait->renewal});
     else
-        question_ask(front, &(struct question_options){.type = PROTO_LEASE,
-                                                       .body = lease_message(&use),
-                                                       .on_end = on_used,
-                                                       .context = wait,
-                                                       .slot = &wait->question});
+        rpc_call(front, &(struct rpc_options){.type = PROTO_LEASE,
+                                              .body = lease_message(&use),
+                                              .on_end = on_used,
+                                              .context = wait,
+                                              .slot = &wait->rpc});
     set_timer(wait, wait->ttl_ms / 3);
 }
 
 static void on_due(void *context)
 {
     struct lock_wait *wait = context;
-    if (wait->question || wait->renewal)
+    if (wait->rpc || wait->renewal)
         set_timer(wait, wait->ttl_ms / 3);
     else
         ask(wait);
@@ -92,8 +92,8 @@ static void on_due(void *context)
 static void wait_free(struct lock_wait *wait)
 {
     loop_timer_cancel(wait->waits->front->loop, &wait->timer);
-    if (wait->question)
-        question_leave(wait->question);
+    if (wait->rpc)
+        rpc_cancel(wait->rpc);
     renewal_leave(wait->renewal);
     TAILQ_REMOVE(&wait->waits->list, wait, others);
     free(wait);
@@ -255,13 +255,13 @@ static bool encode_wait(struct lock_waits *waits)
 
 void lock_waits_at_turn_end(struct lock_waits *waits)
 {
-    if (!waits->needs_wait_call || !question_is_possible(waits->front, PROTO_LOCK_WAIT) ||
+    if (!waits->needs_wait_call || !rpc_is_possible(waits->front, PROTO_LOCK_WAIT) ||
         !encode_wait(waits))
         return;
-    question_ask(waits->front, &(struct question_options){.type = PROTO_LOCK_WAIT,
-                                                          .body = &waits->message,
-                                                          .on_end = on_wait_reply,
-                                                          .context = waits});
+    rpc_call(waits->front, &(struct rpc_options){.type = PROTO_LOCK_WAIT,
+                                                 .body = &waits->message,
+                                                 .on_end = on_wait_reply,
+                                                 .context = waits});
     waits->wait_calls++;
     waits->needs_wait_call = false;
 }

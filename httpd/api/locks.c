@@ -7,7 +7,7 @@
 #include "httpd/api/lock_waits.h"
 #include "httpd/api/ttl.h"
 #include "httpd/backend/access.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
@@ -176,9 +176,9 @@ void locks_serve_show(struct request *request)
     struct lease_list list = {
         .is_of_locks = true, .count_max = 1, .prefix_bytes = data->lock_bytes};
     memcpy(list.prefix, data->lock, data->lock_bytes);
-    question_ask_for(request, (struct question_options){.type = PROTO_LEASE_LIST,
-                                                        .body = lease_list_message(&list),
-                                                        .on_end = on_listed});
+    rpc_call_for(request, (struct rpc_options){.type = PROTO_LEASE_LIST,
+                                               .body = lease_list_message(&list),
+                                               .on_end = on_listed});
 }
 
 /* ---- the request ---- */

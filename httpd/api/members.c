@@ -5,7 +5,7 @@
 #include "httpd/api/fields.h"
 #include "httpd/backend/audit.h"
 #include "httpd/backend/confirm.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "proto/commands/command.h"
@@ -73,8 +73,8 @@ static void on_confirmed(struct request *request, const struct result_record *re
     struct buffer *message = change->type == PROTO_JOIN     ? join_message(&change->node)
                              : change->type == PROTO_REMOVE ? remove_message(&name)
                                                             : transfer_message(&name);
-    question_ask_for(request, (struct question_options){
-                                  .type = change->type, .body = message, .on_end = on_reply});
+    rpc_call_for(request,
+                 (struct rpc_options){.type = change->type, .body = message, .on_end = on_reply});
 }
 
 static void confirm_and_send(struct request *request)

@@ -290,7 +290,7 @@ static void begin(struct parts *parts)
                                 : reply_stream(&parts->out, type));
 }
 
-/* ---- questions ---- */
+/* ---- calls ---- */
 
 static struct buffer *next_message(uint64_t view, uint32_t number)
 {

@@ -9,7 +9,7 @@
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/changes.h"
 #include "httpd/backend/liveness.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/writes.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
@@ -515,12 +515,12 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
         begin_answer(request, head.applied, body);
 }
 
-static void ask(struct request *request, const struct watch *watch, question_fn *on_end)
+static void ask(struct request *request, const struct watch *watch, rpc_fn *on_end)
 {
-    question_ask_for(request, (struct question_options){.type = PROTO_WATCH,
-                                                        .body = watch_message(watch),
-                                                        .on_end = on_end,
-                                                        .ms_max = HTTPD_STALE_READ_MS_MAX});
+    rpc_call_for(request, (struct rpc_options){.type = PROTO_WATCH,
+                                               .body = watch_message(watch),
+                                               .on_end = on_end,
+                                               .ms_max = HTTPD_STALE_READ_MS_MAX});
 }
 
 static void on_caught_up(void *context, unsigned status, struct wire_reader *body)

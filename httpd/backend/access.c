@@ -4,7 +4,7 @@
 #include "common/logger.h"
 #include "httpd/backend/audit.h"
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/http/origin.h"
 #include "httpd/http/route.h"
@@ -28,9 +28,9 @@ struct access_token {
 
 struct access {
     struct front *front;
-    struct question *question; /* waits in storaged until tokens change */
-    uint64_t version;          /* 0: storaged has not sent the tokens yet */
-    bool is_new;               /* storaged was connected, and must send them in any case */
+    struct rpc *rpc;     /* waits in storaged until tokens change */
+    uint64_t version;    /* 0: storaged has not sent the tokens yet */
+    bool is_new;         /* storaged was connected, and must send them in any case */
     uint64_t generation; /* increases with each list, and so invalidates request.credentials */
     struct buffer bytes; /* of the last reply, which contains the prefixes of the tokens */
     struct access_token *tokens;
@@ -111,11 +111,11 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
 static void ask(struct access *access)
 {
     uint64_t known = access->is_new ? 0 : access->version;
-    question_ask(access->front, &(struct question_options){.type = PROTO_TOKENS,
-                                                           .body = tokens_message(known),
-                                                           .on_end = on_reply,
-                                                           .context = access,
-                                                           .slot = &access->question});
+    rpc_call(access->front, &(struct rpc_options){.type = PROTO_TOKENS,
+                                                  .body = tokens_message(known),
+                                                  .on_end = on_reply,
+                                                  .context = access,
+                                                  .slot = &access->rpc});
 }
 
 void access_on_up(struct access *access)

@@ -3,7 +3,7 @@
 #include "common/buffer.h"
 #include "common/logger.h"
 #include "httpd/backend/access.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/http/server.h"
 #include "proto/message.h"
@@ -11,14 +11,14 @@
 
 #include <stdio.h>
 
-static void tell(struct front *front, uint64_t version, question_fn *on_end, struct question **slot)
+static void tell(struct front *front, uint64_t version, rpc_fn *on_end, struct rpc **slot)
 {
     struct availability_call call = {version, front->forwards};
-    question_ask(front, &(struct question_options){.type = PROTO_AVAILABILITY,
-                                                   .body = availability_message(&call),
-                                                   .on_end = on_end,
-                                                   .context = front,
-                                                   .slot = slot});
+    rpc_call(front, &(struct rpc_options){.type = PROTO_AVAILABILITY,
+                                          .body = availability_message(&call),
+                                          .on_end = on_end,
+                                          .context = front,
+                                          .slot = slot});
 }
 
 /* If the connection was lost, availability_watch_on_up asks again. */
@@ -30,11 +30,11 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
     if (body && front->check_streams)
         front->check_streams(front);
     if (status != PROTO_STATUS_UNAVAILABLE)
-        tell(front, front->availability.version, on_reply, &front->availability_question);
+        tell(front, front->availability.version, on_reply, &front->availability_rpc);
 }
 
 /* raftd answers immediately, because its version is never UINT64_MAX. If the connection is lost, the
- * next question tells it. While an earlier call is in flight, question.c holds back the requests that
+ * next call tells it. While an earlier call is in flight, rpc.c holds back the requests that
  * must be forwarded; its reply causes the turn in which both are sent. */
 void availability_tell_forwarding(struct front *front)
 {
@@ -49,7 +49,7 @@ void availability_tell_forwarding(struct front *front)
     if (forwards != front->forwards)
         front->is_forwarding_untold = true;
     front->forwards = forwards;
-    if (!front->is_forwarding_untold || !question_is_possible(front, PROTO_AVAILABILITY))
+    if (!front->is_forwarding_untold || !rpc_is_possible(front, PROTO_AVAILABILITY))
         return;
     front->is_forwarding_untold = false;
     tell(front, UINT64_MAX, NULL, NULL);
@@ -59,7 +59,7 @@ void availability_tell_forwarding(struct front *front)
 void availability_watch_on_up(struct front *front)
 {
     front->availability.version = 0;
-    tell(front, 0, on_reply, &front->availability_question);
+    tell(front, 0, on_reply, &front->availability_rpc);
 }
 
 bool availability_allows_local_reads(const struct front *front)

@@ -1,6 +1,6 @@
 #include "httpd/backend/changes.h"
 
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "proto/message.h"
 
@@ -36,15 +36,14 @@ static void ask(struct changes *changes, struct feed_read *read)
     watch->wait_ms = read->waits ? HTTPD_WATCH_BEAT_MS : 0;
     watch->with_lineage = front->needs_lineage;
     watch->hides_compacted = front->needs_lineage && !read->follows;
-    question_ask(front,
-                 &(struct question_options){.type = PROTO_WATCH,
-                                            .class = !front->needs_lineage ? RPC_PLAIN
-                                                     : read->follows       ? RPC_FOLLOW
-                                                                           : RPC_LINEAGE,
-                                            .body = watch_message(watch),
-                                            .on_end = on_reply,
-                                            .context = read,
-                                            .ms_max = watch->wait_ms + HTTPD_WATCH_CALL_MS_MAX});
+    rpc_call(front, &(struct rpc_options){.type = PROTO_WATCH,
+                                          .class = !front->needs_lineage ? RPC_PLAIN
+                                                   : read->follows       ? RPC_FOLLOW
+                                                                         : RPC_LINEAGE,
+                                          .body = watch_message(watch),
+                                          .on_end = on_reply,
+                                          .context = read,
+                                          .ms_max = watch->wait_ms + HTTPD_WATCH_CALL_MS_MAX});
 }
 
 /* An event for thousands of clients takes many milliseconds. So that requests are served meanwhile,

@@ -1,7 +1,7 @@
 #include "httpd/backend/collector.h"
 
 #include "common/logger.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "proto/message.h"
 #include "proto/previous/status.h"
 
@@ -57,11 +57,11 @@ static void send_call(struct poller *poller)
     poller->request = (struct status_request){.wants_metrics = needs & COLLECT_METRICS,
                                               .omits_hash = !(needs & COLLECT_HASH)};
     poller->is_in_flight = true;
-    question_ask(poller->collector->front,
-                 &(struct question_options){.type = poller->call,
-                                            .body = status_request_message(&poller->request),
-                                            .on_end = on_reply,
-                                            .context = poller});
+    rpc_call(poller->collector->front,
+             &(struct rpc_options){.type = poller->call,
+                                   .body = status_request_message(&poller->request),
+                                   .on_end = on_reply,
+                                   .context = poller});
 }
 
 static void take_reply(struct node_status *status, enum upstream_peer peer, unsigned error,

@@ -10,11 +10,11 @@
 #include "httpd/backend/liveness.h"
 #include "httpd/backend/parts.h"
 #include "httpd/backend/pulse.h"
-#include "httpd/backend/question.h"
 #include "httpd/backend/reads.h"
 #include "httpd/backend/reconnect.h"
 #include "httpd/backend/refresh.h"
 #include "httpd/backend/renewals.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upgrade.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/backend/views.h"
@@ -37,7 +37,7 @@ static void run_streams(struct front *front, unsigned us_max)
 {
     if (TAILQ_EMPTY(&front->server.streaming) && TAILQ_EMPTY(&front->admin_server.streaming))
         return;
-    questions_at_turn_end(front);
+    rpcs_at_turn_end(front);
     upstream_flush(front, UPSTREAM_RAFTD);
     upstream_flush(front, UPSTREAM_STORAGED);
     server_run_streams(&front->server, us_max);
@@ -82,7 +82,7 @@ static void at_turn_end(void *context)
     if (front->at_turn_end)
         front->at_turn_end(front);
     renewals_at_turn_end(front->renewals);
-    questions_at_turn_end(front);
+    rpcs_at_turn_end(front);
     each_server(front, server_finish_turn);
     figures_publish(front);
 }
@@ -121,8 +121,8 @@ static int open_server(struct front *front, struct server *server, int listen_fd
     server->authorize = access_authorize;
     server->is_still_authorized = access_is_still_valid;
     server->hold = refresh_hold;
-    server->leave_question = question_leave;
-    server->expire_question = question_expire;
+    server->cancel_rpc = rpc_cancel;
+    server->expire_rpc = rpc_expire;
     server->on_streamed = availability_tell_forwarding;
     server->is_admin = server == &front->admin_server;
     server->share = server->is_admin ? NULL : share_own();
@@ -137,7 +137,7 @@ int front_open(struct front *front, int listen_fd, int admin_fd, struct error *e
     front->on_barrier = renewals_on_barrier;
     TAILQ_INIT(&front->disconnected);
     TAILQ_INIT(&front->parts);
-    front->questions = questions_new();
+    front->rpcs = rpcs_new();
     front->views = views_new();
     front->writes = writes_new(front);
     front->reads = reads_new(front);
@@ -182,7 +182,7 @@ void front_drain(struct front *front)
 void front_close(struct front *front)
 {
     upstreams_close(front);
-    questions_free(front);
+    rpcs_free(front);
     pulse_end(front);
     server_close(&front->server);
     server_close(&front->admin_server);

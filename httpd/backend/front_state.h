@@ -70,20 +70,20 @@ struct front {
     struct server admin_server; /* the same for run/admin.sock */
 
     struct upstream upstreams[UPSTREAMS_COUNT];
-    struct questions *questions;
+    struct rpcs *rpcs;
     struct changes *changes;
     struct feed *feed;
     TAILQ_HEAD(, parts) parts; /* answers in parts (parts.h) */
     bool parts_wait;           /* some need their next part */
     struct views *views;
-    /* Called when a connection was established. If one is lost, question.c ends the questions. */
+    /* Called when a connection was established. If one is lost, rpc.c ends the calls. */
     void (*on_upstream_up)(struct front *front, enum upstream_peer peer);
     struct pulse pulse;
     struct collector *collector;
     struct liveness *liveness;
     struct node_state node_state;           /* the newest of raftd; zeros: there is none yet */
     struct availability_reply availability; /* the newest of raftd (availability_watch.h) */
-    struct question *availability_question; /* waits in raftd until there is news */
+    struct rpc *availability_rpc;           /* waits in raftd until there is news */
     /* raftd forwards requests to the leader: because of follower_mode or always_forwards, because
      * clients have tokens, which they must not send to another node, or because a web page of this node
      * has sent a write, and browsers do not let it follow a redirect to another one. */

@@ -1,7 +1,7 @@
 #include "httpd/backend/parts.h"
 
 #include "httpd/backend/access.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "proto/message.h"
 
@@ -16,11 +16,11 @@ static void drop_bytes(struct parts *parts)
 
 /* ---- the view in storaged ---- */
 
-static void ask(struct parts *parts, struct question_options options)
+static void ask(struct parts *parts, struct rpc_options options)
 {
     options.context = parts;
     parts->is_asked = true;
-    question_ask(parts->front, &options);
+    rpc_call(parts->front, &options);
 }
 
 static void free_if_unused(struct parts *parts)
@@ -53,9 +53,9 @@ static void close_view(struct parts *parts)
     if (parts->is_asked)
         return;
     if (has_view(parts))
-        ask(parts, (struct question_options){.type = kind->close,
-                                             .body = kind->close_message(parts->view),
-                                             .on_end = on_closed});
+        ask(parts, (struct rpc_options){.type = kind->close,
+                                        .body = kind->close_message(parts->view),
+                                        .on_end = on_closed});
     parts->view = 0;
 }
 
@@ -94,10 +94,10 @@ static void on_part(void *context, unsigned status, struct wire_reader *body);
 static void ask_part(struct parts *parts)
 {
     const struct parts_kind *kind = parts->kind;
-    ask(parts, (struct question_options){.type = kind->next,
-                                         .class = kind->next_class,
-                                         .body = kind->next_message(parts->view, parts->number),
-                                         .on_end = on_part});
+    ask(parts, (struct rpc_options){.type = kind->next,
+                                    .class = kind->next_class,
+                                    .body = kind->next_message(parts->view, parts->number),
+                                    .on_end = on_part});
 }
 
 /* A client that has closed its connection looks like one that has only stopped sending, until something
@@ -198,11 +198,11 @@ void parts_open(struct parts *parts, struct request *request, uint16_t type, str
     parts->out = (struct stream){.render = render, .free = leave};
     TAILQ_INSERT_TAIL(&parts->front->parts, parts, link);
     request_take_slot(request, &parts->out.request);
-    ask(parts, (struct question_options){.type = type,
-                                         .class = parts->open_class,
-                                         .body = message,
-                                         .on_end = on_part,
-                                         .ms_max = ms_max});
+    ask(parts, (struct rpc_options){.type = type,
+                                    .class = parts->open_class,
+                                    .body = message,
+                                    .on_end = on_part,
+                                    .ms_max = ms_max});
 }
 
 void parts_answer(struct parts *parts, struct reply reply)

@@ -7,7 +7,7 @@
  * no view for it any more, even if the client has left. */
 #pragma once
 
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/http/stream.h"
 
 /* As long as storaged keeps the view of a backup. */
@@ -59,7 +59,7 @@ struct parts {
     uint64_t silent_since_ms; /* all later parts were empty */
     unsigned status;          /* PROTO_STATUS: not OK if no more parts follow */
     bool is_empty;            /* the part only says that storaged is still searching */
-    bool is_asked;            /* a question is in flight */
+    bool is_asked;            /* a call is in flight */
     bool has_begun, has_ended;
 };
 

@@ -9,6 +9,6 @@
 #define PULSE_MS 500u
 #define PULSE_SILENCE_MS_MAX 1000u
 
-/* A question was sent to raftd. */
+/* A call was sent to raftd. */
 void pulse_on_call(struct front *front);
 void pulse_end(struct front *front);

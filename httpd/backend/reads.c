@@ -15,8 +15,8 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/gather.h"
-#include "httpd/backend/question.h"
 #include "httpd/backend/reconnect.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/backend/writes.h"
 #include "httpd/http/route.h"
@@ -276,12 +276,11 @@ static struct read_batch *reads_send(struct reads *reads, struct request_list *l
         free(batch);
         return NULL;
     }
-    question_ask(reads->front,
-                 &(struct question_options){.type = PROTO_READ,
-                                            .body = &reads->message,
-                                            .on_end = on_read,
-                                            .context = batch,
-                                            .ms_max = queue->wait_ms + HTTPD_CALL_SLACK_MS});
+    rpc_call(reads->front, &(struct rpc_options){.type = PROTO_READ,
+                                                 .body = &reads->message,
+                                                 .on_end = on_read,
+                                                 .context = batch,
+                                                 .ms_max = queue->wait_ms + HTTPD_CALL_SLACK_MS});
     queue->calls_in_flight++;
     batch_take(batch, list);
     return batch;
@@ -309,11 +308,11 @@ static void reads_send_round(struct reads *reads)
     round->on_index = reads->on_index;
     reads->on_index = NULL;
     TAILQ_INIT(&round->requests);
-    question_ask(reads->front, &(struct question_options){.type = PROTO_READ_INDEX,
-                                                          .on_end = on_read_index,
-                                                          .context = round,
-                                                          .ms_max = reads->confirmed.wait_ms +
-                                                                    HTTPD_CALL_SLACK_MS});
+    rpc_call(reads->front,
+             &(struct rpc_options){.type = PROTO_READ_INDEX,
+                                   .on_end = on_read_index,
+                                   .context = round,
+                                   .ms_max = reads->confirmed.wait_ms + HTTPD_CALL_SLACK_MS});
     upstream_flush(reads->front,
                    UPSTREAM_RAFTD); /* before READ, because it may go to another node */
     gather_on_sent(reads->front->gather);
@@ -346,8 +345,7 @@ void reads_at_turn_end(struct reads *reads)
 {
     leave_lost_upstreams(reads);
     if ((!TAILQ_EMPTY(&reads->new) || reads->on_index) &&
-        question_is_possible(reads->front, PROTO_READ_INDEX) &&
-        !gather_must_wait(reads->front->gather))
+        rpc_is_possible(reads->front, PROTO_READ_INDEX) && !gather_must_wait(reads->front->gather))
         reads_send_round(reads);
     reads_send_queue(reads, &reads->confirmed);
     if (!TAILQ_EMPTY(&reads->local.requests))

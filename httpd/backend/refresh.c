@@ -1,7 +1,7 @@
 #include "httpd/backend/refresh.h"
 
-#include "httpd/backend/question.h"
 #include "httpd/backend/reads.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "proto/message.h"
 
@@ -45,11 +45,11 @@ static void on_index(struct front *front, unsigned status, uint64_t index)
     }
     refresh->index = index;
     read_begin(&message, &(struct read_head){index, wait_ms});
-    question_ask(front, &(struct question_options){.type = PROTO_READ,
-                                                   .body = &message,
-                                                   .on_end = on_read,
-                                                   .context = refresh,
-                                                   .ms_max = wait_ms + HTTPD_CALL_SLACK_MS});
+    rpc_call(front, &(struct rpc_options){.type = PROTO_READ,
+                                          .body = &message,
+                                          .on_end = on_read,
+                                          .context = refresh,
+                                          .ms_max = wait_ms + HTTPD_CALL_SLACK_MS});
     buffer_free(&message);
 }
 

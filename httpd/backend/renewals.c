@@ -1,6 +1,6 @@
 #include "httpd/backend/renewals.h"
 
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "proto/commands/lease.h"
 #include "proto/message.h"
@@ -197,10 +197,10 @@ static void send_alone(struct renewal *renewal)
                                     .id = renewal->options.record.id,
                                     .token = renewal->options.record.token};
     batch_add(batch, renewal);
-    question_ask(batch->renewals->front, &(struct question_options){.type = PROTO_LEASE,
-                                                                    .body = lease_message(&request),
-                                                                    .on_end = on_renewed_alone,
-                                                                    .context = batch});
+    rpc_call(batch->renewals->front, &(struct rpc_options){.type = PROTO_LEASE,
+                                                           .body = lease_message(&request),
+                                                           .on_end = on_renewed_alone,
+                                                           .context = batch});
 }
 
 /* NULL: the queue is empty. */
@@ -226,17 +226,17 @@ static void send_batch(struct renewals *renewals, struct queue *queue, struct re
         batch_add(batch, renewal);
     } while (batch->count < LIMIT_BATCH_RECORDS_MAX && (renewal = dequeue(queue)));
     queue->calls++;
-    question_ask(renewals->front, &(struct question_options){.type = PROTO_RENEW,
-                                                             .body = &renewals->message,
-                                                             .on_end = on_renewed,
-                                                             .context = batch});
+    rpc_call(renewals->front, &(struct rpc_options){.type = PROTO_RENEW,
+                                                    .body = &renewals->message,
+                                                    .on_end = on_renewed,
+                                                    .context = batch});
 }
 
-/* Without raftd, a question fails at once, and so do its renewals. */
+/* Without raftd, a call fails at once, and so do its renewals. */
 static bool may_send(const struct front *front, const struct queue *queue)
 {
     return queue->calls < queue->calls_max &&
-           (question_is_possible(front, PROTO_RENEW) || !upstream_is_up(front, UPSTREAM_RAFTD));
+           (rpc_is_possible(front, PROTO_RENEW) || !upstream_is_up(front, UPSTREAM_RAFTD));
 }
 
 static void send_waiting(struct renewals *renewals, struct queue *queue)

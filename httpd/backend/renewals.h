@@ -15,7 +15,7 @@
 struct renewal;
 
 /* Never called from renewals_add. Besides those of the record, the status may be BUSY, UNAVAILABLE or
- * UNKNOWN, as in question.h. */
+ * UNKNOWN, as in rpc.h. */
 typedef void renewal_fn(void *context, const struct renewed_record *result);
 
 struct renewal_options {

@@ -1,4 +1,4 @@
-/* The connections to raftd and storaged. question.h sends messages over them. */
+/* The connections to raftd and storaged. rpc.h sends messages over them. */
 #pragma once
 
 #include "common/bus/bus.h"
@@ -6,7 +6,7 @@
 
 /* Begins to connect to raftd and storaged. Errors: as bus_client_new. */
 int upstreams_open(struct front *front, struct error *error);
-/* Questions in flight end without a reply. */
+/* Calls in flight end without a reply. */
 void upstreams_close(struct front *front);
 
 /* The connection exists, and the process answers. */

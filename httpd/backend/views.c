@@ -1,7 +1,7 @@
 #include "httpd/backend/views.h"
 
 #include "httpd/backend/parts.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/http/connection.h"
 #include "proto/message.h"
@@ -105,10 +105,10 @@ void views_close(struct front *front, struct view_slot *slot)
 {
     views_leave(slot);
     if (slot->is_taken && views_has_scan(front, slot))
-        question_ask(front, &(struct question_options){.type = PROTO_SCAN_CLOSE,
-                                                       .body = scan_close_message(slot->scan),
-                                                       .on_end = on_closed,
-                                                       .context = front->views});
+        rpc_call(front, &(struct rpc_options){.type = PROTO_SCAN_CLOSE,
+                                              .body = scan_close_message(slot->scan),
+                                              .on_end = on_closed,
+                                              .context = front->views});
     else if (slot->is_taken)
         on_closed(front->views, PROTO_STATUS_OK, NULL);
     *slot = (struct view_slot){0};

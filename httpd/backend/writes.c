@@ -7,7 +7,7 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/gather.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/http/share.h"
 #include "proto/commands/key_budget.h"
@@ -405,10 +405,9 @@ static void writes_send(struct writes *writes, enum queue_kind kind)
     batch->sent_ms = loop_now_ms(writes->front->loop);
     batch->count = count;
     queue->in_flight++;
-    question_ask(writes->front, &(struct question_options){.type = type,
-                                                           .body = &writes->message,
-                                                           .on_end = on_result,
-                                                           .context = batch});
+    rpc_call(writes->front,
+             &(struct rpc_options){
+                 .type = type, .body = &writes->message, .on_end = on_result, .context = batch});
     for (unsigned i = 0; i < count; i++)
         take_sent(TAILQ_FIRST(&queue->unsent), &batch->slots[i]);
     move_to_end(queue, connection);
@@ -427,7 +426,7 @@ static bool can_send(struct writes *writes, enum queue_kind kind)
     unsigned others =
         queues[LARGE].in_flight + queues[REPEATED].in_flight + queues[HEAVY].in_flight;
     return (kind == SMALL || others < HTTPD_LARGE_CALLS_MAX) &&
-           question_is_possible(writes->front, next_type(queue));
+           rpc_is_possible(writes->front, next_type(queue));
 }
 
 /* Of the queues that can send, the first with the fewest messages in flight, or QUEUES_COUNT. */

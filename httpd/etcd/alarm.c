@@ -3,7 +3,7 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/collector.h"
 #include "httpd/backend/confirm.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/http/share.h"

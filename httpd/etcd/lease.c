@@ -1,8 +1,8 @@
 #include "httpd/etcd/lease.h"
 
 #include "httpd/backend/access.h"
-#include "httpd/backend/question.h"
 #include "httpd/backend/renewals.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/etcd_writes.h"
@@ -236,8 +236,7 @@ void lease_serve_time_to_live(struct request *request)
     if (!call)
         return;
     const struct etcd_lease_time_to_live_request *show = call->message;
-    question_ask_for(request,
-                     (struct question_options){.type = PROTO_LEASE,
+    rpc_call_for(request, (struct rpc_options){.type = PROTO_LEASE,
                                                .body = use_message(request, LEASE_SHOW, show->ID),
                                                .on_end = on_shown});
 }

@@ -4,7 +4,7 @@
 #include "common/entropy.h"
 #include "httpd/backend/audit.h"
 #include "httpd/backend/confirm.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/etcd/cluster.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/http/status.h"
@@ -94,8 +94,8 @@ static void on_confirmed(struct request *request, const struct result_record *re
                              : change->type == PROTO_REMOVE    ? remove_message(&name)
                                                                : transfer_message(&name);
     (void)record;
-    question_ask_for(request, (struct question_options){
-                                  .type = change->type, .body = message, .on_end = on_changed});
+    rpc_call_for(request,
+                 (struct rpc_options){.type = change->type, .body = message, .on_end = on_changed});
 }
 
 /* The leader may know a member that this node has not heard of yet. */

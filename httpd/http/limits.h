@@ -181,7 +181,7 @@
 
 /* ---- calls to raftd and storaged ---- */
 
-/* Calls in flight, of the LIMIT_BUS_CALLS_MAX of a connection; the table in backend/question.c has
+/* Calls in flight, of the LIMIT_BUS_CALLS_MAX of a connection; the table in backend/rpc.c has
  * those of all messages. While all are in use, requests accumulate, and the next message carries them
  * together: this is how batches are formed. */
 #define HTTPD_PROPOSE_CALLS_MAX 4u

@@ -43,8 +43,8 @@ static void enter(struct request *request, enum request_state state)
 
 void request_expire(struct request *request)
 {
-    if (request->question)
-        request->server->expire_question(request->question);
+    if (request->rpc)
+        request->server->expire_rpc(request->rpc);
     if (!loop_timer_is_set(&request->timeout))
         return;
     loop_timer_cancel(request->server->loop, &request->timeout);
@@ -101,8 +101,8 @@ void request_stop_waiting(struct request *request)
     loop_timer_cancel(request->server->loop, &request->timeout);
     request_move(request, NULL);
     budget_stop_waiting(&request->claim);
-    if (request->question)
-        request->server->leave_question(request->question);
+    if (request->rpc)
+        request->server->cancel_rpc(request->rpc);
 }
 
 /* ---- the answer ---- */

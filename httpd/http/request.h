@@ -39,7 +39,7 @@ struct request_credentials {
 
 struct connection;
 struct front;
-struct question;
+struct rpc;
 struct read;
 struct request;
 struct route;
@@ -122,8 +122,8 @@ struct request {
     request_fn *on_timeout;
     struct request_list *list; /* the list that the request is in, or NULL */
     TAILQ_ENTRY(request) link;
-    struct request **slot;     /* points to this request in a call in flight, or NULL */
-    struct question *question; /* asked for this request alone (backend/question.h), or NULL */
+    struct request **slot; /* points to this request in a call in flight, or NULL */
+    struct rpc *rpc;       /* asked for this request alone (backend/rpc.h), or NULL */
 
     /* For gather.h, about the client: the batch of reads that waits for its next request (0: none),
      * and how often in succession it has returned in time. */
@@ -212,7 +212,7 @@ void request_move(struct request *request, struct request_list *list);
 /* Moves the request to the slot of a call in flight. If the request ends or moves on before the
  * call does, the slot is set to NULL. */
 void request_take_slot(struct request *request, struct request **slot);
-/* Cancels the timeout, and removes the request from its list, slot, question and the budget's queue. */
+/* Cancels the timeout, and removes the request from its list, slot, call and the budget's queue. */
 void request_stop_waiting(struct request *request);
 /* Frees the memory of the body. Its bytes still count until the answer was sent, because they are
  * in a message now. */

@@ -20,7 +20,7 @@
 #include <sys/socket.h>
 
 struct connection;
-struct question;
+struct rpc;
 TAILQ_HEAD(connection_list, connection);
 
 enum http2_outcome {
@@ -69,9 +69,9 @@ struct server {
     bool (*hold)(struct request *request);
     /* Answers a request with an error; NULL: as reply_problem. */
     void (*answer_problem)(struct request *request, const struct problem *problem);
-    /* For request.question: the request has ended; the question must end now. */
-    void (*leave_question)(struct question *question);
-    void (*expire_question)(struct question *question);
+    /* For request.rpc: the request has ended; the call must end now. */
+    void (*cancel_rpc)(struct rpc *rpc);
+    void (*expire_rpc)(struct rpc *rpc);
     /* streamed_count is no longer 0. Called before the handler of the request. May be NULL. */
     void (*on_streamed)(struct front *front);
     bool programs_use_any_name; /* only web pages must use a name of the node (origin.h) */

@@ -5,7 +5,7 @@
 
 #include "httpd/api/former_names.h"
 #include "httpd/backend/figures.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/metrics.h"
 #include "httpd/http/prometheus.h"
@@ -327,10 +327,10 @@ static void put_latency(struct buffer *into, const struct metrics_route *route, 
 
 static void put_calls(struct buffer *into, const struct share_figures *total)
 {
-    const struct question_row *row;
+    const struct rpc_row *row;
     put_head(into, "conure_http_backend_calls_total",
              "Messages that httpd sent to raftd and storaged.");
-    for (unsigned i = 0; (row = question_row_at(i)); i++)
+    for (unsigned i = 0; (row = rpc_row_at(i)); i++)
         if (row->class == RPC_PLAIN)
             buffer_printf(into, "conure_http_backend_calls_total{message=\"%s\"} %llu\n",
                           proto_entry_of(row->call)->name,

@@ -2,7 +2,7 @@
 
 #include "common/text.h"
 #include "httpd/api/answer.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/http/metrics.h"
 #include "httpd/http/reply.h"
 #include "proto/message.h"
@@ -286,7 +286,7 @@ void nodes_serve(struct request *request)
     uint64_t since_ms = UINT64_MAX; /* only the newest samples */
     if (since)
         (void)text_read_number(since->value, since->value_bytes, &since_ms);
-    question_ask_for(request, (struct question_options){.type = PROTO_NODES,
-                                                        .body = nodes_message(since_ms),
-                                                        .on_end = on_reply});
+    rpc_call_for(request, (struct rpc_options){.type = PROTO_NODES,
+                                               .body = nodes_message(since_ms),
+                                               .on_end = on_reply});
 }

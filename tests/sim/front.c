@@ -2,8 +2,8 @@
  * connection to raftd. Sometimes that takes no call for a while, so renewals wait in the queue. */
 #include "tests/sim/daemons.h"
 
-#include "httpd/backend/question.h"
 #include "httpd/backend/renewals.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 
 #include <stdlib.h>
@@ -14,7 +14,7 @@
 
 struct front_call {
     uint32_t number; /* 0: free */
-    struct question_options options;
+    struct rpc_options options;
     struct buffer body; /* of the call, and then of its reply */
     uint64_t end_ms;
     bool has_reply;
@@ -52,14 +52,14 @@ bool upstream_is_up(const struct front *front, enum upstream_peer peer)
     return true;
 }
 
-bool question_is_possible(const struct front *front, uint16_t type)
+bool rpc_is_possible(const struct front *front, uint16_t type)
 {
     const struct front_daemon *own = (const struct front_daemon *)front;
     (void)type;
     return own->daemons->cluster->now_ms >= own->busy_until_ms && find(own->daemons, 0);
 }
 
-void question_ask(struct front *front, const struct question_options *options)
+void rpc_call(struct front *front, const struct rpc_options *options)
 {
     struct daemons *daemons = ((struct front_daemon *)front)->daemons;
     struct cluster *cluster = daemons->cluster;

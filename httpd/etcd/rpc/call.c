@@ -328,7 +328,7 @@ static bool is_waiting(const struct call *call)
 {
     const struct request *request = call->request;
     return request->waits_long && is_open(call) && !request->list && !request->slot &&
-           !request->question;
+           !request->rpc;
 }
 
 /* A call that has just arrived gets the time to take a lock that is free. */

@@ -1,7 +1,7 @@
 #include "httpd/etcd/rpc/fetch.h"
 
 #include "httpd/backend/parts.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/views.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/keys.h"
@@ -17,7 +17,7 @@
 struct fetch_range {
     struct selection selection;
     struct fetch *fetch;
-    struct question *probe;
+    struct rpc *probe;
     size_t held; /* in the budget */
     bool is_given;
 };
@@ -34,7 +34,7 @@ struct fetch {
     struct view_slot view;
     bool is_pinned;
     struct fetch_range *current; /* that the scan reads */
-    struct question *question;
+    struct rpc *rpc;
     uint32_t chunk; /* the number of the next one; 0: a pass begins */
 
     size_t count;
@@ -123,8 +123,8 @@ static void report(struct fetch *fetch, unsigned status)
 
 static void release(struct fetch *fetch)
 {
-    if (fetch->question)
-        question_leave(fetch->question);
+    if (fetch->rpc)
+        rpc_cancel(fetch->rpc);
     views_close(fetch->front, &fetch->view);
     free(fetch);
 }
@@ -135,12 +135,12 @@ void fetch_free(struct fetch *fetch)
         return;
     for (size_t i = 0; i < fetch->count; i++) {
         if (fetch->ranges[i].probe)
-            question_leave(fetch->ranges[i].probe);
+            rpc_cancel(fetch->ranges[i].probe);
         forget(&fetch->ranges[i]);
     }
     views_leave(&fetch->view);
     fetch->request = NULL;
-    if (!fetch->question || fetch->view.scan)
+    if (!fetch->rpc || fetch->view.scan)
         release(fetch);
 }
 
@@ -182,7 +182,7 @@ static unsigned take(struct fetch_range *range, struct chunk *chunk)
     return PROTO_STATUS_OK;
 }
 
-static void ask_pass(struct fetch_range *range, uint8_t flags, struct question_options options)
+static void ask_pass(struct fetch_range *range, uint8_t flags, struct rpc_options options)
 {
     const struct fetch *fetch = range->fetch;
     uint8_t end[LIMIT_KEY_BYTES_CAP + 1];
@@ -197,7 +197,7 @@ static void ask_pass(struct fetch_range *range, uint8_t flags, struct question_o
     options.class = rpc_class_of_scan(&open);
     options.body = scan_open_message(&open);
     options.ms_max = open.wait_ms + HTTPD_SCAN_CHUNK_MS_MAX;
-    question_ask(fetch->front, &options);
+    rpc_call(fetch->front, &options);
 }
 
 static void ask_chunk(struct fetch *fetch);
@@ -270,8 +270,7 @@ static void on_chunk(void *context, unsigned status, struct wire_reader *body)
 /* After a restart, storaged would take the number of the scan for that of another one. */
 static void ask_chunk(struct fetch *fetch)
 {
-    struct question_options options = {
-        .on_end = on_chunk, .context = fetch, .slot = &fetch->question};
+    struct rpc_options options = {.on_end = on_chunk, .context = fetch, .slot = &fetch->rpc};
     if (fetch->view.scan && !views_has_scan(fetch->front, &fetch->view)) {
         report(fetch, PROTO_STATUS_UNAVAILABLE);
     } else if (fetch->chunk) {
@@ -279,7 +278,7 @@ static void ask_chunk(struct fetch *fetch)
         options.class = RPC_LINEAGE;
         options.body = scan_next_message(
             &(struct scan_next){fetch->view.scan, fetch->chunk, .with_lineage = true});
-        question_ask(fetch->front, &options);
+        rpc_call(fetch->front, &options);
     } else {
         fetch->is_pinned = fetch->is_pinned || fetch->current->selection.state != SELECTION_KEEPING;
         ask_pass(fetch->current, 0, options);
@@ -355,9 +354,8 @@ void fetch_begin(struct fetch *fetch, const struct fetch_options *options)
     }
     fetch->probes_left = fetch->count;
     for (struct fetch_range *range = fetch->ranges; range < fetch->ranges + fetch->count; range++)
-        ask_pass(
-            range, SCAN_SHORT,
-            (struct question_options){.on_end = on_probe, .context = range, .slot = &range->probe});
+        ask_pass(range, SCAN_SHORT,
+                 (struct rpc_options){.on_end = on_probe, .context = range, .slot = &range->probe});
 }
 
 /* ---- sending ---- */
@@ -371,7 +369,7 @@ enum stream_outcome fetch_read(struct fetch *fetch, size_t index, struct buffer 
         selection_give_text(&range->selection, into);
     count_memory(range);
     bool has_rest = range->selection.state == SELECTION_SENDING;
-    if (has_rest && !fetch->status && !fetch->question && !selection_has_text(&range->selection) &&
+    if (has_rest && !fetch->status && !fetch->rpc && !selection_has_text(&range->selection) &&
         (!has_text || budget_has_spare(&fetch->request->claim, into->length))) {
         fetch->current = range;
         reserve_and_ask(fetch);

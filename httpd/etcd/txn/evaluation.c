@@ -1,6 +1,6 @@
 #include "httpd/etcd/txn/evaluation.h"
 
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/etcd_writes.h"
 #include "httpd/etcd/txn/items.h"
@@ -221,11 +221,11 @@ static void ask(struct txn_call *call, enum rpc_class class, uint32_t steps_max)
                                                  .command_bytes = command.length,
                                                  .is_long = class == RPC_LONG});
     buffer_free(&command);
-    question_ask_for(request, (struct question_options){.type = PROTO_EVALUATE,
-                                                        .class = class,
-                                                        .body = &message,
-                                                        .on_end = on_evaluated,
-                                                        .ms_max = wait_ms + HTTPD_CALL_SLACK_MS});
+    rpc_call_for(request, (struct rpc_options){.type = PROTO_EVALUATE,
+                                               .class = class,
+                                               .body = &message,
+                                               .on_end = on_evaluated,
+                                               .ms_max = wait_ms + HTTPD_CALL_SLACK_MS});
     buffer_free(&message);
 }
 

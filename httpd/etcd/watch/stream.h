@@ -34,11 +34,11 @@ struct watch_stream {
     void *by_id; /* the tree of tsearch */
     int64_t next_id;
 
-    uint64_t revision;         /* of the node, for the requests that may be read */
-    uint64_t compacted;        /* at that revision */
-    struct question *question; /* for a later one */
-    uint64_t revision_min;     /* that it waits for (invariant 21) */
-    size_t asked_bytes;        /* of requests that had arrived before it */
+    uint64_t revision;     /* of the node, for the requests that may be read */
+    uint64_t compacted;    /* at that revision */
+    struct rpc *rpc;       /* for a later one */
+    uint64_t revision_min; /* that it waits for (invariant 21) */
+    size_t asked_bytes;    /* of requests that had arrived before it */
     struct loop_timer retry_timer;
 
     uint64_t delivered; /* the highest revision of an event or a progress response */

@@ -2,7 +2,7 @@
 
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/keys.h"
 #include "httpd/etcd/watch/events.h"
@@ -51,7 +51,7 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
 static void ask_revision(struct duplex *duplex, size_t bytes)
 {
     struct watch_stream *stream = stream_of(duplex);
-    if (stream->question || loop_timer_is_set(&stream->retry_timer))
+    if (stream->rpc || loop_timer_is_set(&stream->retry_timer))
         return;
     stream->asked_bytes = bytes;
     stream->revision_min = writes_acknowledged(duplex->front);
@@ -60,14 +60,13 @@ static void ask_revision(struct duplex *duplex, size_t bytes)
                                   .wait_ms = stream->revision_min ? HTTPD_STALE_READ_MS_MAX : 0,
                                   .with_lineage = true,
                                   .hides_compacted = true};
-    question_ask(stream->duplex.front,
-                 &(struct question_options){.type = PROTO_WATCH,
-                                            .class = RPC_LINEAGE,
-                                            .body = watch_message(&nothing),
-                                            .on_end = on_revision,
-                                            .context = stream,
-                                            .slot = &stream->question,
-                                            .ms_max = HTTPD_STALE_READ_MS_MAX});
+    rpc_call(stream->duplex.front, &(struct rpc_options){.type = PROTO_WATCH,
+                                                         .class = RPC_LINEAGE,
+                                                         .body = watch_message(&nothing),
+                                                         .on_end = on_revision,
+                                                         .context = stream,
+                                                         .slot = &stream->rpc,
+                                                         .ms_max = HTTPD_STALE_READ_MS_MAX});
 }
 
 /* ---- requests ---- */
@@ -205,8 +204,8 @@ static void free_stream(struct duplex *duplex)
     while (!TAILQ_EMPTY(&stream->watches))
         watch_stream_remove(TAILQ_FIRST(&stream->watches));
     progress_end(stream);
-    if (stream->question)
-        question_leave(stream->question);
+    if (stream->rpc)
+        rpc_cancel(stream->rpc);
     loop_timer_cancel(duplex->front->loop, &stream->retry_timer);
     buffer_free(&stream->suffix);
 }

@@ -1,6 +1,6 @@
 /* Clients of the feed itself, like GET /watch, waits for a lock and reads of a future revision. They take
  * single changes, may begin within a revision, and may have a last one. */
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "proto/message.h"
 #include "tests/sim/watch/sim.h"
 
@@ -9,7 +9,7 @@
 static struct owner {
     struct watcher watcher;
     struct expectation expected;
-    struct question *question; /* for its first changes */
+    struct rpc *rpc; /* for its first changes */
     bool has_news, is_paused;
 } owners[OWNERS_ACTIVE + HTTPD_WATCH_NEWS_MAX + 4];
 
@@ -18,8 +18,8 @@ static struct owner {
 static void end(struct owner *owner)
 {
     TRACE("owner %td: ends", owner - owners);
-    if (owner->question)
-        question_leave(owner->question);
+    if (owner->rpc)
+        rpc_cancel(owner->rpc);
     watcher_end(&owner->watcher);
     *owner = (struct owner){0};
 }
@@ -72,11 +72,11 @@ static void begin(struct owner *owner)
     if (watch.from && one_in(2))
         watcher_begin(sim.etcd.front.feed, &owner->watcher);
     else
-        question_ask(&sim.etcd.front, &(struct question_options){.type = PROTO_WATCH,
-                                                                 .body = watch_message(&watch),
-                                                                 .on_end = on_first_reply,
-                                                                 .context = owner,
-                                                                 .slot = &owner->question});
+        rpc_call(&sim.etcd.front, &(struct rpc_options){.type = PROTO_WATCH,
+                                                        .body = watch_message(&watch),
+                                                        .on_end = on_first_reply,
+                                                        .context = owner,
+                                                        .slot = &owner->rpc});
 }
 
 void owners_act(void)

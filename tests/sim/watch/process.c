@@ -2,8 +2,8 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/liveness.h"
-#include "httpd/backend/question.h"
 #include "httpd/backend/refresh.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/backend/writes.h"
 #include "httpd/etcd/rpc/call.h"
@@ -82,17 +82,17 @@ bool process_turn(void)
     return needs_turn;
 }
 
-/* ---- questions: storaged answers in any order, and its replies arrive in that order ---- */
+/* ---- calls: storaged answers in any order, and its replies arrive in that order ---- */
 
-struct question {
-    struct question_options options;
+struct rpc {
+    struct rpc_options options;
     struct buffer body, reply;
     struct watch watch;
     bool has_waited;
 };
 
-static struct question *questions[256]; /* first those that have a reply */
-static unsigned questions_count, replies_count;
+static struct rpc *rpcs[256]; /* first those that have a reply */
+static unsigned rpcs_count, replies_count;
 
 bool upstream_is_up(const struct front *front, enum upstream_peer peer)
 {
@@ -104,57 +104,56 @@ uint64_t upstream_connections(const struct front *front, enum upstream_peer peer
     return store.epoch;
 }
 
-void question_ask(struct front *front, const struct question_options *options)
+void rpc_call(struct front *front, const struct rpc_options *options)
 {
-    struct question *question = memory_new_zeroed(1, sizeof(*question));
-    question->options = *options;
-    buffer_append(&question->body, options->body->bytes, options->body->length);
-    struct wire_reader body = wire_reader_of(question->body.bytes, question->body.length);
-    CHECK(!watch_decode(&body, &question->watch), "a call is not valid");
-    CHECK(question->watch.with_lineage, "a call does not ask for the lineage");
-    CHECK(questions_count < COUNT_OF(questions), "there are too many calls");
-    questions[questions_count++] = question;
+    struct rpc *rpc = memory_new_zeroed(1, sizeof(*rpc));
+    rpc->options = *options;
+    buffer_append(&rpc->body, options->body->bytes, options->body->length);
+    struct wire_reader body = wire_reader_of(rpc->body.bytes, rpc->body.length);
+    CHECK(!watch_decode(&body, &rpc->watch), "a call is not valid");
+    CHECK(rpc->watch.with_lineage, "a call does not ask for the lineage");
+    CHECK(rpcs_count < COUNT_OF(rpcs), "there are too many calls");
+    rpcs[rpcs_count++] = rpc;
     if (options->slot)
-        *options->slot = question;
+        *options->slot = rpc;
 }
 
-void question_leave(struct question *question)
+void rpc_cancel(struct rpc *rpc)
 {
-    if (question->options.slot)
-        *question->options.slot = NULL;
-    question->options.slot = NULL;
-    question->options.on_end = NULL;
+    if (rpc->options.slot)
+        *rpc->options.slot = NULL;
+    rpc->options.slot = NULL;
+    rpc->options.on_end = NULL;
 }
 
-static void end_question(unsigned i, unsigned status)
+static void end_rpc(unsigned i, unsigned status)
 {
-    struct question *question = questions[i];
-    struct wire_reader reply = wire_reader_of(question->reply.bytes, question->reply.length);
-    question_fn *on_end = question->options.on_end;
-    TRACE("%s %lu.%u %s", question->watch.wait_ms ? "tail" : "read", question->watch.from,
-          question->watch.skip, status ? "is lost" : "returns");
+    struct rpc *rpc = rpcs[i];
+    struct wire_reader reply = wire_reader_of(rpc->reply.bytes, rpc->reply.length);
+    rpc_fn *on_end = rpc->options.on_end;
+    TRACE("%s %lu.%u %s", rpc->watch.wait_ms ? "tail" : "read", rpc->watch.from, rpc->watch.skip,
+          status ? "is lost" : "returns");
     replies_count -= i < replies_count;
-    for (questions_count--; i < questions_count; i++)
-        questions[i] = questions[i + 1];
-    question_leave(question);
+    for (rpcs_count--; i < rpcs_count; i++)
+        rpcs[i] = rpcs[i + 1];
+    rpc_cancel(rpc);
     if (on_end)
-        on_end(question->options.context, status, status ? NULL : &reply);
-    buffer_free(&question->body);
-    buffer_free(&question->reply);
-    free(question);
+        on_end(rpc->options.context, status, status ? NULL : &reply);
+    buffer_free(&rpc->body);
+    buffer_free(&rpc->reply);
+    free(rpc);
 }
 
 bool process_answer(void)
 {
-    unsigned count = store.is_up ? questions_count - replies_count : 0, first = below(count + 1);
+    unsigned count = store.is_up ? rpcs_count - replies_count : 0, first = below(count + 1);
     for (unsigned i = 0; i < count; i++) {
-        struct question **slot = &questions[replies_count + (first + i) % count], *question = *slot;
-        if (question->watch.wait_ms && question->watch.from > store.applied &&
-            !question->has_waited)
+        struct rpc **slot = &rpcs[replies_count + (first + i) % count], *rpc = *slot;
+        if (rpc->watch.wait_ms && rpc->watch.from > store.applied && !rpc->has_waited)
             continue;
-        store_answer(&question->watch, &question->reply);
-        *slot = questions[replies_count];
-        questions[replies_count++] = question;
+        store_answer(&rpc->watch, &rpc->reply);
+        *slot = rpcs[replies_count];
+        rpcs[replies_count++] = rpc;
         return true;
     }
     return false;
@@ -164,26 +163,26 @@ bool process_deliver(void)
 {
     if (!replies_count)
         return false;
-    end_question(0, PROTO_STATUS_OK);
+    end_rpc(0, PROTO_STATUS_OK);
     return true;
 }
 
 void process_lose_one(void)
 {
-    if (questions_count)
-        end_question(below(questions_count), PROTO_STATUS_TIMEOUT);
+    if (rpcs_count)
+        end_rpc(below(rpcs_count), PROTO_STATUS_TIMEOUT);
 }
 
 void process_lose_all(void)
 {
-    while (questions_count)
+    while (rpcs_count)
         process_lose_one();
 }
 
 void process_end_waits(void)
 {
-    for (unsigned i = 0; i < questions_count; i++)
-        questions[i]->has_waited = true;
+    for (unsigned i = 0; i < rpcs_count; i++)
+        rpcs[i]->has_waited = true;
 }
 
 /* ---- the budget, which is short at random ---- */
@@ -362,7 +361,7 @@ void process_close(void)
     process_lose_all();
     (void)process_pass_time(HTTPD_WATCH_PAUSE_MS_MAX);
     (void)process_turn();
-    CHECK(!questions_count, "storaged is called although nobody watches");
+    CHECK(!rpcs_count, "storaged is called although nobody watches");
     CHECK(!feed_bytes(sim.etcd.front.feed) && !share_now().watches, "memory is left");
     changes_free(sim.etcd.front.changes);
     CHECK(!timers_count, "a timer is left");

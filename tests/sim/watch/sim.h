@@ -68,7 +68,7 @@ void store_restart(void);
 void store_replace(void);
 void store_answer(const struct watch *watch, struct buffer *into);
 
-/* ---- process.c: the event loop, questions and the budget ---- */
+/* ---- process.c: the event loop, calls and the budget ---- */
 
 /* These return whether another turn is needed, like owners_run and streams_run. */
 bool process_answer(void);

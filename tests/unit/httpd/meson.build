@@ -4,7 +4,7 @@ foreach path : [
   'http/test_channel',
   'http/test_chunks',
   'test_condition',
-  'test_question',
+  'test_rpc',
   'test_exposition',
   'test_fields',
   'test_gather',

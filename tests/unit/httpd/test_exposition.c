@@ -1,6 +1,6 @@
 #include "httpd/report/exposition.h"
 
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/routes.h"
 #include "proto/message.h"
 
@@ -19,7 +19,7 @@ static void render(void)
     struct raft_status *raft = &node.raft;
     front.config = &config;
     share_name_routes(routes);
-    front.questions = questions_new();
+    front.rpcs = rpcs_new();
     node.raftd_up = node.storaged_up = true;
     strcpy(raft->node_id, "node1");
     strcpy(raft->cluster_id, "00ff");

@@ -3,7 +3,7 @@
 
 #include "tests/unit/unit.h"
 
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 #include "httpd/http/limits.h"
 #include "proto/commands/once.h"
 #include "proto/raft/apply.h"
@@ -271,13 +271,13 @@ START_TEST(test_writes_in_both_messages_share_the_calls)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.silent = true;
     for (unsigned i = 0; i < HTTPD_PROPOSE_CALLS_MAX; i++) {
-        ck_assert(question_is_possible(&fixture.front, PROTO_PROPOSE));
+        ck_assert(rpc_is_possible(&fixture.front, PROTO_PROPOSE));
         fds[i] = fixture_send(
             &fixture, i % 2 ? gated : "PUT /kv?key=a&value=b HTTP/1.1\r\nHost: localhost\r\n\r\n");
         ck_assert_uint_eq(fixture.last_type, i % 2 ? PROTO_PROPOSE_SINCE : PROTO_PROPOSE);
     }
-    ck_assert(!question_is_possible(&fixture.front, PROTO_PROPOSE));
-    ck_assert(!question_is_possible(&fixture.front, PROTO_PROPOSE_SINCE));
+    ck_assert(!rpc_is_possible(&fixture.front, PROTO_PROPOSE));
+    ck_assert(!rpc_is_possible(&fixture.front, PROTO_PROPOSE_SINCE));
     for (unsigned i = 0; i < HTTPD_PROPOSE_CALLS_MAX; i++)
         close(fds[i]);
     fixture_close(&fixture);

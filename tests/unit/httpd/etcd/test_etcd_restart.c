@@ -1,7 +1,7 @@
 /* What clients of etcdd notice while raftd is restarted, and while there is no leader. */
 #include "tests/unit/httpd/http2_client.h"
 
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -88,11 +88,11 @@ START_TEST(test_etcd_call_is_not_refused_when_raftd_has_just_come_back)
     int status = -1;
     open_fixture();
     fixture.front.pulse.is_lost = true;
-    question_ask(&fixture.front, &(struct question_options){.type = PROTO_READ_INDEX,
-                                                            .ms_max = TIMING_PATIENCE_MS,
-                                                            .on_end = note_status,
-                                                            .context = &status});
-    questions_at_turn_end(&fixture.front);
+    rpc_call(&fixture.front, &(struct rpc_options){.type = PROTO_READ_INDEX,
+                                                   .ms_max = TIMING_PATIENCE_MS,
+                                                   .on_end = note_status,
+                                                   .context = &status});
+    rpcs_at_turn_end(&fixture.front);
     fixture.front.pulse.is_lost = false;
     WAIT_UNTIL(status >= 0, fixture_turn(&fixture, 1));
     ck_assert_int_eq(status, PROTO_STATUS_OK);

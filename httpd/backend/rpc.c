@@ -1,4 +1,4 @@
-#include "httpd/backend/question.h"
+#include "httpd/backend/rpc.h"
 
 #include "common/bus/bus.h"
 #include "common/logger.h"
@@ -23,10 +23,10 @@
 #define READS false
 #define WRITE_MS (LIMIT_WRITE_MS_MAX + HTTPD_CALL_SLACK_MS)
 #define MEMBERS_MS (LIMIT_MEMBERS_MS_MAX + HTTPD_CALL_SLACK_MS)
-#define GIVEN 0 /* by the asker */
+#define GIVEN 0 /* by the caller */
 
 /* clang-format off */
-static const struct question_row rows[] = {
+static const struct rpc_row rows[] = {
     /* call and reply, in flight, time, what it does */
     {RAFTD(PROPOSE, RESULT),                            HTTPD_PROPOSE_CALLS_MAX,    WRITE_MS,                 CHANGES},
     {RAFTD(PROPOSE_SINCE, RESULT),                      HTTPD_PROPOSE_CALLS_MAX,    WRITE_MS,                 CHANGES, .counts_as = PROTO_PROPOSE},
@@ -68,34 +68,34 @@ static const struct question_row rows[] = {
 #define ROWS_COUNT (sizeof(rows) / sizeof(*rows))
 _Static_assert(ROWS_COUNT <= SHARE_CALLS_MAX, "each row has a counter");
 
-/* The questions of one row, and of the rows that count as it. */
+/* The calls of one row, and of the rows that count as it. */
 struct queue {
-    TAILQ_HEAD(question_list, question) waiting; /* by rank */
-    uint64_t rank; /* of the last one that was sent after it had waited */
+    TAILQ_HEAD(rpc_list, rpc) waiting; /* by rank */
+    uint64_t rank;                     /* of the last one that was sent after it had waited */
     unsigned in_flight;
     uint64_t sent_ms;      /* when the last one was sent */
     uint64_t pause_end_ms; /* the other process was busy */
 };
 
-struct questions {
+struct rpcs {
     struct queue queues[ROWS_COUNT];
     unsigned waiting_count;  /* in all of them; usually 0 */
     struct loop_timer timer; /* a turn of the event loop, in which a pause ends */
 };
 
-struct question {
+struct rpc {
     struct front *front;
-    struct question_options options; /* without the body */
-    const struct question_row *row;
+    struct rpc_options options; /* without the body */
+    const struct rpc_row *row;
     uint64_t deadline_ms;
     struct buffer body; /* if it has to wait */
     bool is_waiting;
     uint64_t rank;
-    TAILQ_ENTRY(question) link;
+    TAILQ_ENTRY(rpc) link;
     struct loop_timer timer;
 };
 
-const struct question_row *question_row_at(unsigned index)
+const struct rpc_row *rpc_row_at(unsigned index)
 {
     return index < ROWS_COUNT ? &rows[index] : NULL;
 }
@@ -110,80 +110,79 @@ enum rpc_class rpc_class_of_scan(const struct scan_open *open)
                                                          : RPC_PLAIN;
 }
 
-static const struct question_row *row_of(uint16_t type, enum rpc_class class)
+static const struct rpc_row *row_of(uint16_t type, enum rpc_class class)
 {
     for (unsigned i = 0; i < ROWS_COUNT; i++)
         if (rows[i].call == type && rows[i].class == class)
             return &rows[i];
-    assert(false); /* the table has every message that is asked */
+    assert(false); /* the table has every message that is sent */
     return NULL;
 }
 
-static struct queue *queue_of(const struct front *front, const struct question_row *row)
+static struct queue *queue_of(const struct front *front, const struct rpc_row *row)
 {
-    return &front->questions
-                ->queues[(row->counts_as ? row_of(row->counts_as, RPC_PLAIN) : row) - rows];
+    return &front->rpcs->queues[(row->counts_as ? row_of(row->counts_as, RPC_PLAIN) : row) - rows];
 }
 
 /* ---- the end ---- */
 
-/* The asker may ask again, so the question does not exist any more when it is called. */
-static void end(struct question *question, unsigned status, struct wire_reader *body)
+/* `on_end` may make another call, so this one is freed first. */
+static void end(struct rpc *rpc, unsigned status, struct wire_reader *body)
 {
-    struct question_options options = question->options;
-    buffer_free(&question->body);
-    free(question);
+    struct rpc_options options = rpc->options;
+    buffer_free(&rpc->body);
+    free(rpc);
     if (options.slot)
         *options.slot = NULL;
     if (options.on_end)
         options.on_end(options.context, status, body);
 }
 
-static void stop_waiting(struct question *question)
+static void stop_waiting(struct rpc *rpc)
 {
-    TAILQ_REMOVE(&queue_of(question->front, question->row)->waiting, question, link);
-    loop_timer_cancel(question->front->loop, &question->timer);
-    question->is_waiting = false;
-    question->front->questions->waiting_count--;
-    if (question->options.connection)
-        question->options.connection->questions_count--;
+    TAILQ_REMOVE(&queue_of(rpc->front, rpc->row)->waiting, rpc, link);
+    loop_timer_cancel(rpc->front->loop, &rpc->timer);
+    rpc->is_waiting = false;
+    rpc->front->rpcs->waiting_count--;
+    if (rpc->options.connection)
+        rpc->options.connection->rpcs_count--;
 }
 
-void question_leave(struct question *question)
+void rpc_cancel(struct rpc *rpc)
 {
-    if (question->options.slot)
-        *question->options.slot = NULL;
-    question->options.slot = NULL;
-    question->options.on_end = NULL;
-    if (!question->is_waiting)
+    if (rpc->options.slot)
+        *rpc->options.slot = NULL;
+    rpc->options.slot = NULL;
+    rpc->options.on_end = NULL;
+    if (!rpc->is_waiting)
         return; /* it ends with its reply */
-    stop_waiting(question);
-    end(question, PROTO_STATUS_BUSY, NULL);
+    stop_waiting(rpc);
+    end(rpc, PROTO_STATUS_BUSY, NULL);
 }
 
-/* Of a question that was sent and has no reply. */
-static unsigned lost_status(const struct question *question, bool is_late)
+/* Of a call that was sent and has no reply. */
+static unsigned lost_status(const struct rpc *rpc, bool is_late)
 {
-    return question->row->changes ? PROTO_STATUS_UNKNOWN
-           : is_late              ? PROTO_STATUS_TIMEOUT
-                                  : PROTO_STATUS_UNAVAILABLE;
+    return rpc->row->changes ? PROTO_STATUS_UNKNOWN
+           : is_late         ? PROTO_STATUS_TIMEOUT
+                             : PROTO_STATUS_UNAVAILABLE;
 }
 
-void question_expire(struct question *question)
+void rpc_expire(struct rpc *rpc)
 {
-    struct question_options options = question->options;
-    unsigned status = question->is_waiting ? PROTO_STATUS_BUSY : lost_status(question, true);
-    question_leave(question);
+    struct rpc_options options = rpc->options;
+    unsigned status = rpc->is_waiting ? PROTO_STATUS_BUSY : lost_status(rpc, true);
+    rpc_cancel(rpc);
     options.on_end(options.context, status, NULL);
 }
 
 /* Whether raftd should answer soon. It answers AVAILABILITY only when there is news. */
-static bool needs_pulse(const struct question_row *row)
+static bool needs_pulse(const struct rpc_row *row)
 {
     return row->peer == UPSTREAM_RAFTD && row->call != PROTO_AVAILABILITY;
 }
 
-static bool is_up(const struct front *front, const struct question_row *row)
+static bool is_up(const struct front *front, const struct rpc_row *row)
 {
     return needs_pulse(row) ? upstream_is_up(front, row->peer)
                             : upstream_is_connected(front, row->peer);
@@ -191,50 +190,48 @@ static bool is_up(const struct front *front, const struct question_row *row)
 
 static void on_timer(void *context)
 {
-    struct question *question = context;
-    bool was_possible = is_up(question->front, question->row);
-    struct loop *loop = question->front->loop;
-    if (was_possible &&
-        loop_now_ms(loop) < question->deadline_ms) { /* the peer has just come back */
-        loop_timer_set(loop, &question->timer, question->deadline_ms, on_timer, question);
+    struct rpc *rpc = context;
+    bool was_possible = is_up(rpc->front, rpc->row);
+    struct loop *loop = rpc->front->loop;
+    if (was_possible && loop_now_ms(loop) < rpc->deadline_ms) { /* the peer has just come back */
+        loop_timer_set(loop, &rpc->timer, rpc->deadline_ms, on_timer, rpc);
         return;
     }
-    stop_waiting(question);
-    end(question, was_possible ? PROTO_STATUS_BUSY : PROTO_STATUS_UNAVAILABLE, NULL);
+    stop_waiting(rpc);
+    end(rpc, was_possible ? PROTO_STATUS_BUSY : PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
-/* Connections take turns, so that a burst of one does not make the questions of others time out. */
-static void wait(struct question *question)
+/* Connections take turns, so that a burst of one does not make the calls of others time out. */
+static void wait(struct rpc *rpc)
 {
-    struct queue *queue = queue_of(question->front, question->row);
-    struct connection *connection = question->options.connection;
-    struct question *before = TAILQ_LAST(&queue->waiting, question_list);
-    question->rank = queue->rank + 1 + (connection ? connection->questions_count++ : 0);
-    while (before && before->rank > question->rank)
-        before = TAILQ_PREV(before, question_list, link);
+    struct queue *queue = queue_of(rpc->front, rpc->row);
+    struct connection *connection = rpc->options.connection;
+    struct rpc *before = TAILQ_LAST(&queue->waiting, rpc_list);
+    rpc->rank = queue->rank + 1 + (connection ? connection->rpcs_count++ : 0);
+    while (before && before->rank > rpc->rank)
+        before = TAILQ_PREV(before, rpc_list, link);
     if (before)
-        TAILQ_INSERT_AFTER(&queue->waiting, before, question, link);
+        TAILQ_INSERT_AFTER(&queue->waiting, before, rpc, link);
     else
-        TAILQ_INSERT_HEAD(&queue->waiting, question, link);
-    loop_timer_set(question->front->loop, &question->timer, question->deadline_ms, on_timer,
-                   question);
-    question->is_waiting = true;
-    question->front->questions->waiting_count++;
+        TAILQ_INSERT_HEAD(&queue->waiting, rpc, link);
+    loop_timer_set(rpc->front->loop, &rpc->timer, rpc->deadline_ms, on_timer, rpc);
+    rpc->is_waiting = true;
+    rpc->front->rpcs->waiting_count++;
 }
 
-/* Whether the question is asked again, because the other process is busy. Such messages are short, so
- * the question still has its body. */
-static bool is_repeated(const struct question *question, const struct wire_reader *reply)
+/* Whether the call is sent again, because the other process is busy. Such messages are short, so
+ * the call still has its body. */
+static bool is_repeated(const struct rpc *rpc, const struct wire_reader *reply)
 {
-    return question->row->busy_ms && question->options.on_end && reply->left >= 2 &&
+    return rpc->row->busy_ms && rpc->options.on_end && reply->left >= 2 &&
            wire_load_u16(reply->at) == PROTO_STATUS_BUSY;
 }
 
 static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct wire_reader *body)
 {
-    struct question *question = context;
-    const struct question_row *row = question->row;
-    struct front *front = question->front;
+    struct rpc *rpc = context;
+    const struct rpc_row *row = rpc->row;
+    struct front *front = rpc->front;
     const struct bus_converter *converter = front->upstreams[row->peer].converter;
     struct buffer space = {0};
     if (converter && body)
@@ -247,22 +244,22 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
         logger_warning("call_refused", "message=%s peer=%s status=%s",
                        proto_entry_of(row->call)->name, upstream_name(row->peer),
                        proto_status_name(status));
-        end(question, PROTO_STATUS_UNAVAILABLE, NULL);
+        end(rpc, PROTO_STATUS_UNAVAILABLE, NULL);
     } else if (bus_end != BUS_REPLIED || type != row->reply) {
-        end(question, lost_status(question, bus_end == BUS_TIMED_OUT), NULL);
-    } else if (is_repeated(question, body)) {
+        end(rpc, lost_status(rpc, bus_end == BUS_TIMED_OUT), NULL);
+    } else if (is_repeated(rpc, body)) {
         queue_of(front, row)->pause_end_ms = loop_now_ms(front->loop) + row->busy_ms;
-        wait(question);
+        wait(rpc);
     } else {
-        end(question, PROTO_STATUS_OK, body);
+        end(rpc, PROTO_STATUS_OK, body);
     }
     free(space.bytes);
 }
 
 /* ---- sending ---- */
 
-/* Until when no question of the row may be sent. */
-static uint64_t pause_end_ms(const struct front *front, const struct question_row *row)
+/* Until when no call of the row may be sent. */
+static uint64_t pause_end_ms(const struct front *front, const struct rpc_row *row)
 {
     const struct queue *queue = queue_of(front, row);
     bool is_paced = row->pace_ms && queue_of(front, row_of(PROTO_PROPOSE, RPC_PLAIN))->in_flight;
@@ -270,7 +267,7 @@ static uint64_t pause_end_ms(const struct front *front, const struct question_ro
     return pace_end_ms > queue->pause_end_ms ? pace_end_ms : queue->pause_end_ms;
 }
 
-static bool is_possible(const struct front *front, const struct question_row *row)
+static bool is_possible(const struct front *front, const struct rpc_row *row)
 {
     if (front->is_forwarding_untold && front->forwards && needs_pulse(row))
         return false;
@@ -278,19 +275,19 @@ static bool is_possible(const struct front *front, const struct question_row *ro
            loop_now_ms(front->loop) >= pause_end_ms(front, row);
 }
 
-/* `body` is that of the question, or was not copied yet. false: not possible now. */
-static bool send_now(struct question *question, struct buffer *body)
+/* `body` is that of the call, or was not copied yet. false: not possible now. */
+static bool send_now(struct rpc *rpc, struct buffer *body)
 {
-    struct front *front = question->front;
-    const struct question_row *row = question->row;
+    struct front *front = rpc->front;
+    const struct rpc_row *row = rpc->row;
     struct queue *queue = queue_of(front, row);
     const struct upstream *upstream = &front->upstreams[row->peer];
     if (!is_possible(front, row) ||
-        convert_and_call(upstream->converter, upstream->client, row->call, body,
-                         question->deadline_ms, on_reply, question))
+        convert_and_call(upstream->converter, upstream->client, row->call, body, rpc->deadline_ms,
+                         on_reply, rpc))
         return false;
     queue->in_flight++;
-    const struct question_row *plain = row;
+    const struct rpc_row *plain = row;
     while (plain->class != RPC_PLAIN)
         plain--;
     share_own()->figures.backend_calls[plain - rows]++;
@@ -300,90 +297,88 @@ static bool send_now(struct question *question, struct buffer *body)
     return true;
 }
 
-/* Questions with a pace are sent at the end of the turn, because writes of this turn come first. */
-void question_ask(struct front *front, const struct question_options *options)
+/* Calls with a pace are sent at the end of the turn, because writes of this turn come first. */
+void rpc_call(struct front *front, const struct rpc_options *options)
 {
-    const struct question_row *row = row_of(options->type, options->class);
+    const struct rpc_row *row = row_of(options->type, options->class);
     struct queue *queue = queue_of(front, row);
-    struct question *question = memory_new_zeroed(1, sizeof(*question));
-    question->front = front;
-    question->options = *options;
-    question->row = row;
-    question->deadline_ms =
-        loop_now_ms(front->loop) + (options->ms_max ? options->ms_max : row->ms_max);
+    struct rpc *rpc = memory_new_zeroed(1, sizeof(*rpc));
+    rpc->front = front;
+    rpc->options = *options;
+    rpc->row = row;
+    rpc->deadline_ms = loop_now_ms(front->loop) + (options->ms_max ? options->ms_max : row->ms_max);
     if (options->slot && *options->slot)
-        question_leave(*options->slot);
+        rpc_cancel(*options->slot);
     if (options->slot)
-        *options->slot = question;
+        *options->slot = rpc;
     bool is_first = !row->pace_ms && TAILQ_EMPTY(&queue->waiting);
-    if (is_first && !row->busy_ms && send_now(question, options->body))
+    if (is_first && !row->busy_ms && send_now(rpc, options->body))
         return;
     if (options->body)
-        buffer_append(&question->body, options->body->bytes, options->body->length);
-    if (!is_first || !send_now(question, &question->body))
-        wait(question);
+        buffer_append(&rpc->body, options->body->bytes, options->body->length);
+    if (!is_first || !send_now(rpc, &rpc->body))
+        wait(rpc);
 }
 
-void question_ask_for(struct request *request, struct question_options options)
+void rpc_call_for(struct request *request, struct rpc_options options)
 {
-    request_stop_waiting(request); /* the question has a time limit of its own */
+    request_stop_waiting(request); /* the call has a time limit of its own */
     options.context = request;
-    options.slot = &request->question;
+    options.slot = &request->rpc;
     options.connection = request->connection;
-    question_ask(request->front, &options);
+    rpc_call(request->front, &options);
 }
 
-static void send_waiting(struct front *front, const struct question_row *row)
+static void send_waiting(struct front *front, const struct rpc_row *row)
 {
     struct queue *queue = queue_of(front, row);
-    struct loop_timer *timer = &front->questions->timer;
+    struct loop_timer *timer = &front->rpcs->timer;
     uint64_t now_ms = loop_now_ms(front->loop), until_ms = pause_end_ms(front, row);
-    struct question *question;
-    while ((question = TAILQ_FIRST(&queue->waiting)) && send_now(question, &question->body)) {
-        queue->rank = question->rank;
-        stop_waiting(question);
+    struct rpc *rpc;
+    while ((rpc = TAILQ_FIRST(&queue->waiting)) && send_now(rpc, &rpc->body)) {
+        queue->rank = rpc->rank;
+        stop_waiting(rpc);
     }
-    if (question && until_ms > now_ms && (!loop_timer_is_set(timer) || until_ms < timer->due_ms))
+    if (rpc && until_ms > now_ms && (!loop_timer_is_set(timer) || until_ms < timer->due_ms))
         loop_again_at(front->loop, timer, until_ms);
     if (is_up(front, row))
         return;
-    TAILQ_FOREACH(question, &queue->waiting, link)
+    TAILQ_FOREACH(rpc, &queue->waiting, link)
     {
-        loop_timer_set(front->loop, &question->timer, now_ms, on_timer, question);
+        loop_timer_set(front->loop, &rpc->timer, now_ms, on_timer, rpc);
     }
 }
 
-void questions_at_turn_end(struct front *front)
+void rpcs_at_turn_end(struct front *front)
 {
-    for (unsigned i = 0; front->questions->waiting_count && i < ROWS_COUNT; i++)
-        if (!TAILQ_EMPTY(&front->questions->queues[i].waiting))
+    for (unsigned i = 0; front->rpcs->waiting_count && i < ROWS_COUNT; i++)
+        if (!TAILQ_EMPTY(&front->rpcs->queues[i].waiting))
             send_waiting(front, &rows[i]);
 }
 
-bool question_is_possible(const struct front *front, uint16_t type)
+bool rpc_is_possible(const struct front *front, uint16_t type)
 {
     return is_possible(front, row_of(type, RPC_PLAIN));
 }
 
 /* ---- life ---- */
 
-struct questions *questions_new(void)
+struct rpcs *rpcs_new(void)
 {
-    struct questions *questions = memory_new_zeroed(1, sizeof(*questions));
+    struct rpcs *rpcs = memory_new_zeroed(1, sizeof(*rpcs));
     for (unsigned i = 0; i < ROWS_COUNT; i++)
-        TAILQ_INIT(&questions->queues[i].waiting);
-    return questions;
+        TAILQ_INIT(&rpcs->queues[i].waiting);
+    return rpcs;
 }
 
-void questions_free(struct front *front)
+void rpcs_free(struct front *front)
 {
-    struct question *question, *next;
+    struct rpc *rpc, *next;
     for (unsigned i = 0; i < ROWS_COUNT; i++)
-        for (question = TAILQ_FIRST(&front->questions->queues[i].waiting); question;
-             question = next) {
-            next = TAILQ_NEXT(question, link);
-            question_leave(question);
+        for (rpc = TAILQ_FIRST(&front->rpcs->queues[i].waiting); rpc; rpc = next) {
+            next = TAILQ_NEXT(rpc, link);
+            rpc_cancel(rpc);
         }
-    loop_timer_cancel(front->loop, &front->questions->timer);
-    free(front->questions);
+    loop_timer_cancel(front->loop, &front->rpcs->timer);
+    free(front->rpcs);
 }

@@ -1,5 +1,5 @@
-/* The table of httpd/backend/question.c. The tests of the modules that ask cover the rest. */
-#include "httpd/backend/question.h"
+/* The table of httpd/backend/rpc.c. The tests of the modules that ask cover the rest. */
+#include "httpd/backend/rpc.h"
 
 #include "common/limits.h"
 #include "proto/message.h"
@@ -10,15 +10,15 @@
 
 static bool is_listed(uint16_t number)
 {
-    const struct question_row *row;
-    for (unsigned i = 0; (row = question_row_at(i)); i++)
+    const struct rpc_row *row;
+    for (unsigned i = 0; (row = rpc_row_at(i)); i++)
         if (row->call == number || row->reply == number)
             return true;
     return false;
 }
 
 /* Except HELLO and its answers, which the bus handles. */
-START_TEST(test_question_covers_the_message_table)
+START_TEST(test_rpc_covers_the_message_table)
 {
     unsigned count = 0;
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
@@ -34,10 +34,10 @@ START_TEST(test_question_covers_the_message_table)
 }
 END_TEST
 
-START_TEST(test_question_sends_nothing_the_message_table_forbids)
+START_TEST(test_rpc_sends_nothing_the_message_table_forbids)
 {
-    const struct question_row *row;
-    for (unsigned i = 0; (row = question_row_at(i)); i++) {
+    const struct rpc_row *row;
+    for (unsigned i = 0; (row = rpc_row_at(i)); i++) {
         const struct proto_entry *call = proto_entry_of(row->call);
         const struct proto_entry *reply = proto_entry_of(row->reply);
         ck_assert_msg(call && call->kind == PROTO_KIND_CALL, "row %u", i);
@@ -48,24 +48,24 @@ START_TEST(test_question_sends_nothing_the_message_table_forbids)
 }
 END_TEST
 
-static const struct question_row *row_of(uint16_t call)
+static const struct rpc_row *row_of(uint16_t call)
 {
-    const struct question_row *row;
-    for (unsigned i = 0; (row = question_row_at(i)); i++)
+    const struct rpc_row *row;
+    for (unsigned i = 0; (row = rpc_row_at(i)); i++)
         if (row->call == call)
             return row;
     ck_abort_msg("no row for message %u", call);
     return NULL;
 }
 
-/* Otherwise, many questions of one kind would delay others, such as those for the status. A front
+/* Otherwise, many calls of one kind would delay others, such as those for the status. A front
  * end can ask only what the table has, so the sum of all rows holds for each of them. */
-START_TEST(test_question_limits_fit_into_a_connection)
+START_TEST(test_rpc_limits_fit_into_a_connection)
 {
-    const struct question_row *row;
+    const struct rpc_row *row;
     unsigned calls[UPSTREAMS_COUNT] = {[UPSTREAM_RAFTD] = 1}; /* of backend/pulse.c */
-    for (unsigned i = 0; (row = question_row_at(i)); i++) {
-        const struct question_row *owner = row->counts_as ? row_of(row->counts_as) : row;
+    for (unsigned i = 0; (row = rpc_row_at(i)); i++) {
+        const struct rpc_row *owner = row->counts_as ? row_of(row->counts_as) : row;
         ck_assert_uint_gt(row->calls_max, 0);
         ck_assert_uint_eq(row->calls_max, owner->calls_max);
         ck_assert(row->peer == owner->peer && !owner->counts_as);
@@ -77,6 +77,5 @@ START_TEST(test_question_limits_fit_into_a_connection)
 }
 END_TEST
 
-UNIT_MAIN("question", test_question_covers_the_message_table,
-          test_question_sends_nothing_the_message_table_forbids,
-          test_question_limits_fit_into_a_connection)
+UNIT_MAIN("rpc", test_rpc_covers_the_message_table,
+          test_rpc_sends_nothing_the_message_table_forbids, test_rpc_limits_fit_into_a_connection)
