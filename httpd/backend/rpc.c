@@ -234,7 +234,7 @@ static void on_reply(void *context, enum bus_end bus_end, uint16_t type, struct 
     struct front *front = rpc->front;
     const struct bus_converter *converter = front->upstreams[row->peer].converter;
     struct buffer space = {0};
-    if (converter && body)
+    if (converter && bus_end == BUS_REPLIED)
         type = converter->received(type, body, &space);
     queue_of(front, row)->in_flight--;
     if (needs_pulse(row))
