@@ -174,8 +174,10 @@ static void storaged_send_status(struct storaged *storaged, const struct bus_rou
                                  struct status_request wanted)
 {
     struct store_status status;
-    store_fill_status_without_hash(storaged->store, &status);
-    if (!wanted.omits_hash)
+    store_fill_status(storaged->store, &status);
+    if (wanted.omits_hash)
+        memset(status.state_hash, 0, sizeof(status.state_hash));
+    else
         shown_hash_get(storaged->store, status.state_hash);
     if (storaged->archive)
         archive_fill_status(storaged->archive, &status.archive);

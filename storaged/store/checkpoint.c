@@ -1,7 +1,6 @@
 /* Checkpoints of the store: how much space changes may use in the file and on the disk, when a
  * checkpoint is due, and what it contains. */
 #include "storaged/store/private.h"
-#include "storaged/store/shown_hash.h"
 
 #include "common/file.h"
 #include "common/limits.h"
@@ -73,7 +72,7 @@ void store_fill_applied(const struct store *store, struct applied_head *head)
     memcpy(head->mark_hash, store->mark_hash, sizeof(head->mark_hash));
 }
 
-void store_fill_status_without_hash(struct store *store, struct store_status *status)
+void store_fill_status(struct store *store, struct store_status *status)
 {
     const char *damage = store_damage(store);
     struct view *view = store_borrow_view(store);
@@ -92,6 +91,7 @@ void store_fill_status_without_hash(struct store *store, struct store_status *st
         .oldest_revision = range_oldest(view),
     };
     view_close(view);
+    memcpy(status->state_hash, store->state_hash, STATE_HASH_BYTES);
     if (status->health == PROTO_STATUS_DAMAGED)
         strncpy(status->health_text, damage, sizeof(status->health_text) - 1);
     else if (store->has_small_disk)
@@ -100,12 +100,6 @@ void store_fill_status_without_hash(struct store *store, struct store_status *st
         strcpy(status->health_text,
                store->no_space ? "the disk is too full for a checkpoint"
                                : "the disk is full; the remaining space is reserved for deletes");
-}
-
-void store_fill_status(struct store *store, struct store_status *status)
-{
-    store_fill_status_without_hash(store, status);
-    shown_hash_get(store, status->state_hash);
 }
 
 /* On a full disk, all changes must fit the free pages of the file. A checkpoint may use a quarter

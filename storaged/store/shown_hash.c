@@ -30,8 +30,11 @@ static void derive_key(struct store *store)
 void shown_hash_get(struct store *store, uint8_t ret_hash[STATE_HASH_BYTES])
 {
     struct hmac_sha256_ctx hmac;
-    if (!tokens_are_required(store) ||
-        apply_version_min(store->configuration, store->configuration_bytes) < KEYED_SINCE) {
+    /* A restored store has no configuration until its new cluster has committed the first one. */
+    bool admits_older =
+        store->configuration_bytes &&
+        apply_version_min(store->configuration, store->configuration_bytes) < KEYED_SINCE;
+    if (!tokens_are_required(store) || admits_older) {
         memcpy(ret_hash, store->state_hash, STATE_HASH_BYTES);
         return;
     }

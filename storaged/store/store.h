@@ -133,9 +133,8 @@ struct view *store_borrow_view(struct store *store);
 /* "page 17 of conure.db: ...", or "" if all pages were correct so far. */
 const char *store_damage(const struct store *store);
 void store_log_damage(const struct store *store);
-/* Also determines the free space of the disk. */
+/* Also determines the free space of the disk. The state hash is not for clients (shown_hash.h). */
 void store_fill_status(struct store *store, struct store_status *status);
-void store_fill_status_without_hash(struct store *store, struct store_status *status);
 /* Fills in everything except the status. */
 void store_fill_applied(const struct store *store, struct applied_head *head);
 /* Whether the disk was too full for the last checkpoint. */

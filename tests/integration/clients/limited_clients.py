@@ -196,8 +196,7 @@ class Hashes(Case):
         self.node.restore(backup)
         self.node.start()
         self.assertEqual(self.web("GET", "/kv/key", admin)[0], 200)
-        # The node is ready before it has applied its first configuration, which enables the key of the hash.
-        wait_for(f"the hash {before}", lambda: self.status(admin)["state_hash"] == before)
+        self.assertEqual(self.status(admin)["state_hash"], before)
 
     def test_password_of_root_is_a_key(self):
         self.enable_auth()

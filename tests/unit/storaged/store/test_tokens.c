@@ -7,6 +7,7 @@
 #include "proto/commands/txn.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"
+#include "storaged/store/shown_hash.h"
 #include "storaged/store/tokens.h"
 
 /* Appends the command to `bytes`, which it frees. `token` 0: the client has none. */
@@ -286,8 +287,9 @@ END_TEST
 
 static bool shows_sum(struct store *store)
 {
-    struct store_status status = status_of(store);
-    return !memcmp(status.state_hash, store->state_hash, STATE_HASH_BYTES);
+    uint8_t shown[STATE_HASH_BYTES];
+    shown_hash_get(store, shown);
+    return !memcmp(shown, store->state_hash, STATE_HASH_BYTES);
 }
 
 /* Release 0.4 shows the sum, so programs can compare all nodes until the upgrade is finished. */
@@ -298,6 +300,7 @@ START_TEST(test_tokens_give_the_state_hash_a_key_after_an_upgrade)
     enter_folder();
     struct store *store = open_store();
     ck_assert_uint_ne(create(store, TOKEN_ADMIN, "a", ""), 0);
+    ck_assert(!shows_sum(store)); /* without a configuration, as after a restore */
     for (uint16_t version = 7; version <= 8; version++) {
         wire_store_u16(configuration + 4, version);
         ck_assert_int_eq(store_apply(store, &entry, &(struct command_result){0}), 0);
