@@ -37,6 +37,23 @@ static inline void copy_number(void *into, const void *from, size_t bytes)
         memcpy(into, from, 1);
 }
 
+/* Appends `bytes` undefined bytes. Lists have thousands of members, so the usual case is inline. */
+static inline uint8_t *extend(struct buffer *into, size_t bytes)
+{
+    uint8_t *at = into->capacity - into->length > bytes ? into->bytes + into->length
+                                                        : buffer_reserve(into, bytes);
+    into->length += bytes;
+    return at;
+}
+
+static inline void put_blob(struct buffer *into, const void *bytes, size_t length)
+{
+    uint8_t *at = extend(into, sizeof(uint32_t) + length);
+    wire_store_u32(at, (uint32_t)length);
+    if (length)
+        memcpy(at + sizeof(uint32_t), bytes, length);
+}
+
 static void member_put(struct buffer *into, const struct format_member *member, const char *value)
 {
     const char *at = value + member->offset;
@@ -45,20 +62,19 @@ static void member_put(struct buffer *into, const struct format_member *member, 
         wire_put_u8(into, (uint8_t)member->min);
         break;
     case FORMAT_NUMBER: /* little-endian (wire.h) */
-        copy_number(buffer_reserve(into, member->bytes), at, member->bytes);
-        into->length += member->bytes;
+        copy_number(extend(into, member->bytes), at, member->bytes);
         break;
     case FORMAT_BYTES:
-        wire_put_bytes(into, at, member->bytes);
+        memcpy(extend(into, member->bytes), at, member->bytes);
         break;
     case FORMAT_TEXT:
         wire_put_text(into, at);
         break;
     case FORMAT_BLOB:
-        wire_put_blob(into, pointer_of(member, value), length_of(member, value));
+        put_blob(into, pointer_of(member, value), length_of(member, value));
         break;
     case FORMAT_COPY:
-        wire_put_blob(into, at, length_of(member, value));
+        put_blob(into, at, length_of(member, value));
         break;
     case FORMAT_REST:
         wire_put_bytes(into, pointer_of(member, value), length_of(member, value));
@@ -206,8 +222,7 @@ static void put_zeros(struct buffer *into, const struct format *format)
         if (member->kind == FORMAT_SINCE)
             continue;
         size_t bytes = member->bytes ? member->bytes : sizeof(uint32_t); /* an empty text */
-        memset(buffer_reserve(into, bytes), 0, bytes);
-        into->length += bytes;
+        memset(extend(into, bytes), 0, bytes);
     }
 }
 

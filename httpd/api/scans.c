@@ -43,8 +43,9 @@ struct scan {
 static void add_line_end(struct scan *scan)
 {
     struct buffer *text = &scan->parts.out.text;
-    char time[32];
-    buffer_printf(text, ",\"revision\":%llu", (unsigned long long)scan->record.revision);
+    char time[32], field[16 + TEXT_NUMBER_BYTES];
+    char *end = text_write_number(stpcpy(field, ",\"revision\":"), scan->record.revision);
+    buffer_append(text, field, (size_t)(end - field));
     if (scan->record.lineage.lease)
         buffer_printf(text, ",\"lease\":%llu", (unsigned long long)scan->record.lineage.lease);
     if (scan->flags & SCAN_VERSIONS) {
