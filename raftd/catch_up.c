@@ -1,7 +1,9 @@
 #include "raftd/catch_up.h"
 
 #include "common/process/inherit.h"
+#include "proto/commands/lease.h"
 #include "proto/message.h"
+#include "proto/raft/propose.h"
 
 #include <stdio.h>
 
@@ -35,6 +37,37 @@ static void begin_round(struct catch_up *catch_up)
 static bool is_upgrade_unfinished(const struct catch_up *catch_up)
 {
     return consensus_membership(catch_up->consensus)->version_min < MESSAGES_VERSION_MIN;
+}
+
+static void on_upgrade_reply(void *context, enum bus_end end, uint16_t type,
+                             struct wire_reader *body)
+{
+    (void)end, (void)type, (void)body; /* a new configuration shows the success */
+    ((struct catch_up *)context)->is_asking = false;
+}
+
+/* Proposes a command without effect, as `conure-repl finish-upgrade` does. This node's front ends may
+ * be of the previous release, and then do not. A leader of this release needs no request. */
+static void request_upgrade(struct catch_up *catch_up)
+{
+    const struct raft *raft = consensus_raft(catch_up->consensus);
+    uint64_t now_ms = loop_now_ms(catch_up->loop);
+    if (raft->leader == raft->self || catch_up->is_asking ||
+        peers_version(catch_up->peers, raft->leader) != MESSAGES_VERSION_MIN ||
+        now_ms - catch_up->round_ms < CATCH_UP_UPGRADE_MS)
+        return;
+    struct buffer command = {0}, body = {0};
+    lease_revoke_encode(&command, &(struct lease_revoke){.id = 0});
+    propose_since_begin(&body, &(struct propose_head){.since = MESSAGES_VERSION_MIN});
+    propose_since_add(&body, &(struct propose_record){true, command.bytes, command.length});
+    struct peer_forward call = {PROTO_PROPOSE_SINCE, raft->hard_state.term, body.bytes,
+                                body.length};
+    catch_up->round_ms = now_ms;
+    catch_up->is_asking =
+        !peers_call(catch_up->peers, raft->leader, PROTO_FORWARD, peer_forward_message(&call),
+                    now_ms + LIMIT_WRITE_MS_MAX, on_upgrade_reply, catch_up);
+    buffer_free(&command);
+    buffer_free(&body);
 }
 
 static void advance(struct catch_up *catch_up)
@@ -84,9 +117,11 @@ void catch_up_flush(struct catch_up *catch_up, uint16_t health)
     if (!feed_is_up(catch_up->feed))
         catch_up->store_reports = consensus_store_reports(catch_up->consensus);
     bool has_connections = is_connected(catch_up);
-    if (has_connections && consensus_is_running(catch_up->consensus) &&
-        availability_state(catch_up->availability)->kind == AVAILABILITY_MEMBER &&
-        !is_upgrade_unfinished(catch_up)) {
+    bool is_member = has_connections && consensus_is_running(catch_up->consensus) &&
+                     availability_state(catch_up->availability)->kind == AVAILABILITY_MEMBER;
+    if (is_member && is_upgrade_unfinished(catch_up))
+        request_upgrade(catch_up);
+    if (is_member && !is_upgrade_unfinished(catch_up)) {
         advance(catch_up);
     } else {
         catch_up->is_done = false;

@@ -5,8 +5,8 @@
  * as long as the rounds get shorter. The result holds until the node loses its leader or its storaged,
  * or installs a snapshot. Lag alone does not change it, so readiness does not flap under load.
  *
- * It also waits until the cluster requires MESSAGES_VERSION_MIN. A leader of that release decides this
- * only while all members are up, so a rolling upgrade must not stop the next one before. */
+ * It also waits until the cluster requires MESSAGES_VERSION_MIN. A leader of that release must be
+ * asked, and agrees only while all members are up, so a rolling upgrade must not stop the next one before. */
 #pragma once
 
 #include "raftd/members/state_check.h"
@@ -14,6 +14,7 @@
 
 #define CATCH_UP_ROUND_MS 1000u  /* no round follows one that was shorter */
 #define CATCH_UP_RETRY_MS 50u    /* between two requests to the leader */
+#define CATCH_UP_UPGRADE_MS 250u /* between two requests to finish an upgrade */
 #define CATCH_UP_NOTIFY_MS 2000u /* the launcher is told again, because datagrams can be dropped */
 
 struct catch_up {

@@ -720,6 +720,24 @@ START_TEST(test_upgrade_after_an_unfinished_one_begins_with_a_front_end)
 }
 END_TEST
 
+/* The front ends are still of the previous release, so they do not ask the leader. */
+START_TEST(test_upgrade_after_an_unfinished_one_begins_with_raftd)
+{
+    static struct cluster cluster;
+    struct node *node = &cluster.nodes[0];
+    char output[512];
+    start_unfinished(&cluster, true);
+    install(node, "conure-raftd", this_release());
+    node_kill_daemon(node, "raftd");
+    CLUSTER_WAIT(&cluster, required_count(&cluster, MESSAGES_VERSION_MIN) == 1, CLUSTER_SETTLE_MS);
+    ck_assert_msg(!node_launch_command(node, "start raftd", output, sizeof(output)), "%s", output);
+    CLUSTER_WAIT(&cluster, node_is_ready(node), CLUSTER_SETTLE_MS);
+    write_strictly(node);
+    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
+    cluster_free(&cluster);
+}
+END_TEST
+
 /* ---- what the previous release has written ---- */
 
 /* All values that a key has had, with their revisions and times. */
@@ -828,5 +846,6 @@ UNIT_MAIN_WITHIN(
     test_upgrade_work_limits_begin_when_it_is_finished, test_upgrade_after_an_unfinished_one,
     test_upgrade_after_an_unfinished_one_with_a_member_down,
     test_upgrade_after_an_unfinished_one_begins_with_a_front_end,
-    test_upgrade_keeps_what_was_written, test_upgrade_one_old_node_of_three_under_faults,
+    test_upgrade_after_an_unfinished_one_begins_with_raftd, test_upgrade_keeps_what_was_written,
+    test_upgrade_one_old_node_of_three_under_faults,
     test_upgrade_two_old_nodes_of_three_under_faults)
