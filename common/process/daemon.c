@@ -52,10 +52,18 @@ int daemon_open(const char *name, const char *data_dir, loop_signal_fn *on_stop,
     return code ? code : datadir_lock(lock_name, LIMIT_LOCK_WAIT_MS, &lock_fd, error);
 }
 
+static void report_ready(void *loop)
+{
+    static struct loop_timer retry;
+    if (inherit_notify("READY=1"))
+        loop_timer_set(loop, &retry, loop_now_ms(loop) + INHERIT_RETRY_MS, report_ready, loop);
+    else
+        watchdog_start(loop);
+}
+
 void daemon_ready(struct loop *loop)
 {
-    inherit_notify("READY=1");
-    watchdog_start(loop);
+    report_ready(loop);
 }
 
 int daemon_fail(int code, const struct error *error)

@@ -1,7 +1,7 @@
 #include "common/process/inherit.h"
 
+#include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -11,8 +11,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Sends the lines, and a copy of the descriptor if `passed_fd` is not negative. */
-static void notify_send(int fd, const struct sockaddr_un *address, socklen_t address_bytes,
+/* Sends the lines, and a copy of the descriptor if `passed_fd` is not negative. Returns true if the
+ * queue is full. */
+static bool notify_send(int fd, const struct sockaddr_un *address, socklen_t address_bytes,
                         const char *lines, int passed_fd)
 {
     union {
@@ -31,36 +32,37 @@ static void notify_send(int fd, const struct sockaddr_un *address, socklen_t add
         message.msg_control = control.bytes;
         message.msg_controllen = sizeof(control.bytes);
     }
-    (void)sendmsg(fd, &message, MSG_NOSIGNAL);
+    return sendmsg(fd, &message, MSG_NOSIGNAL) < 0 && errno == EAGAIN;
 }
 
-static void notify(const char *lines, int passed_fd)
+static bool notify(const char *lines, int passed_fd)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     if (!path || !path[0] || strlen(path) >= sizeof(address.sun_path))
-        return;
+        return false;
     memcpy(address.sun_path, path, strlen(path));
     if (path[0] == '@')
         address.sun_path[0] = '\0';
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
-        return;
+        return false;
     socklen_t bytes = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
-    notify_send(fd, &address, bytes, lines, passed_fd);
+    bool is_full = notify_send(fd, &address, bytes, lines, passed_fd);
     (void)close(fd);
+    return is_full;
 }
 
-void inherit_notify(const char *lines)
+bool inherit_notify(const char *lines)
 {
-    notify(lines, -1);
+    return notify(lines, -1);
 }
 
 void inherit_store_fd(int fd, const char *name)
 {
     char lines[320];
     snprintf(lines, sizeof(lines), "FDSTORE=1\nFDNAME=%s", name);
-    notify(lines, fd);
+    (void)notify(lines, fd);
 }
 
 int inherit_shared_fd(void)

@@ -3,6 +3,8 @@
  * (sd_listen_fds(3)). */
 #pragma once
 
+#include <stdbool.h>
+
 /* With these lines, raftd tells the launcher that the node has caught up with its cluster, is doing
  * so, or cannot do so now, for example because there is no leader. */
 #define INHERIT_CAUGHT_UP "X_CATCH_UP=done"
@@ -11,8 +13,10 @@
 
 /* Sends "READY=1" or other lines to $NOTIFY_SOCKET, which may be relative to the data directory.
  * Does nothing without the variable, never blocks, and ignores errors, because the daemon also
- * works without the launcher. */
-void inherit_notify(const char *lines);
+ * works without the launcher. Returns true if the receiver's queue was full, which may hold as few as
+ * 10 messages of all daemons. Lines that matter must then be sent again after INHERIT_RETRY_MS. */
+bool inherit_notify(const char *lines);
+#define INHERIT_RETRY_MS 50u
 
 /* Asks systemd to keep a copy of the listening socket and to pass it to the next process of this
  * service. The name, which may not contain a colon, is then in $LISTEN_FDNAMES. */

@@ -17,9 +17,9 @@ static struct {
 static void watchdog_send(void *context)
 {
     (void)context;
-    inherit_notify("WATCHDOG=1");
-    loop_timer_set(watchdog.loop, &watchdog.timer, clock_monotonic_ms() + watchdog.interval_ms,
-                   watchdog_send, NULL);
+    uint64_t delay_ms = inherit_notify("WATCHDOG=1") ? INHERIT_RETRY_MS : watchdog.interval_ms;
+    loop_timer_set(watchdog.loop, &watchdog.timer, clock_monotonic_ms() + delay_ms, watchdog_send,
+                   NULL);
 }
 
 void watchdog_start(struct loop *loop)

@@ -1,6 +1,8 @@
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
+#include "common/process/daemon.h"
+#include "common/process/inherit.h"
 #include "common/process/watchdog.h"
 
 #include <poll.h>
@@ -33,7 +35,6 @@ static void setup(const char *pid)
     if (pid)
         setenv("WATCHDOG_PID", pid, 1);
     ck_assert_int_eq(loop_new(&loop), 0);
-    watchdog_start(loop);
 }
 
 static bool is_notified(int wait_ms)
@@ -50,6 +51,7 @@ static bool is_notified(int wait_ms)
 START_TEST(test_watchdog_is_notified_while_the_loop_runs)
 {
     setup(NULL);
+    watchdog_start(loop);
     for (unsigned i = 0; i < 5; i++) {
         while (!is_notified(0))
             loop_turn(loop, 100);
@@ -63,6 +65,7 @@ START_TEST(test_watchdog_is_notified_during_long_work)
 {
     uint64_t began_ms = clock_monotonic_ms();
     setup(NULL);
+    watchdog_start(loop);
     for (unsigned i = 0; i < 5; i++)
         while (!is_notified(0))
             watchdog_pulse();
@@ -75,6 +78,7 @@ END_TEST
 START_TEST(test_watchdog_of_another_process_is_ignored)
 {
     setup("1");
+    watchdog_start(loop);
     watchdog_pulse();
     loop_turn(loop, 2 * INTERVAL_MS);
     ck_assert(!is_notified(0));
@@ -82,5 +86,36 @@ START_TEST(test_watchdog_of_another_process_is_ignored)
 }
 END_TEST
 
+/* `report` finds the queue full, as when many daemons report while the launcher is busy. */
+static void expect_after_overflow(void (*report)(struct loop *), const char *expected)
+{
+    char text[32] = "";
+    unsigned queued = 0;
+    setup(NULL);
+    setenv("WATCHDOG_USEC", "40000000000", 1); /* the next regular message is hours away */
+    while (!inherit_notify("STATUS=other"))
+        queued++;
+    report(loop);
+    for (; queued; queued--)
+        ck_assert_int_gt(recv(fd, NULL, 0, MSG_TRUNC), 0);
+    WAIT_UNTIL(text[0] || recv(fd, text, sizeof(text) - 1, MSG_DONTWAIT) > 0, loop_turn(loop, 100));
+    ck_assert_str_eq(text, expected);
+    loop_free(loop);
+}
+
+START_TEST(test_watchdog_dropped_message_is_repeated_soon)
+{
+    expect_after_overflow(watchdog_start, "WATCHDOG=1");
+}
+END_TEST
+
+START_TEST(test_watchdog_dropped_readiness_is_repeated)
+{
+    expect_after_overflow(daemon_ready, "READY=1");
+}
+END_TEST
+
 UNIT_MAIN("watchdog", test_watchdog_is_notified_while_the_loop_runs,
-          test_watchdog_is_notified_during_long_work, test_watchdog_of_another_process_is_ignored)
+          test_watchdog_is_notified_during_long_work, test_watchdog_of_another_process_is_ignored,
+          test_watchdog_dropped_message_is_repeated_soon,
+          test_watchdog_dropped_readiness_is_repeated)
