@@ -14,6 +14,7 @@
 #include "deploy/admin/restore.h"
 #include "deploy/admin/self_test.h"
 #include "deploy/admin/start.h"
+#include "deploy/launch/child.h"
 #include "deploy/launch/plan.h"
 
 #include <string.h>
@@ -96,6 +97,7 @@ int main(int argc, char **argv)
         (void)config_load_or_exit(&config, unknown ? &client_program : &launch_program, argc, argv);
         return unknown ? client_fail_unknown("command", unknown, names) : start_run(&config, argv);
     }
+    child_hold_stop_signals(false);
     if (!command->program && word > 1)
         config_exit(&launch_program, &(struct error){"the flags of this command must follow it"});
     if (!command->program)

@@ -137,10 +137,21 @@ int child_find_programs(char ret_directory[PATH_MAX], struct error *error)
     return 0;
 }
 
+void child_hold_stop_signals(bool holds)
+{
+    sigset_t stops;
+    sigemptyset(&stops);
+    sigaddset(&stops, SIGTERM);
+    sigaddset(&stops, SIGINT);
+    if (getpid() == 1)
+        (void)sigprocmask(holds ? SIG_BLOCK : SIG_UNBLOCK, &stops, NULL);
+}
+
 int child_become_admin(char **argv)
 {
     char directory[PATH_MAX], path[PATH_MAX + 32];
     struct error error = {""};
+    child_hold_stop_signals(true);
     if (!child_find_programs(directory, &error)) {
         snprintf(path, sizeof(path), "%s/conure-admin", directory);
         execv(path, argv);

@@ -4,6 +4,7 @@
 #include "common/error.h"
 
 #include <linux/limits.h>
+#include <stdbool.h>
 #include <sys/types.h>
 
 #define CHILD_WORDS_MAX 3u
@@ -37,3 +38,6 @@ int child_find_programs(char ret_directory[PATH_MAX], struct error *error);
 
 /* Replaces this process with conure-admin. If that fails, prints why and returns the exit code. */
 int child_become_admin(char **argv);
+/* The kernel discards signals to the first process of a container unless it handles or blocks them. So
+ * SIGTERM and SIGINT are blocked there, and stay pending until the supervisor runs. */
+void child_hold_stop_signals(bool holds);

@@ -348,6 +348,7 @@ int node_open(struct node *node, struct loop *loop, const struct plan *plan, con
                                       .listen_fd = -1,
                                       .shared_fd = plan->settings_fd};
     int code;
+    (void)signal(SIGCHLD, SIG_DFL); /* if the parent has ignored it, no exit would be reported */
     if ((code = loop_signal(loop, SIGCHLD, on_child_signal, node)) ||
         (code = loop_signal(loop, SIGTERM, on_stop_signal, node)) ||
         (code = loop_signal(loop, SIGINT, on_stop_signal, node)))

@@ -7,6 +7,7 @@
  * - Each state has its own use of the timer: the actions that enter a state set or cancel it. */
 #include "deploy/launch/service.h"
 
+#include "common/clock.h"
 #include "common/logger.h"
 #include "common/process/inherit.h"
 #include "common/signal_names.h"
@@ -110,10 +111,11 @@ static void service_on_timer(void *context)
     service_event(context, EVENT_TIMEOUT);
 }
 
+/* The time of the loop is outdated if this turn has waited for conure-admin. */
 static void service_set_timer(struct service *service, uint32_t ms)
 {
-    loop_timer_set(service->loop, &service->timer, loop_now_ms(service->loop) + ms,
-                   service_on_timer, service);
+    loop_timer_set(service->loop, &service->timer, clock_monotonic_ms() + ms, service_on_timer,
+                   service);
 }
 
 static unsigned long long service_run_ms(const struct service *service)

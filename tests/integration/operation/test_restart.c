@@ -215,9 +215,34 @@ START_TEST(test_daemon_without_memory_says_so_and_is_started_again)
 }
 END_TEST
 
+/* A container is stopped while conure-admin still prepares the node. */
+START_TEST(test_first_process_keeps_an_early_sigterm)
+{
+    static const char unshare[] = "unshare --pid --kill-child";
+    struct node node;
+    char output[2048];
+    if (run_command(output, sizeof(output), "%s true", unshare)) {
+        printf("skipped: no namespace for processes: %s", output);
+        return;
+    }
+    node_new(&node, "");
+    int code =
+        run_command(output, sizeof(output),
+                    "cp $CONURE_BIN/conure-launch %s && cd %s && "
+                    "printf '#!/bin/sh\\nkill $$; exec %s \"$@\"' > conure-admin && "
+                    "chmod +x conure-admin && timeout -s KILL %u %s ./conure-launch --config %s",
+                    node.folder, node.folder, binary("conure-admin"), TIMING_PATIENCE_MS / 1000,
+                    unshare, node.config);
+    ck_assert_msg(code == 0 && strstr(output, "event=stopping signal=SIGTERM"), "%d: %s", code,
+                  output);
+    node_free(&node);
+}
+END_TEST
+
 UNIT_MAIN("restart", test_hung_or_killed_raftd_is_504_with_the_outcome_unknown,
           test_restart_httpd_under_load_fails_no_request,
           test_restart_httpd_that_cannot_start_is_503,
           test_restart_a_request_that_meets_the_end_of_its_connection_is_answered,
           test_stopped_raftd_is_503_and_started_again_serves,
+          test_first_process_keeps_an_early_sigterm,
           test_daemon_without_memory_says_so_and_is_started_again)

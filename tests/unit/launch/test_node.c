@@ -217,6 +217,7 @@ END_TEST
 
 START_TEST(test_node_only_the_killed_daemon_is_restarted)
 {
+    (void)signal(SIGCHLD, SIG_IGN); /* as inherited from some parents */
     setup();
     open_node();
     TURN_UNTIL(node.phase == NODE_RUNNING);
@@ -631,6 +632,30 @@ START_TEST(test_node_survives_without_a_working_admin)
 }
 END_TEST
 
+/* The supervisor reads no message while it waits, so afterwards each daemon gets a whole period. */
+START_TEST(test_node_hung_admin_does_not_count_against_daemons)
+{
+    setup();
+    open_node();
+    TURN_UNTIL(node.phase == NODE_RUNNING);
+    install_admin("exec sleep 600");
+    struct service *storaged = &node.services[0];
+    int fd = ask("reload\n");
+    while (!answered(fd)) {
+        service_event(storaged, EVENT_ALIVE);
+        storaged->silent_periods = LAUNCH_WATCHDOG_PERIODS - 1;
+        loop_turn(loop, 0);
+    }
+    close(fd);
+    uint64_t now_ms = clock_monotonic_ms();
+    service_event(storaged, EVENT_TIMEOUT);
+    ck_assert_int_eq(storaged->state, STATE_READY);
+    ck_assert_uint_ge(storaged->timer.due_ms,
+                      now_ms + LAUNCH_WATCHDOG_MS / LAUNCH_WATCHDOG_PERIODS);
+    teardown();
+}
+END_TEST
+
 /* ---- the launcher dies ---- */
 
 START_TEST(test_node_daemons_end_with_a_killed_launcher)
@@ -673,7 +698,9 @@ UNIT_MAIN("launch/node", test_node_starts_in_order_and_stops_in_reverse,
           test_node_status_names_all_daemons, test_node_faulty_callers_are_limited_and_harmless,
           test_node_etcdd_has_a_socket_and_the_memory_of_httpd, test_node_commands_for_etcdd,
           test_node_without_etcd_addr_says_so, test_node_refuses_clients_of_a_stopped_etcdd,
-          test_node_survives_without_a_working_admin, test_node_daemons_end_with_a_killed_launcher)
+          test_node_survives_without_a_working_admin,
+          test_node_hung_admin_does_not_count_against_daemons,
+          test_node_daemons_end_with_a_killed_launcher)
 #undef main
 
 int main(int argc, char **argv)
