@@ -135,21 +135,30 @@ static void start_all(void)
     }
 }
 
+/* Each lock has had many owners, and a late write was refused. */
+static bool has_enough_turns(void)
+{
+    unsigned refused = 0, busy = 0;
+    for (unsigned i = 0; i < LOCKS; i++) {
+        pthread_mutex_lock(&resources[i].mutex);
+        busy += resources[i].owners > CLIENTS;
+        refused += resources[i].refused;
+        pthread_mutex_unlock(&resources[i].mutex);
+    }
+    return busy == LOCKS && refused;
+}
+
 static void end_all(void)
 {
-    unsigned refused = 0;
+    CLUSTER_WAIT(&cluster, has_enough_turns(), TURN_MS_MAX);
     atomic_store(&stop, true);
     for (unsigned i = 0; i < CLIENTS; i++) {
         ck_assert_int_eq(pthread_join(competitors[i].thread, NULL), 0);
         session_close(&competitors[i].session);
     }
-    for (unsigned i = 0; i < LOCKS; i++) {
+    for (unsigned i = 0; i < LOCKS; i++)
         fprintf(stderr, "lock%u: %u owners, %u late writes refused\n", i, resources[i].owners,
                 resources[i].refused);
-        ck_assert_uint_gt(resources[i].owners, CLIENTS);
-        refused += resources[i].refused;
-    }
-    ck_assert_uint_gt(refused, 0);
 }
 
 /* Every client gets a lock again. */
