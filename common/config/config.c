@@ -56,6 +56,8 @@ const struct config_key config_keys[] = {
      "written key"},
     {"bootstrap", SCOPE_NODE, KIND_BOOL, AT(bootstrap), "true", 0, 0,
      "create a cluster if the node does not belong to one"},
+    {"bootstrap_quorum", SCOPE_RAFTD, KIND_QUORUM, AT(bootstrap_needs_all), "majority", 0, 0,
+     "seeds that must confirm that they are empty before a cluster is created: majority or all"},
     {"barrier_timeout", SCOPE_FRONTS, KIND_DURATION, AT(barrier_timeout_ms), "3s", 10, 600000,
      "timeout of a linearizable read, which then fails with 503"},
     {"seeds", SCOPE_NODE, KIND_URLS, AT(seeds), NULL, 0, 0,
@@ -159,7 +161,7 @@ static const char *kind_word(enum config_kind kind)
         [KIND_BOOL] = NULL,      [KIND_DURATION] = "DURATION", [KIND_SIZE] = "SIZE",
         [KIND_FILE] = "FILE",    [KIND_MODE] = "MODE",         [KIND_AUDIT] = "WHAT",
         [KIND_URLS] = "URL,URL", [KIND_HOSTS] = "NAME,NAME",   [KIND_FOLDER] = "DIR",
-        [KIND_COUNT] = "COUNT"};
+        [KIND_COUNT] = "COUNT",  [KIND_QUORUM] = "WHO"};
     return words[kind];
 }
 

@@ -45,6 +45,7 @@ struct config {
     bool insecure;      /* other machines may connect although there is no key */
     bool audits_writes; /* the audit log also contains the keys of writes */
     bool bootstrap;
+    bool bootstrap_needs_all;                /* bootstrap_quorum is "all" */
     uint64_t http_processes, etcd_processes; /* 0: according to the number of cores */
     uint64_t etcd_progress_interval_ms;
     uint64_t barrier_timeout_ms;
@@ -115,6 +116,12 @@ void config_exit(const struct config_program *program, const struct error *error
  * installed node is used. Returns the index of the first operand. */
 int config_load_or_exit(struct config *config, const struct config_program *program, int argc,
                         char **argv);
+
+/* How many seeds must confirm that they are empty before the first one creates a cluster. */
+static inline uint32_t config_seeds_needed(const struct config *config)
+{
+    return config->bootstrap_needs_all ? config->seeds_count : config->seeds_count / 2 + 1;
+}
 
 /* host:port, with brackets around an IPv6 host. */
 void config_address_format(const struct config_address *address, char *into,

@@ -208,11 +208,11 @@ static int set_file(char *into, const char *text, struct error *error)
     return set_text(into, LIMIT_PATH_BYTES_MAX, path, error);
 }
 
-static int set_audit(bool *into, const char *text, struct error *error)
+static int set_either(bool *into, const char *text, const char *off, const char *on,
+                      struct error *error)
 {
-    *into = !strcmp(text, "writes");
-    return *into || !strcmp(text, "changes") ? 0
-                                             : error_set(error, -EINVAL, "use changes or writes");
+    *into = !strcmp(text, on);
+    return *into || !strcmp(text, off) ? 0 : error_set(error, -EINVAL, "use %s or %s", off, on);
 }
 
 static int add_seed(struct config *config, const char *url, struct error *error)
@@ -311,7 +311,9 @@ static int set_value(struct config *config, const struct config_key *key, const 
     case KIND_MODE:
         return set_mode(field, text, error);
     case KIND_AUDIT:
-        return set_audit(field, text, error);
+        return set_either(field, text, "changes", "writes", error);
+    case KIND_QUORUM:
+        return set_either(field, text, "majority", "all", error);
     case KIND_URLS:
     case KIND_HOSTS:
         return set_list(config, key, text, error);

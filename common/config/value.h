@@ -16,6 +16,7 @@ enum config_kind {
     KIND_COUNT,
     KIND_MODE,
     KIND_AUDIT,
+    KIND_QUORUM,
     KIND_URLS, /* this kind and the following are lists */
     KIND_HOSTS,
 };

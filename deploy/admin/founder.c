@@ -92,11 +92,11 @@ static int await_seeds(const struct config *config, const char *header, struct e
                                  config->seeds[i]);
             new_count += reply == REPLY_NEW;
         }
-        if (2 * new_count > config->seeds_count)
+        if (new_count >= config_seeds_needed(config))
             return 0;
         if (round % ROUNDS_PER_MESSAGE == 0)
-            (void)fprintf(stderr, "conure-launch: waiting for a majority of the seeds; %s\n",
-                          silence.text);
+            (void)fprintf(stderr, "conure-launch: waiting for %s of the seeds; %s\n",
+                          config->bootstrap_needs_all ? "all" : "a majority", silence.text);
         (void)usleep(PAUSE_US);
     }
 }

@@ -132,13 +132,13 @@ static void count_answers(const struct formation_own *own, const struct seed_ans
         if (answers[i].state == SEED_SILENT && silent == config->seeds_count)
             silent = i;
     }
-    if (2 * answering > config->seeds_count)
+    if (answering >= config_seeds_needed(config))
         formation->step = FORMATION_CREATE;
     else
         wait_for(formation,
                  "%u of %u seeds answer, %u are needed to create the cluster; no answer "
                  "from %s",
-                 answering, config->seeds_count, config->seeds_count / 2 + 1,
+                 answering, config->seeds_count, config_seeds_needed(config),
                  config->seeds[silent]);
 }
 

@@ -116,13 +116,23 @@ static bool set_tls(CURL *easy, const struct config *config)
              !curl_easy_setopt(easy, CURLOPT_SSLKEY, config->tls_key)));
 }
 
+static bool follow_name(CURL *easy)
+{
+#if CURL_AT_LEAST_VERSION(7, 80, 0)
+    CURLcode code = curl_easy_setopt(easy, CURLOPT_MAXLIFETIME_CONN, SEEDS_ADDRESS_SECONDS_MAX);
+#else
+    CURLcode code = curl_easy_setopt(easy, CURLOPT_FORBID_REUSE, 1L);
+#endif
+    return !code && !curl_easy_setopt(easy, CURLOPT_DNS_CACHE_TIMEOUT, SEEDS_ADDRESS_SECONDS_MAX);
+}
+
 static bool fetch_prepare(const struct seeds *seeds, struct fetch *fetch, const char *url)
 {
     fetch->easy = curl_easy_init();
     return fetch->easy && !curl_easy_setopt(fetch->easy, CURLOPT_URL, url) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_NOSIGNAL, 1L) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_PROXY, "") && /* nodes are asked directly */
-           curl_allow_only_http(fetch->easy) &&
+           curl_allow_only_http(fetch->easy) && follow_name(fetch->easy) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_USERAGENT, "conure-raftd/" CONURE_VERSION) &&
            set_tls(fetch->easy, seeds->options.config) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_WRITEFUNCTION, on_body) &&

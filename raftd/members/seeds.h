@@ -28,6 +28,9 @@
 #define SEEDS_REFUSALS_MAX 10u
 /* A member that has just started finds its leader sooner, and need not ask to be added again. */
 #define SEEDS_RETURN_MS 2000u
+/* The name of a seed may get a new address, as that of a pod does. So neither an address nor a
+ * connection is used for longer than this. */
+#define SEEDS_ADDRESS_SECONDS_MAX 2L
 #define SEEDS_ANSWER_BYTES_MAX 65536u
 
 struct seeds;

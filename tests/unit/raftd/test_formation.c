@@ -84,6 +84,11 @@ START_TEST(test_formation_only_the_first_seed_creates_and_only_with_a_majority)
     config.bootstrap = false; /* the node must not create a cluster */
     expect(&(struct decision){"SNN", "", false, FORMATION_WAIT, 0, false, "bootstrap is false"});
     config.bootstrap = true;
+    config.bootstrap_needs_all = true;
+    expect(
+        &(struct decision){"SN-", "", false, FORMATION_WAIT, 0, false, "no answer from http://c"});
+    expect(&(struct decision){"SNN", "", false, FORMATION_CREATE, 0, false, NULL});
+    config.bootstrap_needs_all = false;
 }
 END_TEST
 
