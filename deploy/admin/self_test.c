@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -230,9 +231,22 @@ static const char *const files[] = {DATADIR_TREE_PATH,
                                     DATADIR_RUN_PATH "/planted",
                                     "planted"};
 
-static bool make_data(char *path)
+/* In a container with a read-only root, only the last two may be writable. */
+static bool make_directory(const struct config *config, char ret_path[PATH_MAX])
 {
-    if (!mkdtemp(path) || chdir(path) < 0)
+    const char *const parents[] = {getenv("TMPDIR"), "/tmp", "/dev/shm", config->data_dir};
+    char parent[PATH_MAX];
+    for (size_t i = 0; i < sizeof(parents) / sizeof(*parents); i++)
+        if (parents[i] && realpath(parents[i], parent) &&
+            snprintf(ret_path, PATH_MAX, "%s/conure-self-test-XXXXXX", parent) < PATH_MAX &&
+            mkdtemp(ret_path))
+            return true;
+    return false;
+}
+
+static bool make_data(const char *path)
+{
+    if (chdir(path) < 0)
         return false;
     for (unsigned i = 0; i < 3; i++)
         if (mkdir(directories[i], 0700) < 0)
@@ -251,9 +265,14 @@ static void remove_data(const char *path)
 
 int self_test_run(const struct config *config, int words_count, char **words)
 {
-    (void)config, (void)words_count, (void)words;
-    char path[] = "/tmp/conure-self-test-XXXXXX";
+    (void)words_count, (void)words;
+    char path[PATH_MAX];
     int code = EXIT_CODE_OK;
+    if (!make_directory(config, path)) {
+        fprintf(stderr, "conure-launch: cannot create a directory in TMPDIR, /tmp, /dev/shm or "
+                        "data_dir: set TMPDIR to a writable directory\n");
+        return EXIT_CODE_FAILURE;
+    }
     if (!make_data(path)) {
         fprintf(stderr, "conure-launch: cannot create files in %s: %s\n", path, strerror(errno));
         return EXIT_CODE_FAILURE;

@@ -47,6 +47,8 @@ void check_directory(struct doctor *doctor)
     }
     pid_t pid = datadir_lock_owner("launch");
     doctor->is_running = pid != 0;
+    if (status.st_uid == 0) /* as the top of a volume does; the node has created run/ */
+        (void)stat(DATADIR_RUN_PATH, &status);
     if (status.st_uid != geteuid() && geteuid() != 0)
         finding_problem(doctor, "install.md",
                         "%s belongs to %s: run this command as that user or root", path,
