@@ -15,6 +15,7 @@
 /* Most requests are shorter. Longer ones need more system calls. */
 #define RECEIVED_BYTES_MAX 1024u
 #define RECORD_BYTES_MAX (16u << 10) /* the largest one of TLS */
+#define HANDSHAKE_RECORD 22          /* the first byte of TLS (RFC 8446, 5.1) */
 /* Each search reads the whole subject. A certificate with more, or a longer one, names nobody. */
 #define COMMON_NAMES_MAX 8u
 #define ESCAPED_NAME_BYTES_MAX 1024u
@@ -115,13 +116,19 @@ int channel_open(struct channel *channel, int fd, bool is_encrypted)
     return is_encrypted ? tls_new(&channel->tls, fd) : 0;
 }
 
+static void drop_tls(struct channel *channel)
+{
+    if (!channel->tls)
+        return;
+    gnutls_deinit(channel->tls->session);
+    certificate_release(channel->tls->certificate);
+    free(channel->tls);
+    channel->tls = NULL;
+}
+
 void channel_close(struct channel *channel)
 {
-    if (channel->tls) {
-        gnutls_deinit(channel->tls->session);
-        certificate_release(channel->tls->certificate);
-        free(channel->tls);
-    }
+    drop_tls(channel);
     (void)close(channel->fd);
     *channel = (struct channel){.fd = -1};
 }
@@ -135,8 +142,24 @@ void channel_offer_http2(struct channel *channel)
                                         GNUTLS_ALPN_SERVER_PRECEDENCE);
 }
 
+/* Each method of HTTP begins with a capital letter, and no record of TLS does. */
+static int expect_tls(struct channel *channel)
+{
+    uint8_t first = 0;
+    if (recv(channel->fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) < 0)
+        return errno == EAGAIN || errno == EINTR ? -EAGAIN : -EPROTO;
+    channel->has_begun = true;
+    if (first < 'A' || first > 'Z')
+        return 0;
+    drop_tls(channel);
+    return -EPROTONOSUPPORT;
+}
+
 int channel_greet(struct channel *channel)
 {
+    int refusal = channel->tls && !channel->has_begun ? expect_tls(channel) : 0;
+    if (refusal)
+        return refusal;
     int code = channel->tls ? gnutls_handshake(channel->tls->session) : 0;
     while (code && !must_wait(code) && !gnutls_error_is_fatal(code))
         code = gnutls_handshake(channel->tls->session);
@@ -147,7 +170,7 @@ int channel_greet(struct channel *channel)
 
 bool channel_greets_by_sending(const struct channel *channel)
 {
-    return gnutls_record_get_direction(channel->tls->session) == 1;
+    return channel->has_begun && gnutls_record_get_direction(channel->tls->session) == 1;
 }
 
 /* A certificate that names its purposes must name that of a client (RFC 5280, 4.2.1.12). */
@@ -241,6 +264,11 @@ ssize_t channel_receive(struct channel *channel, void *into, size_t bytes_max)
     if (channel->tls)
         return tls_receive(channel->tls, into, bytes_max);
     ssize_t count = recv(channel->fd, into, bytes_max, MSG_DONTWAIT);
+    if (count > 0 && !channel->has_begun) {
+        channel->has_begun = true;
+        if (*(const uint8_t *)into == HANDSHAKE_RECORD)
+            return -EPROTONOSUPPORT;
+    }
     return count >= 0 ? count : errno == EINTR ? -EAGAIN : -errno;
 }
 

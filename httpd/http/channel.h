@@ -1,7 +1,9 @@
 /* The bytes of a connection, which GnuTLS encrypts if the node uses HTTPS.
  *
  * Functions that return a ssize_t or an int return a negative errno if they fail; -EAGAIN means that
- * the socket is not ready, and the call must be repeated. */
+ * the socket is not ready, and the call must be repeated. -EPROTONOSUPPORT means that the client has
+ * begun with plain HTTP instead of TLS, or the reverse. The channel is then not encrypted, and may only
+ * be used to tell the client so. */
 #pragma once
 
 #include "httpd/http/distrust.h"
@@ -12,6 +14,7 @@
 
 struct channel {
     int fd;
+    bool has_begun;          /* the client has sent its first byte */
     struct channel_tls *tls; /* NULL: the connection is not encrypted */
 };
 

@@ -1,6 +1,7 @@
 #include "httpd/http/connection.h"
 
 #include "common/clock.h"
+#include "proto/contracts/scheme.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -56,6 +57,14 @@ static void refuse(struct connection *connection, const struct problem *problem)
     request_refuse(&connection->request, problem);
     connection->must_linger = true;
     connection->state = CONNECTION_SERVING;
+}
+
+static enum step refuse_scheme(struct connection *connection, const char *advice)
+{
+    struct problem problem;
+    problem_set(&problem, HTTP_BAD_REQUEST, "%s", advice);
+    refuse(connection, &problem);
+    return STEP_ON;
 }
 
 static void on_timer(void *context)
@@ -262,6 +271,8 @@ static enum step receive(struct connection *connection)
     connection->is_readable = channel_has_received(channel);
     if (count == -EAGAIN)
         return STEP_ON;
+    if (count == -EPROTONOSUPPORT)
+        return refuse_scheme(connection, SCHEME_NEEDS_HTTP);
     if (count <= 0)
         return STEP_END;
     if (!connection->input.length)
@@ -486,6 +497,8 @@ static enum step greet(struct connection *connection)
     connection->is_readable = channel_has_received(&connection->channel);
     connection->state = CONNECTION_HEAD;
     limit(connection, HTTPD_IDLE_MS_MAX);
+    if (code == -EPROTONOSUPPORT)
+        return refuse_scheme(connection, SCHEME_NEEDS_HTTPS);
     return code ? STEP_END : STEP_ON;
 }
 

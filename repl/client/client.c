@@ -88,6 +88,8 @@ void client_describe_failure(const struct exchange_answer *answer, struct error 
     if (!detail[0])
         detail = client_text(problem, "title");
     if (!detail[0])
+        detail = client_text(problem, "message"); /* of etcd_addr */
+    if (!detail[0])
         detail = describe_status(answer->status);
     (void)error_set(ret_reason, 0, "%.400s (HTTP %ld)", detail, answer->status);
     cJSON_Delete(problem);

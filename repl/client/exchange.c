@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/curl_ca.h"
 #include "proto/contracts/client_header.h"
+#include "proto/contracts/scheme.h"
 #include "repl/client/interrupt.h"
 
 #include <ctype.h>
@@ -239,6 +240,8 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
         reason = "the answer is too large";
     else if (exchange->is_silent)
         reason = "timed out: the server sends nothing";
+    else if (scheme_mistake(reason))
+        reason = scheme_mistake(reason);
     else if (code == CURLE_COULDNT_CONNECT && attempt->request->servers->socket[0])
         reason = socket_reason(exchange->curl);
     (void)error_set(error, 0, "%s", reason);

@@ -235,6 +235,11 @@ test('etcd_monitoring', find_program('clients/etcd_monitoring.py'), suite: 'inte
 test('completion', find_program('clients/completion.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+foreach path : ['operation/in_pod', 'clients/wrong_scheme']
+  test(fs.name(path), find_program(path + '.py'), suite: 'integration', timeout: 300, depends: binaries,
+    args: meson.project_build_root())
+endforeach
+
 test('from_etcd', find_program('operation/from_etcd.py'), suite: ['integration', 'quick'], timeout: 300,
   depends: binaries, args: meson.project_build_root())
 

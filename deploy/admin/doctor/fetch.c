@@ -3,6 +3,7 @@
 #include "common/curl_ca.h"
 #include "common/datadir.h"
 #include "proto/contracts/client_header.h"
+#include "proto/contracts/scheme.h"
 
 #include <cjson/cJSON.h>
 #include <curl/curl.h>
@@ -53,6 +54,8 @@ static void take_answer(CURL *easy, CURLcode code, struct fetched *ret)
         (void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &ret->status);
     else if (!ret->error[0])
         snprintf(ret->error, sizeof(ret->error), "%s", curl_easy_strerror(code));
+    else if (scheme_mistake(ret->error))
+        snprintf(ret->error, sizeof(ret->error), "%s", scheme_mistake(ret->error));
     (void)curl_easy_getinfo(easy, CURLINFO_TOTAL_TIME, &ret->took_s);
     buffer_append(&ret->body, "", 1);
 }
