@@ -2,6 +2,7 @@
  * standard input. */
 #include "repl/client/options.h"
 #include "repl/client/session.h"
+#include "repl/client/settings.h"
 #include "repl/commands/command.h"
 #include "repl/commands/help.h"
 #include "repl/shell/characters.h"
@@ -114,7 +115,7 @@ int main(int argc, char **argv)
         show_help();
     if (options.version || shows_help)
         return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
-    if (options.escapes && unescape(words, count, &error))
+    if (settings_apply(&options, &error) || (options.escapes && unescape(words, count, &error)))
         return fail_usage(error.text);
     return run(&options, words, count);
 }

@@ -53,8 +53,10 @@ void environment_clear(void)
 /* Those that Kubernetes sets for a Service, and those of the shell and the tests that resemble a key. */
 static bool has_other_purpose(const char *name)
 {
-    static const char *const patterns[] = {"*_PORT",      "*_PORT_*",    "*_SERVICE_HOST",
-                                           PREFIX "SEED", PREFIX "KEEP", PREFIX "TOKEN"};
+    static const char *const patterns[] = {
+        "*_PORT",        "*_PORT_*",           "*_SERVICE_HOST",   PREFIX "SEED",
+        PREFIX "KEEP",   PREFIX "TOKEN",       PREFIX "SERVER",    PREFIX "SETTINGS",
+        PREFIX "CACERT", PREFIX "CLIENT_CERT", PREFIX "CLIENT_KEY"};
     for (size_t i = 0; i < sizeof(patterns) / sizeof(*patterns); i++)
         if (!fnmatch(patterns[i], name, 0))
             return true;

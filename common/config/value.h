@@ -50,6 +50,19 @@ int config_list_add(struct config *config, const struct config_key *key, const c
 
 bool config_is_loopback(const char *host);
 
+/* What a YAML file may contain, and who receives it. */
+struct config_reader {
+    const struct config_key *keys; /* at most 64; the last has a NULL name */
+    /* Receives a value, or an item of a list; at the beginning of a list, `text` is NULL. Errors: as
+     * config_set. */
+    int (*take)(void *context, const struct config_key *key, const char *text, struct error *error);
+    void *context;
+    bool has_single_items; /* a list with one item needs no brackets */
+};
+
+/* -EINVAL or another negative errno, with the line of the file. */
+int config_read_file(const struct config_reader *reader, const char *path, struct error *error);
+
 /* Reads the file and overwrites the keys that it contains. -EINVAL or another negative errno, with
  * the line of the file. */
 int config_read_yaml(struct config *config, const char *path, struct error *error);

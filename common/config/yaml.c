@@ -1,6 +1,7 @@
 /* The YAML file is a mapping from keys to scalars and lists of scalars, in which each key may occur
  * once. It is read as a stream of libyaml events. Errors name the line; the caller must not use the
  * configuration after an error. */
+#include "common/config/places.h"
 #include "common/config/value.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@ struct yaml_source {
     yaml_event_t event;
     bool event_held;
     const char *path;
-    struct config *config;
+    const struct config_reader *reader;
     struct error *error;
     uint64_t seen; /* one bit for each key of the table */
 };
@@ -75,10 +76,17 @@ static const char *yaml_allowed(const struct config_key *key)
                : "use a single value";
 }
 
-static int yaml_read_list(struct yaml_source *source, const struct config_key *key)
+static int yaml_take(struct yaml_source *source, const struct config_key *key)
 {
     struct error reason = {""};
-    config_list_clear(source->config, key);
+    if (source->reader->take(source->reader->context, key, yaml_text(source), &reason))
+        return yaml_fail_value(source, key, yaml_text(source), reason.text);
+    return 0;
+}
+
+static int yaml_read_list(struct yaml_source *source, const struct config_key *key)
+{
+    (void)source->reader->take(source->reader->context, key, NULL, NULL);
     for (;;) {
         int code = yaml_next(source);
         if (code)
@@ -87,43 +95,48 @@ static int yaml_read_list(struct yaml_source *source, const struct config_key *k
             return 0;
         if (source->event.type != YAML_SCALAR_EVENT)
             return yaml_fail_value(source, key, "", yaml_allowed(key));
-        if (config_list_add(source->config, key, yaml_text(source), &reason))
-            return yaml_fail_value(source, key, yaml_text(source), reason.text);
+        if ((code = yaml_take(source, key)))
+            return code;
     }
+}
+
+static bool is_path(const struct config_key *key)
+{
+    return key->kind == KIND_PATH || key->kind == KIND_FILE || key->kind == KIND_FOLDER;
 }
 
 static int yaml_read_value(struct yaml_source *source, const struct config_key *key)
 {
-    struct error reason = {""};
     int code = yaml_next(source);
     if (code)
         return code;
     bool is_list = key->kind >= KIND_URLS;
     if (source->event.type == YAML_SEQUENCE_START_EVENT && is_list)
         return yaml_read_list(source, key);
-    if (source->event.type == YAML_MAPPING_START_EVENT && key->kind == KIND_NAME)
-        return error_set(source->error, -EINVAL,
-                         "%s:%zu: %s: use a single value; \"{hostname}\" needs quotes",
-                         source->path, yaml_line(source), key->name);
-    if (source->event.type != YAML_SCALAR_EVENT || is_list)
+    if (source->event.type == YAML_MAPPING_START_EVENT && (key->kind == KIND_NAME || is_path(key)))
+        return error_set(source->error, -EINVAL, "%s:%zu: %s: use a single value; %s needs quotes",
+                         source->path, yaml_line(source), key->name,
+                         is_path(key) ? "a path that begins with {" : "\"{hostname}\"");
+    if (source->event.type != YAML_SCALAR_EVENT || (is_list && !source->reader->has_single_items))
         return error_set(source->error, -EINVAL, "%s:%zu: %s: %s", source->path, yaml_line(source),
                          key->name, yaml_allowed(key));
-    if (config_set(source->config, key, yaml_text(source), &reason))
-        return yaml_fail_value(source, key, yaml_text(source), reason.text);
-    return 0;
+    return yaml_take(source, key);
 }
 
 static int yaml_read_key(struct yaml_source *source)
 {
     const char *name = yaml_text(source);
-    const struct config_key *key = config_key_of(name, '_');
-    if (!key) {
-        const char *near = config_suggest(name, config_key_names('_'));
+    const struct config_key *keys = source->reader->keys, *key = keys;
+    const char *names[65] = {NULL};
+    for (; key->name && strcmp(key->name, name); key++)
+        names[key - keys] = key->name;
+    if (!key->name) {
+        const char *near = config_suggest(name, names);
         return error_set(source->error, -EINVAL, "%s:%zu: unknown key \"%s\"%s%s%s", source->path,
                          yaml_line(source), name, near ? ": did you mean \"" : "", near ? near : "",
                          near ? "\"?" : "");
     }
-    uint64_t bit = 1ull << (key - config_keys);
+    uint64_t bit = 1ull << (key - keys);
     if (source->seen & bit)
         return error_set(source->error, -EINVAL, "%s:%zu: the key %s occurs twice", source->path,
                          yaml_line(source), name);
@@ -172,9 +185,9 @@ static int yaml_read_document(struct yaml_source *source)
     return code;
 }
 
-int config_read_yaml(struct config *config, const char *path, struct error *error)
+int config_read_file(const struct config_reader *reader, const char *path, struct error *error)
 {
-    struct yaml_source source = {.path = path, .config = config, .error = error};
+    struct yaml_source source = {.path = path, .reader = reader, .error = error};
     FILE *file = fopen(path, "re");
     if (!file)
         return error_set_errno(error, -errno, "cannot read configuration file %s", path);
@@ -191,4 +204,36 @@ int config_read_yaml(struct config *config, const char *path, struct error *erro
     yaml_parser_delete(&source.parser);
     (void)fclose(file);
     return code;
+}
+
+/* ---- the configuration of a node ---- */
+
+struct node_file {
+    struct config *config;
+    const char *path;
+};
+
+static int node_take(void *context, const struct config_key *key, const char *text,
+                     struct error *error)
+{
+    const struct node_file *file = context;
+    struct buffer path = {0};
+    if (!text) {
+        config_list_clear(file->config, key);
+        return 0;
+    }
+    if (!is_path(key))
+        return (key->kind >= KIND_URLS ? config_list_add : config_set)(file->config, key, text,
+                                                                       error);
+    int code = places_expand(text, file->path, &path, error);
+    if (!code)
+        code = config_set(file->config, key, (const char *)path.bytes, error);
+    buffer_free(&path);
+    return code;
+}
+
+int config_read_yaml(struct config *config, const char *path, struct error *error)
+{
+    struct node_file file = {config, path};
+    return config_read_file(&(struct config_reader){config_keys, node_take, &file}, path, error);
 }

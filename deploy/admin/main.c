@@ -5,6 +5,7 @@
 #include "deploy/admin/client.h"
 #include "deploy/admin/doctor/doctor.h"
 #include "deploy/admin/from_etcd/from_etcd.h"
+#include "deploy/admin/init/init.h"
 #include "deploy/admin/kinds.h"
 #include "deploy/admin/new_key.h"
 #include "deploy/admin/ready.h"
@@ -26,7 +27,9 @@ static struct config_program launch_program = {
         "launcher in the\ndata directory; D is " KINDS_NAMES ". new-key creates a "
         "cluster_key_file,\nnew-token an initial_token_file. ready exits with 0 if the node is "
         "ready.\nself-test shows whether the sandboxes of the daemons work on this "
-        "machine. from-etcd converts etcd's settings.",
+        "machine. from-etcd converts etcd's settings.\ninit creates the files of a cluster with "
+        "TLS; "
+        "see conure-launch init --help.",
     .has_late_flags = true, /* the operands are those of `commands` */
 };
 
@@ -39,6 +42,7 @@ static const struct command {
     command_fn *run;
     const struct config_program *program; /* its flags and --help; NULL: it reads them itself */
 } commands[] = {
+    {"init", " DIR NAME=HOST...", init_run, NULL},
     {"status", " [--json]", client_run, &client_program},
     {"start", " D", client_run_for_daemon, &client_program},
     {"stop", " D", client_run_for_daemon, &client_program},
@@ -98,6 +102,8 @@ int main(int argc, char **argv)
         return unknown ? client_fail_unknown("command", unknown, names) : start_run(&config, argv);
     }
     child_hold_stop_signals(false);
+    if (!command->program && command->usage && word > 1 && !strcmp(argv[1], "--help"))
+        return command->run(NULL, 2, (char *[]){argv[word], argv[1], NULL});
     if (!command->program && word > 1)
         config_exit(&launch_program, &(struct error){"the flags of this command must follow it"});
     if (!command->program)

@@ -26,5 +26,11 @@ admin_lib = static_library('admin',
   'from_etcd/from_etcd.c',
   'from_etcd/reasons.c',
   'from_etcd/settings.c',
+  'init/advice.c',
+  'init/authority.c',
+  'init/batch.c',
+  'init/folders.c',
+  'init/init.c',
+  'init/roster.c',
   dependencies: [launch_dep, front_dep, tls_dep, cjson, curl], implicit_include_directories: false)
 admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, tls_dep, cjson, curl])

@@ -1,6 +1,7 @@
 #include "repl/client/options.h"
 
 #include "common/config/config.h"
+#include "common/config/environment.h"
 #include "common/text.h"
 
 #include <errno.h>
@@ -12,6 +13,7 @@
 
 static int set_server(struct options *options, const char *value, struct error *error)
 {
+    options->has_servers = true;
     return url_parse_servers(value, &options->servers, error);
 }
 
@@ -35,13 +37,14 @@ static int use_token(struct options *options, const char *text, size_t length, s
         return error_set(error, -EINVAL, "it must contain one token, conure_ID_SECRET");
     memcpy(options->token, text, length);
     options->token[length] = '\0';
+    options->token_servers = NULL;
     return 0;
 }
 
-static int set_token_file(struct options *options, const char *value, struct error *error)
+int options_read_token(struct options *options, const char *path, struct error *error)
 {
     char text[REPL_TOKEN_BYTES_MAX + 64] = ""; /* editors may add spaces and lines */
-    FILE *file = fopen(value, "re");
+    FILE *file = fopen(path, "re");
     if (!file)
         return error_set_errno(error, -errno, "cannot read it");
     size_t length = fread(text, 1, sizeof(text) - 1, file);
@@ -119,27 +122,32 @@ static int set_limit(struct options *options, const char *value, struct error *e
 #define SET(member) NULL, offsetof(struct options, member)
 
 static const struct option_row table[] = {
+    {"--settings", NULL, "FILE",
+     "servers and credentials, as conure-launch init writes them "
+     "(default: CONURE_SETTINGS, or ~/.config/conure/shell.yaml)",
+     SET(settings), .scope = OPTION_AT_START},
     {"--server", NULL, "URL[,URL]",
      "endpoints; the shell fails over to the next one "
-     "(default " DEFAULT_SERVER ")",
+     "(default: CONURE_SERVER, or " DEFAULT_SERVER ")",
      set_server, .scope = OPTION_GENERAL},
     {"--data-dir", NULL, "DIR",
      "use the node with this data directory, with all rights; only for root and "
      "the user of the node",
      set_data_dir, .scope = OPTION_GENERAL},
     {"--token-file", NULL, "FILE", "token for authentication (default: CONURE_TOKEN)",
-     set_token_file, .scope = OPTION_GENERAL},
+     options_read_token, .scope = OPTION_GENERAL},
     {"--timeout", NULL, "DURATION",
      "timeout of a command "
      "(default 10s; for join, remove and transfer 75s)",
      set_timeout, .scope = OPTION_GENERAL},
     {"--cacert", NULL, "FILE",
      "TLS: CAs that verify the nodes "
-     "(default: system CAs)",
+     "(default: CONURE_CACERT, or system CAs)",
      SET(tls.authorities), .scope = OPTION_AT_START},
-    {"--cert", NULL, "FILE", "mTLS: client certificate", SET(tls.certificate),
-     .scope = OPTION_AT_START},
-    {"--key", NULL, "FILE", "mTLS: private key of --cert", SET(tls.key), .scope = OPTION_AT_START},
+    {"--cert", NULL, "FILE", "mTLS: client certificate (default: CONURE_CLIENT_CERT)",
+     SET(tls.certificate), .scope = OPTION_AT_START},
+    {"--key", NULL, "FILE", "mTLS: private key of --cert (default: CONURE_CLIENT_KEY)",
+     SET(tls.key), .scope = OPTION_AT_START},
     {"--stale", NULL, NULL, "serializable read from any node; may be stale", SET(stale)},
     {"--at", NULL, "MOMENT",
      "read what was stored at this revision or time, "
@@ -216,12 +224,18 @@ bool options_contain(uint64_t set, const char *name)
 
 int options_default(struct options *ret_options, struct error *error)
 {
-    const char *token = getenv("CONURE_TOKEN");
+    const char *token = environment_get("token"), *server = environment_get("server");
     struct error reason = {""};
-    *ret_options = (struct options){.format = FORMAT_AUTO};
+    *ret_options =
+        (struct options){.format = FORMAT_AUTO,
+                         .settings = environment_get("settings"),
+                         .tls = {environment_get("cacert"), environment_get("client_cert"),
+                                 environment_get("client_key")}};
     strcpy(ret_options->servers.urls[0], DEFAULT_SERVER);
     ret_options->servers.count = 1;
-    if (token && token[0] && use_token(ret_options, token, strlen(token), &reason))
+    if (server && set_server(ret_options, server, &reason))
+        return error_set(error, -EINVAL, "CONURE_SERVER: %s", reason.text);
+    if (token && use_token(ret_options, token, strlen(token), &reason))
         return error_set(error, -EINVAL, "CONURE_TOKEN: %s", reason.text);
     return 0;
 }
@@ -315,6 +329,8 @@ int options_parse(struct options *options, struct word *words, unsigned *count, 
             words[kept++] = words[at++];
         }
     }
+    if (options->token_servers && !url_servers_contain(options->token_servers, &options->servers))
+        options->token[0] = '\0';
     *count = kept;
     return 0;
 }

@@ -14,6 +14,8 @@
 
 struct options {
     struct url_servers servers;
+    bool has_servers;     /* a flag or a variable has named them */
+    const char *settings; /* the file that a flag or a variable names; NULL: none */
     struct exchange_tls tls;
     uint64_t timeout_ms; /* 0: the default of each command */
     enum display_format format;
@@ -34,7 +36,8 @@ struct options {
     bool csv;                /* import: CSV, also without a header */
     bool escapes;            /* the operands on the command line contain escapes */
     bool timing;             /* print how long a command took */
-    char token[REPL_TOKEN_BYTES_MAX + 1]; /* sent with each request; "": none */
+    char token[REPL_TOKEN_BYTES_MAX + 1];    /* sent with each request; "": none */
+    const struct url_servers *token_servers; /* the only ones that get it; NULL: any */
     struct options_rights {
         const char *prefixes[REPL_PREFIXES_MAX];
         bool may_write[REPL_PREFIXES_MAX]; /* each prefix: otherwise, read */
@@ -81,7 +84,10 @@ const struct option_row *options_find(const struct word *word);
 /* True if `set`, which is `given` or `typed`, contains the option with this name. */
 bool options_contain(uint64_t set, const char *name);
 
-/* Reads the token from CONURE_TOKEN. -EINVAL with a line. */
+/* A negative errno with a line that contains neither the path nor the token. */
+int options_read_token(struct options *options, const char *path, struct error *error);
+
+/* Reads CONURE_SERVER, CONURE_TOKEN and the other variables. -EINVAL with a line. */
 int options_default(struct options *ret_options, struct error *error);
 
 /* Removes the options from the words: afterwards, words[0 .. *count) are the operands in their

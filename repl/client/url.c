@@ -115,6 +115,18 @@ int url_parse_servers(const char *text, struct url_servers *ret_servers, struct 
     return 0;
 }
 
+bool url_servers_contain(const struct url_servers *all, const struct url_servers *some)
+{
+    for (unsigned i = 0; i < some->count; i++) {
+        unsigned k = 0;
+        while (k < all->count && strcmp(all->urls[k], some->urls[i]))
+            k++;
+        if (k == all->count)
+            return false;
+    }
+    return !some->socket[0];
+}
+
 int url_use_socket(const char *path, struct url_servers *ret_servers, struct error *error)
 {
     struct url_servers servers = {.urls = {"http://localhost"}, .count = 1};

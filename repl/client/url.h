@@ -5,6 +5,8 @@
 #include "common/error.h"
 #include "repl/client/limits.h"
 
+#include <stdbool.h>
+
 /* Encodes every byte except letters, digits and "-._~" as %XX (RFC 3986, 2.1 to 2.3). */
 void url_append_encoded(struct buffer *into, const char *bytes, size_t length);
 
@@ -26,6 +28,9 @@ struct url_servers {
 /* Parses "URL[,URL...]". The scheme defaults to http and the host to localhost, so host:port and
  * :port are valid. -EINVAL with what is allowed. */
 int url_parse_servers(const char *text, struct url_servers *ret_servers, struct error *error);
+
+/* Whether each of `some` is among `all`. A Unix socket never is. */
+bool url_servers_contain(const struct url_servers *all, const struct url_servers *some);
 
 /* Uses run/admin.sock of the node with this data directory, or the socket with this path. */
 int url_use_socket(const char *path, struct url_servers *ret_servers, struct error *error);

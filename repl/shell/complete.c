@@ -3,6 +3,7 @@
 #include "common/text.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
+#include "repl/client/settings.h"
 #include "repl/commands/command.h"
 
 #include <stdio.h>
@@ -200,7 +201,8 @@ void complete_for_shell(const struct options *defaults, const char *line, struct
         candidates.typed = list.words[list.count - 1];
         memcpy(words, list.words + 1, count * sizeof(*words));
         /* The session needs the TLS options of the line. */
-        if (!options_parse(&options, words, &count, NULL) && !session_open(&session, &options)) {
+        if (!options_parse(&options, words, &count, NULL) && !settings_apply(&options, NULL) &&
+            !session_open(&session, &options)) {
             collect(&candidates, &session, list.words + 1, list.count - 2);
             session_close(&session);
         }

@@ -243,6 +243,9 @@ endforeach
 test('from_etcd', find_program('operation/from_etcd.py'), suite: ['integration', 'quick'], timeout: 300,
   depends: binaries, args: meson.project_build_root())
 
+test('init_cluster', find_program('operation/init_cluster.py'), suite: ['integration', 'quick'], timeout: 300,
+  depends: binaries, args: meson.project_build_root())
+
 test('etcd_txn', find_program('clients/etcd_txn.py'), suite: ['integration', 'quick'], timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

@@ -73,8 +73,9 @@ ALLOWED = {
     "httpd": ["httpd/http", "httpd/backend", "httpd/api", "httpd/console", "httpd/report", *MESSAGES],
     "deploy/archive": [],
     "deploy/launch": ["common", "common/process"],  # neither configuration nor protocols
-    "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/launch", "common/bus", *COMMON,
-                     CONTRACTS],
+    "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/admin/init", "deploy/launch",
+                     "common/bus", *COMMON, CONTRACTS],
+    "deploy/admin/init": ["deploy/admin", "common", "common/config"],
     "deploy/admin/from_etcd": [*COMMON, CONTRACTS],
     "deploy/admin/doctor": ["httpd/http", *COMMON, CONTRACTS],  # to check the certificate like httpd
     "repl/client": ["common", "common/config", CONTRACTS],

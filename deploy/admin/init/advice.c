@@ -1,0 +1,233 @@
+#include "deploy/admin/init/advice.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+/* The first new node, or with `is_any`, the first node. NULL: there is none. */
+static const struct roster_entry *first_node(const struct advice *advice, bool is_any)
+{
+    const struct roster *roster = &advice->folders->roster;
+    for (unsigned i = 0; i < roster->count; i++)
+        if (roster->entries[i].host[0] && (is_any || roster->entries[i].is_new))
+            return &roster->entries[i];
+    return NULL;
+}
+
+static void print_url(const struct roster_entry *node, enum roster_port port)
+{
+    printf(strchr(node->host, ':') ? "https://[%s]:%u" : "https://%s:%u", node->host,
+           node->ports[port]);
+}
+
+static void print_remote(const struct roster_entry *node)
+{
+    printf(strchr(node->host, ':') ? " '[%s]':" : " %s:", node->host);
+}
+
+static void print_expiry(const struct advice *advice)
+{
+    char date[16];
+    struct tm parts;
+    (void)strftime(date, sizeof(date), "%Y-%m-%d", gmtime_r(&advice->folders->expires, &parts));
+    printf("The certificates expire on %s. Before then, run: conure-launch init %s --renew\n", date,
+           advice->directory);
+}
+
+static void print_new(const struct advice *advice)
+{
+    const struct roster *roster = &advice->folders->roster;
+    int width = 0;
+    for (unsigned i = 0; i < roster->count; i++)
+        if (roster->entries[i].is_new && (int)strlen(roster->entries[i].name) > width)
+            width = (int)strlen(roster->entries[i].name);
+    for (unsigned i = 0; i < roster->count; i++) {
+        const struct roster_entry *entry = &roster->entries[i];
+        if (!entry->is_new)
+            continue;
+        printf("  %s/%-*s  ", advice->directory, width, entry->name);
+        if (entry->host[0])
+            print_url(entry, ROSTER_HTTP);
+        printf("%s\n", entry->host[0] ? "" : "client certificate with all rights on the etcd port");
+    }
+}
+
+static void print_start(const struct advice *advice)
+{
+    const struct roster_entry *node = first_node(advice, false);
+    if (!node)
+        return;
+    printf("\nCopy each node's folder to its host, and start it there:\n  scp -r %s/%s",
+           advice->directory, node->name);
+    print_remote(node);
+    printf("\n  conure-launch --config %s/conuredb.yaml\n"
+           "Or, with the package, start it as a service:\n"
+           "  sudo cp -rT %s /etc/conuredb && sudo chown -R conuredb: /etc/conuredb\n"
+           "  sudo systemctl enable --now conuredb\n",
+           node->name, node->name);
+}
+
+static void print_client(const struct advice *advice)
+{
+    const struct roster *roster = &advice->folders->roster;
+    const char *separator = "=";
+    bool has_new = false;
+    for (unsigned i = 0; i < roster->count; i++)
+        has_new |= roster->entries[i].is_new && !roster->entries[i].host[0];
+    if (roster->has_mtls && !advice->before->has_mtls)
+        printf("\nAll clients need a certificate, also curl and browsers. Yours is "
+               "%s/admin/client.pem.\n",
+               advice->directory);
+    if (!has_new)
+        return;
+    printf("\nGive kube-apiserver the files of a client's folder:\n"
+           "  --etcd-cafile=ca.pem --etcd-certfile=client.pem --etcd-keyfile=client.key\n"
+           "  --etcd-servers");
+    for (unsigned i = 0; i < roster->count; i++)
+        if (roster->entries[i].host[0]) {
+            printf("%s", separator);
+            print_url(&roster->entries[i], ROSTER_ETCD);
+            separator = ",";
+        }
+    printf("\n");
+}
+
+/* init leaves the configuration of the other nodes alone, because the operator may have edited it.
+ * This prints the lines that it would now write differently. */
+static void print_edits(const struct advice *advice)
+{
+    const struct roster *roster = &advice->folders->roster;
+    const char *title = "\nSet these lines in conuredb.yaml on the other hosts, and run "
+                        "conure-launch reload there:\n";
+    for (unsigned i = 0; i < roster->count; i++) {
+        const struct roster_entry *node = &roster->entries[i];
+        struct buffer before = {0}, now = {0};
+        char *rest = NULL;
+        if (!node->host[0] || node->is_new)
+            continue;
+        folders_format_config(advice->before, node, &before);
+        folders_format_config(roster, node, &now);
+        buffer_append(&now, "", 1);
+        for (char *line = strtok_r((char *)now.bytes, "\n", &rest); line;
+             line = strtok_r(NULL, "\n", &rest))
+            if (!memmem(before.bytes, before.length, line, strlen(line))) {
+                printf("%s  %s  # on %s\n", title, line, node->name);
+                title = "";
+            }
+        buffer_free(&before);
+        buffer_free(&now);
+    }
+}
+
+static void print_copy(const struct advice *advice)
+{
+    const struct roster *roster = &advice->folders->roster;
+    const struct roster_entry *node = first_node(advice, true);
+    printf("\nCopy the files in each node's tls to its host. No restart is needed:\n"
+           "  scp %s/%s/tls/*",
+           advice->directory, node->name);
+    print_remote(node);
+    printf("%s/tls/\nWith the package, continue there:\n"
+           "  sudo install -o conuredb -m 600 %s/tls/* /etc/conuredb/tls/\n",
+           node->name, node->name);
+    for (unsigned i = 0; i < roster->count; i++)
+        if (!roster->entries[i].host[0])
+            printf("Give the client %s the files in %s/%s.\n", roster->entries[i].name,
+                   advice->directory, roster->entries[i].name);
+}
+
+void advice_created(const struct advice *advice)
+{
+    const char *directory = advice->directory;
+    printf("Created %s/admin and a folder for each node:\n", directory);
+    print_new(advice);
+    print_start(advice);
+    printf("\nOnce all nodes run:\n"
+           "  conure-repl --settings %s/admin/shell.yaml put greeting hello\n"
+           "To omit the flag, set CONURE_SETTINGS to that file.\n",
+           directory);
+    print_client(advice);
+    printf("\nKeep %s/admin secret, and back it up: it has the CA's key and a token with all "
+           "rights.\n",
+           directory);
+    print_expiry(advice);
+    if (roster_count_nodes(&advice->folders->roster) < 3)
+        printf("A cluster needs three nodes to tolerate a failure.\n");
+}
+
+void advice_added(const struct advice *advice)
+{
+    printf("Wrote %s/admin and:\n", advice->directory);
+    print_new(advice);
+    print_start(advice);
+    print_edits(advice);
+    print_client(advice);
+}
+
+static void print_not_revoked(void)
+{
+    printf("\nThe former certificate stays valid. If it may be in the wrong hands, replace the CA "
+           "(--new-ca),\nand for a node also the cluster key and the token.\n");
+}
+
+void advice_replaced(const struct advice *advice)
+{
+    advice_added(advice);
+    printf("\nStop the old node first, and start the new one without its data.");
+    print_not_revoked();
+}
+
+void advice_removed(const struct advice *advice)
+{
+    printf("Wrote %s/admin.\n", advice->directory);
+    if (roster_count_nodes(&advice->folders->roster) < roster_count_nodes(advice->before))
+        printf("A node remains a member until you run: conure-repl remove NAME\n");
+    print_edits(advice);
+    print_not_revoked();
+}
+
+void advice_renewed(const struct advice *advice)
+{
+    printf("Wrote new certificates for all nodes and clients.\n");
+    print_copy(advice);
+    printf("\n");
+    if (advice->folders->authority.former_pem.length)
+        printf("Once all use them, run: conure-launch init %s --drop-old-ca\n", advice->directory);
+    print_expiry(advice);
+}
+
+void advice_new_ca(const struct advice *advice)
+{
+    printf("Wrote a new CA. Each ca.pem now has the new and the old one.\n");
+    print_copy(advice);
+    printf("Give all other clients %s/admin/ca.pem.\n\n"
+           "Once all have it, run: conure-launch init %s --renew\n",
+           advice->directory, advice->directory);
+}
+
+void advice_dropped_ca(const struct advice *advice)
+{
+    printf("Wrote each ca.pem without the old CA.\n");
+    print_copy(advice);
+    printf("Give all other clients %s/admin/ca.pem.\n", advice->directory);
+}
+
+/* Escapes the directory, so that the commands can be pasted into a shell. */
+void advice_print(advice_fn *fn, struct advice advice)
+{
+    struct buffer escaped = {0};
+    size_t length = strlen(advice.directory);
+    while (length > 1 && advice.directory[length - 1] == '/')
+        length--;
+    for (size_t i = 0; i < length; i++) {
+        unsigned char byte = (unsigned char)advice.directory[i];
+        bool is_plain = isalnum(byte) || byte > 127 || strchr("/._-+,@", byte);
+        buffer_printf(&escaped, "%s%c", is_plain ? "" : "\\", byte);
+    }
+    buffer_append(&escaped, "", 1);
+    advice.directory = (const char *)escaped.bytes;
+    fn(&advice);
+    if (advice.folders->batch.old[0])
+        printf("The previous files are in %s/%s.\n", advice.directory, advice.folders->batch.old);
+    buffer_free(&escaped);
+}
