@@ -41,6 +41,21 @@ int environment_read(struct config *config, struct error *error)
     return 0;
 }
 
+static bool is_variable_of(const char *entry, const char *key_name)
+{
+    struct variable variable = variable_of(key_name);
+    size_t length = strlen(variable.name);
+    return !strncmp(entry, variable.name, length) && entry[length] == '=';
+}
+
+bool environment_is_setting(const char *entry)
+{
+    const struct config_key *key = config_keys;
+    while (key->name && !is_variable_of(entry, key->name))
+        key++;
+    return key->name || is_variable_of(entry, "config");
+}
+
 void environment_clear(void)
 {
     (void)unsetenv(variable_of("config").name);

@@ -14,6 +14,8 @@
 const char *environment_get(const char *name);
 /* Overwrites the keys that have a variable. -EINVAL with a line that names the variable. */
 int environment_read(struct config *config, struct error *error);
+/* Whether an element of `environ` is one of these variables. */
+bool environment_is_setting(const char *entry);
 /* Removes all of these variables, for a child that must use only its flags. */
 void environment_clear(void);
 /* Prints a line for each variable that is ignored, but resembles that of a key. */

@@ -11,6 +11,7 @@
 #include "common/process/daemon.h"
 #include "common/process/listen.h"
 #include "deploy/admin/admin_limits.h"
+#include "deploy/admin/doctor/invocation.h"
 #include "deploy/admin/listener.h"
 #include "deploy/admin/reload.h"
 #include "deploy/admin/staging.h"
@@ -218,6 +219,7 @@ int start_run(const struct config *config, char **argv)
     if (!code)
         code = prepare(config, fds, &plan.lock_fd, &error);
     if (!code) {
+        invocation_save(plan.directory_fd, argv);
         listener_store(config, fds);
         start_describe(config, fds, &plan);
         code = become_supervisor(&plan, programs, argv, &error);

@@ -243,12 +243,23 @@ void check_clients(struct doctor *doctor)
     for (uint32_t i = 0; i < config->http_hosts_count; i++)
         is_good = connect_as(doctor, &way, config->http_hosts[i]) && is_good;
     is_good = check_etcd(doctor) && is_good;
+    if (doctor->is_outside) { /* the requests would only repeat the reason */
+        if (is_good)
+            finding_ok(doctor, "they can connect, but are not served until the node is ready");
+        return;
+    }
     if (needs_token)
         way.needed = "token";
     attempt(doctor, &way, &trials[0], &store);
     attempt(doctor, &way, &trials[1], &read);
-    if (report_problems(doctor, &store, &read) && is_good)
-        finding_ok(doctor, "it serves clients%s%s: a write took %.0f ms, and a read %.0f ms",
-                   way.needed ? " that have a " : "", way.needed ? way.needed : "",
-                   store.took_s * 1000, read.took_s * 1000);
+    if (!report_problems(doctor, &store, &read) || !is_good)
+        return;
+    finding_ok(doctor, "it serves clients%s%s: a write took %.0f ms, and a read %.0f ms",
+               way.needed ? " that have a " : "", way.needed ? way.needed : "", store.took_s * 1000,
+               read.took_s * 1000);
+    if (!needs_token && !config->insecure && !config->tls_client_ca[0])
+        finding_ok(doctor,
+                   "those on other machines are refused until a token exists" RUN
+                   "conure-repl --data-dir %s token create admin --all",
+                   finding_word(config->data_dir));
 }

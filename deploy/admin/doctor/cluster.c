@@ -1,7 +1,9 @@
-/* Checks of the running node and of the other members. */
+/* Checks of the other members, or of the seeds while the node knows no members. */
 #include "deploy/admin/doctor/fetch.h"
 
 #include "common/config/members_file.h"
+#include "common/config/value.h"
+#include "proto/contracts/scheme.h"
 
 #include <arpa/inet.h>
 #include <cjson/cJSON.h>
@@ -21,78 +23,6 @@ static const char *text_of(const cJSON *object, const char *name)
     const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
     return text ? text : "";
 }
-
-/* ---- the node ---- */
-
-/* The checks of /readyz, and what to do if they fail. With "", the node's answer says it. */
-static const struct advice {
-    const char *name, *section, *text;
-} advice[] = {
-    {"raftd", "monitoring.md#log-events", "look at its last lines in the log"},
-    {"membership", "clustering.md#replace-a-node", ""},
-    {"leader", "clustering.md#quorum-loss", ""},
-    {"storaged", "monitoring.md#log-events", "look at its last lines in the log"},
-    {"state_hash", "clustering.md#replace-a-node",
-     "move the data directory of this node away, and keep it"},
-    {"accepting_requests", "monitoring.md#log-events", "wait until the node has stopped"},
-    {"certificate", "security.md#tls", "replace the certificate"},
-    /* Former names: they only repeat state_hash and accepting_requests. */
-    {"state", NULL, NULL},
-    {"accepting", NULL, NULL},
-};
-
-/* "[-] leader: there is no leader: ..." `is_first`: no check before it has failed. */
-static void take_line(struct doctor *doctor, char *line, bool is_first)
-{
-    char *name = line + strlen("[-] "), *reason = strchr(name, ':');
-    const struct advice *found = &advice[0];
-    if (!reason)
-        return;
-    *reason = '\0';
-    for (size_t i = 0; i < sizeof(advice) / sizeof(*advice); i++)
-        if (!strcmp(name, advice[i].name))
-            found = &advice[i];
-    if (!strcmp(name, "leader") && !is_first)
-        return; /* a node without a cluster or without raftd knows no leader */
-    if (found->text)
-        finding_problem(doctor, found->section, "%s:%s%s%s", name, reason + 1,
-                        found->text[0] ? ": " : "", found->text);
-}
-
-void check_node(struct doctor *doctor)
-{
-    struct fetched ready;
-    char reason[512];
-    unsigned before = doctor->problems;
-    if (doctor->is_new) {
-        finding_ok(doctor, "it was never started here");
-        return;
-    }
-    if (!doctor->is_running) {
-        finding_problem(
-            doctor, "troubleshooting.md#daemon-down",
-            "it does not run: start it. If it ends again, its log says why (start_failed)");
-        return;
-    }
-    fetch(doctor, NULL, "/readyz?verbose", &ready);
-    char *rest = (char *)ready.body.bytes;
-    if (!ready.status)
-        finding_problem(doctor, "monitoring.md#log-events",
-                        "httpd does not answer (%s): conure-launch status shows the daemons",
-                        ready.error);
-    for (char *line; ready.status && (line = strsep(&rest, "\n"));)
-        if (!strncmp(line, "[-] ", 4) || !strncmp(line, "[!] ", 4))
-            take_line(doctor, line, doctor->problems == before);
-    fetched_describe(&ready, reason, sizeof(reason));
-    if (doctor->problems == before && ready.status != 200)
-        finding_problem(doctor, "monitoring.md#log-events",
-                        "httpd refuses the question whether the node is ready: %s", reason);
-    else if (doctor->problems == before)
-        finding_ok(doctor, "it is ready");
-    fetched_free(&ready);
-}
-
-/* ---- the other members ---- */
 
 static void check_clock(struct doctor *doctor, const char *url, const struct fetched *answer)
 {
@@ -145,6 +75,31 @@ static bool is_number(const char *text)
             inet_pton(AF_INET6, address.host, &number) == 1);
 }
 
+/* A node with the name of a member runs, but has no connection to this one. */
+static void report_stranger(struct doctor *doctor, const char *id, const char *url)
+{
+    struct fetched ready;
+    fetch_with(doctor, &(struct fetch_call){.url = url, .path = "/readyz", .is_unchecked = true},
+               &ready);
+    const char *reason = (const char *)ready.body.bytes;
+    if (strstr(reason, "belongs to no cluster") || strstr(reason, "a cluster of its own"))
+        finding_problem(
+            doctor, "clustering.md#quorum-loss",
+            "%s runs, but without its data, so it does not count towards the quorum" THEN
+            "With seeds, it joins again once there is a leader: start all members that have their "
+            "data." THEN "Only if those are too few: stop all nodes, run conure-launch recover on "
+            "the one with the newest data, and start it. "
+            "This can lose writes. Then start the others with an empty data directory.",
+            id);
+    else
+        finding_problem(
+            doctor, "troubleshooting.md#unreachable-member",
+            "%s runs, but refuses this node: the log says why (member_refuses). Often the "
+            "cluster_key_file differs",
+            id);
+    fetched_free(&ready);
+}
+
 /* Clients use http_addr, and the nodes themselves raft_addr. One line says what is wrong. */
 static void check_server(struct doctor *doctor, const cJSON *server)
 {
@@ -162,7 +117,10 @@ static void check_server(struct doctor *doctor, const cJSON *server)
                         id, address);
         return;
     }
-    fetch(doctor, url, "/livez", &answer);
+    bool knows_ca = doctor->config->tls_ca[0]; /* otherwise, clients may still know it */
+    fetch_with(doctor,
+               &(struct fetch_call){.url = url, .path = "/livez", .is_unchecked = !knows_ca},
+               &answer);
     int code = probe(address);
     if (code == ETIMEDOUT)
         finding_problem(doctor, section,
@@ -177,11 +135,7 @@ static void check_server(struct doctor *doctor, const cJSON *server)
                         "%s runs, but this node may not find the address of %s: see names above",
                         id, address);
     else if (cJSON_IsFalse(connected))
-        finding_problem(
-            doctor, section,
-            "%s runs, but refuses this node: the log says why (member_refuses). Often the "
-            "cluster_key_file differs",
-            id);
+        report_stranger(doctor, id, url);
     else if (!fetched_is_node(&answer))
         finding_problem(doctor, section, "%s: clients cannot use %s: %s", id, url,
                         answer.status ? "another program answers" : answer.error);
@@ -191,13 +145,40 @@ static void check_server(struct doctor *doctor, const cJSON *server)
     fetched_free(&answer);
 }
 
+/* ---- seeds ---- */
+
 /* All nodes may have the same list, so it also contains this node. */
 static bool is_own_url(const struct config *config, const char *url)
 {
-    char own[LIMIT_URL_BYTES_MAX];
+    const struct config_address *own = &config->http_advertise_address;
+    struct config_address address;
     const char *host = strstr(url, "://");
-    config_address_format(&config->http_advertise_address, own, sizeof(own));
-    return host && !strcmp(host + 3, own);
+    return host && !config_parse_address(host + 3, &address, NULL) && address.port == own->port &&
+           (!strcmp(address.host, own->host) ||
+            (!strcmp(address.host, "localhost") && config_is_loopback(own->host)));
+}
+
+static void report_seed(struct doctor *doctor, const char *url, const char *reason)
+{
+    /* The first row counts whose sign is in the reason; most of them are libcurl's. */
+    static const char *const remedies[][2] = {
+        {"instead of http", "Correct seeds on all nodes, and restart them."},
+        {"subject name",
+         "Give that node a certificate for this name or address, or use one from "
+         "its certificate in seeds." THEN "If init has created it: conure-launch init DIR "
+         "--replace NAME=HOST, and copy the new folder."},
+        {"expired", "Replace the certificate of that node, or correct the clock of this machine."},
+        {"certificate", "Set tls_ca to the CA that has signed the certificate of that node, and "
+                        "restart this one."},
+        {"resolve", "Correct the name in seeds, or in DNS."},
+        {"timed out", "Start its machine, or open the port in the firewall."},
+        {"", "Start that node, or correct seeds and restart this one."},
+    };
+    size_t row = 0;
+    while (!strcasestr(reason, remedies[row][0]))
+        row++;
+    finding_problem(doctor, "troubleshooting.md#a-new-node-is-not-ready",
+                    "the seed %s: %s" THEN "%s", url, reason, remedies[row][1]);
 }
 
 static void check_seed(struct doctor *doctor, const char *url)
@@ -206,12 +187,33 @@ static void check_seed(struct doctor *doctor, const char *url)
     fetch(doctor, url, "/livez", &answer);
     if (fetched_is_node(&answer))
         finding_ok(doctor, "the seed %s answers", url);
+    else if (strstr((const char *)answer.body.bytes, SCHEME_NEEDS_HTTPS))
+        report_seed(doctor, url, SCHEME_NEEDS_HTTPS);
     else
-        finding_problem(doctor, "troubleshooting.md#unreachable-member", "the seed %s: %s", url,
-                        answer.status ? "another program answers there" : answer.error);
+        report_seed(doctor, url, answer.status ? "another program responds" : answer.error);
     check_clock(doctor, url, &answer);
     fetched_free(&answer);
 }
+
+/* Returns false if nothing was found out about any. */
+static bool check_seeds(struct doctor *doctor)
+{
+    const struct config *config = doctor->config;
+    bool has_finding = false, uses_tls = config->tls_cert[0];
+    for (uint32_t i = 0; i < config->seeds_count; i++) {
+        const char *url = config->seeds[i];
+        if (doctor->is_running || !is_own_url(config, url))
+            check_seed(doctor, url);
+        else if (uses_tls != !strncmp(url, "https:", 6))
+            report_seed(doctor, url, uses_tls ? SCHEME_NEEDS_HTTPS : SCHEME_NEEDS_HTTP);
+        else
+            continue;
+        has_finding = true;
+    }
+    return has_finding;
+}
+
+/* ---- all of them ---- */
 
 static void check_listed(struct doctor *doctor, const cJSON *servers)
 {
@@ -237,8 +239,7 @@ void check_members(struct doctor *doctor)
 {
     const struct config *config = doctor->config;
     struct fetched members = {.status = 0};
-    uint32_t others = 0;
-    if (doctor->is_running)
+    if (doctor->is_running && !doctor->is_outside) /* its list is empty or out of date */
         fetch(doctor, NULL, "/raft/config", &members);
     cJSON *answer = members.status == 200 ? cJSON_Parse((const char *)members.body.bytes) : NULL;
     const cJSON *servers = cJSON_GetObjectItemCaseSensitive(answer, "servers"), *server;
@@ -250,15 +251,11 @@ void check_members(struct doctor *doctor)
         check_listed(doctor, servers);
     if (cJSON_GetArraySize(servers) == 1)
         finding_ok(doctor, "this node is the only member: if its disk is lost, the data is lost");
-    for (uint32_t i = 0; i < config->seeds_count && !servers; i++) {
-        if (!doctor->is_running && is_own_url(config, config->seeds[i]))
-            continue;
-        check_seed(doctor, config->seeds[i]);
-        others++;
-    }
-    if (!servers && !others)
+    if (!cJSON_GetArraySize(servers) && !check_seeds(doctor))
         finding_ok(doctor, "not known while the node does not %s",
-                   doctor->is_running ? "answer" : "run");
+                   doctor->is_outside   ? "serve"
+                   : doctor->is_running ? "answer"
+                                        : "run");
     cJSON_Delete(answer);
     fetched_free(&members);
 }

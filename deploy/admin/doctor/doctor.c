@@ -1,7 +1,9 @@
 #include "deploy/admin/doctor/doctor.h"
 
+#include "common/buffer.h"
 #include "common/datadir.h"
 #include "deploy/admin/doctor/findings.h"
+#include "deploy/admin/doctor/user.h"
 
 #include <curl/curl.h>
 #include <dirent.h>
@@ -25,6 +27,21 @@ static void print(const struct doctor *doctor, char mark, const char *format, va
     (void)vprintf(format, arguments);
 }
 
+const char *finding_word(const char *text)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-:";
+    static struct buffer word;
+    if (!text[strspn(text, plain)])
+        return text;
+    word.length = 0;
+    buffer_append(&word, "'", 1);
+    for (; *text; text++)
+        buffer_append(&word, *text == '\'' ? "'\\''" : text, *text == '\'' ? 4 : 1);
+    buffer_append(&word, "'", sizeof("'"));
+    return (const char *)word.bytes;
+}
+
 void finding_ok(const struct doctor *doctor, const char *format, ...)
 {
     va_list arguments;
@@ -40,7 +57,7 @@ void finding_problem(struct doctor *doctor, const char *section, const char *for
     va_start(arguments, format);
     print(doctor, '-', format, arguments);
     va_end(arguments);
-    printf("\n                 See deploy/docs/%s in the manual.\n", section);
+    printf(THEN "See deploy/docs/%s in the manual.\n", section);
     doctor->problems++;
 }
 
@@ -80,15 +97,23 @@ static int enter_parent(const char *data_dir, struct error *error)
     return 0;
 }
 
-/* A node creates its directory, but one that a flag names is more likely mistyped than new. */
+/* A node creates its directory, but if --data-dir is the only setting, it is more likely mistyped than new. */
 static int enter(struct doctor *doctor, struct error *error)
 {
     const struct config *config = doctor->config;
     int code = datadir_visit(config->data_dir, error);
-    if (code == -ENOENT && config->naming != NAMED_BY_FLAG) {
-        doctor->is_new = true;
+    doctor->has_directory = !code;
+    doctor->is_new =
+        code || (access(DATADIR_RUN_PATH, F_OK) < 0 && access(DATADIR_STORE_PATH, F_OK) < 0);
+    doctor->is_running = !doctor->is_new && datadir_lock_owner("launch");
+    if (code == -ENOENT && config->naming == NAMED_BY_FLAG && settings_are_defaults(config))
+        return error_set(
+            error, code,
+            "cannot use data directory %s: %s. To check a node before its first start, "
+            "give this command all of its flags",
+            config->data_dir, strerror(ENOENT));
+    if (code == -ENOENT)
         return enter_parent(config->data_dir, error);
-    }
     if (!code && is_foreign())
         return error_set(error, -EINVAL,
                          "%s is not the data directory of a node: it has other files",
@@ -102,17 +127,12 @@ int doctor_run(const struct config *config, int words_count, char **words)
         const char *name;
         void (*run)(struct doctor *doctor);
     } checks[] = {
-        {"data_dir", check_directory},
-        {"store", check_store},
-        {"disk", check_disk},
-        {"ports", check_ports},
-        {"memory", check_machine},
-        {"key", check_keys},
-        {"certificate", check_certificate},
-        {"names", check_names},
-        {"node", check_node},
-        {"clients", check_clients},
-        {"members", check_members},
+        {"settings", check_settings}, {"data_dir", check_directory},
+        {"store", check_store},       {"disk", check_disk},
+        {"ports", check_ports},       {"memory", check_machine},
+        {"key", check_keys},          {"certificate", check_certificate},
+        {"names", check_names},       {"node", check_node},
+        {"clients", check_clients},   {"members", check_members},
     };
     struct doctor doctor = {.config = config};
     struct error error = {""};
@@ -122,6 +142,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
         fprintf(stderr, "%s: %s\n", doctor_program.name, error.text);
         return EXIT_CODE_FAILURE;
     }
+    user_find(&doctor);
     for (size_t i = 0; i < sizeof(checks) / sizeof(*checks); i++) {
         doctor.check_name = checks[i].name;
         checks[i].run(&doctor);

@@ -1,18 +1,15 @@
-/* Checks of this machine: the data directory, its disk, the ports, the memory and the key files. */
-#include "common/config/token_text.h"
+/* Checks of this machine: the data directory, its disk, the ports and the memory. */
 #include "deploy/admin/doctor/fetch.h"
 #include "deploy/admin/doctor/program.h"
+#include "deploy/admin/doctor/user.h"
 
 #include "common/clock.h"
-#include "common/config/cluster_key.h"
 #include "common/config/owners.h"
 #include "common/datadir.h"
 #include "common/process/listen.h"
-#include "httpd/http/certificate.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,32 +25,22 @@
 #define MEMORY_KIB_MIN (256ull << 10)
 #define FILES_MIN 1024u
 
-static const char *user_name(uid_t user)
-{
-    const struct passwd *entry = getpwuid(user);
-    return entry ? entry->pw_name : "an unknown user";
-}
-
 void check_directory(struct doctor *doctor)
 {
     const char *path = doctor->config->data_dir;
-    struct stat status;
     struct error error = {""};
-    if (doctor->is_new || stat(".", &status) < 0 ||
-        (access(DATADIR_RUN_PATH, F_OK) < 0 && access(DATADIR_STORE_PATH, F_OK) < 0)) {
-        doctor->is_new = true;
-        finding_ok(doctor, "%s: it contains no data yet", path);
+    uid_t user = user_of_node();
+    if (doctor->is_new) {
+        finding_ok(doctor, "%s: it contains no data yet, and is checked for the user %s", path,
+                   user_name(user));
         return;
     }
     pid_t pid = datadir_lock_owner("launch");
-    doctor->is_running = pid != 0;
-    if (status.st_uid == 0) /* as the top of a volume does; the node has created run/ */
-        (void)stat(DATADIR_RUN_PATH, &status);
-    if (status.st_uid != geteuid() && geteuid() != 0)
+    if (user != geteuid() && geteuid() != 0)
         finding_problem(doctor, "install.md",
                         "%s belongs to %s: run this command as that user or root", path,
-                        user_name(status.st_uid));
-    else if (owners_check(doctor->config, ".", status.st_uid, &error))
+                        user_name(user));
+    else if (owners_check(doctor->config, ".", user, &error))
         finding_problem(doctor, "install.md", "%s", error.text);
     else if (access(DATADIR_COPIED_PATH, F_OK) == 0)
         finding_problem(
@@ -138,6 +125,11 @@ void check_disk(struct doctor *doctor)
         finding_problem(
             doctor, "clustering.md#replace-a-node",
             "the file system is read-only, often after an error of the disk: see dmesg");
+    else if (sync_ms == -EACCES && doctor->is_new)
+        finding_problem(doctor, "install.md#data-directory",
+                        "this user cannot write to data_dir, or cannot create it" RUN_AS_ROOT
+                        "install -d -m 700 -o %s %s",
+                        user_name(geteuid()), finding_word(doctor->config->data_dir));
     else if (free_gib * (1 << 30) < (double)SPACE_MIN)
         finding_problem(doctor, "troubleshooting.md#disk-full",
                         "only %.0f of %.0f MiB are free: free space", free_gib * 1024,
@@ -201,12 +193,13 @@ void check_ports(struct doctor *doctor)
         if (code == EADDRINUSE && is_used_by_node(doctor))
             finding_problem(doctor, "troubleshooting.md#port-in-use",
                             "another program uses %s (%s), probably a node with another data "
-                            "directory. To check that node, use its --config or --data-dir",
+                            "directory. To check that node, use its --config or --data-dir" THEN
+                            "To run both, give this node another port.",
                             ports[i].key, text);
         else if (code == EADDRINUSE)
             finding_problem(doctor, "troubleshooting.md#port-in-use",
                             "another program uses %s (%s). This shows which one: ss -ltnp 'sport = "
-                            ":%u'",
+                            ":%u'" THEN "Stop that program, or give this node another port.",
                             ports[i].key, text, ports[i].address->port);
         else if (code)
             finding_problem(doctor, "configuration.md", "%s: this machine cannot use %s: %s",
@@ -249,43 +242,4 @@ void check_machine(struct doctor *doctor)
                         (unsigned long long)files.rlim_max);
     else
         finding_ok(doctor, "%.1f GiB of memory are available", (double)kib / (1 << 20));
-}
-
-/* ---- keys ---- */
-
-void check_keys(struct doctor *doctor)
-{
-    const struct config *config = doctor->config;
-    struct cluster_keys keys;
-    struct error error = {""};
-    if (token_text_check(config->initial_token_file, &error))
-        finding_problem(doctor, "security.md#initial-token", "%s", error.text);
-    if (!config->cluster_key_file[0]) {
-        finding_ok(doctor, config->insecure ? "there is none, and insecure is true"
-                                            : "there is none; only this machine can connect");
-    } else if (cluster_keys_open(&keys, config->cluster_key_file, &error)) {
-        finding_problem(doctor, "security.md#peer-encryption", "%s", error.text);
-    } else {
-        finding_ok(doctor, "%s has %u key%s", config->cluster_key_file, keys.count,
-                   keys.count == 1 ? "" : "s");
-        cluster_keys_close(&keys);
-    }
-}
-
-void check_certificate(struct doctor *doctor)
-{
-    struct error error = {""};
-    if (!doctor->config->tls_cert[0])
-        finding_ok(doctor, "not used; clients use http");
-    else if (certificate_open(doctor->config, &error))
-        finding_problem(doctor, "security.md#tls", "%s", error.text);
-    else if (certificate_expires_s() < (int64_t)(clock_wall_ms() / 1000))
-        finding_problem(doctor, "security.md#tls",
-                        "%s has expired: replace it, or correct the clock of this machine",
-                        certificate_expiring());
-    else if (certificate_days_left() >= 0)
-        finding_problem(doctor, "security.md#tls", "%s expires in %d days: replace it",
-                        certificate_expiring(), certificate_days_left());
-    else
-        finding_ok(doctor, "%s is valid", doctor->config->tls_cert);
 }

@@ -1,17 +1,16 @@
 /* Checks whether the node can resolve the same names as this command. It often runs as another user, and
  * systemd may hide directories from it, so a process with its rights tries to read the files. */
 #include "deploy/admin/doctor/findings.h"
+#include "deploy/admin/doctor/user.h"
 
 #include "common/datadir.h"
 #include "common/process/sandbox.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -29,17 +28,14 @@ static int try_to_read(const char *path)
 static void become_node(void)
 {
     char mounts[64];
-    struct stat status;
     pid_t pid = datadir_lock_owner("raftd");
-    if (geteuid() != 0 || stat(".", &status) < 0)
+    if (geteuid() != 0)
         return;
     snprintf(mounts, sizeof(mounts), "/proc/%d/ns/mnt", (int)pid);
     int fd = pid ? open(mounts, O_RDONLY | O_CLOEXEC) : -1;
     if (fd >= 0)
         (void)setns(fd, CLONE_NEWNS);
-    if (status.st_uid &&
-        (setgroups(0, NULL) < 0 || setgid(status.st_gid) < 0 || setuid(status.st_uid) < 0))
-        _exit(0);
+    user_become_node();
 }
 
 /* Returns 0 or an errno. */

@@ -46,7 +46,8 @@ class InPod(unittest.TestCase):
 
     def launch(self, command, prefix, **variables):
         done = subprocess.run([*prefix, f"{self.node.build}/conure-launch", command], stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, env=self.node.variables() | {"TMPDIR": ""} | variables)
+                              stderr=subprocess.STDOUT, text=True,
+                              env=self.node.variables() | {"TMPDIR": ""} | variables)
         return done.returncode, done.stdout
 
     def test_doctor_accepts_a_volume_of_root(self):

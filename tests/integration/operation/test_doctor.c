@@ -52,7 +52,7 @@ START_TEST(test_doctor_checks_a_stopped_node)
     expect(&node, 1, "[-] key");
     ck_assert_ptr_nonnull(strstr(output, "See deploy/docs/security.md#peer-encryption"));
     node_configure(&node, "tls_cert: /none\ntls_key: /none\n");
-    expect(&node, 1, "[-] certificate  cannot read /none");
+    expect(&node, 1, "[-] certificate  tls_cert /none does not exist");
     node_configure(&node, "http_addr_: x\n");
     expect(&node, 2, "did you mean \"http_addr\"?");
     node_configure(&node, NULL);
