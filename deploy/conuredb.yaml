@@ -7,7 +7,8 @@ data_dir: /var/lib/conuredb
 # Programs written for etcd use this port.
 #etcd_addr: :2379
 
-# For a cluster, set these on every machine before its first start. All nodes have the same key and the same seeds.
+# conure-launch init writes this file for a cluster with TLS and a token.
+# By hand, set these on every machine before its first start. All nodes have the same key and the same seeds.
 #node_id: node1
 #raft_addr: 10.0.0.1:7001
 #cluster_key_file: /etc/conuredb/cluster.key

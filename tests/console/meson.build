@@ -21,6 +21,9 @@ foreach name : [
     env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
+test('console_test_replace', find_program('test_replace.py'), suite: ['nightly', 'faults'], timeout: 600,
+  depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+
 test('console_test_load', find_program('test_load.py'), suite: ['nightly', 'faults'], timeout: 1200, priority: 10,
   args: ['-k', 'open_page'], depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 

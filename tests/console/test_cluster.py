@@ -79,7 +79,7 @@ class ClusterTest(unittest.TestCase):
 
         browser.click("button", "Add a node")
         browser.find("dialog", "Afterwards: A change needs 2 of the 3 nodes, so one may fail.")
-        command = browser.find("#new-command").text
+        command = browser.find("#new-command pre").text
         name = re.search(r"--node-id (\S+)", command).group(1)
         command = re.sub(r"(-addr 127.0.0.1):\d+", lambda match: f"{match.group(1)}:{free_port()}", command)
         with open(os.path.join(self.cluster.folder, "new.log"), "wb") as log:

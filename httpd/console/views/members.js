@@ -5,7 +5,7 @@ import {getJson, postJson} from '../core/api.js';
 import {ask, attempt, notify, showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {every} from '../core/live.js';
-import {commandOf, isSameMachine} from './command.js';
+import {isSameMachine, waysOf} from './command.js';
 import {describeMajority, majorityOf, votersOf} from './health.js';
 
 const warn = text => h('p', {class: 'problem', role: 'alert'}, text);
@@ -93,39 +93,41 @@ function joinForm(id) {
     h('div', {class: 'actions'}, h('button', {type: 'button', onclick: join}, 'Add it')));
 }
 
-/** Shows the command for the new machine, and waits until the node votes. `old` is the member to replace, if any. */
+function showWay({text, lines}) {
+  const block = h('pre', {tabindex: 0}, lines);
+  const copy = () => attempt(async () => {
+    getSelection().selectAllChildren(block);
+    await navigator.clipboard?.writeText(lines); // only with https, or on localhost
+  });
+  return [h('p', {class: 'hint'}, text), block,
+    h('div', {class: 'actions'}, h('button', {type: 'button', onclick: copy}, 'Copy'))];
+}
+
+/** Shows how to set up the new machine, and waits until the node votes. `old` is the member to replace, if any. */
 async function setUp(cluster, old, title, texts) {
   const known = old ?? cluster.members[0];
   const id = h('input', {id: 'new-id', value: old?.id ?? nextId(cluster), readonly: Boolean(old), spellcheck: 'false'});
   const host = h('input', {id: 'new-host', placeholder: '10.0.0.4', spellcheck: 'false',
                            value: old || isSameMachine(known) ? known.address.replace(/:\d+$/, '') : ''});
-  const command = h('pre', {id: 'new-command', tabindex: 0}), progress = h('p', {role: 'status'});
+  const ways = h('div', {id: 'new-command'}), progress = h('p', {role: 'status'});
   const peers = (await attempt(() => getJson('/raft/config')))?.servers ?? [];
-  const isEncrypted = !peers.some(peer => peer.encrypted === false);
+  const hasKey = peers.some(peer => peer.encrypted); // a member that is down has no encrypted connection
   let stop = null;
   const update = () => {
     const name = id.value.trim();
-    fill(command, commandOf(cluster, {id: name, host: host.value.trim() || 'ADDRESS', old, isEncrypted}));
+    fill(ways, waysOf(cluster, {id: name, host: host.value.trim() || 'ADDRESS', old}, hasKey).map(showWay));
     stop?.();
     stop = waitFor(name, !old, text => { progress.textContent = text; }, now => {
       progress.closest('dialog').close();
       notify(`${name} is a member. ${describeMajority(majorityOf(votersOf(now)))}`);
     });
   };
-  const copy = () => attempt(async () => {
-    getSelection().selectAllChildren(command);
-    await navigator.clipboard?.writeText(command.textContent); // only with https, or on localhost
-  });
   id.addEventListener('change', update);
   host.addEventListener('input', update);
   update();
   await ask(title, [texts,
     h('label', {for: 'new-id'}, 'Its node_id'), id, h('label', {for: 'new-host'}, 'The address of its machine'), host,
-    h('p', {class: 'hint'}, 'Install the package conuredb there',
-      isEncrypted && ', copy the cluster_key_file of another node',
-      known.http_url.startsWith('https') && ', create a certificate', ', and run this command:'),
-    command, h('div', {class: 'actions'}, h('button', {type: 'button', onclick: copy}, 'Copy the command')), progress,
-    !old && joinForm(id),
+    ways, progress, !old && joinForm(id),
   ], []);
   stop();
 }

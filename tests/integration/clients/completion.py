@@ -36,6 +36,8 @@ CASES = [
     ("conure-repl --server URL del user:4", "user:42"),
     ("conure-repl --server URL get man", "many/"),
     ("conure-launch restart raf", "raftd"),
+    ("conure-launch ini", "init"),
+    ("conure-launch init cluster --ren", "--renew"),
 ]
 
 
