@@ -30,14 +30,5 @@
 /* The configuration keys whose values `reload` remembers, also those of later releases. */
 #define LAUNCH_SETTINGS_MAX 128u
 
-/* The nodes and clients of `init`. It refuses more. */
-#define INIT_ENTRIES_MAX 64u
-/* The validity of its CA, and the default for certificates. Apple's clients accept at most 825 days. */
-#define INIT_CA_DAYS 3650
-#define INIT_DAYS_DEFAULT 730
-#define INIT_DAY_S 86400L
-/* Certificates are valid this long before they are created, for machines whose clock is behind. */
-#define INIT_BACKDATE_S INIT_DAY_S
-
 _Static_assert(LAUNCH_COMMAND_MS_MAX > LAUNCH_STOP_STORAGED_MS + LAUNCH_SLOW_STORAGED_MS,
                "a restart must not time out while it makes progress");

@@ -75,7 +75,7 @@ ALLOWED = {
     "deploy/launch": ["common", "common/process"],  # neither configuration nor protocols
     "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/admin/init", "deploy/launch",
                      "common/bus", *COMMON, CONTRACTS],
-    "deploy/admin/init": ["deploy/admin", "common", "common/config"],
+    "deploy/admin/init": ["common", "common/config"],
     "deploy/admin/from_etcd": [*COMMON, CONTRACTS],
     "deploy/admin/doctor": ["httpd/http", *COMMON, CONTRACTS],  # to check the certificate like httpd
     "repl/client": ["common", "common/config", CONTRACTS],

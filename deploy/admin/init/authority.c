@@ -1,7 +1,7 @@
 #include "deploy/admin/init/authority.h"
 
 #include "common/entropy.h"
-#include "deploy/admin/admin_limits.h"
+#include "deploy/admin/init/init_limits.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

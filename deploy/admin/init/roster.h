@@ -4,7 +4,7 @@
 
 #include "common/buffer.h"
 #include "common/config/config.h"
-#include "deploy/admin/admin_limits.h"
+#include "deploy/admin/init/init_limits.h"
 
 #define ROSTER_PATH "admin/cluster.txt"
 
