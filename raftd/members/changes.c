@@ -8,7 +8,6 @@
 #include "raftd/members/quorum_check.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -257,8 +256,8 @@ static void send_invitation(struct changes *changes)
                             loop_now_ms(changes->options.loop) + CHANGES_INVITE_MS_MAX,
                             changes_on_invited, changes);
     if (code)
-        changes_end(changes, code == -EBUSY ? PROTO_STATUS_BUSY : PROTO_STATUS_UNREACHABLE,
-                    "%s cannot be contacted now", changes->server.raft_address);
+        changes_end(changes, PROTO_STATUS_UNREACHABLE, "%s cannot be contacted now",
+                    changes->server.raft_address);
 }
 
 /* The request asks a node to add itself. Either this is already done, or it was meant for a node of

@@ -105,8 +105,7 @@ int peers_invite(struct peers *peers, const char *address, const struct invite *
     struct invitation *invitation = &peers->invitation;
     struct buffer hello = {0};
     char url[LIMIT_URL_BYTES_MAX];
-    if (invitation->client)
-        return -EBUSY;
+    peers_invite_free(peers);
     peers_url(url, address);
     peers_hello(peers, PEER_INVITATION, 0, peers->listen_epoch, &hello);
     struct bus_client_options options = {
@@ -138,4 +137,5 @@ void peers_invite_free(struct peers *peers)
     loop_timer_cancel(peers->options.loop, &peers->invitation.deadline);
     loop_timer_cancel(peers->options.loop, &peers->invitation.end);
     bus_client_free(peers->invitation.client);
+    peers->invitation.client = NULL;
 }

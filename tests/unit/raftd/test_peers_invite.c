@@ -33,7 +33,7 @@ START_TEST(test_peers_invitation_is_answered)
     node_open(&nodes[0]);
     node_open(&nodes[1]);
     ck_assert_int_eq(invite_node(0, 1, 20000), 0);
-    ck_assert_int_eq(invite_node(0, 1, 20000), -EBUSY);
+    ck_assert_int_eq(invite_node(0, 1, 20000), 0); /* replaces the first one */
     WAIT_FOR(invited_count == 1);
     ck_assert_uint_eq(invited.status, PROTO_STATUS_OK);
     ck_assert_uint_eq(invited.number, 77);
