@@ -15,6 +15,7 @@
 #define DATADIR_TREE_PATH DATADIR_STORE_PATH "/" DATADIR_TREE_NAME
 #define DATADIR_RAFT_PATH "raft"
 #define DATADIR_COPIED_PATH "raft/copied" /* raftd/members/copy_mark.h */
+#define DATADIR_SEEDS_PATH "raft/seeds"   /* raftd/members/seeds.h */
 #define DATADIR_RUN_PATH "run"
 #define DATADIR_RESTORING_PATH "restoring" /* see deploy/admin/staging.h */
 #define DATADIR_STORAGED_URL "ipc://run/storaged.sock"

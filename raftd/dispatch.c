@@ -91,9 +91,11 @@ static int raftd_on_join(struct raftd *raftd, struct request *request)
 {
     struct join join;
     int code = join_decode(&request->body, &join);
-    if (!code)
-        changes_join(raftd->changes, &request->route, &join);
-    return code;
+    if (code)
+        return code;
+    seeds_note_node(raftd->seeds, join.id, false);
+    changes_join(raftd->changes, &request->route, &join);
+    return 0;
 }
 
 static int raftd_on_remove(struct raftd *raftd, struct request *request)

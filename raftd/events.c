@@ -137,6 +137,7 @@ void events_on_copy(struct raftd *raftd)
 
 void events_on_claimed(struct raftd *raftd, const struct peer_hello *claimant)
 {
+    seeds_note_node(raftd->seeds, claimant->hello.node_id, true);
     availability_on_claimed(raftd->availability, claimant);
 }
 

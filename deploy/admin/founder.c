@@ -71,8 +71,16 @@ static enum seed_reply ask(const struct config *config, const char *seed, const 
     const char *id = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(status, "cluster_id"));
     if (!status)
         fetched_describe(&response, why, sizeof(why));
-    if (cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "raftd_up")))
-        reply = id && id[0] ? REPLY_IN_CLUSTER : REPLY_NEW;
+    bool is_up = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "raftd_up"));
+    if (is_up && id && id[0])
+        reply = REPLY_IN_CLUSTER;
+    else if (config->bootstrap_needs_all &&
+             cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "cluster_may_exist")))
+        (void)error_set(
+            silence, 0,
+            "%s cannot rule out that a cluster exists: a node that is no seed may have data", seed);
+    else if (is_up)
+        reply = REPLY_NEW;
     else
         (void)error_set(silence, 0, "%s: %s", seed, why);
     cJSON_Delete(status);

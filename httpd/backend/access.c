@@ -425,6 +425,15 @@ static bool is_node(const struct request *request)
     return false;
 }
 
+/* A new node tells this one, which has no cluster either, that it is empty (raftd/members/census.h).
+ * Without a cluster key it has no proof, but could as well connect to the Raft port. */
+static bool is_report(const struct request *request)
+{
+    const struct front *front = request->front;
+    return request->route->access == ACCESS_JOIN && !front->config->cluster_key_file[0] &&
+           availability_has_doubt(&front->availability.state);
+}
+
 bool access_is_refusal(unsigned status)
 {
     return status == PROTO_STATUS_NO_TOKEN || status == PROTO_STATUS_FORBIDDEN;
@@ -432,7 +441,7 @@ bool access_is_refusal(unsigned status)
 
 bool access_is_certain(const struct request *request)
 {
-    return request->token == TOKEN_ADMIN || is_node(request);
+    return request->token == TOKEN_ADMIN || is_node(request) || is_report(request);
 }
 
 int access_check_origin(const struct request *request, struct problem *problem)
@@ -503,7 +512,7 @@ static int check_route(const struct request *request, struct problem *problem)
                                      [ACCESS_JOIN] = TOKEN_CLUSTER,
                                      [ACCESS_TOKENS] = TOKEN_TOKENS};
     enum route_access needed = request->route->access;
-    if (needed == ACCESS_TOKEN || needed == ACCESS_KEYS)
+    if (needed == ACCESS_TOKEN || needed == ACCESS_KEYS || is_report(request))
         return 0;
     if (availability_is_joining(request->front) && request->knowledge != KNOWLEDGE_CURRENT)
         return refuse_undecided(request, "this node is joining its cluster", problem);
@@ -527,7 +536,9 @@ static int check_secret(const struct request *request, struct problem *problem)
     int status = check_protection(request, problem);
     if (status || !access_awaits_token(request->front))
         return status;
-    return problem_set(problem, HTTP_SERVICE_UNAVAILABLE, ACCESS_AWAITS_TOKEN);
+    const struct availability_state *state = &request->front->availability.state;
+    return problem_set(problem, HTTP_SERVICE_UNAVAILABLE, "%s",
+                       state->kind == AVAILABILITY_WAITING ? state->reason : ACCESS_AWAITS_TOKEN);
 }
 
 int access_identify_token(struct request *request, const char *text, struct problem *problem)

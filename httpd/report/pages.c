@@ -51,6 +51,8 @@ static void status_add_raft(cJSON *object, const struct raft_status *raft)
     cJSON_AddStringToObject(object, "membership", availability_name(raft->availability.kind));
     if (raft->availability.reason[0])
         cJSON_AddStringToObject(object, "unavailable_reason", raft->availability.reason);
+    if (availability_has_doubt(&raft->availability))
+        cJSON_AddTrueToObject(object, "cluster_may_exist");
     cJSON_AddBoolToObject(object, "cluster_is_empty", raft->is_empty);
     json_add_number(object, "term", raft->term);
     json_add_number(object, "last_log_index", raft->last_log_index);

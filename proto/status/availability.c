@@ -34,6 +34,11 @@ bool availability_is_behind(const struct availability_state *state)
     return !strncmp(state->reason, AVAILABILITY_BEHIND, strlen(AVAILABILITY_BEHIND));
 }
 
+bool availability_has_doubt(const struct availability_state *state)
+{
+    return !strncmp(state->reason, AVAILABILITY_DOUBT, strlen(AVAILABILITY_DOUBT));
+}
+
 const char *availability_name(unsigned kind)
 {
     static const char *const names[] = {

@@ -72,5 +72,10 @@ MESSAGE_FORMAT(node_state, node_state)
 #define AVAILABILITY_BEHIND "this node is catching up: "
 bool availability_is_behind(const struct availability_state *state);
 
+/* The reason of a WAITING node begins with this if it does not agree that a cluster is created
+ * (raftd/members/formation.h). */
+#define AVAILABILITY_DOUBT "this node belongs to no cluster yet, but one may exist: "
+bool availability_has_doubt(const struct availability_state *state);
+
 /* Returns the name for /status, for example "waiting". */
 const char *availability_name(unsigned kind);

@@ -142,6 +142,127 @@ static void count_answers(const struct formation_own *own, const struct seed_ans
                  config->seeds[silent]);
 }
 
+static void wait_for_first_seed(const struct config *config, const struct seed_answer *answers,
+                                struct formation *formation)
+{
+    if (answers[0].is_self)
+        wait_for(formation, "bootstrap is false on this node, the first seed, so it does not "
+                            "create the cluster");
+    else if (answers[0].state == SEED_SILENT)
+        wait_for(formation, "the first seed, %s, does not answer", config->seeds[0]);
+    else
+        wait_for(formation, "the first seed, %s, has not created the cluster yet",
+                 config->seeds[0]);
+}
+
+/* ---- bootstrap_quorum: all ---- */
+
+/* The id of a silent seed is not known, so each one may be one of the listed nodes. The first seed
+ * waits for these anyway, unless it is the one that is silent, during `restore --if-new`. */
+static bool has_doubt(const struct formation_own *own, const struct seed_answer *answers,
+                      struct formation *formation)
+{
+    const char *survivor = census_find_data(own->census);
+    char unknown[LIMIT_NODE_ID_BYTES_MAX + 1];
+    uint32_t silent = 0;
+    bool is_seed = false;
+    for (uint32_t i = 0; i < own->config->seeds_count; i++) {
+        silent += answers[i].state == SEED_SILENT;
+        is_seed = is_seed || answers[i].is_self;
+    }
+    if (survivor)
+        wait_for(formation,
+                 "%s has the data of a cluster. Start it and its other members. If most of their "
+                 "disks are lost, run conure-launch recover on a survivor, then conure-repl join "
+                 "there for this node. If all data is lost, restart the seeds",
+                 survivor);
+    else if (own->has_just_started)
+        wait_for(formation, "it has just started, and members may still contact it");
+    else if (own->config->members_file[0] && !own->census->listed->ids[0])
+        wait_for(formation, "members_file has not been read");
+    else if (is_seed && census_count_unknown(own->census, unknown) > silent)
+        wait_for(formation,
+                 "members_file lists %s, which has not confirmed that it is empty. Start it with "
+                 "the same seeds. If it has data and most other disks are lost, run conure-launch "
+                 "recover there, then conure-repl join for this node",
+                 unknown);
+    else
+        return false;
+    return true;
+}
+
+static bool lacks_answer(const struct config *config, const struct seed_answer *answers,
+                         struct formation *formation)
+{
+    for (uint32_t i = 0; i < config->seeds_count; i++) {
+        if (answers[i].state != SEED_SILENT)
+            continue;
+        if (answers[i].is_excluded)
+            wait_for(formation,
+                     "the seed %s has data, but was removed or displaced. Start the members of "
+                     "its cluster. If they are lost, run conure-launch recover on that seed, or "
+                     "empty its data_dir to create a new cluster",
+                     config->seeds[i]);
+        else
+            wait_for(
+                formation,
+                "no answer from %s, and all seeds must confirm that they are empty. Start that "
+                "node. If it has data and most other disks are lost, run conure-launch recover "
+                "there; if its disk is lost too, start it with an empty data_dir",
+                config->seeds[i]);
+        return true;
+    }
+    return false;
+}
+
+/* The name of a seed that is down may still resolve to an address that another seed has now. */
+static bool lacks_consent(const struct config *config, const struct seed_answer *answers,
+                          struct formation *formation)
+{
+    for (uint32_t i = 0; i < config->seeds_count; i++) {
+        for (uint32_t k = 0; k < i; k++)
+            if (!strcmp(answers[k].node_id, answers[i].node_id)) {
+                formation->is_misconfigured = true;
+                wait_for(formation, "the seeds %s and %s are both called %s; list each node once",
+                         config->seeds[k], config->seeds[i], answers[i].node_id);
+                return true;
+            }
+        if (answers[i].has_doubt && !answers[i].is_self) {
+            wait_for(formation,
+                     "the seed %s cannot rule out that a cluster exists; its /readyz says why, and "
+                     "what to do",
+                     config->seeds[i]);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Of several reasons, the operator gets the one to deal with first. */
+static bool must_wait_for_all(const struct formation_own *own, const struct seed_answer *answers,
+                              struct formation *formation)
+{
+    formation->has_doubt = has_doubt(own, answers, formation);
+    return is_listed_twice(own, answers, formation) || is_misconfigured(own, answers, formation) ||
+           lacks_answer(own->config, answers, formation) || formation->has_doubt ||
+           lacks_consent(own->config, answers, formation);
+}
+
+/* ---- the decision ---- */
+
+static bool must_wait_for_majority(const struct formation_own *own,
+                                   const struct seed_answer *answers, struct formation *formation)
+{
+    if (!own->seen_member)
+        return is_listed_twice(own, answers, formation) ||
+               is_misconfigured(own, answers, formation);
+    wait_for(formation,
+             "%s belongs to a cluster with data, but does not answer now. If that data is lost, "
+             "restart this node to create a new cluster",
+             own->seen_member);
+    return true;
+}
+
 void formation_decide(const struct formation_own *own, const struct seed_answer *answers,
                       struct formation *ret_formation)
 {
@@ -152,25 +273,14 @@ void formation_decide(const struct formation_own *own, const struct seed_answer 
         return;
     }
     uint32_t other = find_other_cluster(own, answers, "");
-    if (other < config->seeds_count)
+    if (other < config->seeds_count) {
         join_cluster(own, answers, other, ret_formation);
-    else if (own->seen_member)
-        wait_for(
-            ret_formation,
-            "%s belongs to a cluster with data, but does not answer now. If that data is lost, "
-            "restart this node to create a new cluster",
-            own->seen_member);
-    else if (is_listed_twice(own, answers, ret_formation) ||
-             is_misconfigured(own, answers, ret_formation))
+    } else if (config->bootstrap_needs_all ? must_wait_for_all(own, answers, ret_formation)
+                                           : must_wait_for_majority(own, answers, ret_formation)) {
         return;
-    else if (answers[0].is_self && config->bootstrap)
+    } else if (answers[0].is_self && config->bootstrap) {
         count_answers(own, answers, ret_formation);
-    else if (answers[0].is_self)
-        wait_for(ret_formation, "bootstrap is false on this node, the first seed, so it does not "
-                                "create the cluster");
-    else if (answers[0].state == SEED_SILENT)
-        wait_for(ret_formation, "the first seed, %s, does not answer", config->seeds[0]);
-    else
-        wait_for(ret_formation, "the first seed, %s, has not created the cluster yet",
-                 config->seeds[0]);
+    } else {
+        wait_for_first_seed(config, answers, ret_formation);
+    }
 }

@@ -4,10 +4,15 @@
  * Only the first seed of the list may create a cluster, and only if more than half of the seeds
  * (itself included) answer, none of them belongs to a cluster, and all of them have the same list.
  * Every other node joins. So nodes that start together, in any order and during a partition, never
- * create two clusters. */
+ * create two clusters.
+ *
+ * But a majority of the seeds may have lost their disks while the others cannot be reached. So with
+ * bootstrap_quorum: all, each seed must answer, and none may have a doubt. A seed has one if it knows a
+ * node with data, or has not heard from each node in members_file (census.h). */
 #pragma once
 
 #include "common/config/config.h"
+#include "raftd/members/census.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -17,6 +22,7 @@
 enum seed_state {
     SEED_SILENT, /* no answer, or the seed does not know its cluster yet */
     SEED_NEW,    /* belongs to no cluster */
+    SEED_CLOSED, /* needs a token; only reported to a member without a cluster key */
     SEED_IN_CLUSTER,
 };
 
@@ -25,6 +31,8 @@ struct seed_answer {
     bool is_self;
     bool is_empty;       /* alone in its cluster, and no command was ever stored in it */
     bool has_same_seeds; /* as this node */
+    bool has_doubt;      /* of SEED_NEW: a cluster may exist */
+    bool is_excluded;    /* of SEED_SILENT: it answers, but was removed or displaced */
     bool has_leader;     /* formation.c does not use it */
     char node_id[LIMIT_NODE_ID_BYTES_MAX + 1];
     char cluster_id[FORMATION_CLUSTER_ID_BYTES]; /* empty unless SEED_IN_CLUSTER */
@@ -39,6 +47,9 @@ struct formation_own {
     /* The seed that has belonged to a cluster with data since this node started; NULL: none. If most
      * disks are lost and the last member stops, the empty nodes must not create a new cluster. */
     const char *seen_member;
+    /* These two replace seen_member with bootstrap_quorum: all. */
+    const struct census *census;
+    bool has_just_started; /* the members of a cluster may not have dialed this node yet */
 };
 
 enum formation_step {
@@ -52,7 +63,8 @@ struct formation {
     enum formation_step step;
     uint32_t seed;
     bool is_misconfigured; /* a person must correct the configuration */
-    char reason[320];      /* of FORMATION_WAIT: what the node waits for, or the mistake */
+    bool has_doubt;        /* this node does not confirm to the first seed that no cluster exists */
+    char reason[420];      /* of FORMATION_WAIT: what the node waits for, or the mistake */
 };
 
 /* `answers` has one element for each seed of the configuration. */

@@ -2,10 +2,14 @@
 
 #include "common/buffer.h"
 #include "common/bus/tls.h"
+#include "common/config/value.h"
 #include "common/curl_ca.h"
 #include "common/curl_loop.h"
+#include "common/datadir.h"
+#include "common/file.h"
 #include "common/logger.h"
 #include "proto/contracts/client_header.h"
+#include "proto/contracts/scheme.h"
 #include "proto/raft/members.h"
 #include "raftd/members/formation.h"
 
@@ -14,16 +18,28 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 /* An HTTP request and its answer. */
 struct fetch {
     CURL *easy;
     struct buffer body;
+    char error[CURL_ERROR_SIZE];
+    uint64_t slow_until_ms; /* see status_ms_max */
     bool is_running;
+};
+
+enum join_purpose {
+    JOIN_TO_ENTER,
+    JOIN_TO_RETURN, /* to the node's own cluster */
+    JOIN_TO_REPORT, /* tells a seed without a cluster that this node is empty */
 };
 
 struct seeds {
     struct seeds_options options;
+    struct config config; /* of `options`, with the seeds of the last reload */
+    struct census census;
+    uint64_t started_ms;
     struct curl_loop *curl;
     struct fetch status[LIMIT_SEEDS_MAX]; /* GET /status, one for each seed */
     struct fetch join;
@@ -35,15 +51,17 @@ struct seeds {
     struct loop_timer timer;                 /* for the next round */
     uint32_t running;                        /* how many requests of `status` have no answer yet */
     uint32_t refusals;                       /* of `join`, in a row */
-    const char *seen_member;                 /* as in struct formation_own */
+    uint32_t locked_out_rounds;              /* in a row; see is_locked_out */
+    char seen_member[LIMIT_URL_BYTES_MAX];   /* as in struct formation_own; empty: none */
     uint32_t join_next; /* the search for the next member to ask begins at this seed */
     char join_url[LIMIT_URL_BYTES_MAX + 8];
     char join_body[LIMIT_NODE_ID_BYTES_MAX + LIMIT_ADDRESS_BYTES_MAX + 64];
     char reason[LIMIT_URL_BYTES_MAX + 400];
-    bool is_misconfigured; /* as it was logged */
-    bool is_return;        /* `join` goes to the node's own cluster */
-    uint64_t left_out_ms;  /* since then, only the seeds have a leader; 0: no */
-    bool is_done;          /* the node is in the right cluster */
+    bool is_misconfigured;     /* as it was logged */
+    bool has_doubt;            /* as in struct formation */
+    enum join_purpose purpose; /* of `join` */
+    uint64_t left_out_ms;      /* since then, only the seeds have a leader; 0: no */
+    bool is_done;              /* the node is in the right cluster */
 };
 
 static void ask_seeds(void *context);
@@ -68,6 +86,17 @@ static void set_reason(struct seeds *seeds, bool is_misconfigured, const char *r
 const char *seeds_reason(const struct seeds *seeds)
 {
     return seeds ? seeds->reason : "";
+}
+
+bool seeds_have_doubt(const struct seeds *seeds)
+{
+    return seeds && seeds->has_doubt;
+}
+
+void seeds_note_node(struct seeds *seeds, const char *node_id, bool has_data)
+{
+    if (seeds && !consensus_cluster_number(seeds->options.consensus))
+        census_note(&seeds->census, node_id, has_data);
 }
 
 /* ---- requests ---- */
@@ -99,10 +128,14 @@ static size_t on_body(char *bytes, size_t one, size_t length, void *context)
     return length;
 }
 
-static void fetch_start(struct seeds *seeds, struct fetch *fetch, long ms_max)
+static void fetch_start(struct seeds *seeds, struct fetch *fetch, uint32_t seed, const char *path,
+                        long ms_max)
 {
+    char url[LIMIT_URL_BYTES_MAX + 8];
+    snprintf(url, sizeof(url), "%s%s", seeds->config.seeds[seed], path);
     fetch->body.length = 0;
-    fetch->is_running = !curl_easy_setopt(fetch->easy, CURLOPT_TIMEOUT_MS, ms_max) &&
+    fetch->is_running = !curl_easy_setopt(fetch->easy, CURLOPT_URL, url) &&
+                        !curl_easy_setopt(fetch->easy, CURLOPT_TIMEOUT_MS, ms_max) &&
                         !curl_easy_setopt(fetch->easy, CURLOPT_HTTPHEADER, seeds->headers) &&
                         !curl_multi_add_handle(curl_loop_multi(seeds->curl), fetch->easy);
 }
@@ -123,18 +156,21 @@ static bool follow_name(CURL *easy)
 #else
     CURLcode code = curl_easy_setopt(easy, CURLOPT_FORBID_REUSE, 1L);
 #endif
+#if CURL_AT_LEAST_VERSION(7, 87, 0) /* otherwise a timeout blocks until the lookup has ended */
+    code = code ? code : curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
+#endif
     return !code && !curl_easy_setopt(easy, CURLOPT_DNS_CACHE_TIMEOUT, SEEDS_ADDRESS_SECONDS_MAX);
 }
 
-static bool fetch_prepare(const struct seeds *seeds, struct fetch *fetch, const char *url)
+static bool fetch_prepare(const struct seeds *seeds, struct fetch *fetch)
 {
     fetch->easy = curl_easy_init();
-    return fetch->easy && !curl_easy_setopt(fetch->easy, CURLOPT_URL, url) &&
+    return fetch->easy && !curl_easy_setopt(fetch->easy, CURLOPT_ERRORBUFFER, fetch->error) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_NOSIGNAL, 1L) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_PROXY, "") && /* nodes are asked directly */
            curl_allow_only_http(fetch->easy) && follow_name(fetch->easy) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_USERAGENT, "conure-raftd/" CONURE_VERSION) &&
-           set_tls(fetch->easy, seeds->options.config) &&
+           set_tls(fetch->easy, &seeds->config) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_WRITEFUNCTION, on_body) &&
            !curl_easy_setopt(fetch->easy, CURLOPT_WRITEDATA, fetch);
 }
@@ -156,6 +192,18 @@ static long fetch_status(const struct fetch *fetch, CURLcode code)
 }
 
 /* ---- GET /status ---- */
+
+/* The limit includes the lookup of the name, which takes seconds if the first DNS server is down. So
+ * a seed gets more time if its previous request shows that. */
+static long status_ms_max(const struct seeds *seeds, struct fetch *fetch)
+{
+    uint64_t now_ms = loop_now_ms(seeds->options.loop);
+    curl_off_t lookup_us = 0;
+    (void)curl_easy_getinfo(fetch->easy, CURLINFO_NAMELOOKUP_TIME_T, &lookup_us);
+    if (lookup_us / 1000 > SEEDS_ANSWER_MS_MAX / 2 || strstr(fetch->error, "Resolving timed out"))
+        fetch->slow_until_ms = now_ms + SEEDS_SLOW_PERIOD_MS;
+    return now_ms < fetch->slow_until_ms ? SEEDS_SLOW_ANSWER_MS_MAX : SEEDS_ANSWER_MS_MAX;
+}
 
 static const char *text_of(const cJSON *object, const char *name)
 {
@@ -189,12 +237,13 @@ static struct seed_answer read_answer(const struct seeds *seeds, const cJSON *st
     char instance[24];
     struct seed_answer answer = {
         .is_empty = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "cluster_is_empty")),
+        .has_doubt = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "cluster_may_exist")),
+        .is_excluded = !strcmp(membership, "removed") || !strcmp(membership, "displaced"),
         .has_leader = text_of(status, "leader_id")[0] != '\0',
-        .has_same_seeds = has_same_seeds(seeds->options.config,
-                                         cJSON_GetObjectItemCaseSensitive(status, "seeds")),
+        .has_same_seeds =
+            has_same_seeds(&seeds->config, cJSON_GetObjectItemCaseSensitive(status, "seeds")),
     };
-    if (!cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "raftd_up")) ||
-        !strcmp(membership, "removed") || !strcmp(membership, "displaced"))
+    if (!cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "raftd_up")) || answer.is_excluded)
         return answer;
     snprintf(answer.node_id, sizeof(answer.node_id), "%s", text_of(status, "node_id"));
     snprintf(answer.cluster_id, sizeof(answer.cluster_id), "%s", text_of(status, "cluster_id"));
@@ -210,7 +259,7 @@ static struct seed_answer read_answer(const struct seeds *seeds, const cJSON *st
 /* Asks the seeds of the chosen cluster in turn, because some may be unable to add a node now. */
 static uint32_t next_member(struct seeds *seeds, uint32_t chosen)
 {
-    uint32_t count = seeds->options.config->seeds_count;
+    uint32_t count = seeds->config.seeds_count;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t seed = (seeds->join_next + i) % count;
         if (strcmp(seeds->answers[seed].cluster_id, seeds->answers[chosen].cluster_id) != 0)
@@ -221,24 +270,39 @@ static uint32_t next_member(struct seeds *seeds, uint32_t chosen)
     return chosen;
 }
 
-static void join(struct seeds *seeds, uint32_t chosen, bool is_return)
+static void join(struct seeds *seeds, uint32_t chosen, enum join_purpose purpose)
 {
     if (seeds->join.is_running)
         return;
-    seeds->is_return = is_return;
-    snprintf(seeds->join_url, sizeof(seeds->join_url), "%s/join",
-             seeds->options.config->seeds[next_member(seeds, chosen)]);
-    (void)curl_easy_setopt(seeds->join.easy, CURLOPT_URL, seeds->join_url);
-    fetch_start(seeds, &seeds->join, SEEDS_JOIN_MS_MAX);
+    uint32_t seed = purpose == JOIN_TO_REPORT ? chosen : next_member(seeds, chosen);
+    seeds->purpose = purpose;
+    snprintf(seeds->join_url, sizeof(seeds->join_url), "%s/join", seeds->config.seeds[seed]);
+    fetch_start(seeds, &seeds->join, seed, "/join", SEEDS_JOIN_MS_MAX);
+}
+
+/* The seeds do not know the address of a node that is none of them, so they cannot ask it. */
+static void report_to_next_seed(struct seeds *seeds)
+{
+    uint32_t count = seeds->config.seeds_count;
+    for (uint32_t i = 0; i < count; i++)
+        if (seeds->answers[i].is_self)
+            return;
+    for (uint32_t i = 0; i < count && !seeds->join.is_running; i++) {
+        uint32_t seed = seeds->join_next++ % count;
+        if (seeds->answers[seed].state == SEED_NEW && seeds->answers[seed].has_doubt)
+            join(seeds, seed, JOIN_TO_REPORT);
+    }
 }
 
 static void on_joined(struct seeds *seeds, CURLcode code)
 {
     char reason[sizeof(seeds->reason)];
+    if (seeds->purpose == JOIN_TO_REPORT)
+        return;
     long status = fetch_status(&seeds->join, code);
     cJSON *problem =
         cJSON_ParseWithLength((const char *)seeds->join.body.bytes, seeds->join.body.length);
-    bool is_refused = status == 409 && !seeds->is_return &&
+    bool is_refused = status == 409 && seeds->purpose == JOIN_TO_ENTER &&
                       !strstr(text_of(problem, "detail"), MEMBERS_NOT_LISTED);
     seeds->refusals = is_refused ? seeds->refusals + 1 : 0;
     if (code && code != CURLE_OPERATION_TIMEDOUT) {
@@ -271,6 +335,22 @@ static bool misses_members(const struct seeds *seeds)
     return membership->count > 1 && !consensus_raft(consensus)->leader;
 }
 
+/* Without a cluster key, the seeds of a cluster with tokens refuse its own members. That only matters
+ * if these have moved: then more seeds run than members can be reached, and there is no leader. */
+static bool is_locked_out(struct seeds *seeds)
+{
+    const struct consensus *consensus = seeds->options.consensus;
+    const struct membership *membership = consensus_membership(consensus);
+    uint32_t closed = 0, reachable = 1;
+    for (uint32_t i = 0; i < seeds->config.seeds_count; i++)
+        closed += seeds->answers[i].state == SEED_CLOSED;
+    for (uint32_t i = 0; i < membership->count; i++)
+        reachable += peers_counters(seeds->options.peers, membership->numbers[i]).is_connected;
+    bool is_out = closed > reachable && !consensus_has_leader(consensus);
+    seeds->locked_out_rounds = is_out ? seeds->locked_out_rounds + 1 : 0;
+    return seeds->locked_out_rounds >= SEEDS_LOCKED_OUT_ROUNDS;
+}
+
 static void try_address(const struct seeds *seeds, const struct seed_answer *answer)
 {
     char cluster_id[FORMATION_CLUSTER_ID_BYTES];
@@ -286,20 +366,20 @@ bool seeds_may_return(const struct seeds *seeds)
     if (!seeds)
         return false;
     const struct consensus *consensus = seeds->options.consensus;
-    return member_list_contains(seeds->options.listed, seeds->options.config->node_id) &&
+    return member_list_contains(seeds->options.listed, seeds->config.node_id) &&
            consensus_is_running(consensus) && log_last_index(consensus_log(consensus)) &&
            !consensus_has_leader(consensus);
 }
 
 bool seeds_is_returning(const struct seeds *seeds)
 {
-    return seeds_may_return(seeds) && seeds->join.is_running && seeds->is_return;
+    return seeds_may_return(seeds) && seeds->join.is_running && seeds->purpose == JOIN_TO_RETURN;
 }
 
 /* The seed that this node must ask to add it again, or the number of seeds. */
 static uint32_t seed_for_return(struct seeds *seeds, const char *cluster_id)
 {
-    uint32_t count = seeds->options.config->seeds_count, seed = 0;
+    uint32_t count = seeds->config.seeds_count, seed = 0;
     uint64_t now_ms = loop_now_ms(seeds->options.loop);
     while (seed < count && (!seeds->answers[seed].has_leader || seeds->answers[seed].is_self ||
                             strcmp(seeds->answers[seed].cluster_id, cluster_id) != 0))
@@ -330,16 +410,28 @@ static void decide(struct seeds *seeds)
     struct formation formation;
     char cluster_id[FORMATION_CLUSTER_ID_BYTES];
     identity_format_cluster(consensus_identity(consensus), cluster_id);
-    struct formation_own own = {.config = seeds->options.config,
+    uint64_t now_ms = loop_now_ms(seeds->options.loop);
+    if (cluster_id[0])
+        seeds->census.count = 0; /* it would be outdated if this node left its cluster */
+    struct formation_own own = {.config = &seeds->config,
                                 .cluster_id = cluster_id,
                                 .is_empty = consensus_is_empty(consensus),
-                                .seen_member = seeds->seen_member};
+                                .seen_member = seeds->seen_member[0] ? seeds->seen_member : NULL,
+                                .census = &seeds->census,
+                                .has_just_started = now_ms - seeds->started_ms < SEEDS_LISTEN_MS};
     formation_decide(&own, seeds->answers, &formation);
+    seeds->has_doubt = formation.has_doubt;
+    if (!cluster_id[0] && formation.step == FORMATION_WAIT)
+        report_to_next_seed(seeds);
     uint32_t own_seed = seed_for_return(seeds, cluster_id);
     if (formation.step == FORMATION_JOIN)
-        join(seeds, formation.seed, false);
-    else if (own_seed < seeds->options.config->seeds_count)
-        join(seeds, own_seed, true);
+        join(seeds, formation.seed, JOIN_TO_ENTER);
+    else if (own_seed < seeds->config.seeds_count)
+        join(seeds, own_seed, JOIN_TO_RETURN);
+    else if (is_locked_out(seeds))
+        set_reason(seeds, true,
+                   "the seeds need a token, so they do not report new addresses: this node has no "
+                   "cluster_key_file; give all nodes the same key");
     else if (formation.step == FORMATION_WAIT && !formation.is_misconfigured && seeds->refusal[0])
         set_reason(seeds, true, seeds->refusal);
     else
@@ -358,8 +450,8 @@ static void note_refusal(struct seeds *seeds, uint32_t seed, const char *what, c
     if (seeds->refusal[0] && seeds->refused_by < seed)
         return;
     seeds->refused_by = seed;
-    snprintf(seeds->refusal, sizeof(seeds->refusal), "%s %s: %.280s",
-             seeds->options.config->seeds[seed], what, why);
+    snprintf(seeds->refusal, sizeof(seeds->refusal), "%s %s: %.280s", seeds->config.seeds[seed],
+             what, why);
 }
 
 /* What the operator of this node can do if a seed answers with 401 or 403. */
@@ -369,7 +461,7 @@ static const char *explain(const struct seeds *seeds, const char *detail)
     if (flaw)
         return flaw;
     if (strstr(detail, CLIENT_NEEDS_CERTIFICATE))
-        return seeds_get_certificate(seeds->options.config)
+        return seeds_get_certificate(&seeds->config)
                    ? "the authorities in its tls_client_ca have not signed the tls_cert of this "
                      "node"
                    : "it needs a certificate of this node; set tls_client_ca, tls_cert and tls_key "
@@ -378,11 +470,23 @@ static const char *explain(const struct seeds *seeds, const char *detail)
                                : "this node has no cluster_key_file; give all nodes the same key";
 }
 
-/* Errors of TLS that do not pass by themselves. */
-static bool is_tls_error(CURLcode code)
+/* The text for an error of TLS that does not pass by itself; otherwise NULL. */
+static const char *obstacle_of(const struct fetch *fetch, CURLcode code, const cJSON *answer)
 {
-    return code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
-           code == CURLE_SSL_CERTPROBLEM;
+    if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
+        code == CURLE_SSL_CERTPROBLEM)
+        return curl_easy_strerror(code);
+    if (strstr(text_of(answer, "detail"), SCHEME_NEEDS_HTTPS))
+        return SCHEME_NEEDS_HTTPS;
+    return code ? scheme_mistake(fetch->error) : NULL;
+}
+
+static bool is_member_without_key(const struct seeds *seeds)
+{
+    const struct cluster_keys *keys = seeds->options.keys;
+    const struct consensus *consensus = seeds->options.consensus;
+    return (!keys || keys->list[0].is_none) && consensus_cluster_number(consensus) &&
+           !consensus_is_empty(consensus);
 }
 
 static void on_status(struct seeds *seeds, uint32_t seed, CURLcode code)
@@ -394,12 +498,18 @@ static void on_status(struct seeds *seeds, uint32_t seed, CURLcode code)
     if (http_status == 200)
         seeds->answers[seed] = read_answer(seeds, answer);
     const struct seed_answer *found = &seeds->answers[seed];
-    if (found->state == SEED_IN_CLUSTER && !found->is_self && !found->is_empty)
-        seeds->seen_member = seeds->options.config->seeds[seed];
-    if (http_status == 401 || http_status == 403)
+    bool has_data = found->state == SEED_IN_CLUSTER && !found->is_self && !found->is_empty;
+    if (has_data)
+        memcpy(seeds->seen_member, seeds->config.seeds[seed], sizeof(seeds->seen_member));
+    if (found->state != SEED_SILENT)
+        seeds_note_node(seeds, found->node_id, has_data);
+    if (http_status == 401 && is_member_without_key(seeds))
+        seeds->answers[seed].state = SEED_CLOSED;
+    else if (http_status == 401 || http_status == 403)
         note_refusal(seeds, seed, "refuses this node", explain(seeds, text_of(answer, "detail")));
-    if (is_tls_error(code))
-        note_refusal(seeds, seed, "cannot be asked", curl_easy_strerror(code));
+    const char *obstacle = obstacle_of(fetch, code, answer);
+    if (obstacle)
+        note_refusal(seeds, seed, "cannot be asked", obstacle);
     cJSON_Delete(answer);
     try_address(seeds, found);
     if (--seeds->running == 0)
@@ -414,11 +524,29 @@ static void on_done(void *context, CURL *easy, CURLcode code)
         seeds->join.is_running = false;
         on_joined(seeds, code);
     }
-    for (uint32_t i = 0; i < seeds->options.config->seeds_count; i++)
+    for (uint32_t i = 0; i < seeds->config.seeds_count; i++)
         if (easy == seeds->status[i].easy) {
             seeds->status[i].is_running = false;
             on_status(seeds, i, code);
         }
+}
+
+/* The file has the form of the flag --seeds. */
+static void take_reloaded_seeds(struct seeds *seeds)
+{
+    char text[sizeof(seeds->config.seeds) + 1];
+    size_t length = 0;
+    if (file_read_whole("seeds.read", DATADIR_SEEDS_PATH, text, sizeof(text) - 1, &length))
+        return;
+    text[length] = '\0';
+    struct config *changed = memory_new_zeroed(1, sizeof(*changed));
+    if (!config_set(changed, config_key_of("seeds", '_'), text, NULL) && changed->seeds_count &&
+        memcmp(changed->seeds, seeds->config.seeds, sizeof(changed->seeds)) != 0) {
+        memcpy(seeds->config.seeds, changed->seeds, sizeof(changed->seeds));
+        seeds->config.seeds_count = changed->seeds_count;
+        logger_info("seeds_changed", "seeds=%s", text);
+    }
+    free(changed);
 }
 
 static void ask_seeds(void *context)
@@ -431,9 +559,11 @@ static void ask_seeds(void *context)
     }
     if (keys && keys->version != seeds->keys_version && !seeds->join.is_running)
         (void)set_headers(seeds); /* all requests have ended, so none uses the old ones */
+    take_reloaded_seeds(seeds);
     seeds->refusal[0] = '\0';
-    for (uint32_t i = 0; i < seeds->options.config->seeds_count; i++) {
-        fetch_start(seeds, &seeds->status[i], SEEDS_ANSWER_MS_MAX);
+    for (uint32_t i = 0; i < seeds->config.seeds_count; i++) {
+        fetch_start(seeds, &seeds->status[i], i, "/status",
+                    status_ms_max(seeds, &seeds->status[i]));
         seeds->running += seeds->status[i].is_running;
     }
 }
@@ -462,17 +592,15 @@ void seeds_search(struct seeds *seeds)
 
 static bool prepare(struct seeds *seeds)
 {
-    const struct config *config = seeds->options.config;
-    char url[LIMIT_URL_BYTES_MAX + 8], address[LIMIT_ADDRESS_BYTES_MAX];
+    const struct config *config = &seeds->config;
+    char address[LIMIT_ADDRESS_BYTES_MAX];
     config_address_format(&config->raft_advertise_address, address, sizeof(address));
     snprintf(seeds->join_body, sizeof(seeds->join_body), "{\"ID\":\"%s\",\"RaftAddr\":\"%s\"}",
              config->node_id, address);
     bool is_ready = set_headers(seeds);
-    for (uint32_t i = 0; i < config->seeds_count; i++) {
-        snprintf(url, sizeof(url), "%s/status", config->seeds[i]);
-        is_ready = is_ready && fetch_prepare(seeds, &seeds->status[i], url);
-    }
-    return is_ready && fetch_prepare(seeds, &seeds->join, config->seeds[0]) &&
+    for (uint32_t i = 0; i < LIMIT_SEEDS_MAX; i++) /* a reload may add seeds */
+        is_ready = is_ready && fetch_prepare(seeds, &seeds->status[i]);
+    return is_ready && fetch_prepare(seeds, &seeds->join) &&
            !curl_easy_setopt(seeds->join.easy, CURLOPT_POSTFIELDS, seeds->join_body) &&
            !curl_easy_setopt(seeds->join.easy, CURLOPT_FOLLOWLOCATION, 1L) && /* to the leader */
            !curl_easy_setopt(seeds->join.easy, CURLOPT_MAXREDIRS, 5L);
@@ -481,10 +609,16 @@ static bool prepare(struct seeds *seeds)
 int seeds_new(struct seeds **ret_seeds, const struct seeds_options *options, struct error *error)
 {
     *ret_seeds = NULL;
+    (void)unlink(DATADIR_SEEDS_PATH); /* the configuration of this process is newer */
     if (!options->config->seeds_count)
         return 0;
     struct seeds *seeds = memory_new_zeroed(1, sizeof(*seeds));
     seeds->options = *options;
+    seeds->config = *options->config;
+    seeds->options.config = &seeds->config;
+    seeds->census.listed = options->listed;
+    seeds->started_ms = loop_now_ms(options->loop);
+    seeds->has_doubt = options->config->bootstrap_needs_all;
     int code = curl_loop_new(&seeds->curl, options->loop, on_done, seeds, error);
     if (!code && !prepare(seeds))
         code = error_set(error, -ENOMEM, "cannot set up libcurl for the seeds");
@@ -502,7 +636,7 @@ void seeds_free(struct seeds *seeds)
     if (!seeds)
         return;
     loop_timer_cancel(seeds->options.loop, &seeds->timer);
-    for (uint32_t i = 0; i < seeds->options.config->seeds_count; i++)
+    for (uint32_t i = 0; i < LIMIT_SEEDS_MAX; i++)
         fetch_end(seeds, &seeds->status[i]);
     fetch_end(seeds, &seeds->join);
     curl_slist_free_all(seeds->headers);

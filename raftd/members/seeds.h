@@ -11,7 +11,9 @@
  *
  * A node may have been removed without learning of it. So if members_file lists it, and a seed of its
  * cluster has a leader while it has none, it asks to be added again. The invitation shows whether it is
- * still a member (consensus_invited). */
+ * still a member (consensus_invited).
+ *
+ * `conure-launch reload` writes changed seeds to DATADIR_SEEDS_PATH, which is read before each round. */
 #pragma once
 
 #include "common/config/members_file.h"
@@ -21,6 +23,9 @@
 #define SEEDS_PERIOD_MS 500u
 #define SEEDS_MEMBER_PERIOD_MS 10000u /* of a node that has a cluster and knows its leader */
 #define SEEDS_ANSWER_MS_MAX 1000u     /* a seed that takes longer counts as silent */
+/* The same for a seed whose name was resolved slowly, and for how long it applies. */
+#define SEEDS_SLOW_ANSWER_MS_MAX 10000u
+#define SEEDS_SLOW_PERIOD_MS 30000u
 /* If the node has not been invited by then, it asks another seed. */
 #define SEEDS_JOIN_MS_MAX 10000u
 /* A new leader refuses to replace a member until that has been silent for an election timeout. So a
@@ -28,6 +33,11 @@
 #define SEEDS_REFUSALS_MAX 10u
 /* A member that has just started finds its leader sooner, and need not ask to be added again. */
 #define SEEDS_RETURN_MS 2000u
+/* With bootstrap_quorum: all, a new node waits so long for members to dial it, which they do more than
+ * once a second. */
+#define SEEDS_LISTEN_MS 2000u
+/* A member that has just started, or lost its leader, is connected to the others again sooner. */
+#define SEEDS_LOCKED_OUT_ROUNDS 4u
 /* The name of a seed may get a new address, as that of a pod does. So neither an address nor a
  * connection is used for longer than this. */
 #define SEEDS_ADDRESS_SECONDS_MAX 2L
@@ -67,5 +77,9 @@ void seeds_search(struct seeds *seeds);
 bool seeds_may_return(const struct seeds *seeds);
 /* Besides, it is waiting for the answer to its request to be added again. */
 bool seeds_is_returning(const struct seeds *seeds);
+/* A member has dialed this node, or a node asks to be added and so is empty (census.h). */
+void seeds_note_node(struct seeds *seeds, const char *node_id, bool has_data);
+/* This node belongs to no cluster, but does not confirm that none exists. */
+bool seeds_have_doubt(const struct seeds *seeds);
 /* What the node waits for; "" before the first answers. */
 const char *seeds_reason(const struct seeds *seeds);

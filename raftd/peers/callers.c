@@ -63,8 +63,10 @@ static int check_caller(const struct peers *peers, const struct peer_hello *call
         return error_set(error, -EPROTO, "%s is the name of this node too", self->node_id);
     if (is_inviter)
         return 0;
+    if (!self->number && caller->number && caller->is_listed)
+        events_on_claimed(peers->options.raftd, caller);
     if (!self->number || !caller->number)
-        return error_set(error, -EPROTO, "%s is in no cluster",
+        return error_set(error, -EPROTO, "%s" PEERS_IN_NO_CLUSTER,
                          self->number ? caller->hello.node_id : self->node_id);
     if (memcmp(self->cluster_id, caller->cluster_id, sizeof(self->cluster_id))) {
         if (caller->is_listed)

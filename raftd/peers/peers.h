@@ -179,16 +179,20 @@ void peers_flush(struct peers *peers);
 
 /* Invites the node at `address` ("host:port"). Tries until the node answers, so it may receive
  * INVITE twice. Calls `fn` once, from the event loop: with the answer, with REFUSED, or with
- * UNREACHABLE at the deadline (the node may have accepted in this case). Only one invitation is
- * possible at a time (-EBUSY). -EINVAL: the address is invalid. */
+ * UNREACHABLE at the deadline (the node may have accepted in this case). An earlier invitation
+ * ends without a call of its `fn`. -EINVAL: the address is invalid. */
 typedef void peers_invited_fn(void *context, const struct invited *invited);
 int peers_invite(struct peers *peers, const char *address, const struct invite *invite,
                  uint64_t deadline_ms, peers_invited_fn *fn, void *context);
+
+/* Ends the refusal of an empty node, in all releases. */
+#define PEERS_IN_NO_CLUSTER " is in no cluster"
 
 struct peers_counters {
     bool is_connected; /* both connections to the member are open */
     bool is_encrypted; /* and encrypted */
     bool is_refused;   /* a node answers at its address, but says that it is not this member */
+    bool is_empty;     /* because it belongs to no cluster */
     uint64_t messages_sent, messages_dropped, entries_sent, bytes_unsent, connects;
     uint64_t round_trip_us;              /* of the last PING */
     uint64_t bytes_sent, bytes_received; /* of messages, without replies */

@@ -29,6 +29,7 @@ struct availability {
     char claim[AVAILABILITY_REASON_BYTES_MAX];
     uint64_t minority_since_ms; /* 0: there is a leader, or a majority can be reached */
     bool is_minority_logged;
+    bool is_lost;            /* so many voters are empty that the others are no majority */
     uint64_t joined_cluster; /* whose state has this node as a member (has_applied_join); 0: none */
 };
 
@@ -36,6 +37,7 @@ struct availability {
 
 struct voters {
     uint32_t all, reachable;
+    uint32_t empty; /* a node without data answers at their address */
 };
 
 static struct voters count_voters(const struct availability *availability)
@@ -48,8 +50,9 @@ static struct voters count_voters(const struct availability *availability)
         if (!membership->servers[i].voter)
             continue;
         voters.all++;
-        voters.reachable +=
-            number == own || peers_counters(*availability->options.peers, number).is_connected;
+        struct peers_counters peer = peers_counters(*availability->options.peers, number);
+        voters.reachable += number == own || peer.is_connected;
+        voters.empty += peer.is_empty;
     }
     return voters;
 }
@@ -76,9 +79,20 @@ static void explain_no_leader(struct availability *availability, struct availabi
 {
     struct voters voters = count_voters(availability);
     uint32_t needed = quorum_of(voters.all);
+    bool is_lost = voters.all - voters.empty < needed;
+    if (is_lost && !availability->is_lost)
+        availability->is_minority_logged = false; /* the advice is a different one */
+    availability->is_lost = is_lost;
     if (voters.reachable >= needed)
         snprintf(state->reason, sizeof(state->reason),
                  "there is no leader yet: an election is under way");
+    else if (is_lost)
+        snprintf(state->reason, sizeof(state->reason),
+                 "there is no leader: %u of %u members %s without data, so the %u that are needed "
+                 "cannot be reached. Give them their disks back. If these are lost, stop the "
+                 "members that have data, run conure-launch recover on the most recent one, and "
+                 "start it; the latest writes may be lost",
+                 voters.empty, voters.all, voters.empty == 1 ? "runs" : "run", needed);
     else
         snprintf(
             state->reason, sizeof(state->reason),
@@ -117,8 +131,10 @@ static void decide_waiting(const struct availability *availability,
         set(state, AVAILABILITY_WAITING,
             "this node was added to a cluster and is waiting for its leader");
     else if (config->seeds_count)
-        snprintf(state->reason, sizeof(state->reason),
-                 "this node belongs to no cluster yet: %.320s",
+        snprintf(state->reason, sizeof(state->reason), "%s%.420s",
+                 seeds_have_doubt(*availability->options.seeds)
+                     ? AVAILABILITY_DOUBT
+                     : "this node belongs to no cluster yet: ",
                  reason[0] ? reason : "it is asking its seeds");
     else
         set(state, AVAILABILITY_WAITING,

@@ -13,23 +13,30 @@ static struct config config = {.node_id = "a",
                                .seeds = {"http://a", "http://b", "http://c"},
                                .seeds_count = SEEDS};
 
+static struct member_list listed;
+static struct census census = {.listed = &listed};
+static bool has_just_started;
+
 /* One letter for each seed:
  *   -  silent             S  this node, new         N  another new node
  *   D  new, other list    T  new, same node_id      X Y  members of the clusters X and Y
- *   x y  alone and empty in the clusters x and y    M  this node, in the cluster it has */
+ *   x y  alone and empty in the clusters x and y    M  this node, in the cluster it has
+ *   ?  new, with a doubt  R  removed                =  the same node as the seed before */
 static void read_answers(const char *letters, const char *own_cluster, struct seed_answer *answers)
 {
     for (unsigned i = 0; i < SEEDS; i++) {
         char letter = letters[i];
-        bool is_new = strchr("SNDT", letter) != NULL;
-        answers[i] = (struct seed_answer){.state = letter == '-' ? SEED_SILENT
-                                                   : is_new      ? SEED_NEW
-                                                                 : SEED_IN_CLUSTER,
+        bool is_new = strchr("SNDT?=", letter) != NULL;
+        answers[i] = (struct seed_answer){.state = strchr("-R", letter) ? SEED_SILENT
+                                                   : is_new             ? SEED_NEW
+                                                                        : SEED_IN_CLUSTER,
                                           .is_self = letter == 'S' || letter == 'M',
                                           .is_empty = letter == 'x' || letter == 'y',
+                                          .has_doubt = letter == '?',
+                                          .is_excluded = letter == 'R',
                                           .has_same_seeds = letter != 'D'};
         snprintf(answers[i].node_id, sizeof(answers[i].node_id), "%c",
-                 letter == 'T' || answers[i].is_self ? 'a' : 'b' + (char)i);
+                 letter == 'T' || answers[i].is_self ? 'a' : 'b' + (char)i - (letter == '='));
         if (answers[i].state == SEED_IN_CLUSTER)
             snprintf(answers[i].cluster_id, sizeof(answers[i].cluster_id), "%c", letter);
         if (letter == 'M')
@@ -54,7 +61,9 @@ static void expect(const struct decision *expected)
     struct formation_own own = {.config = &config,
                                 .cluster_id = expected->own_cluster,
                                 .is_empty = expected->is_empty,
-                                .seen_member = expected->seen_member};
+                                .seen_member = expected->seen_member,
+                                .census = &census,
+                                .has_just_started = has_just_started};
     read_answers(expected->answers, expected->own_cluster, answers);
     formation_decide(&own, answers, &formation);
     ck_assert_msg(formation.step == expected->step &&
@@ -84,11 +93,6 @@ START_TEST(test_formation_only_the_first_seed_creates_and_only_with_a_majority)
     config.bootstrap = false; /* the node must not create a cluster */
     expect(&(struct decision){"SNN", "", false, FORMATION_WAIT, 0, false, "bootstrap is false"});
     config.bootstrap = true;
-    config.bootstrap_needs_all = true;
-    expect(
-        &(struct decision){"SN-", "", false, FORMATION_WAIT, 0, false, "no answer from http://c"});
-    expect(&(struct decision){"SNN", "", false, FORMATION_CREATE, 0, false, NULL});
-    config.bootstrap_needs_all = false;
 }
 END_TEST
 
@@ -101,6 +105,49 @@ START_TEST(test_formation_empty_nodes_wait_for_a_cluster_with_data)
     };
     for (unsigned i = 0; i < sizeof(decisions) / sizeof(*decisions); i++)
         expect(&decisions[i]);
+}
+END_TEST
+
+START_TEST(test_formation_with_quorum_all_each_seed_must_confirm)
+{
+    static const struct decision decisions[] = {
+        {"SNN", "", false, FORMATION_CREATE, 0, false, NULL},
+        {"SN-", "", false, FORMATION_WAIT, 0, false, "no answer from http://c"},
+        {"NS-", "", false, FORMATION_WAIT, 0, false, "no answer from http://c"},
+        {"SNR", "", false, FORMATION_WAIT, 0, false, "http://c has data, but was removed"},
+        {"SN?", "", false, FORMATION_WAIT, 0, false, "http://c cannot rule out"},
+        {"SN=", "", false, FORMATION_WAIT, 0, true, "http://b and http://c are both called c"},
+        {"S-X", "", false, FORMATION_JOIN, 2, false, NULL},
+    };
+    config.bootstrap_needs_all = true;
+    for (unsigned i = 0; i < sizeof(decisions) / sizeof(*decisions); i++)
+        expect(&decisions[i]);
+    config.bootstrap_needs_all = false;
+}
+END_TEST
+
+static void expect_doubt(const char *reason)
+{
+    expect(&(struct decision){"SNN", "", false, FORMATION_WAIT, 0, false, reason});
+}
+
+START_TEST(test_formation_with_quorum_all_other_nodes_count_too)
+{
+    config.bootstrap_needs_all = has_just_started = true;
+    expect_doubt("just started");
+    has_just_started = false;
+    strcpy(config.members_file, "members");
+    expect_doubt("members_file has not been read");
+    strcpy(listed.ids, "x,y");
+    census_note(&census, "x", false);
+    expect_doubt("members_file lists y");
+    for (unsigned i = 0; i < 2 * CENSUS_NODES_MAX; i++) /* these do not displace x, or keep y out */
+        census_note(&census, (char[]){'u', (char)('0' + i), '\0'}, false);
+    census_note(&census, "y", true);
+    expect_doubt("y has the data");
+    census_note(&census, "y", false);
+    expect(&(struct decision){"SNN", "", false, FORMATION_CREATE, 0, false, NULL});
+    config.bootstrap_needs_all = false;
 }
 END_TEST
 
@@ -155,6 +202,8 @@ END_TEST
 
 UNIT_MAIN("formation", test_formation_only_the_first_seed_creates_and_only_with_a_majority,
           test_formation_empty_nodes_wait_for_a_cluster_with_data,
+          test_formation_with_quorum_all_each_seed_must_confirm,
+          test_formation_with_quorum_all_other_nodes_count_too,
           test_formation_nodes_that_disagree_create_nothing,
           test_formation_new_nodes_join_the_cluster_that_exists,
           test_formation_members_stay_and_report_other_clusters)
