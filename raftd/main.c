@@ -7,6 +7,7 @@
 #include "common/logger.h"
 #include "common/process/daemon.h"
 #include "common/process/inherit.h"
+#include "common/process/replaced.h"
 #include "common/process/sandbox.h"
 #include "proto/message.h"
 #include "raftd/members/seeds.h"
@@ -72,6 +73,8 @@ static int prepare(struct raftd *raftd, struct error *error)
         ballast_make_folder();
     if (!code)
         code = sandbox_enter("raftd", files, NULL, error);
+    if (!code)
+        replaced_watch(raftd->loop, files);
     raftd->hello = hello_of(PROTO_ROLE_RAFTD, entropy_number(), raftd->config->node_id);
     return code ? code : raftd_open(raftd, error);
 }

@@ -105,8 +105,15 @@ int config_load(struct config *config, const struct config_program *program, int
 bool config_takes_next(const struct config_program *program, const char *argument);
 
 /* What must be restarted so that a change of a key takes effect. FRONTS are the daemons that serve
- * clients. */
-enum config_scope { SCOPE_NODE, SCOPE_STORAGED, SCOPE_RAFTD, SCOPE_FRONTS, SCOPES_COUNT };
+ * clients. START is the node, too, but new front ends fit the other daemons even before that. */
+enum config_scope {
+    SCOPE_NODE,
+    SCOPE_START,
+    SCOPE_STORAGED,
+    SCOPE_RAFTD,
+    SCOPE_FRONTS,
+    SCOPES_COUNT
+};
 
 /* Prints the error of a configuration and exits. */
 void config_exit(const struct config_program *program, const struct error *error)

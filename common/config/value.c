@@ -244,6 +244,7 @@ static int add_http_host(struct config *config, const char *name, struct error *
 
 void config_list_clear(struct config *config, const struct config_key *key)
 {
+    memset((char *)config + key->offset, 0, key->bytes); /* a reload compares all bytes */
     *(key->kind == KIND_URLS ? &config->seeds_count : &config->http_hosts_count) = 0;
 }
 

@@ -10,6 +10,8 @@
 #define INHERIT_CAUGHT_UP "X_CATCH_UP=done"
 #define INHERIT_BEHIND "X_CATCH_UP=running"
 #define INHERIT_BLOCKED "X_CATCH_UP=blocked"
+/* A daemon asks for its restart, because its sandbox hides a file that was replaced (replaced.h). */
+#define INHERIT_REPLACED "X_FILE_REPLACED=1"
 
 /* Sends "READY=1" or other lines to $NOTIFY_SOCKET, which may be relative to the data directory.
  * Does nothing without the variable, never blocks, and ignores errors, because the daemon also

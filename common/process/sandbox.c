@@ -298,7 +298,7 @@ static int restrict_files(const struct profile *profile, const char *const *file
 }
 
 /* Landlock does not restrict access(). */
-static bool is_hidden(const char *path)
+bool sandbox_hides(const char *path)
 {
     int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     bool is_refused = fd < 0 && errno == EACCES;
@@ -310,7 +310,7 @@ static bool is_hidden(const char *path)
 const char *sandbox_hidden_file(void)
 {
     const char *const *path = sandbox_network_files;
-    while (*path && !is_hidden(*path))
+    while (*path && !sandbox_hides(*path))
         path++;
     return *path;
 }

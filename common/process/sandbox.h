@@ -11,12 +11,17 @@
 
 #include "common/error.h"
 
+#include <stdbool.h>
+
 /* `name` is that of the daemon; the current directory is the data directory. `files` are
  * further files that the daemon must be able to read again later, such as keys and certificates,
  * and end with NULL; empty paths are ignored. It may be NULL. `writable` is a further directory that the
  * daemon may change, or NULL or empty. Errors: negative errno with a line. */
 int sandbox_enter(const char *name, const char *const *files, const char *writable,
                   struct error *error);
+
+/* Whether this process could read the file without its sandbox, but cannot with it. */
+bool sandbox_hides(const char *path);
 
 /* The files by which libraries find and trust other machines, for example /etc/resolv.conf. The last one
  * is NULL. */

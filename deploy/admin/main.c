@@ -58,6 +58,7 @@ static const struct command {
     {"self-test", "", self_test_run, &launch_program},
     {PLAN_RELOAD, NULL, reload_run, NULL},
     {PLAN_RESTART, NULL, reload_note_restart, NULL},
+    {PLAN_CHECK, NULL, reload_check_files, NULL},
     {PLAN_REFUSE, NULL, refuse_run, NULL},
 };
 #define COMMANDS (sizeof(commands) / sizeof(*commands))

@@ -6,9 +6,13 @@
 #include "common/buffer.h"
 #include "common/config/value.h"
 #include "common/crc32c.h"
+#include "common/datadir.h"
+#include "common/file.h"
 #include "common/process/inherit.h"
 #include "deploy/admin/admin_limits.h"
 #include "deploy/admin/kinds.h"
+#include "deploy/admin/start.h"
+#include "httpd/http/certificate.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -17,10 +21,53 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#define BLOCKED_ADVICE "restart the node to apply this; until then, nothing is applied"
+
 static struct setting {
     char name[60]; /* empty: the slot is free */
     uint32_t checksum;
 } settings[LAUNCH_SETTINGS_MAX];
+
+static struct setting *setting_of(const struct config_key *key)
+{
+    struct setting *setting = settings;
+    while (setting->name[0] && strcmp(setting->name, key->name) != 0)
+        setting++;
+    assert(setting < settings + LAUNCH_SETTINGS_MAX - 1);
+    return setting;
+}
+
+static uint32_t checksum_of(const struct config *config, const struct config_key *key)
+{
+    return crc32c(0, (const char *)config + key->offset, key->bytes);
+}
+
+/* A running raftd takes other seeds, but its sandbox depends on whether it has any. */
+static enum config_scope scope_of(const struct config *config, const struct config_key *key)
+{
+    static const struct config none;
+    if (key->kind == KIND_URLS &&
+        (!config->seeds_count || setting_of(key)->checksum == checksum_of(&none, key)))
+        return SCOPE_START;
+    return key->scope;
+}
+
+/* httpd only shows the seeds. raftd, which uses them, gets them in a file. */
+static int pass_seeds(const struct config *config, struct error *error)
+{
+    const struct config_key *key = config_key_of("seeds", '_');
+    char path[LIMIT_PATH_BYTES_MAX + sizeof("/" DATADIR_SEEDS_PATH)];
+    struct buffer text = {0};
+    if (scope_of(config, key) != SCOPE_FRONTS ||
+        setting_of(key)->checksum == checksum_of(config, key))
+        return 0;
+    for (uint32_t i = 0; i < config->seeds_count; i++)
+        buffer_printf(&text, "%s%s", i ? "," : "", config->seeds[i]);
+    snprintf(path, sizeof(path), "%s/" DATADIR_SEEDS_PATH, config->data_dir);
+    int code = file_replace("seeds.write", path, text.bytes, text.length);
+    buffer_free(&text);
+    return code ? error_set_errno(error, code, "cannot write %s", path) : 0;
+}
 
 /* Remembers the values of the keys with this scope. If any has changed, appends their names and
  * `advice` to the message, as in "; history: restart storaged", and returns true. */
@@ -29,12 +76,9 @@ static bool take_changes(const struct config *config, enum config_scope scope, c
 {
     bool has_changed = false;
     for (const struct config_key *key = config_keys; key->name; key++) {
-        uint32_t checksum = crc32c(0, (const char *)config + key->offset, key->bytes);
-        struct setting *setting = settings;
-        while (setting->name[0] && strcmp(setting->name, key->name) != 0)
-            setting++;
-        assert(setting < settings + LAUNCH_SETTINGS_MAX - 1);
-        if (key->scope != scope || (setting->name[0] && setting->checksum == checksum))
+        uint32_t checksum = checksum_of(config, key);
+        struct setting *setting = setting_of(key);
+        if (scope_of(config, key) != scope || (setting->name[0] && setting->checksum == checksum))
             continue;
         snprintf(setting->name, sizeof(setting->name), "%s", key->name);
         setting->checksum = checksum;
@@ -82,17 +126,20 @@ int reload_run(const struct config *unused, int words_count, char **words)
     struct buffer message = {0};
     const char *result = "failed";
     (void)unused;
-    if (load(&config, words_count, words, &error)) {
+    int code = load(&config, words_count, words, &error);
+    bool is_blocked = !code && take_changes(&config, SCOPE_NODE, BLOCKED_ADVICE, &message);
+    if (!code && !is_blocked)
+        code = pass_seeds(&config, &error);
+    if (code) {
         buffer_printf(&message, "nothing was changed: %s", error.text);
-    } else if (!take_changes(&config, SCOPE_NODE,
-                             "restart the node to apply this; until then, nothing is applied",
-                             &message)) {
+    } else if (!is_blocked) {
         result = take_changes(&config, SCOPE_FRONTS, "applied", &message) ? "restart" : "done";
         (void)save(inherit_shared_fd()); /* without the following changes, which are not applied */
         (void)take_changes(&config, SCOPE_STORAGED, "apply it with conure-launch restart storaged",
                            &message);
         (void)take_changes(&config, SCOPE_RAFTD, "apply it with conure-launch restart raftd",
                            &message);
+        (void)take_changes(&config, SCOPE_START, "restart the node to apply this", &message);
     }
     if (!message.length)
         buffer_printf(&message, "the configuration has not changed");
@@ -113,6 +160,26 @@ int reload_note_restart(const struct config *unused, int words_count, char **wor
     for (const struct kind *other = kinds; other < kinds + KINDS_COUNT; other++)
         if (other != kind && other->scope == kind->scope && kinds_wanted(other, &config))
             return EXIT_CODE_OK;
+    if (kind->scope == SCOPE_FRONTS &&
+        (take_changes(&config, SCOPE_NODE, NULL, NULL) || pass_seeds(&config, &error)))
+        return EXIT_CODE_FAILURE;
     (void)take_changes(&config, kind->scope, NULL, NULL);
     return save(inherit_shared_fd()) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+}
+
+int reload_check_files(const struct config *unused, int words_count, char **words)
+{
+    static struct config config;
+    struct error error = {""};
+    (void)unused;
+    int code = load(&config, words_count, words, &error);
+    if (!code && take_changes(&config, SCOPE_NODE, NULL, NULL))
+        code = error_set(&error, -EINVAL, "the configuration has changed, too: restart the node");
+    if (!code)
+        code = start_check_files(&config, &error);
+    if (!code)
+        code = certificate_open(&config, &error);
+    certificate_close();
+    printf("%s", code ? error.text : "ok");
+    return code ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
 }

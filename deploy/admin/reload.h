@@ -1,7 +1,7 @@
 /* `conure-launch reload` and SIGHUP: reads the configuration again. Settings that only the front ends
  * use are applied by replacing these, which fails no request. For the others, the response names what
- * must be restarted. If the node itself must be restarted, nothing is applied, because a new httpd
- * would not fit the other daemons.
+ * must be restarted. If the front ends share a changed setting with other daemons, nothing is applied,
+ * because a new httpd would not fit these.
  *
  * The supervisor runs these commands (deploy/launch/plan.h), so they see the flags, variables and
  * working directory with which the node was started. */
@@ -13,3 +13,5 @@
 int reload_open(const struct config *config);
 int reload_run(const struct config *unused, int words_count, char **words);
 int reload_note_restart(const struct config *unused, int words_count, char **words);
+/* Whether a daemon would start with the current files, and fit the others (common/process/replaced.h). */
+int reload_check_files(const struct config *unused, int words_count, char **words);

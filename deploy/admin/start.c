@@ -28,7 +28,7 @@
 
 /* raftd and httpd read the keys, too, but then the other daemons would already have started. And
  * raftd only logs an invalid members_file, so that its restart does not stop a running node. */
-static int check_files(const struct config *config, struct error *error)
+int start_check_files(const struct config *config, struct error *error)
 {
     struct cluster_keys keys;
     struct member_list list;
@@ -200,7 +200,7 @@ int start_run(const struct config *config, char **argv)
     struct error error = {""};
     char programs[PATH_MAX];
     int fds[KINDS_COUNT];
-    if (check_files(config, &error))
+    if (start_check_files(config, &error))
         config_exit(&(struct config_program){.name = "conure-launch"}, &error);
     daemon_begin("launch");
     /* Inherited by the daemons, so that they survive closing the terminal. The supervisor handles

@@ -63,3 +63,6 @@
 /* Messages that are read in one turn of the loop: as many as can wait in the socket
  * (net.unix.max_dgram_qlen is 10, or 512 with systemd). */
 #define LAUNCH_NOTIFY_PER_TURN 512u
+
+/* If a daemon asks for its restart again sooner than this, the request is ignored. */
+#define LAUNCH_CHECK_PAUSE_MS 1000u

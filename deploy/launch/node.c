@@ -272,6 +272,28 @@ static void on_child_signal(void *context, int signal_number)
     }
 }
 
+/* A daemon that runs keeps its old key or certificate, but a new one would not start with an invalid
+ * file. The check blocks the supervisor, so a daemon may not cause it at any rate. */
+static void restart_for_file(struct node *node, struct service *service)
+{
+    char output[LAUNCH_NOTE_BYTES] = "", quoted[LAUNCH_NOTE_BYTES];
+    struct error error = {""};
+    struct child_plan plan = node->admin;
+    if (node->phase != NODE_RUNNING || service->state != STATE_READY ||
+        loop_now_ms(node->loop) - service->checked_ms < LAUNCH_CHECK_PAUSE_MS)
+        return;
+    service->checked_ms = loop_now_ms(node->loop);
+    plan.words[0] = PLAN_CHECK;
+    if (child_run(plan, output, sizeof(output), &error) || strcmp(output, "ok") != 0) {
+        logger_error("file_not_applied", "child=%s reason=%s", service->name,
+                     logger_quoted(quoted, sizeof(quoted), output[0] ? output : error.text));
+        return;
+    }
+    logger_info("restarting", "child=%s reason=\"its sandbox hides a file that was replaced\"",
+                service->name);
+    service_event(service, EVENT_RESTART);
+}
+
 /* Reads all waiting messages of daemons (sd_notify(3)). The loop runs its timers after this, and a
  * daemon whose message is still unread must not be considered silent. The kernel adds the sender.
  * There is no space for descriptors, so it closes those that are sent with a message. */
@@ -297,8 +319,13 @@ static void on_messages(void *context, uint32_t epoll_events)
         if (control.header.cmsg_type == SCM_CREDENTIALS)
             memcpy(&sender, CMSG_DATA(&control.header), sizeof(sender));
         struct service *service = node_service_of(node, sender.pid);
-        for (char *rest = lines; service && rest;)
-            service_on_message(service, strsep(&rest, "\n"));
+        for (char *rest = lines; service && rest;) {
+            const char *line = strsep(&rest, "\n");
+            if (!strcmp(line, INHERIT_REPLACED))
+                restart_for_file(node, service);
+            else
+                service_on_message(service, line);
+        }
     }
 }
 

@@ -33,11 +33,13 @@ struct plan {
  *
  *   internal-reload          prints "done", "restart" (the front ends) or "failed", and a message
  *   internal-restart KIND    notes that these daemons get the current settings
+ *   internal-check           prints "ok", or why a daemon must not be restarted now
  *   internal-refuse KIND WHY responds to clients on the kind's socket until SIGTERM; WHY is
  *                            PLAN_STOPPED, or how the daemon has exited
  *
- * The first two inherit settings_fd as shared memory (inherit.h). */
+ * The first three inherit settings_fd as shared memory (inherit.h). */
 #define PLAN_RELOAD "internal-reload"
 #define PLAN_RESTART "internal-restart"
+#define PLAN_CHECK "internal-check"
 #define PLAN_REFUSE "internal-refuse"
 #define PLAN_STOPPED "stopped"

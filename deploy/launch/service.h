@@ -71,6 +71,7 @@ struct service {
     unsigned silent_periods;       /* in STATE_READY: periods without WATCHDOG=1 */
     enum catch_up catch_up;
     uint64_t catch_up_ms; /* when that changed */
+    uint64_t checked_ms;  /* when it last asked for a restart (INHERIT_REPLACED) */
     int exit_code;        /* of the last process; 128 + signal if it was killed */
     char last_exit[64];   /* the reason as text; "" if no process has exited */
 };

@@ -5,6 +5,7 @@
 #include "common/process/daemon.h"
 #include "common/process/inherit.h"
 #include "common/process/listen.h"
+#include "common/process/replaced.h"
 #include "common/process/sandbox.h"
 #include "httpd/backend/front.h"
 #include "httpd/backend/initial_token.h"
@@ -105,6 +106,8 @@ int program_run(const struct program *which, struct front *front, int argc, char
         code = open_admin_socket(&admin_fd, &error);
     if (!code)
         code = sandbox_enter(program->name, certificates, NULL, &error);
+    if (!code)
+        replaced_watch(front->loop, certificates);
     if (!code)
         warn_if_key_is_readable(&config);
     if (!code)

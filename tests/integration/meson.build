@@ -235,6 +235,11 @@ test('etcd_monitoring', find_program('clients/etcd_monitoring.py'), suite: 'inte
 test('completion', find_program('clients/completion.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+foreach name : ['Bootstrap', 'Seeds', 'Files']
+  test('formation_' + name.to_lower(), find_program('cluster/formation.py'), suite: 'integration', timeout: 300,
+    depends: binaries, args: [meson.project_build_root(), name])
+endforeach
+
 foreach path : ['operation/in_pod', 'clients/wrong_scheme']
   test(fs.name(path), find_program(path + '.py'), suite: 'integration', timeout: 300, depends: binaries,
     args: meson.project_build_root())

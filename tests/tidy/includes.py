@@ -74,7 +74,7 @@ ALLOWED = {
     "deploy/archive": [],
     "deploy/launch": ["common", "common/process"],  # neither configuration nor protocols
     "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/admin/init", "deploy/launch",
-                     "common/bus", *COMMON, CONTRACTS],
+                     "common/bus", "httpd/http", *COMMON, CONTRACTS],
     "deploy/admin/init": ["common", "common/config"],
     "deploy/admin/from_etcd": [*COMMON, CONTRACTS],
     "deploy/admin/doctor": ["httpd/http", *COMMON, CONTRACTS],  # to check the certificate like httpd
