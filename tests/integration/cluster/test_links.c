@@ -10,6 +10,7 @@
 #include "tests/integration/lib/node.h"
 
 #include <arpa/inet.h>
+#include <curl/curlver.h>
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
@@ -188,6 +189,26 @@ START_TEST(test_links_that_change_later_restart_raftd)
 }
 END_TEST
 
+/* Each round asks for two types of address, and ends long before the C library gives up. */
+START_TEST(test_links_to_a_silent_name_server_do_not_block_raftd)
+{
+    struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons(53), .sin_addr.s_addr = inet_addr("127.0.0.9")};
+    char query[512];
+    unsigned queries = 0;
+    if (!CURL_AT_LEAST_VERSION(7, 87, 0) || !enter_machine())
+        return;
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    ck_assert_int_eq(bind(fd, (struct sockaddr *)&address, sizeof(address)), 0);
+    shell("printf 'nameserver 127.0.0.9\\noptions timeout:30\\n' > /etc/resolv.conf");
+    start_nodes("first.example");
+    NODE_WAIT(&second, (queries += recv(fd, query, sizeof(query), 0) > 0) >= 6, READY_MS_MAX);
+    ck_assert_uint_eq(node_log_count(&second, "event=child_killed", NULL, NULL), 0);
+    close(fd);
+    end_nodes();
+}
+END_TEST
+
 /* The node keeps its keys, and its log says how it gets the new ones. */
 START_TEST(test_links_to_another_key_file_need_a_restart)
 {
@@ -269,5 +290,6 @@ END_TEST
 
 UNIT_MAIN("links", test_links_to_files_of_a_manager, test_links_to_a_hosts_file_elsewhere,
           test_links_survive_that_the_file_is_replaced, test_links_that_change_later_restart_raftd,
+          test_links_to_a_silent_name_server_do_not_block_raftd,
           test_links_to_another_key_file_need_a_restart,
           test_links_that_only_the_node_cannot_follow, test_links_to_a_hidden_home_are_explained)
