@@ -52,7 +52,7 @@ static const struct command {
     {"restore", " FILE", restore_run, &restore_program},
     {"recover", "", recover_run, &recover_program},
     {"from-etcd", " [FILE]", from_etcd_run, NULL},
-    {"ready", "", ready_run, &ready_program},
+    {"ready", " [URL]", ready_run, &ready_program},
     {"new-key", " [FILE]", new_key_run, &launch_program},
     {"new-token", " [FILE]", new_token_run, &launch_program},
     {"self-test", "", self_test_run, &launch_program},

@@ -7,7 +7,10 @@
 
 const struct config_program ready_program = {
     .name = "conure-launch ready",
-    .purpose = "Exits with 0 if the node is ready, as /readyz reports it, and otherwise with 1.",
+    .purpose = "Exits with 0 if the node is ready, as /readyz reports it, and otherwise with 1.\n"
+               "With a URL, it asks that node instead, and trusts tls_ca.",
+    .operands = "[URL]",
+    .has_late_flags = true,
     .finds_node = true,
 };
 
@@ -15,10 +18,13 @@ int ready_run(const struct config *config, int words_count, char **words)
 {
     struct error error = {""};
     struct fetched answer = {.status = 0};
-    (void)words_count;
-    (void)words;
-    if (!datadir_visit(config->data_dir, &error)) {
-        fetch(&(struct doctor){.config = config}, NULL, "/readyz", &answer);
+    const char *url = words_count > 1 ? words[1] : NULL;
+    if (words_count > 2) {
+        (void)fprintf(stderr, "conure-launch: ready: name at most one URL\n");
+        return EXIT_CODE_USAGE;
+    }
+    if (url || !datadir_visit(config->data_dir, &error)) {
+        fetch(&(struct doctor){.config = config}, url, "/readyz", &answer);
         fetched_describe(&answer, error.text, sizeof(error.text));
     }
     bool is_ready = answer.status == 200;

@@ -75,12 +75,15 @@ class InitialToken(unittest.TestCase):
         self.assertIn(b"initial_token_file", request(last.http, "GET /readyz?verbose")[1])
         self.assertIn("not ready", launch(last, "ready").stderr)
         self.assertEqual(launch(last, "ready").returncode, 1)
+        self.assertIn("not ready", launch(nodes[0], "ready", last.url).stderr)
         for node in nodes[:2]:
             start(node)
         for node in nodes:
             self.assertEqual(tokens(self.ready(node), self.token), ["initial"])
         self.assertEqual(request(last.http, "PUT /kv/a", self.token, "1")[0], 200)
         self.assertEqual(launch(last, "ready").returncode, 0)
+        self.assertEqual(launch(nodes[0], "ready", last.url).returncode, 0)
+        self.assertEqual(launch(nodes[0], "ready", last.url, last.url).returncode, 2)
         self.assertIn("has not changed", launch(last, "reload").stdout)
 
         second = last.shell("token", "create", "second", "--all")
