@@ -63,6 +63,17 @@ restore:
   path: ""  # in the claim: a backup file, an etcd snapshot, or one pod's directory of a continuous backup
   at: ""  # for a continuous backup: a revision or a time, as a string
 
+# New pods start no node, so that `conure-launch recover` can use their volumes.
+maintenance: false
+
+# How long a terminating pod keeps running while the quorum needs it. The grace period is two minutes longer.
+quorumWaitSeconds: 86400
+
+# Only the pods of this release may reach the Raft port.
+networkPolicy:
+  enabled: false
+  clients: []  # who may reach the other ports, as `from` of a NetworkPolicy; include Prometheus. Default: everybody.
+
 # For the Prometheus Operator.
 serviceMonitor:
   enabled: false
@@ -79,6 +90,12 @@ tolerations: []
 priorityClassName: ""
 podLabels: {}
 podAnnotations: {}
+
+# As in the specification of a pod. The node's container and that for `restore` get the variables and the mounts.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+extraInitContainers: []  # they run first, can mount the volume `data`, and should end on SIGTERM
 
 resources:
   requests: {cpu: 100m, memory: 256Mi}

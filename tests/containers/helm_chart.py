@@ -22,7 +22,10 @@ ALL_OPTIONS = [
     "service.annotations.a=b", "hosts={kv.example.com}", "spread=required", "nodeSelector.disk=ssd", "podLabels.a=b",
     "podAnnotations.a=b", "tolerations[0].operator=Exists", "priorityClassName=high", "image.pullSecrets={registry}",
     "resources.limits.memory=1Gi", "clusterDomain=example.org", "settings.http_processes=null",
-    "--set-json=settings.value_bytes_max=16777216", "settings.etcd_trust_client_ca=true"]
+    "--set-json=settings.value_bytes_max=16777216", "settings.etcd_trust_client_ca=true",
+    "networkPolicy.enabled=true", "networkPolicy.clients[0].podSelector.matchLabels.app=shop", "quorumWaitSeconds=0",
+    "extraEnv[0].name=A,extraEnv[0].value=b", "extraVolumes[0].name=more,extraVolumes[0].secret.secretName=more",
+    "extraVolumeMounts[0].name=more,extraVolumeMounts[0].mountPath=/more"]
 OWN_SECRETS = ["existingSecret=auth", "tls.existingSecret=tls", "tls.clientAuth=true", "serviceMonitor.enabled=true",
                "serviceMonitor.tokenSecret=scrape", "backup.enabled=true", "backup.existingClaim=shared"]
 INSTALLATIONS = {"db": [], "all": ALL_OPTIONS, "own": OWN_SECRETS, "plain": ["tls.enabled=false", "replicas=1"],
@@ -35,7 +38,8 @@ BAD_VALUES = {"replicas=0": "replicas", "replicas=17": "replicas", "replicas=thr
               "settings.history={1,2}": "history", "fullnameOverride=" + "y" * 53: "fullnameOverride",
               "hosts={" + ",".join("abcdefghijklm") + "}": "hosts", "restore.at=17": "at", "spread=yes": "spread",
               "restore.path=backups": "restore.existingClaim", "image.repository=a:5000/b:1": "image.tag",
-              "image.repository=b@sha256:12": "image.tag"}
+              "image.repository=b@sha256:12": "image.tag", "quorumWaitSeconds=-1": "quorumWaitSeconds",
+              "networkPolicy.client=a": "client", "extraEnv.A=b": "extraEnv"}
 
 
 def refusal(function, *arguments):
@@ -68,9 +72,12 @@ def test_offline():
     yield f"{len(BAD_VALUES)} bad values are refused"
     assert helm("template", "db", *OWN_SECRETS) == helm("template", "db", *OWN_SECRETS)
     yield "with existing Secrets, helm template is reproducible"
-    empty = "hosts=null,podLabels=null,serviceMonitor.labels=null,settings=null"
+    empty = "hosts=null,podLabels=null,serviceMonitor.labels=null,settings=null,networkPolicy=null,extraEnv=null"
     assert '"a:5000/b:1.0"' in helm("template", "db", *OWN_SECRETS, empty, "image.repository=a:5000/b,image.tag=1.0")
     yield "a list or a map may be null, as after a key without a value"
+    for values, count in ("replicas=1", 1), ("replicas=2", 2), ("replicas=16", 16), ("members=1", 3):
+        assert re.search(r"seeds: (.*)", helm("template", "db", values))[1].count("https://") == count
+    yield "every pod is a seed"
     secret_text = helm("template", "db", "hosts={192.0.2.1}").split("name: db-conuredb-tls\n")[1]
     certificate = base64.b64decode(re.search(r"tls.crt: (\S+)", secret_text)[1]).decode()
     assert "does match" in call("openssl", "x509", "-noout", "-checkip", "192.0.2.1", input=certificate)
@@ -87,6 +94,11 @@ def test_admission():
     flags = pod_template("all")["spec"]["containers"][0]["args"]
     assert flags == ["--etcd-processes=2", "--etcd-trust-client-ca=true", "--follower-mode=forward",
                      "--value-bytes-max=16777216"], flags
+    assert [pod_template(each)["spec"]["terminationGracePeriodSeconds"] for each in ("db", "all")] == [86520, 120]
+    peers, clients = of_release("networkpolicies", "all")[0]["spec"]["ingress"]
+    assert peers == {"from": [{"podSelector": of_release("statefulsets", "all")[0]["spec"]["selector"]}]}
+    assert [each["port"] for each in clients["ports"]] == [8081, 2379]
+    assert clients["from"][1:] == [{"podSelector": {"matchLabels": {"app": "shop"}}}]
     yield f"the pods of {len(INSTALLATIONS)} installations are admitted"
     helm("install", "bad", "securityContext.allowPrivilegeEscalation=true")
     wait_for("a refusal", lambda: 'violates PodSecurity \\"restricted' in json.dumps(

@@ -48,7 +48,45 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ .Values.tls.existingSecret | default (printf "%s-client" (include "conuredb.name" .)) }}
 {{- end -}}
 
-{{/* What the containers of a pod have in common. The settings are part of the pod template, so a change restarts the
+{{/* What all containers of the chart have in common. */}}
+{{- define "conuredb.image" -}}
+{{- if regexMatch "[:@]" (base .Values.image.repository) -}}
+{{- fail "image.repository must not contain a tag or a digest. Set image.tag to TAG or TAG@sha256:DIGEST" -}}
+{{- end -}}
+image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
+resources: {{- toYaml .Values.resources | nindent 2 }}
+terminationMessagePolicy: FallbackToLogsOnError
+{{- end -}}
+
+{{/* What all pods of the chart have in common. */}}
+{{- define "conuredb.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+nodeSelector: {{- toYaml .Values.nodeSelector | nindent 2 }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* The labels of the pod of `helm test`. No Service may select it. */}}
+{{- define "conuredb.testSelector" -}}
+app.kubernetes.io/name: conuredb-test
+app.kubernetes.io/part-of: {{ include "conuredb.name" . }}
+{{- end -}}
+
+{{/* What the containers of a node have in common. The settings are part of the pod template, so a change restarts the
 pods. Only what depends on `replicas` comes from the ConfigMap. */}}
 {{- define "conuredb.container" -}}
 {{- $domain := include "conuredb.domain" . -}}
@@ -59,6 +97,7 @@ pods. Only what depends on `replicas` comes from the ConfigMap. */}}
       "http_addr" ":8081"
       "raft_advertise_addr" (printf "{hostname}.%s:7001" $domain)
       "http_hosts" (include "conuredb.hosts" .)
+      "bootstrap_quorum" "all"
       "members_file" "/etc/conuredb/cluster/members"
       "cluster_key_file" "/etc/conuredb/auth/cluster.key"
       "initial_token_file" "/etc/conuredb/auth/token" -}}
@@ -70,14 +109,7 @@ pods. Only what depends on `replicas` comes from the ConfigMap. */}}
 {{- if .Values.tls.clientAuth }}{{ $keys = set $keys "tls_client_ca" "/etc/conuredb/tls/ca.crt" }}{{ end -}}
 {{- if .Values.etcd.enabled }}{{ $keys = set $keys "etcd_addr" ":2379" }}{{ end -}}
 {{- if .Values.backup.enabled }}{{ $keys = set $keys "backup_dir" "/var/backups/conuredb" }}{{ end -}}
-{{- if regexMatch "[:@]" (base .Values.image.repository) -}}
-{{- fail "image.repository must not contain a tag or a digest. Set image.tag to TAG or TAG@sha256:DIGEST" -}}
-{{- end -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
-resources: {{- toYaml .Values.resources | nindent 2 }}
-terminationMessagePolicy: FallbackToLogsOnError
+{{ include "conuredb.image" . }}
 env:
   {{- range $key, $value := $keys }}
   - {name: CONURE_{{ upper $key }}, value: {{ quote $value }}}
@@ -85,6 +117,9 @@ env:
   - name: CONURE_SEEDS
     valueFrom:
       configMapKeyRef: {name: {{ include "conuredb.name" . }}, key: seeds}
+  {{- with .Values.extraEnv }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- /* The sandbox lets httpd read everything beside a certificate, so the cluster key has its own volume. */}}
 volumeMounts:
   - {name: data, mountPath: /var/lib/conuredb}
@@ -95,6 +130,9 @@ volumeMounts:
   {{- end }}
   {{- if .Values.backup.enabled }}
   - {name: backup, mountPath: /var/backups/conuredb}
+  {{- end }}
+  {{- with .Values.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end -}}
 

@@ -9,9 +9,9 @@
 {{- if le (mul 2 $replicas) $current -}}
 {{- fail (printf "replicas=%d would leave no quorum of the %d members. Keep replicas and upgrade with --set members=%d, wait until `conure-repl members` lists only these, then upgrade with --set replicas=%d,members=0" $replicas $current $replicas $replicas) -}}
 {{- end -}}
-{{- /* Never more than three seeds: two added pods and an empty pod 0 would be a majority of five, and create a cluster. */ -}}
+{{- /* Any pod may be the last one with data, so each must confirm that it is empty before pod 0 creates a cluster. */ -}}
 {{- $seeds := list -}}
-{{- range until (eq $members 1 | ternary 1 3) -}}
+{{- range until $replicas -}}
 {{- $seeds = append $seeds (printf "%s://%s-%d.%s:8081" (include "conuredb.scheme" $) $name . (include "conuredb.domain" $)) -}}
 {{- end -}}
 apiVersion: v1

@@ -29,3 +29,16 @@ spec:
   ports:
     - {name: http, port: 8081, targetPort: http}
     - {name: raft, port: 7001, targetPort: raft}
+---
+# Its name resolves to the pods that are ready and not terminating, for pre-stop.sh.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "conuredb.name" . }}-ready
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "conuredb.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  selector: {{- include "conuredb.selector" . | nindent 4 }}
+  ports:
+    - {name: raft, port: 7001, targetPort: raft}

@@ -3,6 +3,17 @@
 {{- if and .Release.IsInstall (or .Values.restore.path .Values.restore.at) (not .Values.restore.existingClaim) -}}
 {{- fail "restore.path and restore.at need restore.existingClaim, the claim that contains the backup" -}}
 {{- end -}}
+{{- /* The pods of chart 0.4 have no preStop hook, so only this check protects their quorum. */ -}}
+{{- range $set := list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) | compact -}}
+{{- $ready := dig "status" "readyReplicas" 0 $set | int -}}
+{{- if and (hasPrefix "0.4." (dig "metadata" "labels" "app.kubernetes.io/version" "" $set)) (gt $ready 0) (lt $ready (int $set.spec.replicas)) -}}
+{{- fail (printf "only %d of %d pods are ready, and the upgrade would stop another one. Repair them first, with chart 0.4 if that needs other values" $ready (int $set.spec.replicas)) -}}
+{{- end -}}
+{{- end -}}
+{{- /* `helm upgrade --reuse-values` does not add the defaults of a new chart. */ -}}
+{{- $wait := hasKey .Values "quorumWaitSeconds" | ternary .Values.quorumWaitSeconds 86400 | int -}}
+{{- /* The launcher gives httpd and etcdd 10 s to stop, then raftd 10 s, and storaged 60 s. */ -}}
+{{- $stop := 90 -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -12,7 +23,8 @@ metadata:
 spec:
   replicas: {{ int .Values.replicas }}
   serviceName: {{ $name }}-peers
-  # No pod is ready before a quorum runs. Upgrades still replace one pod at a time.
+  # No pod is ready before a quorum runs. Upgrades replace one pod at a time, but do not wait for a pod with a
+  # lower number that is down; pre-stop.sh does.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{- include "conuredb.selector" . | nindent 6 }}
@@ -21,22 +33,8 @@ spec:
       labels: {{- merge (include "conuredb.selector" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations: {{- toYaml .Values.podAnnotations | nindent 8 }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
+      {{- include "conuredb.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add $wait 30 $stop }}
       affinity:
         podAntiAffinity:
           {{- $pods := dict "matchLabels" (include "conuredb.selector" . | fromYaml) | toJson }}
@@ -49,10 +47,16 @@ spec:
             - weight: 100
               podAffinityTerm: {topologyKey: {{ . }}, labelSelector: {{ $pods }}}
             {{- end }}
-      {{- if .Values.restore.existingClaim }}
+      {{- if or .Values.extraInitContainers .Values.restore.existingClaim }}
       initContainers:
+      {{- end }}
+        {{- with .Values.extraInitContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- if .Values.restore.existingClaim }}
         - name: restore
-          command: [conure-launch, restore, --if-new]
+          # Process 1 ignores SIGTERM unless it has a handler, as `timeout` does. 0 means no time limit.
+          command: [timeout, "0", conure-launch, restore, --if-new]
           args:
             - {{ printf "/mnt/restore/%s" .Values.restore.path | quote }}
             {{- with .Values.restore.at }}
@@ -63,6 +67,9 @@ spec:
       {{- end }}
       containers:
         - name: conuredb
+          {{- if .Values.maintenance }}
+          command: [timeout, "0", sleep, infinity]
+          {{- else }}
           command: [conure-launch]
           # These are flags, because an unknown flag is an error. toJson prints a large number without an exponent.
           args:
@@ -71,6 +78,25 @@ spec:
             - {{ printf "--%s=%s" (replace "_" "-" $key) (kindIs "string" $value | ternary $value (toJson $value)) | quote }}
             {{- end }}
             {{- end }}
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - |
+                    {{- .Files.Get "pre-stop.sh" | trim | nindent 20 }}
+                  - pre-stop.sh
+                  - {{ $name }}-ready.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+                  - {{ quote $wait }}
+          # The launcher restarts a daemon that hangs, so this is only the last resort. It does not depend on a quorum.
+          livenessProbe:
+            httpGet: {path: /livez, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 12
+            terminationGracePeriodSeconds: {{ add 30 $stop }}
+          {{- end }}
           ports:
             - {name: http, containerPort: 8081}
             - {name: raft, containerPort: 7001}
@@ -81,12 +107,6 @@ spec:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 5
-          # The launcher restarts a daemon that hangs, so this is only the last resort. It does not depend on a quorum.
-          livenessProbe:
-            httpGet: {path: /livez, port: http, scheme: {{ $scheme }}}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 12
           {{- include "conuredb.container" . | nindent 10 }}
       volumes:
         - name: cluster
@@ -105,6 +125,9 @@ spec:
         {{- with .Values.restore.existingClaim }}
         - name: restore
           persistentVolumeClaim: {claimName: {{ quote . }}, readOnly: true}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     {{- include "conuredb.claim" (list "data" .Values.storage) | nindent 4 }}
