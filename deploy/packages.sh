@@ -4,6 +4,7 @@
 #   e2e            only what tests/etcd/e2e.py needs
 #   package, archive   for deploy/package.sh, or deploy/archive.sh
 #   browser, lint, programs, system   only what tests/console, tests/tidy/lint.py, tests/programs, or deploy/system.sh needs
+#   kubernetes     only what tests/containers/cluster.sh needs
 #   etcd           the server for tests/differential and tests/etcd/snapshots.py
 # If all are installed, it does nothing and needs no rights.
 set -eu
@@ -24,6 +25,11 @@ if [ "${1:-}" = programs ]; then
     python3-testtools python3-fixtures prometheus strace golang-go golang-etcd-server-dev"
     # Other builds of Node.js include npm, and conflict with Debian's.
     command -v npm >/dev/null || packages="$packages npm"
+fi
+if [ "${1:-}" = kubernetes ]; then
+    packages="containernetworking-plugins buildah debootstrap nftables iproute2 procps util-linux openssl curl gcc libc6-dev etcd-client"
+    # Docker's build of containerd includes runc, and conflicts with Debian's.
+    command -v containerd >/dev/null || packages="$packages containerd runc"
 fi
 [ "${1:-}" = e2e ] && packages="golang-etcd-server-dev golang-go etcd-client curl iproute2"
 [ "${1:-}" = system ] && packages="debootstrap util-linux"

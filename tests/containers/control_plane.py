@@ -45,9 +45,9 @@ def secret(name):
     return {key: base64.b64decode(value).decode() for key, value in get("secret", name)["data"].items()}
 
 
-def helm(command, release, *values):
+def helm(command, release, *values, chart=CHART):
     """`values` are flags, or arguments of --set. Returns the output, which ends with the notes."""
-    return call("helm", command, release, CHART, *(each if each[0] == "-" else f"--set={each}" for each in values))
+    return call("helm", command, release, chart, *(each if each[0] == "-" else f"--set={each}" for each in values))
 
 
 def upgrade(release, *values):

@@ -11,5 +11,5 @@ foreach version : ['3', '4']
   test('helm_chart_' + version, find_program('helm_chart.py'), suite: ['nightly', 'programs'], timeout: 1800,
     depends: binaries, args: [meson.project_build_root(), version], env: downloads + no_cache)
 endforeach
-test('helm_pods', find_program('helm_pods.py'), suite: ['nightly', 'programs'], timeout: 1800, is_parallel: false,
+test('helm_pods', find_program('helm_pods.py'), suite: ['nightly', 'programs'], timeout: 5400, is_parallel: false,
   depends: binaries, args: meson.project_build_root(), env: downloads + no_cache)

@@ -1,6 +1,6 @@
 """Runs the programs of a build as a container engine would run the image of deploy/Containerfile. Needs root.
 
-A Network is a bridge without a route to the outside. A Host on it is a network and a UTS namespace, like a pod. A
+A Network is a bridge without a route to the outside. A Host on it is a network and a UTS namespace. A
 Container on a host has a mount and a PID namespace, and a root with only the system's /usr and the files of the image.
 """
 import atexit
@@ -118,13 +118,13 @@ def root_commands(network, root, mounts, read_only):
 
 
 class Container:
-    """Starts `command` as process 1, without capabilities. `user` is (uid, gid); the default is that of the image."""
+    """Starts `command` as process 1, as the user of the image, without capabilities."""
 
-    def __init__(self, host, command, environment=None, mounts=(), user=None, groups=(), read_only=False):
+    def __init__(self, host, command, environment=None, mounts=(), read_only=False):
         image = host.network.image
-        uid, gid = user or image.user
+        uid, gid = image.user
         variables = {"PATH": PATH, "HOSTNAME": host.hostname, **image.environment, **(environment or {})}
-        self.become = ["setpriv", f"--reuid={uid}", f"--regid={gid}", "--groups=" + ",".join(map(str, [gid, *groups])),
+        self.become = ["setpriv", f"--reuid={uid}", f"--regid={gid}", f"--groups={gid}",
                        "--no-new-privs", "--bounding-set=-all", "env", "-i", *map("=".join, variables.items())]
         root = pathlib.Path(tempfile.mkdtemp(dir=host.network.folder))
         self.log_path = root.with_suffix(".log")

@@ -26,8 +26,8 @@ def run(what, *command):
         skip(f"cannot install {what}")
 
 
-def debian(_):
-    run("the Debian packages", "sh", pathlib.Path(__file__).parents[2] / "deploy/packages.sh", "programs")
+def debian(_, group="programs"):
+    run("the Debian packages", "sh", pathlib.Path(__file__).parents[2] / "deploy/packages.sh", group)
     importlib.invalidate_caches()
 
 
