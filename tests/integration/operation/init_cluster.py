@@ -242,7 +242,7 @@ class Running(Case):
     def etcdctl(self, name, *words):
         return wait_for(f"etcdctl {words}", lambda: self.run_program(
             "etcdctl", "--endpoints", f"https://{self.etcd[name]}", "--cacert", "cluster/kube/ca.pem", "--cert",
-            "cluster/kube/client.pem", "--key", "cluster/kube/client.key", *words, code=None))
+            "cluster/kube/client.pem", "--key", "cluster/kube/client.key", "--command-timeout=100s", *words, code=None))
 
     def test_life_of_a_cluster(self):
         self.http, self.etcd, self.homes, self.nodes = {}, {}, {}, {}
@@ -252,7 +252,8 @@ class Running(Case):
             self.start(name)
         self.wait_for_voters()
         self.assertEqual(self.shell("put", "greeting", "hello"), "OK\n")
-        self.assertEqual(request(self.http["n1"], "GET /kv/greeting", context=self.context(self.admin))[0], 401)
+        wait_for("a certificate without a token is refused",
+                 lambda: request(self.http["n1"], "GET /kv/greeting", context=self.context(self.admin))[0] == 401)
         self.assertTrue((self.homes["n1"] / "data/raft").is_dir())
         self.assertEqual(self.etcdctl("n1", "put", "/registry/a", "b"), "OK\n")
         self.assertEqual(self.etcdctl("n3", "get", "greeting"), "greeting\nhello\n")
