@@ -292,6 +292,12 @@ def beside_survivor(patient):
     return prepare
 
 
+def beside_silent_survivor(scene):
+    members(scene, 2)
+    scene.nodes[0].stop()
+    wipe(scene.patient)
+
+
 def init(scene, *words):
     output_of(f"{BUILD}/conure-launch", "init", scene.folder / "cluster", *words)
 
@@ -427,6 +433,8 @@ STATES = {
     "displaced": (displaced, ["membership:", "stop the node, delete its data directory and start it"],
                   lambda scene: wipe(scene.patient)),
     "empty_beside_survivor": (beside_survivor(1), ["Run the doctor on a member that has its data"], recover),
+    "empty_beside_silent_survivor": (beside_silent_survivor, ["one may exist", "run conure-launch recover there"],
+                                     recover),
     "survivor_beside_empty": (beside_survivor(0), ["there is no leader", "n1 runs, but without its data", RECOVER],
                               recover),
     "init_not_started": (from_init, [NEVER_STARTED], start),
