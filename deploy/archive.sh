@@ -17,7 +17,7 @@ loader_fd=$(sed -n 's/^#define LOADER_FD //p' "$here/deploy/archive/loader.h")
 work="$here/build-archive/$architecture"
 sysroot="$work/sysroot" top="$work/$name"
 
-sh "$here/deploy/packages.sh" archive
+sh "$here/deploy/packages.sh" archive "$cpu"
 rm -rf "$work/build" "$work/installed" "$work"/conuredb-* "$here/build-archive/"conuredb-*-"$architecture".tar.gz
 # libc-bin has the locale, and base-files the licences to which the copyright files refer.
 sh "$here/deploy/archive/sysroot.sh" "$architecture" "$sysroot" libc6-dev libc-bin base-files \
@@ -93,7 +93,7 @@ for embedded in python3-xstatic-js-yaml libjs-codemirror; do
     cp /usr/share/doc/$embedded/copyright "$top/licenses/$embedded"
 done
 cp -r "$sysroot/usr/share/common-licenses" "$top/licenses/"
-cp "$here/LICENSE" "$top/"
+cp "$here/LICENSE" "$here/deploy/archive/install.sh" "$top/"
 
 tar -C "$work" --owner=0 --group=0 --mode=a+rX,go-w --sort=name -czf "$here/build-archive/$name.tar.gz" "$name"
 ls "$here/build-archive/$name.tar.gz"

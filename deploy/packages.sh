@@ -2,7 +2,8 @@
 # Installs the Debian packages that are missing: those to build and run, and with an argument also others:
 #   test, nightly  for the tests; nightly includes prometheus for the alert rules, and systemd-nspawn for the packages
 #   e2e            only what tests/etcd/e2e.py needs
-#   package, archive   for deploy/package.sh, or deploy/archive.sh
+#   package        for deploy/package.sh
+#   archive CPU    for deploy/archive.sh; includes a cross-compiler if this machine is not x86_64 or aarch64 as given
 #   browser, lint, programs, system   only what tests/console, tests/tidy/lint.py, tests/programs, or deploy/system.sh needs
 #   kubernetes     only what tests/containers/cluster.sh needs
 #   etcd           the server for tests/differential and tests/etcd/snapshots.py
@@ -11,12 +12,10 @@ set -eu
 packages="build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev
 libcurl4-openssl-dev libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check
 libcrypt-dev nettle-dev python3-xstatic-js-yaml libjs-codemirror"
-case ${1:-} in test | nightly) packages="$packages curl openssl procps iproute2 util-linux btrfs-progs xfsprogs nginx-light python3-protobuf python3-grpcio python3-requests etcd-client zsh" ;; esac
+case ${1:-} in test | nightly) packages="$packages curl openssl openssh-client procps iproute2 util-linux btrfs-progs xfsprogs nginx-light python3-protobuf python3-grpcio python3-requests etcd-client zsh" ;; esac
 [ "${1:-}" = nightly ] && packages="$packages prometheus debootstrap systemd-container"
 [ "${1:-}" = package ] && packages="$packages debhelper"
-if [ "${1:-}" = archive ]; then
-    [ "$(uname -m)" = aarch64 ] && packages="$packages gcc-x86-64-linux-gnu" || packages="$packages gcc-aarch64-linux-gnu"
-fi
+[ "${1:-}" = archive ] && [ "$2" != "$(uname -m)" ] && packages="$packages gcc-$(echo "$2" | tr _ -)-linux-gnu"
 [ "${1:-}" = browser ] && packages="chromium chromium-driver python3-selenium"
 [ "${1:-}" = etcd ] && packages="etcd-server"
 [ "${1:-}" = lint ] && packages="git clang-tidy flake8 mypy eslint node-typescript"
