@@ -1,17 +1,22 @@
 #!/usr/bin/env python3
 """Runs the examples of a document against a real node, and compares what they print.
 
-usage: examples.py [--rewrite] BUILD DOCUMENT
+usage: examples.py [--rewrite] [--archive FILE] BUILD DOCUMENT
 
 An example is a block that begins with ```console. Lines that begin with "$ " are commands, which continue in the
 next line after a backslash. A command NAME=$(...) sets a variable for the commands after it. The lines after a command
 are its expected output, in which "..." matches any text. The commands run in order, in a new folder, with the programs
 of BUILD as ./build, and with a node on the default ports. Further processes may run in the background.
 
+A command with the name of a host in its prompt, such as "node1# ", belongs to a procedure, and runs on that host
+(README.md). The hosts install the programs of BUILD, or with --archive that archive.
+
 The test runs in its own network and process namespaces, so that the ports are free and no process remains. Without the
 right to create them, the test is skipped. --rewrite replaces the expected output where the commands print something
 else.
 """
+import argparse
+import collections
 import os
 import re
 import subprocess
@@ -19,8 +24,13 @@ import sys
 import tempfile
 import time
 
+from docs import procedures
+
 COMMAND_SECONDS_MAX = 30
 START_SECONDS_MAX = 120
+PROMPT = re.compile(r"(\$|[a-z]\w*[$#]) (.*)")
+EVENT = re.compile(r" *<!-- test: (.*) -->")
+Example = collections.namedtuple("Example", "prompt command lines")  # an event has no prompt, and other text no command
 
 
 def run_inside():
@@ -75,36 +85,51 @@ def start_node(build, folder):
         time.sleep(0.05)
 
 
-def split(lines):
-    """Pairs of a command (None: text outside of the examples) and the lines that follow it."""
-    parts, inside = [[None, []]], False
-    for line in lines:
+def split(document):
+    """The commands, each with the lines that follow it, and the text between them."""
+    parts, inside = [Example(None, None, [])], False
+    for line in open(document, encoding="utf-8"):
         if line.startswith("```"):
             inside = line.startswith("```console")
-            parts.append([None, [line]])
-        elif inside and line.startswith("$ "):
-            parts.append([line[2:].rstrip("\n"), []])
-        elif inside and (parts[-1][0] or "").endswith("\\"):
-            parts[-1][0] += "\n" + line.rstrip("\n")
+            parts.append(Example(None, None, [line]))
+        elif inside and (typed := PROMPT.match(line)):
+            parts.append(Example(typed[1], typed[2], []))
+        elif not inside and (event := EVENT.match(line)):
+            parts += [Example(None, event[1], [line]), Example(None, None, [])]
+        elif inside and (parts[-1].command or "").endswith("\\"):
+            parts[-1] = parts[-1]._replace(command=parts[-1].command + "\n" + line.rstrip("\n"))
         else:
-            parts[-1][1].append(line)
+            parts[-1].lines.append(line)
     return parts
 
 
-def check(build, document, rewrite, folder):
-    start_node(build, folder)
+def check(build, document, rewrite, folder, site=None):
+    parts = split(document)
+    if any(part.prompt == "$" for part in parts):
+        start_node(build, folder)
     failed, count, text = 0, 0, []
-    for command, lines in split(open(document, encoding="utf-8")):
-        if command is None:
+    for prompt, command, lines in parts:
+        if prompt is None:
             text += lines
+            if command == "set up":
+                site.reset()
+                failed += check(build, os.path.join(os.path.dirname(document), "production.md"), False, folder, site)
+            elif command:
+                site.cause(command)
             continue
-        expected, printed = "".join(lines), run_example(command, folder)
+        expected = "".join(lines)
+        if prompt == "$":
+            printed = run_example(command, folder)
+        else:
+            printed = site.type(prompt[:-1], command, lambda output: matches(expected, output))
         count += 1
         is_same = matches(expected, printed)
         if not is_same and not rewrite:
             failed += 1
-            print(f"{document}: $ {command}\n--- expected\n{expected}--- printed\n{printed}")
-        text.append(f"$ {command}\n" + (expected if is_same else printed.rstrip("\n") + "\n"))
+            print(f"{document}: {prompt} {command}\n--- expected\n{expected}--- printed\n{printed}")
+            if prompt != "$":
+                raise procedures.Failure("the next steps depend on this one")
+        text.append(f"{prompt} {command}\n" + (expected if is_same else printed.rstrip("\n") + "\n"))
     if rewrite:
         open(document, "w", encoding="utf-8").write("".join(text))
     print(f"{document}: {count} commands, {failed} failed")
@@ -112,12 +137,18 @@ def check(build, document, rewrite, folder):
 
 
 def main():
-    arguments = [each for each in sys.argv[1:] if each != "--rewrite"]
-    if len(arguments) != 2:
-        sys.exit(__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, usage=argparse.SUPPRESS,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rewrite", action="store_true")
+    parser.add_argument("--archive")
+    parser.add_argument("build")
+    parser.add_argument("document")
+    options = parser.parse_args()
     if "CONURE_EXAMPLES" not in os.environ:
         return run_inside()
-    return 1 if check(*arguments, "--rewrite" in sys.argv, os.environ["CONURE_EXAMPLES"]) else 0
+    folder = os.environ["CONURE_EXAMPLES"]
+    with procedures.Site(folder, options.build, options.archive) as site:
+        return 1 if check(options.build, options.document, options.rewrite, folder, site) else 0
 
 
 if __name__ == "__main__":

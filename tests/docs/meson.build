@@ -10,12 +10,16 @@ foreach name, document : {
   'config_files': 'deploy/docs/config-files.md',
   'etcd': 'deploy/docs/etcd.md',
   'monitoring': 'deploy/docs/monitoring.md',
+  'production': 'deploy/docs/production.md',
+  'rotation': 'deploy/docs/rotation.md',
   'security': 'deploy/docs/security.md',
   'upgrade': 'deploy/docs/upgrade.md',
 }
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
     timeout: 120, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])
 endforeach
+test('docs_from_archive', find_program('from_archive.sh'), suite: ['nightly', 'packages'], timeout: 3600, is_parallel: false,
+  env: downloads)
 test('docs_move_back', find_program('move_back.py'), suite: 'integration', timeout: 600, depends: binaries,
   args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('docs_reference', find_program('reference.py'), suite: 'unit', timeout: 60, depends: binaries,

@@ -16,6 +16,7 @@ inside() {
     ln -s /usr/bin/* path/
     rm path/apt* path/dpkg*
     PATH=/source/path sh deploy/run.sh --version
+    export PYTHONPATH=tests
     python3 tests/docs/examples.py build README.md
     ETCDCTL_API=3 python3 tests/docs/examples.py build deploy/docs/etcd.md # gRPC
 }

@@ -26,7 +26,7 @@ inside() {
     sh deploy/packages.sh test
     sh deploy/packages.sh etcd
     step "the README with the installed packages"
-    python3 tests/docs/examples.py /usr/bin README.md || [ $? -eq 77 ]
+    PYTHONPATH=tests python3 tests/docs/examples.py /usr/bin README.md || [ $? -eq 77 ]
     step "build"
     rm -rf /build
     meson setup /build . -Dwerror=true
