@@ -154,17 +154,6 @@ static void send_event(struct node *node, unsigned kinds, enum event event)
             service_event(&node->services[i], event);
 }
 
-/* While the supervisor waits, its queue for messages overflows. If conure-admin hangs, that lasts for a
- * period of the watchdog, which must not count against the daemons. */
-static int run_admin(struct node *node, struct child_plan plan, char *output, size_t output_bytes,
-                     struct error *error)
-{
-    int code = child_run(plan, output, output_bytes, error);
-    for (unsigned i = 0; i < node->services_count && code == -ETIMEDOUT; i++)
-        node->services[i].silent_periods = 0;
-    return code;
-}
-
 /* Lets conure-admin compare the configuration (plan.h). Returns whether that has succeeded, and the
  * bits of the kinds that must be restarted. */
 static bool reload(struct node *node, unsigned *ret_kinds, char note[LAUNCH_NOTE_BYTES])
@@ -174,7 +163,7 @@ static bool reload(struct node *node, unsigned *ret_kinds, char note[LAUNCH_NOTE
     struct child_plan plan = node->admin;
     int message_at = 0;
     plan.words[0] = PLAN_RELOAD;
-    if (!run_admin(node, plan, output, sizeof(output), &error))
+    if (!node_run_admin(node, plan, output, sizeof(output), &error))
         (void)sscanf(output, "%15s %n", result, &message_at);
     if (message_at)
         snprintf(note, LAUNCH_NOTE_BYTES, "%s", output + message_at);
@@ -216,7 +205,7 @@ static void call_change(struct node *node, struct control_call *call, const char
         char output[16];
         struct child_plan plan = node->admin;
         plan.words[0] = PLAN_RESTART, plan.words[1] = kind->name;
-        (void)run_admin(node, plan, output, sizeof(output), NULL);
+        (void)node_run_admin(node, plan, output, sizeof(output), NULL);
     }
     logger_info("command", "command=%s child=%s", verb, kind->name);
     call->awaited = 1u << (kind - node->plan->kinds);

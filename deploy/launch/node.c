@@ -272,6 +272,17 @@ static void on_child_signal(void *context, int signal_number)
     }
 }
 
+/* While the supervisor waits, its queue for messages overflows. If conure-admin hangs, that lasts for a
+ * period of the watchdog, which must not count against the daemons. */
+int node_run_admin(struct node *node, struct child_plan plan, char *output, size_t output_bytes,
+                   struct error *error)
+{
+    int code = child_run(plan, output, output_bytes, error);
+    for (unsigned i = 0; i < node->services_count && code == -ETIMEDOUT; i++)
+        node->services[i].silent_periods = 0;
+    return code;
+}
+
 /* A daemon that runs keeps its old key or certificate, but a new one would not start with an invalid
  * file. The check blocks the supervisor, so a daemon may not cause it at any rate. */
 static void restart_for_file(struct node *node, struct service *service)
@@ -284,7 +295,7 @@ static void restart_for_file(struct node *node, struct service *service)
         return;
     service->checked_ms = loop_now_ms(node->loop);
     plan.words[0] = PLAN_CHECK;
-    if (child_run(plan, output, sizeof(output), &error) || strcmp(output, "ok") != 0) {
+    if (node_run_admin(node, plan, output, sizeof(output), &error) || strcmp(output, "ok") != 0) {
         logger_error("file_not_applied", "child=%s reason=%s", service->name,
                      logger_quoted(quoted, sizeof(quoted), output[0] ? output : error.text));
         return;

@@ -69,3 +69,6 @@ static inline bool kind_is_front(const struct service_kind *kind)
 {
     return kind->listen_fd >= 0;
 }
+/* child_run for conure-admin. */
+int node_run_admin(struct node *node, struct child_plan plan, char *output, size_t output_bytes,
+                   struct error *error);
