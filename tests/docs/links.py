@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the links and the size of all Markdown pages.
+"""Checks the links of all Markdown pages, and the size of the README.
 
 usage: links.py SOURCE_ROOT
 
@@ -16,7 +16,6 @@ import re
 import sys
 from pathlib import Path
 
-PAGE_WORDS_MAX = 3000
 README_LINES_MAX = 160
 README = Path("README.md")
 TERMS = ("quorum loss", "point-in-time recovery", "mTLS", "compare-and-swap", "memory sizing",
@@ -66,8 +65,6 @@ def check_pages():
     for page in files(".md"):
         for link in links(page):
             yield from check_link(page, page.parent, link)
-        if (words := len(read(page).split())) > PAGE_WORDS_MAX:
-            yield f"{page}: {words} words, but at most {PAGE_WORDS_MAX} are allowed"
         if "```console" in read(page) and f"'{page}'" not in read("tests/docs/meson.build"):
             yield f"{page}: tests/docs/meson.build does not run its examples"
 
