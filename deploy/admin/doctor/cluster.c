@@ -1,5 +1,6 @@
 /* Checks of the other members, or of the seeds while the node knows no members. */
 #include "deploy/admin/doctor/fetch.h"
+#include "deploy/admin/doctor/user.h"
 
 #include "common/config/members_file.h"
 #include "common/config/value.h"
@@ -221,7 +222,10 @@ static void check_listed(struct doctor *doctor, const cJSON *servers)
     struct member_list list;
     struct error error = {""};
     const cJSON *server;
-    if (members_file_read(doctor->config->members_file, &list, &error)) {
+    user_become_node();
+    int code = members_file_read(doctor->config->members_file, &list, &error);
+    user_return();
+    if (code) {
         finding_problem(doctor, section, "%s", error.text);
         return;
     }

@@ -2,6 +2,7 @@
 
 #include "common/curl_ca.h"
 #include "common/datadir.h"
+#include "deploy/admin/doctor/user.h"
 #include "proto/contracts/client_header.h"
 #include "proto/contracts/scheme.h"
 
@@ -85,7 +86,9 @@ void fetch_with(const struct doctor *doctor, const struct fetch_call *call, stru
     if (!call->url)
         (void)curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, DATADIR_ADMIN_PATH);
     set_tls(easy, doctor->config, call);
+    user_become_node(); /* libcurl opens the files that the configuration names */
     CURLcode code = curl_easy_perform(easy);
+    user_return();
     if (!call->url && code == CURLE_COULDNT_CONNECT) /* libcurl would name port 80 */
         strcpy(ret->error, "nothing listens on " DATADIR_ADMIN_PATH);
     take_answer(easy, code, ret);

@@ -2,17 +2,19 @@
 
 #include "common/buffer.h"
 #include "common/config/environment.h"
-#include "common/datadir.h"
 #include "common/file.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define INVOCATION_PATH DATADIR_RUN_PATH "/invocation"
+/* Not in run/: no sandbox may write here, so a daemon cannot choose what root checks or is advised. */
+#define INVOCATION_PATH ".invocation"
 #define FILE_BYTES_MAX (64u << 10)
 #define WORDS_MAX 512u
 
@@ -54,6 +56,9 @@ static bool read_invocation(struct invocation *into)
     size_t length = 0, at = 0;
     if (file_read_whole("invocation.read", INVOCATION_PATH, into->text, FILE_BYTES_MAX, &length))
         return false;
+    for (size_t i = 0; i < length; i++)
+        if (into->text[i] && iscntrl((unsigned char)into->text[i]))
+            return false; /* a line break in a path could forge a line of the report */
     for (; at < length && into->count < WORDS_MAX; at += strlen(into->text + at) + 1) {
         bool is_separator = into->count && !into->first_argument && !into->text[at];
         into->words[into->count++] = is_separator ? NULL : into->text + at;

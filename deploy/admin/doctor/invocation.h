@@ -1,4 +1,4 @@
-/* How the node was started, so that the doctor also knows settings that are in no file. run/invocation
+/* How the node was started, so that the doctor also knows settings that are in no file. .invocation
  * has strings that end with NUL: the working directory, the variables with settings, an empty string,
  * and the arguments. */
 #pragma once

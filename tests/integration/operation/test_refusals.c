@@ -13,12 +13,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* The contents of the data directory, except for run/ and the times of the mapped file. */
+/* The contents of the data directory, except for run/, .invocation and the times of the mapped file. */
 static void digest(const struct node *node, char into[128])
 {
     (void)run_command(into, 128,
                       "cd %s && find . -path ./data/run -prune -o -type f ! -name launch.log "
-                      "-print0 | sort -z | xargs -0 sha256sum | sha256sum",
+                      "! -name .invocation -print0 | sort -z | xargs -0 sha256sum | sha256sum",
                       node->folder);
 }
 
