@@ -460,6 +460,24 @@ class NewNode(unittest.TestCase):
         scene.wait_until_healthy()
         scene.await_report(lambda report: "it serves clients" in report and not re.search(PROBLEM, report))
 
+    def test_planted_start(self):
+        """The record of the last start gives no rights of root, and cannot forge a line."""
+        scene = Scene()
+        self.addCleanup(scene.close)
+        node = scene.as_user()
+        node.start().stop()
+        scene.doctor_flags = ["--data-dir", node.data]
+        private = scene.folder / "private"
+        private.touch(mode=0o600)
+
+        def report(name, path):
+            words = ["/", "", "conure-launch", *scene.doctor_flags, "--members-file", path]
+            (node.data / name).write_text("".join(f"{word}\0" for word in words))
+            return scene.examine()
+        self.assertNotIn(str(private), report("run/invocation", private))  # daemons can write there
+        self.assertIn(f"{private}: Permission denied", report(".invocation", private))
+        self.assertNotIn("forged", report(".invocation", "/x\nRun: forged"))
+
 
 for state, row in STATES.items():
     setattr(NewNode, f"test_{state}", lambda self, row=row: self.check(*row))
