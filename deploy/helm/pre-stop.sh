@@ -16,8 +16,9 @@ count() {
 }
 
 # Waiting is useless if the quorum is lost anyway, or if the others are terminating too, as after `helm uninstall`.
+# A removed pod may still list itself as a voter, but it is not ready.
 is_needed() {
-    [ "$others" -gt 0 ] && [ "$others" -eq $((quorum - 1)) ] &&
+    [ "$others" -gt 0 ] && [ "$others" -eq $((quorum - 1)) ] && conure-launch ready > /dev/null &&
         [ "$(getent ahosts "$ready_pods." | grep -c STREAM)" -ge "$others" ]
 }
 
