@@ -10,7 +10,7 @@ static const char *const good[] = {
     "restart httpd", "restart etcdd",  "restart conure-raftd"};
 
 #define USE                                                                                        \
-    "use status, start, stop, restart, reload, doctor, restore, recover, from-etcd, ready, "       \
+    "use init, status, start, stop, restart, reload, doctor, restore, recover, from-etcd, ready, " \
     "new-key, new-token or self-test"
 
 static const struct {
