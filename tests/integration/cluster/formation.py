@@ -289,7 +289,7 @@ class Files(Case):
         valid = key.read_text() + new_secret(BUILD, "key", self.cluster.folder / "next").read_text()
         replace(key, "no key\n")
         self.expect_applied_only_when_valid(b, "raftd", raftd, lambda: replace(key, valid))
-        wait_for("a write", lambda: a.put("k", "v"))
+        wait_for("a write", lambda: (a, b)[self.cluster.leader()].put("k", "v"))
 
     def expect_applied_only_when_valid(self, node, daemon, pid, correct):
         has_sandbox = "missing=landlock" not in node.output()
