@@ -7,5 +7,5 @@ test('releases', python, args: [files('releases.py'), meson.project_source_root(
 test('english', python, args: [files('english.py'), meson.project_source_root()], suite: ['unit', 'tidy'])
 # Not in the suite `unit`, because it needs a complete clone and the linters.
 test('lint', python, args: [files('lint.py'), meson.project_source_root(), meson.project_build_root()], suite: 'tidy',
-  timeout: 600, priority: 60) # it takes long, so it starts first
+  timeout: 1200, priority: 60) # it takes long, so it starts first
 test('test_lint', python, args: ['-B', files('test_lint.py')], suite: 'tidy', timeout: 1800)
