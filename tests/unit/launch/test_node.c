@@ -602,6 +602,20 @@ START_TEST(test_node_refuses_clients_of_a_stopped_etcdd)
 }
 END_TEST
 
+#define HANG "echo $$ > $0.pid; exec sleep 600"
+
+/* The supervisor kills a conure-admin that hangs, and its loop reaps it when it has ended. */
+static void wait_for_end_of_hung_admin(void)
+{
+    char path[128];
+    snprintf(path, sizeof(path), "%s/conure-admin.pid", program_directory);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    pid_t pid = atoi(read_text(fd));
+    close(fd);
+    ck_assert_int_gt(pid, 0);
+    TURN_UNTIL(kill(pid, 0) < 0);
+}
+
 /* Only reload and the responder need conure-admin, and both work again when it is back. */
 START_TEST(test_node_survives_without_a_working_admin)
 {
@@ -610,7 +624,7 @@ START_TEST(test_node_survives_without_a_working_admin)
     } admins[] = {
         {NULL, "conure-admin: No such file or directory"},
         {"echo unknown command >&2; exit 2", "belongs to an earlier release"},
-        {"test $1 = " PLAN_RELOAD " && exec sleep 600", "conure-admin does not respond"},
+        {"test $1 = " PLAN_RELOAD " || exit 1; " HANG, "conure-admin does not respond"},
     };
     open_node_with_etcdd(1);
     for (unsigned i = 0; i < sizeof(admins) / sizeof(*admins); i++) {
@@ -628,6 +642,7 @@ START_TEST(test_node_survives_without_a_working_admin)
         ck_assert_ptr_nonnull(strstr(answer_to("reload\n"), "the configuration has not changed"));
         TURN_UNTIL(!node.responders[KIND_HTTPD].pid);
     }
+    wait_for_end_of_hung_admin();
     teardown();
 }
 END_TEST
@@ -638,7 +653,7 @@ START_TEST(test_node_hung_admin_does_not_count_against_daemons)
     setup();
     open_node();
     TURN_UNTIL(node.phase == NODE_RUNNING);
-    install_admin("exec sleep 600");
+    install_admin(HANG);
     struct service *storaged = &node.services[0];
     int fd = ask("reload\n");
     while (!answered(fd)) {
@@ -652,6 +667,7 @@ START_TEST(test_node_hung_admin_does_not_count_against_daemons)
     ck_assert_int_eq(storaged->state, STATE_READY);
     ck_assert_uint_ge(storaged->timer.due_ms,
                       now_ms + LAUNCH_WATCHDOG_MS / LAUNCH_WATCHDOG_PERIODS);
+    wait_for_end_of_hung_admin();
     teardown();
 }
 END_TEST
