@@ -26,6 +26,7 @@ admin_lib = static_library('admin',
   'doctor/readiness.c',
   'doctor/settings.c',
   'doctor/user.c',
+  'etcd/client.c',
   'from_etcd/convert.c',
   'from_etcd/files.c',
   'from_etcd/from_etcd.c',
@@ -37,5 +38,5 @@ admin_lib = static_library('admin',
   'init/folders.c',
   'init/init.c',
   'init/roster.c',
-  dependencies: [launch_dep, front_dep, tls_dep, cjson, curl], implicit_include_directories: false)
-admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, tls_dep, cjson, curl])
+  dependencies: [launch_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl], implicit_include_directories: false)
+admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl])

@@ -21,7 +21,7 @@ struct arena_block {
 static bool add_block(struct arena *arena, size_t bytes_min)
 {
     size_t bytes = arena->total ? arena->total : BLOCK_BYTES;
-    size_t left = ARENA_BYTES_MAX - arena->total;
+    size_t left = arena->is_unlimited ? SIZE_MAX : ARENA_BYTES_MAX - arena->total;
     if (bytes > left)
         bytes = left;
     if (bytes < bytes_min)
@@ -30,13 +30,15 @@ static bool add_block(struct arena *arena, size_t bytes_min)
         return false;
     struct arena_block *block = memory_new(sizeof(*block) + bytes);
     *block = (struct arena_block){.older = arena->block, .bytes = bytes};
-    *arena = (struct arena){.block = block, .total = arena->total + bytes};
+    arena->block = block;
+    arena->used = 0;
+    arena->total += bytes;
     return true;
 }
 
 void *arena_new(struct arena *arena, size_t bytes)
 {
-    if (bytes > ARENA_BYTES_MAX)
+    if (bytes > ARENA_BYTES_MAX && !arena->is_unlimited)
         return NULL;
     bytes = (bytes + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
     if ((!arena->block || bytes > arena->block->bytes - arena->used) && !add_block(arena, bytes))
@@ -54,7 +56,9 @@ void arena_clear(struct arena *arena)
         free(block);
         block = older;
     }
-    *arena = (struct arena){.block = block, .total = block ? block->bytes : 0};
+    arena->block = block;
+    arena->used = 0;
+    arena->total = block ? block->bytes : 0;
 }
 
 void arena_free(struct arena *arena)

@@ -2,6 +2,7 @@
  * valid. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* The memory of one request, so that a small message cannot fill the machine's memory: an empty
@@ -15,6 +16,7 @@ struct arena {
     struct arena_block *block; /* the newest one, which has a list of the others */
     size_t used;               /* of this block */
     size_t total;              /* of all blocks */
+    bool is_unlimited;         /* for a client, which limits the size of responses instead */
 };
 
 /* Returns zeroed memory, aligned for every struct, or NULL if the arena would exceed its limit. */
