@@ -15,6 +15,7 @@ storaged_sources = files(
   'etcd/export.c',
   'etcd/import.c',
   'etcd/records.c',
+  'etcd/refusals.c',
   'etcd/sorter.c',
   'history/change_block.c',
   'history/change_log.c',

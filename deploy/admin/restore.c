@@ -8,6 +8,7 @@
 #include "deploy/admin/kinds.h"
 #include "deploy/admin/offline.h"
 #include "deploy/admin/staging.h"
+#include "deploy/admin/unpack.h"
 #include "proto/contracts/revisions.h"
 
 #include <errno.h>
@@ -35,7 +36,8 @@ const struct config_program restore_program = {
         "Creates a new cluster from a backup. This node becomes its only member, so start it "
         "and then\nadd the others with empty data directories. FILE was written by "
         "conure-repl backup or\netcdctl snapshot save, or is a conure.db or the output of "
-        "conure-storaged --dump. DIR is the\nbackup_dir of a node, or a folder in it.",
+        "conure-storaged --dump. It may be\ncompressed, or a pipe; - is standard input. DIR is the "
+        "backup_dir of a node, or a folder in it.",
     .operands = "FILE|DIR",
     .flags = flags,
     .has_late_flags = true,
@@ -163,7 +165,8 @@ static int restore(const struct config *config, const char *path)
     int code = enter(config, &error);
     if (code)
         return offline_fail(code, &error);
-    int exit_code = create_store(config, path, &restored);
+    code = unpack(&path, &error);
+    int exit_code = code ? offline_fail(code, &error) : create_store(config, path, &restored);
     if (!exit_code)
         exit_code = check_log(config, path, restored.index);
     unsigned long long revision =
@@ -207,7 +210,7 @@ int restore_run(const struct config *config, int words_count, char **words)
         printf("Nothing was restored: %s.\n", error.text);
         return EXIT_CODE_OK;
     }
-    char *path = realpath(words[1], NULL); /* the working directory will change */
+    char *path = unpack_locate(words[1]); /* the working directory will change */
     if (!path)
         return offline_fail(error_set_errno(&error, -errno, "%s", words[1]), &error);
     int exit_code = is_list ? list_moments(config, path) : restore(config, path);

@@ -15,6 +15,8 @@ struct import {
     struct bolt_reader *reader;
     struct store *store;
     struct auth_state state;
+    struct refusals *refusals;
+    uint64_t refused_offset; /* of the last user or role that was refused; 0: none */
 };
 
 static int refuse_damaged(struct import *import, const struct bolt_entry *entry)
@@ -27,16 +29,16 @@ static int apply(struct import *import, const struct bolt_entry *entry, struct a
     struct error *error = import->reader->error;
     struct apply context = {.store = import->store, .index = store_applied_index(import->store)};
     int code = users_change(&context, &change);
-    if (code == AUTH_TOO_LONG || code == AUTH_FULL)
-        return error_set(
-            error, -EBADMSG,
-            "the %s \"%s\" exceeds a limit on %s: change it in etcd, and save a new snapshot",
-            change.user ? "user" : "role", records_show(entry->key).text,
-            code == AUTH_FULL ? "the number or size of users and roles"
-                              : "the length of names, password hashes or keys");
+    if ((code == AUTH_TOO_LONG || code == AUTH_FULL) && import->refused_offset != entry->offset) {
+        import->refused_offset = entry->offset;
+        refusals_add(import->refusals, change.user ? REFUSAL_USER : REFUSAL_ROLE, entry->key, 0,
+                     code == AUTH_FULL ? "too many or too large"
+                                       : "a name, password hash or key is too long");
+    }
     if (code < 0)
         return error_set_errno(error, code, "cannot write");
-    return code ? refuse_damaged(import, entry) : 0;
+    /* A change may refer to a user or role that was refused. */
+    return code && !import->refused_offset ? refuse_damaged(import, entry) : 0;
 }
 
 /* A role of etcd can list a range twice, and then has the rights of both. */
@@ -126,9 +128,10 @@ static int read_setting(void *context, const struct bolt_entry *entry)
     return import->state.is_enabled ? apply(import, entry, (struct auth_change){AUTH_ENABLE}) : 0;
 }
 
-int auth_import(struct bolt_reader *reader, struct store *store, struct auth_state *ret_state)
+int auth_import(struct bolt_reader *reader, struct store *store, struct refusals *refusals,
+                struct auth_state *ret_state)
 {
-    struct import import = {.reader = reader, .store = store};
+    struct import import = {.reader = reader, .store = store, .refusals = refusals};
     int code = bolt_walk(reader, BUCKET_ROLES, read_role, &import);
     if (!code)
         code = bolt_walk(reader, BUCKET_USERS, read_user, &import);

@@ -10,7 +10,6 @@
 #include "storaged/store/system.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <sys/param.h>
 
 #define PROGRESS_RECORDS 4096u
@@ -24,6 +23,7 @@ struct place {
 struct import {
     struct bolt_reader *reader;
     struct bulk *bulk;
+    struct refusals *refusals;
     struct imported result;
     struct sorter *changes; /* key -> struct place; the newest one first */
     struct sorter *leases;  /* 'K' id -> struct lease_info, followed by 'K' id key for its keys */
@@ -38,21 +38,6 @@ struct import {
 static bool is_own(const struct import *import)
 {
     return import->reader->transaction == BOLT_FIRST_TRANSACTION;
-}
-
-static int refuse_key(struct import *import, struct bytes key, const char *why)
-{
-    return error_set(import->reader->error, -EBADMSG,
-                     "the key \"%s\" %s: delete it in etcd, and save a new snapshot",
-                     records_show(key).text, why);
-}
-
-static int refuse_lease(struct import *import, uint64_t id, const char *what, uint64_t limit)
-{
-    return error_set(import->reader->error, -EBADMSG,
-                     "the lease %016" PRIx64 " exceeds the limit of %" PRIu64
-                     " %s: replace it in etcd, and save a new snapshot",
-                     id, limit, what);
 }
 
 static int add_system(struct import *import, struct system_key key, uint64_t revision,
@@ -128,9 +113,10 @@ static int read_lease(void *context, const struct bolt_entry *entry)
     uint64_t left =
         fields[is_own(import) ? LEASE_FIELD_OWN_REMAINING : LEASE_FIELD_REMAINING].number;
     if (ttl > LIMIT_TTL_MS_MAX / 1000)
-        return refuse_lease(import, id, "seconds", LIMIT_TTL_MS_MAX / 1000);
+        refusals_add_lease(import->refusals, REFUSAL_TTL, id, ttl, "seconds");
     if (++import->result.leases > LIMIT_LEASES_MAX)
-        return refuse_lease(import, id, "leases", LIMIT_LEASES_MAX);
+        refusals_add_lease(import->refusals, REFUSAL_LEASES, id, ttl, "seconds");
+    ttl = MIN(ttl, LIMIT_TTL_MS_MAX / 1000);
     struct lease_info lease = {
         .id = id, .ttl_ms = ttl * 1000, .deadline_ms = MIN(left, ttl) * 1000};
     struct system_key key = system_key_of('K', &id, NULL);
@@ -181,6 +167,16 @@ static int read_buckets(struct import *import)
 
 /* ---- keys ---- */
 
+static bool fits(struct import *import, struct bytes key, struct bytes value)
+{
+    uint64_t before = import->refusals->total;
+    if (key.length > LIMIT_KEY_BYTES_CAP)
+        refusals_add(import->refusals, REFUSAL_KEY, key, key.length, "bytes");
+    if (value.length > LIMIT_VALUE_BYTES_CAP)
+        refusals_add(import->refusals, REFUSAL_VALUE, key, value.length, "bytes");
+    return import->refusals->total == before;
+}
+
 static int write_key(struct import *import, struct bytes key, struct place place)
 {
     struct field_value fields[FIELDS_COUNT];
@@ -190,10 +186,8 @@ static int write_key(struct import *import, struct bytes key, struct place place
     if (!records_decode(records_bytes(&import->message), fields) ||
         bytes_compare(key, fields[KV_KEY].bytes) != 0)
         return bolt_damaged(import->reader, place.offset, "it has changed while it was read");
-    if (key.length > LIMIT_KEY_BYTES_CAP)
-        return refuse_key(import, key, "is longer than the limit of 1024 bytes");
-    if (fields[KV_VALUE].bytes.length > LIMIT_VALUE_BYTES_CAP)
-        return refuse_key(import, key, "has a value above the limit of 16 MiB");
+    if (!fits(import, key, fields[KV_VALUE].bytes))
+        return 0;
     struct tree_record record = record_of(key, fields[KV_REVISION].number, fields[KV_VALUE].bytes);
     record.origin = (struct origin){fields[KV_CREATED].number, fields[KV_VERSION].number};
     code = bulk_add(import->bulk, record);
@@ -231,6 +225,9 @@ static int end_lease(struct import *import)
     uint8_t value[LEASE_HEAD_BYTES];
     if (!import->lease.id)
         return 0;
+    if (import->lease.keys_count > LIMIT_BUDGET_KEYS_MAX)
+        refusals_add_lease(import->refusals, REFUSAL_LEASE_KEYS, import->lease.id,
+                           import->lease.keys_count, "keys");
     uint64_t revision = leases_encode(&import->lease, value);
     return add_system(import, system_key_of('L', &import->lease.id, NULL), revision,
                       (struct bytes){value, sizeof(value)});
@@ -246,10 +243,11 @@ static int join_lease(void *context, const struct sorter_item *item)
         memcpy(&import->lease, item->value.bytes, sizeof(import->lease));
         return code;
     }
-    if (id != import->lease.id)
-        return refuse_key(import, key, "has a lease that does not exist");
-    if (++import->lease.keys_count > LIMIT_BUDGET_KEYS_MAX)
-        return refuse_lease(import, id, "keys", LIMIT_BUDGET_KEYS_MAX);
+    if (id != import->lease.id) {
+        refusals_add(import->refusals, REFUSAL_NO_LEASE, key, key.length, "bytes");
+        return 0;
+    }
+    import->lease.keys_count++;
     int code = sorter_add(import->system, *item);
     return code ? code
                 : add_system_number(import, system_key_of('A', NULL, &key), item->number, id);
@@ -297,12 +295,13 @@ static int write_history(struct import *import)
 }
 
 int import_records(struct bolt_reader *reader, const char *directory, struct bulk *bulk,
-                   struct imported *ret_imported)
+                   struct refusals *refusals, struct imported *ret_imported)
 {
     static int (*const steps[])(struct import *) = {read_buckets, write_keys, add_leases,
                                                     write_system, write_history};
     struct import import = {.reader = reader,
                             .bulk = bulk,
+                            .refusals = refusals,
                             .result.revision = 1, /* of an empty etcd */
                             .changes = sorter_new(directory),
                             .leases = sorter_new(directory),

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "storaged/etcd/bolt_reader.h"
+#include "storaged/etcd/refusals.h"
 #include "storaged/tree/bulk.h"
 
 struct imported {
@@ -10,7 +11,7 @@ struct imported {
 };
 
 /* Adds all trees, without users and roles. The reader is open, and gets the text of an error.
- * Temporary files are in `directory`. Returns 0, -EBADMSG if the snapshot is damaged or exceeds a
- * limit, or another negative errno. */
+ * Temporary files are in `directory`. What exceeds a limit is added to `refusals`, and then the
+ * result must be discarded. Returns 0, -EBADMSG if the snapshot is damaged, or another negative errno. */
 int import_records(struct bolt_reader *reader, const char *directory, struct bulk *bulk,
-                   struct imported *ret_imported);
+                   struct refusals *refusals, struct imported *ret_imported);

@@ -1,19 +1,6 @@
 #include "storaged/etcd/records.h"
 
-#include <ctype.h>
-
 enum wire_type { VARINT = 0, DELIMITED = 2 };
-
-struct shown records_show(struct bytes name)
-{
-    struct shown shown = {""};
-    size_t at = 0;
-    for (; at < name.length && at < sizeof(shown.text) - sizeof("..."); at++)
-        shown.text[at] = (char)(isprint(name.bytes[at]) ? name.bytes[at] : '?');
-    if (at < name.length)
-        memcpy(shown.text + at, "...", sizeof("..."));
-    return shown;
-}
 
 uint64_t records_load_number(const uint8_t *at)
 {

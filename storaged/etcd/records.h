@@ -47,12 +47,6 @@ static inline struct bytes records_bytes(const struct buffer *buffer)
     return (struct bytes){buffer->bytes, buffer->length};
 }
 
-/* The beginning of a key or name, for an error message. */
-struct shown {
-    char text[84];
-};
-struct shown records_show(struct bytes name);
-
 /* Big-endian. */
 uint64_t records_load_number(const uint8_t *at);
 void records_store_number(uint8_t *at, uint64_t number);

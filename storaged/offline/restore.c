@@ -34,6 +34,7 @@ struct restore {
     struct restored restored; /* what the source says about its state */
     struct bolt_reader bolt;  /* of a snapshot of etcd */
     struct imported imported;
+    struct refusals refusals;
     struct error *error;
 };
 
@@ -231,7 +232,8 @@ static int read_etcd(struct restore *restore)
         .fd = fileno(restore->in), .error = restore->error, .progress = show_phase};
     int code = bolt_open(&restore->bolt);
     if (!code)
-        code = import_records(&restore->bolt, dirname(path), restore->bulk, &restore->imported);
+        code = import_records(&restore->bolt, dirname(path), restore->bulk, &restore->refusals,
+                              &restore->imported);
     free(path);
     restore->restored.index = restore->imported.revision;
     restore->restored.keys = bulk_keys(restore->bulk);
@@ -256,13 +258,21 @@ static void describe_etcd(struct restore *restore, const struct auth_state *auth
                                           "etcd's WAL. Prefer etcdctl snapshot save.\n");
 }
 
+static int report_refusals(struct restore *restore)
+{
+    tools_end_progress();
+    return refusals_report(&restore->refusals, stderr, restore->error);
+}
+
 static int finish_etcd(struct restore *restore)
 {
     struct store *store = NULL;
     struct auth_state auth = {0};
     int code = store_open(&store, restore->path, restore->error);
     if (!code)
-        code = auth_import(&restore->bolt, store, &auth);
+        code = auth_import(&restore->bolt, store, &restore->refusals, &auth);
+    if (!code)
+        code = report_refusals(restore);
     if (!code && (auth.users || auth.roles))
         code = restore_commit(store, restore->error);
     store_close(store);
@@ -333,6 +343,7 @@ int restore_file(const char *source, const char *path, struct restored *ret_rest
                                     "the output of conure-storaged --dump nor a snapshot of etcd");
     if (!code && format->finish)
         code = format->finish(&restore);
+    refusals_free(&restore.refusals);
     (void)fclose(restore.in);
     *ret_restored = restore.restored;
     return code;

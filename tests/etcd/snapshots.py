@@ -2,6 +2,7 @@
 """Moves stores between ConureDB and the etcd on the PATH with snapshots."""
 import argparse
 import base64
+import gzip
 import itertools
 import json
 import os
@@ -11,6 +12,8 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import types
+import zipfile
 
 from lib.node import EtcdNode, Node
 from lib.timing import wait_for
@@ -76,7 +79,8 @@ class Store:
 
 class Etcd(Store, EtcdNode):
     def __init__(self, snapshot=None):
-        super().__init__("--bcrypt-cost=4", "--heartbeat-interval=10", "--election-timeout=100")
+        super().__init__("--bcrypt-cost=4", "--heartbeat-interval=10", "--election-timeout=100",
+                         "--max-request-bytes=20000000")
         if snapshot:
             run(ETCDUTL, "snapshot", "status", snapshot)  # runs bbolt's check of all pages
             self.restore(snapshot, ETCDUTL)
@@ -191,21 +195,73 @@ def test_tokens():
 
 
 def refuses(snapshot, reason):
-    contains(run("conure-launch", "restore", snapshot, "--data-dir=refused", fails=True), reason)
+    output = run("conure-launch", "restore", snapshot, "--data-dir=refused", fails=True)
+    contains(output, reason)
     assert os.listdir("refused") == ["run"]
+    return output
+
+
+def test_limits():
+    """One run lists everything, and a refused lease or role causes no further refusals."""
+    with Etcd() as etcd:
+        keys = [b"a\x1b[2J\xff\"" + b"k" * 3000] + [b"k" * 1024 + b"%03d" % i for i in range(101)]
+        etcd.call("kv/txn", success=[{"request_put": {"key": key}} for key in keys + [b"k" * 1024]])
+        etcd.call("kv/deleterange", key=keys.pop(1))
+        etcd.call("kv/put", key=b"large", value=bytes((16 << 20) + 1))
+        for lease in 254, 255:
+            etcd.call("lease/grant", ID=lease, TTL=366 * 86400 + lease - 254)
+        etcd.call("kv/put", key=b"leased", lease=255)
+        etcd.call("auth/role/add", name="r" * 257)
+        etcd.call("auth/role/grant", name="r" * 257, perm={"key": b"k"})
+        for user in "u" * 257, "v" * 257:
+            etcd.call("auth/user/add", name=user, password="secret")
+            etcd.call("auth/user/grant", user=user, role="r" * 257)
+        snapshot = etcd.save()
+    lines = refuses(snapshot, "(106 in total)").splitlines()
+    assert lines[:-1] == [
+        "101 keys longer than the limit of 1024 bytes:",
+        '  "a\\x1b[2J\\xff\\x22' + "k" * 2041 + '"... (3007 bytes)',
+        *(f'  "{key.decode()}" (1027 bytes)' for key in keys[1:100]),
+        "  and 1 more",
+        "1 key with a value above the limit of 16 MiB:",
+        '  "large" (16777217 bytes)',
+        "1 lease with a TTL above the limit of 31622400 seconds:",
+        "  00000000000000ff (31622401 seconds)",
+        "2 users beyond the limits of users and roles:",
+        *(f'  "{letter * 257}" (a name, password hash or key is too long)' for letter in "uv"),
+        "1 role beyond the limits of users and roles:",
+        f'  "{"r" * 257}" (a name, password hash or key is too long)'], lines
+
+
+def test_packed():
+    with Conure() as conure:
+        conure.shell("put", "color", "blue")
+        conure.shell("backup", os.path.abspath("own.backup"))
+        snapshot = conure.save()
+    for path in snapshot, "own.backup":
+        content = pathlib.Path(path).read_bytes()
+        pathlib.Path("packed.gz").write_bytes(gzip.compress(content))
+        with open("packed.zip", "wb") as file:  # k3s cannot seek either, so the sizes follow the data
+            with zipfile.ZipFile(types.SimpleNamespace(write=file.write, flush=file.flush), "w",
+                                 zipfile.ZIP_DEFLATED) as archive:
+                archive.writestr("etcd-snapshot", content)
+        for command in ("restore packed.gz", "restore packed.zip", f"restore - < {path}", "restore <(cat packed.zip)",
+                        f"restore /dev/stdin < <(cat {path})"):
+            data = f"unpacked{next(NUMBERS)}"
+            contains(run("bash", "-c", f"conure-launch {command} --data-dir={data}"), "Restored 1 keys")
+            assert sorted(os.listdir(data)) == ["raft", "run", "store"]
+    pathlib.Path("short.gz").write_bytes(pathlib.Path("packed.gz").read_bytes()[:-1])
+    refuses("short.gz", "gzip has failed")
+    with zipfile.ZipFile("packed.zip", "a") as archive:
+        archive.writestr("second", "")
+    refuses("packed.zip", "unzip -p FILE MEMBER | conure-launch restore -")
+    for command, reason in (f"PATH={BUILD} conure-launch restore packed.gz", "gzip is not installed"), \
+                           (": | conure-launch restore -", "standard input is empty"):
+        contains(run("sh", "-c", f"{command} --data-dir=refused", fails=True), reason)
 
 
 def test_refusals():
     with Etcd() as etcd:
-        etcd.call("kv/put", key=b"k" * 1025)
-        refuses(etcd.save(), 'kkk..." is longer than the limit of 1024 bytes')
-        etcd.call("kv/deleterange", **ALL)
-        etcd.call("lease/grant", ID=255, TTL=366 * 86400 + 1)
-        refuses(etcd.save(), "the lease 00000000000000ff exceeds")
-        etcd.call("lease/revoke", ID=255)
-        etcd.call("auth/role/add", name="r" * 257)
-        refuses(etcd.save(), 'the role "rrr')
-        etcd.call("auth/role/delete", role="r" * 257)
         etcd.call("kv/put", key=b"color", value=b"blue")
         state, snapshot = etcd.state(), etcd.save()
         refuses(f"{etcd.data}/member/snap/db", "etcd is using this file")
@@ -255,6 +311,8 @@ def main():
     rng = random.Random(options.seed)
     with tempfile.TemporaryDirectory(prefix="conure-snapshots-") as folder:
         os.chdir(folder)
+        test_limits()
+        test_packed()
         test_refusals()
         test_tokens()
         test_remaining_ttl()
