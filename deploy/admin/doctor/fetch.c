@@ -75,6 +75,8 @@ void fetch_with(const struct doctor *doctor, const struct fetch_call *call, stru
         headers = curl_slist_append(headers, call->header);
     (void)curl_easy_setopt(easy, CURLOPT_URL, complete);
     (void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, call->method);
+    if (call->body)
+        (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDS, call->body);
     (void)curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
     (void)curl_easy_setopt(easy, CURLOPT_PROXY, "");
     (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, call->wait_ms ? call->wait_ms : ANSWER_MS_MAX);

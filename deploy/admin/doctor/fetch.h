@@ -19,6 +19,7 @@ struct fetch_call {
     const char *path;
     const char *method; /* NULL: GET */
     const char *header; /* NULL: none */
+    const char *body;   /* of a POST; NULL: none */
     long wait_ms;       /* 0: three seconds */
     bool is_client; /* without the header of ConureDB's programs, so that httpd checks the host */
     bool is_unchecked; /* accepts every certificate */

@@ -1,6 +1,6 @@
 /* The end of a move: the nodes have been started, and this one has the data. Both functions ask it
  * through run/admin.sock, so the working directory must be the data directory. Moments are those of
- * clock_now_ms. Neither undoes anything: after a failure, ConureDB is still the only store. */
+ * clock_monotonic_ms. Neither undoes anything: after a failure, ConureDB is still the only store. */
 #pragma once
 
 #include "common/config/config.h"
@@ -14,8 +14,7 @@ struct members_moments {
 };
 
 /* Waits until this node serves, and then until `count` members vote. `names` are their node ids, for
- * messages only. It polls from the first moment, so call it while the start command still runs, or
- * right after it. Prints progress on stdout. Waits as long as a member receives data, and otherwise
+ * messages only. Prints progress on stdout. Waits as long as a member receives data, and otherwise
  * for MEMBERS_QUIET_MS_MAX. Errors: -ETIMEDOUT, with who is missing and what to check. `ret` is set
  * in any case. */
 int members_wait(const struct config *config, const char *const *names, unsigned count,
