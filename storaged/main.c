@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 static const char *check_path, *dump_path, *load_path, *stat_path, *restore_path, *position;
-static const char *moment, *moments_path, *is_survey;
+static const char *moment, *moments_path, *is_survey, *follows, *import_path;
 static const struct config_flag flags[] = {
     {"check", "FILE",
      "check every page of FILE, a conure.db or a backup, and print findings; exits with 0 if there "
@@ -51,6 +51,14 @@ static const struct config_flag flags[] = {
     {"begin-cluster", "INDEX:TERM",
      "bootstrap a new cluster from the store; used by conure-launch restore and recover",
      &position},
+    {"check-import", "FILE",
+     "list all that --restore would refuse in FILE, a snapshot of etcd; used by conure-launch "
+     "restore --dry-run",
+     &import_path},
+    {"follow", NULL,
+     "apply the events of etcd on stdin to a restored snapshot; used by conure-launch restore "
+     "--follow",
+     &follows},
     {"survey", NULL, "print a summary of the store; used by conure-launch recover", &is_survey},
     {NULL},
 };
@@ -278,6 +286,10 @@ int main(int argc, char **argv)
         return run_moments();
     if (is_survey)
         return new_cluster_survey(&config);
+    if (import_path)
+        return new_cluster_check_import(import_path);
+    if (follows)
+        return new_cluster_follow(&config);
     if (position)
         return new_cluster_begin(&config, position);
     daemon_begin("storaged");

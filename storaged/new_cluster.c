@@ -3,6 +3,7 @@
 #include "common/datadir.h"
 #include "common/moment.h"
 #include "storaged/archive/tool.h"
+#include "storaged/offline/follow.h"
 #include "storaged/offline/replay.h"
 #include "storaged/offline/restore.h"
 #include "storaged/store/store.h"
@@ -91,6 +92,35 @@ int new_cluster_restore(const struct config *config, const char *source, const c
         return fail(subject, code, &error);
     printf("%s\n", line);
     return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+}
+
+int new_cluster_check_import(const char *source)
+{
+    struct error error = {""};
+    struct restored restored = {0};
+    int code = restore_try(source, &restored, &error);
+    tools_end_progress();
+    if (code)
+        return fail(source, code, &error);
+    fprintf(stderr, "%s", restored.notes);
+    printf("index=%llu term=0 keys=%llu\n", (unsigned long long)restored.index,
+           (unsigned long long)restored.keys);
+    return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+}
+
+int new_cluster_follow(const struct config *config)
+{
+    struct error error = {""};
+    struct store *store = NULL;
+    int code = enter(config, &error);
+    if (!code)
+        code = store_open(&store, DATADIR_TREE_PATH, &error);
+    if (code)
+        return fail("", code, &error);
+    pager_guard_maps(on_source_lost);
+    code = follow_etcd(store, stdin, stdout);
+    store_close(store);
+    return code ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
 }
 
 int new_cluster_survey(const struct config *config)

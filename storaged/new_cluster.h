@@ -9,6 +9,13 @@
  * index, term and number of keys. Returns the exit code. */
 int new_cluster_restore(const struct config *config, const char *source, const char *at);
 
+/* Prints the same line or the same refusals for a snapshot of etcd, but needs no data directory. */
+int new_cluster_check_import(const char *source);
+
+/* Keeps the store, which was restored from a snapshot of etcd, equal to that etcd (follow.h). Returns
+ * the exit code. */
+int new_cluster_follow(const struct config *config);
+
 /* Prints a line with the index, the term and the number of keys of the store. Returns the exit code. */
 int new_cluster_survey(const struct config *config);
 

@@ -40,5 +40,6 @@ admin_lib = static_library('admin',
   'init/init.c',
   'init/roster.c',
   'move/members.c',
+  'move/replica.c',
   dependencies: [launch_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl], implicit_include_directories: false)
 admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl])

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -28,7 +29,7 @@ static void become(const struct offline_task *task, const char *path, int pipe_f
     const char *const argv[] = {
         path,       "--node-id", task->node_id,   "--data-dir",     task->data_dir,
         task->flag, task->value, task->more_flag, task->more_value, NULL};
-    int input_fd = open(task->input ? task->input : "/dev/null", O_RDONLY | O_CLOEXEC);
+    int input_fd = task->input ? open(task->input, O_RDONLY | O_CLOEXEC) : pipe_fd;
     if (input_fd < 0 || dup2(input_fd, STDIN_FILENO) < 0 || output_fd < 0 ||
         dup2(output_fd, STDOUT_FILENO) < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 ||
         getppid() != parent)
@@ -60,27 +61,53 @@ int offline_fail(int code, const struct error *error)
     return error_exit_code(code);
 }
 
-int offline_run(const struct offline_task *task, char ret_output[OFFLINE_OUTPUT_BYTES])
+int offline_start(const struct offline_task *task, pid_t *ret_pid, int *ret_fd, struct error *error)
 {
     char directory[PATH_MAX], path[PATH_MAX + 32];
-    struct error error = {""};
-    int fds[2], status = 0;
-    int code = child_find_programs(directory, &error);
+    int fds[2];
+    int code = child_find_programs(directory, error);
     if (code)
-        return offline_fail(code, &error);
+        return code;
     snprintf(path, sizeof(path), "%s/%s", directory, kinds[task->kind].program);
-    pid_t parent = getpid(), pid = pipe2(fds, O_CLOEXEC) < 0 ? -1 : fork();
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
+        return error_set_errno(error, -errno, "cannot start %s", path);
+    pid_t parent = getpid(), pid = fork();
     if (pid == 0)
         become(task, path, fds[1], parent);
-    if (pid < 0)
-        return offline_fail(error_set_errno(&error, -errno, "cannot start %s", path), &error);
+    code = pid < 0 ? error_set_errno(error, -errno, "cannot start %s", path) : 0;
     (void)close(fds[1]);
-    read_output(fds[0], ret_output);
-    (void)close(fds[0]);
+    if (code) {
+        (void)close(fds[0]);
+        return code;
+    }
+    *ret_pid = pid;
+    *ret_fd = fds[0];
+    return 0;
+}
+
+int offline_wait(pid_t pid)
+{
+    int status = 0;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         ;
+    return status;
+}
+
+int offline_run(const struct offline_task *task, char ret_output[OFFLINE_OUTPUT_BYTES])
+{
+    struct error error = {""};
+    pid_t pid = 0;
+    int fd = -1;
+    int code = offline_start(task, &pid, &fd, &error);
+    if (code)
+        return offline_fail(code, &error);
+    (void)shutdown(fd, SHUT_WR);
+    read_output(fd, ret_output);
+    (void)close(fd);
+    int status = offline_wait(pid);
     if (WIFEXITED(status))
         return WEXITSTATUS(status);
-    code = error_set(&error, -EPIPE, "%s was ended by signal %d", path, WTERMSIG(status));
+    code = error_set(&error, -EPIPE, "%s was ended by signal %d", kinds[task->kind].program,
+                     WTERMSIG(status));
     return offline_fail(code, &error);
 }

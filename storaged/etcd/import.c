@@ -31,7 +31,7 @@ struct import {
     uint64_t changes_count, changes_done;
     struct buffer key, message; /* the last ones */
     struct lease_info lease;    /* whose keys are being counted; id 0: none */
-    bool has_deadlines;
+    bool has_deadlines, omits_values;
 };
 
 /* Our additions are outdated once etcd has worked with the file. */
@@ -188,6 +188,8 @@ static int write_key(struct import *import, struct bytes key, struct place place
         return bolt_damaged(import->reader, place.offset, "it has changed while it was read");
     if (!fits(import, key, fields[KV_VALUE].bytes))
         return 0;
+    if (import->omits_values)
+        fields[KV_VALUE].bytes.length = 0;
     struct tree_record record = record_of(key, fields[KV_REVISION].number, fields[KV_VALUE].bytes);
     record.origin = (struct origin){fields[KV_CREATED].number, fields[KV_VERSION].number};
     code = bulk_add(import->bulk, record);
@@ -295,12 +297,13 @@ static int write_history(struct import *import)
 }
 
 int import_records(struct bolt_reader *reader, const char *directory, struct bulk *bulk,
-                   struct refusals *refusals, struct imported *ret_imported)
+                   bool omits_values, struct refusals *refusals, struct imported *ret_imported)
 {
     static int (*const steps[])(struct import *) = {read_buckets, write_keys, add_leases,
                                                     write_system, write_history};
     struct import import = {.reader = reader,
                             .bulk = bulk,
+                            .omits_values = omits_values,
                             .refusals = refusals,
                             .result.revision = 1, /* of an empty etcd */
                             .changes = sorter_new(directory),

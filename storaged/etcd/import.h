@@ -12,6 +12,7 @@ struct imported {
 
 /* Adds all trees, without users and roles. The reader is open, and gets the text of an error.
  * Temporary files are in `directory`. What exceeds a limit is added to `refusals`, and then the
- * result must be discarded. Returns 0, -EBADMSG if the snapshot is damaged, or another negative errno. */
+ * result must be discarded. Returns 0, -EBADMSG if the snapshot is damaged, or another negative errno.
+ * `omits_values`: the result is small, and good only for checks. */
 int import_records(struct bolt_reader *reader, const char *directory, struct bulk *bulk,
-                   struct refusals *refusals, struct imported *ret_imported);
+                   bool omits_values, struct refusals *refusals, struct imported *ret_imported);

@@ -36,21 +36,27 @@ static void end_line(struct buffer *lines, uint64_t number, const char *detail)
         buffer_printf(lines, " (%s)\n", detail);
 }
 
+void refusals_quote(struct buffer *into, struct bytes name, size_t bytes_max)
+{
+    buffer_printf(into, "\"");
+    for (size_t at = 0; at < MIN(name.length, bytes_max); at++) {
+        uint8_t byte = name.bytes[at];
+        if (byte < ' ' || byte > '~' || byte == '"' || byte == '\\')
+            buffer_printf(into, "\\x%02x", byte);
+        else
+            buffer_append(into, &byte, 1);
+    }
+    buffer_printf(into, "\"%s", name.length > bytes_max ? "..." : "");
+}
+
 void refusals_add(struct refusals *refusals, enum refusal_cause cause, struct bytes name,
                   uint64_t number, const char *detail)
 {
     struct buffer *lines = count(refusals, cause);
     if (!lines)
         return;
-    buffer_printf(lines, "  \"");
-    for (size_t at = 0; at < MIN(name.length, REFUSALS_NAME_BYTES_MAX); at++) {
-        uint8_t byte = name.bytes[at];
-        if (byte < ' ' || byte > '~' || byte == '"' || byte == '\\')
-            buffer_printf(lines, "\\x%02x", byte);
-        else
-            buffer_append(lines, &byte, 1);
-    }
-    buffer_printf(lines, "\"%s", name.length > REFUSALS_NAME_BYTES_MAX ? "..." : "");
+    buffer_printf(lines, "  ");
+    refusals_quote(lines, name, REFUSALS_NAME_BYTES_MAX);
     end_line(lines, number, detail);
 }
 

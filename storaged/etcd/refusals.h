@@ -29,6 +29,8 @@ struct refusals {
     struct buffer lines[REFUSAL_CAUSES];
 };
 
+/* Appends the beginning of a name in quotes, as ASCII. */
+void refusals_quote(struct buffer *into, struct bytes name, size_t bytes_max);
 /* `name` is a key, a user or a role. `detail` follows it, after `number` unless that is 0. */
 void refusals_add(struct refusals *refusals, enum refusal_cause cause, struct bytes name,
                   uint64_t number, const char *detail);

@@ -17,6 +17,7 @@
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define PROGRESS_RECORDS 65536u
 /* Enough to recognise the format: a conure.db has two meta pages, one of which may be empty. */
@@ -35,6 +36,7 @@ struct restore {
     struct bolt_reader bolt;  /* of a snapshot of etcd */
     struct imported imported;
     struct refusals refusals;
+    bool is_trial; /* restore_try */
     struct error *error;
 };
 
@@ -232,8 +234,8 @@ static int read_etcd(struct restore *restore)
         .fd = fileno(restore->in), .error = restore->error, .progress = show_phase};
     int code = bolt_open(&restore->bolt);
     if (!code)
-        code = import_records(&restore->bolt, dirname(path), restore->bulk, &restore->refusals,
-                              &restore->imported);
+        code = import_records(&restore->bolt, dirname(path), restore->bulk, restore->is_trial,
+                              &restore->refusals, &restore->imported);
     free(path);
     restore->restored.index = restore->imported.revision;
     restore->restored.keys = bulk_keys(restore->bulk);
@@ -329,23 +331,41 @@ static const struct source *find_source(FILE *in)
     return NULL;
 }
 
+static int read_file(struct restore *restore, struct restored *ret_restored)
+{
+    restore->in = fopen(restore->source, "re");
+    if (!restore->in)
+        return error_set_errno(restore->error, -errno, "cannot open it");
+    const struct source *format = find_source(restore->in);
+    int code = format
+                   ? create(restore, restore->path, format->read)
+                   : fail(restore, "this is neither a backup nor a conure.db nor "
+                                   "the output of conure-storaged --dump nor a snapshot of etcd");
+    if (!code && format->finish)
+        code = format->finish(restore);
+    refusals_free(&restore->refusals);
+    (void)fclose(restore->in);
+    *ret_restored = restore->restored;
+    return code;
+}
+
 int restore_file(const char *source, const char *path, struct restored *ret_restored,
                  struct error *error)
 {
+    return read_file(&(struct restore){.source = source, .path = path, .error = error},
+                     ret_restored);
+}
+
+int restore_try(const char *source, struct restored *ret_restored, struct error *error)
+{
+    struct buffer path = {0};
+    buffer_printf(&path, "%s.%d%c", source, getpid(), '\0');
     struct restore restore = {
-        .source = source, .path = path, .in = fopen(source, "re"), .error = error};
-    if (!restore.in)
-        return error_set_errno(error, -errno, "cannot open it");
-    const struct source *format = find_source(restore.in);
-    int code = format
-                   ? create(&restore, path, format->read)
-                   : fail(&restore, "this is neither a backup nor a conure.db nor "
-                                    "the output of conure-storaged --dump nor a snapshot of etcd");
-    if (!code && format->finish)
-        code = format->finish(&restore);
-    refusals_free(&restore.refusals);
-    (void)fclose(restore.in);
-    *ret_restored = restore.restored;
+        .source = source, .path = (char *)path.bytes, .is_trial = true, .error = error};
+    int code = read_file(&restore, ret_restored);
+    if (!code)
+        (void)remove(restore.path);
+    buffer_free(&path);
     return code;
 }
 

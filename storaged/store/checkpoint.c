@@ -346,7 +346,8 @@ void store_limit_memtable(struct store *store)
 {
     struct memtable *memtable = &store->memtable;
     uint64_t used = bytes_with_default_history(store);
-    bool is_large = used >= STORE_MEMTABLE_FROM_BYTES || store->must_use_memtable;
+    bool is_large =
+        (used >= STORE_MEMTABLE_FROM_BYTES && !store->avoids_memtable) || store->must_use_memtable;
     memtable->bytes_max = is_large
                               ? share_within(used, STORE_MEMTABLE_SHARE, STORE_MEMTABLE_BYTES_MIN,
                                              STORE_MEMTABLE_BYTES_MAX)

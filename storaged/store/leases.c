@@ -535,6 +535,17 @@ int leases_clear_deadline(struct apply *apply, struct bytes command)
     return set_deadline(apply->store, clear.id, 0, 0);
 }
 
+int leases_restart(struct store *store, uint64_t id, uint64_t ttl_ms)
+{
+    struct lease lease;
+    int code = lease_get(store, id, &lease);
+    if (code)
+        return code;
+    lease.info.ttl_ms = ttl_ms;
+    lease.info.deadline_ms = 0;
+    return lease_put(store, &lease);
+}
+
 /* ---- for expiry.c ---- */
 
 int leases_find(struct store *store, uint64_t id, struct lease_info *ret_lease)

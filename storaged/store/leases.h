@@ -89,6 +89,8 @@ int leases_clock(struct store *store, struct lease_clock *ret_clock);
  * store_reserve_leaves; then nothing has changed. */
 apply_fn leases_save_deadlines;
 apply_fn leases_clear_deadline;
+/* Gives the lease this time to live, and no deadline. STORE_NOT_FOUND: there is no such lease. */
+int leases_restart(struct store *store, uint64_t id, uint64_t ttl_ms);
 
 /* The lease with the smallest id that is at least `id`. STORE_NOT_FOUND: there is none. */
 int leases_find(struct store *store, uint64_t id, struct lease_info *ret_lease);

@@ -13,6 +13,7 @@ struct store {
     struct tree trees[TREES_COUNT];
     struct memtable memtable; /* the latest changes of the keys; all others are in their tree */
     bool must_use_memtable;   /* store_use_memtable */
+    bool avoids_memtable;     /* mirror.h */
     unsigned replacements;    /* store_replacements */
     uint64_t keys;
     uint64_t applied_index, applied_term;

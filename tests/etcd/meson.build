@@ -8,3 +8,10 @@ test('etcd_snapshots', snapshots, suite: 'integration', timeout: 600, depends: b
   args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('etcd_snapshots_long', snapshots, suite: 'nightly', timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), '--long'], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+
+replica_args = [meson.project_build_root(), executable('replica_driver', 'replica_driver.c', dependencies: admin_dep,
+  implicit_include_directories: false)]
+test('etcd_replica', find_program('replica.py'), suite: 'integration', timeout: 600, depends: binaries,
+  args: replica_args, env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('etcd_replica_long', find_program('replica.py'), suite: 'nightly', timeout: 3600, depends: binaries,
+  args: replica_args + 'RealEvents', env: {'PYTHONDONTWRITEBYTECODE': '1', 'CONURE_KEYS': '300000'})

@@ -37,8 +37,8 @@ int replica_open(struct replica **ret_replica, const struct config *config, cons
  * or an exceeded limit. */
 int replica_apply(struct replica *replica, const struct etcd_watch_response *response,
                   struct error *error);
-/* The last revision that was passed on completely. A new watch continues after it; the replica skips
- * the events of an incomplete revision that it already has. */
+/* The last revision that was passed on completely. A new watch continues after it. From its
+ * `created` response, the replica knows that an incomplete revision will be repeated. */
 int64_t replica_revision(const struct replica *replica);
 
 /* Asks etcd for the grantedTTL of a lease, in seconds; 0 if the lease is gone. */
