@@ -173,7 +173,8 @@ class RealEvents(Case):
             for number in ttls(old):
                 self.assertCountEqual(*(each.call("LeaseTimeToLive", ID=number, keys=True).keys for each in (old, new)))
             for start in first, first + 20, last:
-                self.assertTrue(events(new, start, last) == events(old, start, last), start)
+                for ours, theirs in zip(events(new, start, last), events(old, start, last), strict=True):
+                    self.assertEqual(ours, theirs)
                 self.assertEqual(*(each.call("Range", **ALL, revision=start - 1).kvs for each in (old, new)))
             written = new.call("Put", key=b"new").header.revision
             self.assertEqual([event.kv.key for event in events(new, last + 1, written)], [b"new"])
