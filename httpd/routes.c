@@ -33,6 +33,7 @@ static const char *const lock_parameters[] = {"ttl", "wait", "client", NULL};
 static const char *const lease_parameter[] = {"lease", NULL};
 static const char *const watch_parameters[] = {"key",   "prefix",    "from",     "until", "event",
                                                "times", "keys_only", "previous", NULL};
+static const char *const backup_parameters[] = {"etcd", NULL};
 static const char *const since_parameter[] = {"since", NULL};
 static const char *const ready_parameters[] = {"verbose", NULL};
 
@@ -70,7 +71,7 @@ const struct route routes[] = {
 
     {"/watch",        ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     watch_parameters,  0,                    watches_prepare,     watches_serve},
 
-    {"/backup",       ROUTE_EXACT, READ_METHODS,  ACCESS_CLUSTER,  no_parameters,     0,                    backups_prepare,     backups_serve},
+    {"/backup",       ROUTE_EXACT, READ_METHODS,  ACCESS_CLUSTER,  backup_parameters, 0,                    backups_prepare,     backups_serve},
     {"/join",         ROUTE_EXACT, METHOD_POST,   ACCESS_JOIN,     no_parameters,     HTTPD_JSON_BYTES_MAX, NULL,                members_serve_join},
     {"/remove",       ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     HTTPD_JSON_BYTES_MAX, NULL,                members_serve_remove},
     {"/transfer",     ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     HTTPD_JSON_BYTES_MAX, NULL,                members_serve_transfer},

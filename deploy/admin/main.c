@@ -15,6 +15,7 @@
 #include "deploy/admin/restore.h"
 #include "deploy/admin/self_test.h"
 #include "deploy/admin/start.h"
+#include "deploy/admin/to_etcd.h"
 #include "deploy/launch/child.h"
 #include "deploy/launch/plan.h"
 
@@ -27,7 +28,8 @@ static struct config_program launch_program = {
         "launcher in the\ndata directory; D is " KINDS_NAMES ". new-key creates a "
         "cluster_key_file,\nnew-token an initial_token_file. ready exits with 0 if the node is "
         "ready.\nself-test shows whether the sandboxes of the daemons work on this "
-        "machine. from-etcd converts etcd's settings.\ninit creates the files of a cluster with "
+        "machine. from-etcd converts etcd's settings, to-etcd the data.\ninit creates the files of "
+        "a cluster with "
         "TLS; "
         "see conure-launch init --help.",
     .has_late_flags = true, /* the operands are those of `commands` */
@@ -52,6 +54,7 @@ static const struct command {
     {"restore", " FILE", restore_run, &restore_program},
     {"recover", "", recover_run, &recover_program},
     {"from-etcd", " [FILE]", from_etcd_run, NULL},
+    {"to-etcd", " FILE", to_etcd_run, &to_etcd_program},
     {"ready", " [URL]", ready_run, &ready_program},
     {"new-key", " [FILE]", new_key_run, &launch_program},
     {"new-token", " [FILE]", new_token_run, &launch_program},

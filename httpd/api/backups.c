@@ -2,6 +2,7 @@
 
 #include "common/logger.h"
 #include "httpd/api/answer.h"
+#include "httpd/api/range.h"
 #include "httpd/backend/access.h"
 #include "httpd/backend/audit.h"
 #include "httpd/backend/availability_watch.h"
@@ -28,6 +29,18 @@ static unsigned read_part(struct parts *parts)
     bool is_damaged = backup_part_decode(&reader, part);
     parts->view = is_damaged || part->status || part->is_last ? 0 : part->view;
     return is_damaged ? PROTO_STATUS_UNAVAILABLE : part->status;
+}
+
+static unsigned read_etcd_part(struct parts *parts)
+{
+    struct export_part part;
+    struct wire_reader reader = wire_reader_of(parts->bytes.bytes, parts->bytes.length);
+    if (export_part_decode(&reader, &part))
+        part = (struct export_part){.status = PROTO_STATUS_UNAVAILABLE};
+    ((struct backup *)parts)->part =
+        (struct backup_part){.part = part.part, .part_bytes = part.part_bytes};
+    parts->view = part.view;
+    return part.status;
 }
 
 static void begin(struct parts *parts)
@@ -64,10 +77,21 @@ static const struct parts_kind backup_kind = {.next = PROTO_BACKUP,
                                               .render = render,
                                               .end = end};
 
+static const struct parts_kind etcd_kind = {.next = PROTO_EXPORT,
+                                            .close = PROTO_EXPORT_CLOSE,
+                                            .next_message = next_message,
+                                            .close_message = backup_close_message,
+                                            .read = read_etcd_part,
+                                            .begin = begin,
+                                            .render = render,
+                                            .end = end};
+
 int backups_prepare(struct request *request, struct problem *problem)
 {
     struct scan_open all = {0};
-    return access_check_range(request, TOKEN_READ, &all, problem);
+    bool is_etcd = false;
+    int status = range_read_flag(&request->uri, "etcd", &is_etcd, problem);
+    return status ? status : access_check_range(request, TOKEN_READ, &all, problem);
 }
 
 static void on_timeout(struct request *request)
@@ -78,15 +102,19 @@ static void on_timeout(struct request *request)
 /* The call for part 0 of no view opens one. */
 void backups_serve(struct request *request)
 {
+    struct problem none; /* backups_prepare has checked the parameter */
+    bool is_etcd = false;
+    (void)range_read_flag(&request->uri, "etcd", &is_etcd, &none);
+    const struct parts_kind *kind = is_etcd ? &etcd_kind : &backup_kind;
     if (!availability_allows_local_reads(request->front)) {
         answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
-    } else if (parts_views(request->front, &backup_kind) == HTTPD_BACKUPS_MAX) {
+    } else if (parts_views(request->front, kind) == HTTPD_BACKUPS_MAX) {
         request_overrun(request, OVERRUN_BACKUPS);
         answer_status(request, PROTO_STATUS_BUSY, NULL);
     } else {
         struct backup *backup = memory_new_zeroed(1, sizeof(*backup));
-        backup->parts.kind = &backup_kind;
+        backup->parts.kind = kind;
         request_set_timeout(request, HTTPD_BACKUP_PART_MS_MAX, on_timeout);
-        parts_open(&backup->parts, request, PROTO_BACKUP, next_message(0, 0), PARTS_OPEN_MS_MAX);
+        parts_open(&backup->parts, request, kind->next, next_message(0, 0), PARTS_OPEN_MS_MAX);
     }
 }

@@ -200,6 +200,8 @@ char *pages_render_raft_config(const struct raft_status *raft)
         cJSON_AddStringToObject(server, "address", each->raft_address);
         cJSON_AddStringToObject(server, "suffrage", each->voter ? "voter" : "staging");
         cJSON_AddStringToObject(server, "http_url", each->http_url);
+        if (each->traits.etcd_port)
+            json_add_number(server, "etcd_port", each->traits.etcd_port);
         if (strcmp(each->id, raft->node_id))
             server_add_peer(server, &raft->peers[i], raft->state == RAFT_STATE_LEADER);
         cJSON_AddItemToArray(servers, server);

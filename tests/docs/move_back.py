@@ -1,104 +1,110 @@
 #!/usr/bin/python3
-"""Moves three etcd members to ConureDB, and back with the commands in deploy/docs/etcd.md.
+"""Moves three etcd members to ConureDB, and back with the commands that conure-launch to-etcd prints.
 
 usage: move_back.py BUILD
-
-Only the example's addresses, member names and data directory are replaced, by those of the test's members.
 """
+import base64
+import concurrent.futures
+import http.client
+import itertools
 import os
-import pathlib
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 
 from lib.cluster import HOSTS, Cluster, EtcdCluster
+from lib.node import output_of
 from lib.pki import Pki
 from lib.ports import free_ports
-from lib.timing import wait_for
-
-SOURCE = pathlib.Path(__file__).resolve().parents[2]
+from lib.timing import PATIENCE_S, wait_for
 
 MEMBERS = range(len(HOSTS))
+SNAPSHOT = "it's back.db"
 
 
-def manual_blocks(ports: dict[str, int]) -> list[str]:
-    """`ports` has the port of this test for each one in the manual."""
-    section = (SOURCE / "deploy/docs/etcd.md").read_text().split("### Move back with a snapshot")[1].split("\n#")[0]
-    section = re.sub(r"(?<=:)\d+", lambda port: str(ports[port[0]]), section)
-    section = re.sub(r"10\.0\.0\.(\d)", lambda host: HOSTS[int(host[1]) - 1], section)
-    section = re.sub(r"infra(\d)", lambda name: f"n{int(name[1]) - 1}", section)
-    if not shutil.which("etcdutl"):
-        section = section.replace("etcdutl", "etcdctl")
-    return re.findall(r"```sh\n(.*?)```", section, re.S)
-
-
-def for_member(commands: str, member: int, data: str) -> str:
-    first, rest = commands.split("\n", 1)
-    first = first.replace("=n0", f"=n{member}").replace(HOSTS[0], HOSTS[member])
-    return first + "\n" + rest.replace("/var/lib/etcd", data)
-
-
-def shell(commands: str) -> str:
-    return subprocess.run(["sh", "-ec", commands], stdout=subprocess.PIPE, text=True, timeout=300, check=True).stdout
-
-
-def put(cluster: Cluster, member: int, key: bytes) -> None:
+def put(cluster, member, key):
     wait_for("a write", lambda: cluster.nodes[member].v3("kv/put", key=key, value=key))
 
 
-def read_all(cluster: Cluster, member: int) -> list[dict]:
-    return wait_for("a read", lambda: cluster.nodes[member].v3("kv/range", key=b"\0", range_end=b"\0")["kvs"])
+def read_all(cluster, member):
+    kvs = wait_for("a read", lambda: cluster.nodes[member].v3("kv/range", key=b"\0", range_end=b"\0")["kvs"])
+    return {base64.b64decode(kv["key"]): int(kv["mod_revision"]) for kv in kvs}
 
 
-def change_etcd_port(conure: Cluster, port: int) -> None:
-    for node in MEMBERS:
-        conure.nodes[node].etcd = f"{HOSTS[node]}:{port}"
-        conure.restart(node)
+def keep_writing(node, acknowledged, is_over):
+    for number in itertools.count():
+        key = f"{node.name}/{number}".encode()
+        try:
+            acknowledged[key] = int(node.v3("kv/put", key=key)["header"]["revision"])
+        except (OSError, ValueError, http.client.HTTPException):
+            pass
+        if is_over.wait(0.02):
+            return
 
 
-def knows_client_urls(etcd: Cluster, member: int) -> bool:
-    return all(each.get("clientURLs") for each in etcd.nodes[member].v3("cluster/member/list")["members"])
+def launch(node, *words):
+    return subprocess.run([f"{node.build}/conure-launch", *words, f"--data-dir={node.data}", *(
+        f"--{key.replace('_', '-')}={value}" for key, value in node.pki.settings().items())],
+        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=5 * PATIENCE_S)
 
 
-def check_one_cluster(etcd: Cluster, listing: str, keys: list[dict]) -> None:
-    for member in MEMBERS:
-        assert listing.count(f"started, n{member}, http://{etcd.nodes[member].raft}") == len(MEMBERS), listing
-        assert read_all(etcd, member) == keys
+def save(conure, data_dir):
+    """Returns what to-etcd prints."""
+    first, second, last = conure.nodes
+    words = "to-etcd", SNAPSHOT, "--peer-scheme=http", f"--etcd-data-dir={data_dir}"
+    for node in first, second:
+        assert launch(node, "stop", "etcdd").returncode == 0
+    refusal = launch(first, *words)
+    assert refusal.returncode == 1 and f"{last.name} still serves etcd clients" in refusal.stdout, refusal.stdout
+    assert not os.path.exists(SNAPSHOT)
+    assert launch(last, "stop", "etcdd").returncode == 0
+    printed = wait_for("a quorum", lambda: "cannot catch up" not in (text := launch(first, *words).stdout) and text)
+    assert printed.startswith("Saved"), printed
+    assert "File exists" in launch(first, *words).stdout and os.stat(SNAPSHOT).st_mode & 0o777 == 0o600
+    return printed
+
+
+def check_one_cluster(etcd, acknowledged):
+    before = read_all(etcd, 0)
+    assert acknowledged.items() <= before.items() and b"from etcd" in before
     for member in MEMBERS:
         put(etcd, member, b"after %d" % member)
     for member in MEMBERS:
-        assert len(read_all(etcd, member)) == len(keys) + len(MEMBERS), "the members are separate clusters"
+        assert len(read_all(etcd, member)) == len(before) + len(MEMBERS), "the members are separate clusters"
 
 
-def move(build: str, folder: str) -> None:
-    certificates = Pki(folder, HOSTS + ["127.0.0.1"])
-    for name, path in ("ca.pem", certificates.ca), ("client.pem", certificates.cert), ("client.key", certificates.key):
-        os.symlink(path, name)
-    *ports, hidden_port = free_ports(4)
-    save, restore, verify = manual_blocks({"2379": ports[0], "2380": ports[1], "12379": hidden_port})
-    exports = save.splitlines()[0] + "\n"
-    with EtcdCluster(None, pki=certificates, ports=ports) as etcd:
+def move(build, folder):
+    pki, ports, acknowledged, is_over = Pki(folder, HOSTS + ["127.0.0.1"]), free_ports(3), {}, threading.Event()
+    with EtcdCluster(None, pki=pki, ports=ports) as etcd:
         put(etcd, 0, b"from etcd")
-        shell(f"{exports}etcdctl --endpoints {etcd.urls[0]} snapshot save etcd.db")
+        output_of("etcdctl", f"--cacert={pki.ca}", f"--cert={pki.cert}", f"--key={pki.key}",
+                  f"--dial-timeout={PATIENCE_S}s", f"--endpoints={etcd.urls[0]}", "snapshot", "save", "etcd.db")
         for member in MEMBERS:
             etcd.kill(member)
-        with Cluster(build, pki=certificates, ports=ports, snapshot="etcd.db") as conure:
-            put(conure, 2, b"from ConureDB")
-            keys = read_all(conure, 2)
-            assert len(keys) == 2
-            change_etcd_port(conure, hidden_port)
-            shell(save)
-        for member in MEMBERS:
-            shell(exports + for_member(restore, member, str(etcd.nodes[member].data)))
+            shutil.rmtree(etcd.nodes[member].data)
+        with Cluster(build, pki=pki, ports=ports, snapshot="etcd.db") as conure, \
+                concurrent.futures.ThreadPoolExecutor() as pool:
+            writers = [pool.submit(keep_writing, node, acknowledged, is_over) for node in conure.nodes]
+            try:
+                wait_for("writes", lambda: len({key[:2] for key in list(acknowledged)}) == len(MEMBERS))
+                printed = save(conure, etcd.folder / "{name}")
+            finally:
+                is_over.set()
+            for writer in writers:
+                writer.result()
+        commands = dict(re.findall(r"^# (.*)\n(.*)", printed, re.M))
+        for node in etcd.nodes:
+            output_of("sh", "-c", commands.pop(node.name))
+        assert not commands
         for member in MEMBERS:
             etcd.revive(member)
-        wait_for("the members have started", lambda: all(knows_client_urls(etcd, each) for each in MEMBERS))
-        check_one_cluster(etcd, shell(exports + verify), keys)
+        check_one_cluster(etcd, acknowledged)
 
 
-def main() -> None:
+def main():
     if not shutil.which("etcd"):
         print("skipped: etcd is not on the PATH; sh deploy/packages.sh etcd installs it")
         sys.exit(77)

@@ -81,8 +81,9 @@ void fetch_with(const struct doctor *doctor, const struct fetch_call *call, stru
     (void)curl_easy_setopt(easy, CURLOPT_PROXY, "");
     (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, call->wait_ms ? call->wait_ms : ANSWER_MS_MAX);
     (void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, ret->error);
-    (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
-    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, ret);
+    (void)curl_easy_setopt(easy, CURLOPT_FAILONERROR, call->into ? 1L : 0L);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, call->into ? NULL : on_body);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, call->into ? (void *)call->into : ret);
     (void)curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
     (void)curl_easy_setopt(easy, CURLOPT_HEADERDATA, ret);
     if (!call->url)

@@ -1,0 +1,200 @@
+#include "deploy/admin/to_etcd.h"
+
+#include "common/clock.h"
+#include "common/datadir.h"
+#include "common/file.h"
+#include "deploy/admin/doctor/fetch.h"
+#include "deploy/admin/offline.h"
+
+#include <cjson/cJSON.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PROBE_MS_MAX 10000L /* then the machine of the member counts as off */
+#define READ_MS_MAX 60000L
+#define SAVE_MS_MAX 3600000L /* as long as storaged keeps the view */
+#define NAME "{name}"
+
+static const char *etcd_data_dir = "/var/lib/etcd", *peer_scheme;
+static const struct config_flag flags[] = {
+    {"etcd-data-dir", "DIR",
+     "etcd's data directory, in which " NAME " is the member's name (default: /var/lib/etcd)",
+     &etcd_data_dir},
+    {"peer-scheme", "SCHEME",
+     "of etcd's peer URLs: http or https (default: https if this node has tls_cert)", &peer_scheme},
+    {NULL},
+};
+const struct config_program to_etcd_program = {
+    .name = "conure-launch to-etcd",
+    .purpose = "Saves a snapshot for etcd in the new FILE, and prints the command that restores it "
+               "on each member.\nFirst run conure-launch stop etcdd on all nodes, so that no write "
+               "follows the snapshot.",
+    .operands = "FILE",
+    .flags = flags,
+    .has_late_flags = true,
+    .finds_node = true,
+};
+
+static const char *text_of(const cJSON *object, const char *name)
+{
+    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
+    return text ? text : "";
+}
+
+/* ---- saving ---- */
+
+/* ret_json may be NULL. */
+static int ask(const struct config *config, struct fetch_call call, const char *purpose,
+               cJSON **ret_json, struct error *error)
+{
+    struct fetched answer;
+    char reason[ERROR_TEXT_BYTES];
+    fetch_with(&(struct doctor){.config = config}, &call, &answer);
+    fetched_describe(&answer, reason, sizeof(reason));
+    if (ret_json)
+        *ret_json = cJSON_Parse((const char *)answer.body.bytes);
+    fetched_free(&answer);
+    return answer.status == 200 ? 0 : error_set(error, -EAGAIN, "cannot %s: %s", purpose, reason);
+}
+
+/* In place of a stopped etcdd, the node returns 503 or ends the TLS handshake. */
+static bool serves_etcd(const struct config *config, const cJSON *server)
+{
+    const cJSON *known = cJSON_GetObjectItemCaseSensitive(server, "etcd_port");
+    const char *http_url = text_of(server, "http_url"), *colon = strrchr(http_url, ':');
+    char url[LIMIT_URL_BYTES_MAX + 8];
+    struct fetched answer;
+    if (!colon)
+        return false;
+    (void)snprintf(url, sizeof(url), "%.*s:%d", (int)(colon - http_url), http_url,
+                   known ? known->valueint : config->etcd_address.port);
+    fetch_with(&(struct doctor){.config = config},
+               &(struct fetch_call){
+                   .url = url, .path = "/version", .wait_ms = PROBE_MS_MAX, .is_unchecked = true},
+               &answer);
+    fetched_free(&answer);
+    return answer.status && answer.status != 503;
+}
+
+static int check_closed(const struct config *config, const cJSON *servers, struct error *error)
+{
+    const cJSON *server;
+    cJSON_ArrayForEach(server, servers)
+    {
+        if (serves_etcd(config, server))
+            return error_set(error, -EBUSY,
+                             "%s still serves etcd clients, whose writes would be lost: run "
+                             "conure-launch stop etcdd on all nodes",
+                             text_of(server, "id"));
+    }
+    return 0;
+}
+
+/* After a linearizable read, this node has every acknowledged write. */
+static int save(const struct config *config, const cJSON *servers, FILE *file, struct error *error)
+{
+    struct fetch_call read = {.path = "/kv?prefix=&limit=1&keys_only=true", .wait_ms = READ_MS_MAX};
+    struct fetch_call snapshot = {
+        .path = "/backup?etcd=true", .wait_ms = SAVE_MS_MAX, .into = file};
+    int code = check_closed(config, servers, error);
+    if (!code)
+        code = ask(config, read, "catch up with the cluster", NULL, error);
+    if (!code)
+        code = ask(config, snapshot, "save the snapshot", NULL, error);
+    if (!code && (fflush(file) || fsync(fileno(file))))
+        code = error_set_errno(error, -errno, "cannot write the snapshot");
+    return code ? code : check_closed(config, servers, error);
+}
+
+/* ---- the commands ---- */
+
+/* Prints a word for sh, with `name` for each NAME. */
+static void print_word(const char *text, const char *name)
+{
+    for (; *text; text++)
+        if (!strncmp(text, NAME, strlen(NAME))) {
+            printf("%s", name);
+            text += strlen(NAME) - 1;
+        } else {
+            printf("%s%c", strchr(" \t!\"#$&'()*;<>?[\\]`{|}~", *text) ? "\\" : "", *text);
+        }
+}
+
+static void print_peer_url(const cJSON *server)
+{
+    printf("%s://", peer_scheme);
+    print_word(text_of(server, "address"), NAME);
+}
+
+/* A new token keeps out a member that starts with the data of the former etcd cluster. */
+static void print_commands(const cJSON *servers, const char *path)
+{
+    const cJSON *server, *peer;
+    unsigned long long token = clock_wall_ms() / 1000;
+    printf("Saved %s. Stop ConureDB on all nodes, and copy the file to each etcd member.\n"
+           "There, move etcd's old data directory aside, and run the member's command:\n",
+           path);
+    cJSON_ArrayForEach(server, servers)
+    {
+        const char *name = text_of(server, "id");
+        printf("\n# %s\n$(command -v etcdutl || echo etcdctl) snapshot restore ", name);
+        print_word(basename(path), NAME);
+        printf(" --data-dir ");
+        print_word(etcd_data_dir, name);
+        printf(" --name %s --initial-advertise-peer-urls ", name);
+        print_peer_url(server);
+        cJSON_ArrayForEach(peer, servers)
+        {
+            printf("%s%s=", peer == servers->child ? " --initial-cluster " : ",",
+                   text_of(peer, "id"));
+            print_peer_url(peer);
+        }
+        printf(" --initial-cluster-token conuredb-%llu\n", token);
+    }
+}
+
+static int move_back(const struct config *config, FILE *file, const char *path, struct error *error)
+{
+    cJSON *json = NULL;
+    int code = datadir_visit(config->data_dir, error);
+    if (!code)
+        code = ask(config, (struct fetch_call){.path = "/raft/config"}, "list the members", &json,
+                   error);
+    const cJSON *servers = cJSON_GetObjectItemCaseSensitive(json, "servers");
+    if (!code)
+        code = save(config, servers, file, error);
+    if (!code)
+        print_commands(servers, path);
+    if (!code && fflush(stdout))
+        code = error_set_errno(error, -errno, "cannot print the commands");
+    cJSON_Delete(json);
+    return code;
+}
+
+int to_etcd_run(const struct config *config, int words_count, char **words)
+{
+    struct error error = {""};
+    if (!peer_scheme)
+        peer_scheme = config->tls_cert[0] ? "https" : "http";
+    if (words_count != 2 ||
+        (strcmp(peer_scheme, "https") != 0 && strcmp(peer_scheme, "http") != 0)) {
+        fprintf(stderr, "conure-launch: to-etcd: %s\n",
+                words_count != 2 ? "name one new file" : "--peer-scheme: use http or https");
+        return EXIT_CODE_USAGE;
+    }
+    int directory = open(".", O_PATH | O_CLOEXEC); /* the working directory will change */
+    int fd = open(words[1], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
+    int code = file ? move_back(config, file, words[1], &error)
+                    : error_set_errno(&error, -errno, "cannot create %s", words[1]);
+    if (file)
+        (void)fclose(file);
+    if (code && file)
+        (void)unlinkat(directory, words[1], 0);
+    file_close(directory);
+    if (code)
+        (void)offline_fail(code, &error);
+    return code ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+}
