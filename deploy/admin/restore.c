@@ -6,6 +6,7 @@
 #include "deploy/admin/admin_limits.h"
 #include "deploy/admin/founder.h"
 #include "deploy/admin/kinds.h"
+#include "deploy/admin/move/move.h"
 #include "deploy/admin/offline.h"
 #include "deploy/admin/staging.h"
 #include "deploy/admin/unpack.h"
@@ -18,6 +19,7 @@
 #include <unistd.h>
 
 static const char *moment, *is_list, *if_new;
+static struct move_options move;
 static const struct config_flag flags[] = {
     {"at", "MOMENT",
      "point-in-time recovery to a revision, or a time such as '2026-12-01 14:03:20', from the "
@@ -28,6 +30,26 @@ static const struct config_flag flags[] = {
      "succeed without a change unless this node would otherwise create an empty cluster; for a "
      "command that runs before every start of every node",
      &if_new},
+    {"follow", "ENDPOINTS",
+     "instead of a file: copy the running etcd at these URLs, follow its changes, and take over "
+     "when you type move",
+     &move.endpoints},
+    {"stop", "COMMAND",
+     "for --follow: stops etcd for good; with {host} or {name}, it runs for each member",
+     &move.stop},
+    {"start", "COMMAND", "for --follow: starts the ConureDB nodes, in the same way", &move.start},
+    {"dry-run", NULL, "for --follow: only list what would stop the move", &move.is_dry_run},
+    {"yes", NULL, "for --follow: take over as soon as the lag is small", &move.is_confirmed},
+    {"undo", NULL, "for --follow: let etcd accept writes again after a move was killed",
+     &move.is_undo},
+    {"cacert", "FILE", "for --follow: etcd's CA (default: ETCDCTL_CACERT)",
+     &move.credentials.cacert},
+    {"cert", "FILE", "for --follow: a client certificate (default: ETCDCTL_CERT)",
+     &move.credentials.cert},
+    {"key", "FILE", "for --follow: its key (default: ETCDCTL_KEY)", &move.credentials.key},
+    {"user", "NAME[:PASSWORD]",
+     "for --follow: a user with the role root (default: ETCDCTL_USER and ETCDCTL_PASSWORD)",
+     &move.credentials.user},
     {NULL},
 };
 const struct config_program restore_program = {
@@ -196,9 +218,34 @@ static int list_moments(const struct config *config, const char *path)
     return offline_run(&task, none);
 }
 
+/* The flags from --follow on belong to a move, and those before it to a file. */
+static bool has_misplaced_flag(void)
+{
+    bool is_for_move = false;
+    for (const struct config_flag *flag = flags; flag->name; flag++) {
+        is_for_move |= flag->ret_value == &move.endpoints;
+        if (!*flag->ret_value || is_for_move == (move.endpoints != NULL))
+            continue;
+        fprintf(stderr, "conure-launch: restore: --%s %s --follow\n", flag->name,
+                is_for_move ? "needs" : "cannot be used with");
+        return true;
+    }
+    return false;
+}
+
 int restore_run(const struct config *config, int words_count, char **words)
 {
     struct error error = {""};
+    if (has_misplaced_flag())
+        return EXIT_CODE_USAGE;
+    if (move.endpoints && words_count == 1) {
+        print_place(config);
+        return move_run(config, &move);
+    }
+    if (move.endpoints) {
+        fprintf(stderr, "conure-launch: restore: use either a backup file or --follow\n");
+        return EXIT_CODE_USAGE;
+    }
     if (words_count != 2) {
         fprintf(stderr, "conure-launch: restore: name one backup file or directory\n");
         return EXIT_CODE_USAGE;

@@ -292,7 +292,8 @@ static int decode_next(struct etcd_stream *stream, void *ret_response, struct er
     bool is_valid = prefix && !prefix[0] &&
                     !message_decode(schema, ENCODING_PROTOBUF, prefix + PREFIX_BYTES,
                                     length - PREFIX_BYTES, &stream->arena, ret_response, NULL);
-    if (is_valid && schema->fields[0].message == &etcd_response_header_schema)
+    if (is_valid && schema->fields[0].message == &etcd_response_header_schema &&
+        schema != &etcd_alarm_response_schema)
         is_valid = ((const struct etcd_header_response *)ret_response)->header != NULL;
     return is_valid ? 0
                     : error_set(error, -EPROTO, "%s: the response to %s is invalid",
@@ -393,6 +394,40 @@ int etcd_call(struct etcd_client *client, enum etcd_method method, const void *r
     client->is_logged_in = false;
     code = log_in(client, error);
     return code ? code : exchange(client, method, request, ret_response, error);
+}
+
+/* etcd takes plain HTTP/2 for gRPC, so this uses HTTP/1.1. */
+int etcd_read_metric(struct etcd_client *client, const char *name, uint64_t *ret_value,
+                     struct error *error)
+{
+    struct etcd_stream page = {0};
+    struct buffer url = {0}, label = {0};
+    CURL *easy = curl_easy_init();
+    if (!easy)
+        memory_fail(0);
+    buffer_printf(&url, "%s/metrics%c", client->url, '\0');
+    buffer_printf(&label, "\n%s %c", name, '\0');
+    set_connection(easy, client);
+    (void)curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    (void)curl_easy_setopt(easy, CURLOPT_URL, url.bytes);
+    (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)client->timeout_ms);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, &page);
+    CURLcode result = curl_easy_perform(easy);
+    curl_easy_cleanup(easy);
+    buffer_append(&page.received, "", 1);
+    const char *line = strstr((const char *)page.received.bytes, (const char *)label.bytes);
+    int code = 0;
+    if (result)
+        code = error_set(error, -EIO, "%s: %s", url.bytes, curl_easy_strerror(result));
+    else if (!line)
+        code = error_set(error, -ENOENT, "%s lacks %s", url.bytes, name);
+    else
+        *ret_value = (uint64_t)(int64_t)strtod(line + label.length - 1, NULL);
+    buffer_free(&page.received);
+    buffer_free(&label);
+    buffer_free(&url);
+    return code;
 }
 
 /* ---- streams ---- */

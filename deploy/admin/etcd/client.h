@@ -84,9 +84,13 @@ const char *etcd_client_url(const struct etcd_client *client);
 void etcd_client_set_timeout(struct etcd_client *client, unsigned timeout_ms);
 
 /* `request` and `ret_response` are NULL for empty messages. The response is valid until the next
- * call or stream of this client; its `header` is not NULL. */
+ * call or stream of this client; its `header` is not NULL, except for etcd 3.4's alarms. */
 int etcd_call(struct etcd_client *client, enum etcd_method method, const void *request,
               void *ret_response, struct error *error);
+
+/* Reads a gauge without labels from the member's /metrics. Fails with -ENOENT if there is none. */
+int etcd_read_metric(struct etcd_client *client, const char *name, uint64_t *ret_value,
+                     struct error *error);
 
 /* A stream has its own connection, so calls are possible while it is open. */
 int etcd_stream_open(struct etcd_client *client, enum etcd_method method, const void *request,
