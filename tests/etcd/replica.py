@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""The follower of a live move (deploy/admin/move/replica.h) gets the events of the etcd on the PATH. The node that results
-must then answer like that etcd. Usage: replica.py BUILD DRIVER [TEST...]"""
+"""The follower of a live move (deploy/admin/move/replica.h) gets the events of the etcd on the PATH. The node
+that results must then answer like that etcd. Usage: replica.py BUILD DRIVER [TEST...]"""
 import contextlib
 import os
 import pathlib
@@ -9,6 +9,8 @@ import shutil
 import subprocess
 import sys
 import unittest
+
+import grpc
 
 from lib.etcd_clients import METHODS, Grpc, prefix
 from lib.etcd_messages import TYPES
@@ -19,6 +21,8 @@ from lib.timing import wait_for
 BUILD, DRIVER = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(2))
 ALL = {"key": b"\0", "range_end": b"\0"}
 MANY_KEYS = int(os.environ.get("CONURE_KEYS", 3000))
+KEY_BYTES = 1_800_000 // MANY_KEYS  # enough for fragments
+IS_SMALL = MANY_KEYS < 10000  # otherwise etcd needs minutes for fragments and for prev_kv
 DELETE = 1
 
 
@@ -78,7 +82,15 @@ def watch(client, first, last, **options):
 
 
 def events(client, first, last):
-    return [event for response in watch(client, first, last, prev_kv=True) for event in response.events]
+    """If a revision changes a key again, etcd repeats the first prev_kv, but ConureDB has the replaced record."""
+    found, changed = [], set()
+    for response in watch(client, first, last, prev_kv=IS_SMALL):
+        for event in response.events:
+            if (event.kv.mod_revision, event.kv.key) in changed:
+                event.ClearField("prev_kv")
+            changed.add((event.kv.mod_revision, event.kv.key))
+            found.append(event)
+    return found
 
 
 def ttls(client):
@@ -118,6 +130,11 @@ def change(client, rng, leases, rounds):
                              "lease": rng.choice([0, rng.choice(leases)])}} for key in keys])
 
 
+def put_expiring(client):
+    with contextlib.suppress(grpc.RpcError):  # on a slow machine, the lease may expire first
+        return client.call("Put", key=b"expires", lease=client.call("LeaseGrant", TTL=1).ID)
+
+
 class Case(unittest.TestCase):
     def new_replica(self, *flags):
         node = Node(BUILD)
@@ -148,17 +165,20 @@ class RealEvents(Case):
         old.call("Put", key=b"granted again", lease=2)
         old.call("Txn", success=[{"request_txn": {"success": [{"request_put": {"key": b"short", "value": b"lived"}}]}},
                                  {"request_txn": {"success": [{"request_delete_range": {"key": b"short"}}]}}])
-        old.call("Put", key=b"expires", lease=old.call("LeaseGrant", TTL=5).ID)
+        old.call("Put", key=b"z", value=b"first")
+        old.call("Txn", success=[{"request_delete_range": {"key": b"z", "range_end": b"\0"}},
+                                 {"request_put": {"key": b"z", "value": b"second"}}])
+        wait_for("a key has a short lease", lambda: put_expiring(old))
         for start in range(0, MANY_KEYS, 1000):
-            old.call("Txn", success=[{"request_put": {"key": b"many/%600d" % i, "lease": 5 * (i % 2)}}
+            old.call("Txn", success=[{"request_put": {"key": b"many/%*d" % (KEY_BYTES, i), "lease": 5 * (i % 2)}}
                                      for i in range(start, start + 1000)])
         old.call("DeleteRange", **prefix(b"many/"))
-        wait_for("the lease expires", lambda: not old.call("Range", key=b"expires").count)
+        wait_for("the short leases expire", lambda: len(old.call("LeaseLeases").leases) == 6)
         change(old, rng, [1, 5], 10)
 
         state = old.call("Range", **ALL)
         last = state.header.revision
-        for response in watch(old, first, last, fragment=True):
+        for response in watch(old, first, last, fragment=IS_SMALL):
             reached, _ = replica.call("apply", response)
         self.assertEqual(reached, last)
         self.assertNotIn(4, replica.set_leases(ttls(old)))
@@ -238,7 +258,7 @@ class MadeEvents(Case):
                 replica.apply(put(b"a", at, 2, at - 1, value=bytes(1 << 20)))
             replica.set_leases({})
             replica.call(f"finish {last} 1")
-            with node, contextlib.nullcontext() if keeps_all else self.assertRaisesRegex(Exception, "compacted"):
+            with node, contextlib.nullcontext() if keeps_all else self.assertRaisesRegex(grpc.RpcError, "compacted"):
                 self.assertEqual(Grpc(node.etcd).call("Range", key=b"a", revision=3).kvs[0].version, 2)
 
 
