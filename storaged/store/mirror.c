@@ -1,6 +1,7 @@
 #include "storaged/store/mirror.h"
 
 #include "proto/commands/key_budget.h"
+#include "proto/commands/token.h"
 #include "proto/message.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
@@ -8,10 +9,13 @@
 
 #include <sys/param.h>
 
+/* etcd has already checked the permissions. */
 static struct apply context_of(struct store *store)
 {
-    return (struct apply){
-        .store = store, .index = store->applied_index + 1, .key_budget = KEY_BUDGET_MAX};
+    return (struct apply){.store = store,
+                          .index = store->applied_index + 1,
+                          .key_budget = KEY_BUDGET_MAX,
+                          .token = TOKEN_ADMIN};
 }
 
 /* On a full disk, a node gives up its history, but watches must be able to resume from this one. */
