@@ -42,6 +42,8 @@ const struct config_key config_keys[] = {
     {"etcd_trust_client_ca", SCOPE_FRONTS, KIND_BOOL, AT(etcd_trust_client_ca), "false", 0, 0,
      "every certificate of tls_client_ca has all rights on etcd_addr, until etcd's auth is "
      "enabled"},
+    {"etcd_client_cert_auth", SCOPE_FRONTS, KIND_BOOL, AT(etcd_client_cert_auth), "true", 0, 0,
+     "the common name of a client's certificate selects a user or token on etcd_addr"},
     {"tls_ca", SCOPE_RAFTD, KIND_FILE, AT(tls_ca), NULL, 0, 0,
      "CAs that verify the seeds (default: system CAs)"},
     {"cluster_key_file", SCOPE_NODE, KIND_FILE, AT(cluster_key_file), NULL, 0, 0,

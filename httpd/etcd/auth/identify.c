@@ -2,7 +2,8 @@
  *
  * - A token needs no "Bearer", and may be the login of a user (login.h).
  * - All other credentials are refused, so that the client logs in again, but an open cluster ignores them.
- * - Without credentials, the common name of the client's certificate names a token or a user. */
+ * - Without credentials, the common name of the client's certificate names a token or a user,
+ *   unless etcd_client_cert_auth is off. */
 #include "httpd/backend/access.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/login.h"
@@ -54,6 +55,8 @@ static uint64_t find_certified(const struct request *request, bool is_trusted)
     if (is_trusted && !access_accounts(front)->state.is_enabled &&
         front->node_state.version_min >= COMMAND_CHANGE_AUTH_SINCE)
         return USER_CERTIFIED;
+    if (!front->config->etcd_client_cert_auth)
+        return 0;
     uint64_t number = access_token_number(front, name);
     return number ? number : find_user(request, name, &user) ? user.number : 0;
 }
@@ -75,7 +78,8 @@ int auth_identify(struct request *request, struct problem *problem)
     request->token = find_certified(request, is_trusted);
     if (request->token)
         return access_check_origin(request, problem);
-    if (!state->is_enabled || !request->credentials->certificate[0])
+    if (!state->is_enabled || !request->credentials->certificate[0] ||
+        !front->config->etcd_client_cert_auth)
         return access_check_anonymous(request, is_trusted, problem);
     /* As in etcd, a common name that is no user has no permission. */
     problem_set(problem, HTTP_FORBIDDEN, "the certificate names neither a user nor a token");
