@@ -1,124 +1,18 @@
 #include "deploy/admin/from_etcd/files.h"
 
 #include "common/text_file.h"
+#include "deploy/admin/from_etcd/reasons.h"
+#include "deploy/admin/from_etcd/unit.h"
 #include "proto/contracts/etcd_file.h"
 
 #include <ctype.h>
 #include <errno.h>
+#include <glob.h>
+#include <limits.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 #include <yaml.h>
-
-/* Anything larger is another kind of file. etcd has about 120 flags. */
-#define FILE_BYTES_MAX (256u << 10)
-#define WORDS_MAX 512u
-#define BLANKS " \t"
-
-struct words {
-    char *list[WORDS_MAX];
-    size_t count; /* may exceed the list */
-};
-
-static void add_word(struct words *words, char *word)
-{
-    if (words->count++ < WORDS_MAX)
-        words->list[words->count - 1] = word;
-}
-
-/* The first `skipped` words are the program. */
-static int add_flags(struct settings *settings, const struct words *words, size_t skipped,
-                     struct error *error)
-{
-    if (words->count > WORDS_MAX)
-        return error_set(error, -EINVAL, "the command has more than %u words", WORDS_MAX);
-    return settings_add_flags(settings, words->list + skipped, words->count - skipped, error);
-}
-
-static int add_command(struct settings *settings, const struct words *words, struct error *error)
-{
-    const char *program = words->count ? words->list[0] : "-";
-    if (program[0] != '-' && strncmp(basename(program), "etcd", strlen("etcd")) != 0)
-        return error_set(error, -EINVAL, "the command is %s, not etcd: pass etcd's flags instead",
-                         program);
-    return add_flags(settings, words, program[0] != '-', error);
-}
-
-/* ---- lines of the form NAME=words ---- */
-
-/* Takes the next word, and removes its quotes in place. NULL: there is none, or only a comment. */
-static char *take_word(char **text)
-{
-    char *at = *text + strspn(*text, BLANKS), *word = at, *end = at, quote = 0;
-    if (!*at || *at == '#')
-        return NULL;
-    for (; *at && (quote || !strchr(BLANKS, *at)); at++)
-        if (*at == quote)
-            quote = 0;
-        else if (!quote && strchr("\"'", *at))
-            quote = *at;
-        else
-            *end++ = *at;
-    *text = at + (*at != 0);
-    *end = 0;
-    return word;
-}
-
-/* Debian's unit takes further flags from the variable DAEMON_ARGS. */
-static int read_command(struct settings *settings, char *text, struct error *error)
-{
-    struct words words = {0};
-    for (char *word; (word = take_word(&text));)
-        if (strcmp(word, "$DAEMON_ARGS") != 0)
-            add_word(&words, word);
-    return add_command(settings, &words, error);
-}
-
-static char *after(char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) ? NULL : text + strlen(prefix);
-}
-
-static int read_line(struct settings *settings, char *line, struct error *error)
-{
-    char *rest, *word;
-    int code = 0;
-    if ((rest = after(line, "ExecStart=")) ||
-        ((rest = after(line, "DAEMON_ARGS=")) && *rest == '-'))
-        return read_command(settings, rest, error);
-    if ((rest = after(line, "EnvironmentFile=")))
-        settings_set(settings, "environment-file", rest);
-    if ((rest = after(line, "Environment=")))
-        line = rest;
-    while (!code && (word = take_word(&line)))
-        if ((rest = after(word, "DAEMON_ARGS=")))
-            code = read_command(settings, rest, error);
-        else
-            settings_add_variable(settings, word);
-    return code;
-}
-
-/* systemd allows blanks around the equals sign. */
-static void close_up(char *line)
-{
-    char *end = line + strcspn(line, "=" BLANKS), *equals = end + strspn(end, BLANKS);
-    if (*equals != '=')
-        return;
-    char *value = equals + 1 + strspn(equals + 1, BLANKS);
-    *end = '=';
-    memmove(end + 1, value, strlen(value) + 1);
-}
-
-static int read_lines(struct settings *settings, char *text, struct error *error)
-{
-    int code = 0;
-    for (char *at = text; (at = strstr(at, "\\\n"));)
-        memmove(at, at + 2, strlen(at + 2) + 1);
-    for (char *line; !code && (line = strsep(&text, "\n"));) {
-        line += strspn(line, BLANKS);
-        close_up(line);
-        code = read_line(settings, line, error);
-    }
-    return code;
-}
 
 /* ---- YAML: the functions accept NULL and nodes of other types ---- */
 
@@ -171,8 +65,8 @@ static void set_node(struct settings *settings, yaml_document_t *document, const
     buffer_free(&value);
 }
 
-static void read_configuration(struct settings *settings, yaml_document_t *document,
-                               const yaml_node_t *root)
+static int read_configuration(struct settings *settings, yaml_document_t *document,
+                              const yaml_node_t *root, struct error *error)
 {
     const yaml_node_t *value, *inner;
     const char *key;
@@ -180,35 +74,57 @@ static void read_configuration(struct settings *settings, yaml_document_t *docum
         const char *prefix = !strcmp(key, "client-transport-security") ? ""
                              : !strcmp(key, "peer-transport-security") ? "peer-"
                                                                        : NULL;
-        if (!prefix && value->type == YAML_MAPPING_NODE)
+        const yaml_node_t *first = item_of(document, value, 0);
+        bool is_nested = !prefix && (first ? first : value)->type == YAML_MAPPING_NODE;
+        if (is_nested && !reason_is_known(key))
+            return error_set(error, -EINVAL,
+                             "\"%s\" is not a section of etcd's configuration: " SETTINGS_OTHER_WAY,
+                             key);
+        if (is_nested)
             settings_set(settings, key, "true");
         else if (!prefix)
             set_node(settings, document, "", key, value);
         for (int j = 0; prefix && (inner = pair_of(document, value, j, &key)); j++)
             set_node(settings, document, prefix, key, inner);
     }
+    return 0;
+}
+
+/* The only container, or the one named etcd. */
+static const yaml_node_t *container_of(yaml_document_t *document, const yaml_node_t *root)
+{
+    const yaml_node_t *all = member_of(document, member_of(document, root, "spec"), "containers");
+    const yaml_node_t *item = item_of(document, all, 0);
+    for (int i = 0; item_of(document, all, 1) && (item = item_of(document, all, i)); i++)
+        if (!strcmp(text_of(member_of(document, item, "name")), "etcd"))
+            break;
+    return item;
 }
 
 static int read_pod(struct settings *settings, yaml_document_t *document, const yaml_node_t *root,
                     struct error *error)
 {
-    const yaml_node_t *containers =
-        member_of(document, member_of(document, root, "spec"), "containers");
-    const yaml_node_t *container = item_of(document, containers, 0), *item;
-    struct words words = {0};
+    static const char *const parts[] = {"command", "args"};
+    const yaml_node_t *container = container_of(document, root), *item;
+    struct unit unit = {0};
     if (!container)
-        return error_set(error, -EINVAL, "only the manifest of a Pod describes one member");
+        return error_set(error, -EINVAL,
+                         "only the manifest of a Pod with a container named etcd describes one "
+                         "member: " SETTINGS_OTHER_WAY);
+    if (member_of(document, container, "envFrom"))
+        return error_set(error, -EINVAL, "envFrom is not read: " SETTINGS_OTHER_WAY);
     for (int i = 0; (item = item_of(document, member_of(document, container, "env"), i)); i++) {
-        const char *name = after(text_of(member_of(document, item, "name")), "ETCD_");
         const yaml_node_t *value = member_of(document, item, "value");
-        if (name)
-            settings_set(settings, name, value ? text_of(value) : "$(valueFrom)");
+        unit_assign(&unit, text_of(member_of(document, item, "name")),
+                    value ? text_of(value) : "$(valueFrom)");
     }
-    for (int i = 0; (item = item_of(document, member_of(document, container, "command"), i)); i++)
-        add_word(&words, text_of(item));
-    for (int i = 0; (item = item_of(document, member_of(document, container, "args"), i)); i++)
-        add_word(&words, text_of(item));
-    return add_command(settings, &words, error);
+    for (size_t part = 0; part < sizeof(parts) / sizeof(*parts); part++)
+        for (int i = 0; (item = item_of(document, member_of(document, container, parts[part]), i));
+             i++)
+            buffer_append(&unit.command, text_of(item), strlen(text_of(item)) + 1);
+    int code = unit_apply(&unit, settings, error);
+    unit_free(&unit);
+    return code;
 }
 
 static int read_yaml(struct settings *settings, const char *text, struct error *error)
@@ -228,17 +144,18 @@ static int read_yaml(struct settings *settings, const char *text, struct error *
         return code;
     const yaml_node_t *root = yaml_document_get_root_node(&document);
     if (root && root->type != YAML_MAPPING_NODE)
-        code = error_set(error, -EINVAL,
-                         "expected lines of the form \"key: value\" or ETCD_KEY=value");
+        code = error_set(
+            error, -EINVAL,
+            "expected lines of the form \"key: value\" or ETCD_KEY=value: " SETTINGS_OTHER_WAY);
     else if (member_of(&document, root, "kind"))
         code = read_pod(settings, &document, root, error);
     else
-        read_configuration(settings, &document, root);
+        code = read_configuration(settings, &document, root, error);
     yaml_document_delete(&document);
     return code;
 }
 
-/* ---- the file ---- */
+/* ---- files ---- */
 
 /* Without blanks at the ends of lines. A comment becomes an empty line, which may continue a line. */
 static int read_text(FILE *stream, struct buffer *text, struct error *error)
@@ -248,16 +165,16 @@ static int read_text(FILE *stream, struct buffer *text, struct error *error)
     bool continues = false;
     int code = text_file_begin_unless_etcd(&file, error);
     while (!code && text_file_peek(&file) != EOF) {
-        text_file_take_line(&file, FILE_BYTES_MAX, &line);
+        text_file_take_line(&file, UNIT_BYTES_MAX, &line);
         if (file.last == '\r' && text_file_peek(&file) == '\n')
             (void)text_file_take(&file);
         while (line.length && isspace(line.bytes[line.length - 1]))
             line.length--;
         buffer_append(&line, "", 1);
-        const char *start = (const char *)line.bytes, *first = start + strspn(start, BLANKS);
-        if (strlen(start) + 1 != line.length || text->length + line.length > FILE_BYTES_MAX)
+        const char *start = (const char *)line.bytes, *first = start + strspn(start, " \t");
+        if (strlen(start) + 1 != line.length || text->length + line.length > UNIT_BYTES_MAX)
             code = error_set(error, -EINVAL, "this is not a text of at most %u KiB",
-                             FILE_BYTES_MAX >> 10);
+                             UNIT_BYTES_MAX >> 10);
         if (*first == '#' || *first == ';')
             start = continues ? "\\" : "";
         continues = *start && start[strlen(start) - 1] == '\\';
@@ -268,18 +185,107 @@ static int read_text(FILE *stream, struct buffer *text, struct error *error)
     return !code && ferror(stream) ? error_set_errno(error, -errno, "cannot be read") : code;
 }
 
-int files_read(struct settings *settings, const char *path, struct error *error)
+/* `unit` collects the files that are not YAML. NULL: it must be YAML. */
+static int read_file(struct settings *settings, struct unit *unit, const char *path,
+                     struct error *error)
 {
     struct buffer content = {0};
+    struct error reason = {""};
     FILE *stream = fopen(path, "re");
     if (!stream)
-        return error_set_errno(error, -errno, "cannot be read");
-    int code = read_text(stream, &content, error);
+        return error_set_errno(error, -errno, "%s: cannot be read", path);
+    int code = read_text(stream, &content, &reason);
     (void)fclose(stream);
     char *text = (char *)content.bytes;
     if (!code)
-        code = text[strcspn(text, "=:")] == '=' ? read_lines(settings, text, error)
-                                                : read_yaml(settings, text, error);
+        code = unit && text[strcspn(text, "=:")] != ':' ? unit_read(unit, path, text, &reason)
+                                                        : read_yaml(settings, text, &reason);
     buffer_free(&content);
+    return code ? error_set(error, code, "%s: %s", path, reason.text) : 0;
+}
+
+int files_read_configuration(struct settings *settings, const char *path, struct error *error)
+{
+    struct settings of_file = {.to_do = settings->to_do};
+    settings->to_do = (struct buffer){0};
+    int code = read_file(&of_file, NULL, path, error);
+    settings_free(settings);
+    *settings = of_file;
+    return code;
+}
+
+bool files_are_same(const char *one, const char *other)
+{
+    struct stat a, b;
+    return !stat(one, &a) && !stat(other, &b) && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+/* A drop-in that the operator has forgotten can change every setting. */
+static int check_drop_ins(const char *unit, char *const *paths, size_t count, struct error *error)
+{
+    char pattern[2 * PATH_MAX];
+    glob_t found = {0};
+    int code = 0;
+    (void)snprintf(pattern, sizeof(pattern),
+                   strstr(unit, "/systemd/system/")
+                       ? "{%s,/{etc,run,lib}/systemd/system/%s}.d/*.conf"
+                       : "%s.d/*.conf",
+                   unit, basename(unit));
+    (void)glob(pattern, GLOB_BRACE, NULL, &found);
+    for (size_t i = 0; !code && i < found.gl_pathc; i++) {
+        size_t at = 0;
+        while (at < count && !files_are_same(found.gl_pathv[i], paths[at]))
+            at++;
+        if (at == count)
+            code = error_set(error, -EINVAL, "%s has the drop-in %s: pass it after the unit", unit,
+                             found.gl_pathv[i]);
+    }
+    globfree(&found);
+    return code;
+}
+
+/* The operator's files of variables replace those that the unit names, which may be another member's. */
+static int read_named_files(struct settings *settings, struct unit *unit, struct error *error)
+{
+    struct buffer named = unit->named_files;
+    unsigned passed = unit->variable_files, count = 0;
+    int code = 0;
+    unit->named_files = (struct buffer){0};
+    for (char *entry = NULL; !code && (entry = unit_next(&named, entry));) {
+        const char *path = entry + (*entry == '-');
+        if (passed && ++count > passed)
+            code = error_set(error, -EINVAL,
+                             "the unit also names %s: pass all of its files of variables, or none",
+                             path);
+        else if (!passed && strchr(path, '%'))
+            code = error_set(error, -EINVAL,
+                             "cannot expand EnvironmentFile=%s: pass that file, too", entry);
+        else if (!passed && path != entry && access(path, F_OK) && errno == ENOENT)
+            settings_to_do(settings, "EnvironmentFile",
+                           "%s is not on this machine; pass it if the member has it", path);
+        else if (!passed)
+            code = read_file(settings, unit, path, error);
+    }
+    buffer_free(&named);
+    return code;
+}
+
+int files_read(struct settings *settings, char *const *paths, size_t count, struct error *error)
+{
+    struct unit unit = {0};
+    int code = 0;
+    for (size_t i = 0; !code && i < count; i++) {
+        code = read_file(settings, &unit, paths[i], error);
+        if (!code)
+            code = check_drop_ins(paths[i], paths + i, count - i, error);
+    }
+    for (char **variable = environ; !count && *variable; variable++)
+        if (!strncmp(*variable, "ETCD_", strlen("ETCD_")) && strchr(*variable, '='))
+            buffer_append(&unit.variables, *variable, strlen(*variable) + 1);
+    if (!code)
+        code = read_named_files(settings, &unit, error);
+    if (!code)
+        code = unit_apply(&unit, settings, error);
+    unit_free(&unit);
     return code;
 }

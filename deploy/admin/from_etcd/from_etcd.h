@@ -1,4 +1,4 @@
-/* The command `conure-launch from-etcd [FILE...] [FLAG...]`. */
+/* The command `conure-launch from-etcd`. */
 #pragma once
 
 #include "common/config/config.h"

@@ -10,8 +10,9 @@
 /* The first match counts. */
 /* clang-format off */
 static const struct reason reasons[] = {
-    {"environment-file", CHECK, "the unit names this file; pass it, too, unless you have"},
-    {"data-dir", FINE, "the file format differs; restore a snapshot into data_dir"},
+    {"name config-file initial-cluster listen-client-urls listen-peer-urls advertise-client-urls initial-advertise-peer-urls", FINE, "converted"},
+    {"host-whitelist heartbeat-interval election-timeout watch-progress-notify-interval max-request-bytes", FINE, "converted"},
+    {"data-dir", FINE, "the file format differs; conure-launch restore fills data_dir"},
     {"wal-dir", CHECK, "the Raft log is in data_dir; put that on the fast disk"},
     {"peer-*", FINE, "cluster_key_file authenticates and encrypts the connections between nodes"},
     {"cert-file key-file trusted-ca-file client-cert-auth", CHECK, "unused, because the client URL is not https"},
@@ -68,4 +69,9 @@ const struct reason *reason_of(const char *name)
     while (!matches(reason->names, name))
         reason++;
     return reason;
+}
+
+bool reason_is_known(const char *name)
+{
+    return strcmp(reason_of(name)->names, "*") != 0;
 }

@@ -11,3 +11,5 @@ struct reason {
 
 /* There is one for unknown names, too. */
 const struct reason *reason_of(const char *name);
+/* Whether etcd has this setting. */
+bool reason_is_known(const char *name);

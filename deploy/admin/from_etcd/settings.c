@@ -1,9 +1,12 @@
 #include "deploy/admin/from_etcd/settings.h"
 
-#include "common/buffer.h"
+#include "deploy/admin/from_etcd/reasons.h"
 
 #include <ctype.h>
 #include <errno.h>
+#include <fnmatch.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -52,7 +55,7 @@ static void add(struct settings *settings, const char *text, const char *value, 
 
 void settings_set(struct settings *settings, const char *name, const char *value)
 {
-    add(settings, name, value, false);
+    add(settings, name, value, true);
 }
 
 void settings_add_variable(struct settings *settings, const char *assignment)
@@ -78,6 +81,17 @@ int settings_add_flags(struct settings *settings, char *const *words, size_t cou
     return 0;
 }
 
+bool settings_has(struct settings *settings, const char *name)
+{
+    return find(settings, name) != NULL;
+}
+
+const char *settings_get(struct settings *settings, const char *name)
+{
+    const struct setting *setting = find(settings, name);
+    return setting && setting->value[0] ? setting->value : NULL;
+}
+
 const char *settings_take(struct settings *settings, const char *name, const char *fallback)
 {
     struct setting *setting = find(settings, name);
@@ -87,6 +101,30 @@ const char *settings_take(struct settings *settings, const char *name, const cha
     return setting->value[0] ? setting->value : fallback;
 }
 
+bool settings_are_of_etcd(const struct settings *settings)
+{
+    for (size_t i = 0; i < settings->count; i++)
+        if (reason_is_known(settings->list[i].name))
+            return true;
+    return false;
+}
+
+void settings_to_do(struct settings *settings, const char *name, const char *format, ...)
+{
+    char text[ERROR_TEXT_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    text[strcspn(text, "\r\n")] = '\0'; /* the rest would not be a comment */
+    buffer_printf(&settings->to_do, "# - %s: %s\n", name, text);
+}
+
+bool settings_is_program(const char *path)
+{
+    return !fnmatch("etcd?(?([-_])?(v)[0-9]*)", basename(path), FNM_EXTMATCH);
+}
+
 void settings_free(struct settings *settings)
 {
     for (size_t i = 0; i < settings->count; i++) {
@@ -94,5 +132,6 @@ void settings_free(struct settings *settings)
         free(settings->list[i].value);
     }
     free(settings->list);
+    buffer_free(&settings->to_do);
     *settings = (struct settings){0};
 }
