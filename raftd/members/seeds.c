@@ -262,7 +262,8 @@ static uint32_t next_member(struct seeds *seeds, uint32_t chosen)
     uint32_t count = seeds->config.seeds_count;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t seed = (seeds->join_next + i) % count;
-        if (strcmp(seeds->answers[seed].cluster_id, seeds->answers[chosen].cluster_id) != 0)
+        if (!seeds->answers[seed].has_leader ||
+            strcmp(seeds->answers[seed].cluster_id, seeds->answers[chosen].cluster_id) != 0)
             continue;
         seeds->join_next = seed + 1;
         return seed;
@@ -401,6 +402,9 @@ static uint64_t pause_ms(const struct seeds *seeds)
 {
     const struct consensus *consensus = seeds->options.consensus;
     bool waits = !consensus_raft(consensus)->leader && !consensus_is_removed(consensus);
+    if (!seeds->config.bootstrap && !consensus_cluster_number(consensus) && !seeds->refusals &&
+        loop_now_ms(seeds->options.loop) - seeds->started_ms < SEEDS_EAGER_MS)
+        return SEEDS_EAGER_PERIOD_MS;
     return waits || consensus_is_empty(consensus) ? SEEDS_PERIOD_MS : SEEDS_MEMBER_PERIOD_MS;
 }
 

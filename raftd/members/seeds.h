@@ -21,6 +21,10 @@
 #include "raftd/peers/peers.h"
 
 #define SEEDS_PERIOD_MS 500u
+/* A new node with bootstrap: false asks more often at first. It is usually started together with a
+ * restored node, whose writes have one copy until it has joined. */
+#define SEEDS_EAGER_PERIOD_MS 100u
+#define SEEDS_EAGER_MS 2000u
 #define SEEDS_MEMBER_PERIOD_MS 10000u /* of a node that has a cluster and knows its leader */
 #define SEEDS_ANSWER_MS_MAX 1000u     /* a seed that takes longer counts as silent */
 /* The same for a seed whose name was resolved slowly, and for how long it applies. */
