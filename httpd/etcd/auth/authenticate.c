@@ -163,6 +163,17 @@ static void log_in_user(struct auth_call *auth, struct bytes password)
 
 /* ---- the method ---- */
 
+/* Clients may keep a password that etcd has ignored. A token must not lock them out if their certificate
+ * has all rights. */
+static bool needs_no_login(const struct request *request, struct bytes name)
+{
+    const struct front *front = request->front;
+    return !access_is_closed(front) ||
+           (front->config->etcd_trust_client_ca && request_is_encrypted(request) &&
+            !access_awaits_token(front) && !access_accounts(front)->state.is_enabled &&
+            !access_token_number(front, name));
+}
+
 /* A valid token needs no quorum. */
 void auth_serve_authenticate(struct request *request)
 {
@@ -175,7 +186,7 @@ void auth_serve_authenticate(struct request *request)
     struct problem problem;
     if (!is_token && !call_is_current(call))
         return;
-    if (!access_is_closed(request->front))
+    if (needs_no_login(request, message->name))
         call_fail(call, &etcd_auth_not_enabled);
     else if (access_check_login(request, &problem))
         refuse(call, &problem);

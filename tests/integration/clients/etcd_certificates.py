@@ -42,7 +42,8 @@ class Certificates(unittest.TestCase):
         tls = {"tls_cert": own, "tls_key": own, "tls_client_ca": self.trusted}
         node = EtcdNode(**tls) if IS_ETCD else Node(BUILD, "--etcd-trust-client-ca", **tls)
         node.context.load_cert_chain(self.root)
-        self.address = self.enterContext(node).etcd
+        self.node = self.enterContext(node)
+        self.address = node.etcd
         wait_for("a write", lambda: self.etcdctl(self.root, "put", "key", "value") == "OK")
 
     def etcdctl(self, certificate, *arguments):
@@ -79,6 +80,13 @@ class Certificates(unittest.TestCase):
                               stdin=subprocess.DEVNULL, capture_output=True, text=True).stdout
         self.assertIn("Extended master secret: yes", text)
         self.assertIn('"encrypt-then-mac"', text)
+
+    def test_password_is_ignored_without_auth_also_if_a_token_exists(self):
+        if not IS_ETCD:
+            self.node.shell("token", "create", "admin", "--all")
+            self.node.wait_until("a wrong secret is refused", lambda: "authentication failed" in self.etcdctl(
+                self.root, "--user=admin:wrong", "get", "key"))
+        self.assertEqual(self.etcdctl(self.root, "--user=app:unused", "get", "key"), "value")
 
     def test_last_common_name_selects_the_user(self):
         subjects = {"Doe, John": "/CN=Doe, John", "ci+deploy@example.org": r"/CN=ci\+deploy@example.org",
