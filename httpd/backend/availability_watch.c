@@ -73,6 +73,11 @@ bool availability_is_joining(const struct front *front)
     return kind == AVAILABILITY_WAITING || kind == AVAILABILITY_LEARNING;
 }
 
+bool availability_may_be_joining(const struct front *front)
+{
+    return front->availability.state.kind == AVAILABILITY_UNKNOWN || availability_is_joining(front);
+}
+
 bool availability_needs_upgrade(const struct front *front)
 {
     return front->node_state.version_min < MESSAGES_VERSION_MIN && front->node_state.cluster &&

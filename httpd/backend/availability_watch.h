@@ -15,6 +15,8 @@ void availability_tell_forwarding(struct front *front);
 bool availability_allows_local_reads(const struct front *front);
 /* Whether the node has no cluster yet, or has not caught up with it (invariant 26). */
 bool availability_is_joining(const struct front *front);
+/* The same, or raftd has not answered since this process started. */
+bool availability_may_be_joining(const struct front *front);
 /* Whether the node's cluster does not require MESSAGES_VERSION_MIN yet (upgrade.h). */
 bool availability_needs_upgrade(const struct front *front);
 /* Whether the leader is to be asked for it, for which raftd must forward requests. */

@@ -1,6 +1,7 @@
 #include "httpd/etcd/lifecycle.h"
 
 #include "common/entropy.h"
+#include "httpd/backend/availability_watch.h"
 #include "httpd/backend/front.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/bcrypt.h"
@@ -28,6 +29,7 @@ static void check_streams(struct front *front)
 static void at_turn_end(struct front *front)
 {
     health_at_turn_end(front);
+    server_set_shy(&front->server, availability_may_be_joining(front));
     if (front->server.is_draining)
         call_check_waiting(front);
 }

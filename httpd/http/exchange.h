@@ -43,6 +43,7 @@ struct http2 {
 
     struct buffer unsent; /* frames for which the socket had no space */
     bool must_send;       /* something was received in this turn */
+    bool has_greeted;     /* its SETTINGS are no longer held back (server_set_shy) */
     bool has_answered;    /* a request, since the last check */
 
     uint64_t left_ms; /* when the client was told to leave */

@@ -319,9 +319,21 @@ static bool is_over(const struct http2 *http2)
            !nghttp2_session_want_write(http2->session);
 }
 
+/* A GOAWAY would have to follow SETTINGS, so a connection that ends before is just closed. */
+static enum http2_outcome stay_silent(const struct http2 *http2)
+{
+    bool must_end = http2->connection->ends_if_idle || http2->left_ms || http2->is_flooded ||
+                    !nghttp2_session_want_read(http2->session);
+    return must_end ? HTTP2_END : HTTP2_WAIT;
+}
+
 static enum http2_outcome send_frames(struct http2 *http2)
 {
     struct connection *connection = http2->connection;
+    if (connection->server->is_shy && !http2->has_greeted &&
+        !nghttp2_session_get_last_proc_stream_id(http2->session))
+        return stay_silent(http2);
+    http2->has_greeted = true;
     for (unsigned i = 0; i < HTTPD_OUTPUTS_MAX; i++) {
         continue_ready(http2);
         if (http2->unsent.length && !transmit(http2, &http2->unsent))

@@ -231,6 +231,20 @@ void server_release(struct server *server)
     accept_if_possible(server);
 }
 
+void server_set_shy(struct server *server, bool is_shy)
+{
+    struct connection *connection;
+    if (server->is_shy == is_shy)
+        return;
+    server->is_shy = is_shy;
+    TAILQ_FOREACH(connection, &server->connections, link)
+    {
+        if (connection->http2)
+            connection_wake(connection);
+    }
+    loop_again(server->loop);
+}
+
 /* ---- turns ---- */
 
 void server_run(struct server *server)

@@ -85,6 +85,7 @@ struct server {
     size_t bodies_bytes;      /* of all requests, at most HTTPD_BODIES_BYTES_MAX */
     unsigned streamed_count;  /* requests that a handler has, with a body of unannounced length */
     bool is_draining;         /* every connection is closed after its current request */
+    bool is_shy;              /* see server_set_shy */
 
     /* For this folder. */
     struct connection_list connections, ready; /* `ready`: server_run continues with them */
@@ -116,6 +117,10 @@ struct server {
  * line. */
 int server_open(struct server *server, int listen_fd, struct error *error);
 void server_release(struct server *server);
+/* While a server is shy, it sends nothing on a new HTTP/2 connection before the first request. A gRPC
+ * channel waits for the server's SETTINGS, so it sends its RPCs to other nodes, and is ready as soon as
+ * this ends. Other clients, such as probes, send their request at once and get a response. */
+void server_set_shy(struct server *server, bool is_shy);
 /* Closes all connections. */
 void server_close(struct server *server);
 

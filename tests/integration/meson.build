@@ -267,6 +267,9 @@ test('etcd_txn', find_program('clients/etcd_txn.py'), suite: ['integration', 'qu
 test('joining', find_program('clients/joining.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+test('takeover', find_program('clients/takeover.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 test('denials', find_program('clients/denials.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

@@ -36,7 +36,7 @@ static void on_revision(void *context, unsigned status, struct wire_reader *body
     struct watch_head head;
     struct message_list list;
     if (status || watch_ok_decode(body, &head, &list) || head.applied < stream->revision_min ||
-        front->availability.state.kind == AVAILABILITY_UNKNOWN || availability_is_joining(front)) {
+        availability_may_be_joining(front)) {
         loop_timer_set(front->loop, &stream->retry_timer,
                        loop_now_ms(front->loop) + REVISION_PAUSE_MS, wake, stream);
         return;

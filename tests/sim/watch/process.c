@@ -272,7 +272,7 @@ bool liveness_has(const struct liveness *liveness, enum liveness_fault fault)
     return false;
 }
 
-bool availability_is_joining(const struct front *front)
+bool availability_may_be_joining(const struct front *front)
 {
     return false;
 }

@@ -1,0 +1,98 @@
+#!/usr/bin/python3
+"""A restored node serves etcd clients at once, and nodes that still join it attract none.
+
+usage: takeover.py BUILD [CLASS[.TEST] ...]
+"""
+import select
+import socket
+import sys
+import unittest
+
+from lib.cluster import HOSTS, Cluster
+from lib.etcd_clients import Grpc
+from lib.etcd_messages import TYPES
+from lib.http_client import request
+from lib.node import Node, output_of
+from lib.testing import run_tests
+from lib.timing import PATIENCE_S, wait_for
+
+BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
+ELECTION_S = 2 * PATIENCE_S
+SETTINGS = b"\0\0\0\4\0\0\0\0\0"
+PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + SETTINGS
+
+
+class RoundRobin(Grpc):
+    """Like etcd's Go client, but without retries, which would hide an error."""
+    OPTIONS = [*Grpc.OPTIONS, ("grpc.lb_policy_name", "round_robin")]
+
+
+def stream(client, path, name, **fields):
+    method = client.channel.stream_stream(path, None, TYPES[f"{name}Response"].FromString)
+    return method(iter([TYPES[f"{name}Request"](**fields).SerializeToString()]), **client.options)
+
+
+class Takeover(unittest.TestCase):
+    def setUp(self):
+        """The second node has no seeds, so it waits until the test adds it."""
+        cluster = Cluster(BUILD, f"--election-timeout={ELECTION_S}s", hosts=HOSTS[:2], bootstrap="false")
+        self.addCleanup(cluster.close)
+        self.first, self.second = cluster.nodes
+        self.first.settings["seeds"], self.second.settings["seeds"] = f"{self.second.url},{self.first.url}", None
+        with Node(BUILD) as source:
+            Grpc(source.etcd).call("LeaseGrant", ID=7, TTL=5000)
+            source.shell("backup", cluster.folder / "backup")
+        self.first.restore(cluster.folder / "backup")
+
+    def connect(self, node):
+        """As a gRPC channel does, as soon as the port is open."""
+        connection = self.enterContext(wait_for("the port", lambda: socket.create_connection(node.etcd.split(":"))))
+        connection.settimeout(PATIENCE_S)
+        connection.sendall(PREFACE)
+        return connection
+
+    def probe_with_http2(self, node):
+        return output_of("curl", "-s", "--noproxy", "*", "--http2-prior-knowledge", "-m", str(PATIENCE_S), "-o",
+                         "/dev/null", "-w", "%{http_code}", f"{node.etcd_url}/readyz")
+
+    def test_first_node_waits_for_neither_an_election_nor_its_seeds(self):
+        self.first.spawn()
+        self.connect(self.first)
+        client = Grpc(self.first.etcd, timeout=PATIENCE_S)
+        client.call("Put", key=b"a", lease=7)
+        self.assertEqual(next(stream(client, "/etcdserverpb.Lease/LeaseKeepAlive", "LeaseKeepAlive", ID=7)).TTL, 5000)
+
+    def test_joining_node_is_used_only_when_it_has_joined(self):
+        self.first.start()
+        self.second.spawn()
+        held = self.connect(self.second)
+        client = RoundRobin(f"ipv4:{self.second.etcd},{self.first.etcd}")
+        headers = [client.call("Put", key=b"a", value=b"%d" % i).header for i in range(20)]
+        self.assertEqual(len({header.member_id for header in headers}), 1)
+        self.assertEqual(request(self.second.etcd, "GET /readyz")[0], 503)
+        self.assertEqual(self.probe_with_http2(self.second), "503")
+        self.assertEqual(select.select([held], [], [], 0)[0], [])
+
+        self.second.wait_until("waiting", lambda: self.second.status()["membership"] == "waiting")
+        self.first.shell("join", self.second.name, self.second.raft)
+        self.assertEqual(held.recv(len(SETTINGS), socket.MSG_WAITALL)[3:], SETTINGS[3:])
+        wait_for("both nodes are used", lambda: client.call("Put", key=b"b").header.member_id != headers[0].member_id)
+        values = []
+        for response in stream(Grpc(self.second.etcd), "/etcdserverpb.Watch/Watch", "Watch",
+                               create_request={"key": b"a", "start_revision": headers[0].revision}):
+            self.assertFalse(response.canceled)
+            values += [int(event.kv.value) for event in response.events]
+            if len(values) >= len(headers):
+                break
+        self.assertEqual(values, list(range(len(headers))))
+
+    def test_node_that_stops_closes_a_held_connection_without_settings(self):
+        self.second.spawn()
+        held = self.connect(self.second)
+        self.probe_with_http2(self.second)  # connections are accepted in order
+        self.second.stop()
+        self.assertEqual(held.recv(1), b"")
+
+
+if __name__ == "__main__":
+    run_tests(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")
