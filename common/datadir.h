@@ -17,7 +17,7 @@
 #define DATADIR_COPIED_PATH "raft/copied" /* raftd/members/copy_mark.h */
 #define DATADIR_SEEDS_PATH "raft/seeds"   /* raftd/members/seeds.h */
 #define DATADIR_RUN_PATH "run"
-#define DATADIR_RESTORING_PATH "restoring" /* see deploy/admin/staging.h */
+#define DATADIR_RESTORING_PATH "restoring" /* see deploy/admin/node/staging.h */
 #define DATADIR_STORAGED_URL "ipc://run/storaged.sock"
 #define DATADIR_RAFTD_URL "ipc://run/raftd.sock"
 #define DATADIR_NOTIFY_PATH "run/notify.sock"

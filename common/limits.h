@@ -1,7 +1,7 @@
 /* The limits of messages, replication and storage, and those that several processes share. Each
  * limit is defined once, with the reason for its value and what happens when it is reached
  * (invariant 10). Other limits are in httpd/http/limits.h, deploy/launch/launch_limits.h,
- * deploy/admin/admin_limits.h and repl/client/limits.h, or in the header of the only module that
+ * deploy/admin/node/admin_limits.h and repl/client/limits.h, or in the header of the only module that
  * uses them.
  *
  * Names end with the unit and MAX, MIN or another qualifier. A SOFT limit may be exceeded by one

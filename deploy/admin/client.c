@@ -2,8 +2,8 @@
 
 #include "common/buffer.h"
 #include "common/datadir.h"
-#include "deploy/admin/admin_limits.h"
-#include "deploy/admin/kinds.h"
+#include "deploy/admin/node/admin_limits.h"
+#include "deploy/admin/node/kinds.h"
 #include "deploy/admin/table.h"
 
 #include <errno.h>

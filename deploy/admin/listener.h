@@ -3,7 +3,7 @@
  * the launcher itself restarts, systemd keeps the sockets. */
 #pragma once
 
-#include "deploy/admin/kinds.h"
+#include "deploy/admin/node/kinds.h"
 
 /* Takes the sockets that the previous launcher has stored with systemd. Those for other addresses are
  * closed. -1: there is none for this kind. */

@@ -11,10 +11,10 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/text.h"
-#include "deploy/admin/admin_limits.h"
-#include "deploy/admin/kinds.h"
-#include "deploy/admin/offline.h"
-#include "deploy/admin/staging.h"
+#include "deploy/admin/node/admin_limits.h"
+#include "deploy/admin/node/kinds.h"
+#include "deploy/admin/node/offline.h"
+#include "deploy/admin/node/staging.h"
 #include "proto/contracts/revisions.h"
 
 #include <errno.h>

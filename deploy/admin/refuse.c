@@ -4,8 +4,8 @@
 
 #include "common/clock.h"
 #include "common/process/inherit.h"
-#include "deploy/admin/admin_limits.h"
-#include "deploy/admin/kinds.h"
+#include "deploy/admin/node/admin_limits.h"
+#include "deploy/admin/node/kinds.h"
 
 #include <errno.h>
 #include <poll.h>

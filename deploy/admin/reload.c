@@ -9,8 +9,8 @@
 #include "common/datadir.h"
 #include "common/file.h"
 #include "common/process/inherit.h"
-#include "deploy/admin/admin_limits.h"
-#include "deploy/admin/kinds.h"
+#include "deploy/admin/node/admin_limits.h"
+#include "deploy/admin/node/kinds.h"
 #include "deploy/admin/start.h"
 #include "httpd/http/certificate.h"
 

@@ -3,12 +3,12 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/moment.h"
-#include "deploy/admin/admin_limits.h"
 #include "deploy/admin/founder.h"
-#include "deploy/admin/kinds.h"
 #include "deploy/admin/move/move.h"
-#include "deploy/admin/offline.h"
-#include "deploy/admin/staging.h"
+#include "deploy/admin/node/admin_limits.h"
+#include "deploy/admin/node/kinds.h"
+#include "deploy/admin/node/offline.h"
+#include "deploy/admin/node/staging.h"
 #include "deploy/admin/unpack.h"
 #include "proto/contracts/revisions.h"
 
@@ -35,7 +35,7 @@ static const struct config_flag flags[] = {
      "when you type move",
      &move.endpoints},
     {"stop", "COMMAND",
-     "for --follow: stops etcd for good; with {host} or {name}, it runs for each member",
+     "for --follow: stops etcd permanently; with {host} or {name}, it runs for each member",
      &move.stop},
     {"start", "COMMAND", "for --follow: starts the ConureDB nodes, in the same way", &move.start},
     {"dry-run", NULL, "for --follow: only list what would stop the move", &move.is_dry_run},

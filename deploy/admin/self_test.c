@@ -2,7 +2,7 @@
 
 #include "common/datadir.h"
 #include "common/process/sandbox.h"
-#include "deploy/admin/kinds.h"
+#include "deploy/admin/node/kinds.h"
 
 #include <errno.h>
 #include <fcntl.h>

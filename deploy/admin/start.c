@@ -10,11 +10,11 @@
 #include "common/logger.h"
 #include "common/process/daemon.h"
 #include "common/process/listen.h"
-#include "deploy/admin/admin_limits.h"
 #include "deploy/admin/doctor/invocation.h"
 #include "deploy/admin/listener.h"
+#include "deploy/admin/node/admin_limits.h"
+#include "deploy/admin/node/staging.h"
 #include "deploy/admin/reload.h"
-#include "deploy/admin/staging.h"
 #include "deploy/launch/child.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* conure-launch without a command. */
 #pragma once
 
-#include "deploy/admin/kinds.h"
+#include "deploy/admin/node/kinds.h"
 
 /* Prepares the node, and replaces this process with the supervisor, which gets `argv`. Returns the
  * exit code if that fails. */

@@ -1,7 +1,7 @@
 #include "deploy/admin/table.h"
 
 #include "common/text.h"
-#include "deploy/admin/kinds.h"
+#include "deploy/admin/node/kinds.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 #include "common/datadir.h"
 #include "common/file.h"
 #include "deploy/admin/doctor/fetch.h"
-#include "deploy/admin/offline.h"
+#include "deploy/admin/node/offline.h"
 
 #include <cjson/cJSON.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/file.h"
-#include "deploy/admin/staging.h"
+#include "deploy/admin/node/staging.h"
 
 #include <errno.h>
 #include <fcntl.h>

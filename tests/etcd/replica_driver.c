@@ -6,7 +6,7 @@
  *   leases BYTES              a LeaseLeasesResponse follows; a line "ttl ID" asks for each TTL
  *   sync | finish REVISION KEYS */
 #include "deploy/admin/move/replica.h"
-#include "deploy/admin/staging.h"
+#include "deploy/admin/node/staging.h"
 #include "httpd/etcd/codec/codec.h"
 
 #include <errno.h>

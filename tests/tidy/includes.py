@@ -74,9 +74,10 @@ ALLOWED = {
     "deploy/archive": [],
     "deploy/launch": ["common", "common/process"],  # neither configuration nor protocols
     "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/admin/init", "deploy/launch",
-                     "deploy/admin/move", "common/bus", "httpd/http", *COMMON, CONTRACTS],
+                     "deploy/admin/move", "deploy/admin/node", "common/bus", "httpd/http", *COMMON, CONTRACTS],
     "deploy/admin/init": ["common", "common/config"],
-    "deploy/admin/move": ["deploy/admin", "deploy/admin/doctor", "deploy/admin/etcd", "deploy/launch",
+    "deploy/admin/node": ["deploy/launch", *COMMON, CONTRACTS],
+    "deploy/admin/move": ["deploy/admin/node", "deploy/admin/doctor", "deploy/admin/etcd", "deploy/launch",
                           "httpd/etcd/codec", *COMMON, CONTRACTS],
     "deploy/admin/etcd": ["common", "httpd/etcd/codec"],
     "deploy/admin/from_etcd": ["deploy/admin/etcd", "httpd/etcd/codec", *COMMON, CONTRACTS],

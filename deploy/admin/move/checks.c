@@ -8,7 +8,7 @@
 #include "deploy/admin/doctor/user.h"
 #include "deploy/admin/move/fence.h"
 #include "deploy/admin/move/hooks.h"
-#include "deploy/admin/staging.h"
+#include "deploy/admin/node/staging.h"
 
 #include <errno.h>
 #include <fcntl.h>

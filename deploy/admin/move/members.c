@@ -2,8 +2,8 @@
 
 #include "common/clock.h"
 #include "common/entropy.h"
-#include "deploy/admin/admin_limits.h"
 #include "deploy/admin/doctor/fetch.h"
+#include "deploy/admin/node/admin_limits.h"
 
 #include <cjson/cJSON.h>
 #include <errno.h>

@@ -8,14 +8,14 @@
 
 #include "common/clock.h"
 #include "common/datadir.h"
-#include "deploy/admin/admin_limits.h"
 #include "deploy/admin/doctor/findings.h"
 #include "deploy/admin/move/checks.h"
 #include "deploy/admin/move/fence.h"
 #include "deploy/admin/move/follower.h"
 #include "deploy/admin/move/hooks.h"
 #include "deploy/admin/move/members.h"
-#include "deploy/admin/staging.h"
+#include "deploy/admin/node/admin_limits.h"
+#include "deploy/admin/node/staging.h"
 #include "deploy/launch/child.h"
 
 #include <curl/curl.h>

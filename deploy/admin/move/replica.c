@@ -1,9 +1,9 @@
 #include "deploy/admin/move/replica.h"
 
 #include "common/wire.h"
-#include "deploy/admin/kinds.h"
-#include "deploy/admin/offline.h"
-#include "deploy/admin/staging.h"
+#include "deploy/admin/node/kinds.h"
+#include "deploy/admin/node/offline.h"
+#include "deploy/admin/node/staging.h"
 #include "proto/contracts/follow_pipe.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
-#include "deploy/admin/kinds.h"
+#include "deploy/admin/node/kinds.h"
 
-#include "deploy/admin/admin_limits.h"
+#include "deploy/admin/node/admin_limits.h"
 
 #include <sched.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
-#include "deploy/admin/offline.h"
+#include "deploy/admin/node/offline.h"
 
 #include "common/config/environment.h"
-#include "deploy/admin/kinds.h"
+#include "deploy/admin/node/kinds.h"
 #include "deploy/launch/child.h"
 
 #include <errno.h>

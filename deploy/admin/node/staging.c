@@ -1,4 +1,4 @@
-#include "deploy/admin/staging.h"
+#include "deploy/admin/node/staging.h"
 
 #include "common/datadir.h"
 #include "common/file.h"
