@@ -3,25 +3,13 @@
 import argparse
 import os
 import pathlib
-import shutil
-import signal
 import subprocess
 import sys
-import tempfile
 
+import real_cluster
 from helm_steps import STEPS
 from programs import install
-
-SOURCE = pathlib.Path(__file__).resolve().parents[2]
-STAGED = "deploy/helm", "deploy/docs", "tests/containers", "tests/lib", "tests/programs"
-PROGRAMS = "kubeadm kubectl kubelet kube-apiserver kube-controller-manager kube-scheduler kube-proxy helm coredns"
-PATH = "/usr/lib/cni:/usr/sbin:/usr/bin:/sbin:/bin"
-
-
-def namespaces(_):
-    probe = "unshare", "--user", "--map-root-user", "--mount", "--pid", "--net", "--cgroup", "--fork", "true"
-    if os.geteuid() or subprocess.run(probe).returncode:
-        install.skip("Kubernetes needs root and user namespaces")
+from real_cluster import SOURCE
 
 
 def previous_release(build):
@@ -36,38 +24,14 @@ def previous_release(build):
     return pathlib.Path(result.stdout.strip())
 
 
-def stage(folder, build, previous):
-    """Copies what the cluster runs, because its ids may be unable to read the originals."""
-    shutil.rmtree(folder, ignore_errors=True)
-    for part in STAGED:
-        shutil.copytree(SOURCE / part, folder / part)
-    if previous:
-        shutil.copytree(previous.parent / "source/deploy/helm", folder / "previous-chart")
-    (folder / "bin").mkdir()
-    for program in *map(shutil.which, PROGRAMS.split()), *filter(os.path.isfile, build.glob("conure-*")):
-        shutil.copy(program, folder / "bin")
-    subprocess.run(["chmod", "-R", "a+rX", folder], check=True)
-
-
-def run(folder, options):
+def run(cluster, options):
     previous = previous_release(options.build) if "previous_release" in options.steps else None
-    staged = folder / "staged"
-    folder.chmod(0o755)
-    stage(staged, options.build, previous)
-
-    def cluster(*arguments, check=True):
-        environment = os.environ | {"CLUSTER_DIR": str(folder), "PATH": f"{staged}/bin:{PATH}"}
-        return subprocess.run([staged / "tests/containers/cluster.sh", *arguments], env=environment, check=check)
-
-    cluster(*(["layer", "test", options.build] if options.layer else ["images", SOURCE]))
+    cluster.call(*(["layer", "test", options.build] if options.layer else ["images", SOURCE]))
     if previous:
-        cluster("layer", "previous", previous)
-    try:
-        cluster("up")
-        return cluster("run", "env", f"PYTHONPATH={staged}/tests", "python3", "-B",
-                       staged / "tests/containers/helm_steps.py", *options.steps, check=False).returncode
-    finally:
-        cluster("down")
+        cluster.stage(previous.parent / "source/deploy/helm", "previous-chart")
+        cluster.call("layer", "previous", previous)
+    cluster.call("up")
+    return cluster.run("helm_steps.py", *options.steps)
 
 
 def main():
@@ -80,13 +44,9 @@ def main():
     if unknown := set(options.steps) - set(STEPS):
         parser.error(f"unknown steps: {' '.join(unknown)}")
     install.provide(options.build, [
-        namespaces, lambda folder: install.debian(folder, "kubernetes"), install.conda("kubernetes=1.34", "kubelet"),
-        install.conda("kubernetes-helm=4", "helm"), install.conda("coredns=1.8", "coredns")])
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
-    with tempfile.TemporaryDirectory(prefix="conure-kubernetes-") as temporary:
-        folder = pathlib.Path(options.folder or temporary)
-        folder.mkdir(exist_ok=True)
-        sys.exit(run(folder, options))
+        *real_cluster.NEEDS, install.conda("kubernetes-helm=4", "helm"), install.conda("coredns=1.8", "coredns")])
+    with real_cluster.prepared(options.folder, options.build, "helm", "coredns") as cluster:
+        sys.exit(run(cluster, options))
 
 
 main()

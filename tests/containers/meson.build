@@ -13,3 +13,5 @@ foreach version : ['3', '4']
 endforeach
 test('helm_pods', find_program('helm_pods.py'), suite: ['nightly', 'programs'], timeout: 5400, is_parallel: false,
   depends: binaries, args: meson.project_build_root(), env: downloads + no_cache)
+test('kubernetes_move', find_program('kubernetes_move.py'), suite: ['nightly', 'programs'], timeout: 3600, is_parallel: false,
+  depends: binaries, args: meson.project_build_root(), env: downloads + no_cache)

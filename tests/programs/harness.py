@@ -53,22 +53,20 @@ def equal(found, expected):
     assert found == expected, f"{found!r} instead of {expected!r}"
 
 
-def main(test, *needs, mtls=False, from_etcd=False):
-    """test(store, folder) yields the name of each step when it has ended. The needs are from install.py.
-    from_etcd: the store is etcd, and a third argument is the class of the cluster under test.
-    """
+def main(test, *needs, mtls=False):
+    """test(store, folder) yields the name of each step when it has ended. The needs are from install.py."""
     parser = argparse.ArgumentParser(description=sys.modules["__main__"].__doc__)
     parser.add_argument("build", type=os.path.abspath, help="the folder with the programs")
     parser.add_argument("--etcd", action="store_true", help="run on the etcd on the PATH instead of ConureDB")
     options = parser.parse_args()
     install.provide(options.build, needs)
-    if options.etcd or from_etcd:
+    if options.etcd:
         install.require("etcd")
     cluster = EtcdCluster if options.etcd else Cluster
     with tempfile.TemporaryDirectory(prefix="conure-programs-") as folder:
         pki = Pki(folder, HOSTS, NAMES) if mtls else None
-        with (EtcdCluster if from_etcd else cluster)(options.build, pki=pki) as store:
+        with cluster(options.build, pki=pki) as store:
             began = time.monotonic()
-            for step in test(store, folder, cluster) if from_etcd else test(store, folder):
+            for step in test(store, folder):
                 print(f"{cluster.name} {time.monotonic() - began:6.1f} s  {step}", flush=True)
                 began = time.monotonic()
