@@ -126,7 +126,8 @@ static bool read_statement(struct unit *unit, char *line)
         buffer_append(&unit->variables, line, strlen(line) + 1);
         return true;
     }
-    bool is_valid = split(line, &words);
+    /* After the blank in "A=a=x, b=y", systemd continues the value, and a shell sets b. */
+    bool is_valid = split(line, &words) && !matches("+([A-Z_])=*([!\"'#]),+([ \t])[!#]*", line);
     char *word = unit_next(&words, NULL);
     for (; word && (is_assignment(word) || matches("@(export|exec)", word));
          word = unit_next(&words, word)) {

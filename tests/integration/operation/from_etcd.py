@@ -183,6 +183,7 @@ class Files(Case):
             "/bin/sh, not etcd.*--pid": "ExecStart=/bin/sh -c 'etcd --name=b'",
             "etcd-wrapper, not etcd": "ExecStart=/usr/bin/etcd-wrapper --name=b",
             "ETCD_INITIAL_CLUSTER.*not understood": 'ETCD_INITIAL_CLUSTER="a=http://a:1,\nb=http://b:1"',
+            "a:1, b=.*not understood": "ETCD_INITIAL_CLUSTER=a=http://a:1, b=http://b:1",
             "UnsetEnvironment": "[Service]\nEnvironment=ETCD_NAME=a\nUnsetEnvironment=ETCD_NAME",
             "absent: cannot be read": f"EnvironmentFile={self.folder}/absent\nExecStart=etcd --name=a",
             "envFrom": "kind: Pod\nspec:\n  containers:\n  - envFrom: []",
