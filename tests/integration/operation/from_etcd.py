@@ -282,6 +282,7 @@ class Running(Case):
             first.members = [first]  # as in the manifest of kubeadm's first member
             first.start().wait_until("a write", lambda: first.v3("kv/put", key=b"a"))
             for node, member in zip(cluster.nodes, etcd.nodes):
+                member.wait_until("it has caught up", lambda: member.v3("kv/range", key=b"a"))
                 configure(node, f"--pid={member.child.pid}")
                 node.flags.append(f"--cluster-key-file={cluster.folder}/key")
                 self.assertEqual(sorted(re.findall('  - "(.*)"', node.config.read_text())),
