@@ -8,6 +8,7 @@
 #include "deploy/admin/doctor/user.h"
 #include "deploy/admin/move/fence.h"
 #include "deploy/admin/move/hooks.h"
+#include "deploy/admin/move/members.h"
 #include "deploy/admin/node/staging.h"
 
 #include <errno.h>
@@ -267,12 +268,15 @@ static int check_users(struct checks *checks)
 {
     struct etcd_users_response list;
     struct source_users users;
+    const char *lockout;
     if (source_call(checks->source, ETCD_USER_LIST, NULL, &list, &checks->error))
         PROBLEM(checks, "%s" THEN "Use the credentials of a user with the role root.",
                 checks->error.text);
     else if (source_users(checks->source, &users, &checks->error))
         PROBLEM(checks, "cannot notice changes of users: %s" THEN "Upgrade etcd to 3.5.",
                 checks->error.text);
+    else if ((lockout = members_find_lockout(checks->config, users.is_enabled)))
+        PROBLEM(checks, "%s", lockout);
     else
         finding_ok(&checks->doctor, "%zu; authentication is %s", list.users_count,
                    users.is_enabled ? "enabled" : "disabled");

@@ -1,6 +1,7 @@
 #include "deploy/admin/move/members.h"
 
 #include "common/clock.h"
+#include "common/config/value.h"
 #include "common/entropy.h"
 #include "deploy/admin/doctor/fetch.h"
 #include "deploy/admin/node/admin_limits.h"
@@ -156,7 +157,20 @@ int members_wait(const struct config *config, const char *const *names, unsigned
     }
 }
 
-/* ---- the token ---- */
+/* ---- access ---- */
+
+const char *members_find_lockout(const struct config *config, bool has_users)
+{
+    bool is_identified = has_users || config->etcd_trust_client_ca;
+    if (!is_identified && config->initial_token_file[0])
+        return "initial_token_file would lock out etcd's clients, which have no credentials" THEN
+               "Remove it, or set etcd_trust_client_ca if they have certificates.";
+    if (config->insecure || config_is_loopback(config->etcd_address.host) ||
+        (is_identified && config->tls_cert[0]))
+        return NULL;
+    return "clients on other machines would be refused: they need TLS, and a user or a trusted "
+           "certificate" THEN "To admit them as etcd does, set insecure: true on all nodes.";
+}
 
 /* A client certificate gets the rights of the token that its common name names. So the id must not be
  * one that a client of etcd may have, such as "admin". */

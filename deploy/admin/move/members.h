@@ -1,6 +1,6 @@
-/* The end of a move: the nodes have been started, and this one has the data. Both functions ask it
+/* The end of a move: the nodes have been started, and this one has the data. The functions ask it
  * through run/admin.sock, so the working directory must be the data directory. Moments are those of
- * clock_monotonic_ms. Neither undoes anything: after a failure, ConureDB is still the only store. */
+ * clock_monotonic_ms. None undoes anything: after a failure, ConureDB is still the only store. */
 #pragma once
 
 #include "common/config/config.h"
@@ -19,6 +19,10 @@ struct members_moments {
  * in any case. */
 int members_wait(const struct config *config, const char *const *names, unsigned count,
                  struct members_moments *ret, struct error *error);
+
+/* Why the node would refuse clients that etcd admits, with advice; or NULL. For the checks before the
+ * move. `has_users`: etcd's auth is enabled. */
+const char *members_find_lockout(const struct config *config, bool has_users);
 
 /* Prints on stdout how the administrator uses the shell and the console. Creates a token for that,
  * unless it would lock out etcd clients that have no credentials. Call it once the node serves, also

@@ -69,6 +69,14 @@ def check_rights(store):
         user.call("Put", key=b"a")
 
 
+def check_tokens_of_etcd(store):
+    """After a move, many clients on one machine bring them. Each must be able to log in again."""
+    for token in ("sjUsGbtUoPhcFvYr.17", "eyJhbGciOiJSUzI1NiJ9.eyJ1c2VybmFtZSI6InJvb3QifQ.c2ln") * 15:
+        with refused("invalid auth token"):
+            Grpc(store.addresses[0], token).call("Range", key=b"a")
+    log_in(store, "root").call("Range", key=b"a")
+
+
 def check_watch_ends(store):
     user = log_in(store, "a b")
     create = TYPES["WatchRequest"](create_request={"key": b"a"}).SerializeToString()
@@ -116,7 +124,7 @@ def main():
     with EtcdCluster(None) if is_etcd else Cluster(sys.argv[1], *STABLE_LEADER) as store:
         large = [check_limit] if "--large" in sys.argv else []
         own = [] if is_etcd else [check_watch_ends, *large, check_restart, check_tokens]
-        for check in [check_setup, check_rights, *own]:
+        for check in [check_setup, check_rights, check_tokens_of_etcd, *own]:
             check(store)
             print("ok", check.__name__, flush=True)
 

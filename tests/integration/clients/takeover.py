@@ -1,10 +1,12 @@
 #!/usr/bin/python3
-"""A restored node serves etcd clients at once, and nodes that still join it attract none.
+"""A restored node serves etcd clients at once, nodes that still join it attract none, and a move locks none out.
 
 usage: takeover.py BUILD [CLASS[.TEST] ...]
 """
 import select
+import shutil
 import socket
+import subprocess
 import sys
 import unittest
 
@@ -12,7 +14,8 @@ from lib.cluster import HOSTS, Cluster
 from lib.etcd_clients import Grpc
 from lib.etcd_messages import TYPES
 from lib.http_client import request
-from lib.node import Node, output_of
+from lib.node import EtcdNode, Node, new_secret, output_of
+from lib.process import Process
 from lib.testing import run_tests
 from lib.timing import PATIENCE_S, wait_for
 
@@ -92,6 +95,28 @@ class Takeover(unittest.TestCase):
         self.probe_with_http2(self.second)  # connections are accepted in order
         self.second.stop()
         self.assertEqual(held.recv(1), b"")
+
+
+@unittest.skipUnless(shutil.which("etcd"), "needs etcd")
+class Access(unittest.TestCase):
+    """The clients of an etcd without users and certificates keep their access."""
+
+    def test_no_setting_and_no_token_locks_them_out(self):
+        etcd, node = self.enterContext(EtcdNode()), Node(BUILD, bootstrap="false")
+        self.addCleanup(node.close)
+        follow = [f"{BUILD}/conure-launch", "restore", f"--follow={etcd.etcd_url}", *node.command()[1:]]
+        remote = node.etcd.replace("127.0.0.1", "[::ffff:127.0.0.1]")  # the checks do not know that it is local
+        for flag, text in ((f"--initial-token-file={new_secret(BUILD, 'token', node.folder / 'token')}", "lock out"),
+                           (f"--etcd-addr={remote}", "other machines would be refused")):
+            done = subprocess.run([*follow, flag, "--dry-run"], capture_output=True, text=True)
+            self.assertRegex(done.stdout, rf"\[-\] users .*{text}")
+        started = node.folder / "started"
+        with Process("move", *follow, "--yes", f"--stop=kill -9 {etcd.child.pid}", f"--start=touch {started}") as move:
+            move.wait_until("the start command", started.exists)
+            node.spawn()
+            self.assertEqual(move.child.wait(PATIENCE_S), 0)
+            self.assertIn("none is needed", move.output())
+        node.wait_until_ready().v3("kv/put", key=b"a")
 
 
 if __name__ == "__main__":
