@@ -18,6 +18,8 @@ foreach name, document : {
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
     timeout: 120, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])
 endforeach
+test('docs_move', find_program('examples.py'), suite: 'nightly', timeout: 900, depends: binaries,
+  args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/move.md'])
 test('docs_from_archive', find_program('from_archive.sh'), suite: ['nightly', 'packages'], timeout: 3600, is_parallel: false,
   env: downloads)
 test('docs_move_back', find_program('move_back.py'), suite: 'integration', timeout: 600, depends: binaries,

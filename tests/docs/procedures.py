@@ -4,13 +4,14 @@ README.md describes how a page uses them.
 """
 import re
 import shutil
+import signal
 import sys
 import tarfile
 import threading
 import time
 from pathlib import Path
 
-from docs import hosts
+from docs import etcd_hosts, hosts
 from lib.timing import PATIENCE_S, wait_for
 
 SOURCE = Path(__file__).resolve().parents[2]
@@ -161,6 +162,18 @@ class Site:
         for other in set(kept.parent.iterdir()) - {kept}:
             shutil.rmtree(other)
 
+    def start_etcd(self, names):
+        self.boot()
+        etcd_hosts.set_up([self.hosts[name] for name in names])
+
+    def kill_move(self, words):
+        """The stop command runs while etcd is fenced, and its parent is the move."""
+        name, endpoint = words
+        code, output = self.hosts[name].run(f"conure-launch restore --follow {endpoint} --yes --start false "
+                                            "--config /etc/conuredb/conuredb.yaml --stop 'kill -KILL $PPID'")
+        if "Stopping etcd" not in output or code not in (-signal.SIGKILL, 128 + signal.SIGKILL):
+            raise Failure(f"the move was not killed:\n{output}(exit code {code})")
+
     def start_writing(self, names):
         self.writers_count += 1
         self.writer = Writer(self.hosts["admin"], names, f"writer{self.writers_count}/")
@@ -172,4 +185,5 @@ class Site:
 
 
 EVENTS = {"destroy": Site.destroy, "new machine for": Site.renew, "keep only": Site.keep_only,
+          "etcd runs on": Site.start_etcd, "kill a fenced move on": Site.kill_move,
           "keep writing through": Site.start_writing, "check writes on": Site.check_writes}
