@@ -25,7 +25,7 @@ static const struct format {
     const char *program; /* takes -dc */
     const char *by_hand;
 } formats[] = {
-    {"gzip", "\x1f\x8b", "gzip", "gzip -dc FILE"},
+    {"gzip", "\x1f\x8b\x08", "gzip", "gzip -dc FILE"},
     {"zip", "PK\3\4", "gzip", "unzip -p FILE MEMBER"},
     {"zstd", "\x28\xb5\x2f\xfd", "zstd", "zstd -dc FILE"},
     {"xz", "\3757zXZ", "xz", "xz -dc FILE"},
