@@ -64,6 +64,10 @@ def save(conure, data_dir):
     printed = wait_for("a quorum", lambda: "cannot catch up" not in (text := launch(first, *words).stdout) and text)
     assert printed.startswith("Saved"), printed
     assert "File exists" in launch(first, *words).stdout and os.stat(SNAPSHOT).st_mode & 0o777 == 0o600
+    for node in second, last:
+        node.kill()
+    refusal = launch(first, "to-etcd", "late.db").stdout  # without a quorum, the node cannot know that it has all
+    assert "cannot catch up" in refusal and not os.path.exists("late.db"), refusal
     return printed
 
 
