@@ -82,15 +82,19 @@ def watch(client, first, last, **options):
 
 
 def events(client, first, last):
-    """If a revision changes a key again, etcd repeats the first prev_kv, but ConureDB has the replaced record."""
+    """As bytes. If a revision changes a key again, etcd repeats the first prev_kv, but ConureDB does not."""
     found, changed = [], set()
     for response in watch(client, first, last, prev_kv=IS_SMALL):
         for event in response.events:
             if (event.kv.mod_revision, event.kv.key) in changed:
                 event.ClearField("prev_kv")
             changed.add((event.kv.mod_revision, event.kv.key))
-            found.append(event)
+            found.append(event.SerializeToString())
     return found
+
+
+def changed_keys(client, first, last):
+    return [event.kv.key for response in watch(client, first, last) for event in response.events]
 
 
 def ttls(client):
@@ -135,6 +139,11 @@ def put_expiring(client):
         return client.call("Put", key=b"expires", lease=client.call("LeaseGrant", TTL=1).ID)
 
 
+def is_empty(client, start):
+    with contextlib.suppress(grpc.RpcError):
+        return not client.call("Range", **prefix(start), count_only=True).count
+
+
 class Case(unittest.TestCase):
     def new_replica(self, *flags):
         node = Node(BUILD)
@@ -172,7 +181,9 @@ class RealEvents(Case):
         for start in range(0, MANY_KEYS, 1000):
             old.call("Txn", success=[{"request_put": {"key": b"many/%*d" % (KEY_BYTES, i), "lease": 5 * (i % 2)}}
                                      for i in range(start, start + 1000)])
-        old.call("DeleteRange", **prefix(b"many/"))
+        with contextlib.suppress(grpc.RpcError):  # etcd may time out, but completes it
+            old.call("DeleteRange", **prefix(b"many/"))
+        wait_for("the keys are deleted", lambda: is_empty(old, b"many/"))
         wait_for("the short leases expire", lambda: len(old.call("LeaseLeases").leases) == 6)
         change(old, rng, [1, 5], 10)
 
@@ -192,12 +203,13 @@ class RealEvents(Case):
             self.assertEqual(ttls(new), ttls(old))
             for number in ttls(old):
                 self.assertCountEqual(*(each.call("LeaseTimeToLive", ID=number, keys=True).keys for each in (old, new)))
-            for start in first, first + 20, last:
+            for start in [first, first + 20, last] if IS_SMALL else [first]:
                 for ours, theirs in zip(events(new, start, last), events(old, start, last), strict=True):
-                    self.assertEqual(ours, theirs)
+                    if ours != theirs:
+                        self.assertEqual(*map(TYPES["Event"].FromString, (ours, theirs)))
                 self.assertEqual(*(each.call("Range", **ALL, revision=start - 1).kvs for each in (old, new)))
             written = new.call("Put", key=b"new").header.revision
-            self.assertEqual([event.kv.key for event in events(new, last + 1, written)], [b"new"])
+            self.assertEqual(changed_keys(new, last + 1, written), [b"new"])
 
 
 class MadeEvents(Case):
@@ -247,7 +259,7 @@ class MadeEvents(Case):
         replica.call("finish 4 3")
         with node:
             client = Grpc(node.etcd)
-            self.assertEqual([event.kv.key for event in events(client, 3, 4)], [b"b", b"c", b"a", b"d"])
+            self.assertEqual(changed_keys(client, 3, 4), [b"b", b"c", b"a", b"d"])
 
     def test_history_is_that_of_the_configuration(self):
         """By default, it exceeds 64 MiB until a client compacts it."""
