@@ -1,6 +1,7 @@
 #include "httpd/etcd/lifecycle.h"
 
 #include "common/entropy.h"
+#include "httpd/backend/access.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/front.h"
 #include "httpd/etcd/auth/auth.h"
@@ -25,11 +26,11 @@ static void check_streams(struct front *front)
     call_check_waiting(front);
 }
 
-/* Calls may begin to wait after the drain has begun. */
+/* A node that cannot serve yet attracts no clients. Calls may begin to wait after the drain has begun. */
 static void at_turn_end(struct front *front)
 {
     health_at_turn_end(front);
-    server_set_shy(&front->server, availability_may_be_joining(front));
+    server_set_shy(&front->server, availability_may_be_joining(front) || !access_version(front));
     if (front->server.is_draining)
         call_check_waiting(front);
 }
