@@ -69,11 +69,11 @@ class Takeover(unittest.TestCase):
         self.first.start()
         self.second.spawn()
         held = self.connect(self.second)
+        self.assertEqual(request(self.second.etcd, "GET /readyz")[0], 503)
+        self.assertEqual(self.probe_with_http2(self.second), "503")
         client = RoundRobin(f"ipv4:{self.second.etcd},{self.first.etcd}")
         headers = [client.call("Put", key=b"a", value=b"%d" % i).header for i in range(20)]
         self.assertEqual(len({header.member_id for header in headers}), 1)
-        self.assertEqual(request(self.second.etcd, "GET /readyz")[0], 503)
-        self.assertEqual(self.probe_with_http2(self.second), "503")
         self.assertEqual(select.select([held], [], [], 0)[0], [])
 
         self.second.wait_until("waiting", lambda: self.second.status()["membership"] == "waiting")

@@ -172,14 +172,13 @@ class Native(Base):
         a, b, _ = self.nodes
         b.run(a)
         wait_for("b serves", b.status)
-        with grpc.insecure_channel(b.etcd) as channel:
-            def refuses(method):
-                with self.assertRaisesRegex(grpc.RpcError, "UNAVAILABLE(?s:.*)etcdserver: no leader"):
-                    channel.unary_unary(f"/etcdserverpb.{method}")(b"", timeout=60)
-            refuses("Cluster/MemberList")
-            refuses("Auth/AuthStatus")
-            a.run().ready()
-            self.assertIn("removed from cluster", a.ctl("member", "remove", b.ready().id()))
+        for method in ("Cluster/MemberList", "Auth/AuthStatus"):  # a gRPC channel would wait until the node has joined
+            headers = subprocess.run(["curl", "-si", "--noproxy", "*", "--http2-prior-knowledge", "--data-binary", "@-",
+                                      "-H", "content-type: application/grpc", f"{b.etcd_url}/etcdserverpb.{method}"],
+                                     input=bytes(5), capture_output=True, timeout=60).stdout
+            self.assertRegex(headers, rb"grpc-status: 14(?s:.*)etcdserver: no leader")
+        a.run().ready()
+        self.assertIn("removed from cluster", a.ctl("member", "remove", b.ready().id()))
         wait_for("the removed node refuses", lambda: "no leader" in b.ctl("member", "list"))
 
     def test_wrong_address_keeps_the_quorum(self):
