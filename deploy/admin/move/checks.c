@@ -9,12 +9,14 @@
 #include "deploy/admin/move/fence.h"
 #include "deploy/admin/move/hooks.h"
 #include "deploy/admin/move/members.h"
+#include "deploy/admin/move/replica.h"
 #include "deploy/admin/node/staging.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -31,14 +33,24 @@ struct checks {
     const struct move_options *options;
     struct source *source;
     struct error error;
-    bool is_connected;
+    bool is_connected, has_space;
     int64_t file_bytes, used_bytes; /* of the largest member */
     struct buffer leased;           /* the lease of each key that has one */
 };
 
 #define PROBLEM(checks, ...) finding_problem(&(checks)->doctor, PAGE, __VA_ARGS__)
-#define WARNING(checks, format, ...)                                                               \
-    printf("[!] %-12s " format "\n", (checks)->doctor.check_name __VA_OPT__(, ) __VA_ARGS__)
+
+/* A finding that does not stop the move. */
+__attribute__((format(printf, 2, 3))) static void warn(const struct checks *checks,
+                                                       const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    printf("[!] %-12s ", checks->doctor.check_name);
+    (void)vprintf(format, arguments);
+    va_end(arguments);
+    printf("\n");
+}
 
 /* ---- this node ---- */
 
@@ -197,9 +209,8 @@ static int check_node_settings(struct checks *checks)
         PROBLEM(checks, "etcd_addr is not set, so no etcd client could connect" THEN
                         "Create each member's configuration with conure-launch from-etcd.");
     else if (config->bootstrap && checks->source->members_count > 1)
-        WARNING(checks,
-                "bootstrap is true" THEN "Set it to false on the other nodes. Otherwise one "
-                "that starts first may create an empty cluster.");
+        warn(checks, "bootstrap is true" THEN "Set it to false on the other nodes. Otherwise one "
+                     "that starts first may create an empty cluster.");
     else
         finding_ok(&checks->doctor, "%s gets the data, and the other nodes join it",
                    config->node_id);
@@ -227,8 +238,8 @@ static int check_node_ports(struct checks *checks)
             PROBLEM(checks, "%s %s: %s" THEN "Give this node another address.", ports[i].key, text,
                     strerror(-code));
         else if (!code && ports[i].address == &config->etcd_address)
-            WARNING(checks, "etcd does not use %s" THEN "Clients must already know this address.",
-                    text);
+            warn(checks, "etcd does not use %s" THEN "Clients must already know this address.",
+                 text);
         else if (!code)
             finding_ok(&checks->doctor, "%s %s is free", ports[i].key, text);
     }
@@ -379,7 +390,8 @@ static int check_space(struct checks *checks)
     int code = file_free_bytes("move.space", ".", &free_bytes);
     if (code)
         return error_set_errno(&checks->error, code, "cannot find the free space");
-    if (free_bytes < needed)
+    checks->has_space = free_bytes >= needed;
+    if (!checks->has_space)
         PROBLEM(checks,
                 "%" PRIu64 " MiB are free, and the move needs %" PRIu64 THEN
                 "Free some, or compact and defragment etcd.",
@@ -388,6 +400,25 @@ static int check_space(struct checks *checks)
         finding_ok(&checks->doctor, "%" PRIu64 " MiB are free, and the move needs %" PRIu64,
                    free_bytes / MIB, needed / MIB);
     return 0;
+}
+
+/* Only a snapshot shows the sizes of values, users and roles. A move imports one anyway. */
+static int check_snapshot(struct checks *checks)
+{
+    char directory[] = "conure-dry-run.XXXXXX", path[sizeof(directory) + sizeof("/etcd.db")];
+    struct replica_state state;
+    if (!checks->options->is_dry_run || !checks->has_space)
+        return 0;
+    if (!mkdtemp(directory))
+        return error_set_errno(&checks->error, -errno, "cannot create a temporary directory");
+    snprintf(path, sizeof(path), "%s/etcd.db", directory);
+    int code = source_save_snapshot(checks->source, path, &checks->error);
+    code = code ? code : replica_check(checks->config, path, &state, &checks->error);
+    (void)unlink(path);
+    (void)rmdir(directory);
+    if (!code)
+        finding_ok(&checks->doctor, "that of revision %" PRId64 " can be imported", state.revision);
+    return code;
 }
 
 /* ---- the pause ---- */
@@ -418,25 +449,23 @@ static int check_pause(struct checks *checks)
     const char *stop = checks->options->stop;
     bool is_tls = !strncmp(etcd_client_url(source_client(checks->source)), "https:", 6);
     if (is_tls != (checks->config->tls_cert[0] != '\0'))
-        WARNING(checks, "%s" THEN "Clients must connect to ConureDB with %s.",
-                is_tls ? "etcd uses TLS, but tls_cert is not set"
-                       : "tls_cert is set, but etcd is used without TLS",
-                is_tls ? "http" : "https");
+        warn(checks, "%s" THEN "Clients must connect to ConureDB with %s.",
+             is_tls ? "etcd uses TLS, but tls_cert is not set"
+                    : "tls_cert is set, but etcd is used without TLS",
+             is_tls ? "http" : "https");
     if (stop && !strstr(stop, "KILL") && !strstr(stop, "-9"))
-        WARNING(checks, "after SIGTERM, etcd waits up to 7 s for open watches" THEN
-                        "Let --stop send SIGKILL, which loses nothing.");
+        warn(checks, "after SIGTERM, etcd waits up to 7 s for open watches" THEN
+                     "Let --stop send SIGKILL, which loses nothing.");
     if (checks->source->members_count > 1 && has_lone_api_server())
-        WARNING(checks,
-                "an API server on this host knows only one member; on another host, it would "
-                "wait until that node has copied all data" THEN
-                "First list all members in --etcd-servers of each API server.");
-    WARNING(
-        checks,
-        "a watch without events resumes only if etcd has told it a revision after the "
-        "snapshot; otherwise its client lists again" THEN
-        "%s the line \"Idle watches have passed the snapshot\". It takes two of etcd's" THEN
-        "--experimental-watch-progress-notify-interval: 5 s with kubeadm, 10 minutes by default.",
-        checks->options->is_confirmed ? "Omit --yes, and wait for" : "Wait for");
+        warn(checks, "an API server on this host knows only one member; on another host, it would "
+                     "wait until that node has copied all data" THEN
+                     "First list all members in --etcd-servers of each API server.");
+    warn(checks,
+         "a watch without events resumes only if etcd has told it a revision after the "
+         "snapshot; otherwise its client lists again" THEN
+         "%s the line \"Idle watches have passed the snapshot\". It takes two of etcd's" THEN
+         "--experimental-watch-progress-notify-interval: 5 s with kubeadm, 10 minutes by default.",
+         checks->options->is_confirmed ? "Omit --yes, and wait for" : "Wait for");
     return 0;
 }
 
@@ -454,7 +483,7 @@ unsigned checks_run(const struct config *config, const struct move_options *opti
         {"ports", check_node_ports},           {"alarms", check_alarms, true},
         {"users", check_users, true},          {"keys", check_etcd_keys, true},
         {"leases", check_leases, true},        {"disk", check_space, true},
-        {"clients", check_pause, true},
+        {"snapshot", check_snapshot, true},    {"clients", check_pause, true},
     };
     struct checks checks = {.doctor = {.config = config, .is_new = true},
                             .config = config,

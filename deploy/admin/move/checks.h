@@ -1,4 +1,4 @@
-/* Finds everything that would stop a move, or make its pause long, in one run. Changes nothing. */
+/* Finds everything that would stop a move, or make its pause long, in one run. Leaves no change. */
 #pragma once
 
 #include "deploy/admin/move/move.h"

@@ -5,7 +5,6 @@
 #include "deploy/admin/node/staging.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -31,37 +30,6 @@ void follower_close(struct follower *follower)
     *follower = (struct follower){.config = follower->config, .source = follower->source};
 }
 
-/* ---- the snapshot ---- */
-
-/* The file may share a disk with etcd's log, whose syncs must not wait for gigabytes. */
-static int save(struct etcd_stream *stream, int fd, struct error *error)
-{
-    struct file_writeback writeback = {0};
-    struct etcd_snapshot_response part;
-    for (uint64_t at = 0;; at += part.blob.length) {
-        int code = etcd_stream_next(stream, MOVE_SLOW_CALL_MS_MAX, &part, error);
-        if (code)
-            return code == -ENODATA ? 0 : source_outcome(code);
-        code = file_write_at("move.snapshot", fd, part.blob.bytes, part.blob.length, at);
-        code = code ? code : file_writeback("move.snapshot", fd, &writeback, at, part.blob.length);
-        if (code)
-            return error_set_errno(error, code, "cannot write " SNAPSHOT_PATH);
-    }
-}
-
-static int download(struct source *source, struct error *error)
-{
-    struct etcd_stream *stream = NULL;
-    int fd, code = file_open("move.snapshot", SNAPSHOT_PATH, O_WRONLY | O_CREAT, 0600, &fd);
-    if (code)
-        return error_set_errno(error, code, "cannot create " SNAPSHOT_PATH);
-    code = etcd_stream_open(source_client(source), ETCD_SNAPSHOT, NULL, &stream, error);
-    code = code ? source_outcome(code) : save(stream, fd, error);
-    etcd_stream_free(stream);
-    file_close(fd);
-    return code;
-}
-
 int follower_load(struct follower *follower, struct error *error)
 {
     struct replica_state state;
@@ -69,7 +37,7 @@ int follower_load(struct follower *follower, struct error *error)
     printf("Loading a snapshot from %s.\n", etcd_client_url(source_client(follower->source)));
     int code = staging_begin(error);
     code = code ? code : source_users(follower->source, &follower->users, error);
-    code = code ? code : download(follower->source, error);
+    code = code ? code : source_save_snapshot(follower->source, SNAPSHOT_PATH, error);
     if (!code)
         code = replica_open(&follower->replica, follower->config, SNAPSHOT_PATH, &state, error);
     (void)file_unlink("move.snapshot", SNAPSHOT_PATH);

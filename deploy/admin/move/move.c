@@ -492,8 +492,9 @@ static int undo(struct move *move)
     bool exists = !datadir_visit(move->config->data_dir, NULL);
     if (exists && staging_has_data())
         return leave_moved();
-    if (lock(move, exists ? "." : move->config->data_dir))
-        return EXIT_CODE_FAILURE;
+    int code = lock(move, exists ? "." : move->config->data_dir);
+    if (code)
+        return code == -EEXIST ? leave_moved() : EXIT_CODE_FAILURE;
     if (lift(move)) {
         print_error(move);
         return leave_fenced(move);

@@ -9,7 +9,7 @@
  *   replica_close, staging_commit
  *
  * The working directory must be the data directory. All functions block, and return 0 or a negative
- * errno with a text. After an error, only replica_close may be called. */
+ * errno with a text. After an error other than that of `ask`, only replica_close may be called. */
 #pragma once
 
 #include "common/config/config.h"

@@ -1,8 +1,10 @@
 #include "deploy/admin/move/source.h"
 
 #include "common/crc32c.h"
+#include "common/file.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 
 static const struct bytes zero = {(const uint8_t *)"", 1}; /* the first key, and "no end" */
@@ -159,5 +161,34 @@ int source_lease_ttl(struct source *source, int64_t id, int64_t *ret_ttl, struct
                            &(struct etcd_lease_time_to_live_request){.ID = id}, &response, error);
     if (!code)
         *ret_ttl = response.grantedTTL;
+    return code;
+}
+
+/* The file may share a disk with etcd's log, whose syncs must not wait for gigabytes. */
+static int save(struct etcd_stream *stream, int fd, struct error *error)
+{
+    struct file_writeback writeback = {0};
+    struct etcd_snapshot_response part;
+    for (uint64_t at = 0;; at += part.blob.length) {
+        int code = etcd_stream_next(stream, MOVE_SLOW_CALL_MS_MAX, &part, error);
+        if (code)
+            return code == -ENODATA ? 0 : source_outcome(code);
+        code = file_write_at("move.snapshot", fd, part.blob.bytes, part.blob.length, at);
+        code = code ? code : file_writeback("move.snapshot", fd, &writeback, at, part.blob.length);
+        if (code)
+            return error_set_errno(error, code, "cannot write the snapshot");
+    }
+}
+
+int source_save_snapshot(struct source *source, const char *path, struct error *error)
+{
+    struct etcd_stream *stream = NULL;
+    int fd, code = file_open("move.snapshot", path, O_WRONLY | O_CREAT, 0600, &fd);
+    if (code)
+        return error_set_errno(error, code, "cannot create %s", path);
+    code = etcd_stream_open(source_client(source), ETCD_SNAPSHOT, NULL, &stream, error);
+    code = code ? source_outcome(code) : save(stream, fd, error);
+    etcd_stream_free(stream);
+    file_close(fd);
     return code;
 }

@@ -64,3 +64,5 @@ int source_members(struct source *source, struct etcd_members_response *ret_list
                    uint32_t *ret_checksum, struct error *error);
 /* The TTL in seconds with which the lease was granted; 0 if it is gone. */
 int source_lease_ttl(struct source *source, int64_t id, int64_t *ret_ttl, struct error *error);
+/* Creates the file. The snapshot is as old as the member's state. */
+int source_save_snapshot(struct source *source, const char *path, struct error *error);
