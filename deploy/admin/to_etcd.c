@@ -4,26 +4,35 @@
 #include "common/datadir.h"
 #include "common/file.h"
 #include "deploy/admin/doctor/fetch.h"
+#include "deploy/admin/move/ports.h"
 #include "deploy/admin/node/offline.h"
+#include "deploy/admin/refuse.h"
 
 #include <cjson/cJSON.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define PROBE_MS_MAX 10000L /* then the machine of the member counts as off */
+#define PROBE_MS_MAX 10000L
 #define READ_MS_MAX 60000L
 #define SAVE_MS_MAX 3600000L /* as long as storaged keeps the view */
 #define NAME "{name}"
+#define STOPPED "etcdd of this node " REFUSE_STOPPED
+#define ADVICE                                                                                     \
+    "Run conure-launch stop etcdd on all nodes. If you have, or if its machine is off, add "       \
+    "--assume-stopped %s"
 
-static const char *etcd_data_dir = "/var/lib/etcd", *peer_scheme;
+static const char *etcd_data_dir = "/var/lib/etcd", *peer_scheme, *assumed = "";
 static const struct config_flag flags[] = {
     {"etcd-data-dir", "DIR",
      "etcd's data directory, in which " NAME " is the member's name (default: /var/lib/etcd)",
      &etcd_data_dir},
     {"peer-scheme", "SCHEME",
      "of etcd's peer URLs: http or https (default: https if this node has tls_cert)", &peer_scheme},
+    {"assume-stopped", "NAMES",
+     "members that serve no etcd clients, but cannot be reached to prove it", &assumed},
     {NULL},
 };
 const struct config_program to_etcd_program = {
@@ -59,37 +68,70 @@ static int ask(const struct config *config, struct fetch_call call, const char *
     return answer.status == 200 ? 0 : error_set(error, -EAGAIN, "cannot %s: %s", purpose, reason);
 }
 
-/* In place of a stopped etcdd, the node returns 503 or ends the TLS handshake. */
-static bool serves_etcd(const struct config *config, const cJSON *server)
+static bool is_vouched_for(const char *name)
+{
+    for (const char *at = assumed; *(at += strspn(at, ", ")); at += strcspn(at, ", "))
+        if (strcspn(at, ", ") == strlen(name) && !strncmp(at, name, strlen(name)))
+            return true;
+    return false;
+}
+
+static bool refuses(const char *host, int host_length, int port)
+{
+    char url[LIMIT_URL_BYTES_MAX + 16];
+    struct ports ports = {0};
+    struct error unused;
+    (void)snprintf(url, sizeof(url), "tcp://%.*s:%d", host_length, host, port);
+    int code = ports_add(&ports, url, &unused);
+    buffer_free(&ports.list);
+    return code == -ECONNREFUSED;
+}
+
+/* A running node holds its etcd port, so a refusal there alone comes from a firewall, or means that
+ * the node listens on another interface. */
+static bool is_down(const cJSON *server)
+{
+    const char *address = text_of(server, "address"), *colon = strrchr(address, ':');
+    return colon && refuses(address, (int)(colon - address), (int)strtol(colon + 1, NULL, 10));
+}
+
+/* Only proof counts: the node reports that its etcdd was stopped, or nothing listens. The report needs
+ * plain HTTP also if the node has TLS (refuse.h). */
+static int check_member(const struct config *config, const cJSON *server, struct error *error)
 {
     const cJSON *known = cJSON_GetObjectItemCaseSensitive(server, "etcd_port");
-    const char *http_url = text_of(server, "http_url"), *colon = strrchr(http_url, ':');
-    char url[LIMIT_URL_BYTES_MAX + 8];
+    const char *name = text_of(server, "id"), *host = strstr(text_of(server, "http_url"), "://");
+    const char *colon = host ? strrchr(host += strlen("://"), ':') : NULL;
+    int port = known ? known->valueint : config->etcd_address.port;
+    char url[LIMIT_URL_BYTES_MAX + 16], reason[ERROR_TEXT_BYTES];
     struct fetched answer;
+    if (!port || is_vouched_for(name))
+        return 0;
     if (!colon)
-        return false;
-    (void)snprintf(url, sizeof(url), "%.*s:%d", (int)(colon - http_url), http_url,
-                   known ? known->valueint : config->etcd_address.port);
+        return error_set(error, -EBUSY, "the address of %s is unknown. " ADVICE, name, name);
+    int host_length = (int)(colon - host);
+    (void)snprintf(url, sizeof(url), "http://%.*s:%d", host_length, host, port);
     fetch_with(&(struct doctor){.config = config},
-               &(struct fetch_call){
-                   .url = url, .path = "/version", .wait_ms = PROBE_MS_MAX, .is_unchecked = true},
+               &(struct fetch_call){.url = url, .path = "/version", .wait_ms = PROBE_MS_MAX},
                &answer);
+    bool is_stopped = answer.status == 503 && strstr((const char *)answer.body.bytes, STOPPED);
+    fetched_describe(&answer, reason, sizeof(reason));
     fetched_free(&answer);
-    return answer.status && answer.status != 503;
+    if (is_stopped || (refuses(host, host_length, port) && (!known || is_down(server))))
+        return 0;
+    return error_set(
+        error, -EBUSY,
+        "%s may still serve etcd clients, whose writes would be lost (%s: %.120s). " ADVICE, name,
+        url + strlen("http://"), reason, name);
 }
 
 static int check_closed(const struct config *config, const cJSON *servers, struct error *error)
 {
-    const cJSON *server;
-    cJSON_ArrayForEach(server, servers)
-    {
-        if (serves_etcd(config, server))
-            return error_set(error, -EBUSY,
-                             "%s still serves etcd clients, whose writes would be lost: run "
-                             "conure-launch stop etcdd on all nodes",
-                             text_of(server, "id"));
-    }
-    return 0;
+    int code = 0;
+    for (const cJSON *server = servers ? servers->child : NULL; server && !code;
+         server = server->next)
+        code = check_member(config, server, error);
+    return code;
 }
 
 /* After a linearizable read, this node has every acknowledged write. */

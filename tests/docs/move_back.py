@@ -5,11 +5,13 @@ usage: move_back.py BUILD
 """
 import base64
 import concurrent.futures
+import contextlib
 import http.client
 import itertools
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -51,6 +53,26 @@ def launch(node, *words):
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=5 * PATIENCE_S)
 
 
+def check_proof(node, down):
+    """A port that fails the request proves nothing; a node that is down refuses connections."""
+    def hang_up(listener):
+        with contextlib.suppress(OSError):
+            while True:
+                listener.accept()[0].close()
+
+    def saves(path, *words):
+        return launch(node, "to-etcd", path, *words).returncode == 0
+    wait_for("a snapshot without the node that is down", lambda: saves("down.db"))
+    for address in down.etcd, down.raft:  # the second one is like a firewall that rejects only etcd's port
+        host, port = address.split(":")
+        with socket.create_server((host, int(port))) as listener:
+            threading.Thread(target=hang_up, args=[listener], daemon=True).start()
+            refusal = launch(node, "to-etcd", "unproved.db", f"--assume-stopped={down.name}0").stdout
+            assert f"{down.name} may still serve" in refusal and not os.path.exists("unproved.db"), refusal
+            wait_for("a snapshot on trust", lambda: saves(f"{port}.db", f"--assume-stopped=other,{down.name}"))
+            listener.shutdown(socket.SHUT_RDWR)
+
+
 def save(conure, data_dir):
     """Returns what to-etcd prints."""
     first, second, last = conure.nodes
@@ -58,14 +80,15 @@ def save(conure, data_dir):
     for node in first, second:
         assert launch(node, "stop", "etcdd").returncode == 0
     refusal = launch(first, *words)
-    assert refusal.returncode == 1 and f"{last.name} still serves etcd clients" in refusal.stdout, refusal.stdout
+    assert refusal.returncode == 1 and f"{last.name} may still serve etcd clients" in refusal.stdout, refusal.stdout
     assert not os.path.exists(SNAPSHOT)
     assert launch(last, "stop", "etcdd").returncode == 0
     printed = wait_for("a quorum", lambda: "cannot catch up" not in (text := launch(first, *words).stdout) and text)
     assert printed.startswith("Saved"), printed
     assert "File exists" in launch(first, *words).stdout and os.stat(SNAPSHOT).st_mode & 0o777 == 0o600
-    for node in second, last:
-        node.kill()
+    last.kill()
+    check_proof(first, last)
+    second.kill()
     refusal = launch(first, "to-etcd", "late.db").stdout  # without a quorum, the node cannot know that it has all
     assert "cannot catch up" in refusal and not os.path.exists("late.db"), refusal
     return printed
