@@ -42,7 +42,7 @@ static pid_t spawn(const struct hook *hook, const struct source_member *member)
     }
     buffer_append(&line, "", 1);
     int input_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    if (setpgid(0, 0) == 0 && fchdir(hook->directory_fd) == 0 && input_fd >= 0 &&
+    if (setsid() > 0 && fchdir(hook->directory_fd) == 0 && input_fd >= 0 &&
         dup2(input_fd, STDIN_FILENO) >= 0)
         execl("/bin/sh", "sh", "-c", (const char *)line.bytes, NULL);
     _exit(127);

@@ -1,6 +1,6 @@
 /* Runs the operator's commands, --stop and --start, with sh -c. One that contains {host} or {name} runs
- * for all members at once. Each process has its own group, so that Ctrl-C does not leave etcd half
- * stopped. */
+ * for all members at once. Each process has its own session: Ctrl-C does not leave etcd half
+ * stopped, and a prompt of ssh or sudo fails at once instead of waiting while etcd is fenced. */
 #pragma once
 
 #include "deploy/admin/move/source.h"
