@@ -252,7 +252,7 @@ static void describe_etcd(struct restore *restore, const struct auth_state *auth
              imported->tokens || auth->is_enabled
                  ? "Authentication is enabled.\n"
                  : "Authentication is off in this snapshot. If etcd required client certificates, "
-                   "set tls_client_ca before you start the node.\n",
+                   "the nodes need tls_client_ca.\n",
              restore->bolt.has_checksum ? ""
                                         : "Warning: this file has no checksum, so damaged values "
                                           "go unnoticed. A copy of " ETCD_FILE_PATH

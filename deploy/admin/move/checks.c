@@ -109,8 +109,10 @@ static int check_endpoints(struct checks *checks)
         source_use(source, i);
         if (source_revision(source, &revision, &checks->error)) {
             PROBLEM(checks,
-                    "%s" THEN "Name running members, with the credentials of etcd's root: "
-                    "--cacert, --cert, --key or --user.",
+                    "%s" THEN
+                    "Name the client URLs of running members, with https if etcd has TLS." THEN
+                    "Give etcd's CA with --cacert, and its root's credentials with --cert and "
+                    "--key, or --user.",
                     checks->error.text);
             continue;
         }
@@ -284,7 +286,9 @@ static int check_users(struct checks *checks)
         PROBLEM(checks, "%s" THEN "Use the credentials of a user with the role root.",
                 checks->error.text);
     else if (source_users(checks->source, &users, &checks->error))
-        PROBLEM(checks, "cannot notice changes of users: %s" THEN "Upgrade etcd to 3.5.",
+        PROBLEM(checks,
+                "cannot notice changes of users: %s" THEN
+                "Name a client URL, not a peer URL. If this is one, upgrade etcd to 3.5.",
                 checks->error.text);
     else if ((lockout = members_find_lockout(checks->config, users.is_enabled)))
         PROBLEM(checks, "%s", lockout);
@@ -367,7 +371,8 @@ static int check_leases(struct checks *checks)
         return error_set(&checks->error, -E2BIG, "etcd has more than %u", LIMIT_LEASES_MAX);
     struct buffer copy = {0}; /* the next call replaces the list */
     buffer_append(&copy, list.leases, list.leases_count * sizeof(*list.leases));
-    for (size_t i = 0; !code && i < list.leases_count; i++) {
+    size_t asked = list.leases_count <= MOVE_ASKED_LEASES_MAX ? list.leases_count : 0;
+    for (size_t i = 0; !code && i < asked; i++) {
         int64_t id = ((const struct etcd_lease *)copy.bytes)[i].ID, ttl;
         code = source_lease_ttl(checks->source, id, &ttl, &checks->error);
         if (!code && ttl > (int64_t)(LIMIT_TTL_MS_MAX / 1000))
@@ -378,7 +383,9 @@ static int check_leases(struct checks *checks)
     }
     buffer_free(&copy);
     if (!code && problems == checks->doctor.problems)
-        finding_ok(&checks->doctor, "%zu, all within the limits", list.leases_count);
+        finding_ok(&checks->doctor, "%zu, %s", list.leases_count,
+                   asked == list.leases_count ? "all within the limits"
+                                              : "whose TTLs are checked in the snapshot");
     return code;
 }
 

@@ -556,7 +556,7 @@ int move_run(const struct config *config, const struct move_options *options)
                                   (struct bytes){(const uint8_t *)at, strcspn(at, ", ")});
     bool has_commands = options->stop && options->stop[0] && options->start && options->start[0];
     int code = etcd_credentials_complete(&move.source.credentials, &move.error);
-    if (!move.source.endpoints_count)
+    if (!move.source.endpoints_count || options->endpoints[0] == '-')
         code = error_set(&move.error, -EINVAL, "--follow needs the URL of an etcd member");
     else if (options->is_undo && options->is_dry_run)
         code = error_set(&move.error, -EINVAL, "use either --undo or --dry-run");

@@ -45,3 +45,5 @@
 /* The checks list the keys in pages of this size, and show this many that exceed a limit. */
 #define MOVE_PAGE_KEYS 10000
 #define MOVE_SHOWN_MAX 20u
+/* The TTL of each lease takes one call. With more leases, only the import of the snapshot checks them. */
+#define MOVE_ASKED_LEASES_MAX 200u

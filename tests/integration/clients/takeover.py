@@ -3,6 +3,7 @@
 
 usage: takeover.py BUILD [CLASS[.TEST] ...]
 """
+import os
 import select
 import shutil
 import socket
@@ -117,6 +118,38 @@ class Access(unittest.TestCase):
             self.assertEqual(move.child.wait(PATIENCE_S), 0)
             self.assertIn("none is needed", move.output())
         node.wait_until_ready().v3("kv/put", key=b"a")
+
+
+@unittest.skipUnless(shutil.which("etcd"), "needs etcd")
+class Operator(unittest.TestCase):
+    def setUp(self):
+        self.etcd, node = self.enterContext(EtcdNode()), Node(BUILD, bootstrap="false")
+        self.addCleanup(node.close)
+        self.restore = [f"{BUILD}/conure-launch", "restore", *node.command()[1:]]
+        self.follow = [*self.restore, f"--follow={self.etcd.etcd_url}"]
+
+    def failure_of(self, *command, **options):
+        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **options)
+        self.assertNotEqual(done.returncode, 0, done.stdout)
+        return done.stdout
+
+    def test_prompt_of_the_stop_command_fails_at_once(self):
+        master, terminal = os.openpty()
+        self.addCleanup(os.close, master)
+        self.addCleanup(os.close, terminal)
+        output = self.failure_of("setsid", "--ctty", "--wait", *self.follow, "--yes", "--start=true",
+                                 "--stop=read password < /dev/tty", stdin=terminal)
+        self.assertRegex(output, "(?s)--stop has failed with status.*etcd serves as before")
+
+    def test_snapshot_shows_the_long_ttl_among_many_leases(self):
+        client = Grpc(self.etcd.etcd)
+        for grant in [client.start("LeaseGrant", ID=i, TTL=1 << 28 if i == 255 else 5000) for i in range(1, 256)]:
+            grant.result()
+        self.assertRegex(self.failure_of(*self.follow, "--dry-run"),
+                         "(?s)255, whose TTLs are checked in the snapshot.*00000000000000ff")
+
+    def test_flag_is_no_endpoint(self):
+        self.assertIn("needs the URL", self.failure_of(*self.restore, "--follow", "--dry-run"))
 
 
 if __name__ == "__main__":
