@@ -457,8 +457,8 @@ static int write_undo(struct move *move)
         return code;
     buffer_printf(&move->undo, "%s/conure-launch restore --undo", finding_word(path));
     for (unsigned i = 0; i < source->endpoints_count; i++)
-        buffer_printf(&text, "%s,", source->endpoints[i].url);
-    text.bytes[text.length - 1] = '\0';
+        buffer_printf(&text, "%s%s", i ? "," : "", source->endpoints[i].url);
+    buffer_append(&text, "", 1);
     add_flag(&move->undo, "--follow", (const char *)text.bytes);
     buffer_free(&text);
     add_flag(&move->undo, "--data-dir", getcwd(path, sizeof(path)));
