@@ -120,12 +120,19 @@ static int read_users_of_3_4(struct source *source, struct source_users *ret_use
                                            &ret_users->revision, error));
 }
 
+/* The version decides. etcd resets the stream of an unknown method, and libcurl 7.88 then often drops
+ * the status. */
 int source_users(struct source *source, struct source_users *ret_users, struct error *error)
 {
+    struct etcd_status_response status;
     struct etcd_auth_status_response response;
-    int code = source_call(source, ETCD_AUTH_STATUS, NULL, &response, error);
-    if (source->status == ETCD_STATUS_UNIMPLEMENTED)
+    int code = source_call(source, ETCD_STATUS, NULL, &status, error);
+    if (code)
+        return code;
+    if (status.version.length > strlen("3.4.") &&
+        !memcmp(status.version.bytes, "3.4.", strlen("3.4.")))
         return read_users_of_3_4(source, ret_users, error);
+    code = source_call(source, ETCD_AUTH_STATUS, NULL, &response, error);
     if (!code)
         *ret_users = (struct source_users){response.enabled, response.authRevision};
     return code;
