@@ -292,6 +292,11 @@ static int check_users(struct checks *checks)
                 checks->error.text);
     else if ((lockout = members_find_lockout(checks->config, users.is_enabled)))
         PROBLEM(checks, "%s", lockout);
+    else if (users.is_enabled && checks->source->members_count > 1 &&
+             !checks->config->cluster_key_file[0])
+        PROBLEM(checks,
+                "authentication is enabled, so other nodes can join only with a cluster key" THEN
+                "Create one with conure-launch new-key, and set cluster_key_file on all nodes.");
     else
         finding_ok(&checks->doctor, "%zu; authentication is %s", list.users_count,
                    users.is_enabled ? "enabled" : "disabled");
