@@ -69,6 +69,7 @@ int ports_add(struct ports *ports, const char *url, struct error *error)
     if (code)
         return error_set(error, -ENOENT, "%s: %s", url, gai_strerror(code));
     size_t length = ports->list.length;
+    int reason = -ECONNREFUSED;
     for (const struct addrinfo *one = found; one; one = one->ai_next) {
         struct port port = {.number = (unsigned)atoi(number), .address_bytes = one->ai_addrlen};
         snprintf(port.url, sizeof(port.url), "%s", url);
@@ -76,9 +77,11 @@ int ports_add(struct ports *ports, const char *url, struct error *error)
         code = end_connection(begin_connection(&port));
         if (!code)
             buffer_append(&ports->list, &port, sizeof(port));
+        else if (code != -ECONNREFUSED)
+            reason = code;
     }
     freeaddrinfo(found);
-    return ports->list.length > length ? 0 : error_set_errno(error, code, "%s", url);
+    return ports->list.length > length ? 0 : error_set_errno(error, reason, "%s", url);
 }
 
 bool ports_include(const struct ports *ports, unsigned number)

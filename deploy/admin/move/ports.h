@@ -14,7 +14,8 @@ struct ports {
     struct buffer list;
 };
 
-/* Adds the addresses of the URL that accept a connection. Fails if there is none. */
+/* Adds the addresses of the URL that accept a connection. Fails if there is none, with
+ * -ECONNREFUSED only if all of them refuse. */
 int ports_add(struct ports *ports, const char *url, struct error *error);
 /* Whether one of them has this port number. */
 bool ports_include(const struct ports *ports, unsigned number);
