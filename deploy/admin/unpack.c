@@ -19,6 +19,9 @@
 #define UNPACKED_PATH STAGING_PATH "/unpacked"
 #define COPY_BYTES (64u << 10)
 #define EXIT_CODE_NOT_FOUND 127
+#define TAR_MAGIC "ustar"
+#define TAR_MAGIC_AT 257
+#define TAR_BLOCK_BYTES 512
 
 static const struct format {
     const char *name, *magic;
@@ -118,6 +121,24 @@ static int decompress(const struct format *format, int from, struct error *error
                      format->by_hand);
 }
 
+static int refuse_tar(const char *path, struct error *error)
+{
+    struct stat status;
+    char magic[sizeof(TAR_MAGIC)] = "";
+    int fd;
+    if (file_open("unpack.open", path, O_RDONLY, 0, &fd))
+        return 0;
+    bool is_tar = !fstat(fd, &status) && status.st_size % TAR_BLOCK_BYTES == 0 &&
+                  pread(fd, magic, strlen(TAR_MAGIC), TAR_MAGIC_AT) > 0 &&
+                  !strcmp(magic, TAR_MAGIC);
+    file_close(fd);
+    if (!is_tar)
+        return 0;
+    return error_set(error, -EBADMSG,
+                     "this is a tar archive. To restore the backup in it, run: tar -xOf FILE "
+                     "MEMBER | conure-launch restore -");
+}
+
 int unpack(const char **path, struct error *error)
 {
     struct stat status;
@@ -137,5 +158,5 @@ int unpack(const char **path, struct error *error)
         (void)unlink(PIPED_PATH);
         *path = UNPACKED_PATH;
     }
-    return code;
+    return code ? code : refuse_tar(*path, error);
 }

@@ -252,6 +252,8 @@ def test_packed():
             assert sorted(os.listdir(data)) == ["raft", "run", "store"]
     pathlib.Path("short.gz").write_bytes(pathlib.Path("packed.gz").read_bytes()[:-1])
     refuses("short.gz", "gzip has failed")
+    run("tar", "-czf", "packed.tgz", "own.backup")
+    refuses("packed.tgz", "tar -xOf FILE MEMBER | conure-launch restore -")
     with zipfile.ZipFile("packed.zip", "a") as archive:
         archive.writestr("second", "")
     refuses("packed.zip", "unzip -p FILE MEMBER | conure-launch restore -")
