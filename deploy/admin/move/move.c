@@ -233,6 +233,7 @@ static int fence(struct move *move)
 {
     if (!move->fenced_ms) {
         move->fenced_ms = clock_monotonic_ms();
+        move->fence_id = fence_next_id(move->fence_id);
         limit_attempts(move, MOVE_FENCED_MS_MAX, MOVE_FENCED_CALL_MS_MAX);
     }
     set_on_signal(DEFER);
