@@ -21,8 +21,8 @@ from lib.timing import wait_for
 BUILD, DRIVER = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(2))
 ALL = {"key": b"\0", "range_end": b"\0"}
 MANY_KEYS = int(os.environ.get("CONURE_KEYS", 3000))
-KEY_BYTES = 1_800_000 // MANY_KEYS  # enough for fragments
-IS_SMALL = MANY_KEYS < 10000  # otherwise etcd needs minutes for fragments and for prev_kv
+KEY_BYTES = 1_800_000 // MANY_KEYS
+IS_SMALL = MANY_KEYS < 10000  # otherwise etcd needs minutes for prev_kv
 DELETE = 1
 
 
@@ -76,7 +76,7 @@ def watch(client, first, last, **options):
     for response in stream:
         assert not response.canceled, response
         yield response
-        if response.events and not response.fragment and response.events[-1].kv.mod_revision >= last:
+        if response.events and response.events[-1].kv.mod_revision >= last:
             break
     stream.cancel()
 
@@ -189,7 +189,7 @@ class RealEvents(Case):
 
         state = old.call("Range", **ALL)
         last = state.header.revision
-        for response in watch(old, first, last, fragment=IS_SMALL):
+        for response in watch(old, first, last):
             reached, _ = replica.call("apply", response)
         self.assertEqual(reached, last)
         self.assertNotIn(4, replica.set_leases(ttls(old)))
@@ -247,14 +247,9 @@ class MadeEvents(Case):
                 replica.set_leases({8: 10**9} if "seconds" in text else {})
                 replica.call("finish 3 2")
 
-    def test_watch_breaks_within_a_revision(self):
+    def test_response_with_several_revisions(self):
         node, replica = self.open()
-        sent = [put(b"b", 3), put(b"c", 4, lease=-1), delete(b"a", 4), put(b"d", 4)]
-        self.assertEqual(replica.apply(*sent[:3], fragment=True), 3)
-        replica.call("sync")
-        replica.apply(created=True)
-        self.assertEqual(replica.apply(sent[1], fragment=True), 3)
-        self.assertEqual(replica.apply(*sent[2:]), 4)
+        self.assertEqual(replica.apply(put(b"b", 3), put(b"c", 4, lease=-1), delete(b"a", 4), put(b"d", 4)), 4)
         replica.set_leases({-1: 9000})
         replica.call("finish 4 3")
         with node:

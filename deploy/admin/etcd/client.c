@@ -12,10 +12,10 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define PREFIX_BYTES 5u /* of a gRPC message: a flag for compression, and the length */
-#define MESSAGE_BYTES_MAX (1u << 30)
-#define POLL_MS_MAX 100u /* between two checks of etcd_client_interrupted */
-#define KEEP_ALIVE_S 2L  /* TCP probes find out that the link of an idle stream is cut */
+#define PREFIX_BYTES 5u              /* of a gRPC message: a flag for compression, and the length */
+#define MESSAGE_BYTES_MAX (1u << 31) /* what gRPC can send */
+#define POLL_MS_MAX 100u             /* between two checks of etcd_client_interrupted */
+#define KEEP_ALIVE_S 2L /* TCP probes find out that the link of an idle stream is cut */
 
 volatile sig_atomic_t etcd_client_interrupted;
 
@@ -240,7 +240,7 @@ static int receive(struct etcd_stream *stream, unsigned wait_ms, bool one_is_eno
         uint64_t now_ms = clock_monotonic_ms(), left_ms = until_ms > now_ms ? until_ms - now_ms : 0;
         int count;
         if (stream->received.length > MESSAGE_BYTES_MAX)
-            return error_set(error, -EPROTO, "%s: a response is larger than 1 GiB", url);
+            return error_set(error, -EPROTO, "%s: a response is larger than 2 GiB", url);
         if (!is_first && !left_ms)
             return error_set(error, -ETIMEDOUT, "%s: no response within %u ms", url, wait_ms);
         if (!is_first)

@@ -19,8 +19,6 @@ void follower_disconnect(struct follower *follower)
     etcd_stream_free(follower->watch);
     etcd_stream_free(follower->idle_watch);
     follower->watch = follower->idle_watch = NULL;
-    follower->adding = follower->adding_revision =
-        0; /* a new watch repeats the incomplete revision */
 }
 
 void follower_close(struct follower *follower)
@@ -60,34 +58,27 @@ static int open_watch(struct follower *follower, struct etcd_watch_create_reques
 static int tally(struct follower *follower, const struct etcd_watch_response *response,
                  struct error *error)
 {
-    int64_t last = replica_revision(follower->replica) + (follower->adding_revision != 0);
+    int64_t last = replica_revision(follower->replica);
     for (size_t i = 0; i < response->events_count && response->events[i].kv; i++) {
         const struct etcd_event *event = &response->events[i];
         int64_t revision = event->kv->mod_revision;
         if (revision > last + 1)
             return error_set(error, SOURCE_AHEAD, "etcd has compacted revision %" PRId64, last + 1);
-        if (revision != follower->adding_revision) {
-            follower->added += follower->adding;
-            follower->adding = 0;
-        }
-        last = follower->adding_revision = revision;
+        last = revision;
         if (revision > follower->etcd.revision)
-            follower->adding += event->type == ETCD_EVENT_DELETE ? -1 : event->kv->version == 1;
-    }
-    if (response->events_count && !response->fragment) {
-        follower->added += follower->adding;
-        follower->adding = follower->adding_revision = 0;
+            follower->added += event->type == ETCD_EVENT_DELETE ? -1 : event->kv->version == 1;
     }
     return 0;
 }
 
 /* Older releases of etcd lose the deletes of a compacted revision at which a watch starts. So this one
- * starts a revision early, and is canceled instead. */
+ * starts a revision early, and is canceled instead. It asks for no fragments, because etcd needs
+ * minutes to cut a large delete into them. */
 int follower_receive(struct follower *follower, unsigned wait_ms, struct error *error)
 {
     int64_t known = replica_revision(follower->replica);
     struct etcd_watch_create_request all = {
-        .key = zero, .range_end = zero, .start_revision = known, .fragment = true};
+        .key = zero, .range_end = zero, .start_revision = known};
     struct etcd_watch_response response;
     int code = follower->watch ? 0 : open_watch(follower, all, &follower->watch, error);
     if (code)
@@ -164,7 +155,7 @@ int follower_count_keys(struct follower *follower, struct error *error)
     int code =
         source_count(follower->source, &follower->etcd.revision, &follower->etcd.keys, error);
     if (!code)
-        follower->added = follower->adding = 0;
+        follower->added = 0;
     return code;
 }
 

@@ -16,8 +16,8 @@ struct follower {
     struct etcd_stream *idle_watch; /* receives only etcd's progress notifications */
     unsigned notifications;
     struct replica_state etcd; /* the last count of etcd's keys */
-    /* The keys that later revisions have added: complete ones, and the incomplete one. */
-    int64_t added, adding, adding_revision;
+    /* The keys that later revisions have added. */
+    int64_t added;
     int64_t shown_revision;
     uint64_t shown_ms;
 };

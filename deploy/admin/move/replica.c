@@ -21,7 +21,6 @@ struct replica {
     struct buffer data;     /* of the last reply */
     int64_t revision;       /* replica_revision */
     uint64_t events;        /* of the next revision, which were passed on */
-    uint64_t repeats;       /* so many of them will arrive again */
 };
 
 /* ---- the stream ---- */
@@ -155,15 +154,7 @@ static int add_event(struct replica *replica, const struct etcd_event *event, st
     const struct etcd_key_value *kv = event->kv;
     if (!kv || (event->type != ETCD_EVENT_PUT && event->type != ETCD_EVENT_DELETE))
         return error_set(error, -EPROTO, "etcd's watch has sent an invalid event");
-    bool is_next = kv->mod_revision == replica->revision + 1;
-    if (replica->repeats && !is_next)
-        return error_set(error, -EPROTO, "etcd's watch has not repeated revision %" PRId64,
-                         replica->revision + 1);
-    if (replica->repeats) {
-        replica->repeats--;
-        return 0;
-    }
-    if (replica->events && !is_next)
+    if (replica->events && kv->mod_revision != replica->revision + 1)
         commit(replica);
     struct follow_message message = {
         .kind = event->type == ETCD_EVENT_PUT ? FOLLOW_PUT : FOLLOW_DELETE,
@@ -178,11 +169,9 @@ int replica_apply(struct replica *replica, const struct etcd_watch_response *res
                   struct error *error)
 {
     int code = 0;
-    if (response->created)
-        replica->repeats = replica->events;
     for (size_t i = 0; !code && i < response->events_count; i++)
         code = add_event(replica, &response->events[i], error);
-    if (response->events_count && !response->fragment && !replica->repeats)
+    if (response->events_count)
         commit(replica);
     return code ? code : flush(replica, error);
 }

@@ -32,13 +32,12 @@ int replica_check(const struct config *config, const char *snapshot,
 int replica_open(struct replica **ret_replica, const struct config *config, const char *snapshot,
                  struct replica_state *ret_state, struct error *error);
 
-/* Passes on the events of a response, which may be a fragment and need no prev_kv. It does not wait
+/* Passes on the events of a response, which has whole revisions and needs no prev_kv. It does not wait
  * until they are applied, so a later call may be the one that reports a gap, a difference from etcd
  * or an exceeded limit. */
 int replica_apply(struct replica *replica, const struct etcd_watch_response *response,
                   struct error *error);
-/* The last revision that was passed on completely. A new watch continues after it. From its
- * `created` response, the replica knows that an incomplete revision will be repeated. */
+/* The last revision that was passed on. A new watch continues after it. */
 int64_t replica_revision(const struct replica *replica);
 
 /* Asks etcd for the grantedTTL of a lease, in seconds; 0 if the lease is gone. */
