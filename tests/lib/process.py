@@ -97,8 +97,8 @@ class Process(Service):
     def spawn(self, **options):
         """Does not wait. The options are those of subprocess.Popen."""
         with open(self.log, "a") as log:
-            self.child = subprocess.Popen([*self.prefix, *self.command()], stdout=log, stderr=log,
-                                          start_new_session=True, **{"env": self.variables(), **options})
+            self.child = subprocess.Popen([*self.prefix, *self.command()], stderr=log, start_new_session=True,
+                                          **{"stdout": log, "env": self.variables(), **options})
         if self not in OPEN:
             OPEN.append(self)
         return self

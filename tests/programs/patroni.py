@@ -113,4 +113,5 @@ def test(store, folder):
         yield from steps(store, members)
 
 
-harness.main(test, install.debian)
+if __name__ == "__main__":
+    harness.main(test, install.debian)
