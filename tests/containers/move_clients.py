@@ -174,10 +174,13 @@ def leases():
     return {name: get("lease", "--namespace=kube-system", name)["spec"] for name in LEADERS}
 
 
+def metrics():
+    return Client().open("GET", "/metrics").read().decode()
+
+
 def cache_metric(name):
     """The value for each resource with a watch cache."""
-    text = Client().open("GET", "/metrics").read().decode()
-    samples = re.findall(rf"(?m)^apiserver_watch_cache_{name}(\S*) (.*)", text)
+    samples = re.findall(rf"(?m)^apiserver_watch_cache_{name}(\S*) (.*)", metrics())
     return {labels: float(value) for labels, value in samples}
 
 

@@ -16,7 +16,7 @@ import control_plane
 from control_plane import call, create
 from lib import timing
 from lib.timing import wait_for
-from move_clients import Client, Rollouts, Witness, Writer, cache_metric, ended_components, pid_of
+from move_clients import Rollouts, Witness, Writer, cache_metric, ended_components, metrics, pid_of
 from programs import harness
 from programs.harness import equal
 
@@ -25,7 +25,6 @@ PAUSE_TARGET_S = 2
 CLUSTER = str(pathlib.Path(__file__).with_name("cluster.sh"))
 MEMBERS = {f"store{i}": f"https://10.77.0.1{i}:2379" for i in (1, 2, 3)}
 CREDENTIALS = "--cacert=pki/kube/ca.pem", "--cert=pki/kube/cert.pem", "--key=pki/kube/key.pem"
-REPORTS = "/apis/example.com/v1/reports"
 DEFINITION = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
               "metadata": {"name": "reports.example.com"},
               "spec": {"group": "example.com", "scope": "Cluster", "names": {"plural": "reports", "kind": "Report"},
@@ -48,13 +47,13 @@ def load():
     return f"load {os.getloadavg()[0]:.1f} on {os.cpu_count()} cores"
 
 
-def start_clients(reports):
+def start_clients():
+    """Until the cache of the reports is filled, the API server refuses the controllers' watch, and they retry."""
     create(DEFINITION)
-    wait_for("the API server has all reports", lambda: time.sleep(1) or Client().request(
-        "GET", f"{REPORTS}?limit=1")["metadata"]["remainingItemCount"] == reports - 1)
-    audit = pathlib.Path("log/audit.log")
-    wait_for("the controllers watch them", lambda: time.sleep(1) or re.search(
-        rf'"{REPORTS}\?.*"verb":"watch".*kube-controller-manager', audit.read_text()))
+    wait_for("the API server has cached the reports", lambda: time.sleep(2) or any(
+        '"reports"' in labels for labels in cache_metric("initializations_total")))
+    wait_for("the controllers watch them", lambda: time.sleep(2) or re.search(
+        r'(?m)^apiserver_longrunning_requests.*resource="reports".*verb="WATCH".* [1-9]', metrics()))
     rollouts = Rollouts()
     rollouts.wait()
     events = Writer("events", involvedObject={"namespace": "default"})  # they have leases, and no watch cache
@@ -141,7 +140,7 @@ def start_ended_components():
 
 
 def steps(reports):
-    rollouts, writers = start_clients(reports)
+    rollouts, writers = start_clients()
     witness = Witness()
     size = ask(MEMBERS["store1"], "endpoint", "status")[0]["Status"]
     yield f"Kubernetes works on etcd {size['version']} with {size['dbSize'] / 1e6:.0f} MB; {load()}"
