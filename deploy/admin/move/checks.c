@@ -1,5 +1,6 @@
 #include "deploy/admin/move/checks.h"
 
+#include "common/clock.h"
 #include "common/datadir.h"
 #include "common/file.h"
 #include "common/process/listen.h"
@@ -319,14 +320,20 @@ static int check_etcd_keys(struct checks *checks)
     struct buffer next = {0};
     struct etcd_range_response page = {.more = true};
     size_t count = 0, long_count = 0;
+    int64_t limit = MOVE_PAGE_KEYS_MIN;
     int code = 0;
     while (!code && page.more) {
         buffer_append(&next, "", 1);
         struct etcd_range_request request = {.key = {next.bytes, next.length},
                                              .range_end = {(const uint8_t *)"", 1},
-                                             .limit = MOVE_PAGE_KEYS,
+                                             .limit = limit,
                                              .keys_only = true};
+        uint64_t begin_ms = clock_monotonic_ms();
         code = source_call(checks->source, ETCD_RANGE, &request, &page, &checks->error);
+        if (clock_monotonic_ms() - begin_ms < MOVE_PAGE_MS)
+            limit *= limit < MOVE_PAGE_KEYS_MAX ? 2 : 1;
+        else
+            limit /= limit > MOVE_PAGE_KEYS_MIN ? 2 : 1;
         for (size_t i = 0; !code && i < page.kvs_count; i++, count++) {
             const struct etcd_key_value *kv = &page.kvs[i];
             if (kv->key.length > checks->config->key_bytes_max && long_count++ < MOVE_SHOWN_MAX)
