@@ -171,6 +171,8 @@
 #define HTTPD_AUDIT_REFUSALS_MAX 20u
 /* The longest header field with a token. */
 #define HTTPD_CREDENTIALS_BYTES_MAX 160u
+/* The longest name of a client (backend/client_name.h). */
+#define HTTPD_CLIENT_NAME_BYTES_MAX 261u
 /* A client that has created or deleted a token is answered when this node itself knows of it, but
  * after this time in any case. */
 #define HTTPD_TOKEN_CHANGE_MS_MAX 3000u

@@ -376,6 +376,7 @@ static int check_client(const struct request *request, struct problem *problem)
     if (cause)
         return refuse_client(request, cause, problem);
     channel_name_client(&connection->channel, name, sizeof(connection->credentials.certificate));
+    connection->credentials.name_bytes = 0;
     connection->is_trusted = true;
     return 0;
 }

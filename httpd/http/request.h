@@ -35,6 +35,10 @@ struct request_credentials {
     size_t length;  /* 0: they are not in a header field */
     char text[HTTPD_CREDENTIALS_BYTES_MAX];
     char certificate[4 * 64 + 1]; /* the common name of the client's, or "" */
+    /* For backend/client_name.h. */
+    uint64_t named_token;
+    size_t name_bytes; /* 0: it has not been computed */
+    uint8_t name[HTTPD_CLIENT_NAME_BYTES_MAX + 1];
 };
 
 struct connection;
