@@ -32,6 +32,7 @@ static void encode_command(const struct request *request, struct buffer *into)
 static void answer_deleted(struct request *request, uint64_t count, uint64_t revision)
 {
     struct buffer body = {0};
+    request->busy.load.keys += count;
     buffer_printf(&body, "{\"deleted\":%llu,\"revision\":%llu}\n", (unsigned long long)count,
                   (unsigned long long)revision);
     request_answer(request, HTTP_OK, reply_transaction(&body, revision));

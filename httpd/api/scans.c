@@ -30,6 +30,7 @@ struct scan {
     struct parts parts; /* first */
     uint8_t flags;
     struct scan_chunk_head head;
+    uint64_t passed;             /* keys, for busy_request_pass */
     struct message_list records; /* of the chunk, those that were not rendered yet */
     struct scan_record record;   /* that is being rendered */
     bool is_in_value;
@@ -118,6 +119,15 @@ static void add_failure(struct scan *scan)
 
 /* ---- chunks ---- */
 
+/* A search or a list of folders reports only what it finds, but each full chunk costs the same. */
+static void count_load(struct scan *scan)
+{
+    bool is_full = scan->parts.open_class == RPC_LIST && scan->parts.view;
+    uint64_t keys = is_full ? (uint64_t)scan->parts.number * LIMIT_SCAN_CHUNK_RECORDS_MAX : 0;
+    busy_request_pass(&scan->parts.out.request->busy,
+                      keys > scan->head.keys ? keys : scan->head.keys, &scan->passed);
+}
+
 static unsigned read_chunk(struct parts *parts)
 {
     struct scan *scan = (struct scan *)parts;
@@ -125,6 +135,8 @@ static unsigned read_chunk(struct parts *parts)
     bool is_damaged = scan_chunk_decode(&reader, &scan->head, &scan->records);
     parts->view = is_damaged ? 0 : scan->head.scan;
     parts->is_empty = !scan->records.left;
+    if (parts->out.request && !is_damaged)
+        count_load(scan);
     return is_damaged ? PROTO_STATUS_UNAVAILABLE : scan->head.status;
 }
 

@@ -117,7 +117,7 @@ static void free_data(void *data)
     free(write);
 }
 
-static int check_operations(const struct request *request, const struct txn_operation *list,
+static int check_operations(struct request *request, const struct txn_operation *list,
                             uint32_t count, struct problem *problem)
 {
     int status = 0;
@@ -128,7 +128,7 @@ static int check_operations(const struct request *request, const struct txn_oper
 }
 
 /* Comparisons need the right to read, because the answer says whether they are true. */
-static int check_access(const struct request *request, const struct txn_lists *lists,
+static int check_access(struct request *request, const struct txn_lists *lists,
                         struct problem *problem)
 {
     int status = 0;

@@ -84,9 +84,9 @@ int access_check_right(const struct request *request, uint8_t right, struct prob
 /* These check whether the client has `right` (TOKEN_READ or TOKEN_WRITE) for a key, for all keys from
  * `start` to `end` (exclusive; empty: to the last key), or for any key. They return 0, or the status
  * in `problem`, which names the missing right. */
-int access_check_key(const struct request *request, uint8_t right, const uint8_t *key,
-                     size_t key_bytes, struct problem *problem);
-int access_check_range(const struct request *request, uint8_t right, const struct scan_open *range,
+int access_check_key(struct request *request, uint8_t right, const uint8_t *key, size_t key_bytes,
+                     struct problem *problem);
+int access_check_range(struct request *request, uint8_t right, const struct scan_open *range,
                        struct problem *problem);
 int access_check_any(const struct request *request, uint8_t right, struct problem *problem);
 /* The same for all keys with a prefix, and for all keys, if the request does not read or write them

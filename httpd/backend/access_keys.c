@@ -1,7 +1,6 @@
 /* The checks of access.h for keys. They are the same for tokens and users. */
 #include "httpd/backend/access.h"
 #include "httpd/backend/audit.h"
-#include "httpd/http/share.h"
 #include "proto/commands/command.h"
 #include "proto/commands/lease.h"
 
@@ -33,26 +32,18 @@ static int refuse_keys(const struct request *request, uint8_t right, const char 
     return access_deny(request, problem);
 }
 
-static void count(const struct request *request, uint8_t right, const uint8_t *key,
-                  size_t key_bytes)
-{
-    struct front *front = request->front;
-    busy_prefixes_count(&share_own()->busy_prefixes, key, key_bytes, right == TOKEN_WRITE,
-                        loop_now_ms(front->loop));
-}
-
-int access_check_key(const struct request *request, uint8_t right, const uint8_t *key,
-                     size_t key_bytes, struct problem *problem)
+int access_check_key(struct request *request, uint8_t right, const uint8_t *key, size_t key_bytes,
+                     struct problem *problem)
 {
     if (!is_key_allowed(request, right, (struct bytes){key, key_bytes}))
         return refuse_keys(request, right, (const char *)key, key_bytes, problem);
-    count(request, right, key, key_bytes);
+    busy_request_key(&request->busy, (struct bytes){key, key_bytes}, right == TOKEN_WRITE);
     if (right == TOKEN_WRITE)
         audit_write(request, key, key_bytes, false);
     return 0;
 }
 
-int access_check_range(const struct request *request, uint8_t right, const struct scan_open *range,
+int access_check_range(struct request *request, uint8_t right, const struct scan_open *range,
                        struct problem *problem)
 {
     static const char which[] = "all keys of this range; they must have a common prefix that the "
@@ -60,7 +51,7 @@ int access_check_range(const struct request *request, uint8_t right, const struc
     struct bytes start = {range->start, range->start_bytes}, end = {range->end, range->end_bytes};
     if (!is_allowed(request, right, key_span_of_range(start, end)))
         return refuse_keys(request, right, which, strlen(which), problem);
-    count(request, right, range->start, range->start_bytes);
+    busy_request_range(&request->busy, start, end, right == TOKEN_WRITE);
     if (right == TOKEN_WRITE)
         audit_write(request, range->start, range->start_bytes, true);
     return 0;

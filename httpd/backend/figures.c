@@ -1,6 +1,7 @@
 #include "httpd/backend/figures.h"
 
 #include "httpd/backend/changes.h"
+#include "httpd/backend/client_name.h"
 #include "proto/status/process.h"
 
 #define PROCESS_PERIOD_MS 1000u
@@ -30,4 +31,16 @@ void figures_publish(const struct front *front)
     published_ms = loop_now_ms(front->loop);
     figures_publish_process();
     share_forget_ended();
+}
+
+/* Requests that only look at the node, such as probes and those of `top`, are left out. */
+void figures_count_load(const struct request *request, const struct bytes *key,
+                        struct busy_load load)
+{
+    if (!key && !(request->method & ~(unsigned)(METHOD_GET | METHOD_HEAD)))
+        return;
+    struct busy_period *period =
+        busy_sample(&share_own()->busy, &load, loop_now_ms(request->server->loop));
+    if (period)
+        busy_count(period, &request->address, client_name(request), key, &load);
 }

@@ -8,3 +8,6 @@
 void figures_publish(const struct front *front);
 /* Publishes the memory and CPU time of the process now, and not only once a second. */
 void figures_publish_process(void);
+/* For server.count_load. */
+void figures_count_load(const struct request *request, const struct bytes *key,
+                        struct busy_load load);

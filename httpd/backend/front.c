@@ -118,6 +118,7 @@ static int open_server(struct front *front, struct server *server, int listen_fd
     server->config = front->config;
     server->routes = front->routes;
     server->front = front;
+    server->count_load = figures_count_load;
     server->authorize = access_authorize;
     server->is_still_authorized = access_is_still_valid;
     server->hold = refresh_hold;

@@ -529,6 +529,7 @@ static bool must_hold(const struct front *front, const struct write *write)
 void writes_add(struct writes *writes, struct request *request)
 {
     struct problem problem;
+    request->busy.load.writes |= !request->busy.has_key; /* of a lease, for example */
     if (!has_valid_key(request)) {
         problem_set(&problem, HTTP_BAD_REQUEST, "Idempotency-Key must have 1 to %u bytes",
                     ONCE_KEY_BYTES_MAX);

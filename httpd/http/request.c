@@ -129,9 +129,10 @@ void request_answer(struct request *request, unsigned status, struct reply answe
 {
     enter(request, request->state == REQUEST_SERVING ? REQUEST_ANSWERED : REQUEST_REFUSED);
     count_answer(request, status);
+    size_t bytes = answer.stream ? answer.stream->text.length : answer.body_bytes;
+    request->busy.load.bytes += bytes;
     if (request->counts)
-        request->counts->sent_bytes +=
-            answer.stream ? answer.stream->text.length : answer.body_bytes;
+        request->counts->sent_bytes += bytes;
     request_stop_waiting(request);
     budget_release(&request->claim);
     budget_hold(&request->claim, &request->claim.sending,
@@ -205,6 +206,8 @@ static void reset(struct request *request)
     request->claim =
         (struct budget_claim){&request->server->budget, &request->connection->share, request};
     request->grpc_code = METRICS_GRPC_CANCELED;
+    request->busy.count = request->server->count_load;
+    request->busy.request = request;
     request->route = NULL;
     request->method = 0;
     request->head = (struct head){0};
@@ -481,6 +484,7 @@ bool request_add_body(struct request *request, const uint8_t *bytes, size_t leng
         return false;
     request->server->bodies_bytes += length;
     request->bytes_reserved += length;
+    request->busy.load.bytes += length;
     if (request->counts)
         request->counts->received_bytes += length;
     if (body->length && bytes == body->bytes + body->length) {
@@ -608,7 +612,11 @@ bool request_is_stalled(const struct request *request)
 
 const char *request_address(const struct request *request, char into[INET6_ADDRSTRLEN])
 {
-    const struct in6_addr *client = &request->address;
+    return request_format_address(&request->address, into);
+}
+
+const char *request_format_address(const struct in6_addr *client, char into[INET6_ADDRSTRLEN])
+{
     if (IN6_IS_ADDR_V4MAPPED(client))
         return inet_ntop(AF_INET, client->s6_addr + 12, into, INET6_ADDRSTRLEN);
     return IN6_IS_ADDR_UNSPECIFIED(client) ? "local"
@@ -634,6 +642,7 @@ void request_end(struct request *request)
     if (request->counts)
         request->counts->ended[request->grpc_code]++;
     request->counts = NULL;
+    busy_request_end(&request->busy);
     request_stop_waiting(request);
     reply_free(&request->answer);
     request->server->bodies_bytes -= request->bytes_reserved;

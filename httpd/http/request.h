@@ -18,6 +18,7 @@
 #include "common/buffer.h"
 #include "common/loop.h"
 #include "httpd/http/budget.h"
+#include "httpd/http/busy_request.h"
 #include "httpd/http/head.h"
 #include "httpd/http/overrun.h"
 #include "httpd/http/problem.h"
@@ -116,6 +117,7 @@ struct request {
     struct metrics_route *counts; /* of its route; NULL: it is not counted */
     unsigned grpc_code;           /* for `counts`: Canceled, until the handler sets another */
     enum overrun limit;           /* that the answer will name */
+    struct busy_request busy;
     /* Lines that end with CR LF. HTTP/2 sends them after the body, HTTP/1.1 does not. They must be
      * complete when the answer is there, or when its stream ends. */
     struct buffer trailers;
@@ -178,6 +180,7 @@ bool request_is_disconnected(const struct request *request);
 bool request_is_stalled(const struct request *request);
 /* The client's address for the log. */
 const char *request_address(const struct request *request, char into[INET6_ADDRSTRLEN]);
+const char *request_format_address(const struct in6_addr *client, char into[INET6_ADDRSTRLEN]);
 
 /* The handler has done nothing, and begins again. */
 void request_serve_again(struct request *request);

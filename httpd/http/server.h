@@ -11,6 +11,7 @@
 #include "common/error.h"
 #include "common/loop.h"
 #include "httpd/http/budget.h"
+#include "httpd/http/busy_request.h"
 #include "httpd/http/metrics.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
@@ -65,6 +66,7 @@ struct server {
     int (*authorize)(struct request *request, struct problem *problem);
     /* false: `authorize` must be asked again. */
     bool (*is_still_authorized)(const struct request *request);
+    busy_count_fn *count_load; /* may be NULL */
     /* For problem.is_undecided: keeps the request until request_resume. false: it must be answered. */
     bool (*hold)(struct request *request);
     /* Answers a request with an error; NULL: as reply_problem. */

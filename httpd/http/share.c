@@ -273,14 +273,13 @@ const struct share_route *share_route_at(enum share_kind kind, unsigned index)
     return __atomic_load_n(&route->method, __ATOMIC_ACQUIRE) ? route : &none;
 }
 
-const struct busy_list *share_busy_prefixes(uint64_t now_ms)
+const struct busy_period *share_busy(uint64_t now_ms)
 {
-    static struct busy_list total;
-    total = *busy_prefixes_last(&share_own()->busy_prefixes, now_ms);
+    static struct busy_period total;
     const struct share_part *part = NULL;
+    memset(&total, 0, offsetof(struct busy_period, prefixes));
     while ((part = next_part(part, SHARE_ALL)))
-        if (part != share_own())
-            busy_prefixes_merge(&total, &part->busy_prefixes, now_ms);
+        busy_merge(&total, &part->busy, now_ms);
     return &total;
 }
 

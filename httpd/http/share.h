@@ -9,7 +9,7 @@
 
 #include "common/limits.h"
 #include "httpd/http/attempts.h"
-#include "httpd/http/busy_prefixes.h"
+#include "httpd/http/busy.h"
 #include "httpd/http/limits.h"
 #include "httpd/http/metrics.h"
 #include "httpd/http/overrun.h"
@@ -57,7 +57,7 @@ struct share_part {
     uint64_t tokens_version; /* that it knows (backend/access.h) */
     struct share_figures figures;
     struct attempts attempts;
-    struct busy_prefixes busy_prefixes;
+    struct busy busy;
     /* The clients of its connections (server_read_network); zeros: the slot is free. */
     uint8_t clients[HTTPD_CONNECTIONS_MAX + HTTPD_REFUSALS_MAX][16];
 };
@@ -86,8 +86,8 @@ bool share_add_attempt(const struct in6_addr *address, uint64_t now_ms, bool *re
 unsigned share_count_attempts(const struct in6_addr *address, uint64_t now_ms);
 /* Whether all processes that accept or have connections know the tokens of a later version. */
 bool share_know_tokens_after(uint64_t index);
-/* As busy_prefixes_last, for all clients of the node. */
-const struct busy_list *share_busy_prefixes(uint64_t now_ms);
+/* The last complete period, for all clients of the node. Valid until the next call. */
+const struct busy_period *share_busy(uint64_t now_ms);
 
 /* The sum for the processes of this kind. */
 void share_total(enum share_kind kind, struct share_figures *ret_total);

@@ -13,7 +13,9 @@ enum stream_outcome stream_render(struct stream *stream)
     stream->is_waiting = outcome == STREAM_WAIT;
     if (request->counts)
         request->counts->sent_bytes += stream->text.length;
-    if (!stream->text.length)
+    if (stream->text.length)
+        busy_request_send(&request->busy, stream->text.length);
+    else
         buffer_clear(&stream->text, HTTPD_BODY_KEEP_BYTES_MAX);
     budget_hold(&request->claim, &request->claim.sending, stream->text.length);
     return outcome;

@@ -9,6 +9,7 @@
 #include "httpd/http/certificate.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
+#include "httpd/report/busiest.h"
 #include "proto/message.h"
 
 #include <cjson/cJSON.h>
@@ -116,26 +117,18 @@ static void status_add_former(cJSON *object, const struct raft_status *raft,
     cJSON_AddBoolToObject(object, "founds", config->seeds_count && raft->is_empty);
 }
 
-/* Adds an array with the requests per second of each prefix. */
-static void status_add_busy(cJSON *object, const struct busy_list *busy)
+static void status_add_busy(cJSON *object, const char *name, const struct busy_period *busy,
+                            void (*append)(struct buffer *, const struct busy_period *))
 {
     struct buffer text = {0};
-    double seconds = (double)(busy->ended_ms - busy->began_ms) / 1000;
-    buffer_append(&text, "[", 1);
-    for (unsigned i = 0; i < busy->count && i < BUSY_SHOWN_MAX; i++) {
-        const struct busy_prefix *row = &busy->rows[i];
-        buffer_printf(&text, "%s{", i ? "," : "");
-        json_append_bytes(&text, "prefix", row->bytes, row->length);
-        buffer_printf(&text, ",\"reads_per_second\":%.1f,\"writes_per_second\":%.1f}",
-                      (double)row->reads / seconds, (double)row->writes / seconds);
-    }
-    buffer_append(&text, "]", 2);
-    cJSON_AddRawToObject(object, "busy_prefixes", (const char *)text.bytes);
+    append(&text, busy);
+    buffer_append(&text, "", 1);
+    cJSON_AddRawToObject(object, name, (const char *)text.bytes);
     buffer_free(&text);
 }
 
 char *pages_render_status(const struct node_status *node, const struct config *config,
-                          const struct busy_list *busy, bool shows_hash)
+                          const struct busy_period *busy, bool shows_hash)
 {
     static const struct raft_status nothing;
     cJSON *object = cJSON_CreateObject();
@@ -152,17 +145,19 @@ char *pages_render_status(const struct node_status *node, const struct config *c
         status_add_store(object, &node->store, shows_hash);
     if (node->storaged_up && config->backup_dir[0])
         status_add_archive(object, &node->store.archive);
-    if (busy)
-        status_add_busy(object, busy);
+    if (busy) {
+        status_add_busy(object, "busy_prefixes", busy, busiest_append_prefixes);
+        status_add_busy(object, "busy_clients", busy, busiest_append_clients);
+    }
     return json_to_line(object);
 }
 
 static void answer_status_page(struct request *request, const struct node_status *node)
 {
     struct front *front = request->front;
-    const struct busy_list *busy = NULL;
+    const struct busy_period *busy = NULL;
     if (access_may_read_all(request))
-        busy = share_busy_prefixes(loop_now_ms(front->loop));
+        busy = share_busy(loop_now_ms(front->loop));
     char *text = pages_render_status(node, front->config, busy, hash_access_is_allowed(request));
     request_answer(request, HTTP_OK, reply_typed(text, "application/json"));
 }

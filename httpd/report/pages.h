@@ -15,11 +15,9 @@ void pages_serve_live(struct request *request);
 int pages_prepare_ready(struct request *request, struct problem *problem);
 void pages_serve_ready(struct request *request);
 
-#define BUSY_SHOWN_MAX 10u /* prefixes in /status */
-
 /* The JSON texts, which the caller frees; for tests. */
 /* `busy` may be NULL: it contains keys, which not every client may know. */
 char *pages_render_status(const struct node_status *node, const struct config *config,
-                          const struct busy_list *busy, bool shows_hash);
+                          const struct busy_period *busy, bool shows_hash);
 char *pages_render_raft_config(const struct raft_status *raft);
 char *pages_render_raft_stats(const struct raft_status *raft);

@@ -282,6 +282,9 @@ test('expensive_floods', expensive, suite: 'nightly', timeout: 1800, is_parallel
 test('etcd_differences', find_program('clients/etcd_differences.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 
+test('busiest', find_program('operation/busiest.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 test('limited_clients', find_program('clients/limited_clients.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 

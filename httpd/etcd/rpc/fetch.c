@@ -18,7 +18,8 @@ struct fetch_range {
     struct selection selection;
     struct fetch *fetch;
     struct rpc *probe;
-    size_t held; /* in the budget */
+    size_t held;     /* in the budget */
+    uint64_t passed; /* keys, in this pass */
     bool is_given;
 };
 
@@ -160,7 +161,7 @@ static unsigned decode(unsigned status, struct wire_reader *body, struct chunk *
 }
 
 /* The rights for a range are checked beforehand, but a lease can have any keys. */
-static bool may_read(const struct request *request, struct message_list records)
+static bool may_read(struct request *request, struct message_list records)
 {
     struct scan_record record;
     while (scan_chunk_next(&records, &record))
@@ -173,6 +174,7 @@ static bool may_read(const struct request *request, struct message_list records)
 static unsigned take(struct fetch_range *range, struct chunk *chunk)
 {
     bool was_keeping = range->selection.state == SELECTION_KEEPING;
+    busy_request_pass(&range->fetch->request->busy, chunk->head.keys, &range->passed);
     if (range->selection.lease && !may_read(range->fetch->request, chunk->records))
         return PROTO_STATUS_FORBIDDEN;
     if (!selection_take(&range->selection, &scan_chunk_format, &chunk->head, &chunk->records))
@@ -187,6 +189,7 @@ static void ask_pass(struct fetch_range *range, uint8_t flags, struct rpc_option
     const struct fetch *fetch = range->fetch;
     uint8_t end[LIMIT_KEY_BYTES_CAP + 1];
     struct scan_open open = selection_begin_pass(&range->selection, end);
+    range->passed = 0;
     open.flags |= flags;
     open.scan = fetch->view.scan;
     open.index_min = fetch->options.index_min;
@@ -411,7 +414,9 @@ void fetch_give(struct fetch *fetch, struct bytes bytes)
         !eval_chunk_decode(&body, &chunk.head, &chunk.records) && !chunk.head.status &&
         selection_take(&range->selection, &eval_chunk_format, &chunk.head, &chunk.records) &&
         range->selection.state == SELECTION_DONE;
-    if (!range->is_given)
+    if (range->is_given)
+        busy_request_pass(&fetch->request->busy, chunk.head.keys, &range->passed);
+    else
         selection_reset(&range->selection);
     count_memory(range);
 }

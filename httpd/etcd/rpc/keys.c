@@ -40,8 +40,8 @@ void keys_shorten(struct bytes *key, struct bytes *range_end, uint8_t space[LIMI
         *range_end = (struct bytes){range.end, range.end_bytes};
 }
 
-const struct etcd_error *keys_check_access(const struct request *request, uint8_t right,
-                                           struct bytes key, struct bytes range_end)
+const struct etcd_error *keys_check_access(struct request *request, uint8_t right, struct bytes key,
+                                           struct bytes range_end)
 {
     struct scan_open range = keys_range(key, range_end);
     struct problem problem;

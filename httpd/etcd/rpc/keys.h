@@ -16,5 +16,5 @@ struct scan_open keys_range(struct bytes key, struct bytes range_end);
 void keys_shorten(struct bytes *key, struct bytes *range_end, uint8_t space[LIMIT_KEY_BYTES_CAP]);
 
 /* NULL, or that the client lacks TOKEN_READ or TOKEN_WRITE for them. */
-const struct etcd_error *keys_check_access(const struct request *request, uint8_t right,
-                                           struct bytes key, struct bytes range_end);
+const struct etcd_error *keys_check_access(struct request *request, uint8_t right, struct bytes key,
+                                           struct bytes range_end);

@@ -95,6 +95,7 @@ static void take_outcome(struct txn_call *call, struct txn_step *step, void *con
     outcomes->is_short = !eval_result_next(&outcomes->list, &outcome);
     step->succeeded = outcome.count;
     step->deleted = step->op->request_delete_range ? outcome.count : 0;
+    call->call.request->busy.load.keys += step->deleted;
     if (!operation_returns_records(step->op))
         return;
     struct selection selection = operation_selection(step->op);

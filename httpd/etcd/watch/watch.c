@@ -154,7 +154,7 @@ static void create(struct watch_stream *stream, const struct etcd_watch_create_r
 {
     static const uint8_t zero[] = {0};
     struct bytes key = create->key.length ? create->key : (struct bytes){zero, 1};
-    const struct request *request = stream->duplex.out.request;
+    struct request *request = stream->duplex.out.request;
     if (keys_check_access(request, TOKEN_READ, key, create->range_end))
         deny(stream);
     else if (!keys_contain(key, create->range_end, key))

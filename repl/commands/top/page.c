@@ -8,7 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LINES_MAX 10u /* of requests and keys */
+#define LINES_MAX 10u /* of clients, requests and keys */
+#define LINES_MIN 3u
+#define OTHER_LINES 9u /* the head, titles and gaps */
+#define BUSY_MAX (NODES_MAX * 2 * LINES_MAX)
 
 /* 0 if there is no such number. */
 static double number_of(const cJSON *object, const char *name)
@@ -177,7 +180,7 @@ static int compare_kinds(const void *a, const void *b)
     return (left < right) - (left > right);
 }
 
-static void append_requests(const struct nodes *nodes, struct buffer *into)
+static void append_requests(const struct nodes *nodes, unsigned lines_max, struct buffer *into)
 {
     static const char *const titles[] = {"REQUEST", "PER SECOND", "FAILED", "MEAN", "P99"};
     struct sample sum = {0};
@@ -193,7 +196,7 @@ static void append_requests(const struct nodes *nodes, struct buffer *into)
     }
     qsort(sum.kinds, sum.kinds_count, sizeof(*sum.kinds), compare_kinds);
     table_add_titles(&table, titles);
-    for (unsigned i = 0; i < sum.kinds_count && lines < LINES_MAX; i++) {
+    for (unsigned i = 0; i < sum.kinds_count && lines < lines_max; i++) {
         const struct sample_kind *kind = &sum.kinds[i];
         if (!is_shown(kind))
             continue;
@@ -207,65 +210,119 @@ static void append_requests(const struct nodes *nodes, struct buffer *into)
     table_finish(&table, into);
 }
 
-/* ---- keys ---- */
+/* ---- clients and keys ---- */
 
-struct prefix {
-    const char *text, *encoding;
-    double reads, writes;
+/* A row of busy_clients or busy_prefixes, added up for all nodes. */
+struct busy {
+    const cJSON *item; /* that of the node with the most work */
+    double reads, writes, bytes, work;
 };
 
-static int compare_prefixes(const void *a, const void *b)
+static int compare_busy(const void *a, const void *b)
 {
-    const struct prefix *left = a, *right = b;
-    double difference = right->reads + right->writes - left->reads - left->writes;
-    return (difference > 0) - (difference < 0);
+    double left = ((const struct busy *)a)->work, right = ((const struct busy *)b)->work;
+    return (left < right) - (left > right);
 }
 
-/* Adds the numbers to the same prefix of another node. */
-static void sum_prefix(struct prefix *prefixes, unsigned *count, const struct prefix *one)
+/* Nodes of 0.4 report no work. */
+static double work_of(const cJSON *item)
 {
-    for (unsigned i = 0; i < *count; i++)
-        if (!strcmp(prefixes[i].text, one->text) && prefixes[i].encoding == one->encoding) {
-            prefixes[i].reads += one->reads;
-            prefixes[i].writes += one->writes;
-            return;
-        }
-    prefixes[(*count)++] = *one;
+    return cJSON_HasObjectItem(item, "work_per_second")
+               ? number_of(item, "work_per_second")
+               : number_of(item, "reads_per_second") + number_of(item, "writes_per_second");
 }
 
-static unsigned collect_prefixes(const struct nodes *nodes, struct prefix *prefixes, unsigned max)
+static bool have_same(const cJSON *a, const cJSON *b, const char *const *fields)
+{
+    while (*fields && !strcmp(client_text(a, *fields), client_text(b, *fields)))
+        fields++;
+    return !*fields;
+}
+
+/* Returns the number of rows that differ in one of `fields`. The one with the most work is first. */
+static unsigned collect_busy(const struct nodes *nodes, const char *array,
+                             const char *const *fields, struct busy rows[BUSY_MAX])
 {
     unsigned count = 0;
     for (unsigned i = 0; i < nodes->count; i++) {
         const cJSON *item;
-        cJSON_ArrayForEach(item, cJSON_GetObjectItem(nodes->members[i]->status, "busy_prefixes"))
+        cJSON_ArrayForEach(item, cJSON_GetObjectItem(nodes->members[i]->status, array))
         {
-            bool is_text = cJSON_HasObjectItem(item, "prefix");
-            struct prefix one = {.text = client_text(item, is_text ? "prefix" : "prefix_base64"),
-                                 .encoding = is_text ? "" : " (base64)",
-                                 .reads = number_of(item, "reads_per_second"),
-                                 .writes = number_of(item, "writes_per_second")};
-            if (count < max)
-                sum_prefix(prefixes, &count, &one);
+            struct busy *row = rows;
+            while (row < rows + count && !have_same(row->item, item, fields))
+                row++;
+            if (row == rows + BUSY_MAX)
+                continue;
+            if (row == rows + count)
+                rows[count++] = (struct busy){item};
+            row->item = work_of(item) > work_of(row->item) ? item : row->item;
+            row->reads += number_of(item, "reads_per_second");
+            row->writes += number_of(item, "writes_per_second");
+            row->bytes += number_of(item, "bytes_per_second");
+            row->work += work_of(item);
         }
     }
-    qsort(prefixes, count, sizeof(*prefixes), compare_prefixes);
+    qsort(rows, count, sizeof(*rows), compare_busy);
     return count;
 }
 
-static void append_keys(const struct nodes *nodes, struct buffer *into)
+/* `encoded` is the field that replaces `name` if the text is not UTF-8. */
+static void add_text(struct table *table, const cJSON *item, const char *name, const char *encoded)
 {
-    static const char *const titles[] = {"KEYS", "READS/S", "WRITES/S"};
-    struct prefix prefixes[NODES_MAX * LINES_MAX];
-    struct table table = {.columns = 3, .texts = 1};
-    unsigned count = collect_prefixes(nodes, prefixes, NODES_MAX * LINES_MAX);
-    table_add_titles(&table, titles);
-    for (unsigned i = 0; i < count && i < LINES_MAX; i++) {
-        table_add(&table, "%s%s", prefixes[i].text[0] ? prefixes[i].text : "(all keys)",
-                  prefixes[i].encoding);
-        add_rate(&table, prefixes[i].reads);
-        add_rate(&table, prefixes[i].writes);
+    const char *text = client_text(item, name);
+    if (cJSON_HasObjectItem(item, encoded))
+        table_add(table, "%s (base64)", client_text(item, encoded));
+    else
+        table_add(table, "%s",
+                  text[0]                           ? text
+                  : cJSON_HasObjectItem(item, name) ? "(all keys)"
+                                                    : "-");
+}
+
+static void add_load(struct table *table, const struct busy *row)
+{
+    add_text(table, row->item, "prefix", "prefix_base64");
+    add_rate(table, row->reads);
+    add_rate(table, row->writes);
+    add_bytes(table, row->bytes);
+    add_rate(table, row->work);
+}
+
+/* Those with the most operations and the most bytes are shown, even if others cause more work. */
+static void append_clients(const struct nodes *nodes, unsigned lines_max, struct buffer *into)
+{
+    static const char *const titles[] = {"CLIENT",   "ADDRESS", "MAIN PREFIX", "READS/S",
+                                         "WRITES/S", "BYTES/S", "WORK/S"};
+    static const char *const fields[] = {"client", "client_base64", "address", NULL};
+    struct busy rows[BUSY_MAX];
+    struct table table = {.columns = 7, .texts = 3};
+    unsigned count = collect_busy(nodes, "busy_clients", fields, rows), most = 0, largest = 0;
+    for (unsigned i = 0; i < count; i++) {
+        most = rows[i].reads + rows[i].writes > rows[most].reads + rows[most].writes ? i : most;
+        largest = rows[i].bytes > rows[largest].bytes ? i : largest;
     }
+    table_add_titles(&table, titles);
+    for (unsigned i = 0; i < count; i++) {
+        unsigned reserved = (unsigned)(most > i) + (largest > i && largest != most);
+        if (i != most && i != largest && i + reserved >= lines_max)
+            continue;
+        add_text(&table, rows[i].item, "client", "client_base64");
+        table_add(&table, "%s", client_text(rows[i].item, "address"));
+        add_load(&table, &rows[i]);
+    }
+    table_finish(&table, into);
+}
+
+static void append_keys(const struct nodes *nodes, unsigned lines_max, struct buffer *into)
+{
+    static const char *const titles[] = {"KEYS", "READS/S", "WRITES/S", "BYTES/S", "WORK/S"};
+    static const char *const fields[] = {"prefix", "prefix_base64", NULL};
+    struct busy rows[BUSY_MAX];
+    struct table table = {.columns = 5, .texts = 1};
+    unsigned count = collect_busy(nodes, "busy_prefixes", fields, rows);
+    table_add_titles(&table, titles);
+    for (unsigned i = 0; i < count && i < lines_max; i++)
+        add_load(&table, &rows[i]);
     table_finish(&table, into);
 }
 
@@ -294,13 +351,17 @@ static void append_head(const struct nodes *nodes, struct buffer *into)
     buffer_append(into, "\n", 1);
 }
 
-void page_append(const struct nodes *nodes, struct buffer *into)
+void page_append(const struct nodes *nodes, unsigned height, struct buffer *into)
 {
+    unsigned taken = OTHER_LINES + nodes->count, lines = height > taken ? (height - taken) / 3 : 0;
+    lines = lines < LINES_MIN ? LINES_MIN : lines > LINES_MAX ? LINES_MAX : lines;
     append_head(nodes, into);
     append_members(nodes, into);
     append_problems(nodes, into);
     buffer_append(into, "\n", 1);
-    append_requests(nodes, into);
+    append_clients(nodes, lines, into);
     buffer_append(into, "\n", 1);
-    append_keys(nodes, into);
+    append_requests(nodes, lines, into);
+    buffer_append(into, "\n", 1);
+    append_keys(nodes, lines, into);
 }

@@ -3,4 +3,5 @@
 
 #include "repl/commands/top/nodes.h"
 
-void page_append(const struct nodes *nodes, struct buffer *into);
+/* Its tables are shortened so that all of them fit into `height` lines, if possible. */
+void page_append(const struct nodes *nodes, unsigned height, struct buffer *into);

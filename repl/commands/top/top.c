@@ -7,6 +7,7 @@
 #include "repl/client/request.h"
 #include "repl/commands/top/page.h"
 
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -83,14 +84,20 @@ static size_t cut(const char *line, size_t length, unsigned width)
     return at;
 }
 
+static struct winsize screen_size(void)
+{
+    struct winsize size = {0};
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) || !size.ws_row || !size.ws_col)
+        size = (struct winsize){.ws_row = 24, .ws_col = 80};
+    return size;
+}
+
 /* Draws as many lines and characters as there is space for. */
 static bool draw(const struct buffer *page)
 {
-    struct winsize size = {0};
+    struct winsize size = screen_size();
     struct buffer screen = {0};
     const char *at = (const char *)page->bytes, *end = at + page->length;
-    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) || !size.ws_row || !size.ws_col)
-        size = (struct winsize){.ws_row = 24, .ws_col = 80};
     buffer_printf(&screen, SCREEN_TOP);
     for (unsigned row = 0; row < size.ws_row && at < end; row++) {
         const char *line_end = memchr(at, '\n', (size_t)(end - at));
@@ -115,14 +122,14 @@ static int show(const struct invocation *invocation, struct nodes *nodes)
     nodes_ask(nodes);
     while (goes_on && is_screen) {
         page.length = 0;
-        page_append(nodes, &page);
+        page_append(nodes, screen_size().ws_row, &page);
         goes_on = draw(&page) && terminal_wait(&terminal);
         if (goes_on)
             nodes_ask(nodes);
     }
     if (!is_screen && terminal_wait(&terminal)) {
         nodes_ask(nodes);
-        page_append(nodes, &page);
+        page_append(nodes, UINT_MAX, &page);
     }
     int stopped = terminal_end(&terminal);
     if (stopped && stopped != SIGINT)

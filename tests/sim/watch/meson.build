@@ -23,6 +23,7 @@ sim_watch_lib = static_library('sim_watch',
   '../../../httpd/etcd/rpc/errors.c',
   '../../../httpd/etcd/rpc/frame.c',
   '../../../httpd/etcd/rpc/keys.c',
+  '../../../httpd/http/busy_request.c',
   '../../../httpd/http/stream.c',
   c_args: '-Wno-unused-parameter', dependencies: common_dep, implicit_include_directories: false)
 sim_watch_libs = [sim_watch_lib, sim_watch_code, etcd_codec_lib, proto_lib]

@@ -292,13 +292,13 @@ bool refresh_hold(struct request *request)
     return false;
 }
 
-int access_check_key(const struct request *request, uint8_t right, const uint8_t *key,
-                     size_t key_bytes, struct problem *problem)
+int access_check_key(struct request *request, uint8_t right, const uint8_t *key, size_t key_bytes,
+                     struct problem *problem)
 {
     return 0;
 }
 
-int access_check_range(const struct request *request, uint8_t right, const struct scan_open *range,
+int access_check_range(struct request *request, uint8_t right, const struct scan_open *range,
                        struct problem *problem)
 {
     return 0;

@@ -1,6 +1,6 @@
 fs = import('fs')
 foreach path : [
-  'test_busy_prefixes',
+  'test_busy',
   'http/test_channel',
   'http/test_chunks',
   'test_condition',

@@ -182,6 +182,7 @@ START_TEST(test_access_only_readers_of_all_keys_see_prefixes)
         struct fixture_answer answer = fixture_do(&fixture, "GET /status", header, NULL);
         ck_assert_int_eq(answer.status, 200);
         ck_assert_int_eq(strstr(answer.body, "busy_prefixes") != NULL, i == 0);
+        ck_assert_int_eq(strstr(answer.body, "busy_clients") != NULL, i == 0);
         fixture_answer_free(&answer);
     }
     fixture_close(&fixture);

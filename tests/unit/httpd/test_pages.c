@@ -196,17 +196,17 @@ END_TEST
 
 START_TEST(test_pages_status_shows_the_busiest_prefixes)
 {
-    struct busy_list busy = {.count = 2, .began_ms = 1000, .ended_ms = 6000};
+    static struct busy_period busy;
+    struct bytes name = {(const uint8_t *)"cert:\"", 6}, key = {(const uint8_t *)"\xff/a", 3};
     fill_status();
-    busy.rows[0] = (struct busy_prefix){.reads = 50, .writes = 5, .length = 4, .bytes = "app/"};
-    busy.rows[1] = (struct busy_prefix){.reads = 5, .length = 2, .bytes = "\xff/"};
+    busy_count(&busy, &in6addr_loopback, name, &key, &(struct busy_load){50, 5, 100, 5120});
     char *text = pages_render_status(&node, &config, &busy, true);
-    ck_assert_msg(
-        strstr(text,
-               "\"busy_prefixes\":["
-               "{\"prefix\":\"app/\",\"reads_per_second\":10.0,\"writes_per_second\":1.0},"
-               "{\"prefix_base64\":\"/y8=\",\"reads_per_second\":1.0,\"writes_per_second\":0.0}]"),
-        "%s", text);
+#define ROW                                                                                        \
+    "\"prefix_base64\":\"/y8=\",\"reads_per_second\":10.0,\"writes_per_second\":1.0,"              \
+    "\"bytes_per_second\":1024,\"work_per_second\":32.0}]"
+    ck_assert_msg(strstr(text, "\"busy_prefixes\":[{" ROW ",\"busy_clients\":["
+                               "{\"client\":\"cert:\\\"\",\"address\":\"::1\"," ROW),
+                  "%s", text);
     cJSON_Delete(parse(text));
 }
 END_TEST

@@ -71,20 +71,24 @@ START_TEST(test_top_shows_nodes_that_do_not_answer)
         "{\"is_leader\":true,\"state\":\"leader\",\"term\":7,\"keys\":12,\"raftd_up\":true,"
         "\"storaged_up\":true,\"membership\":\"member\",\"file_bytes\":8192,"
         "\"unavailable_reason\":\"too few \\u0007 members\",\"busy_prefixes\":["
-        "{\"prefix\":\"a\\u001b/\",\"reads_per_second\":12.5,\"writes_per_second\":3}]}";
+        "{\"prefix\":\"a\\u001b/\",\"reads_per_second\":12.5,\"writes_per_second\":3}],"
+        "\"busy_clients\":[{\"client\":\"cert:\\u001b\",\"address\":\"::1\",\"prefix\":\"\","
+        "\"reads_per_second\":1,\"bytes_per_second\":2048,\"work_per_second\":900}]}";
     static const struct row rows[] = {{"GET /raft/config ", "200 OK", configuration},
                                       {"GET /status ", "200 OK", status},
                                       {"GET /metrics ", "200 OK", metrics},
                                       {NULL}};
-    static const char *const lines[] = {"leader node1, term 7, keys 12, members 3\n",
-                                        "\nnode1    leader   up ",
-                                        "3.0 MiB  8.0 KiB    1.0 GiB  25 %         4\n",
-                                        "\n\\x1b[2J  voter    no answer   42 ",
-                                        "\nnode1: too few \\x07 members\n",
-                                        "\n\\x1b[2J: http://127.0.0.1:1: ",
-                                        "\nnode3: its HTTP address is not known\n",
-                                        "\na\\x1b/       12       3.0\n",
-                                        NULL};
+    static const char *const lines[] = {
+        "leader node1, term 7, keys 12, members 3\n",
+        "\nnode1    leader   up ",
+        "3.0 MiB  8.0 KiB    1.0 GiB  25 %         4\n",
+        "\n\\x1b[2J  voter    no answer   42 ",
+        "\nnode1: too few \\x07 members\n",
+        "\n\\x1b[2J: http://127.0.0.1:1: ",
+        "\nnode3: its HTTP address is not known\n",
+        "\na\\x1b/       12       3.0        -      16\n",
+        "\ncert:\\x1b  ::1      (all keys)       1.0         0  2.0 KiB     900\n",
+        NULL};
     struct server server = {.rows = rows};
     server_open(&server);
     ck_assert_int_eq(run("top", server.url, NULL), 0);
