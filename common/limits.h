@@ -217,7 +217,16 @@
 #define LIMIT_SEEDS_MAX 16u
 #define LIMIT_HTTP_HOSTS_MAX 16u
 /* Longer log lines are truncated. */
-#define LIMIT_LOG_LINE_BYTES_MAX 1024u
+#define LIMIT_LOG_LINE_BYTES_MAX 2048u
+/* Log lines of a process that wait for the reader (log_queue.h). From SOFT on, a front end with
+ * `audit: writes` sends no further writes; MAX leaves space for the lines of those in flight. Further
+ * lines are lost. */
+#define LIMIT_LOG_QUEUE_BYTES_SOFT (1u << 20)
+#define LIMIT_LOG_QUEUE_BYTES_MAX (32u << 20)
+/* A reader that has taken nothing for this long is stalled, and nothing waits for it any more. */
+#define LIMIT_LOG_STALL_MS 1000u
+/* How long a process that exits waits for the reader. Then its remaining lines are lost. */
+#define LIMIT_LOG_EXIT_MS_MAX 5000u
 
 /* A daemon that starts waits this long for the lock of its predecessor, which may still be closing
  * its files. Then it exits with an error. */

@@ -2,8 +2,8 @@
 
 #include "common/clock.h"
 #include "common/limits.h"
+#include "common/log_queue.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -18,7 +18,7 @@ static const char *const level_names[] = {"info", "error", "warning", "info", "d
 static struct {
     const char *daemon;
     enum logger_level level;
-    unsigned long lines_lost;
+    uint64_t lines_lost_told;
 } logger = {.daemon = "unnamed", .level = LOGGER_INFO};
 
 void logger_start(const char *daemon)
@@ -53,10 +53,10 @@ static size_t logger_write_head(char *line, size_t bytes, enum logger_level leve
     int written = snprintf(line, bytes, "time=%s.%03uZ level=%s daemon=%s event=%s", when,
                            (unsigned)(now_ms % 1000u), level_names[level], logger.daemon, event);
     size_t length = logger_clip(written, bytes);
-    if (logger.lines_lost)
-        length += logger_clip(
-            snprintf(line + length, bytes - length, " lines_lost=%lu", logger.lines_lost),
-            bytes - length);
+    unsigned long long lost = log_queue_totals()->lines_lost - logger.lines_lost_told;
+    if (lost)
+        length += logger_clip(snprintf(line + length, bytes - length, " lines_lost=%llu", lost),
+                              bytes - length);
     return length;
 }
 
@@ -76,14 +76,8 @@ void logger_event(enum logger_level level, const char *event, const char *format
         va_end(arguments);
     }
     line[length++] = '\n';
-    ssize_t written;
-    do {
-        written = write(STDERR_FILENO, line, length);
-    } while (written < 0 && errno == EINTR);
-    if (written < 0)
-        logger.lines_lost++;
-    else
-        logger.lines_lost = 0;
+    if (log_queue_add(line, length))
+        logger.lines_lost_told = log_queue_totals()->lines_lost;
 }
 
 const char *logger_quoted(char *into, unsigned long into_bytes, const char *text)

@@ -2,8 +2,8 @@
  *
  *   time=2026-01-31T12:00:00.123Z level=info daemon=raftd event=leader term=3
  *
- * The logger never blocks. If a pipe is full or closed, the line is dropped, and the next line
- * contains the number of dropped lines (lines_lost=N). Only the loop thread may log. */
+ * The logger never blocks. Lines wait for the reader in log_queue.h. If that is full, they are
+ * dropped, and the next line contains their number (lines_lost=N). Only the loop thread may log. */
 #pragma once
 
 /* Lines of the level LOGGER_AUDIT are written whatever the level is, and look like LOGGER_INFO. */

@@ -5,6 +5,7 @@
 
 #include "common/buffer.h"
 #include "common/clock.h"
+#include "common/log_queue.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -356,8 +357,13 @@ static int loop_wait(const struct loop *loop, struct epoll_event *events, int wa
 void loop_turn(struct loop *loop, int wait_ms)
 {
     struct epoll_event events[LOOP_EVENTS_MAX];
+    int log_ms = log_queue_retry_ms();
+    if (log_ms >= 0 && (wait_ms < 0 || wait_ms > log_ms))
+        wait_ms = log_ms;
     int count = loop_wait(loop, events, loop_wait_ms(loop, wait_ms));
     assert(count >= 0 || errno == EINTR);
+    if (log_ms >= 0)
+        log_queue_flush();
     loop->again = false;
     loop->again_us = 0;
     loop->now_ms = clock_monotonic_ms();

@@ -1,11 +1,10 @@
-/* Each line is written with one call and has less than PIPE_BUF bytes, so a pipe accepts it
- * completely or not at all. */
 #include "deploy/launch/relay.h"
+
+#include "common/log_queue.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/limits.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -15,17 +14,22 @@ _Static_assert(LAUNCH_LINE_BYTES_MAX + 128 <= PIPE_BUF, "a prefixed line is one 
 
 static void print_line(struct relay *relay)
 {
-    static unsigned long lines_lost; /* of all daemons */
-    char whole[PIPE_BUF], lost[40] = "";
-    struct pollfd output = {.fd = STDERR_FILENO, .events = POLLOUT};
-    if (lines_lost)
-        snprintf(lost, sizeof(lost), "(lines_lost=%lu) ", lines_lost);
-    int length = snprintf(whole, sizeof(whole), "%s%s%.*s\n", relay->prefix, lost,
-                          (int)relay->length, relay->line);
-    bool is_written = poll(&output, 1, 0) == 1 && (output.revents & POLLOUT) &&
-                      TEMP_FAILURE_RETRY(write(STDERR_FILENO, whole, (size_t)length)) >= 0;
-    lines_lost = is_written ? 0 : lines_lost + 1;
+    char whole[PIPE_BUF];
+    int length =
+        snprintf(whole, sizeof(whole), "%s%.*s\n", relay->prefix, (int)relay->length, relay->line);
+    (void)log_queue_add(whole, (size_t)length);
     relay->length = 0;
+}
+
+/* Reads from the daemon only when its earlier lines are written, so all daemons take turns. */
+static void pace(void *context)
+{
+    struct relay *relay = context;
+    bool must_wait = log_queue_totals()->written_bytes < relay->added_bytes;
+    (void)loop_watch_change(relay->loop, relay->source, must_wait ? 0 : EPOLLIN);
+    if (must_wait)
+        loop_timer_set(relay->loop, &relay->timer,
+                       loop_now_ms(relay->loop) + (unsigned)log_queue_retry_ms(), pace, relay);
 }
 
 /* Reads at most LAUNCH_LOG_BYTES_PER_TURN, so that a daemon that writes a lot cannot block the
@@ -44,6 +48,8 @@ static void on_readable(void *context, uint32_t epoll_events)
         if (bytes[i] != '\n')
             relay->line[relay->length++] = is_printable ? (char)bytes[i] : '?';
     }
+    relay->added_bytes = log_queue_totals()->added_bytes;
+    pace(relay);
 }
 
 void relay_drain(struct relay *relay)
@@ -59,12 +65,11 @@ int relay_open(struct relay *relay, struct loop *loop, const char *name, unsigne
     const char *terminal = getenv("TERM"), *no_colour = getenv("NO_COLOR");
     bool is_plain =
         (no_colour && no_colour[0]) || !terminal || !terminal[0] || !isatty(STDERR_FILENO);
-    struct loop_source *source;
     int fds[2];
     if (pipe2(fds, O_CLOEXEC) < 0 || fcntl(fds[0], F_SETFL, O_NONBLOCK) < 0)
         return -errno;
-    *relay = (struct relay){.read_fd = fds[0], .write_fd = fds[1]};
+    *relay = (struct relay){.loop = loop, .read_fd = fds[0], .write_fd = fds[1]};
     snprintf(relay->prefix, sizeof(relay->prefix), "%s%-8.16s |%s ",
              is_plain ? "" : colours[colour % 4], name, is_plain ? "" : "\033[0m");
-    return loop_watch(loop, fds[0], EPOLLIN, on_readable, relay, &source);
+    return loop_watch(loop, fds[0], EPOLLIN, on_readable, relay, &relay->source);
 }

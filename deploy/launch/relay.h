@@ -1,6 +1,7 @@
 /* Copies a daemon's stdout and stderr to the supervisor's stderr, with the daemon's name before each
- * line, in colour on a terminal. It never blocks. If a line cannot be written, it is dropped, and
- * the next line contains the number of dropped lines. Lines that are too long are split.
+ * line, in colour on a terminal. It never blocks. While stderr takes no more, the pipe is not read, so
+ * further lines wait in the daemon, which counts any that it loses (common/log_queue.h). Lines that
+ * are too long are split.
  *
  * The supervisor keeps both ends of the pipe open, so it survives restarts of the daemon. If the
  * supervisor is killed, the daemons continue without log output, because they ignore SIGPIPE. */
@@ -12,6 +13,10 @@
 #include <stddef.h>
 
 struct relay {
+    struct loop *loop;
+    struct loop_source *source;
+    struct loop_timer timer;
+    uint64_t added_bytes; /* of the log queue, after the last line of this daemon */
     int read_fd;
     int write_fd; /* inherited by the daemon */
     char prefix[64];

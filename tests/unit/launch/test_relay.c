@@ -1,5 +1,6 @@
 #include "tests/unit/unit.h"
 
+#include "common/log_queue.h"
 #include "deploy/launch/relay.h"
 
 #include <fcntl.h>
@@ -91,17 +92,24 @@ START_TEST(test_relay_control_characters_do_not_reach_the_terminal)
 }
 END_TEST
 
-START_TEST(test_relay_full_pipe_drops_lines_and_says_how_many)
+START_TEST(test_relay_full_pipe_loses_nothing)
 {
     static char line[LAUNCH_LINE_BYTES_MAX];
+    const size_t whole = strlen("raftd    | ") + sizeof(line);
     setup();
     ck_assert_int_gt(fcntl(log_fds[1], F_SETPIPE_SZ, 1), 0); /* one page, which one line fills */
     memset(line, 'x', sizeof(line));
     line[sizeof(line) - 1] = '\n';
     for (unsigned i = 0; i < 4; i++)
         feed(&raftd, line, sizeof(line));
-    ck_assert_uint_eq(strlen(read_log()), strlen("raftd    | ") + sizeof(line)); /* not split */
-    ck_assert_str_eq(relayed(&raftd, "back\n"), "raftd    | (lines_lost=3) back\n");
+    ck_assert_uint_eq(log_queue_totals()->added_bytes, 2 * whole); /* the others were not read */
+    for (unsigned i = 0; i < 4; loop_turn(loop, 1)) {
+        size_t length = strlen(read_log());
+        ck_assert(length == 0 || length == whole); /* not split */
+        i += length > 0;
+    }
+    while (loop_timer_is_set(&raftd.timer))
+        loop_turn(loop, 1);
     ck_assert_str_eq(relayed(&raftd, "again\n"), "raftd    | again\n");
 }
 END_TEST
@@ -109,4 +117,4 @@ END_TEST
 UNIT_MAIN("launch/relay", test_relay_splits_and_keeps_the_rest,
           test_relay_drain_prints_the_unfinished_line, test_relay_too_long_is_split,
           test_relay_control_characters_do_not_reach_the_terminal,
-          test_relay_full_pipe_drops_lines_and_says_how_many)
+          test_relay_full_pipe_loses_nothing)
