@@ -55,6 +55,7 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
     status->term = consensus_hard_state(raftd->consensus)->raft.term;
     consensus_fill_hint(raftd->consensus, &status->leader);
     status->commit_index = raft->commit_index;
+    status->metrics.synced_index = raft->persisted_index;
     fill_log(raftd, status);
     if (raftd->feed) {
         status->applied_index = feed_applied_index(raftd->feed);

@@ -91,6 +91,7 @@ int backups_prepare(struct request *request, struct problem *problem)
     struct scan_open all = {0};
     bool is_etcd = false;
     int status = range_read_flag(&request->uri, "etcd", &is_etcd, problem);
+    request->trace.is_download = true;
     return status ? status : access_check_range(request, TOKEN_READ, &all, problem);
 }
 

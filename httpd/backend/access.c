@@ -2,7 +2,6 @@
 
 #include "common/buffer.h"
 #include "common/logger.h"
-#include "httpd/backend/audit.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/rpc.h"
 #include "httpd/backend/upstreams.h"
@@ -355,7 +354,7 @@ static int refuse(const struct request *request, struct problem *problem)
             problem, problem->status,
             "its cluster_key_file does not contain the key of this cluster, or this node has "
             "no cluster_key_file");
-    audit_refusal(request, problem);
+    request->front->on_refusal(request, problem);
     return (int)problem->status;
 }
 

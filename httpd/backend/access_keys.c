@@ -1,6 +1,5 @@
 /* The checks of access.h for keys. They are the same for tokens and users. */
 #include "httpd/backend/access.h"
-#include "httpd/backend/audit.h"
 #include "proto/commands/command.h"
 #include "proto/commands/lease.h"
 
@@ -38,8 +37,7 @@ int access_check_key(struct request *request, uint8_t right, const uint8_t *key,
     if (!is_key_allowed(request, right, (struct bytes){key, key_bytes}))
         return refuse_keys(request, right, (const char *)key, key_bytes, problem);
     busy_request_key(&request->busy, (struct bytes){key, key_bytes}, right == TOKEN_WRITE);
-    if (right == TOKEN_WRITE)
-        audit_write(request, key, key_bytes, false);
+    trace_add_keys(&request->trace, (struct bytes){key, key_bytes}, NULL);
     return 0;
 }
 
@@ -52,8 +50,7 @@ int access_check_range(struct request *request, uint8_t right, const struct scan
     if (!is_allowed(request, right, key_span_of_range(start, end)))
         return refuse_keys(request, right, which, strlen(which), problem);
     busy_request_range(&request->busy, start, end, right == TOKEN_WRITE);
-    if (right == TOKEN_WRITE)
-        audit_write(request, range->start, range->start_bytes, true);
+    trace_add_keys(&request->trace, start, &end);
     return 0;
 }
 

@@ -6,15 +6,18 @@
 
 #define PROCESS_PERIOD_MS 1000u
 
-/* The CPU time of earlier processes with this number remains. */
+/* The CPU time and the lost lines of earlier processes with this number remain. */
 void figures_publish_process(void)
 {
-    static uint64_t cpu_us_before = UINT64_MAX;
+    static uint64_t cpu_us_before = UINT64_MAX, lines_lost_before;
     struct share_figures *own = &share_own()->figures;
     struct process process;
     process_describe(NULL, &process);
-    if (cpu_us_before == UINT64_MAX)
+    if (cpu_us_before == UINT64_MAX) {
         cpu_us_before = own->cpu_us;
+        lines_lost_before = own->log_lines_lost;
+    }
+    own->log_lines_lost = lines_lost_before + process.log_lines_lost;
     own->cpu_us = cpu_us_before + process.cpu_us;
     own->restarts = process.restarts;
     own->now.memory_bytes = process.memory_bytes;

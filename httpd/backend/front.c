@@ -1,6 +1,7 @@
 #include "httpd/backend/front.h"
 
 #include "httpd/backend/access.h"
+#include "httpd/backend/audit.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/changes.h"
 #include "httpd/backend/collector.h"
@@ -15,6 +16,7 @@
 #include "httpd/backend/refresh.h"
 #include "httpd/backend/renewals.h"
 #include "httpd/backend/rpc.h"
+#include "httpd/backend/slow.h"
 #include "httpd/backend/upgrade.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/backend/views.h"
@@ -121,6 +123,7 @@ static int open_server(struct front *front, struct server *server, int listen_fd
     server->count_load = figures_count_load;
     server->authorize = access_authorize;
     server->is_still_authorized = access_is_still_valid;
+    server->on_slow = slow_log;
     server->hold = refresh_hold;
     server->cancel_rpc = rpc_cancel;
     server->expire_rpc = rpc_expire;
@@ -135,11 +138,13 @@ int front_open(struct front *front, int listen_fd, int admin_fd, struct error *e
 {
     front->on_upstream_up = on_upstream_up;
     front->on_tokens = on_tokens;
+    front->on_refusal = audit_refusal;
     front->on_barrier = renewals_on_barrier;
     TAILQ_INIT(&front->disconnected);
     TAILQ_INIT(&front->parts);
     front->rpcs = rpcs_new();
     front->views = views_new();
+    front->slow = slow_new(front);
     front->writes = writes_new(front);
     front->reads = reads_new(front);
     front->renewals = renewals_new(front);
@@ -196,6 +201,7 @@ void front_free(struct front *front)
 {
     views_end(front);
     writes_free(front->writes);
+    slow_free(front->slow);
     reads_free(front->reads);
     renewals_free(front->renewals);
     gather_free(front->gather);

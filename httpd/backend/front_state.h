@@ -97,6 +97,7 @@ struct front {
     struct refresh *refresh;
     bool is_refreshing; /* its READ_INDEX must be forwarded */
     struct audit audit;
+    void (*on_refusal)(const struct request *request, const struct problem *problem);
     void (*on_tokens)(struct front *front); /* called when tokens were created or deleted */
 
     struct request_list disconnected; /* reconnect.h */
@@ -106,4 +107,5 @@ struct front {
     struct renewals *renewals;
     void (*on_barrier)(struct renewals *renewals, uint64_t number); /* raftd has sent BARRIER */
     struct gather *gather;
+    struct slow *slow;
 };

@@ -110,7 +110,7 @@ static void note_silence(struct parts *parts)
         parts->silent_since_ms = now_ms;
     if (now_ms < parts->silent_since_ms + PARTS_SILENT_MS_MAX || request->waits_long)
         return;
-    request->waits_long = true;
+    request->waits_long = request->trace.is_working = true;
     request_wake(request);
 }
 

@@ -110,6 +110,12 @@ static void read_answer(struct request *request, const struct read_record *recor
 
 /* ---- the reply to READ ---- */
 
+static void read_at_index(struct request *request, struct read_queue *queue)
+{
+    request_trace(request, TRACE_READ);
+    request_move(request, &queue->requests);
+}
+
 /* Returns how many requests of the batch were answered or are read again. */
 static unsigned batch_answer(struct read_batch *batch, struct wire_reader *body)
 {
@@ -128,7 +134,7 @@ static unsigned batch_answer(struct read_batch *batch, struct wire_reader *body)
         else if (is_valid)
             read_answer(batch->slots[done], &record, head.applied_index, batch->queue);
         else
-            request_move(batch->slots[done], &batch->queue->requests);
+            read_at_index(batch->slots[done], batch->queue);
     if (!is_valid)
         batch->reads->may_read_ahead = false;
     return done;
@@ -163,8 +169,12 @@ static void batch_confirm(struct read_batch *batch, uint64_t index)
 {
     batch->round = NULL;
     batch->index_min = index;
-    if (!batch->has_ended)
+    if (!batch->has_ended) {
+        for (unsigned i = 0; i < batch->count; i++)
+            if (batch->slots[i])
+                request_trace(batch->slots[i], TRACE_READ);
         return;
+    }
     struct buffer *reply = &batch->reads->ahead_reply;
     struct wire_reader body = wire_reader_of(reply->bytes, reply->length);
     batch_end(batch, reply->length ? &body : NULL);
@@ -185,11 +195,13 @@ static void round_confirm(struct read_round *round, uint64_t index)
      * one. */
     if (TAILQ_EMPTY(&queue->requests) || queue->index_min < index)
         queue->index_min = index;
-    while ((request = TAILQ_FIRST(&round->requests)))
+    while ((request = TAILQ_FIRST(&round->requests))) {
+        request_trace(request, TRACE_READ);
         if (request->read->on_index)
             request->read->on_index(request, index);
         else
             request_move(request, &queue->requests);
+    }
     if (round->ahead)
         batch_confirm(round->ahead, index);
 }
@@ -362,7 +374,9 @@ void reads_add(struct reads *reads, struct request *request)
     const struct read *read = request->read;
     bool may_ask = read->is_local ? availability_allows_local_reads(front)
                                   : upstream_is_up(front, UPSTREAM_RAFTD);
-    if (!upstream_is_up(front, UPSTREAM_STORAGED)) {
+    bool has_storaged = upstream_is_up(front, UPSTREAM_STORAGED);
+    request_trace(request, read->is_local || !has_storaged ? TRACE_READ : TRACE_QUORUM);
+    if (!has_storaged) {
         reconnect_await(request);
         return;
     }

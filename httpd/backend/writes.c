@@ -3,11 +3,14 @@
  * for each kind of write that others should not wait for. */
 #include "httpd/backend/writes.h"
 
+#include "common/log_queue.h"
 #include "common/logger.h"
 #include "httpd/backend/access.h"
+#include "httpd/backend/audit_writes.h"
 #include "httpd/backend/availability_watch.h"
 #include "httpd/backend/gather.h"
 #include "httpd/backend/rpc.h"
+#include "httpd/backend/slow.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/http/share.h"
 #include "proto/commands/key_budget.h"
@@ -54,6 +57,8 @@ struct writes {
     struct loop_timer timer;  /* a turn of the event loop, in which a pause ends */
     unsigned added_count;     /* in this turn, since something was sent */
     struct buffer message;
+    struct audit_writes audited;       /* of `message` */
+    TAILQ_HEAD(, write_batch) batches; /* the oldest first */
 };
 
 /* A PROPOSE in flight. The slot of a request that was answered in the meantime is NULL. */
@@ -62,6 +67,8 @@ struct write_batch {
     struct queue *queue;
     uint64_t cluster; /* of the node when it was sent */
     uint64_t sent_ms;
+    struct audit_writes audited;
+    TAILQ_ENTRY(write_batch) link;
     unsigned count;
     struct request *slots[];
 };
@@ -146,6 +153,7 @@ static unsigned status_in(const struct result_record *record)
 static void answer_result(struct request *request, const struct result_record *record)
 {
     unsigned status = status_in(record);
+    request_trace(request, TRACE_READ); /* if the response needs more than the result */
     if (access_is_refusal(status))
         fail(request, status, NULL);
     else
@@ -208,6 +216,8 @@ static unsigned batch_answer(struct write_batch *batch, struct wire_reader *body
         return 0;
     }
     for (; answered < batch->count && result_next(&list, &record); answered++) {
+        if (batch->audited.each.length)
+            audit_writes_take(&batch->audited, &record);
         if (!batch->slots[answered])
             continue;
         if (record.status == PROTO_STATUS_OK &&
@@ -225,6 +235,8 @@ static void on_result(void *context, unsigned status, struct wire_reader *body)
     for (unsigned i = body ? batch_answer(batch, body) : 0; i < batch->count; i++)
         if (batch->slots[i])
             fail(batch->slots[i], status ? status : PROTO_STATUS_UNKNOWN, NULL);
+    audit_writes_end(&batch->audited, status ? status : PROTO_STATUS_UNKNOWN);
+    TAILQ_REMOVE(&batch->writes->batches, batch, link);
     batch->queue->in_flight--;
     batch->queue->took_ms = loop_now_ms(batch->writes->front->loop) - batch->sent_ms;
     free(batch);
@@ -333,6 +345,7 @@ static unsigned writes_encode(struct writes *writes, enum queue_kind kind)
     unsigned count = 0;
     size_t results_bytes = 0;
     uint32_t steps = 0, share = 0;
+    bool is_audited = writes->front->config->audits_writes;
     const struct format *format = format_of(request);
     format_begin(&writes->message, format, &head);
     TAILQ_FOREACH(request, &writes->queues[kind].unsent, link)
@@ -350,6 +363,8 @@ static unsigned writes_encode(struct writes *writes, enum queue_kind kind)
             share = share ? share : first_share(request);
             write->work_limit = write->steps + share;
         }
+        if (is_audited)
+            audit_writes_add(&writes->audited, request);
         if (count == 0 && request->body_start)
             use_placed_body(writes, request);
         else
@@ -404,6 +419,10 @@ static void writes_send(struct writes *writes, enum queue_kind kind)
     batch->cluster = writes->front->node_state.cluster;
     batch->sent_ms = loop_now_ms(writes->front->loop);
     batch->count = count;
+    batch->audited = writes->audited;
+    writes->audited = (struct audit_writes){0};
+    TAILQ_INSERT_TAIL(&writes->batches, batch, link);
+    slow_on_writes(writes->front->slow);
     queue->in_flight++;
     rpc_call(writes->front,
              &(struct rpc_options){
@@ -418,6 +437,8 @@ static bool can_send(struct writes *writes, enum queue_kind kind)
     const struct queue *queues = writes->queues, *queue = &queues[kind];
     struct loop *loop = writes->front->loop;
     if (TAILQ_EMPTY(&queue->unsent) || queue->in_flight == queue_limits[kind].calls_max)
+        return false;
+    if (writes->front->config->audits_writes && log_queue_is_behind())
         return false;
     if (loop_now_ms(loop) < queue->pause_end_ms) {
         loop_again_at(loop, &writes->timer, queue->pause_end_ms);
@@ -490,6 +511,11 @@ bool writes_are_pending(const struct writes *writes)
     return !TAILQ_EMPTY(&writes->held);
 }
 
+uint64_t writes_oldest_sent_ms(const struct writes *writes)
+{
+    return TAILQ_EMPTY(&writes->batches) ? 0 : TAILQ_FIRST(&writes->batches)->sent_ms;
+}
+
 static bool has_valid_key(const struct request *request)
 {
     if (!request->head.idempotency_key)
@@ -543,6 +569,7 @@ void writes_add(struct writes *writes, struct request *request)
     if (request->token == USER_CERTIFIED && !request->write->kind->encode_wrapper &&
         request->write->since < COMMAND_CHANGE_AUTH_SINCE)
         request->write->since = COMMAND_CHANGE_AUTH_SINCE;
+    request_trace(request, TRACE_WRITE);
     gather_stop_expecting(writes->front->gather, request);
     if (must_hold(writes->front, request->write))
         request_move(request, &writes->held);
@@ -575,6 +602,7 @@ struct writes *writes_new(struct front *front)
     struct writes *writes = memory_new_zeroed(1, sizeof(*writes));
     writes->front = front;
     TAILQ_INIT(&writes->held);
+    TAILQ_INIT(&writes->batches);
     for (unsigned i = 0; i < QUEUES_COUNT; i++)
         TAILQ_INIT(&writes->queues[i].unsent);
     return writes;

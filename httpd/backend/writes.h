@@ -71,6 +71,8 @@ void writes_add(struct writes *writes, struct request *request);
 void writes_place_body(struct request *request);
 /* Whether there are writes without a result. */
 bool writes_are_pending(const struct writes *writes);
+/* When the oldest message in flight was sent; 0: there is none. */
+uint64_t writes_oldest_sent_ms(const struct writes *writes);
 /* Sends the writes that have arrived, as far as raftd accepts them. */
 void writes_flush(struct writes *writes);
 /* The same, and refuses those that cannot be sent any more. */

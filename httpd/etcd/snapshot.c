@@ -117,6 +117,7 @@ void snapshot_serve(struct request *request)
     struct problem problem;
     if (!call)
         return;
+    request->trace.is_download = true;
     if (access_check_range(request, TOKEN_READ, &all, &problem)) {
         call_fail(call, &etcd_no_permission);
         return;

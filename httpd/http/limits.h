@@ -169,6 +169,11 @@
 #define HTTPD_WRONG_ADDRESSES_MAX 256u
 /* Refusals that the audit log contains for each second. Further ones are only counted. */
 #define HTTPD_AUDIT_REFUSALS_MAX 20u
+/* A request that takes this long is logged (backend/slow.h), but only so many in each period.
+ * Further ones are only counted. */
+#define HTTPD_SLOW_MS 500u
+#define HTTPD_SLOW_LINES_MAX 10u
+#define HTTPD_SLOW_PERIOD_MS 10000u
 /* The longest header field with a token. */
 #define HTTPD_CREDENTIALS_BYTES_MAX 160u
 /* The longest name of a client (backend/client_name.h). */

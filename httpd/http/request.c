@@ -39,6 +39,11 @@ static void enter(struct request *request, enum request_state state)
         server->on_streamed(server->front);
 }
 
+void request_trace(struct request *request, enum trace_phase phase)
+{
+    trace_enter(&request->trace, phase, loop_now_ms(request->server->loop));
+}
+
 /* ---- waiting ---- */
 
 void request_expire(struct request *request)
@@ -133,6 +138,8 @@ void request_answer(struct request *request, unsigned status, struct reply answe
     request->busy.load.bytes += bytes;
     if (request->counts)
         request->counts->sent_bytes += bytes;
+    request->trace.response_bytes = bytes;
+    request_trace(request, TRACE_READER);
     request_stop_waiting(request);
     budget_release(&request->claim);
     budget_hold(&request->claim, &request->claim.sending,
@@ -200,6 +207,7 @@ static void reset(struct request *request)
     enter(request, REQUEST_CHECKING);
     request->closes = request->waits_long = request->has_whole_body = false;
     request->started_us = clock_monotonic_us();
+    trace_begin(&request->trace, loop_now_ms(request->server->loop));
     request->token = 0;
     request->knowledge = KNOWLEDGE_LOCAL;
     request->limit = OVERRUN_NONE;
@@ -529,6 +537,7 @@ void request_serve(struct request *request)
 {
     if (request->state != REQUEST_AUTHORIZED)
         return;
+    request_trace(request, TRACE_OTHER);
     if (request->route->is_stream ||
         budget_reserve(&request->claim, request->route->response_bytes, call_handler))
         call_handler(request);
@@ -639,6 +648,11 @@ void request_drop_body(struct request *request)
 
 void request_end(struct request *request)
 {
+    struct server *server = request->server;
+    if (loop_now_ms(server->loop) >= request->trace.began_ms + HTTPD_SLOW_MS && server->on_slow) {
+        request_trace(request, TRACE_OTHER);
+        server->on_slow(request);
+    }
     if (request->counts)
         request->counts->ended[request->grpc_code]++;
     request->counts = NULL;

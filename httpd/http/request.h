@@ -23,6 +23,7 @@
 #include "httpd/http/overrun.h"
 #include "httpd/http/problem.h"
 #include "httpd/http/reply.h"
+#include "httpd/http/trace.h"
 #include "httpd/http/uri.h"
 
 #include <netinet/in.h>
@@ -135,6 +136,8 @@ struct request {
      * and how often in succession it has returned in time. */
     uint64_t awaited_batch;
     unsigned returns;
+
+    struct trace trace;
 };
 
 TAILQ_HEAD(request_list, request);
@@ -181,6 +184,9 @@ bool request_is_stalled(const struct request *request);
 /* The client's address for the log. */
 const char *request_address(const struct request *request, char into[INET6_ADDRSTRLEN]);
 const char *request_format_address(const struct in6_addr *client, char into[INET6_ADDRSTRLEN]);
+
+/* From now on, its time counts for this phase. */
+void request_trace(struct request *request, enum trace_phase phase);
 
 /* The handler has done nothing, and begins again. */
 void request_serve_again(struct request *request);

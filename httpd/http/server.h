@@ -76,6 +76,8 @@ struct server {
     void (*expire_rpc)(struct rpc *rpc);
     /* streamed_count is no longer 0. Called before the handler of the request. May be NULL. */
     void (*on_streamed)(struct front *front);
+    /* The request ends after HTTPD_SLOW_MS or more. May be NULL. */
+    void (*on_slow)(const struct request *request);
     bool programs_use_any_name; /* only web pages must use a name of the node (origin.h) */
     bool is_admin; /* the clients are root or the user of the node, and may do everything */
     /* &http2_functions (http2.h), for a server that also serves HTTP/2; NULL: only HTTP/1.1. Such a server also

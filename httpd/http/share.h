@@ -29,9 +29,9 @@ struct share_figures {
     uint64_t backend_calls[SHARE_CALLS_MAX];
     uint64_t watch_events;
     uint64_t overruns[OVERRUNS_COUNT];
-    uint64_t full_refusals;    /* writes of etcd's clients for which there was no space */
-    uint64_t failed_writes;    /* and those that found no leader or timed out */
-    uint64_t restarts, cpu_us; /* of the processes */
+    uint64_t full_refusals; /* writes of etcd's clients for which there was no space */
+    uint64_t failed_writes; /* and those that found no leader or timed out */
+    uint64_t restarts, cpu_us, log_lines_lost; /* of the processes */
     /* The rest begins again. */
     struct share_gauges {
         uint64_t connections, body_bytes, watches, watch_unsent_bytes, lock_waits;

@@ -11,6 +11,8 @@ enum stream_outcome stream_render(struct stream *stream)
     budget_hold(&request->claim, &request->claim.sending, 0);
     enum stream_outcome outcome = stream->render(stream);
     stream->is_waiting = outcome == STREAM_WAIT;
+    request_trace(request, stream->is_waiting ? TRACE_READ : TRACE_READER);
+    request->trace.response_bytes += stream->text.length;
     if (request->counts)
         request->counts->sent_bytes += stream->text.length;
     if (stream->text.length)
@@ -23,6 +25,7 @@ enum stream_outcome stream_render(struct stream *stream)
 
 void stream_continue(struct stream *stream)
 {
+    request_trace(stream->request, TRACE_OTHER);
     if (!stream->is_ready)
         TAILQ_INSERT_TAIL(&stream->request->server->streaming, stream, link);
     stream->is_ready = true;

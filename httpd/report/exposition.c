@@ -149,6 +149,8 @@ static const struct figure process_figures[] = {
      AT(process, restarts)},
     {"conure_daemon_memory_bytes", "Memory of the daemon.", AT(process, memory_bytes)},
     {"conure_daemon_cpu_seconds_total", "CPU time of the daemon.", AT(process, cpu_us), 1000000},
+    {"conure_log_lines_lost_total", "Log lines that were dropped because the log was not read.",
+     AT(process, log_lines_lost)},
 };
 
 static const struct figure disk_figures[] = {
@@ -384,7 +386,8 @@ static struct process process_of(const struct share_figures *figures)
 {
     return (struct process){.restarts = figures->restarts,
                             .memory_bytes = figures->now.memory_bytes,
-                            .cpu_us = figures->cpu_us};
+                            .cpu_us = figures->cpu_us,
+                            .log_lines_lost = figures->log_lines_lost};
 }
 
 static void put_processes(struct buffer *into, const struct front *front,

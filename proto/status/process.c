@@ -1,5 +1,6 @@
 #include "proto/status/process.h"
 
+#include "common/log_queue.h"
 #include "common/process/daemon.h"
 
 #include <stdio.h>
@@ -35,7 +36,8 @@ void process_describe(const char *directory, struct process *ret_process)
     struct statvfs disk;
     *ret_process = (struct process){.restarts = restarts ? strtoul(restarts, NULL, 10) : 0,
                                     .memory_bytes = resident_bytes(),
-                                    .cpu_us = cpu_us()};
+                                    .cpu_us = cpu_us(),
+                                    .log_lines_lost = log_queue_totals()->lines_lost};
     if (directory && !statvfs(directory, &disk)) {
         ret_process->disk_free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
         ret_process->disk_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;

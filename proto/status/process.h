@@ -10,6 +10,7 @@ struct process {
     uint64_t cpu_us;
     uint64_t disk_free_bytes; /* of its directory; both are 0 for httpd */
     uint64_t disk_bytes;
+    uint64_t log_lines_lost;
 };
 
 /* Describes the calling process. `directory` is that of its files, or NULL. */

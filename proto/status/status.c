@@ -9,7 +9,7 @@
 #define PROCESS(type)                                                                              \
     MEMBER(type, process.restarts), MEMBER(type, process.memory_bytes),                            \
         MEMBER(type, process.cpu_us), MEMBER(type, process.disk_free_bytes),                       \
-        MEMBER(type, process.disk_bytes)
+        MEMBER(type, process.disk_bytes), MEMBER(type, process.log_lines_lost)
 
 const struct format status_request_format = {
     sizeof(struct status_request),
@@ -71,7 +71,8 @@ static const struct format member_format = {
 const struct format raft_status_format = {
     sizeof(struct raft_status),
     MEMBERS(SUMMARY_HEAD, SINCE(8), MEMBER(raft_status, metrics.leaders),
-            HISTOGRAM(raft_status, metrics.syncs), PROCESS(raft_status)),
+            HISTOGRAM(raft_status, metrics.syncs), PROCESS(raft_status),
+            MEMBER(raft_status, metrics.synced_index)),
     &member_format};
 
 const struct format_member raft_summary_head[] = {SUMMARY_HEAD, {.size = 0}};

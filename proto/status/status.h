@@ -71,6 +71,7 @@ struct raft_peer {
 struct raft_metrics {
     uint64_t leaders;       /* terms in which this node has known a leader */
     struct histogram syncs; /* writing and syncing one batch of the log */
+    uint64_t synced_index;  /* the last entry that is durable in this node's log */
 };
 
 struct raft_status {

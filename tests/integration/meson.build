@@ -22,7 +22,7 @@ integration_lib = static_library('integration',
 binaries += shared_module('wall_clock_preload', 'lib/wall_clock_preload.c', name_prefix: '',
   implicit_include_directories: false)
 
-# Preloaded into the daemons by clients/renewals.py.
+# Preloaded into the daemons by clients/renewals.py and operation/request_log.py.
 binaries += shared_module('slow_sync_preload', 'lib/slow_sync_preload.c', name_prefix: '',
   implicit_include_directories: false)
 
@@ -322,6 +322,12 @@ endforeach
 foreach name : ['Elapsed', 'Stalls']
   test('lease_times_' + name.to_lower(), find_program('clients/lease_times.py'), args: name, suite: 'integration',
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
+request_log = find_program('operation/request_log.py')
+foreach name : ['Audit', 'Readers', 'Slow']
+  test('request_log_' + name.to_lower(), request_log, args: name, suite: 'integration', timeout: 300, depends: binaries,
+    env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
 renewals = find_program('clients/renewals.py')

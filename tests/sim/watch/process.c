@@ -232,6 +232,10 @@ void request_answer(struct request *request, unsigned status, struct reply answe
     request->answer = answer;
 }
 
+void request_trace(struct request *request, enum trace_phase phase)
+{
+}
+
 void request_use_body(struct request *request, size_t length)
 {
     request->body.length -= length;
