@@ -2,6 +2,7 @@ proto_sources = files(
   'format.c',
   'hello.c',
   'message.c',
+  'commands/author.c',
   'commands/command.c',
   'commands/eval.c',
   'commands/key_budget.c',

@@ -17,6 +17,7 @@ storaged_sources = files(
   'etcd/records.c',
   'etcd/refusals.c',
   'etcd/sorter.c',
+  'history/authors.c',
   'history/change_block.c',
   'history/change_log.c',
   'history/counts.c',

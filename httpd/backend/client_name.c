@@ -23,7 +23,9 @@ static void set_name(const struct request *request, const char *kind, struct byt
         memcpy(cached->name + kind_bytes, name.bytes, name.length);
     cached->name_bytes = kind_bytes + name.length;
     cached->name[cached->name_bytes] = '\0';
-    cached->named_token = request->token;
+    /* Users are also unknown for a moment after storaged has restarted, so look again next time. */
+    bool is_missing = kind[kind_bytes - 1] == ':' && !name.length;
+    cached->named_token = is_missing ? USER_PLACEHOLDER : request->token;
 }
 
 void client_name_update(const struct request *request)

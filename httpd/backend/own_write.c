@@ -11,6 +11,7 @@ struct own_request {
     struct request request; /* first */
     struct write write;
     struct own_write own;
+    struct request_credentials credentials;
 };
 
 static void encode(const struct request *request, struct buffer *into)
@@ -51,6 +52,10 @@ void own_write_send(struct front *front, struct own_write write)
                                           .may_use_reserve = write.may_use_reserve,
                                           .finishes_upgrade = write.finishes_upgrade},
                                 .own = write};
+    if (write.credentials) {
+        own->credentials = *write.credentials;
+        own->request.credentials = &own->credentials;
+    }
     writes_add(front->writes, &own->request);
     writes_flush(front->writes);
 }

@@ -6,9 +6,10 @@
 #include "httpd/backend/front_state.h"
 
 struct own_write {
-    struct buffer command; /* is freed */
-    uint64_t token;        /* as in struct request */
-    uint16_t since;        /* these three: as in struct write */
+    struct buffer command;                         /* is freed */
+    uint64_t token;                                /* as in struct request */
+    const struct request_credentials *credentials; /* of its author, copied; NULL: it has none */
+    uint16_t since;                                /* these three: as in struct write */
     bool may_use_reserve;
     bool finishes_upgrade;
     /* Called once, perhaps by own_write_send, with a PROTO_STATUS. OK: the command was applied, with

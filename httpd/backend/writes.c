@@ -8,11 +8,13 @@
 #include "httpd/backend/access.h"
 #include "httpd/backend/audit_writes.h"
 #include "httpd/backend/availability_watch.h"
+#include "httpd/backend/client_name.h"
 #include "httpd/backend/gather.h"
 #include "httpd/backend/rpc.h"
 #include "httpd/backend/slow.h"
 #include "httpd/backend/upstreams.h"
 #include "httpd/http/share.h"
+#include "proto/commands/author.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/once.h"
 #include "proto/commands/work.h"
@@ -29,6 +31,8 @@
 #define FACTOR 16u
 #define LARGE_STEPS 256u  /* a transaction with more operations counts as a large write */
 #define BUSY_PAUSE_MS 10u /* after the leader has refused a write for its work */
+
+_Static_assert(HTTPD_CLIENT_NAME_BYTES_MAX <= AUTHOR_BYTES_MAX, "each name can be an author");
 
 enum queue_kind { SMALL, LARGE, REPEATED, HEAVY, QUEUES_COUNT };
 
@@ -73,14 +77,21 @@ struct write_batch {
     struct request *slots[];
 };
 
-/* A work limit is never the reason why a downgrade becomes impossible. */
-static struct propose_head head_of(const struct write *write)
+/* Neither a work limit nor an author is ever the reason why a downgrade becomes impossible. */
+static struct propose_head head_without_author(const struct write *write)
 {
     if (write->work_limit && write->since <= COMMAND_WITH_WORK_LIMIT_SINCE)
         return (struct propose_head){.since = COMMAND_WITH_WORK_LIMIT_SINCE, .is_optional = true};
     if (write->key_budget && write->since < COMMAND_WITH_KEY_BUDGET_SINCE)
         return (struct propose_head){.since = COMMAND_WITH_KEY_BUDGET_SINCE};
     return (struct propose_head){.since = write->since};
+}
+
+static struct propose_head head_of(const struct write *write)
+{
+    if (write->has_author && write->since <= COMMAND_WITH_AUTHOR_SINCE)
+        return (struct propose_head){.since = COMMAND_WITH_AUTHOR_SINCE, .is_optional = true};
+    return head_without_author(write);
 }
 
 /* ---- answers ---- */
@@ -95,7 +106,8 @@ struct command_result write_result(const struct result_record *record)
 
 bool write_is_too_new(const struct request *request, unsigned status)
 {
-    return status == PROTO_STATUS_BAD_REQUEST && request->write && head_of(request->write).since;
+    return status == PROTO_STATUS_BAD_REQUEST && request->write &&
+           head_without_author(request->write).since;
 }
 
 static void fail(struct request *request, unsigned status, const struct leader_hint *hint)
@@ -182,6 +194,8 @@ static void write_answer(struct request *request, const struct result_record *re
         return;
     if (record->status == PROTO_STATUS_BUSY && has_limit)
         send_after_pause(request);
+    else if (record->status == PROTO_STATUS_BAD_REQUEST && request->write->has_author)
+        fail(request, PROTO_STATUS_UNAVAILABLE, hint); /* the leader has an older configuration */
     else if (record->status != PROTO_STATUS_OK)
         fail(request, record->status, hint);
     else if (has_limit && status_in(record) == PROTO_STATUS_AGAIN)
@@ -256,11 +270,16 @@ static struct once once_of(const struct request *request)
 }
 
 /* Each of them contains the command, which follows. */
-static void encode_wrappers(const struct request *request, struct buffer *into)
+static void encode_wrappers(const struct request *request, bool has_author, struct buffer *into)
 {
     if (request->write->work_limit)
         with_work_limit_encode(into,
                                &(struct with_work_limit){.steps = request->write->work_limit});
+    if (has_author) {
+        struct bytes name = client_name(request);
+        with_author_encode(
+            into, &(struct with_author){.author = name.bytes, .author_bytes = name.length});
+    }
     if (request->write->key_budget)
         with_key_budget_encode(into,
                                &(struct with_key_budget){.budget = request->write->key_budget});
@@ -286,23 +305,41 @@ static const struct format *format_of(const struct request *request)
     return head_of(request->write).since ? &propose_since_format : &propose_format;
 }
 
-/* Returns where the command begins in the message. */
+static void encode_wrapped(const struct request *request, bool has_author, struct buffer *into)
+{
+    encode_wrappers(request, has_author, into);
+    request->write->kind->encode_command(request, into);
+}
+
+/* Returns where the command begins in the message. One that leaves no space for its author has none. */
 static size_t add_command(const struct request *request, const struct format *format,
                           struct buffer *message)
 {
     format_add(message, format,
                &(struct propose_record){.may_use_reserve = may_use_reserve(request)});
     size_t start = message->length;
-    encode_wrappers(request, message);
-    request->write->kind->encode_command(request, message);
+    encode_wrapped(request, request->write->has_author, message);
+    if (message->length - start > PROPOSE_BLOB_BYTES_MAX) {
+        message->length = start;
+        encode_wrapped(request, false, message);
+    }
     wire_end_blob(message, start);
     return start;
 }
 
+/* The front end's own writes have no credentials. */
+static void declare_author(const struct request *request)
+{
+    request->write->has_author =
+        request->credentials && request->front->node_state.version_min >= COMMAND_WITH_AUTHOR_SINCE;
+}
+
 void writes_place_body(struct request *request)
 {
-    propose_begin(&request->body);
-    request->write->command_start = add_command(request, &propose_format, &request->body);
+    declare_author(request);
+    struct propose_head head = head_of(request->write);
+    format_begin(&request->body, format_of(request), &head);
+    request->write->command_start = add_command(request, format_of(request), &request->body);
     request->body_start = request->body.length;
 }
 
@@ -541,6 +578,8 @@ static void enqueue(struct writes *writes, struct request *request)
     if (request->write->needs_key_budget)
         request->write->key_budget = writes->front->node_state.key_budget;
     declare_work(writes->front, request);
+    if (!request->body_start)
+        declare_author(request);
     bool is_large =
         request->body.length > HTTPD_LARGE_WRITE_BYTES || request->write->steps > LARGE_STEPS;
     request_move(request, &writes->queues[is_large ? LARGE : SMALL].unsent);

@@ -9,6 +9,8 @@
  * attempt has a low limit, which most commands meet, and each further one a higher limit. These wait in
  * queues of their own, so that cheap writes pass them. They also wait there while the leader is busy.
  *
+ * Once all members know authors, the command of a client carries its name (client_name.h).
+ *
  * A command of the previous release waits until the cluster requires that release (upgrade.h).
  *
  * If the request has an Idempotency-Key, its command is sent within a ONCE (proto/commands/once.h). */
@@ -45,6 +47,7 @@ struct write {
     uint32_t key_budget;   /* set by writes_add (proto/commands/key_budget.h) */
     uint32_t steps;     /* for its operations (proto/commands/work.h); 0: it is not a transaction */
     bool is_open_ended; /* its work also depends on the data */
+    bool has_author;    /* proto/commands/author.h */
     uint32_t work_limit; /* of the latest attempt; 0: it has none */
     bool is_unstored;    /* the disk is too full to store the result for an Idempotency-Key */
     bool is_repeated; /* the result is that of an earlier request with the same Idempotency-Key */

@@ -41,6 +41,7 @@ enum command_operation {
     COMMAND_WITH_KEY_BUDGET = 22, /* contains another command: key_budget.h */
     COMMAND_CHANGE_AUTH = 25,     /* has another format: user.h */
     COMMAND_WITH_WORK_LIMIT = 30, /* contains another command: work.h */
+    COMMAND_WITH_AUTHOR = 31,     /* contains another command: author.h */
 };
 
 /* The MESSAGES_VERSION (hello.h) that has added a command, if only PROPOSE_SINCE may contain it
@@ -54,6 +55,7 @@ enum command_operation {
 #define COMMAND_WITH_KEY_BUDGET_SINCE 7u
 #define COMMAND_DEADLINES_SINCE 7u
 #define COMMAND_WITH_WORK_LIMIT_SINCE 8u
+#define COMMAND_WITH_AUTHOR_SINCE 8u
 
 enum command_condition {
     COMMAND_ALWAYS = 0,

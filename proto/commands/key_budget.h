@@ -2,7 +2,7 @@
  *
  * A delete copies pages before it frees any, and cannot fail on only one member. So each raftd derives
  * a budget from the free space of all members, and the proposer puts it into the entry, in a
- * WITH_KEY_BUDGET around everything else. It counts leased keys, whose records are scattered.
+ * WITH_KEY_BUDGET around the command. It counts leased keys, whose records are scattered.
  *
  * The budget 0 stands for a command without this wrapper, which has the limits of release 0.3.
  *

@@ -1,6 +1,7 @@
 #include "proto/reads/scan.h"
 
 #include "common/limits.h"
+#include "proto/commands/author.h"
 #include "proto/format_table.h"
 #include "proto/message.h"
 
@@ -47,7 +48,7 @@ static const struct format record_format = {
     MEMBERS(MEMBER(scan_record, revision), MEMBER(scan_record, deletion),
             MEMBER(scan_record, time_ms), BLOB(scan_record, key, 1, LIMIT_KEY_BYTES_CAP),
             BLOB(scan_record, value, 0, LIMIT_VALUE_BYTES_CAP), SINCE(8),
-            LINEAGE(scan_record, lineage)),
+            LINEAGE(scan_record, lineage), BLOB(scan_record, author, 0, AUTHOR_BYTES_MAX)),
     .is_valid = record_is_valid};
 
 const struct format scan_chunk_format = {sizeof(struct scan_chunk_head),

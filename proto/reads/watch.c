@@ -1,6 +1,7 @@
 #include "proto/reads/watch.h"
 
 #include "common/limits.h"
+#include "proto/commands/author.h"
 #include "proto/format_table.h"
 #include "proto/message.h"
 
@@ -9,7 +10,8 @@
 const struct format watch_format = {
     sizeof(struct watch),
     MEMBERS(WATCH_MEMBERS, SINCE(8), BLOB(watch, end, 0, LIMIT_KEY_BYTES_CAP + 1),
-            MEMBER(watch, with_lineage), MEMBER(watch, hides_compacted))};
+            MEMBER(watch, with_lineage), MEMBER(watch, hides_compacted),
+            MEMBER(watch, with_authors))};
 
 bool watch_accepts(const struct watch *watch, const uint8_t *key, size_t key_bytes)
 {
@@ -50,7 +52,8 @@ static const struct format change_format = {
     MEMBERS(WATCH_CHANGE_NUMBERS, BLOB(watch_change, key, 1, LIMIT_KEY_BYTES_CAP),
             BLOB(watch_change, value, 0, LIMIT_VALUE_BYTES_CAP),
             BLOB(watch_change, replaced_value, 0, LIMIT_VALUE_BYTES_CAP), SINCE(8),
-            LINEAGE(watch_change, lineage), LINEAGE(watch_change, replaced_lineage)),
+            LINEAGE(watch_change, lineage), LINEAGE(watch_change, replaced_lineage),
+            BLOB(watch_change, author, 0, AUTHOR_BYTES_MAX)),
     .is_valid = change_is_valid};
 
 const struct format watch_ok_format = {sizeof(struct watch_head), MEMBERS(WATCH_HEAD_MEMBERS),

@@ -36,6 +36,7 @@ struct watch {
     bool with_lineage;
     /* Changes before the last COMPACT give GAP. With WATCH_NOTHING, `oldest` is its revision. */
     bool hides_compacted;
+    bool with_authors;
 };
 MESSAGE_FORMAT(watch, watch)
 /* Whether the key passes the filter. */
@@ -62,6 +63,9 @@ struct watch_change {
     size_t key_bytes, value_bytes, replaced_value_bytes;
     /* Of the new record, which a deletion does not have, and of the replaced one. */
     struct lineage lineage, replaced_lineage;
+    const uint8_t
+        *author; /* commands/author.h; empty: it has none, or the call lacks `with_authors` */
+    size_t author_bytes;
 };
 LIST_FORMAT(watch_ok, watch_head, watch_change)
 

@@ -4,6 +4,7 @@
 #include "common/file.h"
 #include "common/limits.h"
 #include "common/wire.h"
+#include "proto/commands/author.h"
 #include "proto/commands/work.h"
 
 #include <errno.h>
@@ -47,7 +48,8 @@ bool archive_needs_fence(const struct buffer *entries)
     if (apply_decode(&body, &head, &list))
         return false;
     while (apply_next(&list, &entry))
-        if (entry.kind == ENTRY_COMMAND && work_limit_take(&entry.data, &entry.data_bytes))
+        if (entry.kind == ENTRY_COMMAND && (work_limit_take(&entry.data, &entry.data_bytes) ||
+                                            author_take(&entry.data, &entry.data_bytes).length))
             return true;
     return false;
 }

@@ -12,8 +12,8 @@
  * may begin with entries that an earlier one contains, too, because storaged applies entries again
  * after a crash. The file ends before the first block that is incomplete or damaged.
  *
- * Release 0.4 would restore a command with a work limit as one without effect. So an empty record of
- * the kind FENCE precedes the first block that has one. This release skips it, and 0.4 refuses to
+ * Release 0.4 would restore a command with a work limit or an author as one without effect. So an empty
+ * record of the kind FENCE precedes the first block that has one. This release skips it, and 0.4 refuses to
  * restore what follows, as after damage. A block without entries and with the time 0 comes next: a
  * storaged of 0.4 truncates the file unless it can read the last two records. */
 #pragma once

@@ -352,13 +352,13 @@ static int replay_chain(struct replay *replay, const char *folder, const struct 
 /* ---- restoring ---- */
 
 /* Returns -EBADMSG if the base copy is damaged. */
-static int copy_base(const char *folder, uint64_t index, const char *path, struct error *error)
+static int copy_base(const char *folder, uint64_t index, const char *path,
+                     struct restored *ret_state, struct error *error)
 {
     char from[ARCHIVE_PATH_BYTES_MAX];
     struct error reason = {""};
-    struct restored ignored;
     archive_path(from, folder, ARCHIVE_BASE, index);
-    int code = restore_file(from, path, &ignored, &reason);
+    int code = restore_file(from, path, ret_state, &reason);
     return code ? error_set(error, code > 0 ? -EBADMSG : code, "%s: %s", from, reason.text) : 0;
 }
 
@@ -376,11 +376,12 @@ static int restore_from(const char *folder, const struct archive_files files[ARC
                         uint64_t base, struct replay *replay, const char *path,
                         struct restored *ret_state, struct error *error)
 {
-    int code = copy_base(folder, base, path, error);
+    int code = copy_base(folder, base, path, ret_state, error);
     if (!code)
         code = store_open(&replay->store, path, error);
     if (code)
         return code;
+    store_assume_version(replay->store, ret_state->version_min);
     code = replay_chain(replay, folder, &files[ARCHIVE_LOG]);
     describe(replay, ret_state);
     if (code == -ENODATA)

@@ -19,6 +19,12 @@ struct change_key change_key_of(uint64_t revision, uint32_t ordinal)
     return key;
 }
 
+struct bytes change_blocks_begin(void)
+{
+    static const uint8_t first_revision[8] = {[7] = 1};
+    return (struct bytes){first_revision, sizeof(first_revision)};
+}
+
 struct change_place change_place_of(const uint8_t *key)
 {
     return (struct change_place){.revision = be64toh(wire_load_u64(key)),
@@ -81,6 +87,12 @@ static void write_lineage(struct buffer *block, const struct change *change)
     put_number(block, change->old_lineage.lease);
 }
 
+static void write_author(struct buffer *block, const struct change *change)
+{
+    wire_put_u16(block, 0);
+    put_number(block, change->author_id ? change->revision - change->author_id + 1 : 0);
+}
+
 static void write_change(struct buffer *block, const struct change_place *place,
                          const struct change *change, enum change_value kind)
 {
@@ -110,6 +122,8 @@ bool change_write(struct buffer *block, struct change_place *place, const struct
     size_t value_bytes = kind == CHANGE_VALUE_FOLLOWS ? change->old_value.length : 0;
     if (length + change->key.length + value_bytes > CHANGE_BLOCK_BYTES_MAX)
         return false;
+    if (change->author_id != place->author_id)
+        write_author(block, change);
     write_change(block, place, change, kind);
     size_t value_end = block->length;
     write_lineage(block, change);
@@ -120,6 +134,7 @@ bool change_write(struct buffer *block, struct change_place *place, const struct
     place->revision = change->revision;
     place->ordinal = change->ordinal;
     place->time_ms = change->time_ms;
+    place->author_id = change->author_id;
     if (value_bytes) {
         place->value_at = value_end - value_bytes;
         place->value_bytes = value_bytes;
@@ -164,6 +179,8 @@ int change_read(struct bytes block, size_t *at, struct change_place *place,
     if (*at > block.length)
         return -EBADMSG;
     struct wire_reader reader = wire_reader_of(block.bytes + *at, block.length - *at);
+    bool has_author = reader.left > 2 && !wire_load_u16(reader.at);
+    uint64_t author_age = has_author && wire_get_bytes(&reader, 2) ? get_number(&reader) : 0;
     uint8_t flags = wire_get_u8(&reader);
     enum change_value kind = flags >> VALUE_SHIFT & 3u;
     uint64_t step = flags >> STEP_SHIFT;
@@ -173,11 +190,14 @@ int change_read(struct bytes block, size_t *at, struct change_place *place,
         place->time_ms = wire_get_u64(&reader);
     place->ordinal = step ? 1 : place->ordinal + 1;
     place->revision += step;
+    if (has_author)
+        place->author_id = author_age ? place->revision + 1 - author_age : 0;
     uint8_t what = flags & KIND_MASK;
     *ret_change = (struct change){.revision = place->revision,
                                   .ordinal = place->ordinal,
                                   .kind = has_lineage(what) ? KIND_MASK - what : what,
-                                  .time_ms = place->time_ms};
+                                  .time_ms = place->time_ms,
+                                  .author_id = place->author_id};
     ret_change->key.length = get_number(&reader);
     ret_change->key.bytes = wire_get_bytes(&reader, ret_change->key.length);
     if (kind)

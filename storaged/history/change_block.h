@@ -8,10 +8,22 @@
  * 0      8    revision
  * 8      4    ordinal. The block begins with this change or a later one
  *
+ * KEY of the name of an author (authors.h), which is the value of the record. Names precede all blocks.
+ * Release 0.4 discards a history that does not begin with a block, so it never reads one with authors
+ * OFFSET SIZE FIELD
+ * 0      8    zero
+ * 8      8    id
+ *
  * BLOCK, the value of the record. Its revision is that of its last change
  * OFFSET SIZE FIELD
  * 0      8    size of all records that were written before this block, also of deleted ones
  * 8      -    changes
+ *
+ * AUTHOR. It precedes a change whose author differs from that of the change before. At the beginning of
+ * a block there is none
+ * OFFSET SIZE FIELD
+ * 0      2    zero, which no change begins with, and which release 0.4 rejects
+ * 2      -    1 + by how much the id is older than the change, of variable size; 0: it has no author
  *
  * CHANGE. A number of variable size has seven bits in each byte, the lowest first. Bit 7 is set in
  * all bytes but the last
@@ -52,6 +64,7 @@ struct change {
     uint64_t revision;
     uint32_t ordinal; /* position among the changes of this entry, from 1 */
     uint8_t kind;     /* enum watch_kind */
+    uint16_t author_bytes;
     uint64_t time_ms; /* since 1970, when the leader added the entry to its log; 0: unknown */
     struct bytes key;
     uint64_t old_revision; /* of the replaced record; 0: the key did not exist */
@@ -61,10 +74,22 @@ struct change {
      * count (store/lineage.h). */
     struct lineage old_lineage;
     uint64_t lease; /* of the new record, only while the change is being applied; 0: none */
+    /* Of the entry (proto/commands/author.h). 0 or NULL: there is none. */
+    union {
+        uint64_t author_id;    /* in a block (authors.h) */
+        const uint8_t *author; /* anywhere else; it has `author_bytes` */
+    };
 };
+
+static inline void change_set_author(struct change *change, struct bytes name)
+{
+    change->author = name.bytes;
+    change->author_bytes = (uint16_t)name.length;
+}
 
 #define CHANGE_KEY_BYTES 12u
 #define CHANGE_VALUE_KEY_BYTES (CHANGE_KEY_BYTES + 1)
+#define AUTHOR_KEY_BYTES 16u
 /* Two blocks fill a leaf. */
 #define CHANGE_BLOCK_BYTES_MAX (RECORD_BYTES_MAX - LEAF_RECORD_BYTES - CHANGE_KEY_BYTES)
 #define CHANGE_BLOCK_HEADER_BYTES 8u
@@ -76,7 +101,7 @@ _Static_assert(CHANGE_BLOCK_HEADER_BYTES + LIMIT_KEY_BYTES_CAP + 96 < CHANGE_BLO
 struct change_place {
     uint64_t revision;
     uint32_t ordinal;
-    uint64_t time_ms;
+    uint64_t time_ms, author_id;
     size_t value_at, value_bytes; /* the last replaced value in the block; 0: there is none */
 };
 
@@ -84,6 +109,8 @@ struct change_key {
     uint8_t bytes[CHANGE_VALUE_KEY_BYTES];
 };
 struct change_key change_key_of(uint64_t revision, uint32_t ordinal);
+/* The lowest key that a block can have. */
+struct bytes change_blocks_begin(void);
 /* Before the first change of the block with this key. */
 struct change_place change_place_of(const uint8_t *key);
 

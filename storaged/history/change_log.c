@@ -6,17 +6,23 @@
 #include <string.h>
 #include <sys/param.h>
 
-/* Goes on from the value of a change to the next block, or back to its own block. */
+/* Goes on from the value of a change to the next block, or back to its own block. No block precedes the
+ * name of an author. */
 static int find_block(struct cursor *cursor, int (*move)(struct cursor *))
 {
     struct tree_record record;
     int code = cursor_peek(cursor, &record);
     while (!code && record.key.length != CHANGE_KEY_BYTES) {
-        code = move(cursor);
+        code = record.key.length == AUTHOR_KEY_BYTES ? CURSOR_END : move(cursor);
         if (!code)
             code = cursor_peek(cursor, &record);
     }
     return code;
+}
+
+static int seek_first_block(struct cursor *cursor)
+{
+    return cursor_seek(cursor, change_blocks_begin(), CURSOR_AT_OR_AFTER);
 }
 
 /* An incomplete history does not count. */
@@ -33,7 +39,7 @@ uint64_t change_log_oldest(const struct view *view)
 {
     struct cursor cursor = cursor_of_tree(view, TREE_HISTORY);
     struct tree_record first;
-    if (!is_complete(view) || cursor_first(&cursor) || cursor_peek(&cursor, &first))
+    if (!is_complete(view) || seek_first_block(&cursor) || cursor_peek(&cursor, &first))
         return view_state(view)->applied_index + 1;
     struct change_place place = change_place_of(first.key.bytes);
     return place.revision + (place.ordinal > 0);
@@ -104,10 +110,14 @@ static int skip_in_block(struct change_cursor *cursor, uint64_t revision, uint32
 static int seek_record(struct change_cursor *cursor, const struct view *view,
                        const struct change_key *key)
 {
+    struct tree_record record;
     *cursor = (struct change_cursor){.block = cursor_of_tree(view, TREE_HISTORY)};
     int code = cursor_seek(&cursor->block, (struct bytes){key->bytes, CHANGE_VALUE_KEY_BYTES},
                            CURSOR_AT_OR_BEFORE);
-    return code == CURSOR_END ? cursor_first(&cursor->block) : code;
+    if (!code)
+        code = cursor_peek(&cursor->block, &record);
+    bool is_before_all = code ? code == CURSOR_END : record.key.length == AUTHOR_KEY_BYTES;
+    return is_before_all ? seek_first_block(&cursor->block) : code;
 }
 
 static int seek_in_block(struct change_cursor *cursor, uint64_t revision, uint32_t skip)

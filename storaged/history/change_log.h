@@ -49,7 +49,7 @@ int change_search_step(struct change_search *search, const struct view *view);
  * damaged; pager_damage says which one). */
 int change_cursor_seek(struct change_cursor *cursor, const struct view *view, uint64_t revision,
                        uint32_t skip);
-/* Returns the change after the cursor and advances the cursor. */
+/* Returns the change after the cursor and advances the cursor. authors_load reads its author. */
 int change_cursor_next(struct change_cursor *cursor, struct change *ret_change);
 /* Reads old_value if it is in an overflow run. The change must be the one that was returned last. */
 int change_cursor_load(struct change_cursor *cursor, struct change *change);

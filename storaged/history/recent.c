@@ -25,7 +25,8 @@ struct history {
 
 static uint64_t bytes_of(const struct history_change *kept)
 {
-    return sizeof(*kept) + kept->change.key.length + kept->value.length;
+    size_t author_bytes = kept->change.ordinal == 1 ? kept->change.author_bytes : 0;
+    return sizeof(*kept) + kept->change.key.length + kept->value.length + author_bytes;
 }
 
 static struct history_change **slot(const struct history *history, uint64_t position)
@@ -132,9 +133,10 @@ void history_add(struct history *history, const struct change *change, struct by
 {
     struct bytes key = change->key;
     uint32_t ordinal = next_ordinal(history, change->revision);
+    size_t author_bytes = ordinal == 1 ? change->author_bytes : 0;
     update_extra(history, change, ordinal == 1);
-    struct history_change *added =
-        make_space(history, change->revision, sizeof(*added) + key.length + value.length);
+    struct history_change *added = make_space(
+        history, change->revision, sizeof(*added) + key.length + value.length + author_bytes);
     *added = (struct history_change){.change = *change,
                                      .value = {added->bytes + key.length, value.length}};
     added->change.key.bytes = added->bytes;
@@ -143,6 +145,11 @@ void history_add(struct history *history, const struct change *change, struct by
     memcpy(added->bytes, key.bytes, key.length);
     if (value.length)
         memcpy(added->bytes + key.length, value.bytes, value.length);
+    if (author_bytes)
+        added->change.author =
+            memcpy(added->bytes + key.length + value.length, change->author, author_bytes);
+    else if (ordinal > 1)
+        added->change.author = (*slot(history, history->end - 1))->change.author;
     *slot(history, history->end++) = added;
 }
 

@@ -21,7 +21,7 @@ struct history;
 struct history_change {
     struct change change; /* without the replaced value */
     struct bytes value;   /* the new one */
-    uint8_t bytes[];      /* the key, then the value */
+    uint8_t bytes[]; /* the key, the value, and in the first change of an entry the author of all */
 };
 
 /* Creates an empty history that is complete after entry `index`. */

@@ -80,11 +80,27 @@ static int put_value(struct recorder *recorder, const struct change *change,
     return put_record(recorder, &record);
 }
 
+static int put_author(struct recorder *recorder, struct change *change)
+{
+    struct bytes name = {change->author, change->author_bytes};
+    bool is_new;
+    change->author_id = author_cache_id(&recorder->authors, name, change->revision, &is_new);
+    if (!is_new)
+        return 0;
+    struct author_key key = author_key_of(change->author_id);
+    struct tree_record record =
+        record_of((struct bytes){key.bytes, AUTHOR_KEY_BYTES}, change->author_id, name);
+    recorder->values_bytes += size_of(&record);
+    return put_record(recorder, &record);
+}
+
 int recorder_add(struct recorder *recorder, const struct change *change,
                  const struct tree_record *old)
 {
     struct change added = *change;
-    int code = 0;
+    int code = added.author_bytes ? put_author(recorder, &added) : 0;
+    if (code)
+        return code;
     added.ordinal = change->revision == recorder->last.revision ? recorder->last.ordinal + 1 : 1;
     if (old) {
         added.old_revision = old->revision;
@@ -113,6 +129,7 @@ int recorder_stop(struct recorder *recorder)
                                                   0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
     uint8_t value[CHANGE_BLOCK_HEADER_BYTES];
     recorder->is_on = false;
+    author_cache_clear(&recorder->authors);
     if (!recorder->tree->root.number)
         return 0;
     wire_store_u64(value, recorder->written_bytes);
@@ -188,18 +205,53 @@ static enum fate fate_of(const struct recorder *recorder, const struct tree_posi
     return recorder_bytes(recorder) > recorder_limit_bytes(recorder) ? DROP : KEEP;
 }
 
-/* Returns 0, 1 if the tree is empty, or -EBADMSG. */
+/* Skips the names of authors. Returns 0, 1 if nothing follows them, or -EBADMSG. */
 static int peek_first(const struct recorder *recorder, struct tree_position *ret_position,
                       struct tree_record *ret_record)
 {
     *ret_position = position_in(recorder->tree);
-    int code = position_edge(ret_position, FORWARD);
+    int code = position_seek(ret_position, change_blocks_begin(), CURSOR_AT_OR_AFTER);
     return code ? code : position_peek(ret_position, ret_record);
 }
 
-/* Deletes the first block and its values, if it exceeds a limit. Returns 0 if it did, 1 if not, or
- * -EBADMSG. */
-static int delete_block(struct recorder *recorder, uint64_t now_ms)
+static bool is_block(const struct tree_record *record)
+{
+    return record->key.length == CHANGE_KEY_BYTES &&
+           record->value.length >= CHANGE_BLOCK_HEADER_BYTES;
+}
+
+static int remove_at(struct recorder *recorder, struct tree_position *position)
+{
+    position->path.found = true;
+    int code = tree_remove(recorder->tree, &position->path);
+    if (!code)
+        tree_end(recorder->tree);
+    return code;
+}
+
+/* Deletes the oldest name of an author, if no change can have its id. Adds its size to *bytes. Returns 0
+ * if it did, 1 if not, or -EBADMSG. */
+static int delete_author(struct recorder *recorder, uint64_t *bytes)
+{
+    struct tree_position position = position_in(recorder->tree), first;
+    struct tree_record name, block = {.key = {recorder->key.bytes, CHANGE_KEY_BYTES}};
+    int code = position_edge(&position, FORWARD);
+    if (!code)
+        code = position_peek(&position, &name);
+    if (code || name.key.length != AUTHOR_KEY_BYTES)
+        return code ? code : 1;
+    code = peek_first(recorder, &first, &block);
+    if (code < 0)
+        return code;
+    if (recorder->is_on &&
+        name.revision + AUTHORS_WINDOW >= change_place_of(block.key.bytes).revision)
+        return 1;
+    *bytes += size_of(&name);
+    return remove_at(recorder, &position);
+}
+
+/* The same for the first block and its values, if it exceeds a limit. */
+static int delete_block(struct recorder *recorder, uint64_t now_ms, uint64_t *bytes)
 {
     struct tree_position position;
     struct tree_record record;
@@ -212,13 +264,17 @@ static int delete_block(struct recorder *recorder, uint64_t now_ms)
     do {
         recorder->deleted_bytes += size_of(&record);
         recorder->dropped_bytes += fate == DROP ? size_of(&record) : 0;
-        position.path.found = true;
-        code = tree_remove(recorder->tree, &position.path);
-        if (code)
-            return code;
-        tree_end(recorder->tree);
-        code = peek_first(recorder, &position, &record);
+        *bytes += size_of(&record);
+        code = remove_at(recorder, &position);
+        if (!code)
+            code = peek_first(recorder, &position, &record);
     } while (!code && record.key.length == CHANGE_VALUE_KEY_BYTES);
+    if (!code && is_block(&record))
+        recorder->deleted_bytes = wire_load_u64(record.value.bytes);
+    if (code == 1) {
+        recorder->deleted_bytes = recorder->written_bytes;
+        recorder->is_changed = true; /* names alone do not tell where the history begins */
+    }
     return code < 0 ? code : 0;
 }
 
@@ -228,20 +284,16 @@ int recorder_trim(struct recorder *recorder, uint64_t now_ms, uint64_t bytes)
 {
     if (recorder->is_on && !recorder->age_ms_max && !is_large(recorder))
         return 1;
-    uint64_t until_bytes = recorder->deleted_bytes + bytes;
     int code = recorder_flush(recorder);
-    while (!code && recorder->deleted_bytes < until_bytes)
-        code = delete_block(recorder, now_ms);
+    for (uint64_t deleted = 0; !code && deleted < bytes;) {
+        code = delete_author(recorder, &deleted);
+        if (code == 1)
+            code = delete_block(recorder, now_ms, &deleted);
+    }
     return code;
 }
 
 /* ---- opening ---- */
-
-static bool is_block(const struct tree_record *record)
-{
-    return record->key.length == CHANGE_KEY_BYTES &&
-           record->value.length >= CHANGE_BLOCK_HEADER_BYTES;
-}
 
 static uint64_t time_of_last_change(struct bytes block, struct change_place place)
 {
@@ -283,6 +335,7 @@ int recorder_open(struct recorder *recorder, struct tree *tree, uint64_t applied
     recorder->tree = tree;
     recorder->is_on = false;
     recorder->written_bytes = recorder->deleted_bytes = recorder->opened_ms = 0;
+    author_cache_clear(&recorder->authors);
     int code = tree->root.number ? read_ends(recorder) : 0;
     begin_block(recorder, applied + 1, 1);
     return code == 1 ? recorder_stop(recorder) : code;
@@ -291,4 +344,5 @@ int recorder_open(struct recorder *recorder, struct tree *tree, uint64_t applied
 void recorder_free(struct recorder *recorder)
 {
     buffer_free(&recorder->block);
+    author_cache_free(&recorder->authors);
 }

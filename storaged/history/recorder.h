@@ -11,6 +11,7 @@
  * small steps. A new history begins when the tree is empty. */
 #pragma once
 
+#include "storaged/history/authors.h"
 #include "storaged/history/change_block.h"
 #include "storaged/tree/tree.h"
 
@@ -29,14 +30,16 @@ struct recorder {
     const uint64_t *compacted; /* the oldest revision that those clients may read and watch */
     uint64_t dropped_bytes;    /* uncompacted changes that were deleted, except for their age */
     bool is_on;                /* changes are recorded, and the tree contains a complete history */
-    /* Sizes of all records that were ever written and deleted. */
+    /* Sizes of all records that were ever written and deleted. The name of an author counts as deleted
+     * with the block during which it was written, although it stays for up to a window longer. */
     uint64_t written_bytes, deleted_bytes;
     struct buffer block;   /* the newest one */
     struct change_key key; /* of that block */
     bool is_changed;       /* since the block was written to the tree */
     uint64_t block_bytes;  /* size of the block in the tree; 0: it was never written */
-    uint64_t values_bytes; /* size of its replaced values that are records of their own */
+    uint64_t values_bytes; /* size of the values and names that were written with it */
     struct change_place last;
+    struct author_cache authors;
     uint64_t opened_ms; /* the time of the last change when the history was opened; 0: unknown */
 };
 
@@ -47,7 +50,7 @@ int recorder_open(struct recorder *recorder, struct tree *tree, uint64_t applied
 void recorder_free(struct recorder *recorder);
 /* Must precede the changes of each entry. */
 int recorder_begin_entry(struct recorder *recorder, uint64_t index, bool has_space);
-/* Adds a change of the current entry, if is_on. `change` contains its revision, kind, time and key.
+/* Adds a change of the current entry, if is_on. `change` contains its revision, kind, time, key and author.
  * `old` is the replaced record, or NULL. If its value is in an overflow run (old->run), the run then
  * belongs to the history. */
 int recorder_add(struct recorder *recorder, const struct change *change,

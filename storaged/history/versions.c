@@ -2,6 +2,7 @@
 
 #include "common/limits.h"
 #include "proto/reads/scan.h"
+#include "storaged/history/authors.h"
 #include "storaged/history/past.h"
 
 #include <errno.h>
@@ -14,40 +15,46 @@ void versions_free(struct versions *versions)
     buffer_free(&versions->chunk);
 }
 
-static void add(struct versions *versions, struct bytes key, struct scan_record record)
+/* The version was made by the last change that was read. */
+static int add(struct versions *versions, const struct view *view, struct bytes key,
+               struct scan_record record)
 {
+    struct bytes author;
+    int code = authors_load(view, versions->author_id, &author);
+    record.time_ms = versions->time_ms;
+    record.author = author.bytes;
+    record.author_bytes = author.length;
     record.key = key.bytes;
     record.key_bytes = key.length;
     scan_chunk_add(&versions->chunk, &record);
     versions->count++;
+    return code;
 }
 
-static void add_value(struct versions *versions, const struct tree_record *record)
+static int add_value(struct versions *versions, const struct view *view,
+                     const struct tree_record *record)
 {
-    add(versions, record->key,
-        (struct scan_record){.revision = record->revision,
-                             .time_ms = versions->time_ms,
-                             .value = record->value.bytes,
-                             .value_bytes = record->value.length});
+    return add(versions, view, record->key,
+               (struct scan_record){.revision = record->revision,
+                                    .value = record->value.bytes,
+                                    .value_bytes = record->value.length});
 }
 
 /* Adds what the change of the key has replaced, and that it deleted the key. */
-static int add_change(struct versions *versions, struct change *change)
+static int add_change(struct versions *versions, const struct view *view, struct change *change)
 {
     int code = change->old_revision ? change_cursor_load(&versions->cursor, change) : 0;
-    if (code)
-        return code;
-    if (change->old_revision)
-        add_value(versions, &(struct tree_record){.key = change->key,
-                                                  .revision = change->old_revision,
-                                                  .value = change->old_value});
+    if (!code && change->old_revision)
+        code = add_value(versions, view,
+                         &(struct tree_record){.key = change->key,
+                                               .revision = change->old_revision,
+                                               .value = change->old_value});
     versions->time_ms = change->time_ms;
-    if (change->kind != WATCH_PUT)
-        add(versions, change->key,
-            (struct scan_record){.revision = change->revision,
-                                 .time_ms = change->time_ms,
-                                 .deletion = change->kind});
-    return 0;
+    versions->author_id = change->author_id;
+    if (code || change->kind == WATCH_PUT)
+        return code;
+    return add(versions, view, change->key,
+               (struct scan_record){.revision = change->revision, .deletion = change->kind});
 }
 
 /* Returns CURSOR_END or an error. */
@@ -56,7 +63,7 @@ static int add_current(struct versions *versions, const struct view *view, struc
     struct tree_record record;
     int code = past_load_current(view, key, &record);
     if (!code)
-        add_value(versions, &record);
+        code = add_value(versions, view, &record);
     return code < 0 ? code : CURSOR_END;
 }
 
@@ -76,7 +83,7 @@ static int read_changes(struct versions *versions, const struct view *view, stru
     for (unsigned i = 0; !code && i < READ_CHANGES_MAX && !is_full(versions); i++) {
         code = change_cursor_next(&versions->cursor, &change);
         if (!code && node_compare(change.key, key) == 0)
-            code = add_change(versions, &change);
+            code = add_change(versions, view, &change);
     }
     return code;
 }

@@ -9,6 +9,7 @@ struct versions {
     struct change_cursor cursor;
     bool has_begun;
     uint64_t time_ms;    /* of the last change of the key that was read; 0: there was none */
+    uint64_t author_id;  /* of that change */
     uint64_t count;      /* of the versions that were read */
     struct buffer chunk; /* a SCAN_CHUNK (proto/reads/scan.h) that is not full yet */
 };

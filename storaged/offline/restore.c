@@ -195,6 +195,7 @@ static int read_store(struct restore *restore)
     if (code)
         return code;
     restore->restored = (struct restored){meta.applied_index, meta.applied_term, meta.keys};
+    restore->restored.version_min = apply_version_min(meta.configuration, meta.configuration_bytes);
     code = read_trees(restore, view);
     reader_close(view);
     return code;

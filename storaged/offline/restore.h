@@ -16,8 +16,9 @@
 struct restored {
     uint64_t index, term; /* of the state; the term is 0 if the source does not contain it */
     uint64_t keys;
-    uint64_t time_ms; /* of the last write, in ms since 1970; 0: unknown */
-    char notes[512];  /* lines for the operator */
+    uint64_t time_ms;     /* of the last write, in ms since 1970; 0: unknown */
+    uint16_t version_min; /* that its cluster required; 0: unknown */
+    char notes[512];      /* lines for the operator */
 };
 
 /* Creates the file `path` with the state of `source`. TOOLS_FAILED: the source is damaged,

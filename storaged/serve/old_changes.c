@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "proto/message.h"
+#include "storaged/history/authors.h"
 #include "storaged/history/past.h"
 #include "storaged/store/lineage.h"
 
@@ -89,6 +90,10 @@ void watch_reply_add(const struct watch *watch, struct buffer *into, const struc
                                  .replaced_value_bytes = old->value.length};
     if (watch->with_lineage)
         lineage_describe(&added, change->old_revision, &change->old_lineage, change->lease);
+    if (watch->with_authors) {
+        added.author = change->author;
+        added.author_bytes = change->author_bytes;
+    }
     watch_ok_add(into, &added);
 }
 
@@ -134,14 +139,18 @@ static int add_to_reply(struct old_watch *watch, const struct view *view, struct
     struct lookahead_change found = lookahead_at(watch->ahead, index);
     const struct change *change = &found.change;
     struct tree_record record = {.revision = 0}, old = {.revision = 0};
+    struct bytes author = {0};
     unsigned find_cost = 0;
     int code = load_new(view, lineages, &found, &record, &find_cost);
     watch->find_cost += find_cost;
     *cost += PAST_SEEK_COST + find_cost;
     if (!code && watch->watch.with_replaced)
         code = past_load(view, change->revision, change->ordinal, &old);
+    if (!code && watch->watch.with_authors)
+        code = authors_load(view, change->author_id, &author);
     if (code)
         return code;
+    change_set_author(&found.change, author);
     watch->has_changes = true;
     watch->next = position_of(watch->ahead, index + 1);
     watch_reply_add(&watch->watch, &watch->reply, change, record.value, &old,

@@ -3,6 +3,7 @@
 #include "storaged/store/private.h"
 
 #include "common/limits.h"
+#include "proto/commands/author.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
@@ -127,6 +128,7 @@ int apply_key_command(struct apply *apply, const struct command *command,
                             .time_ms = store->clock_ms,
                             .key = key,
                             .old_revision = old.revision};
+    change_set_author(&change, apply->author);
     struct origin origin;
     code = lineage_count(store, &old, &change, &origin);
     if (!code)
@@ -193,6 +195,7 @@ static struct bytes unwrap(struct apply *apply, struct bytes command)
     struct with_key_budget budget;
     struct with_key_check check;
     apply->work.limit = work_limit_take(&command.bytes, &command.length);
+    apply->author = author_take(&command.bytes, &command.length);
     if (operation_of(command) == COMMAND_WITH_KEY_BUDGET &&
         !with_key_budget_decode(command.bytes, command.length, &budget)) {
         apply->key_budget = budget.budget;

@@ -1,8 +1,8 @@
 /* The context in which a command is applied. Owner: storaged.
  *
  * store_apply takes the outer wrappers off a command, in this order and each at most once:
- * WITH_WORK_LIMIT, WITH_KEY_BUDGET, WITH_TOKEN, WITH_KEY_CHECK. Anywhere else, they are invalid.
- * The first byte of the rest selects its handler in the table of apply.c.
+ * WITH_WORK_LIMIT, WITH_AUTHOR, WITH_KEY_BUDGET, WITH_TOKEN, WITH_KEY_CHECK. Anywhere else, they are
+ * invalid. The first byte of the rest selects its handler in the table of apply.c.
  *
  * Reads that share code with commands make a context of their own. */
 #pragma once
@@ -25,6 +25,7 @@ struct apply {
         bool has_paid_rights;   /* client_rights.h */
         uint32_t checked_count; /* in the store's checked_leases (lease_access.h) */
     } work;
+    struct bytes author;
     uint32_t key_budget;
     uint64_t token;
     bool checks_keys;

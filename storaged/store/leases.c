@@ -1,5 +1,6 @@
 #include "storaged/store/leases.h"
 
+#include "proto/commands/author.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
@@ -336,6 +337,8 @@ int leases_apply_revoke(struct apply *apply, struct bytes command)
     struct lease_revoke revoke;
     if (lease_revoke_decode(command.bytes, command.length, &revoke))
         return apply_invalid(apply);
+    if (revoke.is_expired && apply->store->names_expiry)
+        apply->author = (struct bytes){(const uint8_t *)AUTHOR_EXPIRY, sizeof(AUTHOR_EXPIRY) - 1};
     int code = leases_revoke(apply, &revoke);
     apply->result.existed = code != STORE_NOT_FOUND;
     apply->result.status = leases_revoke_status(code);

@@ -65,12 +65,18 @@ static void store_open_history(struct store *store)
     store_limit_memtable(store);
 }
 
+void store_assume_version(struct store *store, uint16_t version_min)
+{
+    store->names_expiry = version_min >= COMMAND_WITH_AUTHOR_SINCE;
+}
+
 void store_choose_format(struct store *store)
 {
     uint16_t version_min = apply_version_min(store->configuration, store->configuration_bytes);
     if (version_min >= PLAIN_RUNS_SINCE)
         pager_begin_plain_runs(store->pager);
     store->may_write_origins = version_min >= ORIGINS_SINCE || pager_has_origins(store->pager);
+    store_assume_version(store, version_min);
 }
 
 bool store_needs_later_release(const struct store *store)

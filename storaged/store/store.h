@@ -107,6 +107,8 @@ void store_configure_history(struct store *store, const struct config *config);
 struct history_status store_history_status(const struct store *store);
 /* The configuration of the latest configuration entry. Valid until the next store_apply. */
 struct bytes store_configuration(const struct store *store);
+/* For a copy without its configuration: further entries are of a cluster that required this version. */
+void store_assume_version(struct store *store, uint16_t version_min);
 /* Whether further entries may contain commands of a later release, which store_apply would treat as
  * invalid. raftd never sends these; a caller that reads them from a file must ask. */
 bool store_needs_later_release(const struct store *store);

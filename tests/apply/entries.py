@@ -13,7 +13,7 @@ KEYS = [b"a", b"a/1", b"a/2", b"a/3", b"b", b"b/1", b"b/2", b"c", b"c/1", b"\xff
 PREFIXES = [b"", b"a", b"a/", b"b", b"c/"]
 NAMES = [b"root", b"root", b"ann", b"bob", b""]
 # The MESSAGES_VERSION that has added an operation. Earlier releases must not get it.
-SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8}
+SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8}
 
 
 def pack(layout, *numbers):
@@ -190,6 +190,10 @@ class Entries:
     def with_work_limit(self):
         return pack("BI", 30, self.pick(0, 1, 8, 32, 40, 64, 500, 6000, 1 << 22)) if self.version >= 8 else b""
 
+    def with_author(self):
+        length = self.pick(5, 5, 20, 261, 0, 262)
+        return pack("BI", 31, length) + b"a" * length
+
     def with_key_budget(self):
         return pack("BI", 22, self.pick(1024, 1024, 262144) if self.chance(0.95) else self.pick(0, 1023, 262145))
 
@@ -213,6 +217,8 @@ class Entries:
                     (self.with_token, 0.93 if self.tokens or self.has_auth else 0.3),
                     (self.with_key_check, 0.4 if operation in (6, 10) else 0.02),
                     (self.with_client, 0.5 if operation == 9 else 0.02), (self.once, 0.2)]
+        if self.version >= 8:
+            in_order.insert(1, (self.with_author, 0.5))
         chosen = [make for make, probability in in_order if self.chance(probability)]
         if self.chance(0.03):  # only these two can repeat; at most ONCE_DEPTH_MAX times
             chosen += [self.with_client, self.once] * self.pick(1, 2, 13)

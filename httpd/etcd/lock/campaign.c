@@ -21,7 +21,8 @@
 static void delete_key(const struct campaign *campaign)
 {
     const struct request *request = campaign->txn.call.request;
-    struct own_write write = {.token = request->token, .may_use_reserve = true};
+    struct own_write write = {
+        .token = request->token, .credentials = request->credentials, .may_use_reserve = true};
     command_encode(&write.command, &(struct command){.operation = COMMAND_DELETE,
                                                      .key = campaign->key.bytes,
                                                      .key_bytes = campaign->key.length});

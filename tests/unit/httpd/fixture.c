@@ -8,6 +8,8 @@
 #include "httpd/backend/upstreams.h"
 #include "httpd/http/listener.h"
 #include "httpd/lifecycle.h"
+#include "proto/commands/author.h"
+#include "proto/commands/work.h"
 #include "proto/status/availability.h"
 #include "tests/lib/timing.h"
 
@@ -83,7 +85,13 @@ static void keep_command(struct fixture *fixture, const struct propose_record *r
 {
     fixture->last_proposed = *record;
     fixture->last_command.length = 0;
-    buffer_append(&fixture->last_command, record->command, record->command_bytes);
+    struct bytes rest = {record->command, record->command_bytes};
+    if (work_limit_take(&rest.bytes, &rest.length))
+        buffer_append(&fixture->last_command, record->command, record->command_bytes - rest.length);
+    struct bytes author = author_take(&rest.bytes, &rest.length);
+    snprintf(fixture->last_author, sizeof(fixture->last_author), "%.*s", (int)author.length,
+             author.length ? (const char *)author.bytes : "");
+    buffer_append(&fixture->last_command, rest.bytes, rest.length);
 }
 
 static uint16_t answer_propose(struct fixture *fixture, struct bus_request *request)

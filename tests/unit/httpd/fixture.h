@@ -78,11 +78,12 @@ struct fixture {
     struct bus_route last_route;
     unsigned last_count;                 /* commands in the last PROPOSE */
     struct propose_record last_proposed; /* its last command */
-    struct buffer last_command;          /* a copy of the bytes of this command */
-    uint64_t saved_lease;                /* its deadline must be cleared */
-    bool has_old_leader;                 /* which does not know RENEW */
-    unsigned renewals;                   /* in all RENEW */
-    struct barrier barrier;              /* the last answer to one */
+    struct buffer last_command; /* a copy of the bytes of this command, without WITH_AUTHOR */
+    char last_author[HTTPD_CLIENT_NAME_BYTES_MAX + 1];
+    uint64_t saved_lease;   /* its deadline must be cleared */
+    bool has_old_leader;    /* which does not know RENEW */
+    unsigned renewals;      /* in all RENEW */
+    struct barrier barrier; /* the last answer to one */
     struct lease_request last_lease;
     struct lease_list last_lease_list;
     struct join last_join;

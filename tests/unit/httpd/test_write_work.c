@@ -49,6 +49,24 @@ static int status_of(const char *request, const char *body)
     return status;
 }
 
+/* A large value takes another path (writes_place_body). */
+START_TEST(test_author_is_sent_once_all_members_know_how)
+{
+    static char large[HTTPD_BODY_COPY_BYTES_MAX + 2];
+    memset(large, 'v', sizeof(large) - 1);
+    for (uint16_t older = 0; older < 2; older++) {
+        begin(COMMAND_WITH_AUTHOR_SINCE - older);
+        for (unsigned is_large = 0; is_large < 2; is_large++) {
+            ck_assert_int_lt(status_of("PUT /kv/a", is_large ? large : "b"), 300);
+            ck_assert_str_eq(fixture.last_author, older ? "" : "anonymous");
+            ck_assert_uint_eq(fixture.last_type, older ? PROTO_PROPOSE : PROTO_PROPOSE_SINCE);
+            ck_assert_uint_eq(fixture.last_is_optional, !older);
+        }
+        fixture_close(&fixture);
+    }
+}
+END_TEST
+
 START_TEST(test_work_is_declared_once_all_members_know_how)
 {
     static const struct {
@@ -143,6 +161,7 @@ START_TEST(test_work_is_not_sent_just_before_its_timeout)
 }
 END_TEST
 
-UNIT_MAIN("work", test_work_is_not_sent_just_before_its_timeout,
+UNIT_MAIN("work", test_author_is_sent_once_all_members_know_how,
+          test_work_is_not_sent_just_before_its_timeout,
           test_work_is_declared_once_all_members_know_how, test_work_limit_rises_until_the_highest,
           test_work_waits_for_a_busy_leader)

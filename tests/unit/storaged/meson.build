@@ -5,6 +5,7 @@ names = [
   'archive/test_archive_faults',
   'archive/test_archive_limits',
   'archive/test_archive_model',
+  'history/test_authors',
   'history/test_change_log',
   'store/test_commands',
   'tree/test_compact',

@@ -1,5 +1,6 @@
 #include "tests/unit/storaged/archive/archive_node.h"
 
+#include "proto/commands/author.h"
 #include "proto/commands/work.h"
 #include "proto/hello.h"
 #include "storaged/offline/replay.h"
@@ -249,10 +250,14 @@ END_TEST
 
 /* ---- other releases ---- */
 
-static void apply_with_work_limit(void)
+static void apply_wrapped(bool has_author)
 {
     struct buffer bytes = {0};
-    with_work_limit_encode(&bytes, &(struct with_work_limit){.steps = WORK_MAX});
+    if (has_author)
+        with_author_encode(
+            &bytes, &(struct with_author){.author = (const uint8_t *)"admin", .author_bytes = 5});
+    else
+        with_work_limit_encode(&bytes, &(struct with_work_limit){.steps = WORK_MAX});
     command_encode(&bytes, &(struct command){.operation = COMMAND_PUT,
                                              .key = (const uint8_t *)"limited",
                                              .key_bytes = 7});
@@ -289,13 +294,13 @@ START_TEST(test_archive_has_a_fence_before_work_limits)
     apply_until(105);
     wait_for(105);
     ck_assert_uint_eq(count_fences(), 0);
-    apply_with_work_limit();
+    apply_wrapped(false);
     ck_assert_uint_eq(count_fences(), 1);
-    apply_with_work_limit();
+    apply_wrapped(false);
     ck_assert_uint_eq(count_fences(), 1);
     node_close(true);
     node_open(1ull << 30);
-    apply_with_work_limit();
+    apply_wrapped(true);
     ck_assert_uint_eq(count_fences(), 2);
     apply_until(200);
     wait_for(200);

@@ -3,6 +3,7 @@
  * expected value here for a command that was released. Add a row for each new command. */
 #include "tests/unit/storaged/fixture.h"
 
+#include "proto/commands/author.h"
 #include "proto/commands/eval.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/lease.h"
@@ -231,6 +232,13 @@ static void build_txn_within_its_limit(struct buffer *into)
     build_txn_with_steps(into, 64);
 }
 
+static void build_compact_with_author(struct buffer *into)
+{
+    with_author_encode(
+        into, &(struct with_author){.author = (const uint8_t *)"admin", .author_bytes = 5});
+    build_compact(into);
+}
+
 /* All in hexadecimal: the bytes of the command, its result in APPLIED, and the state hash after
  * it. */
 static const struct row {
@@ -333,6 +341,8 @@ static const struct row {
      "b80b00000000000001010000006500000000030100000061000000000201000000620000000004010000006500"
      "00000000000000",
      "000024000000000000000000000000", "fe98289e00026407c8abc1f950607293"},
+    {build_compact_with_author, "1f0500000061646d696e100a00000000000000", "0c00000000000000000000",
+     "fe98289e00026407c8abc1f950607293"},
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 
@@ -421,6 +431,7 @@ static bool is_command(unsigned operation)
     case COMMAND_EVAL:
     case COMMAND_WITH_KEY_BUDGET:
     case COMMAND_WITH_WORK_LIMIT:
+    case COMMAND_WITH_AUTHOR:
         return true;
     }
     return false;
