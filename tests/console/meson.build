@@ -9,6 +9,7 @@ foreach name : [
   'test_folder',
   'test_frame',
   'test_history',
+  'test_insight',
   'test_keys',
   'test_locks',
   'test_prefixes',

@@ -1,14 +1,23 @@
 /* A value in one line. */
 
 import {textOfBytes} from './bytes.js';
+import {stringsOf} from './strings.js';
 
 const BYTES_MAX = 100000; // of a value that is looked at
 const TEXT_MAX = 80; // letters
 const SAME = 20; // letters before the difference, so that people see where it is
+const BINARY = /[\x00-\x08\x0e-\x1a\x1c-\x1f\x7f]/;
 
-/** The beginning of the text. If it is rather long, the part where it begins to differ from the value `other`. */
+function textOf(bytes) {
+  if (!bytes || bytes.length >= BYTES_MAX)
+    return null;
+  const text = textOfBytes(bytes);
+  return text === null || BINARY.test(text) ? stringsOf(bytes).join(' ') || null : text;
+}
+
+/** The beginning of the text, or of the readable text in a binary value. If it is rather long, the part
+ * where it begins to differ from the value `other`. */
 export function brief(bytes, other) {
-  const textOf = value => value && value.length < BYTES_MAX ? textOfBytes(value) : null;
   const text = textOf(bytes), otherText = textOf(other);
   if (text === null)
     return `${bytes.length.toLocaleString()} bytes`;

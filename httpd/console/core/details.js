@@ -3,18 +3,20 @@
 
 import {send} from './api.js';
 import {readChanges} from './events.js';
+import {stringsOf} from './strings.js';
 
 /** @typedef {import('./expiry.js').Version} Version */
 
 const PREVIEW_BYTES_MAX = 64 << 10; // larger values are not transferred
 const SAMPLE = 256; // bytes that a preview is made of
 
-/** The beginning in one line, or for binary data the first bytes in hexadecimal.
+/** The beginning in one line, or for binary data its readable text, or else the first bytes in hexadecimal.
  * @param {Uint8Array} bytes */
 function previewOf(bytes) {
   const text = new TextDecoder().decode(bytes.subarray(0, SAMPLE), {stream: bytes.length > SAMPLE});
   if (/[\x00-\x08\x0e-\x1a\x1c-\x1f\x7f\ufffd]/.test(text))
-    return {kind: 'binary', text: Array.from(bytes.subarray(0, 16), byte => byte.toString(16).padStart(2, '0')).join(' ')};
+    return {kind: 'binary', text: stringsOf(bytes).join(' ').slice(0, SAMPLE) ||
+      Array.from(bytes.subarray(0, 16), byte => byte.toString(16).padStart(2, '0')).join(' ')};
   return {kind: bytes.length ? '' : 'empty', text: text.replace(/\s+/g, ' ').trim()};
 }
 

@@ -2,6 +2,7 @@
 
 import {textOfBytes} from './bytes.js';
 import {h} from './dom.js';
+import {STRINGS_MAX, stringsOf} from './strings.js';
 
 const EDITS_MAX = 1000; // lines; with more differences, everything between the first and the last one counts as changed
 const CONTEXT = 3; // lines around a change that are shown
@@ -104,9 +105,7 @@ function shorten(line, other = '') {
 
 const endsLine = lines => !lines.length || lines.at(-1).endsWith('\n');
 
-/** An element that shows what changes from one value to the other. Each may be null: there is no such key. */
-export function showDifference(old, now) {
-  const [before, after] = bothAsLines(old ?? new Uint8Array(), now ?? new Uint8Array());
+function showLines(before, after, sameText) {
   const rows = [];
   const hint = endsLine(before) === endsLine(after) ? '' : ' (without a line break)';
   const add = (sign, kind, lines, others = []) => {
@@ -136,6 +135,17 @@ export function showDifference(old, now) {
   if (rows.length)
     addSame(before.length, true);
   else
-    rows.push(h('div', {class: 'faint'}, !old === !now ? 'The values are the same.' : 'The value is empty.'));
+    rows.push(h('div', {class: 'faint'}, sameText));
   return h('pre', {class: 'difference'}, rows);
+}
+
+/** An element that shows what changes from one value to the other. Each may be null: there is no such key.
+ * For binary values, the changes of their readable text come first. */
+export function showDifference(old, now) {
+  const both = [old, now].map(bytes => bytes ?? new Uint8Array());
+  const all = showLines(...bothAsLines(...both), !old === !now ? 'The values are the same.' : 'The value is empty.');
+  if (both.some(bytes => bytes.length > STRINGS_MAX) || both.every(bytes => textOfBytes(bytes) !== null))
+    return all;
+  const [before, after] = both.map(bytes => stringsOf(bytes).map(line => line + '\n'));
+  return before.join('') === after.join('') ? all : h('div', {}, showLines(before, after), all);
 }

@@ -2,7 +2,6 @@
  * rows that are new or have changed. */
 
 import {addressOf} from '../core/address.js';
-import {readable} from '../core/bytes.js';
 import {readPreview, readTime} from '../core/details.js';
 import {attempt} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
@@ -11,6 +10,7 @@ import {Folder} from '../core/folder.js';
 import {every} from '../core/live.js';
 import {ago, timeText} from '../core/time.js';
 import {size, timeLeftText} from '../core/units.js';
+import {showName} from './name.js';
 import {setText, showRows} from './rows.js';
 
 /** @typedef {{key: string, isFolder: boolean, revision: number}} Item */
@@ -20,13 +20,12 @@ const PAGE = 50; // rows
 const READERS = 3; // of the six connections of a browser
 const COLUMNS = ['Name', 'Value', 'Size', 'Changed', 'Expires'];
 
-/** @param {string} prefix
- * @param {Item} item
+/** @param {Item} item
  * @param {string} [at]
  * @returns {Row} */
-function makeRow(prefix, item, at) {
-  const {key, isFolder} = item, name = readable(key.slice(prefix.length)) || '(the key itself)';
-  const link = h('a', {href: addressOf('keys', key, {at, key: !isFolder && key.endsWith('/')}), title: name}, name);
+function makeRow(item, at) {
+  const {key, isFolder} = item;
+  const link = h('a', {href: addressOf('keys', key, {at, key: !isFolder && key.endsWith('/')}), class: 'name'});
   return {...item, isRead: isFolder, element: h('tr', {}, h('th', {scope: 'row'}, link),
     isFolder ? h('td', {class: 'faint', colspan: 4}, 'folder')
       : [h('td', {class: 'preview'}), h('td', {class: 'number'}), h('td'), h('td', {class: 'expiry'})])};
@@ -73,12 +72,15 @@ export function openContents(place, prefix, at) {
     rows = items.map((/** @type {Item} */ item) => {
       const row = known.get(item.key);
       if (!row || row.isFolder !== item.isFolder)
-        return makeRow(prefix, item, at);
+        return makeRow(item, at);
       return row.isFolder || row.revision === item.revision ? row : {...item, element: row.element}; // no blank cells meanwhile
     });
     showRows(body, rows, {
       textOf: (/** @type {Row} */ row) => `${row.key} ${row.isFolder}`, make: (/** @type {Row} */ row) => row.element, update() {},
     });
+    const names = rows.map(row => row.key.slice(prefix.length));
+    body.querySelectorAll('a.name').forEach((/** @type {HTMLElement} */ link, /** @type {number} */ index) =>
+      showName(link, names[index], [names[index - 1], names[index + 1]]));
     [table.hidden, pages.hidden, back.disabled, next.disabled] = [!rows.length, !more && !starts.length, !starts.length, !more];
     setText(number, `Page ${starts.length + 1}`);
     drawn.dispatchEvent(new Event('change'));

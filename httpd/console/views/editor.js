@@ -5,6 +5,7 @@
 
 import {fill, h} from '../core/dom.js';
 import {formats} from '../core/formats.js';
+import {STRINGS_MAX, stringsOf} from '../core/strings.js';
 import {openArea} from './area.js';
 
 const TEXT_PART = 64 << 10, HEX_PART = 8 << 10; // bytes
@@ -78,10 +79,12 @@ export function makeDraft(bytes, name) {
 /** `onCheck` is called with the first error in the text, or null, whenever it was checked. */
 export function openEditor(place, {key, isReadOnly, onCheck}) {
   const bar = h('div', {class: 'bar parts'}), frame = h('div', {class: 'editor'});
+  const strings = h('pre', {tabindex: 0, role: 'region', 'aria-label': 'Readable text'});
+  const beside = h('div', {class: 'strings', hidden: true}, h('h2', {}, 'Readable text'), strings);
   let draft, format, parts, current;
   let shown; // the text before it was edited
   let timer;
-  place.append(bar, frame);
+  place.append(bar, h('div', {class: 'panes'}, frame, beside));
   const area = openArea(frame, {isReadOnly, onInput() {
     clearTimeout(timer);
     timer = setTimeout(check, CHECK_MS);
@@ -137,6 +140,13 @@ export function openEditor(place, {key, isReadOnly, onCheck}) {
     fill(bar, button('‹', 'The part before', current - 1), choice, button('›', 'The next part', current + 1));
   }
 
+  function showStrings() {
+    const shown = parts.length * HEX_PART > STRINGS_MAX ? [parts[current]] : parts;
+    const found = draft.name === 'hex' ? stringsOf(join(shown.map(bytesOf))) : [];
+    beside.hidden = !found.length;
+    fill(strings, found.join('\n'));
+  }
+
   function check() {
     const found = problem(), positions = [positionOf(current)];
     for (const line of area.text().split('\n'))
@@ -144,6 +154,8 @@ export function openEditor(place, {key, isReadOnly, onCheck}) {
     /* Lines that are typed before the next check continue the numbers. */
     const last = positions.length - 1;
     area.number(index => format.label(positions[index] ?? positions[last] + index - last), found?.index);
+    if (!found || !format.isStrict)
+      showStrings();
     onCheck(found);
   }
 

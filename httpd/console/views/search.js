@@ -6,15 +6,40 @@ import {keyOf, readable} from '../core/bytes.js';
 import {showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {readableParts} from '../core/scope.js';
+import {showName} from './name.js';
 
 const RESULTS_MAX = 200;
+const LINE_MAX = 24; // letters of a key that is shown in one line
 const TYPING_MS = 300; // after the last letter
 
-/** The name of the key, with a mark where it contains the text. */
-function nameOf(key, text) {
-  const name = readable(key), at = name.toLowerCase().indexOf(text.toLowerCase());
-  return at < 0 ? [h('span', {class: 'name'}, name), h('span', {class: 'count'}, 'in the value')]
-    : h('span', {class: 'name'}, name.slice(0, at), h('mark', {}, name.slice(at, at + text.length)), name.slice(at + text.length));
+/** [folder, name]; a short key is all name. */
+function split(key) {
+  const end = key.length <= LINE_MAX ? 0 : key.slice(0, -1).lastIndexOf('/') + 1;
+  return [key.slice(0, end), key.slice(end)];
+}
+
+/** The name of the key below its folder, with a mark where they contain the text. */
+function makeResult(key, text, at) {
+  const name = h('span', {class: 'name'}), place = h('span', {class: 'name place'}), [folder, last] = split(key);
+  const isInKey = readable(key).toLowerCase().includes(text.toLowerCase());
+  return {
+    folder,
+    last,
+    element: h('li', {}, h('a', {class: 'result', href: addressOf('keys', key, {at, search: text, key: key.endsWith('/')})},
+      folder && place, name, !isInKey && h('span', {class: 'count'}, 'in the value'))),
+    show(names, folders) {
+      showName(name, last, names, text);
+      showName(place, folder, folders, text);
+    },
+  };
+}
+
+function showResults(found) {
+  const folders = [...new Set(found.map(({folder}) => folder))];
+  found.forEach(({folder, show}, index) => {
+    const at = folders.indexOf(folder);
+    show([found[index - 1]?.last, found[index + 1]?.last], [folders[at - 1], folders[at + 1]]);
+  });
 }
 
 /** Returns {input, results, show(address)}. onShow(yes) is called when there are results instead of the tree, or not. */
@@ -35,6 +60,7 @@ export function makeSearch(onShow) {
   async function find(text, signal) {
     const state = h('p', {class: 'hint', role: 'status'}, 'Searching …'), list = h('ul', {class: 'rows'});
     fill(results, state, list);
+    const found = [];
     let count = 0, more = false;
     for (const prefix of await readableParts('')) {
       more ||= count === RESULTS_MAX;
@@ -45,10 +71,13 @@ export function makeSearch(onShow) {
           [count, more] = [count + line.count, line.more];
           continue;
         }
-        const key = keyOf(line), address = addressOf('keys', key, {at, search: text, key: key.endsWith('/')});
-        list.append(h('li', {}, h('a', {href: address}, nameOf(key, text))));
+        const result = makeResult(keyOf(line), text, at);
+        result.show([], []);
+        found.push(result);
+        list.append(result.element);
       }
     }
+    showResults(found);
     state.textContent = more ? `The first ${count} keys` : count ? `Found: ${count}` : 'Nothing was found.';
     markCurrent();
   }

@@ -8,6 +8,7 @@ import {ask, attempt} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {chosenBy, countReadable, Folder, foldersOf} from '../core/folder.js';
 import {follow} from '../core/follow.js';
+import {showName} from './name.js';
 import {makeSearch} from './search.js';
 
 const TOGETHER = 2; // requests for folders, and as many for counts: the other connections stay free for the user
@@ -57,8 +58,8 @@ export function openTree(place, address) {
       return;
     if (folder.after)
       yield {item: {kind: 'earlier', key: prefix, folder}, level};
-    for (const item of folder.items) {
-      yield {item, level, prefix};
+    for (const [index, item] of folder.items.entries()) {
+      yield {item, level, prefix, near: [folder.items[index - 1]?.key, folder.items[index + 1]?.key]};
       if (item.isFolder && folders.has(item.key))
         yield* rowsOf(item.key, level + 1);
     }
@@ -66,14 +67,14 @@ export function openTree(place, address) {
       yield {item: {kind: 'more', key: prefix, folder}, level};
   }
 
-  function makeRow({item, prefix}) {
+  function makeRow({item}) {
     if (item.kind)
       return h('a', {role: 'treeitem', href: '#', tabindex: -1, class: 'more'},
         item.kind === 'more' ? 'Show more' : 'Show earlier ones');
     const options = {at, key: !item.isFolder && item.key.endsWith('/')};
     const element = h('a', {role: 'treeitem', href: addressOf('keys', item.key, options), tabindex: -1},
       h('span', {class: 'arrow', 'aria-hidden': 'true'}),
-      h('span', {class: 'name'}, readable(item.key.slice(prefix.length)) || '(the key itself)'),
+      h('span', {class: 'name'}),
       item.isFolder && h('span', {class: 'count'}));
     if (item.isFolder)
       watcher.observe(element);
@@ -82,13 +83,15 @@ export function openTree(place, address) {
 
   /* Thousands of rows may be open, so only what is different is set. */
   function updateRow(row, before) {
-    const {element, item, level} = row;
+    const {element, item, level, prefix, near} = row;
     row.state = [level, idOf(item) === idOf(chosen), item.isFolder && folders.has(item.key)];
     if (String(row.state) !== String(before?.state)) {
       [element.ariaLevel, element.ariaSelected] = row.state;
       element.ariaExpanded = item.isFolder ? row.state[2] : null;
       element.style.setProperty('--level', Math.min(level, 12) - 1); // deeper ones are not moved further to the right
     }
+    if (near && near.some((key, index) => !before || key !== before.near[index]))
+      showName(element.children[1], item.key.slice(prefix.length), near.map(key => key?.slice(prefix.length)));
     if (before && before.item.revision !== item.revision)
       element.classList.add('changed');
   }
