@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
+#include <wchar.h>
 
 struct display display_of_process(void)
 {
@@ -71,6 +73,42 @@ void display_append_value(const struct display *display, enum display_format for
         display_append_bytes(format, bytes, length, into);
     if (format != FORMAT_RAW && (!is_auto || display->out_is_terminal || display->ends_lines))
         buffer_append(into, "\n", 1);
+}
+
+struct display_size display_size(void)
+{
+    struct winsize size = {0};
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) || !size.ws_row || !size.ws_col)
+        return (struct display_size){80, 24};
+    return (struct display_size){size.ws_col, size.ws_row};
+}
+
+/* Of the first character. One that the locale does not know takes one column. */
+static size_t character_width(const char *text, size_t length, size_t *ret_bytes)
+{
+    wchar_t character;
+    mbstate_t state = {0};
+    size_t bytes = utf8_length((const uint8_t *)text, length);
+    *ret_bytes = bytes ? bytes : 1;
+    int width =
+        bytes > 1 && mbrtowc(&character, text, bytes, &state) == bytes ? wcwidth(character) : 1;
+    return width < 0 ? 1 : (size_t)width;
+}
+
+size_t display_width(const char *text, size_t length)
+{
+    size_t width = 0, bytes;
+    for (size_t at = 0; at < length; at += bytes)
+        width += character_width(text + at, length - at, &bytes);
+    return width;
+}
+
+size_t display_fit(const char *text, size_t length, size_t width)
+{
+    size_t at = 0, used = 0, bytes;
+    while (at < length && (used += character_width(text + at, length - at, &bytes)) <= width)
+        at += bytes;
+    return at;
 }
 
 bool display_write(const struct buffer *text)

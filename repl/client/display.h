@@ -33,5 +33,17 @@ void display_append_bytes(enum display_format format, const char *bytes, size_t 
  * Newlines and tabs remain if `keep_lines`. */
 void display_append_escaped(const char *bytes, size_t length, bool keep_lines, struct buffer *into);
 
+struct display_size {
+    unsigned columns, rows;
+};
+
+/* That of the terminal on stdout, or 80 by 24 if it is unknown. */
+struct display_size display_size(void);
+
+/* The number of columns that escaped text takes. Some characters take two, and some none. */
+size_t display_width(const char *text, size_t length);
+/* The length of its longest beginning that takes at most `width` columns. */
+size_t display_fit(const char *text, size_t length, size_t width);
+
 /* Writes the text to stdout. False if that failed, for example because the reader has exited. */
 bool display_write(const struct buffer *text);

@@ -37,6 +37,23 @@ static void forget(struct member *member)
     member->status = member->configuration = NULL;
 }
 
+/* A string of cJSON would end at a NUL in a prefix or a name, so that becomes the text \x00. */
+static cJSON *parse_status(const char *text)
+{
+    struct buffer copy = {0};
+    for (const char *escape; (escape = strchr(text, '\\')) && escape[1];) {
+        bool is_nul = !strncmp(escape, "\\u0000", 6);
+        buffer_append(&copy, text, (size_t)(escape - text) + (is_nul ? 0 : 2));
+        if (is_nul)
+            buffer_printf(&copy, "\\\\x00");
+        text = escape + (is_nul ? 6 : 2);
+    }
+    buffer_append(&copy, text, strlen(text) + 1);
+    cJSON *status = cJSON_ParseWithLength((const char *)copy.bytes, copy.length);
+    buffer_free(&copy);
+    return status;
+}
+
 static void *run(void *context)
 {
     struct member *member = context;
@@ -52,7 +69,7 @@ static void *run(void *context)
     if (text)
         sample_read(&member->now, text, clock_monotonic_ms());
     if (text && (text = ask(member, "/status")))
-        member->status = cJSON_Parse(text);
+        member->status = parse_status(text);
     if (text && cJSON_IsTrue(cJSON_GetObjectItem(member->status, "raftd_up")) &&
         (text = ask(member, "/raft/config")))
         member->configuration = cJSON_Parse(text);

@@ -10,7 +10,8 @@
 
 #define LINES_MAX 10u /* of clients, requests and keys */
 #define LINES_MIN 3u
-#define OTHER_LINES 9u /* the head, titles and gaps */
+#define OTHER_LINES 9u         /* the head, titles and gaps */
+#define ENCODED_BYTES_MAX 256u /* of a name or prefix in base64 */
 #define BUSY_MAX (NODES_MAX * 2 * LINES_MAX)
 
 /* 0 if there is no such number. */
@@ -270,8 +271,11 @@ static unsigned collect_busy(const struct nodes *nodes, const char *array,
 static void add_text(struct table *table, const cJSON *item, const char *name, const char *encoded)
 {
     const char *text = client_text(item, name);
-    if (cJSON_HasObjectItem(item, encoded))
-        table_add(table, "%s (base64)", client_text(item, encoded));
+    uint8_t bytes[ENCODED_BYTES_MAX];
+    size_t length = strnlen(client_text(item, encoded), sizeof(bytes));
+    memcpy(bytes, client_text(item, encoded), length);
+    if (length && base64_decode(bytes, length, &length))
+        table_add_bytes(table, bytes, length);
     else
         table_add(table, "%s",
                   text[0]                           ? text
@@ -289,13 +293,14 @@ static void add_load(struct table *table, const struct busy *row)
 }
 
 /* Those with the most operations and the most bytes are shown, even if others cause more work. */
-static void append_clients(const struct nodes *nodes, unsigned lines_max, struct buffer *into)
+static void append_clients(const struct nodes *nodes, unsigned lines_max, unsigned width,
+                           struct buffer *into)
 {
     static const char *const titles[] = {"CLIENT",   "ADDRESS", "MAIN PREFIX", "READS/S",
                                          "WRITES/S", "BYTES/S", "WORK/S"};
     static const char *const fields[] = {"client", "client_base64", "address", NULL};
     struct busy rows[BUSY_MAX];
-    struct table table = {.columns = 7, .texts = 3};
+    struct table table = {.columns = 7, .texts = 3, .width_max = width};
     unsigned count = collect_busy(nodes, "busy_clients", fields, rows), most = 0, largest = 0;
     for (unsigned i = 0; i < count; i++) {
         most = rows[i].reads + rows[i].writes > rows[most].reads + rows[most].writes ? i : most;
@@ -313,12 +318,13 @@ static void append_clients(const struct nodes *nodes, unsigned lines_max, struct
     table_finish(&table, into);
 }
 
-static void append_keys(const struct nodes *nodes, unsigned lines_max, struct buffer *into)
+static void append_keys(const struct nodes *nodes, unsigned lines_max, unsigned width,
+                        struct buffer *into)
 {
     static const char *const titles[] = {"KEYS", "READS/S", "WRITES/S", "BYTES/S", "WORK/S"};
     static const char *const fields[] = {"prefix", "prefix_base64", NULL};
     struct busy rows[BUSY_MAX];
-    struct table table = {.columns = 5, .texts = 1};
+    struct table table = {.columns = 5, .texts = 1, .width_max = width};
     unsigned count = collect_busy(nodes, "busy_prefixes", fields, rows);
     table_add_titles(&table, titles);
     for (unsigned i = 0; i < count && i < lines_max; i++)
@@ -351,17 +357,33 @@ static void append_head(const struct nodes *nodes, struct buffer *into)
     buffer_append(into, "\n", 1);
 }
 
-void page_append(const struct nodes *nodes, unsigned height, struct buffer *into)
+/* Whether nodes have answered, but none with its busiest prefixes. */
+static bool is_load_hidden(const struct nodes *nodes)
 {
-    unsigned taken = OTHER_LINES + nodes->count, lines = height > taken ? (height - taken) / 3 : 0;
+    bool has_answer = false;
+    for (unsigned i = 0; i < nodes->count; i++) {
+        if (cJSON_HasObjectItem(nodes->members[i]->status, "busy_prefixes"))
+            return false;
+        has_answer = has_answer || nodes->members[i]->status;
+    }
+    return has_answer;
+}
+
+void page_append(const struct nodes *nodes, struct display_size size, struct buffer *into)
+{
+    unsigned taken = OTHER_LINES + nodes->count;
+    unsigned lines = size.rows > taken ? (size.rows - taken) / 3 : 0;
     lines = lines < LINES_MIN ? LINES_MIN : lines > LINES_MAX ? LINES_MAX : lines;
     append_head(nodes, into);
     append_members(nodes, into);
     append_problems(nodes, into);
     buffer_append(into, "\n", 1);
-    append_clients(nodes, lines, into);
+    if (is_load_hidden(nodes))
+        append_line(into, "To see clients and keys, use a token that may read all keys.");
+    else
+        append_clients(nodes, lines, size.columns, into);
     buffer_append(into, "\n", 1);
     append_requests(nodes, lines, into);
     buffer_append(into, "\n", 1);
-    append_keys(nodes, lines, into);
+    append_keys(nodes, lines, size.columns, into);
 }

@@ -11,7 +11,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -74,36 +73,18 @@ static bool terminal_wait(const struct terminal *terminal)
 
 /* ---- drawing ---- */
 
-/* Returns the length of the first `width` characters of a line. */
-static size_t cut(const char *line, size_t length, unsigned width)
-{
-    size_t at = 0;
-    for (unsigned characters = 0; at < length; at++)
-        if ((line[at] & 0xc0) != 0x80 && characters++ == width)
-            break;
-    return at;
-}
-
-static struct winsize screen_size(void)
-{
-    struct winsize size = {0};
-    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) || !size.ws_row || !size.ws_col)
-        size = (struct winsize){.ws_row = 24, .ws_col = 80};
-    return size;
-}
-
 /* Draws as many lines and characters as there is space for. */
 static bool draw(const struct buffer *page)
 {
-    struct winsize size = screen_size();
+    struct display_size size = display_size();
     struct buffer screen = {0};
     const char *at = (const char *)page->bytes, *end = at + page->length;
     buffer_printf(&screen, SCREEN_TOP);
-    for (unsigned row = 0; row < size.ws_row && at < end; row++) {
+    for (unsigned row = 0; row < size.rows && at < end; row++) {
         const char *line_end = memchr(at, '\n', (size_t)(end - at));
         size_t length = (size_t)(line_end - at);
         buffer_printf(&screen, "%s" SCREEN_CLEAR_LINE, row ? "\n" : "");
-        buffer_append(&screen, at, cut(at, length, size.ws_col));
+        buffer_append(&screen, at, display_fit(at, length, size.columns));
         at = line_end + 1;
     }
     buffer_printf(&screen, SCREEN_CLEAR_REST);
@@ -122,14 +103,14 @@ static int show(const struct invocation *invocation, struct nodes *nodes)
     nodes_ask(nodes);
     while (goes_on && is_screen) {
         page.length = 0;
-        page_append(nodes, screen_size().ws_row, &page);
+        page_append(nodes, display_size(), &page);
         goes_on = draw(&page) && terminal_wait(&terminal);
         if (goes_on)
             nodes_ask(nodes);
     }
     if (!is_screen && terminal_wait(&terminal)) {
         nodes_ask(nodes);
-        page_append(nodes, UINT_MAX, &page);
+        page_append(nodes, (struct display_size){UINT_MAX, UINT_MAX}, &page);
     }
     int stopped = terminal_end(&terminal);
     if (stopped && stopped != SIGINT)

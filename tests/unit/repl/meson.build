@@ -1,4 +1,4 @@
-foreach name : ['test_characters', 'test_folder_path', 'test_word']
+foreach name : ['test_characters', 'test_folder_path', 'test_table_widths', 'test_word']
   test(name, executable(name, name + '.c', dependencies: [repl_dep, check],
     implicit_include_directories: false), suite: ['unit', 'repl'], timeout: 120)
 endforeach

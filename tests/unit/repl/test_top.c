@@ -71,7 +71,8 @@ START_TEST(test_top_shows_nodes_that_do_not_answer)
         "{\"is_leader\":true,\"state\":\"leader\",\"term\":7,\"keys\":12,\"raftd_up\":true,"
         "\"storaged_up\":true,\"membership\":\"member\",\"file_bytes\":8192,"
         "\"unavailable_reason\":\"too few \\u0007 members\",\"busy_prefixes\":["
-        "{\"prefix\":\"a\\u001b/\",\"reads_per_second\":12.5,\"writes_per_second\":3}],"
+        "{\"prefix\":\"a\\u001b/\",\"reads_per_second\":12.5,\"writes_per_second\":3},"
+        "{\"prefix\":\"\\u0000/\"},{\"prefix_base64\":\"/y8=\"},{\"prefix\":\"\\\\u0000\"}],"
         "\"busy_clients\":[{\"client\":\"cert:\\u001b\",\"address\":\"::1\",\"prefix\":\"\","
         "\"reads_per_second\":1,\"bytes_per_second\":2048,\"work_per_second\":900}]}";
     static const struct row rows[] = {{"GET /raft/config ", "200 OK", configuration},
@@ -87,6 +88,9 @@ START_TEST(test_top_shows_nodes_that_do_not_answer)
         "\n\\x1b[2J: http://127.0.0.1:1: ",
         "\nnode3: its HTTP address is not known\n",
         "\na\\x1b/       12       3.0        -      16\n",
+        "\n\\x00/ ",
+        "\n\\xff/ ",
+        "\n\\u0000 ",
         "\ncert:\\x1b  ::1      (all keys)       1.0         0  2.0 KiB     900\n",
         NULL};
     struct server server = {.rows = rows};
@@ -116,6 +120,7 @@ START_TEST(test_top_shows_long_texts)
     ck_assert_int_eq(run("top", server.url, NULL), 0);
     ck_assert_int_eq(strncmp(output, "leader 0000", 11), 0);
     ck_assert_ptr_nonnull(strstr(output, "\nnode1: 0000"));
+    ck_assert_ptr_nonnull(strstr(output, "use a token that may read all keys"));
     server_close(&server);
 }
 END_TEST
