@@ -155,6 +155,8 @@ static const struct option_row table[] = {
      SET(at)},
     {"--limit", NULL, "N", "list at most N keys, versions or locks", set_limit},
     {"--keys", NULL, NULL, "list keys without values", SET(keys_only)},
+    {"--authors", NULL, NULL, "show who made each change (log: the default on a terminal)",
+     SET(authors)},
     {"--delimiter", NULL, "TEXT",
      "list one level of a tree: instead of the keys in a folder, only "
      "its name, which ends with TEXT, for example /",

@@ -26,6 +26,7 @@ struct options {
     const char *delimiter, *search; /* scan: as in the HTTP API; NULL: not given */
     uint64_t limit; /* scan, log: largest number of keys or versions; 0: the default */
     bool json;
+    bool authors;            /* log, watch: add a column with the author of each change */
     bool value_from_stdin;   /* put */
     const char *ttl, *lease; /* put, lock, elect: as in the HTTP API; NULL: not given */
     const char *client;      /* lock, elect: the text that names this client; NULL: not given */

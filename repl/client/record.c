@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define AUTHOR_COLUMNS 15u /* with the tab that follows, two tab stops */
+
 /* Reads the member `wanted`, or its base64 form. */
 static bool read_text(struct json_reader *reader, const struct json_text *name, const char *wanted,
                       struct json_text *into, bool *ret_read)
@@ -35,6 +37,8 @@ static bool read_member(struct json_reader *reader, const struct json_text *name
         read = json_read_number(reader, &record->lease);
     else if (json_text_is(name, "time"))
         read = json_read_string(reader, &record->time);
+    else if (json_text_is(name, "author"))
+        read = json_read_string(reader, &record->author);
     else if (json_text_is(name, "deleted"))
         read = json_read_bool(reader, &record->is_deleted);
     else if (json_text_is(name, "expired"))
@@ -82,6 +86,19 @@ bool lines_on_data(void *context, const char *bytes, size_t length)
     }
     buffer_append(&lines->text, bytes, length);
     return goes_on;
+}
+
+void record_append_author(const struct record *record, const struct display *display,
+                          struct buffer *into)
+{
+    size_t end = into->length + (display->out_is_terminal ? AUTHOR_COLUMNS : 0);
+    if (record->author.length)
+        display_append_escaped((const char *)record->author.bytes, record->author.length, false,
+                               into);
+    else
+        buffer_printf(into, "(unknown)");
+    while (into->length < end)
+        buffer_append(into, " ", 1);
 }
 
 void record_append(const struct record *record, enum display_format format, struct buffer *into)

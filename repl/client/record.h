@@ -13,6 +13,7 @@ struct record {
     uint64_t revision;
     uint64_t lease;              /* 0: none, or not requested */
     struct json_text time;       /* when a version was written; empty if that is unknown */
+    struct json_text author;     /* who made the change; empty if that is unknown */
     bool is_deleted, is_expired; /* a version that says that the key was deleted */
     bool is_end;           /* the last line of a scan's page, which has no key but the following: */
     bool more;             /* there is another page, */
@@ -43,6 +44,10 @@ struct lines {
 };
 /* For client_request.on_data. */
 bool lines_on_data(void *lines, const char *bytes, size_t length);
+
+/* Appends the author as one column: escaped, or "(unknown)". Only a terminal gets padding. */
+void record_append_author(const struct record *record, const struct display *display,
+                          struct buffer *into);
 
 /* Appends `KEY` or `KEY<tab>VALUE`, in the given format, and a newline. */
 void record_append(const struct record *record, enum display_format format, struct buffer *into);

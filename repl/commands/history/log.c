@@ -28,15 +28,27 @@ static size_t short_length(const struct json_text *value)
     return length;
 }
 
-static void append_version(const struct record *record, enum display_format format,
+/* Programs take everything after the third tab as the value, so they get the author only on request. */
+static bool shows_authors(const struct invocation *invocation)
+{
+    return invocation->options->authors || (invocation->session->display.out_is_terminal &&
+                                            invocation->options->format == FORMAT_AUTO);
+}
+
+static void append_version(const struct invocation *invocation, const struct record *record,
                            struct buffer *into)
 {
     static const char *const kinds[] = {"put", "delete", "expire"};
+    enum display_format format = invocation->options->format;
     const char *value = (const char *)record->value.bytes;
     size_t length = format == FORMAT_AUTO ? short_length(&record->value) : record->value.length;
     buffer_printf(into, "%" PRIu64 "\t%-20.*s\t%s", record->revision, (int)record->time.length,
                   record->time.length ? (const char *)record->time.bytes : "",
                   kinds[record->is_deleted + record->is_expired]);
+    if (shows_authors(invocation)) {
+        buffer_append(into, "\t", 1);
+        record_append_author(record, &invocation->session->display, into);
+    }
     if (record->has_value)
         buffer_append(into, "\t", 1);
     if (format == FORMAT_AUTO)
@@ -73,7 +85,7 @@ static bool log_on_line(void *context, char *line, size_t length)
         log->is_malformed = true;
     } else if (record.has_key) {
         if (!options->json)
-            append_version(&record, options->format, &text);
+            append_version(log->invocation, &record, &text);
         log_add(log, &text);
         log->newest = record.revision;
     } else {

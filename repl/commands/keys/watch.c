@@ -44,6 +44,10 @@ static void watcher_print(struct watcher *watcher)
             FAIL(watcher->invocation, EXIT_CODE_FAILURE, "the server sent a malformed event");
         return;
     }
+    if (!options->json && options->authors) {
+        record_append_author(&record, &watcher->invocation->session->display, &text);
+        buffer_append(&text, "\t", 1);
+    }
     if (!options->json)
         record_append(&record, options->format, &text);
     watcher->exit_code = print_result(watcher->invocation, &text);
@@ -143,7 +147,7 @@ int command_watch(const struct invocation *invocation)
                                      .on_data = lines_on_data,
                                      .on_data_context = &lines};
     const char *at = invocation->options->at;
-    char from[32] = "";
+    char from[32] = "", query[64];
     uint64_t revision = 0;
     if (at && (!text_read_number(at, strlen(at), &revision) || !revision))
         return FAIL(
@@ -151,7 +155,9 @@ int command_watch(const struct invocation *invocation)
             "--at: a watch begins at a revision from 1, not at a time; \"log KEY\" shows both");
     if (at) /* Last-Event-ID takes precedence */
         snprintf(from, sizeof(from), "&from=%" PRIu64, revision);
-    request.query = from;
+    snprintf(query, sizeof(query), "%s%s", from,
+             invocation->options->authors ? "&authors=true" : "");
+    request.query = query;
     if (invocation->words_count > 1)
         request.operand = invocation->words[1];
     while (

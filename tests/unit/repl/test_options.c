@@ -72,6 +72,7 @@ static const struct {
 } cases[] = {
     {"get a --prefix --limit 3", "", "prefix=a"},
     {"watch a --at 7", "", "/watch?prefix=a&from=7 "},
+    {"watch a --at 7 --authors", "", "/watch?prefix=a&from=7&authors=true "},
     {"watch a --at 2026-12-01", "begins at a revision", NULL},
     {"watch a --at 0", "begins at a revision", NULL},
     {"log a --at 7", "use \"get KEY --at MOMENT\"", "GET /"},

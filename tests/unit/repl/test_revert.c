@@ -61,6 +61,24 @@ START_TEST(test_log_begins_with_the_newest_version)
 }
 END_TEST
 
+START_TEST(test_log_adds_authors_to_a_pipe_only_on_request)
+{
+    static const char body[] =
+        "{\"key\":\"k\",\"value\":\"a\",\"revision\":3,\"time\":null,\"author\":null}\n"
+        "{\"key\":\"k\",\"value\":\"b\",\"revision\":4,\"author\":\"user:\\t\\n\\u001b[2J\"}\n"
+        "{\"key\":\"k\",\"deleted\":true,\"revision\":5,\"author\":\"admin\"}\n" LAST_LINE;
+    static const struct row rows[] = {{"GET /kv?key=k&versions=true ", "200 OK", body}, {NULL}};
+    expect(rows, "log k", 0,
+           "5\t                    \tdelete\n"
+           "4\t                    \tput\tb\n"
+           "3\t                    \tput\ta\n");
+    expect(rows, "log k --authors --raw", 0,
+           "5\t                    \tdelete\tadmin\n"
+           "4\t                    \tput\tuser:\\x09\\x0a\\x1b[2J\tb\n"
+           "3\t                    \tput\t(unknown)\ta\n");
+}
+END_TEST
+
 START_TEST(test_log_reports_incomplete_answers)
 {
     static const char *const bodies[] = {"", "{\"key\":\"k\",\"value\":\"v\",\"revision\":3}\n",
@@ -160,6 +178,7 @@ START_TEST(test_revert_that_is_not_possible_changes_nothing)
 }
 END_TEST
 
-UNIT_MAIN("revert", test_log_begins_with_the_newest_version, test_log_reports_incomplete_answers,
+UNIT_MAIN("revert", test_log_begins_with_the_newest_version,
+          test_log_adds_authors_to_a_pipe_only_on_request, test_log_reports_incomplete_answers,
           test_diff_shows_what_has_changed, test_revert_writes_only_if_nobody_else_did,
           test_revert_restores_a_deleted_key, test_revert_that_is_not_possible_changes_nothing)
