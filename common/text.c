@@ -264,6 +264,19 @@ void json_append_string(struct buffer *into, const void *bytes, size_t length)
     append(into, "\"");
 }
 
+void json_append_name(struct buffer *into, const uint8_t *bytes, size_t length)
+{
+    append(into, length ? "\"" : "null");
+    for (size_t at = 0, taken; at < length; at += taken ? taken : 1) {
+        taken = utf8_length(bytes + at, length - at);
+        if (taken)
+            append_json_text(into, bytes + at, taken);
+        else
+            buffer_printf(into, "\\\\x%02x", bytes[at]);
+    }
+    append(into, length ? "\"" : "");
+}
+
 struct json_bytes json_bytes_begin(struct buffer *into, const char *name, const uint8_t *bytes,
                                    size_t length)
 {

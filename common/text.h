@@ -45,6 +45,10 @@ void json_append_bytes(struct buffer *into, const char *name, const void *bytes,
 /* Appends a JSON string with its quotes. The bytes must be valid UTF-8. */
 void json_append_string(struct buffer *into, const void *bytes, size_t length);
 
+/* Appends any bytes as a JSON string for people, in which invalid UTF-8 is spelled \xNN. No bytes are
+ * `null`. */
+void json_append_name(struct buffer *into, const uint8_t *bytes, size_t length);
+
 /* The same as json_append_bytes for long values, in several steps: json_bytes_begin, then json_bytes_more until it
  * returns false. The bytes must not change in the meantime. */
 struct json_bytes {

@@ -52,6 +52,8 @@ static void add_line_end(struct scan *scan)
     if (scan->flags & SCAN_VERSIONS) {
         text_format_time(scan->record.time_ms, time);
         buffer_printf(text, scan->record.time_ms ? ",\"time\":\"%s\"" : ",\"time\":null", time);
+        buffer_printf(text, ",\"author\":");
+        json_append_name(text, scan->record.author, scan->record.author_bytes);
     }
     buffer_append(text, "}\n", 2);
 }

@@ -89,6 +89,8 @@ static int read_event_options(const struct uri *uri, struct watch_stream *stream
                            "query parameter event: invalid value: use put or delete");
     int status = range_read_flag(uri, "times", &stream->with_times, problem);
     if (!status)
+        status = range_read_flag(uri, "authors", &stream->watcher.watch.with_authors, problem);
+    if (!status)
         status = range_read_flag(uri, "keys_only", &stream->keys_only, problem);
     if (!status)
         status = range_read_flag(uri, "previous", &stream->watcher.watch.with_replaced, problem);
@@ -204,6 +206,10 @@ static void add_attributes(struct watch_stream *stream)
     if (stream->with_times) {
         text_format_time(change->time_ms, time);
         buffer_printf(text, change->time_ms ? ",\"time\":\"%s\"" : ",\"time\":null", time);
+    }
+    if (stream->watcher.watch.with_authors) {
+        buffer_printf(text, ",\"author\":");
+        json_append_name(text, change->author, change->author_bytes);
     }
     if (stream->watcher.watch.with_replaced)
         add_previous_begin(stream);

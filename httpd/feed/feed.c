@@ -153,7 +153,8 @@ static struct chunk *find_shared(const struct watcher *watcher, struct chunk *ne
         chunk = TAILQ_PREV(chunk, chunk_list, link);
     bool has_all = chunk && watch->from < chunk->end.revision &&
                    filter_includes(&chunk->asked, watch) &&
-                   (chunk->asked.with_replaced || !watch->with_replaced);
+                   (chunk->asked.with_replaced || !watch->with_replaced) &&
+                   (chunk->asked.with_authors || !watch->with_authors);
     return has_all ? chunk : NULL;
 }
 

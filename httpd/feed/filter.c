@@ -30,6 +30,7 @@ void filter_widen(struct filter *filter, const struct watch *watch)
     struct watch *all = &filter->watch;
     size_t same = 0, bytes = prefix_bytes(watch);
     all->with_replaced = all->with_replaced || watch->with_replaced;
+    all->with_authors = all->with_authors || watch->with_authors;
     if (filter_includes(all, watch))
         return;
     if (all->filter == WATCH_NOTHING) {

@@ -227,8 +227,9 @@ START_TEST(test_history_ends_at_its_limit)
     expect(ask(0, "/kv/a?at=%llu", oldest), 200, "0000");
     expect(ask(0, "/kv?prefix=&count_only=true&at=%llu", oldest), 200, "{\"count\":3,");
     /* The oldest version is known, but not when it was written. */
-    expect(ask(0, "/kv/a?versions=true"), 200, "\"time\":null}\n");
-    expect(ask(0, "/kv/never-changed?versions=true"), 200, "\"time\":null}\n{\"count\":1,");
+    expect(ask(0, "/kv/a?versions=true"), 200, "\"time\":null,\"author\":null}\n");
+    expect(ask(0, "/kv/never-changed?versions=true"), 200,
+           "\"time\":null,\"author\":null}\n{\"count\":1,");
     ck_assert_int_eq(run_command(output, sizeof(output), "%s --server %s get a --at %s",
                                  binary("conure-repl"), cluster.nodes[0].url, first),
                      1);
@@ -266,12 +267,15 @@ static void mask_numbers(char *text)
 START_TEST(test_history_lists_the_versions_of_a_key)
 {
     static const char expected[] =
-        "{\"key\":\"k\",\"value\":\"one\",\"revision\":R,\"time\":\"T\"}\n"
-        "{\"key\":\"k\",\"value_base64\":\"/w==\",\"revision\":R,\"time\":\"T\"}\n"
-        "{\"key\":\"k\",\"deleted\":true,\"revision\":R,\"time\":\"T\"}\n"
-        "{\"key\":\"k\",\"value\":\"two\",\"revision\":R,\"time\":\"T\"}\n"
-        "{\"key\":\"k\",\"value\":\"three\",\"revision\":R,\"time\":\"T\"}\n"
-        "{\"key\":\"k\",\"deleted\":true,\"expired\":true,\"revision\":R,\"time\":\"T\"}\n"
+        "{\"key\":\"k\",\"value\":\"one\",\"revision\":R,\"time\":\"T\",\"author\":\"anonymous\"}\n"
+        "{\"key\":\"k\",\"value_base64\":\"/"
+        "w==\",\"revision\":R,\"time\":\"T\",\"author\":\"anonymous\"}\n"
+        "{\"key\":\"k\",\"deleted\":true,\"revision\":R,\"time\":\"T\",\"author\":\"anonymous\"}\n"
+        "{\"key\":\"k\",\"value\":\"two\",\"revision\":R,\"time\":\"T\",\"author\":\"anonymous\"}\n"
+        "{\"key\":\"k\",\"value\":\"three\",\"revision\":R,\"time\":\"T\",\"author\":\"anonymous\"}"
+        "\n"
+        "{\"key\":\"k\",\"deleted\":true,\"expired\":true,\"revision\":R,\"time\":\"T\",\"author\":"
+        "\"expiry\"}\n"
         "{\"count\":6,\"more\":false,\"next\":null,\"revision\":R}\n";
     cluster_make(&cluster, &(struct cluster_options){.count = 1});
     expect(ask(0, "/kv/k?versions=true"), 200, "{\"count\":0,");

@@ -189,6 +189,25 @@ static const struct {
     {"Zm9\xff", NULL, false},
 };
 
+START_TEST(test_json_names_are_always_text)
+{
+    static const struct {
+        const char *name, *json;
+    } cases[] = {
+        {"", "null"},
+        {"zo\xc3\xab\"", "\"zo\xc3\xab\\\"\""},
+        {"\xffz\xc3", "\"\\\\xffz\\\\xc3\""},
+    };
+    for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct buffer text = {0};
+        json_append_name(&text, (const uint8_t *)cases[i].name, strlen(cases[i].name));
+        buffer_append(&text, "", 1);
+        ck_assert_str_eq((const char *)text.bytes, cases[i].json);
+        buffer_free(&text);
+    }
+}
+END_TEST
+
 START_TEST(test_text_base64)
 {
     for (unsigned i = 0; i < sizeof(base64_texts) / sizeof(*base64_texts); i++) {
@@ -249,6 +268,6 @@ START_TEST(test_text_times_are_in_utc)
 END_TEST
 
 UNIT_MAIN("json", test_json_strings_are_decoded_to_their_bytes, test_json_numbers_are_integers,
-          test_json_any_value_is_skipped, test_json_written_bytes_are_read_back, test_text_base64,
-          test_text_durations_are_short, test_text_numbers_are_those_of_printf,
-          test_text_times_are_in_utc)
+          test_json_any_value_is_skipped, test_json_written_bytes_are_read_back,
+          test_json_names_are_always_text, test_text_base64, test_text_durations_are_short,
+          test_text_numbers_are_those_of_printf, test_text_times_are_in_utc)

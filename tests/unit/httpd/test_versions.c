@@ -193,12 +193,13 @@ START_TEST(test_versions_are_listed_with_their_time)
     add_record(30, WATCH_DELETE, 1700000001000, "");
     add_record(31, WATCH_EXPIRE, 1700000002000, "");
     expect("GET /kv/k?versions=true", 200,
-           "{\"key\":\"k\",\"value\":\"first\",\"revision\":3,\"time\":null}\n"
+           "{\"key\":\"k\",\"value\":\"first\",\"revision\":3,\"time\":null,\"author\":null}\n"
            "{\"key\":\"k\",\"value_base64\":\"/w==\",\"revision\":20,"
-           "\"time\":\"2023-11-14T22:13:20Z\"}\n"
-           "{\"key\":\"k\",\"deleted\":true,\"revision\":30,\"time\":\"2023-11-14T22:13:21Z\"}\n"
+           "\"time\":\"2023-11-14T22:13:20Z\",\"author\":null}\n"
+           "{\"key\":\"k\",\"deleted\":true,\"revision\":30,\"time\":\"2023-11-14T22:13:21Z\","
+           "\"author\":null}\n"
            "{\"key\":\"k\",\"deleted\":true,\"expired\":true,\"revision\":31,"
-           "\"time\":\"2023-11-14T22:13:22Z\"}\n");
+           "\"time\":\"2023-11-14T22:13:22Z\",\"author\":null}\n");
     expect("GET /kv/k?versions=true", 200,
            "{\"count\":4,\"more\":false,\"next\":null,\"revision\":40}\n");
     ck_assert_uint_eq(store.last.flags, SCAN_VERSIONS);

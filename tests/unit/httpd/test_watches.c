@@ -252,6 +252,7 @@ START_TEST(test_watches_send_what_is_asked)
         {1000, 0, "/watch?from=5&times=true",
          "\"revision\":5,\"time\":\"1970-01-01T00:00:01Z\"}\n"},
         {0, 0, "/watch?from=5&times=true", "\"revision\":5,\"time\":null}\n"},
+        {0, 0, "/watch?from=5&authors=true", "\"revision\":5,\"author\":null}\n"},
         {1000, 4, "/watch?from=5&keys_only=true", "{\"key\":\"k\",\"revision\":5}\n"},
         {0, 4, "/watch?from=5&previous=true",
          "\"revision\":5,\"previous\":{\"value\":\"old\",\"revision\":4}}\n"},
