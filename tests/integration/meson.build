@@ -291,6 +291,12 @@ test('limited_clients', find_program('clients/limited_clients.py'), suite: 'inte
 test('etcd_certificates', find_program('clients/etcd_certificates.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 
+authors = find_program('clients/authors.py')
+test('authors', authors, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Lifetime', 'Daemons'])
+test('authors_upgrade', find_program('previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+  args: [meson.project_build_root(), authors.full_path(), meson.project_build_root(), 'Upgrade'])
+
 test('long_bounds', find_program('clients/long_bounds.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
