@@ -13,6 +13,7 @@ static int fill_chunk(struct view_chunks *chunks, size_t bytes_max, unsigned rec
 {
     struct buffer origins = {0};
     struct tree_record record;
+    const uint8_t *first = NULL, *last = NULL;
     unsigned count = 0;
     int code = 0;
     while (!code && into->length + origins.length < bytes_max && count++ < records_max) {
@@ -27,10 +28,13 @@ static int fill_chunk(struct view_chunks *chunks, size_t bytes_max, unsigned rec
                                        .created = record.origin.created,
                                        .version = record.origin.version};
         snapshot_chunk_add(into, &added);
+        first = first ? first : record.value.bytes;
+        last = record.value.length ? record.value.bytes + record.value.length : last;
         if (chunks->has_origins && chunks->tree == TREE_KEYS)
             snapshot_origins_add(&origins, &added);
         code = cursor_next(&chunks->cursor);
     }
+    pager_read_ahead(view_pager(chunks->cursor.view), first, last, into->length);
     if (origins.length)
         buffer_append(into, origins.bytes, origins.length);
     buffer_free(&origins);

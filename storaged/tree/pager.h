@@ -37,6 +37,10 @@ uint64_t pager_file_bytes_max(void);
 int pager_open(struct pager **ret_pager, const char *path, bool read_only, struct meta *ret_meta,
                struct error *error);
 void pager_close(struct pager *pager);
+/* A reader of all records has just read `bytes`, from the address `first` to `last`. If they were
+ * consecutive in the file, as after a restore, the kernel begins to read what follows. */
+void pager_read_ahead(const struct pager *pager, const uint8_t *first, const uint8_t *last,
+                      size_t bytes);
 /* Another pager, for pages that are never written: they stay in memory. It belongs to this one. */
 struct pager *pager_memory(struct pager *pager);
 /* If a page of the map cannot be read, because another program truncated the file or the disk

@@ -25,6 +25,12 @@
 #define HUGE_READS_MAX 2u     /* for each huge page of the file */
 #define HUGE_PAGES_PER_KEY 2u /* at most, on average */
 
+/* Records count as consecutive if they fill this part of their span; pages are not full. */
+#define AHEAD_DENSITY 4u
+#define AHEAD_SPANS 4u
+#define AHEAD_CALL_BYTES                                                                           \
+    (128u << 10) /* Linux may cut a longer request to the size of its readahead */
+
 /* A file may take this part of the addresses. A process maps two files while it installs a snapshot,
  * and its program and libraries split the free addresses. */
 #define MAP_ADDRESS_SHARE 8u
@@ -92,6 +98,19 @@ void pager_unmap(struct pager *pager)
         return;
     (void)munmap(pager->frames, pager->numbers_count * sizeof(*pager->frames));
     (void)munmap(pager->checked, pager_checked_bytes(pager->numbers_count));
+}
+
+void pager_read_ahead(const struct pager *pager, const uint8_t *first, const uint8_t *last,
+                      size_t bytes)
+{
+    uint64_t begin = (uintptr_t)first - (uintptr_t)pager->map;
+    uint64_t at = (uintptr_t)last - (uintptr_t)pager->map,
+             file_bytes = pager->file_pages * PAGE_BYTES;
+    if (begin > at || at >= file_bytes || at - begin > AHEAD_DENSITY * bytes)
+        return;
+    uint64_t end = at + AHEAD_SPANS * (at - begin);
+    for (at -= at % AHEAD_CALL_BYTES; at < end && at < file_bytes; at += AHEAD_CALL_BYTES)
+        (void)madvise((void *)(uintptr_t)(pager->map + at), AHEAD_CALL_BYTES, MADV_WILLNEED);
 }
 
 /* ---- huge pages ---- */

@@ -36,6 +36,31 @@ def stream(client, path, name, **fields):
     return method(iter([TYPES[f"{name}Request"](**fields).SerializeToString()]), **client.options)
 
 
+def disk_waits(pid):
+    with open(f"/proc/{pid}/stat") as file:
+        return int(file.read().split()[11])
+
+
+class ColdStore(unittest.TestCase):
+    def test_copy_does_not_wait_for_each_page(self):
+        """A backup is read like the snapshot for a node that joins."""
+        node, pages = Node(BUILD), 4000
+        self.addCleanup(node.close)
+        with Node(BUILD) as source:
+            for start in range(0, pages // 2, 100):
+                Grpc(source.etcd).call("Txn", success=[{"request_put": {"key": b"%d" % i, "value": bytes(5000)}}
+                                                       for i in range(start, start + 100)])
+            source.shell("backup", node.folder / "backup")
+        node.restore(node.folder / "backup")
+        with open(node.data / "store/conure.db") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        node.start()
+        before = disk_waits(node.pid("storaged"))
+        node.shell("backup", node.folder / "copy")
+        waits = disk_waits(node.pid("storaged")) - before
+        self.assertLess(waits, pages / 2)
+
+
 class Takeover(unittest.TestCase):
     def setUp(self):
         """The second node has no seeds, so it waits until the test adds it."""
