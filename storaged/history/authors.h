@@ -10,7 +10,7 @@
 #include "storaged/history/change_block.h"
 #include "storaged/tree/view.h"
 
-#define AUTHORS_WINDOW 16382u /* the distance to an id takes two bytes */
+#define AUTHORS_WINDOW 16384u /* part of the format: it says when a name may be deleted */
 /* With more names than this, the cache begins again. They are then stored more often. */
 #define AUTHORS_CACHED_MAX 2048u
 

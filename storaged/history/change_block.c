@@ -10,6 +10,7 @@
 #define HAS_TIME 32u
 #define STEP_SHIFT 6u
 #define STEP_FOLLOWS 3u
+#define AUTHOR_MARK 0x0200u
 
 struct change_key change_key_of(uint64_t revision, uint32_t ordinal)
 {
@@ -89,8 +90,9 @@ static void write_lineage(struct buffer *block, const struct change *change)
 
 static void write_author(struct buffer *block, const struct change *change)
 {
-    wire_put_u16(block, 0);
-    put_number(block, change->author_id ? change->revision - change->author_id + 1 : 0);
+    wire_put_u16(block, AUTHOR_MARK);
+    wire_put_u16(block,
+                 (uint16_t)(change->author_id ? change->revision - change->author_id + 1 : 0));
 }
 
 static void write_change(struct buffer *block, const struct change_place *place,
@@ -179,8 +181,8 @@ int change_read(struct bytes block, size_t *at, struct change_place *place,
     if (*at > block.length)
         return -EBADMSG;
     struct wire_reader reader = wire_reader_of(block.bytes + *at, block.length - *at);
-    bool has_author = reader.left > 2 && !wire_load_u16(reader.at);
-    uint64_t author_age = has_author && wire_get_bytes(&reader, 2) ? get_number(&reader) : 0;
+    bool has_author = reader.left > 2 && wire_load_u16(reader.at) == AUTHOR_MARK;
+    uint64_t author_age = has_author && wire_get_bytes(&reader, 2) ? wire_get_u16(&reader) : 0;
     uint8_t flags = wire_get_u8(&reader);
     enum change_value kind = flags >> VALUE_SHIFT & 3u;
     uint64_t step = flags >> STEP_SHIFT;

@@ -9,7 +9,7 @@
  * 8      4    ordinal. The block begins with this change or a later one
  *
  * KEY of the name of an author (authors.h), which is the value of the record. Names precede all blocks.
- * Release 0.4 discards a history that does not begin with a block, so it never reads one with authors
+ * Release 0.4 discards a history that does not begin with a block, so it never returns these changes
  * OFFSET SIZE FIELD
  * 0      8    zero
  * 8      8    id
@@ -20,10 +20,12 @@
  * 8      -    changes
  *
  * AUTHOR. It precedes a change whose author differs from that of the change before. At the beginning of
- * a block there is none
+ * a block there is none. Release 0.4 skips through the last block even of a discarded history, so this
+ * has the shape of a change without a kind, with a key of two bytes
  * OFFSET SIZE FIELD
- * 0      2    zero, which no change begins with, and which release 0.4 rejects
- * 2      -    1 + by how much the id is older than the change, of variable size; 0: it has no author
+ * 0      1    0
+ * 1      1    2
+ * 2      2    1 + by how much the id is older than the change; 0: it has no author
  *
  * CHANGE. A number of variable size has seven bits in each byte, the lowest first. Bit 7 is set in
  * all bytes but the last

@@ -5,7 +5,7 @@
 #include "common/logger.h"
 #include "proto/message.h"
 #include "proto/raft/snapshot.h"
-#include "storaged/history/change_block.h"
+#include "storaged/history/authors.h"
 #include "storaged/serve/install_space.h"
 #include "storaged/store/view_chunks.h"
 
@@ -37,6 +37,7 @@ struct incoming {
     uint32_t next_chunk;
     bool has_cut_history; /* its older part did not fit the disk */
     bool skips_values;    /* of the history, because their block was dropped */
+    uint64_t author_id;   /* of the newest name in the history; 0: there is none */
 };
 
 struct install {
@@ -103,18 +104,26 @@ static int step_refuse_chunk(struct step *step, int code)
 }
 
 /* A history is complete from any of its blocks on. So if `code` says that the disk is full, the
- * changes so far are dropped for the newer ones. Returns `code` if that does not help. */
+ * changes so far are dropped for the newer ones. So are the names of authors, but an empty one must
+ * still precede the blocks (history/change_block.h). Returns `code` if that does not help. */
 static int incoming_cut_history(struct incoming *incoming, int code)
 {
     if (!is_full(code) || bulk_tree(incoming->bulk) != TREE_HISTORY)
         return code;
     incoming->has_cut_history = incoming->skips_values = true;
-    return bulk_drop_history(incoming->bulk);
+    code = bulk_drop_history(incoming->bulk);
+    if (code || !incoming->author_id)
+        return code;
+    struct author_key key = author_key_of(incoming->author_id);
+    return bulk_add(incoming->bulk, record_of((struct bytes){key.bytes, AUTHOR_KEY_BYTES},
+                                              incoming->author_id, (struct bytes){0}));
 }
 
 static int incoming_add(struct incoming *incoming, struct tree_record record)
 {
-    if (incoming->skips_values && record.key.length != CHANGE_KEY_BYTES)
+    if (bulk_tree(incoming->bulk) == TREE_HISTORY && record.key.length == AUTHOR_KEY_BYTES)
+        incoming->author_id = record.revision;
+    else if (incoming->skips_values && record.key.length != CHANGE_KEY_BYTES)
         return 0;
     incoming->skips_values = false;
     return incoming_cut_history(incoming, bulk_add(incoming->bulk, record));

@@ -32,6 +32,9 @@ def check_restores(build: str, backup: pathlib.Path, expected: dict[str, int], *
     assert not error, error
     with files.running(build, folder) as node:
         found = {key: names.ask(node, "GET", f"/kv/{key}")[0] for key in expected}
+        for key in expected:
+            status, _, text = names.ask(node, "GET", f"/kv/{key}?versions=true")
+            assert status in (200, 404), f"{backup}: the history cannot be read: {text}"
     assert found == expected, f"{backup}: {found} instead of {expected}"
 
 
@@ -55,7 +58,7 @@ def check(folder: pathlib.Path) -> None:
     with files.running(BUILD, folder, backup_dir=continuous) as node:
         files.succeed(node, "POST", "/finish-upgrade")
     with files.running(BUILD, folder, backup_dir=continuous) as node:
-        files.succeed(node, "DELETE", "/kv?prefix=b")  # with a work limit
+        files.succeed(node, "DELETE", "/kv?prefix=b")  # with a work limit and an author
         backup.unlink()
         files.back_up(BUILD, node, folder)
     check_restores(PREVIOUS, backup, {"a": 404, "b": 404})

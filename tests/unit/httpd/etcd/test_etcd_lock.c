@@ -159,6 +159,7 @@ START_TEST(test_etcd_lock_deletes_the_key_of_a_client_that_leaves)
     ck_assert_uint_eq(command.operation, COMMAND_DELETE);
     ck_assert_uint_eq(command.key_bytes, 4);
     ck_assert_mem_eq(command.key, "n/1a", 4);
+    ck_assert_str_eq(fixture.last_author, "anonymous");
     ck_assert(fixture.last_proposed.may_use_reserve);
     close_fixture();
 }

@@ -1,9 +1,13 @@
 #include "tests/unit/storaged/archive/archive_node.h"
 
 #include "proto/commands/author.h"
+#include "proto/commands/lease.h"
 #include "proto/commands/work.h"
 #include "proto/hello.h"
+#include "storaged/history/authors.h"
+#include "storaged/history/change_log.h"
 #include "storaged/offline/replay.h"
+#include "storaged/tree/reader.h"
 
 START_TEST(test_archive_restores_every_kind_of_moment)
 {
@@ -324,6 +328,50 @@ static void apply_version_min_of(uint16_t version)
                                       .data_bytes = sizeof(configuration)});
 }
 
+static void apply_and_free(struct buffer *command)
+{
+    apply_entry(&(struct apply_entry){
+        .term = 1, .kind = ENTRY_COMMAND, .data = command->bytes, .data_bytes = command->length});
+    buffer_free(command);
+}
+
+/* The author of an expiry is not in its entry, and a restored store lacks the configuration. */
+START_TEST(test_archive_restores_the_author_of_an_expiry)
+{
+    struct buffer command = {0};
+    struct restored state;
+    struct change_cursor cursor;
+    struct change change;
+    struct bytes author;
+    struct view *view;
+    struct meta meta;
+    node_begin(1ull << 30);
+    wait_for(0);
+    apply_version_min_of(COMMAND_WITH_AUTHOR_SINCE);
+    node_close(true);
+    ck_assert_int_eq(unlink("store/backup"), 0); /* so that a base copy follows the configuration */
+    node_open(1ull << 30);
+    wait_for(1);
+    lease_grant_as_encode(&command, &(struct lease_grant_as){.ttl_ms = 60000, .id = 7});
+    apply_and_free(&command);
+    command_encode(
+        &command,
+        &(struct command){.operation = COMMAND_PUT, .key = value, .key_bytes = 1, .lease.id = 7});
+    apply_and_free(&command);
+    lease_revoke_encode(&command, &(struct lease_revoke){.id = 7, .is_expired = true});
+    apply_and_free(&command);
+    wait_for(4);
+    ck_assert_int_eq(restore(MOMENT_LATEST, 0, &state), 0);
+    ck_assert_int_eq(reader_open(&view, RESTORED, &meta, &restore_error), 0);
+    ck_assert_int_eq(change_cursor_seek(&cursor, view, 4, 0), 0);
+    ck_assert_int_eq(change_cursor_next(&cursor, &change), 0);
+    ck_assert_int_eq(authors_load(view, change.author_id, &author), 0);
+    ck_assert_uint_eq(author.length, strlen(AUTHOR_EXPIRY));
+    reader_close(view);
+    node_end();
+}
+END_TEST
+
 /* As conure-launch recover does with the Raft log. */
 static int replay_one_entry(struct error *error)
 {
@@ -362,7 +410,8 @@ START_TEST(test_archive_does_not_restore_entries_of_a_later_release)
 }
 END_TEST
 
-UNIT_MAIN("archive", test_archive_has_a_fence_before_work_limits,
+UNIT_MAIN("archive", test_archive_restores_the_author_of_an_expiry,
+          test_archive_has_a_fence_before_work_limits,
           test_archive_does_not_restore_entries_of_a_later_release,
           test_archive_restores_every_kind_of_moment,
           test_archive_finds_a_time_although_a_leader_was_a_little_late,

@@ -242,6 +242,28 @@ START_TEST(test_authors_are_kept_as_long_as_their_changes)
 }
 END_TEST
 
-UNIT_MAIN("authors", test_authors_are_in_watches_and_versions,
+START_TEST(test_authors_are_in_snapshots)
+{
+    static struct harness harness;
+    enter_folder();
+    harness_open(&harness);
+    write_until(harness.storaged.store, 600, 7);
+    struct capture *capture = capture_new(&harness);
+    harness_close(&harness);
+    leave_folder();
+
+    enter_folder();
+    harness_open(&harness);
+    harness_install(&harness, capture);
+    write_until(harness.storaged.store, 700, 7);
+    ck_assert_uint_eq(check_stored(harness.storaged.store, 7), 1);
+    harness_close(&harness);
+    check_clean();
+    leave_folder();
+    capture_free(capture);
+}
+END_TEST
+
+UNIT_MAIN("authors", test_authors_are_in_snapshots, test_authors_are_in_watches_and_versions,
           test_authors_take_at_most_8_bytes_for_each_change,
           test_authors_are_kept_as_long_as_their_changes)
