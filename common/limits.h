@@ -190,6 +190,10 @@
 #define LIMIT_SCAN_CHUNK_BYTES_SOFT (256u << 10)
 #define LIMIT_SCAN_CHUNK_RECORDS_MAX 2048u
 #define LIMIT_SCAN_CHUNK_COUNT_MAX 65536u
+/* Levels of folders and rows of a scan that adds up sizes, so that it needs about 1 MiB at most. A
+ * request for more is refused. */
+#define LIMIT_USAGE_DEPTH_MAX 16u
+#define LIMIT_USAGE_ROWS_MAX 1000u
 
 /* ---- HTTP ---- */
 

@@ -23,6 +23,8 @@ static const char *const read_parameters[] = {
     "key",       "stale",  "at",     "versions", "prefix",    "start",
     "end",       "limit",  "after",  "reverse",  "keys_only", "count_only",
     "delimiter", "search", "leases", "lease",    NULL};
+static const char *const usage_parameters[] = {"prefix", "delimiter", "depth", "limit",
+                                               "at",     "since",     "stale", NULL};
 static const char *const put_parameters[] = {"key", "value", "ttl", "lease", NULL};
 static const char *const delete_parameters[] = {"key", "prefix", "start", "end", NULL};
 static const char *const key_parameter[] = {"key", NULL};
@@ -55,6 +57,7 @@ const struct route routes[] = {
     {"/kv/",          ROUTE_BELOW, READ_METHODS,  ACCESS_KEYS,     key_parameters,    0,                    kv_prepare_read,     kv_serve_read},
     {"/kv/",          ROUTE_BELOW, METHOD_PUT,    ACCESS_KEYS,     put_parameters,    ROUTE_BODY_VALUE,     kv_prepare_put,      kv_serve_put},
     {"/kv/",          ROUTE_BELOW, METHOD_DELETE, ACCESS_KEYS,     key_parameter,     0,                    kv_prepare_delete,   serve_write},
+    {"/usage",        ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     usage_parameters,  0,                    kv_prepare_usage,    kv_serve_read},
 
     {"/txn",          ROUTE_EXACT, METHOD_POST,   ACCESS_KEYS,     no_parameters,     HTTPD_TXN_BYTES_MAX,  NULL,                transaction_serve},
 

@@ -30,6 +30,7 @@ proto_sources = files(
   'reads/lease_list.c',
   'reads/read.c',
   'reads/scan.c',
+  'reads/usage.c',
   'reads/watch.c',
   'status/availability.c',
   'status/nodes.c',

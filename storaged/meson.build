@@ -55,6 +55,7 @@ storaged_sources = files(
   'serve/steps.c',
   'serve/text_search.c',
   'serve/token_calls.c',
+  'serve/usage.c',
   'serve/user_feed.c',
   'serve/wait_queue.c',
   'serve/watches.c',

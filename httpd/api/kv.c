@@ -6,6 +6,7 @@
 #include "httpd/api/range.h"
 #include "httpd/api/scans.h"
 #include "httpd/api/ttl.h"
+#include "httpd/api/usage.h"
 #include "httpd/backend/access.h"
 #include "httpd/backend/reads.h"
 #include "httpd/backend/writes.h"
@@ -115,6 +116,22 @@ int kv_prepare_read(struct request *request, struct problem *problem)
     read->range->open.at = read->at_ms ? read->at_ms : read->at;
     read->range->open.flags |= read->all_versions ? SCAN_VERSIONS : 0;
     return status;
+}
+
+int kv_prepare_usage(struct request *request, struct problem *problem)
+{
+    struct kv_read *read = memory_new_zeroed(1, sizeof(*read));
+    read->range = memory_new_zeroed(1, sizeof(*read->range));
+    read->read.on_index = scans_add;
+    request_set_data(request, read, free_read);
+    request->read = &read->read;
+    struct scan_open *open = &read->range->open;
+    int status = range_read_moment(&request->uri, read, problem);
+    if (!status)
+        status = usage_read_query(&request->uri, read, problem);
+    read->read.is_local = read->is_stale || (read->at && !open->usage.is_growth);
+    open->at = read->at_ms ? read->at_ms : read->at;
+    return status ? status : access_check_range(request, TOKEN_READ, open, problem);
 }
 
 void kv_serve_read(struct request *request)

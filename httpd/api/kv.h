@@ -7,5 +7,6 @@
 int kv_prepare_read(struct request *request, struct problem *problem);
 int kv_prepare_delete(struct request *request, struct problem *problem);
 int kv_prepare_put(struct request *request, struct problem *problem);
+int kv_prepare_usage(struct request *request, struct problem *problem);
 void kv_serve_read(struct request *request);
 void kv_serve_put(struct request *request);

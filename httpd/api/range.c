@@ -40,6 +40,7 @@ static const struct {
     {NULL, "key"},       {"start", "prefix"},    {"end", "prefix"},       {"stale", "at"},
     {"at", "versions"},  {NULL, "versions"},     {"leases", "delimiter"}, {"leases", "search"},
     {"lease", "leases"}, {"lease", "delimiter"}, {"lease", "search"},     {"lease", "at"},
+    {"since", "at"},
 };
 
 static int check_exclusions(const struct uri *uri, struct problem *problem)
@@ -207,9 +208,10 @@ int range_read(const struct uri *uri, struct range *ret_range, struct problem *p
 }
 
 /* Times without a zone are those of this machine, as in conure-launch restore --at. */
-static int read_at(const struct uri *uri, struct kv_read *read, struct problem *problem)
+static int read_at(const struct uri *uri, const char *name, struct kv_read *read,
+                   struct problem *problem)
 {
-    const struct uri_parameter *parameter = uri_find(uri, "at");
+    const struct uri_parameter *parameter = uri_find(uri, name);
     struct moment moment = {.value = 0};
     char text[64] = "";
     if (!parameter)
@@ -219,8 +221,9 @@ static int read_at(const struct uri *uri, struct kv_read *read, struct problem *
     if (strlen(text) != parameter->value_bytes || !moment_parse(text, &moment) || !moment.value)
         return problem_set(
             problem, HTTP_BAD_REQUEST,
-            "query parameter at: invalid value: use a revision, 1 or more, or a time "
-            "such as 2026-12-01T14:03:20Z");
+            "query parameter %s: invalid value: use a revision, 1 or more, or a time "
+            "such as 2026-12-01T14:03:20Z",
+            name);
     *(moment.kind == MOMENT_TIME ? &read->at_ms : &read->at) = moment.value;
     return 0;
 }
@@ -233,6 +236,6 @@ int range_read_moment(const struct uri *uri, struct kv_read *read, struct proble
     if (!status)
         status = range_read_flag(uri, "versions", &read->all_versions, problem);
     if (!status)
-        status = read_at(uri, read, problem);
+        status = read_at(uri, uri_find(uri, "since") ? "since" : "at", read, problem);
     return status;
 }

@@ -34,7 +34,7 @@ bool range_is_asked(const struct uri *uri);
 int range_read(const struct uri *uri, struct range *ret_range, struct problem *problem);
 /* The same without a prefix, and without flags: everything. */
 int range_read_page(const struct uri *uri, struct range *ret_range, struct problem *problem);
-/* Reads stale, at and versions. */
+/* Reads stale, versions, and at or since. */
 int range_read_moment(const struct uri *uri, struct kv_read *read, struct problem *problem);
 /* Sets the range that contains only this key. */
 void range_set_key(struct range *range, const uint8_t *key, size_t key_bytes);

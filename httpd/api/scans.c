@@ -5,6 +5,8 @@
 #include "httpd/api/answer.h"
 #include "httpd/api/httpd.h"
 #include "httpd/api/range.h"
+#include "httpd/api/usage.h"
+#include "httpd/backend/access.h"
 #include "httpd/backend/changes.h"
 #include "httpd/backend/parts.h"
 #include "httpd/backend/reconnect.h"
@@ -18,6 +20,8 @@
 /* How long the response for a range at an earlier revision waits for its first key. Until then, a time
  * that the history does not have gets a status instead of an error line. */
 #define PAST_BEGIN_MS_MAX 1000u
+/* Between two lines that show the progress of GET /usage. */
+#define PROGRESS_MS 200u
 
 struct scans {
     struct front *front;
@@ -37,6 +41,10 @@ struct scan {
     struct json_bytes value; /* the rest of its value */
     uint8_t last_key[LIMIT_KEY_BYTES_CAP];
     size_t last_key_bytes;
+    /* For GET /usage: */
+    bool is_usage, is_unsupported;
+    uint64_t progress_due_ms;
+    struct usage_summary summary;
 };
 
 /* ---- lines ---- */
@@ -102,18 +110,32 @@ static void add_last_line(struct scan *scan)
     buffer_printf(text, ",\"revision\":%llu}\n", (unsigned long long)head->index);
 }
 
+static void add_progress(struct scan *scan)
+{
+    uint64_t now_ms = loop_now_ms(scan->parts.front->loop);
+    if (now_ms < scan->progress_due_ms)
+        return;
+    scan->progress_due_ms = now_ms + PROGRESS_MS;
+    buffer_printf(&scan->parts.out.text, "{\"progress\":%llu}\n",
+                  (unsigned long long)scan->head.keys);
+}
+
 static void add_failure(struct scan *scan)
 {
     unsigned status = scan->parts.status;
     struct problem problem;
     if (status == PROTO_STATUS_GAP)
         answer_set_gone(&problem, scan->head.oldest);
+    else if (scan->is_unsupported)
+        usage_set_unsupported(&problem);
     else
         answer_set_problem(scan->parts.front, status, NULL, &problem);
     if (status == PROTO_STATUS_TIMEOUT || status == PROTO_STATUS_NOT_FOUND)
         problem_set(&problem, HTTP_SERVICE_UNAVAILABLE,
-                    "the client read too slowly and the scan was aborted; continue with "
-                    "after=<last key>, and use a limit");
+                    scan->is_usage
+                        ? "adding up the sizes took too long; use a longer prefix"
+                        : "the client read too slowly and the scan was aborted; continue with "
+                          "after=<last key>, and use a limit");
     char *line = problem_render(&problem);
     buffer_append(&scan->parts.out.text, line, strlen(line));
     free(line);
@@ -139,7 +161,11 @@ static unsigned read_chunk(struct parts *parts)
     parts->is_empty = !scan->records.left;
     if (parts->out.request && !is_damaged)
         count_load(scan);
-    return is_damaged ? PROTO_STATUS_UNAVAILABLE : scan->head.status;
+    if (!is_damaged && scan->is_usage && !scan->head.status) {
+        parts->is_empty = parts->view && !scan->head.keys;
+        scan->is_unsupported = !parts->view && !usage_take_summary(&scan->records, &scan->summary);
+    }
+    return is_damaged || scan->is_unsupported ? PROTO_STATUS_UNAVAILABLE : scan->head.status;
 }
 
 /* A chunk that only counts keys has no record, or only the last key. */
@@ -157,11 +183,17 @@ static bool next_record(struct scan *scan)
 static bool render(struct parts *parts)
 {
     struct scan *scan = (struct scan *)parts;
+    if (scan->is_usage && parts->view) {
+        add_progress(scan);
+        return false;
+    }
     while (parts->out.text.length < HTTPD_STREAM_STEP_BYTES) {
         if (scan->is_in_value)
             add_value(scan);
         else if (!next_record(scan))
             return false;
+        else if (scan->is_usage)
+            usage_append_row(&parts->out.text, &scan->summary, &scan->record);
         else if (!(scan->flags & SCAN_COUNT_ONLY))
             add_record(scan);
     }
@@ -174,7 +206,10 @@ static void end(struct parts *parts)
     struct scan *scan = (struct scan *)parts;
     if (parts->status == PROTO_STATUS_TIMEOUT || parts->status == PROTO_STATUS_NOT_FOUND)
         request_overrun(parts->out.request, OVERRUN_VIEW_AGE);
-    if (!parts->status)
+    if (!parts->status && scan->is_usage)
+        usage_append_last_line(&parts->out.text, &scan->summary, scan->head.index,
+                               access_may_read_all(parts->out.request));
+    else if (!parts->status)
         add_last_line(scan);
     else if (!scan->is_in_value)
         add_failure(scan);
@@ -249,8 +284,8 @@ static void answer_future(struct request *request)
     char at[32], now[32];
     text_format_time(read_of(request)->at_ms, at);
     text_format_time(clock_wall_ms(), now);
-    problem_set(&problem, HTTP_BAD_REQUEST, "query parameter at: %s is in the future; it is %s now",
-                at, now);
+    problem_set(&problem, HTTP_BAD_REQUEST, "query parameter %s: %s is in the future; it is %s now",
+                read_of(request)->range->open.usage.is_growth ? "since" : "at", at, now);
     request_answer_problem(request, &problem);
 }
 
@@ -265,7 +300,11 @@ static void answer_failure(struct request *request, const struct scan *scan)
 {
     struct scans *scans = httpd_of(request->front)->scans;
     unsigned status = scan->parts.status;
-    if (status == PROTO_STATUS_BUSY && scan->parts.is_single) {
+    struct problem problem;
+    if (scan->is_unsupported) {
+        usage_set_unsupported(&problem);
+        request_answer_problem(request, &problem);
+    } else if (status == PROTO_STATUS_BUSY && scan->parts.is_single) {
         request_move(request, NULL);
         budget_release(&request->claim);
         views_wait(&read_of(request)->view, request, on_view, request);
@@ -352,6 +391,8 @@ static void add(struct request *request)
     }
     open.with_lineage = read->range->has_leases || open.lease;
     scan->flags = open.flags;
+    scan->is_usage = open.usage.depth;
+    scan->progress_due_ms = loop_now_ms(request->front->loop) + PROGRESS_MS;
     scan->parts.kind = open.with_lineage ? &lineage_kind : &scan_kind;
     scan->parts.open_class = rpc_class_of_scan(&open);
     scan->parts.is_single = open.flags & SCAN_SHORT;
@@ -378,7 +419,10 @@ static void on_timeout(struct request *request)
 void scans_add(struct request *request, uint64_t index_min)
 {
     struct kv_read *read = request->data;
-    read->range->open.index_min = read->at ? 0 : index_min; /* it names its own revision */
+    struct scan_open *open = &read->range->open;
+    if (open->usage.is_growth && read->at && read->at < index_min)
+        read->at = index_min; /* it also reads the current state */
+    open->index_min = read->at && !open->usage.is_growth ? 0 : index_min;
     add(request);
     if (read->at || read->at_ms)
         request_set_timeout(request, HTTPD_PAST_READ_MS_MAX, on_timeout);

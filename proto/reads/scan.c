@@ -5,11 +5,19 @@
 #include "proto/format_table.h"
 #include "proto/message.h"
 
+static bool usage_is_valid(const struct scan_open *open)
+{
+    return open->delimiter_bytes && open->usage.rows_max && !open->search_bytes &&
+           !(open->flags & SCAN_REVERSE) && (open->at || !open->usage.is_growth);
+}
+
 static bool open_is_valid(const void *value)
 {
     const struct scan_open *open = value;
     bool is_list = open->delimiter_bytes || open->search_bytes;
     bool is_of_leases = open->flags & SCAN_LEASES || open->lease;
+    if (open->usage.depth ? !usage_is_valid(open) : open->usage.is_growth)
+        return false;
     if (!open->with_lineage)
         return !is_of_leases && !open->pins && !(open->flags & SCAN_COUNT_ALL) &&
                !(is_list && open->flags & SCAN_VERSIONS);
@@ -27,7 +35,10 @@ const struct format scan_open_format = {
             BLOB(scan_open, search, 0, LIMIT_KEY_BYTES_CAP), MEMBER(scan_open, lease),
             MEMBER(scan_open, pins), MEMBER(scan_open, scan), MEMBER(scan_open, sizes_only),
             MEMBER(scan_open, entry.ticket), MEMBER(scan_open, entry.index),
-            MEMBER(scan_open, entry.changes)),
+            MEMBER(scan_open, entry.changes),
+            MEMBER_UP_TO(scan_open, usage.depth, LIMIT_USAGE_DEPTH_MAX),
+            MEMBER_UP_TO(scan_open, usage.rows_max, LIMIT_USAGE_ROWS_MAX),
+            MEMBER(scan_open, usage.is_growth)),
     .is_valid = open_is_valid};
 
 const struct format scan_next_format = {sizeof(struct scan_next),

@@ -43,6 +43,14 @@ struct scan_entry {
     uint32_t changes; /* of keys, that the entry had made by then */
 };
 
+/* The scan returns the sizes of its folders instead of its keys (usage.h). It needs a delimiter, and
+ * ignores `keys_max`. */
+struct scan_usage {
+    uint16_t depth; /* levels of folders; 0: the scan returns keys */
+    uint16_t rows_max;
+    bool is_growth; /* compare the current state with that of `at` */
+};
+
 /* The range begins at `start` and ends before `end`. The scan continues after the key `after`, in
  * its direction. Each of them may be empty. `end` may be one byte longer than a key: the range that
  * contains only the key K ends before K with an additional NUL. */
@@ -62,6 +70,7 @@ struct scan_open {
     const uint8_t *delimiter; /* keys that contain it are returned as folders; empty: none are */
     const uint8_t *search;    /* only keys that contain it, or whose value does; empty: all */
     size_t delimiter_bytes, search_bytes;
+    struct scan_usage usage;
     /* Only with `with_lineage`: */
     uint64_t lease; /* only its current keys, without values and lineage; 0: all keys */
     bool pins;

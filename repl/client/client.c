@@ -278,7 +278,7 @@ static void append_path(const struct client_request *request, struct buffer *int
     buffer_printf(into, "%s", request->path);
     url_append_encoded(into, request->operand.bytes, request->operand.length);
     buffer_printf(into, "%s", request->query ? request->query : "");
-    url_append_moment(into, request->at);
+    url_append_moment(into, "at", request->at);
     buffer_append(into, "", 1);
 }
 

@@ -153,7 +153,10 @@ static const struct option_row table[] = {
      "read what was stored at this revision or time, "
      "for example '2026-12-01 14:00'; a watch begins at this revision",
      SET(at)},
-    {"--limit", NULL, "N", "list at most N keys, versions or locks", set_limit},
+    {"--since", NULL, "MOMENT",
+     "show what has grown since this revision or time, or in the last 10m, 2h, ...", SET(since)},
+    {"--depth", NULL, "N", "add up N levels of folders (default 3)", SET(depth)},
+    {"--limit", NULL, "N", "list at most N keys, versions, locks or folders", set_limit},
     {"--keys", NULL, NULL, "list keys without values", SET(keys_only)},
     {"--authors", NULL, NULL, "show who made each change (log: the default on a terminal)",
      SET(authors)},

@@ -22,6 +22,7 @@ struct options {
     uint64_t wait_ms;               /* lock */
     bool stale;                     /* get, scan, log: read the state of any node */
     const char *at;                 /* a revision or a time (common/moment.h); NULL: not given */
+    const char *since, *depth;      /* du: a moment, and as in the HTTP API; NULL: not given */
     bool keys_only;                 /* scan: without values */
     const char *delimiter, *search; /* scan: as in the HTTP API; NULL: not given */
     uint64_t limit; /* scan, log: largest number of keys or versions; 0: the default */

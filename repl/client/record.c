@@ -37,15 +37,14 @@ static bool read_member(struct json_reader *reader, const struct json_text *name
         read = json_read_number(reader, &record->lease);
     else if (json_text_is(name, "time"))
         read = json_read_string(reader, &record->time);
-    else if (json_text_is(name, "author"))
-        read = json_read_string(reader, &record->author);
     else if (json_text_is(name, "deleted"))
         read = json_read_bool(reader, &record->is_deleted);
     else if (json_text_is(name, "expired"))
         read = json_read_bool(reader, &record->is_expired);
     else if (json_text_is(name, "more"))
         read = json_read_bool(reader, &record->more);
-    else if (!read_text(reader, name, "next", &record->next, &read)) {
+    else if (!read_text(reader, name, "next", &record->next, &read) &&
+             !read_text(reader, name, "author", &record->author, &read)) {
         record->is_end = record->is_end || json_text_is(name, "count");
         read = json_skip_value(reader);
     }

@@ -32,7 +32,7 @@ void url_append_parameter(struct buffer *into, const char *name, const char *val
     url_append_encoded(into, value, strlen(value));
 }
 
-void url_append_moment(struct buffer *into, const char *text)
+void url_append_moment(struct buffer *into, const char *name, const char *text)
 {
     struct moment moment;
     char time[48];
@@ -44,7 +44,7 @@ void url_append_moment(struct buffer *into, const char *text)
         snprintf(time + length, sizeof(time) - length, ".%03uZ", (unsigned)(moment.value % 1000));
         text = time;
     }
-    url_append_parameter(into, "at", text);
+    url_append_parameter(into, name, text);
 }
 
 static bool url_is_http(CURLU *url)

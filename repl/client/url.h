@@ -13,9 +13,9 @@ void url_append_encoded(struct buffer *into, const char *bytes, size_t length);
 /* Appends "&NAME=VALUE"; nothing if the value is NULL. */
 void url_append_parameter(struct buffer *into, const char *name, const char *value);
 
-/* Appends "&at=MOMENT". Times without a zone are those of this machine, so they are converted; the server
+/* Appends "&NAME=MOMENT". Times without a zone are those of this machine, so they are converted; the server
  * checks the rest. Nothing if the text is NULL. */
-void url_append_moment(struct buffer *into, const char *text);
+void url_append_moment(struct buffer *into, const char *name, const char *text);
 
 #define URL_SOCKET_BYTES 108u /* as in struct sockaddr_un */
 

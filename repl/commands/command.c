@@ -37,6 +37,8 @@ static const struct command table[] = {
      true},
     {"export", "[PREFIX]", "print a consistent view of keys and values as JSON lines, for import",
      "--at --stale --keys --search --prefix --json", 0, 1, command_export, true},
+    {"du", "[PREFIX]", "show which folders use most space, or have grown most (--since)",
+     "--at --since --depth --limit --delimiter --stale --prefix --json", 0, 1, command_du, true},
     {"import", "[FILE]", "store keys from an export, etcd, Consul or CSV",
      "--dry-run --if-absent --csv --json", 0, 1, command_import, false, true},
     {"push", "DIR PREFIX", "store the files of a folder as keys, and show the difference",

@@ -9,6 +9,7 @@ typedef int command_fn(const struct invocation *invocation);
 command_fn command_put, command_get, command_delete; /* keys/kv.c */
 command_fn command_scan, command_export;             /* keys/scan.c */
 command_fn command_copy, command_move;               /* keys/copy.c */
+command_fn command_du;                               /* keys/usage.c */
 command_fn command_watch;                            /* keys/watch.c */
 command_fn command_import;                           /* import/import.c */
 command_fn command_push;                             /* files/push.c */

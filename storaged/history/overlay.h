@@ -38,6 +38,7 @@ struct span {
     bool is_reverse;
     uint64_t at;         /* revision; 0: that of the view */
     uint32_t at_changes; /* the state includes so many changes of the revision after `at` */
+    bool is_growth;      /* the state is compared with that of one view, which the reader keeps */
 };
 
 struct overlay {

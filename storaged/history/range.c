@@ -36,8 +36,12 @@ static void bound_set_after_folder(struct range_bound *bound, struct bytes folde
 
 size_t range_folder_bytes(const struct range *range, struct bytes key)
 {
+    return range_folder_bytes_from(range, key, range->delimiter_from);
+}
+
+size_t range_folder_bytes_from(const struct range *range, struct bytes key, size_t from)
+{
     const struct range_bound *delimiter = &range->delimiter;
-    size_t from = range->delimiter_from;
     if (!delimiter->length || key.length <= from)
         return 0;
     const uint8_t *found =
@@ -95,7 +99,9 @@ static void range_begin_after(struct range *range, struct bytes after)
 void range_init(struct range *range, const struct scan_open *open)
 {
     struct bytes after = {open->after, open->after_bytes};
-    *range = (struct range){.span = {.is_reverse = open->flags & SCAN_REVERSE, .at = open->at},
+    *range = (struct range){.span = {.is_reverse = open->flags & SCAN_REVERSE,
+                                     .at = open->at,
+                                     .is_growth = open->usage.is_growth},
                             .tree = TREE_KEYS};
     bound_set(&range->span.start, (struct bytes){open->start, open->start_bytes});
     bound_set(&range->span.end, (struct bytes){open->end, open->end_bytes});
@@ -262,6 +268,45 @@ int range_load(struct range *range, struct tree_record *record)
 struct lineage range_old_lineage(const struct range *range)
 {
     return range->next_changed->old_lineage;
+}
+
+/* ---- sizes ---- */
+
+/* Takes the nearer one of the current record and the next changed key, or both. */
+static int take_both_sizes(struct range *range, struct range_size *ret_size)
+{
+    const struct overlay_key *changed = range->next_changed;
+    struct tree_record record;
+    int code = peek_current(range, &record);
+    if (code == CURSOR_END && !changed && range->part != &range->span) {
+        continue_after_part(&range->span, range->part);
+        return -EAGAIN;
+    }
+    if (code < 0 || (code && !changed))
+        return code;
+    int order = !changed ? -1 : code ? 1 : node_compare(record.key, changed->entry.key);
+    range->is_old = order > 0;
+    if (range->is_old)
+        record = (struct tree_record){.key = changed->entry.key};
+    size_t bytes = range->is_old ? 0 : record.key.length + record.value.length;
+    *ret_size = (struct range_size){.key = record.key, .bytes = bytes, .old_bytes = bytes};
+    if (order >= 0)
+        ret_size->old_bytes =
+            changed->old_revision ? record.key.length + changed->old_value_bytes : 0;
+    return range_next(range, &record);
+}
+
+int range_take_size(struct range *range, struct range_size *ret_size)
+{
+    struct tree_record record;
+    if (range->span.is_growth)
+        return take_both_sizes(range, ret_size);
+    int code = range_peek(range, &record);
+    if (code)
+        return code;
+    *ret_size =
+        (struct range_size){.key = record.key, .bytes = record.key.length + record.value.length};
+    return range_next(range, &record);
 }
 
 /* ---- counting ---- */

@@ -32,6 +32,13 @@ struct range {
     uint64_t oldest; /* after -ERANGE: the oldest revision that can be read instead */
 };
 
+/* The length of a key and its value; 0: the key does not exist. */
+struct range_size {
+    struct bytes key;
+    size_t bytes;
+    size_t old_bytes; /* only with span.is_growth: at span.at, while `bytes` is that of the view */
+};
+
 void range_cache_init(struct range_cache *cache);
 /* Must be called when the store was replaced, and to free the cache. */
 void range_cache_forget(struct range_cache *cache);
@@ -60,6 +67,11 @@ int range_next(struct range *range, const struct tree_record *record);
  * many keys are in it. */
 size_t range_folder_bytes(const struct range *range, struct bytes key);
 int range_skip_folder(struct range *range, struct bytes folder);
+/* range_folder_bytes, if the delimiter counts only after `from` bytes. */
+size_t range_folder_bytes_from(const struct range *range, struct bytes key, size_t from);
+/* Reads the size of the current record and moves on. With span.is_growth, the range has the keys of both
+ * states. Returns the same as range_peek. */
+int range_take_size(struct range *range, struct range_size *ret_size);
 /* The lineage of the record, if range->is_old. Zeros: the history does not have it. */
 struct lineage range_old_lineage(const struct range *range);
 /* The records from the current one on will only be counted, so the range may return others instead,

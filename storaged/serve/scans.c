@@ -9,6 +9,7 @@
 #include "storaged/serve/lease_ranges.h"
 #include "storaged/serve/scan_times.h"
 #include "storaged/serve/text_search.h"
+#include "storaged/serve/usage.h"
 #include "storaged/store/lineage.h"
 
 #include <errno.h>
@@ -34,6 +35,7 @@ struct scan {
     struct change_search search; /* for the revision of a time; time_ms 0: none was given */
     struct text_search text;     /* that the records must contain */
     struct versions versions;    /* only with SCAN_VERSIONS */
+    struct usage *usage;         /* NULL: the scan returns keys */
     struct lineages lineages;    /* of the view, only with `with_lineage` */
     unsigned store_number;       /* store_replacements when the scan began */
     uint8_t flags;
@@ -84,6 +86,7 @@ static void scan_end(struct scan *scan)
     result_views_release(scans->result_views, scan->number);
     range_free(&scan->range);
     versions_free(&scan->versions);
+    usage_free(scan->usage);
     free(scan);
 }
 
@@ -152,6 +155,7 @@ static struct scan *scan_new(struct scans *scans, uint64_t front, const struct s
     if (scan->store_number != scans->store_number)
         forget_cache(scans);
     scan_set_range(scan, open);
+    scan->usage = open->usage.depth ? usage_new(open) : NULL;
     if (!is_short(scan))
         end_first_above_limit(scans, front);
     TAILQ_INSERT_TAIL(&scans->list, scan, link);
@@ -280,6 +284,13 @@ static int fill_versions(struct scan *scan, struct buffer *into)
     return code;
 }
 
+static int fill_usage(struct scan *scan, struct buffer *into)
+{
+    int code = usage_step(scan->usage, &scan->range, scan->scans->store, into);
+    scan->keys = usage_keys(scan->usage);
+    return code;
+}
+
 /* If only the number of current keys is needed, complete leaves are counted, except near the limit,
  * where the last key must be known. */
 static int fill_or_count(struct scan *scan, struct buffer *into)
@@ -288,6 +299,8 @@ static int fill_or_count(struct scan *scan, struct buffer *into)
     uint64_t left = scan->keys_max - scan->keys;
     if (scan->flags & SCAN_VERSIONS)
         return fill_versions(scan, into);
+    if (scan->usage)
+        return fill_usage(scan, into);
     if (!(scan->flags & SCAN_COUNT_ONLY) || range->span.is_reverse || range->span.at ||
         range->delimiter.length || scan->text.length || left <= 2 * LEAF_RECORDS_MAX)
         return fill_records(scan, into);
@@ -344,11 +357,12 @@ static uint16_t status_of(struct scans *scans, int code)
 static void scan_answer(struct scan *scan, int code)
 {
     struct scans *scans = scan->scans;
+    const struct span *span = &scan->range.span;
     const struct view_state *state = view_state(scan->view);
     struct scan_chunk_head head = {.status = status_of(scans, code),
                                    .scan = code ? 0 : scan->number,
-                                   .index = scan->range.span.at ? scan->range.span.at
-                                                                : state->applied_index,
+                                   .index = span->at && !span->is_growth ? span->at
+                                                                         : state->applied_index,
                                    .keys = scan->keys,
                                    .more = scan->has_more};
     if (code == -ERANGE)
@@ -379,6 +393,11 @@ static int scan_find_revision(struct scan *scan)
     int code = scan_times_find(&scan->scans->times, &scan->search, scan->scans->store, scan->view);
     if (code == -ERANGE)
         scan->range.oldest = range_oldest(scan->view);
+    if (code == -ERANGE && scan->range.span.is_growth && scan->range.oldest == 1) {
+        scan->search.revision = 1; /* the cluster is younger, so all its keys are new */
+        scan->search.is_found = true;
+        code = 0;
+    }
     if (!code)
         scan->range.span.at = scan->search.revision;
     return code;
@@ -415,12 +434,13 @@ static int scan_retain_view(struct scan *scan)
 }
 
 /* The first chunk, and each chunk of an earlier revision, is read from a view of the current
- * state, unless the scan is pinned. */
+ * state, unless the scan is pinned or adds up sizes. */
 static int scan_open_view(struct scan *scan)
 {
     if (scan->is_open)
         return 0;
-    int code = !scan->view ? scan_borrow_view(scan) : view_is_expired(scan->view) ? -ESTALE : 0;
+    bool is_first = !scan->view;
+    int code = is_first ? scan_borrow_view(scan) : view_is_expired(scan->view) ? -ESTALE : 0;
     if (code)
         return code;
     if (is_compacted(scan)) {
@@ -428,6 +448,8 @@ static int scan_open_view(struct scan *scan)
         return -ERANGE;
     }
     scan->is_open = !is_past(scan);
+    if (scan->usage && is_first && (code = scan_retain_view(scan)))
+        return code;
     if (scan->flags & SCAN_VERSIONS) /* even one chunk may take several turns */
         return scan_retain_view(scan);
     code = scan->search.time_ms ? scan_find_revision(scan) : 0;
@@ -441,7 +463,7 @@ static int scan_keep_view(struct scan *scan)
         scan_times_keep(&scan->scans->times, &scan->search);
         return -EBUSY;
     }
-    if (is_past(scan) || scan->next_chunk || scan->flags & SCAN_VERSIONS)
+    if (is_past(scan) || scan->next_chunk || scan->flags & SCAN_VERSIONS || scan->usage)
         return 0;
     return scan_retain_view(scan);
 }
@@ -465,7 +487,7 @@ static bool scan_read_chunk(void *context)
         scan_answer(scan, code);
     if (scan->is_pinned) {
         view_set_deadline(scan->view, deadline_of(scan));
-    } else if (is_past(scan)) {
+    } else if (is_past(scan) && !scan->usage) {
         view_close(scan->view);
         scan->view = NULL;
     }

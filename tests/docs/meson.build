@@ -14,6 +14,7 @@ foreach name, document : {
   'rotation': 'deploy/docs/rotation.md',
   'security': 'deploy/docs/security.md',
   'upgrade': 'deploy/docs/upgrade.md',
+  'usage': 'deploy/docs/usage.md',
 }
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
     timeout: 120, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])

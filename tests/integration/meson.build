@@ -229,6 +229,12 @@ foreach name : ['Sizes', 'History']
     timeout: 300, depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
+usage = find_program('clients/usage.py')
+test('usage', usage, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Sums', 'ShortHistory', 'OlderStoraged'])
+test('usage_ten_million', usage, suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
+  args: [meson.project_build_root(), 'TenMillion'])
+
 test('etcd_monitoring', find_program('clients/etcd_monitoring.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 

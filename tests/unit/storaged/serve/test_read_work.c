@@ -131,7 +131,18 @@ WRAP(void, steps_begin, struct steps *steps, struct steps_work *work, steps_fn *
 
 /* ---- the bounds ---- */
 
-enum kind { GETS, RECENT, OLD_CHANGES, SCANS, COUNTS, BACKUPS, LEASE_LISTS, LOCK_WAITS, KINDS };
+enum kind {
+    GETS,
+    RECENT,
+    OLD_CHANGES,
+    SCANS,
+    COUNTS,
+    SIZES,
+    BACKUPS,
+    LEASE_LISTS,
+    LOCK_WAITS,
+    KINDS
+};
 
 /* A size may be exceeded by the pages of one value. */
 #define SOFT_BYTES (LIMIT_SCAN_CHUNK_BYTES_SOFT + PAGE_BYTES)
@@ -150,6 +161,7 @@ static struct bound {
                      {128 * (uint64_t)LOOKAHEAD_READ_CHANGES, SOFT_BYTES + LIMIT_VALUE_BYTES_CAP}},
     [SCANS] = {"scans", {32 * (uint64_t)LIMIT_SCAN_CHUNK_RECORDS_MAX, SOFT_BYTES, TEXT_MAX}},
     [COUNTS] = {"counts", {6 * (uint64_t)LIMIT_SCAN_CHUNK_COUNT_MAX, SOFT_BYTES, TEXT_MAX}},
+    [SIZES] = {"sizes", {32 * (uint64_t)LIMIT_SCAN_CHUNK_RECORDS_MAX}},
     [BACKUPS] = {"backups", {32 * (uint64_t)SNAPSHOTS_RECORDS_MAX, SOFT_BYTES}},
     [LEASE_LISTS] = {"lease lists", {96 * (uint64_t)(LEASE_LIST_MAX + LEASE_KEYS_SHOWN_MAX)}},
     [LOCK_WAITS] = {"lock waits", {16 * (uint64_t)8192}},
@@ -409,6 +421,7 @@ static void try_scan(const struct scan_open *open)
 {
     uint16_t type = PROTO_SCAN_OPEN;
     enum kind kind = open->flags & (SCAN_COUNT_ONLY | SCAN_COUNT_ALL) && !open->at ? COUNTS : SCANS;
+    kind = open->usage.depth ? SIZES : kind;
     struct buffer *body = scan_open_message(open);
     struct scan_chunk_head head = {.scan = 1};
     struct message_list list;
@@ -471,6 +484,18 @@ static void try_list(void)
     open.delimiter_bytes = PICK(0, open.delimiter == text ? bytes : 1);
     open.is_time = PICK(0, 0, 1);
     open.at = open.is_time ? random_time() : open.at;
+    try_scan(&open);
+}
+
+static void try_usage(void)
+{
+    struct scan_open open = random_open();
+    open.flags &= SCAN_SHORT;
+    open.delimiter = (const uint8_t *)(PICK(0, 1) ? "/" : "0");
+    open.delimiter_bytes = 1;
+    open.usage = (struct scan_usage){.depth = (uint16_t)PICK(1, LIMIT_USAGE_DEPTH_MAX),
+                                     .rows_max = (uint16_t)PICK(1, LIMIT_USAGE_ROWS_MAX),
+                                     .is_growth = open.at && PICK(0, 1)};
     try_scan(&open);
 }
 
@@ -547,9 +572,9 @@ static uint64_t number_of(const char *variable, uint64_t otherwise)
 
 static void search(size_t key_bytes, unsigned keys)
 {
-    static void (*const tries[])(void) = {try_gets,    try_watch,   try_watch,  try_watch,
-                                          try_range,   try_list,    try_list,   try_list,
-                                          try_records, try_records, try_leases, try_lock_wait};
+    static void (*const tries[])(void) = {
+        try_gets, try_watch,   try_watch,   try_watch,  try_range,     try_list, try_list,
+        try_list, try_records, try_records, try_leases, try_lock_wait, try_usage};
     random_state = number_of("CONURE_SEED", 54);
     random_state = random_state ? random_state : clock_wall_ms();
     (void)fprintf(stderr, "CONURE_SEED=%llu\n", (unsigned long long)random_state);

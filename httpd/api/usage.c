@@ -1,0 +1,116 @@
+#include "httpd/api/usage.h"
+
+#include "common/text.h"
+
+#include <inttypes.h>
+
+/* With the folder "/", this reaches /registry/pods/. */
+#define DEFAULT_DEPTH 3u
+#define DEFAULT_ROWS 20u
+
+/* ---- the query ---- */
+
+static int read_up_to(const struct uri *uri, const char *name, unsigned most, uint16_t *ret_value,
+                      struct problem *problem)
+{
+    uint64_t value = *ret_value;
+    if (range_read_number(uri, name, "number", &value, problem) || value > most)
+        return problem_set(problem, HTTP_BAD_REQUEST,
+                           "query parameter %s: invalid value: use 1 to %u", name, most);
+    *ret_value = (uint16_t)value;
+    return 0;
+}
+
+/* A storaged that does not know `usage` counts one key instead of listing all. */
+int usage_read_query(const struct uri *uri, struct kv_read *read, struct problem *problem)
+{
+    struct scan_usage usage = {DEFAULT_DEPTH, DEFAULT_ROWS, uri_find(uri, "since") != NULL};
+    struct scan_open *open = &read->range->open;
+    int status = read_up_to(uri, "depth", LIMIT_USAGE_DEPTH_MAX, &usage.depth, problem);
+    if (!status)
+        status = read_up_to(uri, "limit", LIMIT_USAGE_ROWS_MAX, &usage.rows_max, problem);
+    if (!status)
+        status = range_read_page(uri, read->range, problem);
+    if (status)
+        return status;
+    open->usage = usage;
+    open->flags = SCAN_COUNT_ONLY;
+    open->keys_max = 1;
+    if (!open->delimiter_bytes) {
+        open->delimiter = (const uint8_t *)"/";
+        open->delimiter_bytes = 1;
+    }
+    return 0;
+}
+
+/* ---- the result ---- */
+
+bool usage_take_summary(struct message_list *records, struct usage_summary *ret_summary)
+{
+    struct scan_record record;
+    return scan_chunk_next(records, &record) &&
+           !usage_summary_decode(record.value, record.value_bytes, ret_summary);
+}
+
+int usage_set_unsupported(struct problem *problem)
+{
+    return problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
+                       "the storaged of this node is of the previous release, which cannot add up "
+                       "sizes; finish the upgrade of this node, or ask another one");
+}
+
+static void append_sum(struct buffer *into, const struct usage_sum *sum, bool is_growth)
+{
+    buffer_printf(into, "\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64, sum->keys, sum->bytes);
+    if (is_growth)
+        buffer_printf(into, ",\"keys_grown\":%" PRId64 ",\"bytes_grown\":%" PRId64,
+                      (int64_t)(sum->keys - sum->old_keys), usage_growth(sum));
+}
+
+static void append_figures(struct buffer *into, const struct usage_row *row, bool is_growth)
+{
+    append_sum(into, &row->sum, is_growth);
+    if (!is_growth)
+        return;
+    buffer_append(into, ",", 1);
+    if (row->author_bytes)
+        json_append_bytes(into, "author", row->author, row->author_bytes);
+    else
+        buffer_printf(into, "\"author\":null");
+    buffer_printf(into, ",\"author_bytes\":%" PRIu64, row->author_added);
+}
+
+void usage_append_row(struct buffer *into, const struct usage_summary *summary,
+                      const struct scan_record *record)
+{
+    struct usage_row row;
+    if (usage_row_decode(record->value, record->value_bytes, &row))
+        return;
+    buffer_append(into, "{", 1);
+    json_append_bytes(into, row.is_folder ? "folder" : "key", record->key, record->key_bytes);
+    buffer_append(into, ",", 1);
+    append_figures(into, &row, summary->since);
+    buffer_append(into, "}\n", 2);
+}
+
+void usage_append_last_line(struct buffer *into, const struct usage_summary *summary,
+                            uint64_t revision, bool with_file)
+{
+    buffer_printf(into, "{\"total\":{");
+    append_figures(into, &summary->total, summary->since);
+    buffer_printf(into, "},\"other\":{");
+    append_sum(into, &summary->other, summary->since);
+    buffer_printf(into, "},\"omitted\":%" PRIu64 ",\"revision\":%" PRIu64, summary->omitted,
+                  revision);
+    if (summary->since)
+        buffer_printf(into, ",\"since\":%" PRIu64, summary->since);
+    if (with_file)
+        buffer_printf(into,
+                      ",\"file\":{\"bytes\":%" PRIu64 ",\"keys_bytes\":%" PRIu64
+                      ",\"history_bytes\":%" PRIu64 ",\"free_bytes\":%" PRIu64 "}}\n",
+                      summary->file_bytes,
+                      summary->file_bytes - summary->history_bytes - summary->free_bytes,
+                      summary->history_bytes, summary->free_bytes);
+    else
+        buffer_printf(into, ",\"file\":null}\n");
+}

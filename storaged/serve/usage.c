@@ -1,0 +1,234 @@
+#include "storaged/serve/usage.h"
+
+#include "proto/reads/usage.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The work of a step, in current keys, and what else takes as long as so many keys. */
+#define STEP_COST 2048u
+#define PAST_KEY_COST 3u
+#define FOLDER_COST 2u
+#define ROW_COST 16u
+
+/* A folder that contains the current key. */
+struct level {
+    size_t length; /* of its name */
+    struct usage_sum sum, last_subfolder;
+};
+
+struct row {
+    struct usage_sum sum;
+    bool is_folder;
+    struct bytes name; /* in `bytes` */
+    uint8_t bytes[];
+};
+
+struct usage {
+    struct scan_usage wanted;
+    uint64_t keys;
+    unsigned cost;                                  /* of this step */
+    unsigned depth;                                 /* the index of the innermost level */
+    struct level levels[LIMIT_USAGE_DEPTH_MAX + 1]; /* the first is the whole range */
+    uint8_t path[LIMIT_STORED_KEY_BYTES_MAX];       /* the name of the innermost level */
+    uint64_t offered;                               /* rows, also those that were too small */
+    unsigned rows_count;
+    struct row *rows[]; /* the largest first */
+};
+
+struct usage *usage_new(const struct scan_open *open)
+{
+    struct usage *usage =
+        memory_new_zeroed(1, sizeof(*usage) + open->usage.rows_max * sizeof(struct row *));
+    usage->wanted = open->usage;
+    usage->levels[0].length = open->delimiter_from;
+    return usage;
+}
+
+void usage_free(struct usage *usage)
+{
+    for (unsigned i = 0; usage && i < usage->rows_count; i++)
+        free(usage->rows[i]);
+    free(usage);
+}
+
+uint64_t usage_keys(const struct usage *usage)
+{
+    return usage->keys;
+}
+
+/* ---- the largest rows ---- */
+
+/* Of equal rows, the earlier one stays in front; a subfolder ends before its folder. */
+static unsigned find_rank(const struct usage *usage, int64_t size)
+{
+    unsigned low = 0, high = usage->rows_count;
+    while (low < high) {
+        unsigned middle = (low + high) / 2;
+        if (usage_growth(&usage->rows[middle]->sum) >= size)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static void offer(struct usage *usage, const struct row *row)
+{
+    unsigned rows_max = usage->wanted.rows_max;
+    int64_t size = usage_growth(&row->sum);
+    if (!size && row->sum.keys == row->sum.old_keys)
+        return;
+    usage->offered++;
+    if (usage->rows_count == rows_max) {
+        if (size <= usage_growth(&usage->rows[rows_max - 1]->sum))
+            return;
+        free(usage->rows[--usage->rows_count]);
+    }
+    struct row *kept = memory_new(sizeof(*kept) + row->name.length);
+    *kept = *row;
+    kept->name.bytes = memcpy(kept->bytes, row->name.bytes, row->name.length);
+    unsigned rank = find_rank(usage, size);
+    memmove(&usage->rows[rank + 1], &usage->rows[rank],
+            (usage->rows_count++ - rank) * sizeof(struct row *));
+    usage->rows[rank] = kept;
+    usage->cost += ROW_COST;
+}
+
+/* ---- folders ---- */
+
+static void add_sum(struct usage_sum *into, const struct usage_sum *sum)
+{
+    into->keys += sum->keys;
+    into->bytes += sum->bytes;
+    into->old_keys += sum->old_keys;
+    into->old_bytes += sum->old_bytes;
+}
+
+static bool is_in(struct bytes key, struct bytes folder)
+{
+    return key.length >= folder.length && !memcmp(key.bytes, folder.bytes, folder.length);
+}
+
+static struct bytes innermost_name(const struct usage *usage)
+{
+    return (struct bytes){usage->path, usage->levels[usage->depth].length};
+}
+
+/* A folder with nothing but one subfolder would only repeat its row. */
+static void leave_folder(struct usage *usage)
+{
+    const struct level *level = &usage->levels[usage->depth];
+    if (memcmp(&level->sum, &level->last_subfolder, sizeof(level->sum)) != 0)
+        offer(usage,
+              &(struct row){.sum = level->sum, .is_folder = true, .name = innermost_name(usage)});
+    struct level *parent = &usage->levels[--usage->depth];
+    add_sum(&parent->sum, &level->sum);
+    parent->last_subfolder = level->sum;
+    usage->cost += FOLDER_COST;
+}
+
+static void enter_folders(struct usage *usage, const struct range *range, struct bytes key)
+{
+    while (usage->depth < usage->wanted.depth) {
+        size_t length = range_folder_bytes_from(range, key, usage->levels[usage->depth].length);
+        if (!length)
+            return;
+        memcpy(usage->path, key.bytes, length);
+        usage->levels[++usage->depth] = (struct level){.length = length};
+    }
+}
+
+static void add_key(struct usage *usage, const struct range *range, const struct range_size *size)
+{
+    struct usage_sum sum = {size->bytes > 0, size->bytes, size->old_bytes > 0, size->old_bytes};
+    while (usage->depth && !is_in(size->key, innermost_name(usage)))
+        leave_folder(usage);
+    enter_folders(usage, range, size->key);
+    add_sum(&usage->levels[usage->depth].sum, &sum);
+    if (!usage->depth)
+        offer(usage, &(struct row){.sum = sum, .name = size->key});
+    usage->keys++;
+}
+
+/* ---- the result ---- */
+
+static int compare_names(const void *a, const void *b)
+{
+    return bytes_compare((*(struct row *const *)a)->name, (*(struct row *const *)b)->name);
+}
+
+/* In the order of their names, the rows in a folder follow it. */
+static struct usage_sum sum_other(const struct usage *usage)
+{
+    struct row *rows[LIMIT_USAGE_ROWS_MAX];
+    const struct row *outer = NULL;
+    struct usage_sum listed = {0}, total = usage->levels[0].sum;
+    memcpy(rows, usage->rows, usage->rows_count * sizeof(struct row *));
+    qsort(rows, usage->rows_count, sizeof(struct row *), compare_names);
+    for (unsigned i = 0; i < usage->rows_count; i++) {
+        if (outer && outer->is_folder && is_in(rows[i]->name, outer->name))
+            continue;
+        outer = rows[i];
+        add_sum(&listed, &outer->sum);
+    }
+    return (struct usage_sum){total.keys - listed.keys, total.bytes - listed.bytes,
+                              total.old_keys - listed.old_keys, total.old_bytes - listed.old_bytes};
+}
+
+static void explain_file(struct store *store, const struct view *view,
+                         struct usage_summary *summary)
+{
+    struct store_status status;
+    store_fill_status(store, &status);
+    uint64_t used = freemap_used(pager_freemap(view_pager(view))) * PAGE_BYTES;
+    summary->file_bytes = status.file_bytes;
+    summary->history_bytes = status.history_bytes < used ? status.history_bytes : used;
+    summary->free_bytes = status.file_bytes - used;
+}
+
+static void add_record(struct buffer *chunk, struct bytes key, struct buffer *value)
+{
+    scan_chunk_add(chunk, &(struct scan_record){.key = key.bytes,
+                                                .key_bytes = key.length,
+                                                .value = value->bytes,
+                                                .value_bytes = value->length});
+    value->length = 0;
+}
+
+static int finish(struct usage *usage, const struct range *range, struct store *store,
+                  struct buffer *chunk)
+{
+    struct buffer value = {0};
+    while (usage->depth)
+        leave_folder(usage);
+    struct usage_summary summary = {.total.sum = usage->levels[0].sum,
+                                    .other = sum_other(usage),
+                                    .omitted = usage->offered - usage->rows_count,
+                                    .since = range->span.is_growth ? range->span.at : 0};
+    explain_file(store, range->cursor.view, &summary);
+    usage_summary_encode(&value, &summary);
+    add_record(chunk, (struct bytes){(const uint8_t *)"*", 1}, &value);
+    for (unsigned i = 0; i < usage->rows_count; i++) {
+        const struct row *row = usage->rows[i];
+        struct usage_row sent = {.sum = row->sum, .is_folder = row->is_folder};
+        usage_row_encode(&value, &sent);
+        add_record(chunk, row->name, &value);
+    }
+    buffer_free(&value);
+    return CURSOR_END;
+}
+
+int usage_step(struct usage *usage, struct range *range, struct store *store, struct buffer *chunk)
+{
+    for (usage->cost = 0; usage->cost < STEP_COST;) {
+        struct range_size size;
+        int code = range_take_size(range, &size);
+        if (code)
+            return code == CURSOR_END ? finish(usage, range, store, chunk) : code;
+        add_key(usage, range, &size);
+        usage->cost += range->span.at ? PAST_KEY_COST : 1;
+    }
+    return -EAGAIN;
+}
