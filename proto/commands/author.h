@@ -6,9 +6,9 @@
  * then on, storaged itself names AUTHOR_EXPIRY for the keys of an expired lease. */
 #pragma once
 
+#include "proto/author_limit.h"
 #include "proto/format.h"
 
-#define AUTHOR_BYTES_MAX 261u
 #define AUTHOR_EXPIRY "expiry"
 
 struct with_author {
