@@ -317,7 +317,7 @@ class Daemons(Case):
     def keep_writing(self, client, counts, done):
         """Writes may fail while a daemon is away. The key is the expected author."""
         while not done.is_set():
-            with contextlib.suppress(AssertionError, OSError, http.client.HTTPException):
+            with contextlib.suppress(AssertionError, OSError, ValueError, http.client.HTTPException):
                 client.put(client.author)
                 counts[client.author] += 1
             done.wait(0.002)
