@@ -35,6 +35,7 @@ storaged_sources = files(
   'offline/restore.c',
   'offline/tools.c',
   'serve/answers.c',
+  'serve/author_tally.c',
   'serve/backups.c',
   'serve/catch_up.c',
   'serve/countdowns.c',

@@ -34,7 +34,8 @@ static bool covers_beginning(const struct span *part, const struct span *span)
 
 static bool is_one_key(const struct span *span)
 {
-    return span->end.length == span->start.length + 1 && span->end.bytes[span->start.length] == 0 &&
+    return !span->is_growth && span->end.length == span->start.length + 1 &&
+           span->end.bytes[span->start.length] == 0 &&
            !memcmp(span->start.bytes, span->end.bytes, span->start.length);
 }
 
@@ -109,6 +110,14 @@ static void limit_memory(struct overlay *grown)
 
 /* ---- collecting ---- */
 
+static void note_growth(struct key_growth *growth, const struct change *change)
+{
+    size_t bytes = change->old_revision ? change->key.length + change->old_value.length : 0;
+    key_growth_settle(growth, bytes);
+    growth->last_author_id = change->author_id;
+    growth->bytes_before = (uint32_t)bytes;
+}
+
 static void add(struct overlay *overlay, const struct change *change)
 {
     struct overlay_key *added = memory_new(sizeof(*added) + change->key.length);
@@ -118,6 +127,10 @@ static void add(struct overlay *overlay, const struct change *change)
                                   .old_value_bytes = (uint32_t)change->old_value.length,
                                   .old_revision = change->old_revision,
                                   .old_lineage = change->old_lineage};
+    if (overlay->span.is_growth) {
+        added->growth = (struct key_growth){.bytes_before = UINT32_MAX};
+        note_growth(&added->growth, change);
+    }
     memcpy(added->bytes, change->key.bytes, change->key.length);
     key_list_insert(&overlay->keys, &added->entry);
     overlay->owner->bytes += ENTRY_BYTES + change->key.length;
@@ -134,6 +147,20 @@ static bool is_first(const struct overlay *overlay, const struct change *change)
         return false;
     return (change->old_revision && change->old_revision <= span->at) ||
            !key_list_find(&overlay->keys, change->key);
+}
+
+/* Every change of a key counts, not only the first. Returns the work, in changes. */
+static unsigned add_growth(struct overlay *overlay, const struct change *change)
+{
+    const struct span *span = &overlay->span;
+    if (!bound_is_before(change->key, &span->end) || !bound_is_from(change->key, &span->start))
+        return 0;
+    struct overlay_key *known = (struct overlay_key *)key_list_find(&overlay->keys, change->key);
+    if (known)
+        note_growth(&known->growth, change);
+    else
+        add(overlay, change);
+    return ADD_CHANGES;
 }
 
 /* One key needs only one change. Returns 0 if it was found or does not exist, or PAST_IS_UNKNOWN. */
@@ -170,6 +197,10 @@ static int collect(struct overlay *overlay, const struct view *view)
         overlay->read_revision = change.revision;
         overlay->read_ordinal = change.ordinal;
         overlay->owner->changes_read++;
+        if (overlay->span.is_growth) {
+            cost += add_growth(overlay, &change);
+            continue;
+        }
         if (!is_first(overlay, &change))
             continue;
         add(overlay, &change);
@@ -200,7 +231,7 @@ static struct overlay *find(const struct overlays *overlays, const struct span *
  * if it needs a long search, which the next call then continues. */
 static struct overlay *hold(struct overlays *overlays, const struct span *span)
 {
-    struct overlay *overlay = find(overlays, span);
+    struct overlay *overlay = span->is_growth ? NULL : find(overlays, span);
     if (overlay) {
         overlays->unused_count -= !overlay->users++;
         return overlay;
@@ -209,7 +240,7 @@ static struct overlay *hold(struct overlays *overlays, const struct span *span)
     *overlay = (struct overlay){.span = *span,
                                 .owner = overlays,
                                 .users = 1,
-                                .is_shared = !is_one_key(span),
+                                .is_shared = !is_one_key(span) && !span->is_growth,
                                 .read_revision = span->at + 1,
                                 .read_ordinal = span->at_changes};
     TAILQ_INSERT_TAIL(&overlays->list, overlay, link);

@@ -22,13 +22,32 @@
 #define OVERLAYS_ALL_BYTES_MAX (64u << 20)
 #define OVERLAYS_UNUSED_MAX 64u /* then the least recently used one is freed */
 
+/* Who has enlarged a key most. What a change has added is known only from the next state of the key. */
+struct key_growth {
+    uint64_t author_id, last_author_id;
+    uint32_t bytes;        /* that `author_id` has added with one change */
+    uint32_t bytes_before; /* of key and value, before the last change */
+};
+
+/* The last change has left the key with this size. */
+static inline void key_growth_settle(struct key_growth *growth, size_t bytes)
+{
+    if (bytes < (uint64_t)growth->bytes_before + growth->bytes)
+        return;
+    growth->author_id = growth->last_author_id;
+    growth->bytes = (uint32_t)bytes - growth->bytes_before;
+}
+
 struct overlay_key {
     struct key_entry entry;
     uint64_t revision;
     uint32_t ordinal;
     uint32_t old_value_bytes;
     uint64_t old_revision; /* 0: the key did not exist */
-    struct lineage old_lineage;
+    union {
+        struct lineage old_lineage;
+        struct key_growth growth; /* with span.is_growth */
+    };
     uint8_t bytes[];
 };
 
@@ -38,7 +57,9 @@ struct span {
     bool is_reverse;
     uint64_t at;         /* revision; 0: that of the view */
     uint32_t at_changes; /* the state includes so many changes of the revision after `at` */
-    bool is_growth;      /* the state is compared with that of one view, which the reader keeps */
+    /* The state is compared with that of one view, which the reader keeps. Such an overlay is not shared,
+     * because it must not include later changes. */
+    bool is_growth;
 };
 
 struct overlay {

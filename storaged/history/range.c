@@ -290,9 +290,13 @@ static int take_both_sizes(struct range *range, struct range_size *ret_size)
         record = (struct tree_record){.key = changed->entry.key};
     size_t bytes = range->is_old ? 0 : record.key.length + record.value.length;
     *ret_size = (struct range_size){.key = record.key, .bytes = bytes, .old_bytes = bytes};
-    if (order >= 0)
+    if (order >= 0) {
+        struct key_growth growth = changed->growth;
+        key_growth_settle(&growth, bytes);
+        ret_size->author_id = growth.author_id;
         ret_size->old_bytes =
             changed->old_revision ? record.key.length + changed->old_value_bytes : 0;
+    }
     return range_next(range, &record);
 }
 

@@ -36,7 +36,9 @@ struct range {
 struct range_size {
     struct bytes key;
     size_t bytes;
-    size_t old_bytes; /* only with span.is_growth: at span.at, while `bytes` is that of the view */
+    /* Only with span.is_growth: */
+    size_t old_bytes;   /* at span.at, while `bytes` is that of the view */
+    uint64_t author_id; /* of the change that has enlarged the key most */
 };
 
 void range_cache_init(struct range_cache *cache);

@@ -1,6 +1,8 @@
 #include "storaged/serve/usage.h"
 
 #include "proto/reads/usage.h"
+#include "storaged/history/authors.h"
+#include "storaged/serve/author_tally.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -11,15 +13,18 @@
 #define PAST_KEY_COST 3u
 #define FOLDER_COST 2u
 #define ROW_COST 16u
+#define AUTHOR_COST 16u
 
 /* A folder that contains the current key. */
 struct level {
     size_t length; /* of its name */
     struct usage_sum sum, last_subfolder;
+    struct author_tally authors; /* only with `is_growth` */
 };
 
 struct row {
     struct usage_sum sum;
+    struct author_count author;
     bool is_folder;
     struct bytes name; /* in `bytes` */
     uint8_t bytes[];
@@ -33,6 +38,7 @@ struct usage {
     struct level levels[LIMIT_USAGE_DEPTH_MAX + 1]; /* the first is the whole range */
     uint8_t path[LIMIT_STORED_KEY_BYTES_MAX];       /* the name of the innermost level */
     uint64_t offered;                               /* rows, also those that were too small */
+    struct author_hashes hashes;
     unsigned rows_count;
     struct row *rows[]; /* the largest first */
 };
@@ -121,10 +127,13 @@ static void leave_folder(struct usage *usage)
 {
     const struct level *level = &usage->levels[usage->depth];
     if (memcmp(&level->sum, &level->last_subfolder, sizeof(level->sum)) != 0)
-        offer(usage,
-              &(struct row){.sum = level->sum, .is_folder = true, .name = innermost_name(usage)});
+        offer(usage, &(struct row){.sum = level->sum,
+                                   .author = author_tally_winner(&level->authors),
+                                   .is_folder = true,
+                                   .name = innermost_name(usage)});
     struct level *parent = &usage->levels[--usage->depth];
     add_sum(&parent->sum, &level->sum);
+    author_tally_merge(&parent->authors, &level->authors);
     parent->last_subfolder = level->sum;
     usage->cost += FOLDER_COST;
 }
@@ -140,16 +149,38 @@ static void enter_folders(struct usage *usage, const struct range *range, struct
     }
 }
 
-static void add_key(struct usage *usage, const struct range *range, const struct range_size *size)
+/* The growth of a key counts for one author. */
+static int find_author(struct usage *usage, const struct view *view, const struct range_size *size,
+                       struct author_count *ret_author)
+{
+    *ret_author = (struct author_count){0};
+    if (!usage->wanted.is_growth || size->bytes <= size->old_bytes)
+        return 0;
+    *ret_author =
+        (struct author_count){.id = size->author_id, .bytes = size->bytes - size->old_bytes};
+    uint64_t searches = usage->hashes.searches;
+    int code = author_hashes_find(&usage->hashes, view, ret_author);
+    usage->cost += usage->hashes.searches > searches ? AUTHOR_COST : 1;
+    return code;
+}
+
+static int add_key(struct usage *usage, const struct range *range, const struct range_size *size)
 {
     struct usage_sum sum = {size->bytes > 0, size->bytes, size->old_bytes > 0, size->old_bytes};
+    struct author_count author;
+    int code = find_author(usage, range->cursor.view, size, &author);
+    if (code)
+        return code;
     while (usage->depth && !is_in(size->key, innermost_name(usage)))
         leave_folder(usage);
     enter_folders(usage, range, size->key);
     add_sum(&usage->levels[usage->depth].sum, &sum);
+    if (author.bytes)
+        author_tally_add(&usage->levels[usage->depth].authors, author);
     if (!usage->depth)
-        offer(usage, &(struct row){.sum = sum, .name = size->key});
+        offer(usage, &(struct row){.sum = sum, .author = author, .name = size->key});
     usage->keys++;
+    return 0;
 }
 
 /* ---- the result ---- */
@@ -188,6 +219,18 @@ static void explain_file(struct store *store, const struct view *view,
     summary->free_bytes = status.file_bytes - used;
 }
 
+static int name_author(const struct view *view, struct author_count author, struct usage_row *row)
+{
+    struct bytes name = {0};
+    int code = usage_growth(&row->sum) > 0 ? authors_load(view, author.id, &name) : 0;
+    if (code || !name.length || name.length > sizeof(row->author))
+        return code;
+    memcpy(row->author, name.bytes, name.length);
+    row->author_bytes = name.length;
+    row->author_added = author.bytes;
+    return 0;
+}
+
 static void add_record(struct buffer *chunk, struct bytes key, struct buffer *value)
 {
     scan_chunk_add(chunk, &(struct scan_record){.key = key.bytes,
@@ -200,6 +243,7 @@ static void add_record(struct buffer *chunk, struct bytes key, struct buffer *va
 static int finish(struct usage *usage, const struct range *range, struct store *store,
                   struct buffer *chunk)
 {
+    const struct view *view = range->cursor.view;
     struct buffer value = {0};
     while (usage->depth)
         leave_folder(usage);
@@ -207,17 +251,19 @@ static int finish(struct usage *usage, const struct range *range, struct store *
                                     .other = sum_other(usage),
                                     .omitted = usage->offered - usage->rows_count,
                                     .since = range->span.is_growth ? range->span.at : 0};
-    explain_file(store, range->cursor.view, &summary);
+    explain_file(store, view, &summary);
+    int code = name_author(view, author_tally_winner(&usage->levels[0].authors), &summary.total);
     usage_summary_encode(&value, &summary);
     add_record(chunk, (struct bytes){(const uint8_t *)"*", 1}, &value);
-    for (unsigned i = 0; i < usage->rows_count; i++) {
+    for (unsigned i = 0; !code && i < usage->rows_count; i++) {
         const struct row *row = usage->rows[i];
         struct usage_row sent = {.sum = row->sum, .is_folder = row->is_folder};
+        code = name_author(view, row->author, &sent);
         usage_row_encode(&value, &sent);
         add_record(chunk, row->name, &value);
     }
     buffer_free(&value);
-    return CURSOR_END;
+    return code ? code : CURSOR_END;
 }
 
 int usage_step(struct usage *usage, struct range *range, struct store *store, struct buffer *chunk)
@@ -227,7 +273,9 @@ int usage_step(struct usage *usage, struct range *range, struct store *store, st
         int code = range_take_size(range, &size);
         if (code)
             return code == CURSOR_END ? finish(usage, range, store, chunk) : code;
-        add_key(usage, range, &size);
+        code = add_key(usage, range, &size);
+        if (code)
+            return code;
         usage->cost += range->span.at ? PAST_KEY_COST : 1;
     }
     return -EAGAIN;

@@ -178,6 +178,22 @@ class Sums(Case):
                       {"since": "2999-01-01T00:00:00Z"}, {"since": 1, "at": 1}]:
             self.assertIn(f"query parameter {next(iter(query))}:", self.refusal(400, **query))
 
+    def test_growth_names_who_has_added_most(self):
+        tokens = [self.node.shell("token", "create", f"t{number}", "--all") for number in range(12)]
+        revision = self.write({b"edited/a": b"", b"shrunk/a": b"x" * 99}, tokens[0])
+        self.write({b"created/a": b"x" * 500, b"edited/a": b"1", b"temporary/a": b"x" * 9000}, tokens[1])
+        self.write({b"created/a": b"y" * 501, b"edited/a": b"x" * 300, b"temporary/b": b""}, tokens[2])
+        self.write({b"edited/a": b"y" * 300, b"temporary/a": None, b"shrunk/a": None, b"shrunk/b": b""}, tokens[3])
+        for number, token in enumerate(tokens):
+            self.write({b"crowd/%02d/%d" % (number, each): b"" for each in range(40 if number == 9 else 3)}, token)
+        rows, last = self.usage(tokens[0], since=revision, depth=1)
+        self.assertEqual({row["folder"]: row["author"] for row in rows},
+                         {"created/": "token:t1", "edited/": "token:t2", "temporary/": "token:t2",
+                          "crowd/": "token:t9", "shrunk/": None})
+        self.assertEqual([row["author_bytes"] for row in rows if row["folder"] == "created/"], [510])
+        self.assertEqual(last["total"]["author"], "token:t1")
+        self.assertRegex(self.node.shell("du", "created/", f"--since={revision}"), r"\ncreated/a +token:t1 +1 ")
+
     def test_a_token_learns_nothing_about_other_keys(self):
         self.write({b"a/1": b"1", b"b/1": b"22"})
         root = self.node.shell("token", "create", "root", "--all")
