@@ -44,7 +44,18 @@ def pod(image):
 
 
 class InsightTest(PageTest):
-    def put_all(self, values, token=None):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.admin = None
+        cls.admin = cls.create(id="admin", read=[""], write=[""], tokens=True)
+        cls.job = cls.create(id="job", read=[""], write=[""])
+
+    @classmethod
+    def create(cls, **token):
+        return json.loads(cls.node.ask("POST", "/tokens", json.dumps(token), token=cls.admin))["token"]
+
+    def put_all(self, values, token):
         puts = [{"put": {"key": key, "value": value}} for key, value in values.items()]
         self.node.ask("POST", "/txn", json.dumps({"then": puts}), token=token)
 
@@ -56,8 +67,6 @@ class InsightTest(PageTest):
     def wait_for_texts(self, selector, expected):
         self.browser.wait(lambda: self.texts(selector) == expected, f"{selector} is {expected}")
 
-
-class KubernetesTest(InsightTest):
     def wait_for_ends(self, selector, ends):
         def shown():
             return [text[-5:] for text in self.browser.driver.execute_script(VISIBLE, selector)]
@@ -65,24 +74,83 @@ class KubernetesTest(InsightTest):
 
     def test_long_keys_show_the_part_that_differs(self):
         ends = ["abcde", "fghij", "klmno"]
-        self.put_all({LONG + end: "" for end in ends})
-        self.open("#/keys/" + LONG[:LONG.rindex("/") + 1])
+        self.put_all({LONG + end: "" for end in ends}, self.admin)
+        self.open_with(self.admin, "#/keys/" + LONG[:LONG.rindex("/") + 1])
         self.wait_for_ends("[aria-level='3'] .name", ends)
         self.wait_for_ends(".contents .name", ends)
         self.browser.find("input[type=search]").send_keys("manager")
         self.wait_for_ends("ul.rows a", ends)
 
     def test_binary_value_shows_its_text(self):
-        self.node.put("binary/pod", pod("nginx:1.26"))
-        self.node.put("binary/pod", pod("nginx:1.27"))
-        self.node.put("binary/other", b"\xff\0ab\0gr\xc3\xbc\xc3\x9fe\x01\x02more text")
-        self.open("#/keys/binary/pod")
+        self.node.ask("PUT", "/kv/binary/pod", pod("nginx:1.26"), token=self.admin)
+        self.node.ask("PUT", "/kv/binary/pod", pod("nginx:1.27"), token=self.admin)
+        self.node.ask("PUT", "/kv/binary/other", b"\xff\0ab\0gr\xc3\xbc\xc3\x9fe\x01\x02more text", token=self.admin)
+        self.open_with(self.admin, "#/keys/binary/pod")
         self.assertEqual(self.browser.find(".strings pre").text.splitlines(),
                          ["v1 Pod", "web", "default", UID, "app <b>", "nginx:1.27"])
         self.browser.click("summary", "Earlier versions")
         self.browser.find(".difference .removed", "nginx:1.26")
         self.open("#/keys/binary/")
         self.browser.find(".contents .preview", "binary grüße more text")
+
+    def scans(self):
+        return self.browser.driver.execute_script(
+            "return performance.getEntriesByType('resource').filter(({name}) => name.includes('/usage?')).length")
+
+    def test_versions_and_changes_name_the_author(self):
+        self.put_all({"who/color": "red"}, self.admin)
+        self.put_all({"who/color": "black"}, self.job)
+        authors = ["by token:job", "by token:admin"]
+        self.open_with(self.admin, "#/changes/who/")
+        self.wait_for_texts(".lines .author", authors)
+        self.open("#/keys/who/color")
+        self.browser.click("summary", "Earlier versions")
+        self.wait_for_texts(".versions .author", authors)
+
+    def test_sizes_are_measured_once_and_can_be_descended(self):
+        self.put_all({"du/only/a/1": "x" * 89, "du/only/<b>/1": "x" * 187, "du/only/<b>/2": "x" * 287}, self.admin)
+        self.open_with(self.admin, "#/keys/du/?order=size")
+        rows = ["only/<b>/ 500 bytes 2 keys", "only/a/ 100 bytes 1 key"]
+        self.wait_for_texts(".shares tbody tr", rows)
+        self.put_all({"du/only/a/2": "x" * 89}, self.admin)
+        self.browser.click(".shares a", "<b>")
+        self.wait_for_texts(".shares tbody tr", ["2 300 bytes 1 key", "1 200 bytes 1 key"])
+        self.browser.click(".path a", "du/")
+        self.wait_for_texts(".shares tbody tr", rows)
+        self.assertEqual(self.scans(), 2)
+        self.browser.click("button", "Measure again")
+        self.browser.find(".shares tr", "200 bytes")
+        self.open("#/keys/du/only/")
+        self.browser.find(".contents tr", "folder with 2 keys")
+
+    def test_growth_names_the_prefix_and_the_author(self):
+        self.put_all({"grow/old/1": "x" * 900, "grow/gone": "x"}, self.admin)
+        since = self.node.status()["applied_index"]
+        self.put_all({"grow/jobs/1": "x" * 89, "grow/jobs/2": "x" * 89}, self.job)
+        self.node.ask("DELETE", "/kv/grow/gone", token=self.admin)
+        self.open_with(self.admin, f"#/keys/grow/?since={since}")
+        jobs = "jobs/ +200 bytes +2 keys 200 bytes by token:job"
+        self.wait_for_texts(".shares tbody tr", [jobs, "gone −10 bytes −1 key 0 bytes"])
+        self.browser.click("button", "1 day")  # before the history begins
+        self.browser.find(".shares tr", "old/")
+
+    def test_cluster_shows_the_store_and_the_busiest_client(self):
+        self.put_all({f"busy/pods/{number}": "x" for number in range(200)}, self.admin)
+        self.open_with(self.admin, "#/cluster")
+        self.browser.find(".store", "Free pages")
+
+        def is_first():
+            self.node.ask("GET", "/kv?prefix=busy/pods/", token=self.job)
+            return self.texts(".load tbody tr:first-child th") == ["token:job 127.0.0.1 busy/pods/", "busy/pods/"]
+        self.browser.wait(is_first, "the client and its prefix")
+
+    def test_token_with_prefixes_sees_only_their_sizes(self):
+        self.put_all({"team/a/1": "xx", "team/b/1": "xx", "team/c/1": "xx", "web1": "x"}, self.admin)
+        self.open_with(self.create(id="team", read=["team/a/", "team/c/", "web"]), "#/keys?order=size")
+        self.wait_for_texts(".shares tbody tr", ["team/ 20 bytes 2 keys", "web1 5 bytes 1 key"])
+        self.open("#/cluster")
+        self.browser.find(".node")
+        self.assertEqual(self.texts(".store:not([hidden]), .load:not([hidden]), .problem:not(:empty)"), [])
 
 
 if __name__ == "__main__":

@@ -229,7 +229,7 @@ export async function remove(key, {revision} = {}) {
   return Number(response.headers.get('X-Conure-Revision'));
 }
 
-/** All versions of a key, the newest first: {revision, time, deleted, bytes}. */
+/** All versions of a key, the newest first: {revision, time, author, deleted, bytes}. */
 export async function versions(key, options) {
   const {items} = await list('/kv', {key, versions: true}, options);
   return items.reverse().map(item => ({...item, bytes: item.deleted ? null : bytesOf(item, 'value')}));

@@ -34,6 +34,13 @@ export function markOf(kind) {
   return h('span', {class: `mark ${kind}`, 'aria-hidden': 'true'});
 }
 
+/** A bar for this part of a whole. The figure must stand beside it. */
+export function shareOf(part, whole) {
+  const bar = h('span', {class: 'share', 'aria-hidden': 'true'});
+  bar.style.setProperty('--share', part > 0 ? Math.min(1, Math.max(part / whole, 0.005)) : 0);
+  return bar;
+}
+
 /** The heading of a table with these columns, and one for buttons. */
 export function headOf(names) {
   return h('thead', {}, h('tr', {}, names.map(name => h('th', {scope: 'col'}, name)),

@@ -15,6 +15,7 @@ function changeOf(kind, data) {
     get key() { return keyOf(data); },
     revision: data.revision,
     time: data.time ? new Date(data.time) : null,
+    author: data.author,
     isDeleted: kind === 'delete',
     isExpired: Boolean(data.expired),
     get bytes() { return valueOf(data); },
@@ -22,9 +23,9 @@ function changeOf(kind, data) {
   };
 }
 
-/* Calls the function for each change, the oldest first: {key, revision, time, isDeleted, isExpired, bytes, previous}.
- * `previous` is {revision, bytes}, or null if the key did not exist. `query` may have prefix, from, until, event and
- * keys_only. Returns the revision up to which there are no further changes. */
+/* Calls the function for each change, the oldest first: {key, revision, time, author, isDeleted, isExpired, bytes, previous}.
+ * `previous` is {revision, bytes}, or null if the key did not exist. `query` may have prefix, from, until, event,
+ * authors and keys_only. Returns the revision up to which there are no further changes. */
 async function readWatch(query, fn, {signal} = {}) {
   const response = await send('GET', '/watch', {signal, query: {until: 'now', times: true, previous: true, ...query}});
   let id = '', kind = '', reached = 0;

@@ -21,3 +21,9 @@ export function timeText(time) {
   time = new Date(time);
   return (time.toDateString() === new Date().toDateString() ? clock() : calendar()).format(time);
 }
+
+/** A time in ms since 1970 as the API and addresses take it. */
+export const atOf = ms => new Date(Math.ceil(ms / 1000) * 1000).toISOString().replace('.000', '');
+
+/** For <input type="datetime-local">, which has the time zone of the user. */
+export const localText = time => new Date(time - time.getTimezoneOffset() * 60e3).toISOString().slice(0, 19);

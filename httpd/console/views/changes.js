@@ -11,6 +11,7 @@ import {readBackwards, readChanges} from '../core/events.js';
 import {every} from '../core/live.js';
 import {askToRestore} from '../core/restore.js';
 import {timeText} from '../core/time.js';
+import {authorOf} from './author.js';
 
 const ASK_MS = 1000;
 const SHOWN_MAX = 200; // changes; older ones are left out
@@ -39,7 +40,7 @@ function lineOf(change) {
       previous ? 'Restore what was before' : 'Delete this key again'))), {once: true});
   return h('li', {class: kind}, h('time', {title: `revision ${revision}`}, time ? timeText(time) : revision),
     h('span', {class: 'kind'}, `${signs[kind]} ${kind}`),
-    h('a', {href: addressOf('keys', key, {key: key.endsWith('/')})}, readable(key)), details);
+    h('a', {href: addressOf('keys', key, {key: key.endsWith('/')})}, readable(key)), authorOf(change), details);
 }
 
 /* The latest changes of the history, or fewer if there are no more. */
@@ -77,7 +78,7 @@ export function open(place, address) {
   async function update() {
     if (isPaused())
       return;
-    const {signal} = stop, query = {prefix: current.key, event: current.options.event};
+    const {signal} = stop, query = {prefix: current.key, event: current.options.event, authors: true};
     try {
       if (reached) {
         const changes = [];

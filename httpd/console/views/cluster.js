@@ -6,9 +6,11 @@ import {fill, h, markOf} from '../core/dom.js';
 import {every} from '../core/live.js';
 import {timeText} from '../core/time.js';
 import {describeMajority, isMember, majorityOf, problemsOf, votersOf} from './health.js';
+import {openLoad} from './load.js';
 import {addNode} from './members.js';
 import {makeCard} from './node.js';
 import {openPlots} from './plots.js';
+import {openStore} from './store.js';
 
 const HISTORY_MS = 900000, POLL_MS = 2000;
 
@@ -40,9 +42,11 @@ export function open(place, address) {
   const title = h('h1', {}, 'Cluster'), summary = h('div'), age = h('p', {class: 'problem'});
   const nodes = h('div', {class: 'nodes'});
   const history = h('section', {'aria-label': 'The last 15 minutes'}), cards = new Map();
+  const store = h('section', {class: 'store', 'aria-label': 'The store', hidden: true});
+  const load = h('section', {class: 'load', 'aria-label': 'The load', hidden: true}), showLoad = openLoad(load);
   let cluster = null, plots = null;
   const add = h('button', {type: 'button', onclick: () => cluster && addNode(cluster).then(update)}, 'Add a node');
-  place.append(h('div', {class: 'bar'}, h('div', {role: 'status'}, title), add), age, summary, nodes, history);
+  place.append(h('div', {class: 'bar'}, h('div', {role: 'status'}, title), add), age, summary, nodes, load, store, history);
 
   function showNodes() {
     for (const id of cards.keys())
@@ -80,13 +84,19 @@ export function open(place, address) {
     show();
   }
 
-  const stop = every(POLL_MS, update);
+  async function updateLoad() {
+    const own = await getJson('/status');
+    const others = cluster?.members.filter(member => member.id !== own.node_id && member.reachable) ?? [];
+    showLoad(own.busy_prefixes ? [{...own, id: own.node_id}] : [], others);
+  }
+
+  const stops = [every(POLL_MS, update), every(POLL_MS, updateLoad), openStore(store)];
   return {
     show(next) {
       address = next;
       if (cluster)
         show();
     },
-    close: stop,
+    close: () => stops.forEach(stop => stop()),
   };
 }

@@ -4,12 +4,13 @@
 import {addressOf} from '../core/address.js';
 import {readPreview, readTime} from '../core/details.js';
 import {attempt} from '../core/dialog.js';
-import {fill, h} from '../core/dom.js';
+import {fill, h, shareOf} from '../core/dom.js';
 import {leaseOf, readLeaseIds} from '../core/expiry.js';
 import {Folder} from '../core/folder.js';
 import {every} from '../core/live.js';
 import {ago, timeText} from '../core/time.js';
-import {size, timeLeftText} from '../core/units.js';
+import {plural, size, timeLeftText} from '../core/units.js';
+import {readUsage} from '../core/usage.js';
 import {showName} from './name.js';
 import {setText, showRows} from './rows.js';
 
@@ -18,6 +19,7 @@ import {setText, showRows} from './rows.js';
 
 const PAGE = 50; // rows
 const READERS = 3; // of the six connections of a browser
+const MEASURED_MAX = 20000; // keys; a larger folder is measured only when the user asks (views/usage.js)
 const COLUMNS = ['Name', 'Value', 'Size', 'Changed', 'Expires'];
 
 /** @param {Item} item
@@ -27,7 +29,7 @@ function makeRow(item, at) {
   const {key, isFolder} = item;
   const link = h('a', {href: addressOf('keys', key, {at, key: !isFolder && key.endsWith('/')}), class: 'name'});
   return {...item, isRead: isFolder, element: h('tr', {}, h('th', {scope: 'row'}, link),
-    isFolder ? h('td', {class: 'faint', colspan: 4}, 'folder')
+    isFolder ? [h('td', {class: 'preview faint'}, 'folder'), h('td', {class: 'number'}), h('td', {colspan: 2})]
       : [h('td', {class: 'preview'}), h('td', {class: 'number'}), h('td'), h('td', {class: 'expiry'})])};
 }
 
@@ -46,7 +48,7 @@ async function readDetails(row, options) {
   row.isRead = true;
 }
 
-/** The caller calls refresh() at first, and after changes.
+/** The caller calls refresh() and then measure() at first, and after changes.
  * @param {HTMLElement} place
  * @param {string} prefix
  * @param {string} [at] */
@@ -63,6 +65,8 @@ export function openContents(place, prefix, at) {
   let rows = [];
   /** @type {Map<string, {lease: import('../core/expiry.js').Lease | null, due: number}>} */
   let leases = new Map();
+  /** @type {Map<string, import('../core/usage.js').Row>} */
+  let sizes = new Map();
 
   async function refresh() {
     const page = starts, {items, more} = await new Folder(prefix, at).read({after: page[page.length - 1], limit: PAGE});
@@ -81,6 +85,7 @@ export function openContents(place, prefix, at) {
     const names = rows.map(row => row.key.slice(prefix.length));
     body.querySelectorAll('a.name').forEach((/** @type {HTMLElement} */ link, /** @type {number} */ index) =>
       showName(link, names[index], [names[index - 1], names[index + 1]]));
+    showSizes();
     [table.hidden, pages.hidden, back.disabled, next.disabled] = [!rows.length, !more && !starts.length, !starts.length, !more];
     setText(number, `Page ${starts.length + 1}`);
     drawn.dispatchEvent(new Event('change'));
@@ -117,6 +122,24 @@ export function openContents(place, prefix, at) {
     }
   }
 
+  function showSizes() {
+    const most = Math.max(...[...sizes.values()].map(({bytes}) => bytes));
+    for (const {key, element: {cells: [, value, bytes]}} of rows.filter(row => row.isFolder)) {
+      const sum = sizes.get(key);
+      fill(value, 'folder', sum && [` with ${plural(sum.keys, 'key')}`, shareOf(sum.bytes, most)]);
+      fill(bytes, sum && size(sum.bytes));
+    }
+  }
+
+  /** Without sizes, the table is still useful, so a failure is not shown.
+   * @param {number} count of the folder's keys */
+  async function measure(count) {
+    const isWanted = count <= MEASURED_MAX && (rows.some(row => row.isFolder) || !pages.hidden);
+    const usage = isWanted ? await readUsage(prefix, {limit: 1000, at}, {signal: abort.signal}).catch(() => null) : null;
+    sizes = new Map(usage?.rows.map(row => [row.key, row]));
+    showSizes();
+  }
+
   /** @param {string[]} page */
   function turnTo(page) {
     starts = page;
@@ -128,6 +151,7 @@ export function openContents(place, prefix, at) {
   const stop = every(1000, complete, drawn);
   return {
     refresh,
+    measure,
     close() {
       stop();
       abort.abort();

@@ -6,12 +6,15 @@ import {ask, attempt, showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {countKeys, countReadable} from '../core/folder.js';
 import {follow} from '../core/follow.js';
+import {timeText} from '../core/time.js';
 import {keysText, offerUndoOfRanges} from '../core/undo.js';
 import {openContents} from './contents.js';
 import {askToCopy} from './copying.js';
 import {exportFolder, importFolder} from './transfer.js';
+import {openUsage, showOrders} from './usage.js';
 
 const DELETED_MAX = 16384, EXPIRING_MAX = 1024; // keys that a node deletes with one request, even on a full disk
+const RECOUNTED_MAX = 200000; // keys; counting reads them all, so more are not counted again after each change
 
 /** Deletes the keys in several steps if necessary, and returns the ranges with their revisions. */
 async function deleteFolder(prefix, onProgress) {
@@ -47,17 +50,21 @@ async function askToDelete(prefix) {
 }
 
 export function openFolder(place, {key, options}) {
+  showOrders(place, key, options);
+  if (options.order || options.since && !options.at)
+    return openUsage(place, key, options);
   const abort = new AbortController();
   const state = h('p', {role: 'status'}, 'Counting …');
+  let count = 0;
   const showCount = async () => {
-    const {count} = await countReadable(key, {at: options.at, signal: abort.signal});
-    state.textContent = keysText(count);
+    ({count} = await countReadable(key, {at: options.at, signal: abort.signal}));
+    state.textContent = keysText(count) + (count > RECOUNTED_MAX && !options.at ? ` at ${timeText(Date.now())}` : '');
   };
   const erase = async () => {
     if (!await askToDelete(key))
       return;
-    const {count, ranges} = await deleteFolder(key, done => { state.textContent = `Deleted: ${keysText(done)}`; });
-    offerUndoOfRanges(`${readable(key)} is deleted with ${keysText(count)}.`, ranges);
+    const {count: deleted, ranges} = await deleteFolder(key, done => { state.textContent = `Deleted: ${keysText(done)}`; });
+    offerUndoOfRanges(`${readable(key)} is deleted with ${keysText(deleted)}.`, ranges);
     await showCount();
   };
   const load = async () => {
@@ -66,20 +73,22 @@ export function openFolder(place, {key, options}) {
   };
   const button = (text, run, kind) => h('button', {type: 'button', class: kind, onclick: () => attempt(run)}, text);
   const copy = isMove => askToCopy(key, {isFolder: true, isMove});
-  fill(place, h('div', {class: 'bar summary-bar'}, state,
+  place.append(h('div', {class: 'bar summary-bar'}, state,
     button('Export', () => exportFolder(key, options)), !options.at && button('Import …', load),
     key && !options.at && [button('Copy …', () => copy(false)), button('Rename …', () => copy(true)),
       button('Delete this folder', erase, 'danger')]));
   const contents = openContents(place, key, options.at);
   abort.signal.addEventListener('abort', contents.close);
-  const refresh = () => Promise.all([showCount(), contents.refresh()]).catch(error => {
+  const showFailure = error => {
     if (error.status === 403)
       fill(state); // views/tree.js says it
     else if (error.name !== 'AbortError')
       showProblem(state, error);
     if (!options.at && (error.status === 0 || error.status >= 500))
       throw error; // so that it is repeated
-  });
+  };
+  const refresh = () => Promise.all([count > RECOUNTED_MAX || showCount(), contents.refresh()])
+    .then(() => contents.measure(count)).catch(showFailure);
   if (options.at)
     refresh();
   else

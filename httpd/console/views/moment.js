@@ -5,15 +5,10 @@ import {getJson} from '../core/api.js';
 import {showProblem} from '../core/dialog.js';
 import {fill, h} from '../core/dom.js';
 import {firstChange} from '../core/events.js';
-import {ago, timeText} from '../core/time.js';
+import {ago, atOf, localText, timeText} from '../core/time.js';
 
 const choices = [['10 minutes ago', 600e3], ['1 hour ago', 3600e3], ['Yesterday', 86400e3]];
 const STEPS = 1000; // of the slider
-
-const atOf = ms => new Date(Math.ceil(ms / 1000) * 1000).toISOString().replace('.000', '');
-
-/* For <input type="datetime-local">, which has the time zone of the user. */
-const localText = time => new Date(time - time.getTimezoneOffset() * 60e3).toISOString().slice(0, 19);
 
 /* The time of the first change from this revision on; now if there is none; null if the token may not read it. */
 async function timeOf(revision) {

@@ -6,8 +6,8 @@ import {h} from '../core/dom.js';
 import {chosenBy, foldersOf} from '../core/folder.js';
 
 export function openTitle(place, address) {
-  const {key, isFolder} = chosenBy(address), {at} = address.options, folders = foldersOf(key, isFolder);
-  const link = (folder, index) => h('a', {href: addressOf('keys', folder, {at})},
+  const {key, isFolder} = chosenBy(address), {at, order, since} = address.options, folders = foldersOf(key, isFolder);
+  const link = (folder, index) => h('a', {href: addressOf('keys', folder, {at, order, since})},
     index ? readable(folder.slice(folders[index - 1].length)) : 'All keys');
   place.append(h('h1', {class: 'path'}, folders.map((folder, index) => [link(folder, index), index ? '' : ' / ']),
     key ? readable(key.slice(folders.at(-1).length)) || '(the key itself)' : 'All keys'));

@@ -1,4 +1,4 @@
-/* The versions of a key: when it was changed, the difference between any two, and restoring one. */
+/* The versions of a key: when and by whom it was changed, the difference between any two, and restoring one. */
 
 import {versions} from '../core/api.js';
 import {brief} from '../core/brief.js';
@@ -8,6 +8,7 @@ import {fill, h, headOf, keepFocus} from '../core/dom.js';
 import {follow} from '../core/follow.js';
 import {restore} from '../core/restore.js';
 import {ago, timeText} from '../core/time.js';
+import {authorOf} from './author.js';
 
 const SHOWN_MAX = 100;
 
@@ -42,6 +43,7 @@ export function openVersions(place, key) {
     return h('tr', {}, radio('old', 'From', index, index === old, chosen => { old = chosen; }),
       radio('now', 'To', index, index === now, chosen => { now = chosen; }),
       h('td', {title: `revision ${revision}`}, timeOf(version), h('div', {class: 'faint'}, time && ago(new Date(time)))),
+      h('td', {}, authorOf(version)),
       h('td', {class: deleted ? 'faint' : 'mono'}, textOf(version, found[index + 1] ?? found[index - 1])),
       h('td', {}, index === 0 ? 'current' : !deleted && h('button', {onclick: restoreIt}, 'Restore')));
   }
@@ -68,6 +70,6 @@ export function openVersions(place, key) {
     }
   }
 
-  fill(place, h('table', {class: 'versions'}, headOf(['From', 'To', 'Time', 'Value']), table), difference);
+  fill(place, h('table', {class: 'versions'}, headOf(['From', 'To', 'Time', 'Author', 'Value']), table), difference);
   return {close: follow({key}, refresh)};
 }
