@@ -3,9 +3,8 @@
  * usage_row, the largest first. Their keys are folders or keys; that of the summary means nothing. */
 #pragma once
 
+#include "proto/author_limit.h"
 #include "proto/format.h"
-
-#define USAGE_AUTHOR_BYTES_MAX 261u
 
 /* `bytes` are the lengths of keys and values. */
 struct usage_sum {
@@ -18,7 +17,7 @@ struct usage_row {
     bool is_folder;
     uint64_t author_added; /* bytes that the author has added, at least */
     /* Who has added most. Empty: the row has not grown, or the history does not say who it was. */
-    uint8_t author[USAGE_AUTHOR_BYTES_MAX];
+    uint8_t author[AUTHOR_BYTES_MAX];
     size_t author_bytes;
 };
 COMMAND_FORMAT(usage_row, usage_row)

@@ -1,6 +1,5 @@
 #include "storaged/serve/usage.h"
 
-#include "proto/commands/author.h"
 #include "proto/reads/usage.h"
 #include "storaged/history/authors.h"
 #include "storaged/serve/author_tally.h"
@@ -15,8 +14,6 @@
 #define FOLDER_COST 2u
 #define ROW_COST 16u
 #define AUTHOR_COST 16u
-
-_Static_assert(USAGE_AUTHOR_BYTES_MAX >= AUTHOR_BYTES_MAX, "a row can name every author");
 
 /* A folder that contains the current key. */
 struct level {
