@@ -60,6 +60,24 @@ static size_t logger_write_head(char *line, size_t bytes, enum logger_level leve
     return length;
 }
 
+/* JSON strings may contain U+0080 to U+009F, but terminals execute them. Returns the new length. */
+static size_t escape_c1_controls(char *line, size_t length, size_t space)
+{
+    for (char *at = line; (at = memchr(at, 0xc2, length - (size_t)(at - line))); at++) {
+        size_t offset = (size_t)(at - line);
+        if (offset + 1 == length || ((unsigned char)at[1] & 0xe0) != 0x80)
+            continue;
+        char escape[sizeof("\\u0080")];
+        size_t bytes = (size_t)snprintf(escape, sizeof(escape), "\\u%04x", (unsigned char)at[1]);
+        if (offset + bytes > space)
+            return offset;
+        length = length + bytes - 2 < space ? length + bytes - 2 : space;
+        memmove(at + bytes, at + 2, length - offset - bytes);
+        memcpy(at, escape, bytes);
+    }
+    return length;
+}
+
 void logger_event(enum logger_level level, const char *event, const char *format, ...)
 {
     if (level > logger.level)
@@ -75,6 +93,7 @@ void logger_event(enum logger_level level, const char *event, const char *format
                               space - length);
         va_end(arguments);
     }
+    length = escape_c1_controls(line, length, space);
     line[length++] = '\n';
     if (log_queue_add(line, length))
         logger.lines_lost_told = log_queue_totals()->lines_lost;

@@ -72,13 +72,14 @@ class Audit(unittest.TestCase):
             self.node.ask("DELETE", "/kv?prefix=a/")
         self.assertEqual([self.send("POST", "/locks/door?ttl=5000s")[0] for _ in range(2)], [200, 409])
         self.node.ask("DELETE", "/kv/once")
-        self.node.put("two\nlines \x1b", "v")
+        self.node.put("two\nlines \x1b\x9b", "v")
         self.node.put("last", "v")
         self.assertEqual(self.logged(), [
             ("written", "a/1"), ("written", "a/2/then"), ("written", "a/3/else"), ("written", "once"),
-            ("deleted", "a/"), ("locked", "door"), ("deleted", "once"), ("written", "two\nlines \x1b")])
+            ("deleted", "a/"), ("locked", "door"), ("deleted", "once"), ("written", "two\nlines \x1b\x9b")])
         self.assertIn('event=audit action=write method=PUT token=none address=127.0.0.1 client="anonymous" '
                       f'outcome=written revision={revision} {{"key":"a/1"}}\n', self.node.output())
+        self.assertIn(r'{"key":"two\nlines \u001b\u009b"}', self.node.output())
         self.assertRegex(self.node.output(), r'outcome=deleted revision=\d+ keys=3 from=\{"key":"a/","end":"a0"\}')
 
     def test_etcd(self):
