@@ -179,6 +179,8 @@ static void append_table(struct usage *usage, struct buffer *into)
                                          "NEW KEYS", "GROWTH", NULL};
     bool is_growth = cJSON_HasObjectItem(usage->last, "since");
     struct table table = {.columns = is_growth ? 6 : 4, .texts = is_growth ? 2 : 1};
+    if (usage->invocation->session->display.out_is_terminal)
+        table.width_max = display_size().columns;
     char *line = (char *)usage->lines.bytes, *end = line + usage->lines.length, *newline;
     for (const char *const *title = is_growth ? growth : sizes; *title; title++)
         table_add(&table, "%s", *title);
