@@ -9,7 +9,7 @@ from page_test import PageTest
 LONG = "long/kube-system-with-a-long-name/controller-manager-of-the-first-deployment-5d78c9869d-"
 UID = "0f8fad5b-d9cb-469f-a165-70867728950e"  # its length is printable
 
-# For each element, the letters that are not cut off.
+# For each element, the letters that are visible.
 VISIBLE = """
 return [...document.querySelectorAll(arguments[0])].map(element => {
   const texts = document.createTreeWalker(element, NodeFilter.SHOW_TEXT), range = new Range();
@@ -133,6 +133,9 @@ class InsightTest(PageTest):
         self.wait_for_texts(".shares tbody tr", [jobs, "gone −10 bytes −1 key 0 bytes"])
         self.browser.click("button", "1 day")  # before the history begins
         self.browser.find(".shares tr", "old/")
+        self.browser.driver.execute_script("document.querySelector('.orders input').value = '2020-06-15T12:00:01'")
+        self.browser.click(".orders button", "Show")
+        self.browser.wait(lambda: "since=2020-06" in self.browser.driver.current_url, "the chosen time")
 
     def test_cluster_shows_the_store_and_the_busiest_client(self):
         self.put_all({f"busy/pods/{number}": "x" for number in range(200)}, self.admin)

@@ -42,12 +42,16 @@ export function showOrders(place, folder, {at, order, since}) {
   const button = (/** @type {string} */ text, /** @type {() => void} */ onclick, /** @type {boolean | null} */ isPressed = null) =>
     h('button', {type: 'button', onclick, 'aria-pressed': isPressed === null ? null : String(isPressed)}, text);
   const isGrowth = Boolean(since) && !at, time = new Date(/^\d+$/.test(since ?? '') ? NaN : since ?? NaN);
-  const field = h('input', {type: 'datetime-local', step: 1, 'aria-label': 'Since', value: time.getTime() ? localText(time) : null,
-                            onchange: () => field.value && chooseSince(new Date(field.value).getTime())});
+  const field = h('input', {type: 'datetime-local', step: 1, 'aria-label': 'Since', value: time.getTime() ? localText(time) : null});
+  const onsubmit = (/** @type {Event} */ event) => { // not on change, which would measure after each digit
+    event.preventDefault();
+    if (field.value)
+      chooseSince(new Date(field.value).getTime());
+  };
   const bar = h('div', {class: 'bar orders', role: 'group', 'aria-label': 'Order of the table'},
     button('By name', () => choose({}), !order && !isGrowth), button('By size', () => choose({order: 'size'}), Boolean(order) && !isGrowth),
     !at && button('By growth', () => chooseSince(Date.now() - PERIODS[0][1]), isGrowth),
-    isGrowth && h('div', {class: 'bar'}, h('span', {class: 'faint'}, 'since'), field,
+    isGrowth && h('form', {class: 'bar', onsubmit}, h('span', {class: 'faint'}, 'since'), field, h('button', {}, 'Show'),
       PERIODS.map(([text, ms]) => button(text, () => chooseSince(Date.now() - ms)))));
   place.append(bar);
   if (wasChosen)
