@@ -1,6 +1,7 @@
 """Clients of etcd's API with the same interface for gRPC and JSON, and a relay that makes them read slowly."""
 import contextlib
 import http.client
+import pathlib
 import socket
 import threading
 
@@ -54,8 +55,13 @@ class Grpc:
     OPTIONS = [("grpc.max_receive_message_length", -1), ("grpc.use_local_subchannel_pool", 1),
                ("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 0)]
 
-    def __init__(self, address, token=None, timeout=TIMEOUT_S):
-        self.channel = grpc.insecure_channel(address, self.OPTIONS)
+    def __init__(self, address, token=None, timeout=TIMEOUT_S, tls=None):
+        """For mTLS, `tls` has the files of the CA, the client's certificate and its key."""
+        if tls:
+            ca, cert, key = (pathlib.Path(path).read_bytes() for path in tls)
+            self.channel = grpc.secure_channel(address, grpc.ssl_channel_credentials(ca, key, cert), self.OPTIONS)
+        else:
+            self.channel = grpc.insecure_channel(address, self.OPTIONS)
         self.options = {"timeout": timeout, "metadata": [("token", token)] if token else []}
 
     def start(self, name, /, **fields):

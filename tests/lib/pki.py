@@ -24,10 +24,10 @@ class Pki:
         """From now on, urllib is this client."""
         self.folder = folder
         self.ca, key = self.issue("etcd-ca")
-        leaf = "-CA", self.ca, "-CAkey", key, "-addext", "basicConstraints=CA:false", "-addext"
+        self.leaf = "-CA", self.ca, "-CAkey", key, "-addext", "basicConstraints=CA:false", "-addext"
         subjects = ",".join([f"IP:{host}" for host in hosts] + [f"DNS:{name}" for name in names])
-        self.server_cert, self.server_key = self.issue("server", *leaf, f"subjectAltName={subjects}")
-        self.cert, self.key = self.issue("kube-apiserver-etcd-client", *leaf, "extendedKeyUsage=clientAuth")
+        self.server_cert, self.server_key = self.issue("server", *self.leaf, f"subjectAltName={subjects}")
+        self.cert, self.key = self.issue_client("kube-apiserver-etcd-client")
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(self.ca)
         context.load_cert_chain(self.cert, self.key)
@@ -35,6 +35,9 @@ class Pki:
 
     def issue(self, name, *options):
         return issue(self.folder, name, *options)
+
+    def issue_client(self, name):
+        return self.issue(name, *self.leaf, "extendedKeyUsage=clientAuth")
 
     def settings(self):
         """Those of a node whose clients need mTLS."""
