@@ -284,7 +284,7 @@ START_TEST(test_repl_interactive_with_history)
     type(terminal, "get t\t\r");
     expect(&node, terminal, "typed-value\r\n");
     type(terminal, "log t\t\r");
-    expect(&node, terminal, "\tput\ttyped-value\r\n");
+    expect(&node, terminal, "\tput\tanonymous      \ttyped-value\r\n");
     type(terminal, "watch t\r"); /* until Ctrl-C, which shows the prompt again */
     expect_watch(&node, terminal);
     type(terminal, "\003");
