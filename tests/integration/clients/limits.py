@@ -240,8 +240,9 @@ class BackPressure(NodeTest):
     def leave_unread(self):
         fill(self.node, "k", 1, 8 * MIB)
         clients = [self.send(self.http, head("GET /kv/k000000000")) for _ in range(60)]
-        wait_for("waiting requests", lambda: self.figure("response_bytes") >= 128 * MIB
-                 and self.begun_or_waiting(clients) == 60)
+        # The gauge falls again when the last responses begin, so it is not part of the second condition.
+        wait_for("the used memory", lambda: self.figure("response_bytes") >= 128 * MIB)
+        wait_for("waiting requests", lambda: self.begun_or_waiting(clients) == 60)
         return clients
 
     def test_unread_http1_responses_have_a_common_limit(self):
