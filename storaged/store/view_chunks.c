@@ -34,7 +34,8 @@ static int fill_chunk(struct view_chunks *chunks, size_t bytes_max, unsigned rec
             snapshot_origins_add(&origins, &added);
         code = cursor_next(&chunks->cursor);
     }
-    pager_read_ahead(view_pager(chunks->cursor.view), first, last, into->length);
+    if (!code) /* the pager of an expired view may be closed */
+        pager_read_ahead(view_pager(chunks->cursor.view), first, last, into->length);
     if (origins.length)
         buffer_append(into, origins.bytes, origins.length);
     buffer_free(&origins);
