@@ -14,6 +14,7 @@
 #include "httpd/console/console.h"
 #include "httpd/http/metrics.h"
 #include "httpd/report/exposition.h"
+#include "httpd/report/load.h"
 #include "httpd/report/nodes.h"
 #include "httpd/report/pages.h"
 
@@ -87,6 +88,7 @@ const struct route routes[] = {
 
     {"/status",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_status},
     {"/nodes",        ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    since_parameter,   0,                    nodes_prepare,       nodes_serve, PAGE},
+    {"/load",         ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                load_serve, PAGE},
     {"/raft/config",  ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_raft_config},
     {"/raft/stats",   ROUTE_EXACT, READ_METHODS,  ACCESS_TOKEN,    no_parameters,     0,                    NULL,                pages_serve_raft_stats},
     {"/readyz",       ROUTE_EXACT, READ_METHODS,  ACCESS_EVERYONE, ready_parameters,  0,                    pages_prepare_ready, pages_serve_ready, PROBE},

@@ -77,6 +77,21 @@ static int raftd_on_nodes(struct raftd *raftd, struct request *request)
     return code;
 }
 
+static int raftd_on_load(struct raftd *raftd, struct request *request)
+{
+    struct load_report report;
+    int code = load_report_decode(&request->body, &report);
+    if (!code)
+        loads_on_own(raftd->loads, &report);
+    return code;
+}
+
+static int raftd_on_loads(struct raftd *raftd, struct request *request)
+{
+    loads_collect(raftd->loads, &request->route);
+    return 0;
+}
+
 /* ---- members ---- */
 
 static void refuse_change(const struct request *request, uint16_t status)
@@ -148,6 +163,8 @@ const struct router_rule raftd_rules[PROTO_NUMBERS_END] = {
     [PROTO_RAFT_STATUS]    = {raftd_on_status,       .server = ANY_NODE},
     [PROTO_SAMPLE]         = {raftd_on_sample,       .server = ANY_NODE},
     [PROTO_NODES]          = {raftd_on_nodes,        .server = ANY_NODE},
+    [PROTO_LOAD]           = {raftd_on_load,         .server = ANY_NODE},
+    [PROTO_LOADS]          = {raftd_on_loads,        .server = ANY_NODE},
 };
 /* clang-format on */
 

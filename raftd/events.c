@@ -155,6 +155,10 @@ int events_on_call(struct raftd *raftd, uint64_t from, struct bus_request *reque
         scaling_answer(&raftd->listed, &request->route);
         return 0;
     }
+    if (request->type == PROTO_MEMBER_LOAD) {
+        loads_answer_member(raftd->loads, &request->route);
+        return 0;
+    }
     return request->type == PROTO_FORWARD ? router_on_forward(raftd->router, from, request)
                                           : snapshot_in_on_call(raftd->snapshot_in, from, request);
 }

@@ -166,6 +166,7 @@ int raftd_open(struct raftd *raftd, struct error *error)
         return code;
     raftd->proposals = proposals_new(raftd->consensus);
     raftd->nodes = nodes_new(raftd);
+    raftd->loads = loads_new(raftd);
     raftd->state_check = state_check_new(raftd->loop, raftd->consensus, &raftd->peers);
     open_availability(raftd);
     code = open_peers(raftd, error);
@@ -298,5 +299,6 @@ void raftd_close(struct raftd *raftd)
     lease_barrier_free(raftd->lease_barrier);
     leases_free(raftd->leases);
     nodes_free(raftd->nodes);
+    loads_free(raftd->loads);
     buffer_free(&raftd->reply);
 }

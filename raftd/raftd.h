@@ -31,6 +31,7 @@
 #include "raftd/catch_up.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/disk/disk_space.h"
+#include "raftd/loads.h"
 #include "raftd/members/changes.h"
 #include "raftd/members/scaling.h"
 #include "raftd/members/seeds.h"
@@ -68,6 +69,7 @@ struct raftd {
     struct leases *leases;
     struct lease_barrier *lease_barrier;
     struct nodes *nodes;
+    struct loads *loads;
     struct peers *peers;
     struct changes *changes;
     struct state_check *state_check;

@@ -1,4 +1,4 @@
-/* The busiest prefixes and clients of a period (http/busy.h), as JSON arrays for /status. */
+/* The busiest prefixes and clients of a period (http/busy.h), as JSON arrays for /status and /load. */
 #pragma once
 
 #include "httpd/http/busy.h"

@@ -6,6 +6,7 @@
 #include "httpd/backend/figures.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
+#include "httpd/report/load.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -15,7 +16,7 @@ _Static_assert(NODE_BUCKETS == METRICS_BUCKETS_COUNT, "the buckets are those of 
 
 struct sampling {
     struct front *front;
-    struct loop_timer timer;
+    struct loop_timer timer, load_timer;
     struct node_sample sample;
     bool is_collecting; /* the status of storaged */
 };
@@ -135,17 +136,30 @@ static void on_timer(void *context)
     collector_ask(sampling->front, COLLECT_STORE | COLLECT_METRICS, on_status, sampling);
 }
 
+/* At the end of each period of the load. These follow the monotonic clock. */
+static void on_period(void *context)
+{
+    struct sampling *sampling = context;
+    struct loop *loop = sampling->front->loop;
+    load_publish(sampling->front);
+    loop_timer_set(loop, &sampling->load_timer,
+                   (loop_now_ms(loop) / BUSY_PERIOD_MS + 1) * BUSY_PERIOD_MS, on_period, sampling);
+}
+
 struct sampling *sampling_new(struct front *front)
 {
     struct sampling *sampling = memory_new_zeroed(1, sizeof(*sampling));
     sampling->front = front;
     wait(sampling);
+    on_period(sampling);
     return sampling;
 }
 
 void sampling_free(struct sampling *sampling)
 {
-    if (sampling)
-        loop_timer_cancel(sampling->front->loop, &sampling->timer);
+    if (!sampling)
+        return;
+    loop_timer_cancel(sampling->front->loop, &sampling->timer);
+    loop_timer_cancel(sampling->front->loop, &sampling->load_timer);
     free(sampling);
 }

@@ -1,5 +1,6 @@
-/* Sends a sample of this node to raftd every few seconds (proto/status/nodes.h). The first httpd does this for
- * all front ends of the node. Its counters are those of http/share.h, so they continue after a restart. */
+/* Sends a sample of this node (proto/status/nodes.h) and its load (load.h) to raftd every few seconds. The first
+ * httpd does this for all front ends of the node. Its counters are those of http/share.h, so they continue after a
+ * restart. */
 #pragma once
 
 #include "httpd/backend/front_state.h"

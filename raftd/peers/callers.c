@@ -353,7 +353,7 @@ static int on_call(struct peers *peers, uint64_t from, struct bus_request *reque
 
 /* A node that was removed from the cluster does not serve its clients any more. They get the error of
  * a node without a leader, after which they try another one. */
-static int on_forward(struct peers *peers, uint64_t from, struct bus_request *request)
+static int on_member_call(struct peers *peers, uint64_t from, struct bus_request *request)
 {
     if (peers_is_member(peers, from))
         return on_call(peers, from, request);
@@ -376,8 +376,9 @@ static peers_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_SNAPSHOT_BEGIN_TO] = on_call,
     [PROTO_SNAPSHOT_CHUNK_TO] = on_call,
     [PROTO_SNAPSHOT_END_TO] = on_call,
-    [PROTO_FORWARD] = on_forward,
+    [PROTO_FORWARD] = on_member_call,
     [PROTO_MEMBER_LIST] = on_call,
+    [PROTO_MEMBER_LOAD] = on_member_call,
     [PROTO_MEMBER_BARRIER] = on_barrier,
 };
 

@@ -1,5 +1,6 @@
 # A real browser that uses the console of real nodes.
 foreach name : [
+  'test_busiest',
   'test_cluster',
   'test_changes',
   'test_current',

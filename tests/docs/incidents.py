@@ -57,10 +57,9 @@ class Console:
     """Each method takes the steps that the page describes."""
 
     def __init__(self, browser, nodes, token):
-        self.browser, self.url, self.lister_url = browser, start_tunnel(nodes[0]), start_tunnel(nodes[-1])
-        for url in self.url, self.lister_url:
-            browser.open(f"{url}/console/icon.svg")
-            browser.driver.execute_script("sessionStorage.setItem('token', arguments[0])", token)
+        self.browser, self.url = browser, start_tunnel(nodes[0])
+        browser.open(f"{self.url}/console/icon.svg")
+        browser.driver.execute_script("sessionStorage.setItem('token', arguments[0])", token)
 
     def show(self, view, *arguments):
         view(self, *arguments)
@@ -81,8 +80,8 @@ class Console:
             self.browser.click(link)
 
     def load(self, _):
-        """A console shows only the load of its own node."""
-        self.browser.open(f"{self.lister_url}/#/cluster")
+        """The lister uses another node than the console."""
+        self.browser.open(f"{self.url}/#/cluster")
         self.await_row("[aria-label='Busiest clients'] tbody tr:first-child", "cert:inventory", "/registry/pods/")
         self.await_row("[aria-label='Busiest prefixes'] tbody tr:first-child", "/registry/pods/")
 

@@ -30,6 +30,7 @@
 #include "proto/reads/scan.h"
 #include "proto/reads/watch.h"
 #include "proto/status/availability.h"
+#include "proto/status/load.h"
 #include "proto/status/nodes.h"
 #include "proto/status/process.h"
 #include "proto/status/status.h"

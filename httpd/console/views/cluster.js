@@ -84,11 +84,7 @@ export function open(place, address) {
     show();
   }
 
-  async function updateLoad() {
-    const own = await getJson('/status');
-    const others = cluster?.members.filter(member => member.id !== own.node_id && member.reachable) ?? [];
-    showLoad(own.busy_prefixes ? [{...own, id: own.node_id}] : [], others);
-  }
+  const updateLoad = async () => showLoad((await getJson('/load')).members);
 
   const stops = [every(POLL_MS, update), every(POLL_MS, updateLoad), openStore(store)];
   return {

@@ -8,14 +8,14 @@ import {number, size} from '../core/units.js';
 import {showName} from './name.js';
 
 /** @typedef {Record<string, any>} Row */
-/** @typedef {{id: string, busy_prefixes?: Row[], busy_clients?: Row[]}} Report */
+/** @typedef {{id: string, load?: {busy_prefixes: Row[], busy_clients: Row[]}}} Member */
 
 const ROWS_MAX = 10;
 /** @type {[string, string, (value: number) => string][]} */
 const FIGURES = [['Work/s', 'work_per_second', number], ['Reads/s', 'reads_per_second', number],
   ['Writes/s', 'writes_per_second', number], ['Data/s', 'bytes_per_second', size]];
 
-const workOf = (/** @type {Row} */ row) => row.work_per_second ?? row.reads_per_second + row.writes_per_second; // release 0.4
+const workOf = (/** @type {Row} */ row) => row.work_per_second;
 
 /** One row for each id, with most work first. What is no figure comes from the node with most work.
  * @param {Row[]} rows
@@ -26,7 +26,7 @@ function addUp(rows, idOf) {
   for (const row of rows.sort((a, b) => workOf(b) - workOf(a))) {
     const sum = sums.get(idOf(row)) ?? {...row, id: idOf(row)};
     for (const [, field] of sums.has(sum.id) ? FIGURES : [])
-      sum[field] += row[field] ?? 0;
+      sum[field] += row[field];
     sums.set(sum.id, sum);
   }
   return [...sums.values()].sort((a, b) => workOf(b) - workOf(a));
@@ -48,31 +48,31 @@ function tableOf(title, rows, nameOf) {
     h('thead', {}, h('tr', {}, h('th', {scope: 'col'}, title), FIGURES.map(([name]) => h('th', {scope: 'col', class: 'number'}, name)))),
     h('tbody', {}, rows.map(row => h('tr', {'data-id': row.id}, h('th', {scope: 'row'}, nameOf(row), shareOf(workOf(row), workOf(rows[0]))),
       FIGURES.map(([name, field, format]) =>
-        h('td', {class: 'number', 'data-title': name.toLowerCase()}, row[field] >= 0 ? format(row[field]) : '–'))))));
+        h('td', {class: 'number', 'data-title': name.toLowerCase()}, format(row[field])))))));
 }
 
-/** Returns a function that shows the reports of the nodes; `missing` are the members without one.
+/** Returns a function that shows the members of GET /load.
  * @param {HTMLElement} place */
 export function openLoad(place) {
-  const title = h('h2'), tables = h('div'), note = h('p', {class: 'hint'});
+  const title = h('h2', {}, 'Who loads the cluster'), tables = h('div'), note = h('p', {class: 'hint'});
   let shown = '';
   place.append(title, tables, note);
-  return (/** @type {Report[]} */ reports, /** @type {{id: string, http_url: string}[]} */ missing) => {
-    const clients = addUp(reports.flatMap(report => report.busy_clients ?? []), row => `${keyOf(row, 'client')} ${row.address}`);
-    const prefixes = addUp(reports.flatMap(report => report.busy_prefixes ?? []), row => keyOf(row, 'prefix')).slice(0, ROWS_MAX);
-    const text = JSON.stringify([clients, prefixes, missing.map(({id}) => id)]);
+  return (/** @type {Member[]} */ members) => {
+    const reports = members.flatMap(({load}) => load ?? []), missing = members.filter(({load}) => !load).map(({id}) => id);
+    const clients = addUp(reports.flatMap(report => report.busy_clients), row => `${keyOf(row, 'client')} ${row.address}`);
+    const prefixes = addUp(reports.flatMap(report => report.busy_prefixes), row => keyOf(row, 'prefix')).slice(0, ROWS_MAX);
+    const text = JSON.stringify([clients, prefixes, missing]);
     place.hidden = !reports.length;
     if (text === shown)
       return;
     shown = text;
     const focused = document.activeElement?.closest('.load tr')?.getAttribute('data-id');
-    fill(title, missing.length ? `Who loads ${reports.map(({id}) => id).join(', ')}` : 'Who loads the cluster');
     fill(tables, tableOf('Busiest clients', clients, row => [h('bdi', {}, readable(keyOf(row, 'client'))), ' ',
       h('span', {class: 'faint'}, row.address), ('prefix' in row || 'prefix_base64' in row) && linkOf(row, clients)]),
     tableOf('Busiest prefixes', prefixes, row => linkOf(row, prefixes)));
     fill(note, clients.length + prefixes.length ? 'In the last 5 seconds. Work counts each request, each key that is passed over, ' +
-      'and each KiB.' : 'There were no requests for keys in the last 5 seconds.', missing.length > 0 && [' Not included: ',
-      missing.map(({id, http_url: url}, index) => [index ? ', ' : '', h('a', {href: `${url}/#/cluster`}, id)]), '.']);
+      'and each KiB.' : 'There were no requests for keys in the last 5 seconds.', missing.length > 0 && [' ',
+      h('strong', {}, `Not included: ${missing.join(', ')}.`), ' A node has no report while it is down, starts or runs release 0.4.']);
     [...tables.querySelectorAll('tbody tr')].find(row => row.dataset.id === focused)?.querySelector('a').focus({preventScroll: true});
   };
 }

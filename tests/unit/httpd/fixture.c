@@ -258,7 +258,8 @@ static void raftd_request(void *context, struct bus_request *request)
         bus_reply(&request->route, PROTO_RAFT_STATUS_OK, &fixture->reply);
         return;
     }
-    if (request->type == PROTO_RAFT_STATUS || request->type == PROTO_NODES) {
+    if (request->type == PROTO_RAFT_STATUS || request->type == PROTO_NODES ||
+        request->type == PROTO_LOADS) {
         /* no other test needs an answer */
         bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "no");
         return;

@@ -142,6 +142,7 @@ static const struct row {
     {"GET /raft/config", NULL, "acnrtw"},
     {"GET /raft/stats", NULL, "acnrtw"},
     {"GET /nodes", NULL, "acnrtw"},
+    {"GET /load", NULL, "acnrtw"},
     {"GET /metrics", NULL, "acnrtw"},
     {"GET /openapi.json", NULL, "acnrtw"},
     {"GET /", NULL, "acnrtw-"}, /* a browser must show the page that asks for a token */
