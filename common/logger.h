@@ -15,12 +15,14 @@ enum logger_level { LOGGER_AUDIT, LOGGER_ERROR, LOGGER_WARNING, LOGGER_INFO, LOG
 void logger_start(const char *daemon);
 
 /* Writes a line. `event` is one word; `format` contains the fields as key=value and may be "". Text
- * fields need logger_quoted. */
+ * fields need logger_quoted, or are JSON. Characters that terminals act on are escaped. If the line is too
+ * long, its longest quoted values are cut, and LOGGER_CUT precedes its last field. */
+#define LOGGER_CUT " cut=true"
 void logger_event(enum logger_level level, const char *event, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* Copies the text in double quotes, with control characters, quotes and backslashes escaped.
- * Truncates it if it does not fit. Returns `into`, so that the call can be an argument of
+ * If it does not fit, it ends with "...". Returns `into`, so that the call can be an argument of
  * logger_event. */
 const char *logger_quoted(char *into, unsigned long into_bytes, const char *text);
 

@@ -125,6 +125,16 @@ bool text_is_readable(const uint8_t *bytes, size_t length)
     return utf8_is_valid(bytes, length);
 }
 
+unsigned utf8_terminal_control(const uint8_t *bytes, size_t left)
+{
+    if (bytes[0] == 0xc2 && utf8_length(bytes, left))
+        return bytes[1] < 0xa0 ? bytes[1] : 0;
+    if (bytes[0] != 0xe2 || !utf8_length(bytes, left))
+        return 0;
+    unsigned point = 0x2000 | (bytes[1] & 0x3fu) << 6 | (bytes[2] & 0x3fu);
+    return (point >= 0x202a && point <= 0x202e) || (point >= 0x2066 && point <= 0x2069) ? point : 0;
+}
+
 size_t utf8_encode(uint32_t code_point, uint8_t into[4])
 {
     static const uint8_t first[] = {0, 0, 0xc0, 0xe0, 0xf0};

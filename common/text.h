@@ -29,6 +29,9 @@ size_t utf8_length(const uint8_t *bytes, size_t left);
 bool utf8_is_valid(const uint8_t *bytes, size_t length);
 /* The same, and without control characters: a text that people can read in one line. */
 bool text_is_readable(const uint8_t *bytes, size_t length);
+/* The code point of the character at `bytes` if terminals act on it although JSON allows it in strings:
+ * a C1 control, or a bidirectional embedding, override or isolate. Otherwise 0. */
+unsigned utf8_terminal_control(const uint8_t *bytes, size_t left);
 /* Encodes a code point. Returns its length, 1 to 4 bytes. */
 size_t utf8_encode(uint32_t code_point, uint8_t into[4]);
 

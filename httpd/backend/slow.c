@@ -150,7 +150,8 @@ void slow_log(const struct request *request)
     slow->omitted = 0;
     if (trace->keys_count) {
         struct bytes end = {trace->end.bytes, trace->end.length};
-        buffer_printf(&text, " keys=%u range=", trace->keys_count);
+        buffer_printf(&text, " keys=%u%s range=", trace->keys_count,
+                      trace->is_cut ? LOGGER_CUT : "");
         audit_append_keys(&text, (struct bytes){trace->key.bytes, trace->key.length},
                           trace->is_range ? &end : NULL);
     }

@@ -31,7 +31,7 @@ struct trace {
     bool is_working;     /* request.waits_long is set, but not for an intended wait */
     bool is_download;    /* a backup, which is paced and expected to take long */
     /* The first of these keys or ranges. */
-    bool is_range;
+    bool is_range, is_cut;
     struct trace_key {
         uint8_t length, bytes[TRACE_KEY_BYTES_MAX];
     } key, end;
@@ -66,6 +66,7 @@ static inline void trace_add_keys(struct trace *trace, struct bytes key, const s
         return;
     trace_copy_key(&trace->key, key);
     trace->is_range = end != NULL;
+    trace->is_cut = key.length > TRACE_KEY_BYTES_MAX || (end && end->length > TRACE_KEY_BYTES_MAX);
     if (end)
         trace_copy_key(&trace->end, *end);
 }

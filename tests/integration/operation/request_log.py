@@ -3,6 +3,7 @@
 
 usage: CONURE_BIN=BUILD request_log.py [Audit | Readers | Slow]
 """
+import base64
 import concurrent.futures
 import contextlib
 import json
@@ -99,6 +100,24 @@ class Audit(unittest.TestCase):
         self.assertEqual(self.logged(), [("written", "a/1"), ("written", "a/2/then"), ("written", "a/3/else"),
                                          ("deleted", "a/")])
         self.assertEqual(line_for(self.node, "audit", "a/3/else")["revision"], str(revision))
+
+    def test_long_keys_are_cut_inside_their_strings(self):
+        client = Grpc(self.node.etcd)
+        keys = [(each.encode() * 1000)[:996] for each in ("x", "\x01", '"', "\\", "é", "\x9b", "\u202e", "\u2069")]
+        keys += [b"\xff" * 996]
+        for key in keys:
+            client.call("Put", key=key + b"\0")
+            client.call("DeleteRange", key=key, range_end=key + b"\1")
+        client.call("Put", key=b"last")
+        line_for(self.node, "audit", "last")
+        lines = events(self.node, "audit")[:-1]
+        self.assertEqual([line["outcome"] for line in lines], ["written", "deleted"] * len(keys))
+        for line, key in zip(lines, (each for key in keys for each in (key + b"\0", key))):
+            shown = line["key"].encode() if "key" in line else base64.b64decode(line["key_base64"], validate=True)
+            self.assertTrue(key.startswith(shown) and len(shown) > 100 and int(line["revision"]), line)
+            self.assertEqual(line.get("cut"), None if shown == key else "true", line)
+        self.assertNotIn("cut", lines[0])
+        self.assertNotRegex(self.node.output(), "[\x9b\u202e\u2069]")
 
     def test_client_that_has_left(self):
         client = Grpc(self.node.etcd, timeout=0.3)
@@ -211,8 +230,10 @@ class Slow(unittest.TestCase):
         node = self.prepare(cluster.nodes[leader])
         with frozen(*cluster.nodes[1 - leader].pids()), concurrent.futures.ThreadPoolExecutor() as pool:
             pool.submit(node.get, "read")
+            pool.submit(node.get, "r" * 129)
             self.time_out(node, "quorum")
-            self.check(node, "read", "quorum")
+            self.assertNotIn("cut", self.check(node, "read", "quorum"))
+            self.check(node, "r" * 128, "quorum", cut="true")
 
     def stall_reading(self, address, head, until):
         """Stalls for longer each time, until that is the main cause."""
