@@ -19,11 +19,11 @@ struct display display_of_process(void)
                             .error_in_colour = !plain && isatty(STDERR_FILENO)};
 }
 
-/* Control characters include U+0080 to U+009F. */
-static bool utf8_is_control(const unsigned char *bytes, size_t length)
+/* Bidirectional controls affect only terminals, so programs get them unchanged. */
+static bool must_escape(const unsigned char *bytes, size_t length, int fd)
 {
-    return (length == 1 && (bytes[0] < 0x20 || bytes[0] == 0x7f)) ||
-           (length == 2 && bytes[0] == 0xc2 && bytes[1] < 0xa0);
+    unsigned control = utf8_terminal_control(bytes, length);
+    return bytes[0] < 0x20 || bytes[0] == 0x7f || (control && (control < 0xa0 || isatty(fd)));
 }
 
 static void append_hex(struct buffer *into, const char *prefix, unsigned char byte)
@@ -34,13 +34,14 @@ static void append_hex(struct buffer *into, const char *prefix, unsigned char by
     buffer_append(into, pair, sizeof(pair));
 }
 
-void display_append_escaped(const char *bytes, size_t length, bool keep_lines, struct buffer *into)
+void display_append_escaped_for(int fd, const char *bytes, size_t length, bool keep_lines,
+                                struct buffer *into)
 {
     const unsigned char *at = (const unsigned char *)bytes, *end = at + length;
     while (at < end) {
         size_t taken = utf8_length(at, (size_t)(end - at));
         bool kept = keep_lines && (*at == '\n' || *at == '\t');
-        if (kept || (taken > 0 && !utf8_is_control(at, taken))) {
+        if (kept || (taken > 0 && !must_escape(at, taken, fd))) {
             buffer_append(into, at, taken);
         } else {
             taken = taken ? taken : 1;
@@ -49,6 +50,26 @@ void display_append_escaped(const char *bytes, size_t length, bool keep_lines, s
         }
         at += taken;
     }
+}
+
+void display_append_escaped(const char *bytes, size_t length, bool keep_lines, struct buffer *into)
+{
+    display_append_escaped_for(STDOUT_FILENO, bytes, length, keep_lines, into);
+}
+
+void display_escape_json(struct buffer *json)
+{
+    struct buffer escaped = {0};
+    for (size_t at = 0; at < json->length;) {
+        unsigned control = utf8_terminal_control(json->bytes + at, json->length - at);
+        if (control)
+            buffer_printf(&escaped, "\\u%04x", control);
+        else
+            buffer_append(&escaped, json->bytes + at, 1);
+        at += control ? utf8_length(json->bytes + at, json->length - at) : 1;
+    }
+    buffer_free(json);
+    *json = escaped;
 }
 
 void display_append_bytes(enum display_format format, const char *bytes, size_t length,

@@ -29,9 +29,14 @@ void display_append_value(const struct display *display, enum display_format for
 void display_append_bytes(enum display_format format, const char *bytes, size_t length,
                           struct buffer *into);
 
-/* Appends text for a terminal: control characters and bytes that are not valid UTF-8 become \xNN.
- * Newlines and tabs remain if `keep_lines`. */
+/* Appends text for stdout: control characters and bytes that are not valid UTF-8 become \xNN, and on a
+ * terminal so do bidirectional controls. Newlines and tabs remain if `keep_lines`. */
 void display_append_escaped(const char *bytes, size_t length, bool keep_lines, struct buffer *into);
+/* The same for another file descriptor. */
+void display_append_escaped_for(int fd, const char *bytes, size_t length, bool keep_lines,
+                                struct buffer *into);
+/* Spells the characters that terminals act on as \uNNNN, which leaves the meaning of JSON as it is. */
+void display_escape_json(struct buffer *json);
 
 struct display_size {
     unsigned columns, rows;

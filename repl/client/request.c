@@ -12,6 +12,8 @@
 
 int print_result(const struct invocation *invocation, struct buffer *text)
 {
+    if (invocation->options->json && invocation->session->display.out_is_terminal)
+        display_escape_json(text);
     bool written = display_write(text);
     buffer_free(text);
     if (!written)

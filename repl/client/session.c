@@ -27,7 +27,7 @@ static void print_error(const struct session *session, const char *text)
 {
     struct buffer line = {0};
     buffer_printf(&line, "%s", session->display.error_in_colour ? "\033[31m" : "");
-    display_append_escaped(text, strlen(text), false, &line);
+    display_append_escaped_for(fileno(stderr), text, strlen(text), false, &line);
     buffer_printf(&line, "%s\n", session->display.error_in_colour ? "\033[0m" : "");
     (void)fflush(stdout);
     (void)!fwrite(line.bytes, 1, line.length, stderr);
