@@ -176,7 +176,8 @@
 /* Scans of one front end that need several messages; each one keeps a view open. httpd has no more
  * than these at the same time, so if there is another one, it has forgotten the least recently used
  * scan, and storaged ends that one. After the time limit, a scan ends, and the client is
- * told where to continue; for a pinned scan (proto/reads/scan.h), the time begins again with each chunk.
+ * told where to continue; for a pinned scan (proto/reads/scan.h) and one that adds up sizes, the time
+ * begins again with each chunk.
  * The processes of a front end divide MAX among them, but each gets MIN, the limit of release 0.3. */
 #define LIMIT_SCANS_MAX 256u
 #define LIMIT_SCANS_MIN 32u
@@ -220,7 +221,7 @@
  * compared with all host names. */
 #define LIMIT_SEEDS_MAX 16u
 #define LIMIT_HTTP_HOSTS_MAX 16u
-/* Longer log lines are truncated. */
+/* In longer log lines, values are cut (logger.h). */
 #define LIMIT_LOG_LINE_BYTES_MAX 2048u
 /* Log lines of a process that wait for the reader (log_queue.h). From SOFT on, a front end with
  * `audit: writes` sends no further writes; MAX leaves space for the lines of those in flight. Further

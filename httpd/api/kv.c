@@ -71,6 +71,7 @@ static void free_read(void *data)
     struct kv_read *read = data;
     if (read->view.request)
         views_close(read->view.request->front, &read->view);
+    buffer_free(&read->prefixes);
     free(read->range);
     free(read);
 }
@@ -131,7 +132,11 @@ int kv_prepare_usage(struct request *request, struct problem *problem)
         status = usage_read_query(&request->uri, read, problem);
     read->read.is_local = read->is_stale || (read->at && !open->usage.is_growth);
     open->at = read->at_ms ? read->at_ms : read->at;
-    return status ? status : access_check_range(request, TOKEN_READ, open, problem);
+    if (!status)
+        status = access_check_parts(request, open, &read->prefixes, problem);
+    open->usage.prefixes = read->prefixes.bytes;
+    open->usage.prefixes_bytes = read->prefixes.length;
+    return status;
 }
 
 void kv_serve_read(struct request *request)

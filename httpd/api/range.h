@@ -26,6 +26,7 @@ struct kv_read {
     uint64_t at_ms;      /* the state at this time, in ms since 1970; 0: not asked for */
     bool all_versions;   /* of the key */
     struct range *range; /* NULL: the current value of the key */
+    struct buffer prefixes; /* of scan_usage */
 };
 
 /* Whether the query has a parameter that only ranges have. */

@@ -133,7 +133,8 @@ static void add_failure(struct scan *scan)
     if (status == PROTO_STATUS_TIMEOUT || status == PROTO_STATUS_NOT_FOUND)
         problem_set(&problem, HTTP_SERVICE_UNAVAILABLE,
                     scan->is_usage
-                        ? "adding up the sizes took too long; use a longer prefix"
+                        ? "adding up the sizes was aborted, because it made no progress or too "
+                          "much was written meanwhile; try again, or use a longer prefix"
                         : "the client read too slowly and the scan was aborted; continue with "
                           "after=<last key>, and use a limit");
     char *line = problem_render(&problem);
@@ -162,6 +163,7 @@ static unsigned read_chunk(struct parts *parts)
     if (parts->out.request && !is_damaged)
         count_load(scan);
     if (!is_damaged && scan->is_usage && !scan->head.status) {
+        parts->deadline_ms = loop_now_ms(parts->front->loop) + HTTPD_SCAN_MS_MAX;
         parts->is_empty = parts->view && !scan->head.keys;
         scan->is_unsupported = !parts->view && !usage_take_summary(&scan->records, &scan->summary);
     }

@@ -10,7 +10,6 @@
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
 #include "proto/commands/command.h"
-#include "proto/commands/user.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -74,16 +73,12 @@ void tokens_serve_own(struct request *request)
         .prefixes_count = 2,
         .prefixes = {{TOKEN_READ, (const uint8_t *)"", 0}, {TOKEN_WRITE, (const uint8_t *)"", 0}}};
     const char *name = access_client_name(request);
-    const struct token *token = NULL;
+    const struct token *token = access_token_of(request);
     struct buffer body = {0};
     buffer_printf(&body, "{\"id\":");
     json_append_string(&body, (const uint8_t *)name, strlen(name));
     if (request->token == TOKEN_ADMIN || (!request->token && !access_is_certain(request)))
         token = &all;
-    else if (request->token && !user_is_number(request->token))
-        for (unsigned i = 0; (token = access_token_at(request->front, i)); i++)
-            if (!strcmp(token->id, name))
-                break;
     if (token)
         append_rights(&body, token);
     buffer_printf(&body, "}\n");

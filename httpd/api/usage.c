@@ -24,7 +24,9 @@ static int read_up_to(const struct uri *uri, const char *name, unsigned most, ui
 /* A storaged that does not know `usage` counts one key instead of listing all. */
 int usage_read_query(const struct uri *uri, struct kv_read *read, struct problem *problem)
 {
-    struct scan_usage usage = {DEFAULT_DEPTH, DEFAULT_ROWS, uri_find(uri, "since") != NULL};
+    struct scan_usage usage = {.depth = DEFAULT_DEPTH,
+                               .rows_max = DEFAULT_ROWS,
+                               .is_growth = uri_find(uri, "since") != NULL};
     struct scan_open *open = &read->range->open;
     int status = read_up_to(uri, "depth", LIMIT_USAGE_DEPTH_MAX, &usage.depth, problem);
     if (!status)

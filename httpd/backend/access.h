@@ -89,7 +89,11 @@ int access_check_key(struct request *request, uint8_t right, const uint8_t *key,
 int access_check_range(struct request *request, uint8_t right, const struct scan_open *range,
                        struct problem *problem);
 int access_check_any(const struct request *request, uint8_t right, struct problem *problem);
-/* The same for all keys with a prefix, and for all keys, if the request does not read or write them
+/* TOKEN_READ for the range of a prefix, or else for parts of it: then it appends the token's prefixes
+ * that lie inside, as blobs, and the answer must contain nothing about other keys. */
+int access_check_parts(struct request *request, const struct scan_open *range,
+                       struct buffer *prefixes, struct problem *problem);
+/* These check all keys with a prefix, and all keys, if the request does not read or write them
  * itself: it is neither counted nor audited as such. */
 int access_check_prefix(const struct request *request, uint8_t right, struct bytes prefix,
                         struct problem *problem);
@@ -123,6 +127,8 @@ const char *access_client_name(const struct request *request);
 uint64_t access_version(const struct front *front);
 /* The tokens in the order of their ids. NULL: there are no more. */
 const struct token *access_token_at(const struct front *front, unsigned index);
+/* The client's token. NULL: it has none. */
+const struct token *access_token_of(const struct request *request);
 /* The text of which the state contains the hash. */
 void access_hash_secret(const char *secret, size_t secret_bytes,
                         uint8_t ret_hash[TOKEN_HASH_BYTES]);

@@ -31,6 +31,16 @@ static int refuse_keys(const struct request *request, uint8_t right, const char 
     return access_deny(request, problem);
 }
 
+const struct token *access_token_of(const struct request *request)
+{
+    const struct token *token = NULL;
+    if (request->token && request->token != TOKEN_ADMIN && !user_is_number(request->token))
+        for (unsigned i = 0; (token = access_token_at(request->front, i)); i++)
+            if (!strcmp(token->id, access_client_name(request)))
+                break;
+    return token;
+}
+
 int access_check_key(struct request *request, uint8_t right, const uint8_t *key, size_t key_bytes,
                      struct problem *problem)
 {
@@ -50,6 +60,30 @@ int access_check_range(struct request *request, uint8_t right, const struct scan
     if (!is_allowed(request, right, key_span_of_range(start, end)))
         return refuse_keys(request, right, which, strlen(which), problem);
     busy_request_range(&request->busy, start, end, right == TOKEN_WRITE);
+    trace_add_keys(&request->trace, start, &end);
+    return 0;
+}
+
+_Static_assert((4 + LIMIT_KEY_BYTES_CAP) * TOKEN_PREFIXES_MAX <= SCAN_PREFIXES_BYTES_MAX,
+               "a scan takes all prefixes of a token");
+
+int access_check_parts(struct request *request, const struct scan_open *range,
+                       struct buffer *prefixes, struct problem *problem)
+{
+    struct bytes start = {range->start, range->start_bytes}, end = {range->end, range->end_bytes};
+    const struct token *token = NULL;
+    if (!is_allowed(request, TOKEN_READ, key_span_of_prefix(start)))
+        token = access_token_of(request);
+    for (unsigned i = 0; token && i < token->prefixes_count; i++) {
+        struct bytes part = {token->prefixes[i].prefix, token->prefixes[i].prefix_bytes};
+        if (is_allowed(request, TOKEN_READ, key_span_of_prefix(part)) &&
+            part.length > start.length &&
+            !bytes_compare((struct bytes){part.bytes, start.length}, start))
+            wire_put_blob(prefixes, part.bytes, part.length);
+    }
+    if (!prefixes->length)
+        return access_check_range(request, TOKEN_READ, range, problem);
+    busy_request_range(&request->busy, start, end, false);
     trace_add_keys(&request->trace, start, &end);
     return 0;
 }

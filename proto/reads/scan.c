@@ -38,7 +38,8 @@ const struct format scan_open_format = {
             MEMBER(scan_open, entry.changes),
             MEMBER_UP_TO(scan_open, usage.depth, LIMIT_USAGE_DEPTH_MAX),
             MEMBER_UP_TO(scan_open, usage.rows_max, LIMIT_USAGE_ROWS_MAX),
-            MEMBER(scan_open, usage.is_growth)),
+            MEMBER(scan_open, usage.is_growth),
+            BLOB(scan_open, usage.prefixes, 0, SCAN_PREFIXES_BYTES_MAX)),
     .is_valid = open_is_valid};
 
 const struct format scan_next_format = {sizeof(struct scan_next),

@@ -49,7 +49,11 @@ struct scan_usage {
     uint16_t depth; /* levels of folders; 0: the scan returns keys */
     uint16_t rows_max;
     bool is_growth; /* compare the current state with that of `at` */
+    /* Blobs: only keys with one of these prefixes count. Empty: all keys of the range do. */
+    const uint8_t *prefixes;
+    size_t prefixes_bytes;
 };
+#define SCAN_PREFIXES_BYTES_MAX (64 * (4 + LIMIT_KEY_BYTES_CAP))
 
 /* The range begins at `start` and ends before `end`. The scan continues after the key `after`, in
  * its direction. Each of them may be empty. `end` may be one byte longer than a key: the range that

@@ -215,6 +215,13 @@ int range_skip_folder(struct range *range, struct bytes folder)
     return seek_first(range);
 }
 
+int range_skip_to(struct range *range, struct bytes key)
+{
+    bound_set(&range->span.start, key);
+    find_next_changed(range);
+    return seek_first(range);
+}
+
 /* The record is still the one that the change will replace, because the view is older. */
 static bool is_unchanged(const struct tree_record *current, const struct overlay_key *changed)
 {

@@ -69,6 +69,8 @@ int range_next(struct range *range, const struct tree_record *record);
  * many keys are in it. */
 size_t range_folder_bytes(const struct range *range, struct bytes key);
 int range_skip_folder(struct range *range, struct bytes folder);
+/* Moves a forward range to the first record from `key` on, which follows all that were read. */
+int range_skip_to(struct range *range, struct bytes key);
 /* range_folder_bytes, if the delimiter counts only after `from` bytes. */
 size_t range_folder_bytes_from(const struct range *range, struct bytes key, size_t from);
 /* Reads the size of the current record and moves on. With span.is_growth, the range has the keys of both

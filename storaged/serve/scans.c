@@ -485,9 +485,9 @@ static bool scan_read_chunk(void *context)
         code = scan_keep_view(scan);
     if (code != -EAGAIN)
         scan_answer(scan, code);
-    if (scan->is_pinned) {
+    if (scan->is_pinned || scan->usage) {
         view_set_deadline(scan->view, deadline_of(scan));
-    } else if (is_past(scan) && !scan->usage) {
+    } else if (is_past(scan)) {
         view_close(scan->view);
         scan->view = NULL;
     }

@@ -3,8 +3,9 @@
  *
  * The size of a chunk is limited, so that the event loop is not blocked for long. All chunks show
  * the state at one moment, because a scan keeps a read view from its first to its last chunk. A
- * scan that takes longer than LIMIT_SCAN_MS_MAX ends with TIMEOUT. A scan with a single chunk needs
- * no view, and neither does a scan at an earlier revision (range.h). */
+ * scan that takes longer than LIMIT_SCAN_MS_MAX ends with TIMEOUT; if it adds up sizes, each chunk has that
+ * time. A scan with a single chunk needs no view, and neither does a scan at an earlier revision
+ * (range.h). */
 #pragma once
 
 #include "common/bus/bus.h"

@@ -32,6 +32,8 @@ struct row {
 
 struct usage {
     struct scan_usage wanted;
+    struct buffer prefixes; /* a copy of those in `wanted` */
+    struct bytes prefix;    /* the one that an earlier key had */
     uint64_t keys;
     unsigned cost;                                  /* of this step */
     unsigned depth;                                 /* the index of the innermost level */
@@ -48,6 +50,7 @@ struct usage *usage_new(const struct scan_open *open)
     struct usage *usage =
         memory_new_zeroed(1, sizeof(*usage) + open->usage.rows_max * sizeof(struct row *));
     usage->wanted = open->usage;
+    buffer_append(&usage->prefixes, open->usage.prefixes, open->usage.prefixes_bytes);
     usage->levels[0].length = open->delimiter_from;
     return usage;
 }
@@ -56,6 +59,8 @@ void usage_free(struct usage *usage)
 {
     for (unsigned i = 0; usage && i < usage->rows_count; i++)
         free(usage->rows[i]);
+    if (usage)
+        buffer_free(&usage->prefixes);
     free(usage);
 }
 
@@ -183,6 +188,25 @@ static int add_key(struct usage *usage, const struct range *range, const struct 
     return 0;
 }
 
+/* Adds the key if it has a wanted prefix. Otherwise skips to the next prefix, or returns CURSOR_END. */
+static int add_or_skip(struct usage *usage, struct range *range, const struct range_size *size)
+{
+    struct wire_reader list = wire_reader_of(usage->prefixes.bytes, usage->prefixes.length);
+    struct bytes each, next = {0};
+    if (!list.left || (usage->prefix.length && is_in(size->key, usage->prefix)))
+        return add_key(usage, range, size);
+    while ((each.bytes = wire_get_blob(&list, LIMIT_KEY_BYTES_CAP, &each.length))) {
+        if (is_in(size->key, each)) {
+            usage->prefix = each;
+            return add_key(usage, range, size);
+        }
+        if (bytes_compare(size->key, each) < 0 && (!next.length || bytes_compare(each, next) < 0))
+            next = each;
+    }
+    usage->cost += ROW_COST;
+    return next.length ? range_skip_to(range, next) : CURSOR_END;
+}
+
 /* ---- the result ---- */
 
 static int compare_names(const void *a, const void *b)
@@ -271,11 +295,10 @@ int usage_step(struct usage *usage, struct range *range, struct store *store, st
     for (usage->cost = 0; usage->cost < STEP_COST;) {
         struct range_size size;
         int code = range_take_size(range, &size);
+        if (!code)
+            code = add_or_skip(usage, range, &size);
         if (code)
             return code == CURSOR_END ? finish(usage, range, store, chunk) : code;
-        code = add_key(usage, range, &size);
-        if (code)
-            return code;
         usage->cost += range->span.at ? PAST_KEY_COST : 1;
     }
     return -EAGAIN;

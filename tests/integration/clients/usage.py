@@ -9,6 +9,7 @@ import base64
 import collections
 import json
 import os
+import pty
 import random
 import shutil
 import subprocess
@@ -91,7 +92,7 @@ class Case(unittest.TestCase):
         lines = parse(self.node.shell("export", *options))[:-1]
         return {bytes_of(line, "key"): len(bytes_of(line, "key")) + len(bytes_of(line, "value")) for line in lines}
 
-    def check(self, now, old, prefix=b"", delimiter=b"/", depth=3, limit=20, **moment):
+    def check(self, now, old, prefix=b"", delimiter=b"/", depth=3, limit=20, token=None, **moment):
         query = dict(prefix=prefix, delimiter=delimiter, depth=depth, limit=limit, **moment)
         why = f"CONURE_SEED={SEED} {query}"
         keys = {key for key in [*now, *(old or ())] if key.startswith(prefix)}
@@ -107,7 +108,7 @@ class Case(unittest.TestCase):
         wanted = {name: sum_of(members[name], now, old) for name in members.keys() - repeated}
         wanted = {name: row for name, row in wanted.items() if row[order] or row.get("keys_grown")}
 
-        rows, last = self.usage(**query)
+        rows, last = self.usage(token, **query)
         self.assertEqual([row[order] for row in rows],
                          sorted((row[order] for row in wanted.values()), reverse=True)[:limit], why)
         self.assertEqual(len({name_of(row) for row in rows}), len(rows), why)
@@ -167,6 +168,22 @@ class Sums(Case):
                          r"compact_rev_key +- +0 +0 B +-1 +-16 B\n\(total\)")
         self.assertEqual(parse(self.node.shell("du", "--json", f"--at={revision}"))[-1]["revision"], revision)
 
+    def on_terminal(self, *arguments):
+        reader, writer = pty.openpty()
+        subprocess.run([f"{BUILD}/conure-repl", f"--server={self.node.url}", *arguments], stdout=writer, check=True)
+        os.write(writer, b"end\n")
+        with open(writer, "wb"), open(reader) as lines:
+            return "".join(iter(lines.readline, "end\n"))
+
+    def test_only_terminals_get_bidirectional_controls_escaped(self):
+        key = "\u202a\u2069\x9b\u202f."
+        self.write({key.encode(): key.encode()})
+        for command in ["du"], ["log", key], ["scan", ""]:
+            self.assertIn(r"\xe2\x80\xaa\xe2\x81\xa9\xc2\x9b" + "\u202f", self.on_terminal(*command))
+            self.assertIn("\u202a\u2069\\xc2\\x9b\u202f", self.node.shell(*command))
+            self.assertIn(r"\u202a\u2069\u009b" + "\u202f", self.on_terminal(*command, "--json"))
+            self.assertIn(key, self.node.shell(*command, "--json"))
+
     def test_times_and_bad_queries(self):
         self.write({b"a/1": b"1"})
         soon = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 300))
@@ -201,11 +218,31 @@ class Sums(Case):
         rows, last = self.usage(token, prefix="a/")
         self.assertEqual((rows, last["total"], last["file"]),
                          ([{"key": "a/1", "keys": 1, "bytes": 4}], {"keys": 1, "bytes": 4}, None))
-        for prefix in "", "a", "b/":
+        for prefix in "b", "b/":
             self.refusal(403, token, prefix=prefix)
         file = self.usage(root)[1]["file"]
         self.assertEqual(file["keys_bytes"] + file["history_bytes"] + file["free_bytes"], file["bytes"])
         self.assertLessEqual(max(file.values()), file["bytes"])
+
+    def test_a_token_sees_the_sum_of_its_prefixes(self):
+        dice = random.Random(SEED)
+        readable = ["c/a", "a/", "a/b", "bb/", "c/c/", *(f"{number}/".ljust(1024, "x") for number in range(14))]
+
+        def changes():
+            return {"".join(dice.choices("abc/", k=dice.randint(1, 7))).encode(): dice.choice([None, b"", b"12345"])
+                    for _ in range(3000)}
+
+        def own_keys():
+            return {key: size for key, size in self.export().items() if key.decode().startswith(tuple(readable))}
+        revision, old = self.write(changes()), own_keys()
+        self.write(changes())
+        now = own_keys()
+        token = self.node.shell("token", "create", "app", "--write=b", *(f"--read={each}" for each in readable))
+        for prefix in b"", b"a", b"b", b"c/":
+            self.check(now, None, prefix, token=token)
+            self.check(old, None, prefix, token=token, at=revision)
+            self.check(now, old, prefix, token=token, since=revision)
+        self.assertIsNone(self.usage(token)[1]["file"])
 
 
 class ShortHistory(Case):

@@ -115,8 +115,8 @@ static const struct row {
     {"GET /locks/a%2Fx", NULL, "ar"},
     {"GET /locks/b", NULL, "a"},
     {"GET /usage?prefix=a/", NULL, "ar"},
-    {"GET /usage?prefix=a", NULL, "a"},
-    {"GET /usage", NULL, "a"},
+    {"GET /usage?prefix=b", NULL, "a"},
+    {"GET /usage", NULL, "ar"}, /* only the token's prefixes count */
     {"GET /locks?prefix=a/", NULL, "ar"},
     {"GET /locks?prefix=a/b&after=b", NULL, "ar"},
     {"GET /locks?prefix=a", NULL, "a"},

@@ -346,6 +346,30 @@ START_TEST(test_scans_closed_or_replaced_are_not_found)
 }
 END_TEST
 
+START_TEST(test_scans_of_sizes_go_on_while_they_make_progress)
+{
+    struct buffer body = {0};
+    caller_open(&caller);
+    for (uint32_t i = 0; i < 60000; i++) { /* folders, which take the most steps */
+        uint32_t key[] = {__builtin_bswap32(i), 0};
+        (void)put(caller_store(&caller), key, sizeof(key), "", 0);
+    }
+    scan_open_encode(&body, &(struct scan_open){.delimiter = (const uint8_t *)"",
+                                                .delimiter_bytes = 1,
+                                                .usage = {.depth = 16, .rows_max = 1}});
+    uint64_t scan = call(PROTO_SCAN_OPEN, &body).scan, opened_ms = clock_monotonic_ms();
+    struct pager *pager = store_pager(caller_store(&caller));
+    while (clock_monotonic_ms() == opened_ms)
+        continue;
+    ck_assert_uint_ne(next_chunk(scan, 1).scan, 0);
+    views_expire(pager, opened_ms + 1 + LIMIT_SCAN_MS_MAX);
+    ck_assert_uint_eq(views_open(pager), 1);
+    views_expire(pager, clock_monotonic_ms() + 1 + LIMIT_SCAN_MS_MAX);
+    ck_assert_uint_eq(next_chunk(scan, 2).status, PROTO_STATUS_TIMEOUT);
+    caller_close(&caller);
+}
+END_TEST
+
 /* No chunk blocks the event loop for long, even with many keys. */
 START_TEST(test_scans_chunks_are_short)
 {
@@ -376,4 +400,4 @@ END_TEST
 UNIT_MAIN("scans", test_scans_return_the_records_in_their_range,
           test_scans_show_one_moment_while_writes_continue, test_scans_of_one_chunk_keep_no_view,
           test_scans_wait_for_their_index, test_scans_closed_or_replaced_are_not_found,
-          test_scans_chunks_are_short)
+          test_scans_of_sizes_go_on_while_they_make_progress, test_scans_chunks_are_short)
