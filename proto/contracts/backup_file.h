@@ -15,8 +15,11 @@
  * 8      4    kind (enum backup_kind)
  * 12     -    body
  *
- * A complete backup has one BEGIN, any number of RECORDS, and one END (storaged/offline/restore.h). The log files
- * of a continuous backup contain BLOCKs and FENCEs (storaged/archive/log.h), and the output of conure-raftd
+ * A complete backup has one BEGIN, any number of RECORDS, and one END (storaged/offline/restore.h). If the history
+ * may have authors, an empty FENCE follows BEGIN, so that release 0.4 refuses to restore it. With a new format
+ * version, its shell could not even download it.
+ *
+ * The log files of a continuous backup contain BLOCKs and FENCEs (storaged/archive/log.h), and the output of conure-raftd
  * --entries-after only ENTRIES, as in APPLY. The files contain everything that a cluster knows, including
  * the hashes of its access tokens, so only their owner may read them. */
 #pragma once

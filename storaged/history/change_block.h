@@ -9,7 +9,7 @@
  * 8      4    ordinal. The block begins with this change or a later one
  *
  * KEY of the name of an author (authors.h), which is the value of the record. Names precede all blocks.
- * Release 0.4 discards a history that does not begin with a block, so it never returns these changes
+ * The first one makes the format version of the file PAGE_FORMAT_AUTHORS
  * OFFSET SIZE FIELD
  * 0      8    zero
  * 8      8    id
@@ -20,8 +20,7 @@
  * 8      -    changes
  *
  * AUTHOR. It precedes a change whose author differs from that of the change before. At the beginning of
- * a block there is none. Release 0.4 skips through the last block even of a discarded history, so this
- * has the shape of a change without a kind, with a key of two bytes
+ * a block there is none. It has the shape of a change without a kind, with a key of two bytes
  * OFFSET SIZE FIELD
  * 0      1    0
  * 1      1    2
@@ -91,7 +90,6 @@ static inline void change_set_author(struct change *change, struct bytes name)
 
 #define CHANGE_KEY_BYTES 12u
 #define CHANGE_VALUE_KEY_BYTES (CHANGE_KEY_BYTES + 1)
-#define AUTHOR_KEY_BYTES 16u
 /* Two blocks fill a leaf. */
 #define CHANGE_BLOCK_BYTES_MAX (RECORD_BYTES_MAX - LEAF_RECORD_BYTES - CHANGE_KEY_BYTES)
 #define CHANGE_BLOCK_HEADER_BYTES 8u

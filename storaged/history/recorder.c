@@ -87,6 +87,7 @@ static int put_author(struct recorder *recorder, struct change *change)
     change->author_id = author_cache_id(&recorder->authors, name, change->revision, &is_new);
     if (!is_new)
         return 0;
+    pager_begin_authors(recorder->tree->pager);
     struct author_key key = author_key_of(change->author_id);
     struct tree_record record =
         record_of((struct bytes){key.bytes, AUTHOR_KEY_BYTES}, change->author_id, name);

@@ -163,8 +163,8 @@ static int read_backup(struct restore *restore)
             code = read_records(restore, &body);
         else if (record.kind == BACKUP_END)
             code = read_end(restore, &body);
-        else
-            code = fail(restore, "the backup is invalid: it contains an unknown record");
+        else if (record.kind != BACKUP_FENCE)
+            code = fail(restore, "the backup has an unknown record: a later release wrote it");
     }
     buffer_free(&reader.bytes);
     return code == -EBADMSG || code == -EPROTO ? TOOLS_FAILED : code;

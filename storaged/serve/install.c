@@ -104,8 +104,8 @@ static int step_refuse_chunk(struct step *step, int code)
 }
 
 /* A history is complete from any of its blocks on. So if `code` says that the disk is full, the
- * changes so far are dropped for the newer ones. So are the names of authors, but an empty one must
- * still precede the blocks (history/change_block.h). Returns `code` if that does not help. */
+ * changes so far are dropped for the newer ones. So are the names of authors, but an empty one
+ * remains, which gives copies of this file their format version (bulk_add). Returns `code` if that does not help. */
 static int incoming_cut_history(struct incoming *incoming, int code)
 {
     if (!is_full(code) || bulk_tree(incoming->bulk) != TREE_HISTORY)

@@ -173,8 +173,10 @@ int bulk_add(struct bulk *bulk, struct tree_record record)
         return BULK_OUT_OF_ORDER;
     assert(key.length && key.length <= LIMIT_STORED_KEY_BYTES_MAX &&
            record.value.length <= LIMIT_VALUE_BYTES_CAP);
-    if (record.origin.version)
+    if (record.origin.version && bulk->meta.version < PAGE_FORMAT_ORIGINS)
         bulk->meta.version = PAGE_FORMAT_ORIGINS;
+    if (bulk->tree == TREE_HISTORY && key.length == AUTHOR_KEY_BYTES)
+        bulk->meta.version = PAGE_FORMAT_AUTHORS;
     struct page_ref run = {0};
     uint8_t *at;
     int code = record.is_overflow ? bulk_add_run(bulk, &record, &run) : 0;

@@ -27,8 +27,8 @@ int bulk_begin(struct bulk **ret_bulk, const char *path, enum bulk_target target
                enum bulk_format format, struct error *error);
 /* The record comes from record_of or a cursor. Its key has 1 to LIMIT_STORED_KEY_BYTES_MAX bytes,
  * its value up to LIMIT_VALUE_BYTES_CAP. If it has an origin, the file gets PAGE_FORMAT_ORIGINS
- * whatever bulk_begin was told, and the store must count versions (lineage_begin_in_bulk). Returns
- * 0, BULK_OUT_OF_ORDER, or a negative errno. */
+ * whatever bulk_begin was told, and the store must count versions (lineage_begin_in_bulk). The name
+ * of an author gives it PAGE_FORMAT_AUTHORS. Returns 0, BULK_OUT_OF_ORDER, or a negative errno. */
 int bulk_add(struct bulk *bulk, struct tree_record record);
 /* The records that follow belong to the next tree (enum tree_kind). The first one is that of the
  * keys. Returns 0, BULK_OUT_OF_ORDER if there is no further tree, or a negative errno. */

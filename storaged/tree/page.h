@@ -75,7 +75,7 @@
  * OFFSET SIZE FIELD
  * 32     8    magic "CONUREDB"
  * 40     4    format version: 1, 2 with plain runs and skipped bytes, 3 also with a memtable,
- *             4 also with origins
+ *             4 also with origins, 5 also with authors in the history
  * 44     4    page size (4096)
  * 48     8    number of the root page
  * 56     8    transaction that wrote the root page
@@ -111,10 +111,13 @@
 #include <stdint.h>
 
 #define PAGE_BYTES 4096u
-#define PAGE_FORMAT_VERSION 4u /* the newest one */
+#define PAGE_FORMAT_VERSION 5u /* the newest one */
 #define PAGE_FORMAT_PLAIN_RUNS 2u
 #define PAGE_FORMAT_MEMTABLE 3u
 #define PAGE_FORMAT_ORIGINS 4u
+#define PAGE_FORMAT_AUTHORS 5u
+/* Only the name of an author has such a key in the history tree (history/change_block.h). */
+#define AUTHOR_KEY_BYTES 16u
 #define PAGE_HEADER_BYTES 32u
 #define PAGE_CONTENT_BYTES (PAGE_BYTES - PAGE_HEADER_BYTES)
 #define PAGE_METAS 2u

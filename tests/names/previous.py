@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that the previous release restores the backups of this build correctly, or refuses them.
+"""Checks that the previous release uses the backups and data of this build correctly, or refuses them.
 
 usage: previous.py BUILD   with the folder of the previous release in $CONURE_PREVIOUS
 """
@@ -13,9 +13,11 @@ import tempfile
 
 import files
 import names
+from lib.node import output_of
 from lib.timing import wait_for
 
 BUILD, PREVIOUS = sys.argv[1], os.environ["CONURE_PREVIOUS"]
+REFUSAL = "has format version 5, but this program supports only 1 to 4"
 
 
 def restore(build: str, backup: pathlib.Path, *options: str) -> tuple[pathlib.Path, str]:
@@ -38,22 +40,53 @@ def check_restores(build: str, backup: pathlib.Path, expected: dict[str, int], *
     assert found == expected, f"{backup}: {found} instead of {expected}"
 
 
-def start_and_be_refused(folder: pathlib.Path) -> None:
+def contents(folder: pathlib.Path) -> dict[pathlib.Path, bytes]:
+    return {path: path.read_bytes() for name in ("node1/store", "node1/raft", "continuous")
+            for path in (folder / name).rglob("*") if path.is_file()}
+
+
+def check_data_is_refused(folder: pathlib.Path) -> None:
+    before = contents(folder)
     with contextlib.closing(names.make_node(PREVIOUS, folder, "node1", backup_dir=folder / "continuous")) as node:
         node.log.unlink()
         node.spawn()
-        wait_for("the refusal", lambda: all(event in node.output() for event in ("storaged_refused", "backup_opened")))
+        wait_for("the refusal", lambda: REFUSAL in node.output())
+    command = [f"{PREVIOUS}/conure-launch", "recover", "--node-id=node1", f"--data-dir={folder}/node1"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
+    assert done.returncode and REFUSAL in done.stderr, done
+    after = contents(folder)
+    changed = [path for path in before | after if before.get(path) != after.get(path)]
+    assert not changed, changed
+
+
+def check_backup_is_refused(backup: pathlib.Path, reason: str) -> None:
+    folder, error = restore(PREVIOUS, backup)
+    assert reason in error, error
+    assert not (folder / "node1/store/conure.db").exists()
+
+
+def check_ways_back(backup: pathlib.Path, expected: dict[str, int]) -> None:
+    """Neither a dump nor a snapshot in etcd's format has the history."""
+    folder, dump, snapshot = restore(BUILD, backup)[0], backup.with_name("dump"), backup.with_name("etcd.db")
+    dump.write_text(files.run(f"{BUILD}/conure-storaged", "--dump", folder / "node1/store/conure.db"))
+    with files.running(BUILD, folder) as node:
+        output_of("etcdctl", f"--endpoints={node.etcd}", "snapshot", "save", snapshot)
+    for source in dump, snapshot:
+        check_restores(PREVIOUS, source, expected)
 
 
 def check(folder: pathlib.Path) -> None:
     backup, continuous = folder / "backup", folder / "continuous"
     continuous.mkdir()
     with files.running(PREVIOUS, folder, backup_dir=continuous) as node:
-        for key in "ab":
+        for key in "abc":
             files.succeed(node, "PUT", f"/kv/{key}", "1")
         files.back_up(BUILD, node, folder)
     with files.running(BUILD, folder, backup_dir=continuous) as node:
         files.succeed(node, "DELETE", "/kv?prefix=a")
+        backup.unlink()
+        files.back_up(BUILD, node, folder)
+    check_restores(PREVIOUS, backup, {"a": 404, "b": 200})
     check_restores(PREVIOUS, continuous, {"a": 404, "b": 200})
     with files.running(BUILD, folder, backup_dir=continuous) as node:
         files.succeed(node, "POST", "/finish-upgrade")
@@ -61,11 +94,13 @@ def check(folder: pathlib.Path) -> None:
         files.succeed(node, "DELETE", "/kv?prefix=b")  # with a work limit and an author
         backup.unlink()
         files.back_up(BUILD, node, folder)
-    check_restores(PREVIOUS, backup, {"a": 404, "b": 404})
+    check_backup_is_refused(backup, "it contains an unknown record")
+    check_backup_is_refused(restore(BUILD, backup)[0] / "node1/store/conure.db", REFUSAL)
+    check_ways_back(backup, {"a": 404, "b": 404, "c": 200})
     advice = re.search(r"add --at (\d+)", restore(PREVIOUS, continuous)[1])
     assert advice, "the previous release has restored commands that it does not know"
     check_restores(PREVIOUS, continuous, {"a": 404, "b": 200}, "--at", advice[1])
-    start_and_be_refused(folder)  # which must leave the backup as it is
+    check_data_is_refused(folder)
     check_restores(BUILD, continuous, {"a": 404, "b": 404, "backed-up": 200})
 
 

@@ -510,7 +510,7 @@ START_TEST(test_upgrade_new_command_needs_all_nodes_and_ends_downgrades)
     node_stop(older);
     install_all(older, previous_release());
     node_launch(older);
-    CLUSTER_WAIT(&cluster, node_log_count(older, "event=storaged_refused", NULL, NULL) > 0,
+    CLUSTER_WAIT(&cluster, node_log_count(older, "has format version 5", NULL, NULL) > 0,
                  CLUSTER_SETTLE_MS);
     CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, 1), SERVES_MS_MAX);
     CLUSTER_WAIT(

@@ -22,7 +22,8 @@ KILL_PAUSE_S = 4
 
 class LargeStoreTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(BUILD, hosts=one_host(3), has_etcd=False))
+        # Authors in a history would raise the format version above the one that proves a memtable.
+        self.cluster = self.enterContext(Cluster(BUILD, hosts=one_host(3), has_etcd=False, history=0))
         self.nodes = self.cluster.nodes
 
     def load(self, *more):

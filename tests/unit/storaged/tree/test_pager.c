@@ -219,7 +219,7 @@ START_TEST(test_pager_both_metas_damaged_or_newer_version_is_refused_untouched)
     write_file(bytes, length);
     ck_assert_int_eq(store_open(&store, TREE_FILE, &error), -EPROTO);
     ck_assert_str_eq(error.text,
-                     TREE_FILE " has format version 5, but this program supports only 1 to 4");
+                     TREE_FILE " has format version 6, but this program supports only 1 to 5");
     write_file((const uint8_t *)"short", 5);
     ck_assert_int_eq(store_open(&store, TREE_FILE, &error), -EBADMSG);
     ck_assert_str_eq(error.text, TREE_FILE " is damaged: its length of 5 bytes is not valid");
