@@ -13,6 +13,8 @@ import http.client
 import json
 import os
 import pty
+import re
+import struct
 import subprocess
 import sys
 import tempfile
@@ -20,7 +22,11 @@ import threading
 import unittest
 import urllib.parse
 
+from google.protobuf import json_format
+
 from lib.cluster import HOSTS, Cluster
+from lib.etcd_clients import METHODS, Grpc
+from lib.etcd_messages import TYPES
 from lib.http_client import bearer, connect, exchange, request
 from lib.node import STABLE_LEADER, Node, output_of
 from lib.pki import Pki
@@ -31,6 +37,7 @@ BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 FLAGS = *STABLE_LEADER, "--follower-mode=forward"
 COMMON_NAME = "kube-apiserver-etcd-client"  # of the client in a Pki
 PROBE = "probe"  # a key that the model does not have
+SECOND_RECORD, FENCE = "<60xI4xI", (0, 6)  # length and kind, as in proto/contracts/backup_file.h
 USER = 'zoë\t"<b>\x1b[2J'
 
 
@@ -155,6 +162,20 @@ class Etcd(Client):
         self.did("delete", key)
 
 
+class EtcdGrpc(Etcd):
+    """The same requests and responses, but over gRPC."""
+    NAMES = {json_path: name for name, (_, json_path) in METHODS.items()}
+
+    def ask(self, path, /, **fields):
+        name, pki = self.NAMES[f"/v3/{path}"], self.node.pki
+        text = json.dumps(fields, default=lambda data: base64.b64encode(data).decode())
+        message = json_format.Parse(text, TYPES[f"{name}Request"]())
+        client = Grpc(self.node.etcd, self.headers.get("Authorization"), tls=pki and (pki.ca, pki.cert, pki.key))
+        with client.channel:
+            response = client.call(name, **{field.name: value for field, value in message.ListFields()})
+        return json_format.MessageToDict(response, preserving_proto_field_name=True)
+
+
 def exists(node, key):
     return json.loads(node.admin_get(f"/kv?prefix={key}&count_only=true"))["count"]
 
@@ -192,7 +213,7 @@ class Case(unittest.TestCase):
     def write_without_credentials(self, nodes):
         authors = [(node, f"cert:{COMMON_NAME}" if node.pki else "anonymous") for node in nodes]
         self.write([Http(self.model, node, each) for node, author in authors for each in (author, "admin")],
-                   [Etcd(self.model, node, author) for node, author in authors])
+                   [kind(self.model, node, author) for node, author in authors for kind in (Etcd, EtcdGrpc)])
 
     def let_a_key_expire(self, node):
         Http(self.model, node, "admin").put_expiring("ttl")
@@ -216,23 +237,35 @@ class Case(unittest.TestCase):
         """The log of the new cluster lacks the changes, so its second node needs a snapshot."""
         backup = cluster.folder / "backup"
         cluster.nodes[0].shell("backup", backup)
+        self.assertEqual(struct.unpack_from(SECOND_RECORD, backup.read_bytes()), FENCE)
         restored = self.enterContext(Cluster(BUILD, *FLAGS, hosts=HOSTS[:2], snapshot=backup, has_key=True))
         self.assertRegex(restored.nodes[1].output(), "event=snapshot_installed")
-        return restored.nodes
+        return restored
+
+    def check_format(self, node):
+        """The previous release must refuse a history with authors. Stops the node."""
+        node.stop()
+        figures = output_of(f"{BUILD}/conure-storaged", "--stat", node.data / "store/conure.db")
+        self.assertRegex(figures, r"format_version +5\b", node.name)
 
 
 class Lifetime(Case):
+    def new_folder(self):
+        return self.enterContext(tempfile.TemporaryDirectory(prefix="conure-authors-"))
+
     def start(self):
         """Only the last node asks for certificates, so that the others have anonymous clients."""
-        pki = Pki(self.enterContext(tempfile.TemporaryDirectory(prefix="conure-authors-")), HOSTS)
+        pki = Pki(self.new_folder(), HOSTS)
         cluster = Cluster(BUILD, *FLAGS, hosts=HOSTS[:2], has_key=True)
+        cluster.nodes[0].settings["backup_dir"] = self.new_folder()
         cluster.add(host=HOSTS[2], ports=cluster.ports, pki=pki)
         return self.enterContext(cluster)
 
     def write_with_tokens(self, nodes, tokens):
         clients = [(node, name, token) for node in nodes for name, token in tokens.items()]
         self.write([Http(self.model, node, f"token:{name}", token) for node, name, token in clients],
-                   [Etcd(self.model, node, f"token:{name}", name, token[-43:]) for node, name, token in clients[::2]])
+                   [kind(self.model, node, f"token:{name}", name, token[-43:])
+                    for kind, (node, name, token) in zip((Etcd, EtcdGrpc, Etcd), clients[::2])])
 
     def add_reader(self, nodes, name):
         """Returns its token when all front ends know it, and so all earlier credentials."""
@@ -277,6 +310,18 @@ class Lifetime(Case):
                     line = next(line for line in stream if line.startswith(b"data: "))
                     self.assertEqual(json.loads(line.removeprefix(b"data: ")).get("author"), author)
 
+    def check_continuous_backup(self, node):
+        folder = node.settings["backup_dir"]
+        revision = json.loads(node.shell("put", PROBE, "v", "--json"))["revision"]
+
+        def last_revision():
+            text = output_of(f"{BUILD}/conure-launch", "restore", folder, "--list")
+            return max(map(int, re.findall(r"\(revision (\d+)\)", text)), default=0)
+
+        wait_for("the backup has all changes", lambda: last_revision() >= revision)
+        with Cluster(BUILD, *FLAGS, hosts=HOSTS[:1], snapshot=folder) as restored:
+            self.check(restored.nodes)
+
     def test_authors_agree_with_the_model(self):
         cluster, model = self.start(), self.model
         nodes = cluster.nodes
@@ -297,20 +342,33 @@ class Lifetime(Case):
         nodes[0].shell("token", "delete", "deploy")
         reader = self.add_reader(nodes, "reader-2")
         self.write([*(Etcd(model, node, f"user:{USER}", USER, "secret") for node in nodes),
-                    Etcd(model, nodes[2], f"user:{COMMON_NAME}")])
+                    EtcdGrpc(model, nodes[0], f"user:{USER}", USER, "secret"),
+                    *(kind(model, nodes[2], f"user:{COMMON_NAME}") for kind in (Etcd, EtcdGrpc))])
         follower = nodes[cluster.leader() - 1]
-        follower.stop()  # so it reads the history from its file
+        follower.stop()  # so it reads the history from its file, and catches up from the leader's log
+        others = [node for node in nodes if node is not follower]
+        self.write([Http(model, others[0], "token:ci", tokens["ci"]), Http(model, others[1], "admin")])
+        self.let_a_key_expire(others[0])
         follower.start()
         self.check(nodes)
         self.check_rights(nodes[1], reader)
         self.check_shell(nodes[1])
+        self.check_continuous_backup(nodes[0])
 
-        nodes = self.restore(cluster)
+        restored = self.restore(cluster)
+        self.check_format(nodes[0])
+        nodes = restored.nodes
         self.check(nodes)
         tokens = {"ci": tokens["ci"], "new": nodes[0].shell("token", "create", "new", "--all")}
         self.add_reader(nodes, "reader-3")
         self.write_with_tokens(nodes, tokens)
         self.check(nodes)
+
+        new = restored.add(host=HOSTS[2], ports=restored.ports)
+        new.start()
+        wait_for("it has a snapshot", lambda: "event=snapshot_installed" in new.output())
+        self.check([nodes[0], new])
+        self.check_format(new)  # all its names are from the snapshot
 
 
 class Daemons(Case):
@@ -394,7 +452,7 @@ class Upgrade(Case):
         self.work(nodes)
         cluster.restart(cluster.leader())
         self.work(nodes)
-        self.check(self.restore(cluster))
+        self.check(self.restore(cluster).nodes)
 
 
 if __name__ == "__main__":
