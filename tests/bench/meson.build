@@ -16,3 +16,4 @@ bench_responder = executable('bench_responder', 'bench_responder.c', implicit_in
 
 test('bench_kubernetes', find_program('kubernetes/test.py'), suite: ['nightly', 'programs'], timeout: 900, depends: binaries,
   args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('bench_page', find_program('kubernetes/test_page.py'), suite: 'unit', env: python_path)

@@ -10,7 +10,8 @@ from typing import Any, Optional
 
 from lib import timing
 from lib.cluster import HOSTS, Cluster, EtcdCluster
-from lib.node import Member
+from lib.http_client import request
+from lib.node import EtcdNode, Member
 from lib.pki import Pki
 from lib.timing import wait_for
 
@@ -18,7 +19,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 
 Figures = dict[str, Any]  # or only "error"
 GO = {"GOPATH": "/usr/share/gocode", "GO111MODULE": "off"}
-SAMPLE_S = 0.05
+SAMPLE_S = 0.25
 RESERVE_MIB = 1024  # with less available memory, a store is killed before the kernel picks a process
 timing.PATIENCE_S = 300
 
@@ -64,7 +65,28 @@ class Ceiling(Cluster):
         wait_for("the ceiling", lambda: socket.create_connection(self.addresses[0].split(":")))
 
 
-KINDS = {"conure": Cluster, "etcd": EtcdCluster, "ceiling": Ceiling}
+class GrpcEtcdNode(EtcdNode):
+    """Its client port serves only gRPC. With TLS, a port that also serves HTTP is much slower, and etcd warns of it."""
+
+    def command(self) -> list[Any]:
+        return [*super().command(), f"--listen-client-http-urls={self.url}"]
+
+    def is_ready(self) -> bool:
+        return request(self.http, "GET /health", context=self.context)[0] == 200
+
+
+class Etcd(EtcdCluster):
+    def make_node(self, *flags: str, **options: Any) -> Member:
+        node = GrpcEtcdNode(*flags, **options)
+        node.members = self.nodes
+        return node
+
+    def wait_until_healthy(self) -> None:
+        for node in self.nodes:
+            node.wait_until_ready()
+
+
+KINDS = {"conure": Cluster, "etcd": Etcd, "ceiling": Ceiling, "previous": Cluster}
 
 
 def make_store(name: str, nodes: int, program: Optional[pathlib.Path], build: Any, *flags: str,

@@ -1,52 +1,66 @@
 #!/usr/bin/env python3
-"""Compares ConureDB with etcd, and with a server that sends prepared responses, under Kubernetes' requests.
+"""Compares ConureDB with etcd under Kubernetes' requests. See ../README.md.
 
-Each run adds its rows to kubernetes.json, or replaces them. --report turns that file into tables and a chart.
-The exit code is 1 if a store other than etcd fails. Needs golang-go and golang-etcd-server-dev.
+Each run replaces INTO/kubernetes.json, which has every round. With --publish, it also writes the performance page.
+The exit code is 1 if a round has failed. Needs golang-go and golang-etcd-server-dev, and root for the setup "cold".
 """
 import argparse
 import contextlib
-import itertools
 import json
 import math
+import os
 import pathlib
-import statistics
+import re
 import sys
 import tempfile
 import time
-from typing import Any, Iterator
+from typing import Any, Callable, Iterator
 
+import cold
 import debian_etcd
+import method
+import page
 import processes
 import report
 from lib.cluster import Cluster
+from lib.node import output_of
+from method import Row, Run
 from processes import Figures
 
+ROOT = processes.HERE.parents[2]
 LIMIT_MS = 100  # for the p99 of writes and of watch delivery in the mixed workload
 RESOLUTION = 1.15
-WORKLOAD_S_MAX = 60  # then no further round begins
 ETCD_QUOTA = 16 << 30
-COMPARED = ("per_second", "p99_ms", "cpu_us", "anonymous_mib", "rss_mib")
+# The objects arrive in transactions of 50. As with kubeadm, etcd then takes a snapshot after 10,000 of them.
+FILLING = {"etcd": ["--snapshot-count=200"]}
+START = time.monotonic()
 
 
-def summarize(rounds: list[Figures]) -> Figures:
-    """Medians, but the peak for memory."""
-    if "error" in rounds[-1]:
-        return rounds[-1]
-    return {name: (max if name.endswith("_mib") else statistics.median)([each[name] for each in rounds])
-            for name in (*COMPARED, "object_us") if name in rounds[0]}
+def say(text: str) -> None:
+    print("[{:2}:{:02}]".format(*divmod(round(time.monotonic() - START), 60)), text, flush=True)
 
 
-def ratios(ours: list[Figures], theirs: list[Figures]) -> Figures:
-    if "error" in ours[-1] or "error" in theirs[-1]:
-        return {}
-    return {name: statistics.median(a[name] / b[name] for a, b in zip(ours, theirs)) for name in COMPARED}
+def in_turns(stores: list[Cluster], rounds: int, measure: Callable[[Cluster], dict[str, Figures]]) -> list[Row]:
+    """Each round begins with another store. `measure` returns the figures of one or more workloads."""
+    rows: dict[str, Figures] = {}
+    failed = set()
+    for number in range(rounds):
+        first = number % len(stores)
+        for store in (each for each in stores[first:] + stores[:first] if each not in failed):
+            for workload, figures in measure(store).items():
+                columns = rows.setdefault(workload, {each.name: {} for each in stores})[store.name]
+                if "error" in figures:
+                    columns["error"] = figures["error"]
+                    failed.add(store)
+                for name in filter(figures.__contains__, report.COLUMNS | report.COSTS):
+                    columns.setdefault(name, []).append(float(f"{figures[name]:.4g}"))
+    return [{"workload": workload, "stores": columns} for workload, columns in rows.items()]
 
 
 class Benchmark:
-    def __init__(self, options: argparse.Namespace, folder: pathlib.Path) -> None:
-        self.options, self.folder = options, folder
-        self.programs = {"conure": None, "etcd": options.etcd}
+    def __init__(self, options: argparse.Namespace, folder: pathlib.Path, throttled: list[str]) -> None:
+        self.options, self.folder, self.throttled = options, folder, throttled
+        self.programs = {"etcd": options.etcd}
         if "ceiling" in options.stores:
             self.programs["ceiling"] = processes.build_go("ceiling", folder)
         self.pki = processes.make_pki(folder)
@@ -57,54 +71,76 @@ class Benchmark:
         self.workloads = [each for each in offer["workloads"]
                           if options.only in each["name"] and (self.overwrites or "history" not in each["tags"])]
 
-    def running(self, name: str, nodes: int, tls: bool, objects: int = 0) -> Any:
+    @contextlib.contextmanager
+    def running(self, name: str, setup: Figures, *more: str) -> Iterator[Cluster]:
         """The flags only let the stores hold the data."""
         history = [f"--history={2 * self.options.history_mb + 2048}MiB"] if self.overwrites else []
-        flags = {"conure": history, "etcd": [f"--quota-backend-bytes={ETCD_QUOTA}"], "ceiling": [str(objects)]}
-        return processes.make_store(name, nodes, self.programs[name], self.options.build, *flags[name],
-                                    parent=self.folder, pki=self.pki if tls else None)
+        flags = {"etcd": [f"--quota-backend-bytes={ETCD_QUOTA}"], "ceiling": [str(setup["objects"])]}.get(name, history)
+        build = self.options.previous if name == "previous" else self.options.build
+        with processes.make_store(name, setup["nodes"], self.programs.get(name), build, *flags, *more,
+                                  parent=self.folder, pki=self.pki if setup["tls"] else None) as store:
+            yield store
+            self.client.close()  # or it would try to reconnect during later setups
+            for node in store.nodes:
+                node.kill()  # after SIGTERM, etcd's leader would look for a successor
 
-    def measure(self, store: Cluster, contents: Figures, workload: Figures) -> Figures:
+    def measure(self, store: Cluster, contents: Figures, workload: str) -> Figures:
         if "error" in contents:
             return {"error": f"filling: {contents['error']}"}
         processes.warm(store)
-        figures = self.client.run(store, "measure", workload=workload["name"], seconds=self.options.seconds,
+        figures = self.client.run(store, "measure", workload=workload, seconds=self.options.seconds,
                                   patience=self.options.patience, **contents)
-        if figures.get("error") == "timed out":
-            figures["longer_than_s"] = self.options.patience
         if "error" not in figures:
             figures["cpu_us"] = figures["cpu_s"] * 1e6 / figures["operations"]
-            if "list" in workload["tags"]:
-                figures["object_us"] = 1e6 / figures["per_second"] / contents["objects"]
         return figures
 
-    def compare(self, filled: dict[Cluster, Figures], workload: Figures) -> Figures:
-        """Each round begins with another store. A store that has failed takes no further turn."""
-        order = [store for store in filled if store.name != "ceiling" or "contended" not in workload["tags"]]
-        rounds: dict[str, list[Figures]] = {store.name: [] for store in order}
-        until = time.monotonic() + WORKLOAD_S_MAX
-        for _ in range(self.options.rounds):
-            if time.monotonic() > until:
-                break
-            for store in order:
-                if not any("error" in each for each in rounds[store.name]):
-                    rounds[store.name].append(self.measure(store, filled[store], workload))
-            order = order[1:] + order[:1]
-        return {"workload": workload["name"], "stores": {name: summarize(each) for name, each in rounds.items()},
-                "ratios": {name: ratios(rounds["conure"], each) for name, each in rounds.items()
-                           if name != "conure" and "conure" in rounds}}
+    def closed_loop(self, setup: Figures) -> Iterator[Row]:
+        with contextlib.ExitStack() as stack:
+            filled, sizes = {}, {"objects": setup["objects"], "overwrites": self.overwrites}
+            for name in self.options.stores + ["previous"] * bool(self.options.previous):
+                if name != "ceiling" or (setup["nodes"] == 1 and not self.overwrites):
+                    store = stack.enter_context(self.running(name, setup))
+                    revisions = store.REVISIONS if name == "ceiling" else self.client.run(store, "fill", **sizes)
+                    filled[store] = sizes | revisions
+            for workload in self.workloads:
+                name = workload["name"]
+                if setup["setup"] != "small" or self.options.only or name not in method.NOT_IN_SMALL:
+                    stores = [each for each in filled if each.name != "ceiling" or "contended" not in workload["tags"]]
+                    yield from in_turns(stores, self.options.rounds,
+                                        lambda store: {name: self.measure(store, filled[store], name)})
 
-    def closed_loop(self, nodes: int, tls: bool) -> Iterator[Figures]:
-        for objects in self.options.objects:
-            with contextlib.ExitStack() as stack:
-                filled, sizes = {}, {"objects": objects, "overwrites": self.overwrites}
-                for name in self.options.stores:
-                    if name != "ceiling" or (nodes == 1 and not self.overwrites):
-                        store = stack.enter_context(self.running(name, nodes, tls, objects))
-                        revisions = store.REVISIONS if name == "ceiling" else self.client.run(store, "fill", **sizes)
-                        filled[store] = sizes | revisions
-                for workload in self.workloads:
-                    yield {"objects": objects, "history_mb": self.options.history_mb} | self.compare(filled, workload)
+    def after_reboot(self, store: Cluster, objects: int) -> dict[str, Figures]:
+        """One cold start, and then the same load with a warm page cache."""
+        load = {"objects": objects, "patience": self.options.patience}
+        start = cold.start(store, self.throttled)
+        first = self.client.run(store, "beside", seconds=self.options.cold_seconds, started=start["started"], **load)
+        phases = {"cold": first}
+        if "error" not in first:
+            first |= start | {"read_mb": cold.read_mb(store)}
+            if first["read_mb"] < objects / 1000:  # a fifth of the values
+                first["error"] = f"the page cache was not cold: it read only {first['read_mb']:.0f} MB"
+            say(f"{store.name}: ready after {first['ready_s']:.1f} s, listed after {first['listed_s']:.1f} s, "
+                f"p99 {first['p99_ms']:.0f} ms")
+            processes.warm(store)
+            phases["warm"] = self.client.run(store, "beside", seconds=self.options.warm_seconds, **load)
+        store.nodes[0].stop()
+        return phases
+
+    def reboots(self, setup: Figures) -> Iterator[Row]:
+        """Only the store that has its turn runs."""
+        with contextlib.ExitStack() as stack:
+            stores = []
+            for name in (name for name in self.options.stores if name != "ceiling"):
+                stores.append(store := stack.enter_context(self.running(name, setup, *FILLING.get(name, []))))
+                if error := self.client.run(store, "scatter", objects=setup["objects"]).get("error"):
+                    raise RuntimeError(f"filling {name}: {error}")
+                self.client.close()
+                node, = store.nodes
+                node.stop()
+                node.flags = [flag for flag in node.flags if flag not in FILLING.get(name, [])]
+                node.start().stop()  # etcd deletes its old log when it starts
+                say(f"{name} is filled")
+            yield from in_turns(stores, self.options.rounds, lambda store: self.after_reboot(store, setup["objects"]))
 
     def step(self, store: Cluster, size: int) -> Figures:
         figures = self.client.run(store, "mixed", nodes=size, seconds=0)
@@ -136,29 +172,24 @@ class Benchmark:
                 size = round(math.sqrt(best["size"] * too_large)) or size // 2
         return best | {"steps": steps}
 
-    def mixed(self, nodes: int, tls: bool) -> Iterator[Figures]:
+    def mixed(self, setup: Figures) -> Iterator[Row]:
         """One store after the other, because an overloaded one stays busy after its step."""
         found = {}
         for name in self.options.stores:
             if name != "ceiling":
-                with self.running(name, nodes, tls) as store:
+                with self.running(name, setup) as store:
                     found[name] = self.search(store)
-        yield {"workload": "mixed", "objects": 0, "history_mb": 0, "stores": found}
+        yield {"workload": "mixed", "stores": found}
 
-    def rows(self) -> Iterator[Figures]:
-        for nodes, tls in itertools.product(self.options.nodes, self.options.tls):
-            for row in (self.mixed if self.options.mixed else self.closed_loop)(nodes, tls == "on"):
-                yield {"nodes": nodes, "tls": tls == "on"} | row
-
-
-def read(path: pathlib.Path) -> list[Figures]:
-    return json.loads(path.read_text()) if path.exists() else []
-
-
-def merge(path: pathlib.Path, row: Figures) -> None:
-    rows = {tuple(each[name] for name in report.IDENTITY): each for each in [*read(path), row]}
-    path.with_suffix(".new").write_text("[" + ",\n".join(map(json.dumps, rows.values())) + "]\n")
-    path.with_suffix(".new").replace(path)
+    def rows(self) -> Iterator[Row]:
+        options = self.options
+        changes = {"nodes": options.nodes, "objects": options.objects, "tls": options.tls and options.tls == "on"}
+        for name in options.setups:
+            setup = {"setup": name} | method.SETUPS[name] | {key: to for key, to in changes.items() if to is not None}
+            say(f"{name}: {page.title(setup)}")
+            measure = {"cold": self.reboots, "mixed": self.mixed}.get(name, self.closed_loop)
+            with contextlib.closing(measure(setup)) as rows:
+                yield from (setup | row for row in rows)
 
 
 def parse() -> argparse.Namespace:
@@ -169,52 +200,87 @@ def parse() -> argparse.Namespace:
     add("--build", type=path, default="build")
     add("--into", type=path, help="for the results and the stores' data (BUILD/bench)")
     add("--etcd", type=path, help="the program (that of Debian unstable, unpacked into BUILD/installed)")
-    add("--stores", nargs="+", choices=processes.KINDS, default=list(processes.KINDS))
-    add("--nodes", nargs="+", type=int, choices=(1, 3), default=[1])
-    add("--tls", nargs="+", choices=("off", "on"), default=["off"], help="mTLS for clients (off)")
-    add("--objects", nargs="+", type=int, default=[50000])
+    add("--previous", type=path, metavar="BUILD", help="another build, which also takes turns in the warm setups")
+    add("--publish", action="store_true", help="write the performance page, its chart and the README's figures")
+    add("--results", type=path, metavar="FILE", help="measure nothing, and use this earlier run")
+    add("--stores", nargs="+", choices=("conure", "etcd", "ceiling"), default=["conure", "etcd"])
+    add("--setups", nargs="+", choices=method.SETUPS, default=method.PUBLISHED)
+    add("--nodes", type=int, choices=(1, 3), help="instead of the setup's")
+    add("--tls", choices=("off", "on"), help="mTLS for clients, instead of the setup's")
+    add("--objects", type=int, help="instead of the setup's")
     add("--history-mb", type=int, default=0, help="MiB of overwrites between the first revision and the old one")
     add("--only", default="", help="the workloads whose names contain this text")
-    add("--rounds", type=int, default=3)
-    add("--seconds", type=float, default=0.7, help="for each workload, store and round (0.7)")
-    add("--patience", type=float, default=20, help="seconds after which an operation has failed (20)")
-    add("--mixed", action="store_true", help="instead, search for the largest cluster that each store carries")
+    add("--rounds", type=int, help="(%(default)s)")
+    add("--seconds", type=float, help="for each workload, store and round (%(default)s)")
+    add("--cold-seconds", type=float, help="the least time under load after a cold start (%(default)s)")
+    add("--warm-seconds", type=float, help="for the same load with a warm page cache (%(default)s)")
+    add("--patience", type=float, default=300, help="further seconds after which a round has failed (300)")
     add("--cluster", nargs=3, type=int, default=[250, 4000, 256000], metavar=("LEAST", "FIRST", "MOST"),
-        help="simulated nodes in that search (250 4000 256000)")
+        help="simulated nodes in the search of the setup mixed (250 4000 256000)")
     add("--step-seconds", type=float, default=8, help="for each size in that search (8)")
-    add("--report", action="store_true", help="measure nothing, and write kubernetes.md and kubernetes.svg")
+    parser.set_defaults(**method.LEAST)
     options = parser.parse_args()
-    if min(options.objects) < 10 or min(options.rounds, options.step_seconds, *options.cluster) <= 0:
-        parser.error("--objects must be at least 10, and --rounds, --step-seconds and --cluster positive")
+    if min(options.rounds, options.step_seconds, options.cold_seconds, options.warm_seconds, *options.cluster) <= 0:
+        parser.error("rounds, durations and --cluster must be positive")
+    if options.objects is not None and options.objects < 10:
+        parser.error("--objects must be at least 10")
+    if "cold" in options.setups and options.nodes == 3:
+        parser.error("the setup cold has one node: choose other --setups")
+    if options.publish and (departures := list(method.departures(vars(options)))):
+        parser.error(f"--publish needs the method of the page, but {', and '.join(departures)}")
     return options
+
+
+def describe(options: argparse.Namespace) -> dict[str, Any]:
+    model = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2 ** 30
+    builds = {"conure": options.build, "previous": options.previous}
+    versions = {name: output_of(build / "conure-launch", "--version").split()[-1]
+                for name, build in builds.items() if build}
+    if "etcd" in options.stores:
+        versions["etcd"] = debian_etcd.version(options.etcd)
+    return versions | {
+        "machine": f"{os.cpu_count()} cores ({model[1] if model else os.uname().machine}) with {memory:.0f} GiB",
+        "load_before": round(os.getloadavg()[0], 2),
+        "options": {name: vars(options)[name] for name in (*method.LEAST, *method.UNCHANGED, "setups", "stores")}}
+
+
+def measure(options: argparse.Namespace) -> Run:
+    into = options.into or options.build / "bench"
+    into.mkdir(parents=True, exist_ok=True)
+    if "etcd" in options.stores:
+        options.etcd = options.etcd or debian_etcd.install(options.build)
+    run: Run = {"about": describe(options), "rows": []}
+    say(json.dumps(run["about"]))
+    with contextlib.ExitStack() as stack:
+        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubernetes-", dir=into)))
+        throttled = stack.enter_context(cold.throttle(folder)) if "cold" in options.setups else []
+        benchmark = Benchmark(options, folder, throttled)
+        stack.callback(benchmark.client.close)
+        if not benchmark.workloads:
+            sys.exit(f"no workload has {options.only!r} in its name")
+        for row in stack.enter_context(contextlib.closing(benchmark.rows())):
+            run["rows"].append(row)
+            method.save(run, into / "kubernetes.json")
+            say(report.lines(row))
+        run["about"]["minutes"] = round((time.monotonic() - START) / 60, 1)
+        method.save(run, into / "kubernetes.json")
+    return run
 
 
 def main() -> int:
     options = parse()
-    into = options.into or options.build / "bench"
-    results = into / "kubernetes.json"
-    if options.report:
-        report.write(read(results) or sys.exit(f"{results} has no results"), into)
-        return 0
-    into.mkdir(parents=True, exist_ok=True)
-    peer = {}
-    if "etcd" in options.stores:
-        options.etcd = options.etcd or debian_etcd.install(options.build)
-        peer = {"etcd": debian_etcd.version(options.etcd)}
-        print("etcd", peer["etcd"])
-    failed, configuration = False, ""
-    with tempfile.TemporaryDirectory(prefix="kubernetes-", dir=into) as folder:
-        benchmark = Benchmark(options, pathlib.Path(folder))
-        with contextlib.closing(benchmark.client), contextlib.closing(benchmark.rows()) as rows:
-            if not benchmark.workloads:
-                sys.exit(f"no workload has {options.only!r} in its name")
-            for row in rows:
-                merge(results, row | peer)
-                if configuration != report.heading(row):
-                    print(configuration := report.heading(row))
-                print(report.lines(row), flush=True)
-                failed |= any("error" in each for name, each in row["stores"].items() if name != "etcd")
-    return int(failed)
+    run = json.loads(options.results.read_text()) if options.results else measure(options)
+    for peer in ("etcd", "ceiling", "previous"):
+        if lines := list(report.comparison(run, peer)):
+            print(f"\nThroughput divided by that of {peer} {run['about'].get(peer, '')}".rstrip(), *lines, sep="\n")
+    problems = [error for row in run["rows"] for error in method.errors(row)]
+    if options.publish:
+        problems = page.publish(run, ROOT)
+        print("\nThe page is unchanged:" if problems else f"\nWrote {page.PAGE} {page.CHART} {page.README} {page.DATA}")
+    for problem in problems:
+        print(problem)
+    return int(bool(problems))
 
 
 if __name__ == "__main__":

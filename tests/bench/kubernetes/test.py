@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import xml.etree.ElementTree
+import time
 
 import processes
 from lib.http_client import fetch
@@ -20,23 +20,32 @@ SKIPPED = 77  # the exit code for meson
 OBJECTS = 1100  # the last page is shorter
 
 
-def test_runs_add_up(build: str, folder: pathlib.Path) -> None:
-    def run(options: str) -> None:
+def test_setups(build: str, folder: pathlib.Path) -> None:
+    def run(options: str) -> list[dict]:
         subprocess.run([processes.HERE / "run.py", f"--build={build}", f"--into={folder}", f"--objects={OBJECTS}",
                         *f"--stores conure ceiling --rounds 1 --seconds 0.05 {options}".split()], check=True)
-    run("--tls on")
-    run("--tls on --only count")
-    run("--nodes 3 --history-mb 3")
-    run("--mixed --cluster 100 100 200 --step-seconds 0.5")
-    run("--report")
-    *rows, mixed = json.loads((folder / "kubernetes.json").read_text())
-    assert len(rows) == 14 + 16 and all(row["stores"]["conure"]["cpu_us"] > 0 for row in rows), rows
-    assert sum("ceiling" in row["ratios"] for row in rows) == 13, rows
+        return json.loads((folder / "kubernetes.json").read_text())["rows"]
+    rows = run("--setups cluster --nodes 1")
+    assert len(rows) == 14 and sum("ceiling" in row["stores"] for row in rows) == 13, rows
+    row, = run(f"--setups small --only count --rounds 3 --previous {build}")
+    assert [len(each["per_second"]) for each in row["stores"].values()] == [3, 3, 3], row
+    rows = run("--setups cluster --tls off --history-mb 3")
+    assert len(rows) == 16 and all(row["stores"]["conure"]["cpu_us"][0] > 0 for row in rows), rows
+    mixed, = run("--setups mixed --cluster 100 100 200 --step-seconds 0.5")
     assert all(step["events"] == 3 * step["writes"] > 0 for step in mixed["stores"]["conure"]["steps"]
                if "overload" not in step), mixed
-    tables = (folder / "kubernetes.md").read_text()
-    assert all(f"|{row['workload']}|" in tables for row in rows if row["workload"] != "get, before history"), tables
-    xml.etree.ElementTree.parse(folder / "kubernetes.svg")
+
+
+def test_updates_beside_lists(build: str, folder: pathlib.Path) -> None:
+    with contextlib.closing(processes.Client(processes.build_go("load", folder))) as client, \
+            processes.make_store("conure", 1, None, build, parent=folder) as store:
+        client.run(store, "scatter", objects=OBJECTS)
+
+        def beside(objects: int) -> processes.Figures:
+            return client.run(store, "beside", objects=objects, seconds=0.05, patience=120, started=time.time() - 1000)
+        figures = beside(OBJECTS)
+        assert 1000 < figures["listed_s"] < 1200 and figures["max_ms"] >= figures["p99_ms"] > 0, figures
+        assert "instead of" in beside(OBJECTS + 100)["error"]
 
 
 def test_failures(build: str, folder: pathlib.Path) -> None:
@@ -62,6 +71,6 @@ if __name__ == "__main__":
     if not shutil.which("go") or not pathlib.Path(processes.GO["GOPATH"], "src/go.etcd.io/etcd").exists():
         print("skipped: golang-go or golang-etcd-server-dev is not installed")
         sys.exit(SKIPPED)
-    for test in (test_runs_add_up, test_failures):
+    for test in (test_setups, test_updates_beside_lists, test_failures):
         with tempfile.TemporaryDirectory(prefix="conure-bench-") as name:
             test(sys.argv[1], pathlib.Path(name))

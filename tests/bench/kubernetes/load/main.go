@@ -26,6 +26,7 @@ type command struct {
 	CA, Cert, Key string
 	Seconds       float64
 	Patience      float64 // seconds, for the last operations of a measurement
+	Started       float64 // when the store's process started, in seconds since 1970
 	Workload      string
 	Nodes         int // of the simulated cluster
 	contents
@@ -38,6 +39,8 @@ var commands = map[string]func(command) (result, error){
 	"fill":      fill,
 	"measure":   measure,
 	"mixed":     mixed,
+	"scatter":   scatter,
+	"beside":    beside,
 }
 
 // errWrong marks a wrong response, as opposed to a late or a missing one.
@@ -49,26 +52,34 @@ func wrong(format string, arguments ...any) error {
 
 var clients = map[string]*etcd.Client{}
 
-// client has one connection to each endpoint. It stays open for later commands with the same name.
+// connect returns a client with one connection to each endpoint.
+func (c command) connect() (client *etcd.Client) {
+	logging := zap.NewProductionConfig()
+	logging.Level.SetLevel(zap.ErrorLevel)
+	config := etcd.Config{Endpoints: c.Endpoints, LogConfig: &logging}
+	var err error
+	if c.CA != "" {
+		config.TLS, err = transport.TLSInfo{TrustedCAFile: c.CA, CertFile: c.Cert, KeyFile: c.Key}.ClientConfig()
+	}
+	if err == nil {
+		client, err = etcd.New(config)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	return client
+}
+
+// client stays connected for later commands with the same name.
 func (c command) client(name string) *etcd.Client {
 	name = fmt.Sprint(name, c.Endpoints)
 	if clients[name] == nil {
-		logging := zap.NewProductionConfig()
-		logging.Level.SetLevel(zap.ErrorLevel)
-		config := etcd.Config{Endpoints: c.Endpoints, LogConfig: &logging}
-		var err error
-		if c.CA != "" {
-			config.TLS, err = transport.TLSInfo{TrustedCAFile: c.CA, CertFile: c.Cert, KeyFile: c.Key}.ClientConfig()
-		}
-		if err == nil {
-			clients[name], err = etcd.New(config)
-		}
-		if err != nil {
-			log.Fatal(err)
-		}
+		clients[name] = c.connect()
 	}
 	return clients[name]
 }
+
+func (c command) patience() time.Duration { return time.Duration(c.Patience * float64(time.Second)) }
 
 func (c command) duration() time.Duration { return time.Duration(c.Seconds * float64(time.Second)) }
 
@@ -123,8 +134,8 @@ func putAll(client *etcd.Client, from, to int, put func(int) etcd.Op, done func(
 	})
 }
 
-// p99 returns the number of durations, and their 99th percentile in milliseconds.
-func p99(groups [][]time.Duration) (int, float64) {
+// percentile returns the number of durations, and the least that this share of them does not exceed, in milliseconds.
+func percentile(percent int, groups [][]time.Duration) (int, float64) {
 	var all []time.Duration
 	for _, group := range groups {
 		all = append(all, group...)
@@ -133,7 +144,7 @@ func p99(groups [][]time.Duration) (int, float64) {
 		return 0, 0
 	}
 	sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
-	return len(all), all[len(all)*99/100].Seconds() * 1000
+	return len(all), all[(len(all)*percent+99)/100-1].Seconds() * 1000
 }
 
 func main() {

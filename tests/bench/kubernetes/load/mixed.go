@@ -234,7 +234,7 @@ func mixed(c command) (result, error) {
 			figures["overload"] = err.Error()
 		}
 	}
-	figures["writes"], figures["write_p99_ms"] = p99(append(all[0].writes[:], all[1].writes[:]...))
-	figures["events"], figures["watch_p99_ms"] = p99(append(all[0].deliveries[:], all[1].deliveries[:]...))
+	figures["writes"], figures["write_p99_ms"] = percentile(99, append(all[0].writes[:], all[1].writes[:]...))
+	figures["events"], figures["watch_p99_ms"] = percentile(99, append(all[0].deliveries[:], all[1].deliveries[:]...))
 	return figures, nil
 }

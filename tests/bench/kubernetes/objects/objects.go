@@ -30,6 +30,12 @@ func Key(number int) string {
 	return fmt.Sprintf("%sns-%03d/pod-%0*d", Prefix, number%Namespaces, digits, number)
 }
 
+// Namespace is the prefix of its keys.
+func Namespace(number int) string { return fmt.Sprintf("%sns-%03d/", Prefix, number) }
+
+// CountIn tells how many of all objects a namespace has.
+func CountIn(namespace, all int) int { return (all - namespace + Namespaces - 1) / Namespaces }
+
 func Value(key string, generation Generation) string {
 	return key[len(key)-digits:] + string(fillers[generation])
 }

@@ -1,0 +1,120 @@
+// Small updates at a fixed rate beside clients that list a large store. Each latency counts from the time at which
+// the update was due.
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"../objects"
+	etcd "go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/mvcc/mvccpb"
+)
+
+const (
+	listers     = 4
+	updatedKeys = 100 // each once a second
+)
+
+// scatter stores the objects in random order, as a cluster does, so that a list does not read the file in sequence.
+func scatter(c command) (result, error) {
+	random := rand.New(rand.NewSource(1)) // all stores get the same order
+	order, value := random.Perm(c.Objects), make([]byte, pods.bytes)
+	random.Read(value)
+	return result{}, putAll(c.client(""), 0, c.Objects+updatedKeys, func(i int) etcd.Op {
+		if i >= c.Objects {
+			return etcd.OpPut(leases.key(i-c.Objects), leases.value(0))
+		}
+		return etcd.OpPut(objects.Key(order[i]), string(value))
+	}, func(int, int64) {})
+}
+
+// listFrom reads the objects of a namespace and of all later ones, and counts them as they arrive.
+func listFrom(ctx context.Context, client *etcd.Client, all, first int, listed *atomic.Int64) error {
+	count := 0
+	for each := first; each < objects.Namespaces; each++ {
+		count += objects.CountIn(each, all)
+	}
+	return readPages(ctx, client, objects.Namespace(first), etcd.GetPrefixRangeEnd(objects.Prefix), 0, count,
+		func(object *mvccpb.KeyValue) error { listed.Add(1); return pods.check(object) })
+}
+
+// pace sends updates until `running` ends. It waits for those in flight, because they may be the slowest.
+func pace(ctx, running context.Context, client *etcd.Client) (latencies []time.Duration, failure error) {
+	var all sync.WaitGroup
+	var reporting sync.Mutex
+	for i, due := 0, time.Now(); pause(running, time.Until(due)) == nil; i, due = i+1, due.Add(time.Second/updatedKeys) {
+		all.Add(1)
+		go func(key string, due time.Time) {
+			defer all.Done()
+			exists := etcd.Compare(etcd.ModRevision(key), ">", 0)
+			response, err := client.Txn(ctx).If(exists).Then(etcd.OpPut(key, leases.value(0))).Commit()
+			if err == nil && !response.Succeeded {
+				err = wrong("%q is missing", key)
+			}
+			reporting.Lock()
+			defer reporting.Unlock()
+			if latencies = append(latencies, time.Since(due)); err != nil {
+				failure = err
+			}
+		}(leases.key(i%updatedKeys), due)
+	}
+	all.Wait()
+	return
+}
+
+// beside runs for the given time. With c.Started, it also runs until the first client has a complete list.
+func beside(c command) (result, error) {
+	ctx, cancel := limited(c.duration() + c.patience())
+	defer cancel()
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	var listed, complete atomic.Int64 // the latter in nanoseconds since 1970
+	var latencies []time.Duration
+	figures, start := result{}, time.Now()
+	tasks := []func(*etcd.Client) error{func(client *etcd.Client) (err error) {
+		latencies, err = pace(ctx, running, client)
+		return err
+	}, func(*etcd.Client) error {
+		for time.Since(start) < c.duration() || c.Started > 0 && complete.Load() == 0 {
+			if err := pause(running, 10*time.Millisecond); err != nil {
+				return ctx.Err() // nil if another task has failed
+			}
+		}
+		figures["per_second"] = float64(listed.Load()) / time.Since(start).Seconds()
+		return nil
+	}}
+	for i := 0; i < listers; i++ {
+		first := i * objects.Namespaces / listers
+		isTimed := first == 0
+		tasks = append(tasks, func(client *etcd.Client) error {
+			for ; ; first = 0 {
+				if err := listFrom(running, client, c.Objects, first, &listed); running.Err() != nil {
+					return nil
+				} else if err != nil {
+					return fmt.Errorf("in a list: %w", err)
+				}
+				if isTimed {
+					complete.CompareAndSwap(0, time.Now().UnixNano())
+				}
+			}
+		})
+	}
+	err := parallel(len(tasks), func(i int) error {
+		client := c.connect() // an older connection would still be waiting to retry after the restart
+		defer client.Close()
+		defer stop()
+		return tasks[i](client)
+	})
+	groups := [][]time.Duration{latencies}
+	figures["operations"], figures["p99_ms"] = percentile(99, groups)
+	_, figures["max_ms"] = percentile(100, groups)
+	if c.Started > 0 {
+		figures["listed_s"] = float64(complete.Load())/1e9 - c.Started
+	}
+	return figures, err
+}

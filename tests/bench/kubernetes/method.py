@@ -1,0 +1,72 @@
+"""What the performance page promises: the setups, the least rounds and durations, and the statistics.
+
+A run is {"about": ..., "rows": [...]}. A row has a setup, a workload and, for each store, a list for each figure, with
+one value for each round. A store that has failed also has "error".
+"""
+import json
+import pathlib
+import statistics
+from typing import Any, Iterator, NamedTuple
+
+Run = Row = dict[str, Any]
+
+SETUPS = {"cluster": {"nodes": 3, "tls": True, "objects": 50_000},
+          "small": {"nodes": 1, "tls": False, "objects": 5_000},
+          "cold": {"nodes": 1, "tls": False, "objects": 200_000},
+          "mixed": {"nodes": 1, "tls": False, "objects": 0}}
+PUBLISHED = ["cluster", "small", "cold"]
+NOT_IN_SMALL = ("keys only", "count", "first key", "grant, put, revoke", "contended lock")  # far ahead at any size
+LEAST = {"rounds": 5, "seconds": 2, "cold_seconds": 15, "warm_seconds": 5}
+UNCHANGED = ("nodes", "tls", "objects", "only", "history_mb")  # options that a published run does not have
+
+
+class Spread(NamedTuple):
+    median: float
+    low: float
+    high: float
+
+
+def spread(values: list[float]) -> Spread:
+    return Spread(statistics.median(values), min(values), max(values))
+
+
+def ratios(row: Row, peer: str = "etcd") -> list[float]:
+    """ConureDB's throughput divided by the peer's, in each round."""
+    ours, theirs = (row["stores"][store]["per_second"] for store in ("conure", peer))
+    return [a / b for a, b in zip(ours, theirs)]
+
+
+def errors(row: Row) -> Iterator[str]:
+    for store, figures in row["stores"].items():
+        if "error" in figures:
+            yield f"{row['setup']}, {row['workload']}: {store} has failed: {figures['error']}"
+
+
+def departures(options: dict[str, Any]) -> Iterator[str]:
+    """Why a run with these options is not the one that the page describes."""
+    for name, least in LEAST.items():
+        if options[name] < least:
+            yield f"--{name.replace('_', '-')} is below {least}"
+    for name in UNCHANGED:
+        if options[name]:
+            yield f"--{name.replace('_', '-')} changes the setups"
+    if sorted(options["setups"]) != sorted(PUBLISHED):
+        yield f"--setups is not {' '.join(PUBLISHED)}"
+    if not {"conure", "etcd"} <= set(options["stores"]):
+        yield "--stores lacks conure or etcd"
+
+
+def objections(run: Run) -> Iterator[str]:
+    """Why the run may not be published."""
+    yield from departures(run["about"]["options"])
+    if "minutes" not in run["about"]:
+        yield "the run has not ended"
+    for row in run["rows"]:
+        yield from errors(row)
+
+
+def save(run: Run, path: pathlib.Path) -> None:
+    """JSON with one line for each row."""
+    about, *rows = (json.dumps(each, separators=(",", ":")) for each in (run["about"], *run["rows"]))
+    path.with_suffix(".new").write_text(f'{{"about":{about},"rows":[\n' + ",\n".join(rows) + "\n]}\n")
+    path.with_suffix(".new").replace(path)

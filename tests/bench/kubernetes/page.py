@@ -1,0 +1,124 @@
+"""Writes a run into the manual: the marked parts of the performance page and of the README, the chart, and the data."""
+import pathlib
+import re
+import statistics
+from typing import Iterator
+
+import chart
+import method
+from method import Row, Run
+from report import cell, number
+
+PAGE, CHART, README = "deploy/docs/performance.md", "deploy/docs/kubernetes.svg", "README.md"
+DATA = "tests/bench/kubernetes/results.json"
+STORES = ("conure", "etcd")
+WARM = ("cluster", "small")
+COLD = (("cold", "ready_s", "from the start until ready, s"),
+        ("cold", "listed_s", "from the start to the end of a complete list, s"),
+        *((phase, name, title) for phase in ("cold", "warm") for name, title in (
+            ("per_second", "objects listed per second"), ("p99_ms", "p99 of updates, ms"),
+            ("max_ms", "slowest update, ms"))))
+
+
+def rows_of(run: Run, *setups: str) -> list[Row]:
+    return [row for setup in setups for row in run["rows"] if row["setup"] == setup]
+
+
+def title(row: Row) -> str:
+    return f"{row['nodes']} node{'s' * (row['nodes'] > 1)}{', TLS' * row['tls']}, {row['objects']:,} objects"
+
+
+def median(row: Row, store: str, name: str) -> float:
+    return statistics.median(row["stores"][store][name])
+
+
+def ratio(row: Row) -> float:
+    return statistics.median(method.ratios(row))
+
+
+def cells(row: Row, name: str) -> list[str]:
+    """A line break before the range keeps the columns narrow."""
+    return [cell(row["stores"][store][name]).replace(" ", "<br>") for store in STORES]
+
+
+def table(caption: str, head: list[str], lines: list[list[str]]) -> str:
+    first, *rest = (f"| {' | '.join(each)} |" for each in (head, *lines))
+    return "\n".join([caption, "", first, "|---|" + "--:|" * (len(head) - 1), *rest])
+
+
+def warm_table(rows: list[Row]) -> str:
+    head = ["workload", "ConureDB, requests/s", "etcd, requests/s", "ratio", "ConureDB, p99 in ms", "etcd, p99 in ms"]
+    return table(f"{title(rows[0])}:", head, [
+        [row["workload"], *cells(row, "per_second"), "**" + cell(method.ratios(row)).replace(" ", "**<br>"),
+         *cells(row, "p99_ms")] for row in rows])
+
+
+def cold_figures(run: Run) -> list[tuple[Row, str, str]]:
+    phases = {row["workload"]: row for row in rows_of(run, "cold")}
+    return [(phases[phase], name, f"{phase}: {text}") for phase, name, text in COLD]
+
+
+def losses(run: Run) -> Iterator[list[str]]:
+    figures = [(row, name, f"{row['workload']} ({title(row)}): {text}") for row in rows_of(run, *WARM)
+               for name, text in (("per_second", "requests per second"), ("p99_ms", "p99, ms"))]
+    for row, name, text in figures + cold_figures(run):
+        pairs = list(zip(*(row["stores"][store][name] for store in STORES)))
+        if lost := sum(ours < theirs if name == "per_second" else ours > theirs for ours, theirs in pairs):
+            yield [text, f"{lost} of {len(pairs)}", *(number(median(row, store, name)) for store in STORES)]
+
+
+def summary(run: Run) -> str:
+    rows = rows_of(run, *WARM)
+    weakest, cold = min(rows, key=ratio), cold_figures(run)[0][0]
+    cluster, small = (number(statistics.median(map(ratio, rows_of(run, setup)))) for setup in WARM)
+    listed, slow = ([number(median(cold, store, name)) for store in STORES] for name in ("listed_s", "p99_ms"))
+    return (f"- Median throughput of the workloads: {cluster} times etcd {run['about']['etcd']} on three nodes with "
+            f"TLS, {small} times on one node with a small store.\n"
+            f"- Weakest result: {number(ratio(weakest))} times ({weakest['workload']}; {title(weakest)}).\n"
+            f"- After a reboot, {cold['objects']:,} objects are listed within {listed[0]} s (etcd: {listed[1]} s); "
+            f"updates meanwhile have a p99 of {slow[0]} ms ({slow[1]} ms).")
+
+
+def parts(run: Run) -> dict[str, dict[str, str]]:
+    """The text for each marker of each file."""
+    about, options, lost = run["about"], run["about"]["options"], list(losses(run))
+    return {README: {"summary": summary(run)}, PAGE: {
+        "run": f"ConureDB {about['conure']} and etcd {about['etcd']}, on {about['machine']}.\n"
+               f"Each workload has {options['rounds']} rounds of at least {options['seconds']:g} s. `{DATA}` has "
+               "every round.",
+        "chart": f"![Throughput relative to etcd, on a logarithmic scale]({pathlib.Path(CHART).name})",
+        **{setup: warm_table(rows_of(run, setup)) for setup in WARM},
+        "cold": table(f"{title(rows_of(run, 'cold')[0])}:", ["figure", "ConureDB", "etcd"], [
+            [text, *(cell(row["stores"][store][name]) for store in STORES)] for row, name, text in cold_figures(run)]),
+        "losses": table("In these figures of the tables above, etcd was better in at least one round:",
+                        ["figure", "rounds that etcd won", "ConureDB, median", "etcd, median"], lost)
+        if lost else "In the tables above, etcd was not better in any round."}}
+
+
+def replace(text: str, name: str, part: str) -> str:
+    begin, end = f"<!-- begin {name} -->\n", f"<!-- end {name} -->"
+    text, count = re.subn(f"{begin}.*?{end}", lambda _: f"{begin}{part}\n{end}", text, flags=re.S)
+    if count != 1:
+        raise ValueError(f"{count} parts are marked as {name!r}")
+    return text
+
+
+def render(run: Run, root: pathlib.Path) -> dict[str, str]:
+    """The new text of each file."""
+    panels = {title(rows[0]): rows for rows in (rows_of(run, setup) for setup in WARM)}
+    texts = {CHART: "\n".join(chart.draw(panels)) + "\n"}
+    for file, marked in parts(run).items():
+        texts[file] = (root / file).read_text(encoding="utf-8")
+        for name, part in marked.items():
+            texts[file] = replace(texts[file], name, f"\n{part}\n" if file == PAGE else part)
+    return texts
+
+
+def publish(run: Run, root: pathlib.Path) -> list[str]:
+    """Returns the objections. If there is one, it writes nothing."""
+    objections = list(method.objections(run))
+    if not objections:
+        for file, text in render(run, root).items():
+            (root / file).write_text(text, encoding="utf-8")
+        method.save(run, root / DATA)
+    return objections
