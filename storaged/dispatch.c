@@ -9,6 +9,7 @@
 #include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
+#include "storaged/store/scouts.h"
 #include "storaged/store/shown_hash.h"
 
 #include <errno.h>
@@ -54,7 +55,7 @@ static bool is_no_space(int code)
     return code == -ENOSPC || code == -EDQUOT || code == -EBUSY;
 }
 
-static void storaged_on_progress(void *context)
+void storaged_on_progress(void *context)
 {
     struct storaged *storaged = context;
     uint64_t now_ms = clock_monotonic_ms();
@@ -168,6 +169,14 @@ static int storaged_on_apply(struct storaged *storaged, struct bus_request *requ
               &storaged->reply);
     storaged->has_applied = true;
     return 0;
+}
+
+static void scout_apply(void *context, struct bus_request request)
+{
+    struct apply_and_answer_head head;
+    struct message_list calls, entries;
+    if (!decode_apply(&request, &head, &calls, &entries))
+        scouts_entries(((struct storaged *)context)->store, entries);
 }
 
 static void storaged_send_status(struct storaged *storaged, const struct bus_route *route,
@@ -292,21 +301,57 @@ bool storaged_handles(uint16_t type)
     return handlers[type] != NULL;
 }
 
+#define SCOUT_OF(module, function)                                                                 \
+    static void pass_to_##function(void *context, struct bus_request request)                      \
+    {                                                                                              \
+        function(((struct storaged *)context)->module, request);                                   \
+    }
+SCOUT_OF(snapshots, snapshots_scout_read)
+SCOUT_OF(backups, backups_scout)
+SCOUT_OF(exports, exports_scout)
+
+/* These requests wait for their pages before the handler is called. Those that first wait for an index,
+ * or take several steps, have their scouts in their modules. */
+static const struct wait_options waits[PROTO_NUMBERS_END] = {
+    [PROTO_APPLY] = {.scout = scout_apply},
+    [PROTO_APPLY_AND_ANSWER] = {.scout = scout_apply},
+    [PROTO_SNAPSHOT_READ] = {.scout = pass_to_snapshots_scout_read, .is_bulk = true},
+    [PROTO_BACKUP] = {.scout = pass_to_backups_scout, .is_bulk = true},
+    [PROTO_EXPORT] = {.scout = pass_to_exports_scout, .is_bulk = true},
+};
+
+static void storaged_refuse(const struct bus_request *request)
+{
+    logger_warning("message_refused", "type=%u from=%s", request->type,
+                   proto_role_name((enum proto_role)request->peer));
+    bus_refuse(&request->route, PROTO_STATUS_BAD_REQUEST, "not a valid message for storaged");
+}
+
+static void storaged_handle(void *context, struct bus_request *request, bool in_time)
+{
+    struct storaged *storaged = context;
+    (void)in_time;
+    if (handlers[request->type](storaged, request))
+        storaged_refuse(request);
+    buffer_clear(&storaged->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
+}
+
+/* raftd relies on the order of its calls, except for those that read a snapshot. */
 static void storaged_on_request(void *context, struct bus_request *request)
 {
     struct storaged *storaged = context;
-    int code = -EPROTO;
     watchdog_pulse();
-    if (proto_call_allowed(request->type, (enum proto_role)request->peer, PROTO_ROLE_STORAGED,
-                           request->body.left) &&
-        handlers[request->type])
-        code = handlers[request->type](storaged, request);
-    if (code) {
-        logger_warning("message_refused", "type=%u from=%s", request->type,
-                       proto_role_name((enum proto_role)request->peer));
-        bus_refuse(&request->route, PROTO_STATUS_BAD_REQUEST, "not a valid message for storaged");
+    if (!proto_call_allowed(request->type, (enum proto_role)request->peer, PROTO_ROLE_STORAGED,
+                            request->body.left) ||
+        !handlers[request->type]) {
+        storaged_refuse(request);
+        return;
     }
-    buffer_clear(&storaged->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
+    struct wait_options options = waits[request->type];
+    options.fn = storaged_handle;
+    options.context = storaged;
+    options.is_ordered = request->peer == PROTO_ROLE_RAFTD && !options.is_bulk;
+    wait_queue_add(storaged->wait_queue, *request, &options);
 }
 
 static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *ret_peer,

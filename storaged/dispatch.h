@@ -28,6 +28,7 @@ struct storaged {
     struct loop *loop;
     struct store *store;
     struct worker *worker;
+    struct fetcher *fetcher;
     struct checkpointer *checkpointer;
     struct wait_queue *wait_queue;
     struct steps *steps;
@@ -65,5 +66,7 @@ struct storaged {
 int storaged_listen(struct storaged *storaged, struct error *error);
 /* The callback for install_options.on_ended: answers the requests that waited for the end. */
 void storaged_on_install_ended(void *context, bool is_installed);
+/* Tells raftd and the watchdog that a long entry, or the loading of its pages, goes on. */
+void storaged_on_progress(void *context);
 /* Whether there is a handler for this message: for a test. */
 bool storaged_handles(uint16_t type);

@@ -224,6 +224,7 @@ static int start_archive(struct storaged *storaged, const struct config *config)
 {
     struct archive_options options = {.loop = storaged->loop,
                                       .store = storaged->store,
+                                      .fetcher = storaged->fetcher,
                                       .backup_dir = config->backup_dir,
                                       .node_id = config->node_id,
                                       .bytes_max = config->backup_bytes_max};
@@ -234,8 +235,10 @@ static int start(struct storaged *storaged, const struct config *config, struct 
 {
     storaged->hello = hello_of(PROTO_ROLE_STORAGED, entropy_number(), config->node_id);
     int code = storaged_create_parts(storaged, on_checkpoint_failed, on_install_failed);
+    if (!code)
+        code = fetcher_start(storaged->fetcher, storaged_on_progress, storaged);
     if (code)
-        return error_set_errno(error, code, "cannot start the worker thread");
+        return error_set_errno(error, code, "cannot start the worker threads");
     catch_up_open(&storaged->catch_up, storaged->store);
     code = start_archive(storaged, config);
     return code ? error_set_errno(error, code, "cannot start the thread of the backup")

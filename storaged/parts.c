@@ -7,15 +7,17 @@ int storaged_create_parts(struct storaged *storaged,
     int code = worker_new(&storaged->worker, storaged->loop);
     if (code)
         return code;
+    storaged->fetcher = fetcher_new(storaged->loop, storaged->store);
     storaged->checkpointer =
         checkpointer_new(&(struct checkpointer_options){.loop = storaged->loop,
                                                         .worker = storaged->worker,
                                                         .store = storaged->store,
+                                                        .fetcher = storaged->fetcher,
                                                         .on_failed = on_checkpoint_failed,
                                                         .context = storaged->loop});
-    storaged->steps = steps_new(storaged->loop);
-    storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
-    storaged->reads = reads_new(storaged->wait_queue, storaged->store);
+    storaged->steps = steps_new(storaged->loop, storaged->fetcher);
+    storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store, storaged->fetcher);
+    storaged->reads = reads_new(storaged->wait_queue, storaged->store, storaged->fetcher);
     storaged->evaluations = evaluations_new(storaged->loop, storaged->wait_queue, storaged->store);
     storaged->expiry =
         expiry_new(storaged->loop, storaged->store, storaged->wait_queue, LEASE_TIMES_STEP_MS);
@@ -57,6 +59,7 @@ void storaged_free_parts(struct storaged *storaged)
     evaluations_free(storaged->evaluations);
     reads_free(storaged->reads);
     steps_free(storaged->steps);
+    fetcher_free(storaged->fetcher);
     store_close(storaged->store);
     buffer_free(&storaged->reply);
     loop_free(storaged->loop);

@@ -42,6 +42,7 @@ struct reads {
     uint64_t last_index;      /* that a READ_INDEX returned; 0: the last one failed */
     bool may_read_ahead;
     struct read_queue confirmed, local;
+    struct read_queue again; /* only these wait for storaged's disk */
     struct buffer message;
     struct buffer ahead_reply; /* the body of a reply to READ, kept until READ_INDEX has returned */
 };
@@ -87,9 +88,12 @@ static void read_again(struct request *request)
 
 /* The size of a value is known only now. If there is no memory for it, it is read again later. */
 static void read_answer(struct request *request, const struct read_record *record,
-                        uint64_t applied_index, struct read_queue *queue)
+                        uint64_t applied_index)
 {
-    if (record->status == PROTO_STATUS_AGAIN) { /* the reply had no space for this value */
+    if (record->status == PROTO_STATUS_AGAIN) { /* the value is large, or not cached */
+        struct read_queue *queue = &request->front->reads->again;
+        if (TAILQ_EMPTY(&queue->requests) || queue->index_min < applied_index)
+            queue->index_min = applied_index;
         request_move(request, &queue->requests);
         request_restart_timeout(request);
         return;
@@ -132,7 +136,7 @@ static unsigned batch_answer(struct read_batch *batch, struct wire_reader *body)
         if (!batch->slots[done])
             continue;
         else if (is_valid)
-            read_answer(batch->slots[done], &record, head.applied_index, batch->queue);
+            read_answer(batch->slots[done], &record, head.applied_index);
         else
             read_at_index(batch->slots[done], batch->queue);
     if (!is_valid)
@@ -245,12 +249,13 @@ static void on_read_index(void *context, unsigned status, struct wire_reader *bo
 
 /* Encodes the first keys of the list into one message. Returns their number. */
 static unsigned reads_encode(struct reads *reads, const struct request_list *list,
-                             uint64_t index_min, uint64_t wait_ms)
+                             const struct read_queue *queue, uint64_t index_min)
 {
     struct request *request;
     unsigned count = 0;
     read_begin(&reads->message,
-               &(struct read_head){index_min, (uint32_t)wait_ms, reads->front->needs_lineage});
+               &(struct read_head){index_min, (uint32_t)queue->wait_ms, reads->front->needs_lineage,
+                                   queue != &reads->again});
     TAILQ_FOREACH(request, list, link)
     {
         const struct read *read = request->read;
@@ -279,7 +284,7 @@ static void batch_take(struct read_batch *batch, struct request_list *list)
 static struct read_batch *reads_send(struct reads *reads, struct request_list *list,
                                      struct read_queue *queue, uint64_t index_min)
 {
-    unsigned count = reads_encode(reads, list, index_min, queue->wait_ms);
+    unsigned count = reads_encode(reads, list, queue, index_min);
     struct read_batch *batch = memory_new_zeroed(1, sizeof(*batch) + count * sizeof(*batch->slots));
     batch->reads = reads;
     batch->queue = queue;
@@ -344,9 +349,9 @@ static void reads_send_queue(struct reads *reads, struct read_queue *queue)
 static void leave_lost_upstreams(struct reads *reads)
 {
     struct request_list *const lists[] = {&reads->new, &reads->confirmed.requests,
-                                          &reads->local.requests};
+                                          &reads->local.requests, &reads->again.requests};
     if (!upstream_is_connected(reads->front, UPSTREAM_STORAGED))
-        for (unsigned i = 0; i < 3; i++)
+        for (unsigned i = 0; i < sizeof(lists) / sizeof(*lists); i++)
             while (!TAILQ_EMPTY(lists[i]))
                 reconnect_await(TAILQ_FIRST(lists[i]));
     else if (!upstream_is_connected(reads->front, UPSTREAM_RAFTD))
@@ -363,6 +368,7 @@ void reads_at_turn_end(struct reads *reads)
     if (!TAILQ_EMPTY(&reads->local.requests))
         reads->local.index_min = writes_acknowledged(reads->front);
     reads_send_queue(reads, &reads->local);
+    reads_send_queue(reads, &reads->again);
     buffer_clear(&reads->message, KEPT_BYTES_MAX);
 }
 
@@ -409,7 +415,8 @@ struct reads *reads_new(struct front *front)
     TAILQ_INIT(&reads->new);
     TAILQ_INIT(&reads->confirmed.requests);
     TAILQ_INIT(&reads->local.requests);
-    reads->confirmed.wait_ms = front->config->barrier_timeout_ms;
+    TAILQ_INIT(&reads->again.requests);
+    reads->confirmed.wait_ms = reads->again.wait_ms = front->config->barrier_timeout_ms;
     reads->local.wait_ms = HTTPD_STALE_READ_MS_MAX;
     return reads;
 }

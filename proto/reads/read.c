@@ -9,7 +9,8 @@ static const struct format key_format = {sizeof(struct read_key),
 
 const struct format read_format = {sizeof(struct read_head),
                                    MEMBERS(MEMBER(read_head, index_min), MEMBER(read_head, wait_ms),
-                                           SINCE(8), MEMBER(read_head, with_lineage)),
+                                           SINCE(8), MEMBER(read_head, with_lineage),
+                                           MEMBER(read_head, only_cached)),
                                    .record = &key_format};
 
 static const struct format record_format = {

@@ -12,6 +12,7 @@ struct read_head {
     uint64_t index_min; /* lowest applied index at which storaged may answer; 0: any */
     uint32_t wait_ms;   /* how long to wait for this index */
     bool with_lineage;
+    bool only_cached; /* a key that needs the disk gets AGAIN, so that the others do not wait */
 };
 struct read_key {
     const uint8_t *key;
@@ -23,7 +24,7 @@ struct read_ok_head {
     uint64_t applied_index;
 };
 struct read_record {
-    /* OK, NOT_FOUND, AGAIN (omitted because the reply is too large; request it again), TIMEOUT (the
+    /* OK, NOT_FOUND, AGAIN (omitted because the reply is too large, or by `only_cached`; request it again), TIMEOUT (the
      * index was not reached in time) or DAMAGED */
     uint16_t status;
     uint64_t revision;

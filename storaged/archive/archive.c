@@ -61,6 +61,8 @@ struct archive {
     uint64_t base_after_ms; /* the next base copy may begin */
     struct view *view;      /* of the base copy that is being written */
     struct view_chunks chunks;
+    struct fetch fetch; /* of the next chunk */
+    bool is_fetched;
     uint64_t base_began_ms;
     uint64_t checkpoint; /* the first entry of the one that was open in the last turn; 0: none */
     uint64_t written_index, written_ms; /* of the last block, for the status */
@@ -138,6 +140,7 @@ static int run_step(void *context)
 
 static void end_view(struct archive *archive)
 {
+    fetch_cancel(&archive->fetch);
     if (archive->view)
         view_close(archive->view);
     archive->view = NULL;
@@ -184,6 +187,28 @@ static void begin_base(struct archive *archive)
     /* Without the entries before it, nothing would show that the time of the last one was slow. */
     bool begins_range = !archive->has_base || !store_clock_ms(store);
     step->base_time_ms = MAX(store_clock_ms(store), begins_range ? clock_wall_ms() : 0);
+}
+
+static void scout_chunk(void *context)
+{
+    const struct archive *archive = context;
+    view_chunks_scout(&archive->chunks, CHUNK_BYTES, CHUNK_RECORDS);
+}
+
+/* After waiting, the next chunk is read even if its pages have been evicted again. */
+static void on_fetched(void *context)
+{
+    struct archive *archive = context;
+    archive->is_fetched = true;
+    archive_continue(archive);
+}
+
+static bool has_pages(struct archive *archive)
+{
+    bool is_fetched = archive->is_fetched;
+    archive->is_fetched = false;
+    return is_fetched || (!fetch_is_waiting(&archive->fetch) &&
+                          !fetch_must_wait(archive->options.fetcher, &archive->fetch));
 }
 
 static void read_chunk(struct archive *archive)
@@ -357,7 +382,7 @@ static void fill_step(struct archive *archive)
             begin_base(archive);
     }
     take_mark(archive);
-    if (archive->view)
+    if (archive->view && has_pages(archive))
         read_chunk(archive);
 }
 
@@ -467,6 +492,8 @@ int archive_new(struct archive **ret_archive, const struct archive_options *opti
     archive->disk = (struct archive_disk){.backup_dir = options->backup_dir,
                                           .node_id = options->node_id,
                                           .bytes_max = options->bytes_max};
+    archive->fetch = (struct fetch){
+        .scout = scout_chunk, .on_ready = on_fetched, .context = archive, .is_bulk = true};
     int code = worker_new(&archive->worker, options->loop);
     if (code) {
         free(archive);

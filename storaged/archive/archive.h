@@ -12,7 +12,7 @@
 
 #include "common/worker.h"
 #include "proto/status/status.h"
-#include "storaged/store/store.h"
+#include "storaged/store/fetcher.h"
 
 #define ARCHIVE_WAIT_MS 1000u /* entries are written at the latest after this time */
 #define ARCHIVE_RETRY_MS 2000u
@@ -25,7 +25,8 @@ struct archive;
 struct archive_options {
     struct loop *loop;
     struct store *store;
-    const char *backup_dir; /* a copy is not made */
+    struct fetcher *fetcher; /* may be NULL */
+    const char *backup_dir;  /* a copy is not made */
     const char *node_id;
     uint64_t bytes_max; /* for all files, if they can be so small */
 };

@@ -7,6 +7,7 @@
 #include "storaged/etcd/sorter.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
+#include "storaged/store/scouts.h"
 #include "storaged/store/system.h"
 #include "storaged/tree/cursor.h"
 
@@ -18,6 +19,8 @@
 /* A step ends at the first of these limits. */
 #define STEP_RECORDS_MAX 4096u
 #define STEP_BYTES_SOFT (256u << 10)
+
+#define STEP_END (CURSOR_END + 1)
 
 enum phase { SORTING, COUNTING, WRITING, HASHING };
 
@@ -34,8 +37,10 @@ struct exporter {
     size_t bucket;
     uint64_t position; /* records that were read in this phase or bucket */
     struct cursor cursor;
-    struct lineages lineages;  /* valid during a step */
-    struct sorter *keys;       /* revision, key -> struct summary */
+    struct lineages lineages; /* valid during a step */
+    struct sorter *keys;      /* revision, key -> struct summary */
+    struct buffer ahead;      /* the next items of `keys`, which the scout needs */
+    size_t ahead_at;
     uint64_t revision, change; /* of the last key */
     struct buffer message;
     struct bolt_writer writer;
@@ -86,23 +91,51 @@ static int load_key(const struct view *view, struct bytes key, struct tree_recor
     return code > 0 || (!code && bytes_compare(key, ret_record->key) != 0) ? -EIO : code;
 }
 
-static int add_key(struct exporter *exporter)
+/* Takes the items of one step from the sorter. */
+static int read_ahead(struct exporter *exporter)
 {
     struct sorter_item item;
     struct summary summary;
-    uint8_t place[REVISION_KEY_BYTES];
     int code = exporter->position ? 0 : sorter_rewind(exporter->keys);
-    if (!code)
-        code = sorter_next(exporter->keys, &item);
-    if (code)
-        return code == SORTER_END ? CURSOR_END : code;
-    memcpy(&summary, item.value.bytes, sizeof(summary));
-    struct bytes key = {item.key.bytes + 8, item.key.length - 8};
+    exporter->ahead.length = exporter->ahead_at = 0;
+    for (size_t bytes = 0;
+         !code && bytes < STEP_BYTES_SOFT && !(code = sorter_next(exporter->keys, &item));) {
+        memcpy(&summary, item.value.bytes, sizeof(summary));
+        wire_put_blob(&exporter->ahead, item.key.bytes, item.key.length);
+        wire_put_bytes(&exporter->ahead, &summary, sizeof(summary));
+        bytes += item.key.length + sizeof(summary) + summary.value_bytes;
+    }
+    return code < 0 ? code : 0;
+}
+
+/* Returns the revision and the key of the item at *at, and moves on. */
+static struct bytes take_item(const struct buffer *ahead, size_t *at, struct summary *ret_summary)
+{
+    struct wire_reader reader = wire_reader_of(ahead->bytes + *at, ahead->length - *at);
+    struct bytes item;
+    item.bytes = wire_get_blob(&reader, 8 + LIMIT_STORED_KEY_BYTES_MAX, &item.length);
+    memcpy(ret_summary, wire_get_bytes(&reader, sizeof(*ret_summary)), sizeof(*ret_summary));
+    *at = ahead->length - reader.left;
+    return item;
+}
+
+/* Also returns STEP_END, so that the pages of the next keys can be fetched. */
+static int add_key(struct exporter *exporter)
+{
+    struct summary summary;
+    uint8_t place[REVISION_KEY_BYTES];
+    int code = 0;
+    if (exporter->ahead_at == exporter->ahead.length) {
+        code = read_ahead(exporter);
+        return code ? code : exporter->ahead.length ? STEP_END : CURSOR_END;
+    }
+    struct bytes item = take_item(&exporter->ahead, &exporter->ahead_at, &summary);
+    struct bytes key = {item.bytes + 8, item.length - 8};
     struct tree_record record = {.value.length = summary.value_bytes};
     code = exporter->phase == WRITING ? load_key(exporter->view, key, &record) : 0;
     if (code)
         return code;
-    uint64_t revision = records_load_number(item.key.bytes);
+    uint64_t revision = records_load_number(item.bytes);
     exporter->change =
         exporter->position && revision == exporter->revision ? exporter->change + 1 : 0;
     exporter->revision = revision;
@@ -268,6 +301,8 @@ int export_step(struct exporter *exporter, struct buffer *into)
         int code = next_record(exporter);
         if (code < 0)
             return code;
+        if (code == STEP_END)
+            break;
         exporter->position++;
         if (code == CURSOR_END)
             next_bucket(exporter, into);
@@ -275,6 +310,31 @@ int export_step(struct exporter *exporter, struct buffer *into)
     if (into->length > begin)
         sha256_update(&exporter->hash, into->length - begin, into->bytes + begin);
     return 0;
+}
+
+void export_scout_first(struct store *store)
+{
+    struct scout_range keys = {.direction = FORWARD, .records = STEP_RECORDS_MAX};
+    scout_range(&store_trees(store)[TREE_KEYS], keys);
+    scouts_lineages(&store_trees(store)[TREE_SYSTEM], keys);
+}
+
+void export_scout(const struct exporter *exporter)
+{
+    const struct tree *trees = view_state(exporter->view)->trees;
+    struct scout_range keys = {.records = STEP_RECORDS_MAX};
+    struct summary summary;
+    if (view_is_expired(exporter->view))
+        return;
+    if (exporter->phase == SORTING && scout_range_from(exporter->cursor.tree, FORWARD, &keys)) {
+        scout_range(&trees[TREE_KEYS], keys);
+        scouts_lineages(&trees[TREE_SYSTEM], keys);
+    }
+    for (size_t at = exporter->ahead_at;
+         exporter->phase == WRITING && at < exporter->ahead.length;) {
+        struct bytes item = take_item(&exporter->ahead, &at, &summary);
+        scout_key(&trees[TREE_KEYS], (struct bytes){item.bytes + 8, item.length - 8}, true);
+    }
 }
 
 uint64_t export_remaining_bytes(const struct exporter *exporter)
@@ -304,6 +364,7 @@ void export_free(struct exporter *exporter)
         return;
     sorter_free(exporter->keys);
     bolt_writer_free(&exporter->writer);
+    buffer_free(&exporter->ahead);
     buffer_free(&exporter->message);
     free(exporter);
 }

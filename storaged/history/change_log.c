@@ -1,6 +1,7 @@
 #include "storaged/history/change_log.h"
 
 #include "proto/contracts/revisions.h"
+#include "storaged/tree/scout.h"
 
 #include <errno.h>
 #include <string.h>
@@ -191,6 +192,21 @@ int change_log_load(const struct view *view, uint64_t revision, uint32_t ordinal
     return !code && change.old_value.length && !change.old_value.bytes ? -EBADMSG : code;
 }
 
+/* A block may have only one change, but mostly has more, or values of their own follow it. */
+#define SCOUTED_RECORDS 576u
+
+void change_log_scout(const struct view *view, uint64_t revision, uint32_t ordinal)
+{
+    struct change_key key = change_key_of(revision, ordinal);
+    struct change_cursor cursor;
+    (void)change_log_oldest(view);
+    (void)change_cursor_seek(&cursor, view, revision, ordinal);
+    scout_range(&view_state(view)->trees[TREE_HISTORY],
+                (struct scout_range){.from = {key.bytes, CHANGE_KEY_BYTES},
+                                     .direction = FORWARD,
+                                     .records = SCOUTED_RECORDS});
+}
+
 /* ---- times ---- */
 
 /* The size of the blocks that one step reads. A block counts as at least a quarter full. */
@@ -247,4 +263,12 @@ int change_search_step(struct change_search *search, const struct view *view)
         code = cursor_previous(&cursor);
     }
     return !code ? -EAGAIN : code == CURSOR_END ? -ERANGE : code;
+}
+
+void change_search_scout(const struct change_search *search, const struct view *view)
+{
+    struct bytes before = {search->before.bytes, search->has_begun ? CHANGE_KEY_BYTES : 0};
+    scout_range(
+        &view_state(view)->trees[TREE_HISTORY],
+        (struct scout_range){.from = before, .direction = BACKWARD, .records = SCOUTED_RECORDS});
 }

@@ -9,6 +9,7 @@
 /* Changes that one step reads at most. Adding a key takes as long as reading ADD_CHANGES. */
 #define STEP_CHANGES 512u
 #define ADD_CHANGES 8u
+#define SCOUTED_KEYS 512u
 /* Without the key, but with malloc's header and the place in the list. */
 #define ENTRY_BYTES (sizeof(struct overlay_key) + 32)
 
@@ -259,6 +260,52 @@ int overlay_prepare(struct overlays *overlays, struct overlay **held, const stru
     if (code == -EAGAIN && is_one_key(span))
         (*held)->is_shared = true;
     return code;
+}
+
+static void scout_one_key(const struct span *span, const struct view *view)
+{
+    struct change change;
+    struct tree_record record;
+    unsigned cost = 0;
+    if (!past_find(view, bound_bytes(&span->start), span->at, &change, &record, &cost))
+        (void)past_load(view, change.revision, change.ordinal, &record);
+}
+
+static void scout_values(const struct overlay *overlay, struct span span, const struct view *view,
+                         uint64_t bytes)
+{
+    struct tree_record record;
+    for (uint64_t count = 0, sum = 0; count < SCOUTED_KEYS && sum < bytes; count++) {
+        const struct overlay_key *key =
+            (void *)(span.is_reverse
+                         ? key_list_last_before(&overlay->keys, bound_bytes(&span.end))
+                         : key_list_first_from(&overlay->keys, bound_bytes(&span.start)));
+        if (!key || !bound_is_from(key->entry.key, &span.start) ||
+            !bound_is_before(key->entry.key, &span.end))
+            return;
+        if (key->old_revision)
+            (void)past_load(view, key->revision, key->ordinal, &record);
+        sum += key->old_value_bytes;
+        if (span.is_reverse)
+            bound_set(&span.end, key->entry.key);
+        else
+            bound_set_after(&span.start, key->entry.key);
+    }
+}
+
+void overlay_scout(const struct overlays *overlays, const struct overlay *held,
+                   const struct span *span, const struct view *view, uint64_t bytes)
+{
+    const struct overlay *overlay = held || span->is_growth ? held : find(overlays, span);
+    if (!overlay && is_one_key(span)) {
+        (void)change_log_oldest(view);
+        scout_one_key(span, view);
+    } else if (!overlay) {
+        change_log_scout(view, span->at + 1, 0);
+    } else {
+        change_log_scout(view, overlay->read_revision, overlay->read_ordinal);
+        scout_values(overlay, *span, view, bytes);
+    }
 }
 
 void overlay_release(struct overlay **held)

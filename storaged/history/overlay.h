@@ -93,6 +93,9 @@ void overlays_forget(struct overlays *overlays);
  * must be called again, now or with a later view, -ESTALE or -EBADMSG. */
 int overlay_prepare(struct overlays *overlays, struct overlay **held, const struct span *span,
                     const struct view *view);
+/* The scout (tree/scout.h) of that call, and of loading the first replaced values, up to `bytes`. */
+void overlay_scout(const struct overlays *overlays, const struct overlay *held,
+                   const struct span *span, const struct view *view, uint64_t bytes);
 void overlay_release(struct overlay **held);
 
 /* Whether `span` continues after `part`, in its direction. */

@@ -183,6 +183,21 @@ int range_open(struct range *range, const struct view *view, struct range_cache 
     return range->oldest ? -ERANGE : begin_part(range, cache);
 }
 
+bool range_scout(const struct range *range, const struct view *view,
+                 const struct range_cache *cache, bool is_open, struct scout_range *ahead)
+{
+    const struct span *span = &range->span;
+    if (span->at)
+        overlay_scout(&cache->overlays, range->overlay, span, view, ahead->bytes);
+    ahead->direction = span->is_reverse ? BACKWARD : FORWARD;
+    ahead->from = bound_bytes(span->is_reverse ? &span->end : &span->start);
+    ahead->until = bound_bytes(span->is_reverse ? &span->start : &span->end);
+    if (is_open && !scout_range_from(range->cursor.tree, ahead->direction, ahead))
+        return false;
+    scout_range(&view_state(view)->trees[range->tree], *ahead);
+    return true;
+}
+
 /* ---- reading ---- */
 
 static int move_cursor(struct range *range)

@@ -9,6 +9,7 @@
 #include "proto/reads/scan.h"
 #include "storaged/history/counts.h"
 #include "storaged/history/overlay.h"
+#include "storaged/tree/scout.h"
 
 /* What ranges have learned about revisions, for later ranges of the same store. */
 struct range_cache {
@@ -57,6 +58,10 @@ void range_free(struct range *range);
  * -EAGAIN if it must be called again, now or with a later view, or -ERANGE if the revision is no longer
  * available. */
 int range_open(struct range *range, const struct view *view, struct range_cache *cache);
+/* The scout (tree/scout.h) for reading as many `records` and `bytes` as `ahead` says, whose other members
+ * are then set to the keys. `is_open`: range_open will not be called. Returns false if they are unknown. */
+bool range_scout(const struct range *range, const struct view *view,
+                 const struct range_cache *cache, bool is_open, struct scout_range *ahead);
 /* Reads the current record, but of a large or replaced value only the length. Returns 0, CURSOR_END, or
  * -EAGAIN if range_open must be called again before the range can continue. */
 int range_peek(struct range *range, struct tree_record *ret_record);

@@ -1,7 +1,7 @@
 #include "storaged/history/recorder.h"
 
 #include "common/wire.h"
-#include "storaged/tree/position.h"
+#include "storaged/tree/scout.h"
 
 #include <sys/param.h>
 
@@ -292,6 +292,18 @@ int recorder_trim(struct recorder *recorder, uint64_t now_ms, uint64_t bytes)
             code = delete_block(recorder, now_ms, &deleted);
     }
     return code;
+}
+
+void recorder_scout(const struct recorder *recorder, uint64_t records)
+{
+    scout_range(recorder->tree, (struct scout_range){.direction = BACKWARD, .records = 1});
+    if (recorder->is_on && !recorder->age_ms_max && !is_large(recorder))
+        return;
+    struct scout_range oldest = {.direction = FORWARD, .records = 1};
+    scout_range(recorder->tree, oldest);
+    oldest.from = change_blocks_begin();
+    oldest.records = records;
+    scout_range(recorder->tree, oldest);
 }
 
 /* ---- opening ---- */

@@ -71,3 +71,5 @@ static inline uint64_t recorder_bytes(const struct recorder *recorder)
     uint64_t written = recorder->written_bytes, deleted = recorder->deleted_bytes;
     return written > deleted ? written - deleted : 0;
 }
+/* The scout (tree/scout.h) for adding changes, and for deleting so many of the oldest records. */
+void recorder_scout(const struct recorder *recorder, uint64_t records);

@@ -104,3 +104,8 @@ int versions_read(struct versions *versions, const struct view *view, struct byt
     *into = chunk;
     return code;
 }
+
+void versions_scout(const struct versions *versions, const struct view *view)
+{
+    change_log_scout(view, versions->cursor.last.revision, versions->cursor.last.ordinal);
+}

@@ -21,3 +21,5 @@ void versions_free(struct versions *versions);
  * the last version, -ESTALE or -EBADMSG. */
 int versions_read(struct versions *versions, const struct view *view, struct bytes key, bool is_due,
                   struct buffer *into);
+/* The scout (tree/scout.h) of that call. */
+void versions_scout(const struct versions *versions, const struct view *view);

@@ -3,6 +3,7 @@
 #include "proto/contracts/backup_file.h"
 #include "proto/message.h"
 #include "proto/reads/backup.h"
+#include "storaged/store/view_chunks.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -93,6 +94,21 @@ int backups_on_request(struct backups *backups, struct bus_request *request)
     buffer_clear(&backups->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
     buffer_clear(&backups->chunk, 2 * LIMIT_BATCH_BYTES_SOFT);
     return 0;
+}
+
+void backups_scout(struct backups *backups, struct bus_request request)
+{
+    struct backup_request wanted;
+    if (backup_decode(&request.body, &wanted))
+        return;
+    if (wanted.view) {
+        snapshots_scout(backups->snapshots, wanted.view);
+        return;
+    }
+    struct view *view = store_borrow_view(backups->store);
+    struct view_chunks first = view_chunks_of(view);
+    view_chunks_scout(&first, SNAPSHOTS_CHUNK_BYTES, SNAPSHOTS_RECORDS_MAX);
+    view_close(view);
 }
 
 int backups_on_close(struct backups *backups, struct bus_request *request)

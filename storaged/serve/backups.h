@@ -12,5 +12,6 @@ void backups_free(struct backups *backups);
 /* Return 0 or -EPROTO. */
 int backups_on_request(struct backups *backups, struct bus_request *request);
 int backups_on_close(struct backups *backups, struct bus_request *request);
+void backups_scout(struct backups *backups, struct bus_request request);
 /* The client has disconnected. */
 void backups_on_gone(struct backups *backups, uint64_t link);

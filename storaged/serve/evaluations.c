@@ -6,6 +6,7 @@
 #include "proto/reads/evaluate.h"
 #include "storaged/history/range.h"
 #include "storaged/store/eval.h"
+#include "storaged/store/scouts.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -129,6 +130,14 @@ static void on_index(void *context, struct bus_request *request, bool in_time)
     continue_in_next_turn(evaluations);
 }
 
+static void scout_call(void *context, struct bus_request request)
+{
+    struct evaluations *evaluations = context;
+    struct decoded decoded;
+    if (!decode(request.body, &decoded) && !decoded.eval.has_writes)
+        (void)scouts_eval(evaluations->store, &decoded.eval);
+}
+
 /* ---- the interface ---- */
 
 int evaluations_on_request(struct evaluations *evaluations, struct bus_request *request)
@@ -140,6 +149,7 @@ int evaluations_on_request(struct evaluations *evaluations, struct bus_request *
                        &(struct wait_options){.index_min = decoded.call.index_min,
                                               .wait_ms = decoded.call.wait_ms,
                                               .fn = on_index,
+                                              .scout = scout_call,
                                               .context = evaluations});
     return code;
 }

@@ -120,6 +120,17 @@ int exports_on_request(struct exports *exports, struct bus_request *request)
     return 0;
 }
 
+void exports_scout(struct exports *exports, struct bus_request request)
+{
+    struct backup_request wanted;
+    if (backup_decode(&request.body, &wanted))
+        return;
+    if (!wanted.view)
+        export_scout_first(exports->store);
+    else if (find(exports, wanted.view))
+        export_scout(find(exports, wanted.view)->exporter);
+}
+
 int exports_on_close(struct exports *exports, struct bus_request *request)
 {
     uint64_t view;

@@ -13,5 +13,6 @@ void exports_free(struct exports *exports);
 /* Return 0 or -EPROTO. */
 int exports_on_request(struct exports *exports, struct bus_request *request);
 int exports_on_close(struct exports *exports, struct bus_request *request);
+void exports_scout(struct exports *exports, struct bus_request request);
 /* The client has disconnected. */
 void exports_on_gone(struct exports *exports, uint64_t link);

@@ -295,6 +295,29 @@ static bool step(void *context)
     return false;
 }
 
+/* A step reads the log, or the values of the next changes that were read. */
+static void scout_step(void *context)
+{
+    struct old_watch *watch = context;
+    struct old_changes *old = watch->old;
+    if (old->store_number != store_replacements(old->store))
+        return;
+    struct view *view = store_borrow_view(old->store);
+    struct lineages lineages = lineages_of_view(view);
+    lookahead_hold(&old->lookaheads, &watch->ahead, &watch->watch, watch->next);
+    change_log_scout(view, watch->ahead->read.revision, watch->ahead->read.ordinal);
+    unsigned index = lookahead_find(watch->ahead, watch->next);
+    for (unsigned cost = 0; cost < STEP_COST && index < watch->ahead->count;
+         cost += PAST_SEEK_COST) {
+        struct lookahead_change found = lookahead_at(watch->ahead, index++);
+        struct tree_record record;
+        (void)load_new(view, &lineages, &found, &record, &cost);
+        if (watch->watch.with_replaced)
+            (void)past_load(view, found.change.revision, found.change.ordinal, &record);
+    }
+    view_close(view);
+}
+
 void old_changes_answer(struct old_changes *old, const struct bus_route *route,
                         const struct watch *watch)
 {
@@ -307,7 +330,7 @@ void old_changes_answer(struct old_changes *old, const struct bus_route *route,
     added->next = (struct log_position){watch->from, watch->skip};
     watch_ok_begin(&added->reply, NULL);
     TAILQ_INSERT_TAIL(&old->watches, added, link);
-    steps_begin(old->steps, &added->work, step, added);
+    steps_begin(old->steps, &added->work, step, scout_step, added);
 }
 
 void old_changes_on_gone(struct old_changes *old, uint64_t link)

@@ -5,21 +5,25 @@
 #include "proto/message.h"
 #include "proto/reads/read.h"
 #include "storaged/store/lineage.h"
+#include "storaged/store/scouts.h"
 
 #include <stdlib.h>
 
 struct reads {
     struct wait_queue *wait_queue;
     struct store *store;
+    struct fetcher *fetcher;
+    struct bytes scouted;     /* the key of scout_one */
     struct lineages lineages; /* while a call with lineage is being answered */
     struct buffer reply;
 };
 
-struct reads *reads_new(struct wait_queue *wait_queue, struct store *store)
+struct reads *reads_new(struct wait_queue *wait_queue, struct store *store, struct fetcher *fetcher)
 {
     struct reads *reads = memory_new_zeroed(1, sizeof(*reads));
     reads->wait_queue = wait_queue;
     reads->store = store;
+    reads->fetcher = fetcher;
     return reads;
 }
 
@@ -77,15 +81,40 @@ static bool read_next_keys(struct reads *reads, bool with_lineage, struct messag
     return count == MEMTABLE_LOADS_MAX;
 }
 
-static void reads_answer(struct reads *reads, const struct bus_request *request, bool with_lineage,
-                         struct message_list list, bool in_time)
+static void scout_one(void *context)
 {
+    struct reads *reads = context;
+    scouts_key(reads->store, reads->scouted, true);
+}
+
+/* Reads the keys one by one, so that those in the cache do not wait for the others. */
+static void read_cached_keys(struct reads *reads, bool with_lineage, struct message_list *list)
+{
+    struct message_list one = *list;
+    struct read_key key;
+    for (; read_next(list, &key); one = *list) {
+        reads->scouted = (struct bytes){key.key, key.key_bytes};
+        one.left = 1;
+        if (reads->reply.length <= LIMIT_BATCH_BYTES_SOFT &&
+            fetcher_has_pages(reads->fetcher, scout_one, reads))
+            (void)read_next_keys(reads, with_lineage, &one);
+        else
+            read_ok_add(&reads->reply, &(struct read_record){.status = PROTO_STATUS_AGAIN});
+    }
+}
+
+static void reads_answer(struct reads *reads, const struct bus_request *request,
+                         const struct read_head *head, struct message_list list, bool in_time)
+{
+    bool with_lineage = head->with_lineage;
     struct read_key key;
     read_ok_begin(&reads->reply, &(struct read_ok_head){store_applied_index(reads->store)});
     if (with_lineage)
         reads->lineages = lineages_now(reads->store);
     while (!in_time && read_next(&list, &key))
         read_ok_add(&reads->reply, &(struct read_record){.status = PROTO_STATUS_TIMEOUT});
+    if (head->only_cached && fetcher_is_cold(reads->fetcher))
+        read_cached_keys(reads, with_lineage, &list);
     while (in_time && read_next_keys(reads, with_lineage, &list))
         watchdog_pulse();
     bus_reply(&request->route, PROTO_READ_OK, &reads->reply);
@@ -97,7 +126,19 @@ static void reads_answer_waiting(void *context, struct bus_request *request, boo
     struct message_list list;
     struct read_head head;
     if (!read_decode(&request->body, &head, &list))
-        reads_answer(context, request, head.with_lineage, list, in_time);
+        reads_answer(context, request, &head, list, in_time);
+}
+
+static void scout_keys(void *context, struct bus_request request)
+{
+    struct reads *reads = context;
+    struct message_list list = {.left = 0};
+    struct read_head head;
+    struct read_key key;
+    if (read_decode(&request.body, &head, &list))
+        return;
+    while (read_next(&list, &key))
+        scouts_key(reads->store, (struct bytes){key.key, key.key_bytes}, true);
 }
 
 int reads_on_request(struct reads *reads, struct bus_request *request)
@@ -111,8 +152,9 @@ int reads_on_request(struct reads *reads, struct bus_request *request)
         return code;
     options.index_min = head.index_min;
     options.wait_ms = head.wait_ms;
-    if (options.index_min <= store_applied_index(reads->store))
-        reads_answer(reads, request, head.with_lineage, list, true);
+    options.scout = head.only_cached ? NULL : scout_keys;
+    if (options.index_min <= store_applied_index(reads->store) && !fetcher_is_cold(reads->fetcher))
+        reads_answer(reads, request, &head, list, true);
     else
         wait_queue_add(reads->wait_queue, unread, &options);
     return 0;

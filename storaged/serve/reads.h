@@ -16,7 +16,8 @@
 
 struct reads;
 
-struct reads *reads_new(struct wait_queue *wait_queue, struct store *store);
+struct reads *reads_new(struct wait_queue *wait_queue, struct store *store,
+                        struct fetcher *fetcher);
 void reads_free(struct reads *reads);
 /* Returns 0, or -EPROTO if the body cannot be decoded. */
 int reads_on_request(struct reads *reads, struct bus_request *request);

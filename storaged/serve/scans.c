@@ -11,10 +11,12 @@
 #include "storaged/serve/text_search.h"
 #include "storaged/serve/usage.h"
 #include "storaged/store/lineage.h"
+#include "storaged/store/scouts.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* No leaf has more records. */
 #define LEAF_RECORDS_MAX (PAGE_CONTENT_BYTES / LEAF_RECORD_BYTES)
@@ -320,7 +322,7 @@ static int scan_count_rest(struct scan *scan, struct buffer *into)
     scan->keys_max = UINT64_MAX;
     scan->sent_keys = scan->keys;
     int code = range_count_rest(&scan->range, is_revision ? &scan->scans->cache : NULL);
-    return code ? code : fill_or_count(scan, into);
+    return code || !steps_has_pages(&scan->work) ? code : fill_or_count(scan, into);
 }
 
 /* Fills the next chunk. Returns 0 if there is more, CURSOR_END, or an error. */
@@ -496,6 +498,39 @@ static bool scan_read_chunk(void *context)
     return code == -EAGAIN;
 }
 
+/* How far a step may read. */
+static struct scout_range reach_of(const struct scan *scan)
+{
+    bool is_counted = scan->flags & SCAN_COUNT_ONLY && !is_past(scan);
+    bool has_values = scan->text.length || !(scan->flags & (SCAN_KEYS_ONLY | SCAN_COUNT_ONLY) ||
+                                             scan->sizes_only || scan->usage);
+    uint64_t records = scan->range.delimiter.length && !scan->usage ? 1
+                       : is_counted                                 ? LIMIT_SCAN_CHUNK_COUNT_MAX
+                                                                    : LIMIT_SCAN_CHUNK_RECORDS_MAX;
+    uint64_t bytes = scan->text.length ? LIMIT_SCAN_CHUNK_RECORDS_MAX * SEARCH_WORK_PER_RECORD
+                                       : LIMIT_SCAN_CHUNK_BYTES_SOFT;
+    return (struct scout_range){.records = MIN(records - 1, scan->keys_max - scan->keys) + 1,
+                                .bytes = has_values ? bytes : 0};
+}
+
+static void scout_chunk(void *context)
+{
+    struct scan *scan = context;
+    struct scout_range reach = reach_of(scan);
+    if (scan->view && view_is_expired(scan->view))
+        return;
+    struct view *view = scan->view ? scan->view : store_borrow_view(scan->scans->store);
+    if (scan->flags & SCAN_VERSIONS)
+        versions_scout(&scan->versions, view);
+    else if (scan->search.time_ms && !scan->range.span.at)
+        change_search_scout(&scan->search, view);
+    else if (range_scout(&scan->range, view, &scan->scans->cache, scan->is_open, &reach) &&
+             scan->with_lineage && !(scan->flags & SCAN_COUNT_ONLY))
+        scouts_lineages(&view_state(view)->trees[TREE_SYSTEM], reach);
+    if (view != scan->view)
+        view_close(view);
+}
+
 static void scan_request_chunk(struct scan *scan, const struct bus_request *request)
 {
     struct scans *scans = scan->scans;
@@ -503,7 +538,7 @@ static void scan_request_chunk(struct scan *scan, const struct bus_request *requ
     if (is_past(scan) && !loop_timer_is_set(&scans->cache_timer))
         loop_timer_set(scans->loop, &scans->cache_timer,
                        loop_now_ms(scans->loop) + SCANS_CACHE_MS_MAX, forget_cache, scans);
-    steps_begin(scans->steps, &scan->work, scan_read_chunk, scan);
+    steps_begin(scans->steps, &scan->work, scan_read_chunk, scout_chunk, scan);
 }
 
 /* ---- messages ---- */

@@ -175,6 +175,20 @@ int snapshots_on_read(struct snapshots *snapshots, struct bus_request *request)
     return 0;
 }
 
+void snapshots_scout(struct snapshots *snapshots, uint64_t number)
+{
+    const struct snapshot *snapshot = number ? find(snapshots, number) : NULL;
+    if (snapshot)
+        view_chunks_scout(&snapshot->next, SNAPSHOTS_CHUNK_BYTES, SNAPSHOTS_RECORDS_MAX);
+}
+
+void snapshots_scout_read(struct snapshots *snapshots, struct bus_request request)
+{
+    struct snapshot_read read;
+    if (!snapshot_read_decode(&request.body, &read))
+        snapshots_scout(snapshots, read.view);
+}
+
 /* ---- closing ---- */
 
 const struct view_state *snapshots_state(struct snapshots *snapshots, uint64_t number)

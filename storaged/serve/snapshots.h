@@ -27,6 +27,7 @@ void snapshots_free(struct snapshots *snapshots);
 int snapshots_on_open(struct snapshots *snapshots, struct bus_request *request);
 int snapshots_on_read(struct snapshots *snapshots, struct bus_request *request);
 int snapshots_on_close(struct snapshots *snapshots, struct bus_request *request);
+void snapshots_scout_read(struct snapshots *snapshots, struct bus_request request);
 /* The same without messages. `link` is the connection of the client that reads the view; 0: raftd. The
  * view may hold all its pages (view_allow_all). For a client, no other one is closed to make space.
  * Returns 0 or -EBUSY. */
@@ -35,6 +36,8 @@ int snapshots_open(struct snapshots *snapshots, uint32_t live_ms, uint64_t link,
 /* Replaces the content of `reply` by a SNAPSHOT_CHUNK. */
 void snapshots_read(struct snapshots *snapshots, const struct snapshot_read *read,
                     struct buffer *reply);
+/* The scout (tree/scout.h) of the next chunk. */
+void snapshots_scout(struct snapshots *snapshots, uint64_t number);
 /* The state that the view shows; NULL: there is no such view. */
 const struct view_state *snapshots_state(struct snapshots *snapshots, uint64_t number);
 void snapshots_close(struct snapshots *snapshots, uint64_t number);

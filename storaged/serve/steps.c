@@ -8,15 +8,17 @@
 
 struct steps {
     struct loop *loop;
+    struct fetcher *fetcher;
     struct loop_timer timer; /* set while there is work */
     TAILQ_HEAD(, steps_work) queue;
     uint64_t done;
 };
 
-struct steps *steps_new(struct loop *loop)
+struct steps *steps_new(struct loop *loop, struct fetcher *fetcher)
 {
     struct steps *steps = memory_new_zeroed(1, sizeof(*steps));
     steps->loop = loop;
+    steps->fetcher = fetcher;
     TAILQ_INIT(&steps->queue);
     return steps;
 }
@@ -30,7 +32,7 @@ void steps_free(struct steps *steps)
     free(steps);
 }
 
-static void do_step(struct steps *steps, struct steps_work *work)
+static void do_step_now(struct steps *steps, struct steps_work *work)
 {
     steps->done++;
     work->count++;
@@ -38,6 +40,13 @@ static void do_step(struct steps *steps, struct steps_work *work)
         return;
     work->is_queued = true;
     TAILQ_INSERT_TAIL(&steps->queue, work, link);
+}
+
+static void do_step(struct steps *steps, struct steps_work *work)
+{
+    work->is_queued = fetch_must_wait(steps->fetcher, &work->fetch);
+    if (!work->is_queued)
+        do_step_now(steps, work);
 }
 
 static void do_steps(void *context);
@@ -61,17 +70,45 @@ static void do_steps(void *context)
     continue_in_next_turn(steps);
 }
 
-void steps_begin(struct steps *steps, struct steps_work *work, steps_fn *fn, void *context)
+static void scout_step(void *context)
+{
+    struct steps_work *work = context;
+    work->scout(work->context);
+}
+
+static void on_fetched(void *context)
+{
+    struct steps_work *work = context;
+    struct steps *steps = work->steps;
+    work->is_queued = false;
+    do_step_now(steps, work);
+    continue_in_next_turn(steps);
+}
+
+void steps_begin(struct steps *steps, struct steps_work *work, steps_fn *fn, fetch_fn *scout,
+                 void *context)
 {
     *work = (struct steps_work){
-        .fn = fn, .context = context, .due_ms = loop_now_ms(steps->loop) + STEPS_CALL_MS_SOFT};
+        .steps = steps,
+        .fetch = {.scout = scout_step, .on_ready = on_fetched, .context = work, .is_bulk = true},
+        .scout = scout,
+        .fn = fn,
+        .context = context,
+        .due_ms = loop_now_ms(steps->loop) + STEPS_CALL_MS_SOFT};
     do_step(steps, work);
     continue_in_next_turn(steps);
 }
 
+bool steps_has_pages(struct steps_work *work)
+{
+    return fetcher_has_pages(work->steps->fetcher, work->scout, work->context);
+}
+
 void steps_remove(struct steps *steps, struct steps_work *work)
 {
-    if (work->is_queued)
+    if (fetch_is_waiting(&work->fetch))
+        fetch_cancel(&work->fetch);
+    else if (work->is_queued)
         TAILQ_REMOVE(&steps->queue, work, link);
     work->is_queued = false;
 }

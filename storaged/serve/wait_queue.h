@@ -1,9 +1,10 @@
-/* Requests that wait until an entry is applied, or until their time is over. Owner: storaged. */
+/* Requests that wait until an entry is applied, or until their time is over; and then until their pages
+ * are cached. Owner: storaged. */
 #pragma once
 
 #include "common/bus/bus.h"
 #include "common/loop.h"
-#include "storaged/store/store.h"
+#include "storaged/store/fetcher.h"
 
 /* All calls of all processes of both front ends.
  * Further requests are answered at once, as if their time were over. */
@@ -15,16 +16,23 @@ struct wait_queue;
 /* Answers a request. `in_time` is false if the index was not applied in time. */
 typedef void wait_answer_fn(void *context, struct bus_request *request, bool in_time);
 
+/* The scout (tree/scout.h) of a request. */
+typedef void wait_scout_fn(void *context, struct bus_request request);
+
 struct wait_options {
     uint64_t index_min;
     uint32_t wait_ms;
     wait_answer_fn *fn;
+    wait_scout_fn *scout; /* may be NULL */
+    bool is_bulk;         /* as in struct fetch */
+    /* It does not overtake an earlier request with this flag. Only for requests without an index. */
+    bool is_ordered;
     void *context;
 };
 
-struct wait_queue *wait_queue_new(struct loop *loop, struct store *store);
+struct wait_queue *wait_queue_new(struct loop *loop, struct store *store, struct fetcher *fetcher);
 void wait_queue_free(struct wait_queue *wait_queue);
-/* Calls options->fn at once if the index is applied or the queue is full, otherwise later. The body
+/* Calls options->fn at once if there is nothing to wait for or the queue is full, otherwise later. The body
  * of the request, which nobody has read yet, is copied if it has to wait. */
 void wait_queue_add(struct wait_queue *wait_queue, struct bus_request request,
                     const struct wait_options *options);

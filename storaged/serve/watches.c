@@ -13,6 +13,7 @@
 
 /* Changes to read for one reply, so that the event loop is not blocked for long. */
 #define STEP_CHANGES 8192u
+#define SCOUTED_VALUES 128u /* a reply has no more large ones */
 
 struct watches {
     struct wait_queue *wait_queue;
@@ -131,6 +132,31 @@ static void watches_answer(void *context, struct bus_request *request, bool in_t
     buffer_clear(&watches->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
 
+/* The replaced values of the changes in memory. They are in the history, and may be much older. */
+static void scout_replaced(void *context, struct bus_request request)
+{
+    struct watches *watches = context;
+    const struct history *history = store_history(watches->store);
+    const struct history_change *next;
+    struct tree_record old;
+    struct watch watch;
+    if (watch_decode(&request.body, &watch) || watch.from < history_oldest(history) ||
+        watch.from > store_applied_index(watches->store))
+        return;
+    struct view *view = store_borrow_view(watches->store);
+    uint64_t position = history_find(history, watch.from, watch.skip);
+    (void)change_log_oldest(view);
+    for (unsigned i = 0, keys = 0;
+         i < STEP_CHANGES && keys < SCOUTED_VALUES && (next = history_at(history, position + i));
+         i++) {
+        if (!next->change.old_revision || !passes(&watch, &next->change))
+            continue;
+        (void)past_load(view, next->change.revision, next->change.ordinal, &old);
+        keys++;
+    }
+    view_close(view);
+}
+
 int watches_on_request(struct watches *watches, struct bus_request *request)
 {
     struct wait_options options = {.fn = watches_answer, .context = watches};
@@ -140,6 +166,7 @@ int watches_on_request(struct watches *watches, struct bus_request *request)
         return -EPROTO;
     options.index_min = watch.wait_ms ? watch.from : 0;
     options.wait_ms = watch.wait_ms;
+    options.scout = watch.with_replaced ? scout_replaced : NULL;
     wait_queue_add(watches->wait_queue, unread, &options);
     return 0;
 }

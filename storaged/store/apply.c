@@ -189,8 +189,7 @@ int apply_dispatch(struct apply *apply, struct bytes command)
     return handler ? handler(apply, command) : apply_invalid(apply);
 }
 
-/* Returns the contained command. An invalid or misplaced wrapper remains, and has no handler. */
-static struct bytes unwrap(struct apply *apply, struct bytes command)
+struct bytes apply_unwrap(struct apply *apply, struct bytes command)
 {
     struct with_key_budget budget;
     struct with_key_check check;
@@ -224,7 +223,7 @@ static int apply_command(struct store *store, const struct apply_entry *entry, u
                          struct command_result *result)
 {
     struct apply apply = {.store = store, .index = index, .answer = &store->txn_result};
-    struct bytes command = unwrap(&apply, (struct bytes){entry->data, entry->data_bytes});
+    struct bytes command = apply_unwrap(&apply, (struct bytes){entry->data, entry->data_bytes});
     int code = tokens_admit(&apply, command);
     if (!code && apply.result.status == PROTO_STATUS_OK)
         code = apply_dispatch(&apply, command);

@@ -3,6 +3,7 @@
 #include "common/buffer.h"
 #include "common/clock.h"
 #include "common/logger.h"
+#include "storaged/store/scouts.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -22,6 +23,7 @@ struct checkpointer {
     int code; /* result of the last write */
     struct loop_timer timer;
     struct loop_timer compact_timer;
+    struct fetch compact_fetch;
     uint64_t began_us;
     bool is_releasing_memory; /* the timer belongs to checkpointer_release_memory */
     bool is_written; /* the last checkpoint is on disk; its frames may not be released yet */
@@ -92,9 +94,14 @@ static void checkpointer_release_memory(void *context)
         checkpointer_release_memory_in(checkpointer, 1);
 }
 
-/* Continues until the round is over or a checkpoint must come first. Called again after every
- * checkpoint. */
-static void checkpointer_compact(void *context)
+static void checkpointer_compact(void *context);
+
+static void checkpointer_scout(void *context)
+{
+    scouts_compact_step(((struct checkpointer *)context)->store, STEP_LEAVES);
+}
+
+static void checkpointer_compact_now(void *context)
 {
     struct checkpointer *checkpointer = context;
     if (store_compact_step(checkpointer->store, STEP_LEAVES))
@@ -102,6 +109,18 @@ static void checkpointer_compact(void *context)
                        loop_now_ms(checkpointer->loop) + COMPACT_PAUSE_MS, checkpointer_compact,
                        checkpointer);
     checkpointer_check(checkpointer);
+}
+
+/* Continues until the round is over or a checkpoint must come first. Called again after every
+ * checkpoint. */
+static void checkpointer_compact(void *context)
+{
+    struct checkpointer *checkpointer = context;
+    if (fetch_is_waiting(&checkpointer->compact_fetch) ||
+        fetch_must_wait(checkpointer->options.fetcher, &checkpointer->compact_fetch))
+        checkpointer_check(checkpointer);
+    else
+        checkpointer_compact_now(checkpointer);
 }
 
 static void checkpointer_end(void *context)
@@ -161,6 +180,7 @@ static void checkpointer_cancel_timers(struct checkpointer *checkpointer)
 {
     loop_timer_cancel(checkpointer->loop, &checkpointer->timer);
     loop_timer_cancel(checkpointer->loop, &checkpointer->compact_timer);
+    fetch_cancel(&checkpointer->compact_fetch);
 }
 
 /* If a checkpoint is waiting because the disk was full, its timer may have fired during the
@@ -188,6 +208,10 @@ struct checkpointer *checkpointer_new(const struct checkpointer_options *options
     checkpointer->store = options->store;
     checkpointer->write = (struct worker_job){
         .run = checkpointer_run, .done = checkpointer_on_written, .context = checkpointer};
+    checkpointer->compact_fetch = (struct fetch){.scout = checkpointer_scout,
+                                                 .on_ready = checkpointer_compact_now,
+                                                 .context = checkpointer,
+                                                 .is_bulk = true};
     checkpointer_check(checkpointer);
     return checkpointer;
 }

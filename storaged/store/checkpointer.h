@@ -9,7 +9,7 @@
 
 #include "common/loop.h"
 #include "common/worker.h"
-#include "storaged/store/store.h"
+#include "storaged/store/fetcher.h"
 
 /* Limits how many entries raftd must replay after a crash, and how much of the log it must keep. */
 #define CHECKPOINT_WAIT_MS 5000u
@@ -21,6 +21,7 @@ struct checkpointer_options {
     struct loop *loop;
     struct worker *worker;
     struct store *store;
+    struct fetcher *fetcher; /* may be NULL */
     /* The checkpoint failed, and the process must exit (invariant 7). */
     void (*on_failed)(void *context, int code);
     void *context;

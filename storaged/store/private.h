@@ -70,6 +70,8 @@ struct store {
  * member can return to it (proto/README.md). */
 void store_choose_format(struct store *store);
 
+/* Returns the contained command. An invalid or misplaced wrapper remains, and has no handler. */
+struct bytes apply_unwrap(struct apply *apply, struct bytes command);
 /* Calls the handler of the command. */
 apply_fn apply_dispatch;
 /* Changes one key, with its history, its watches, its lease and the state hash. */

@@ -1,5 +1,7 @@
 #include "storaged/store/view_chunks.h"
 
+#include "storaged/tree/scout.h"
+
 struct view_chunks view_chunks_of(const struct view *view)
 {
     return (struct view_chunks){.tree = TREE_KEYS,
@@ -13,7 +15,6 @@ static int fill_chunk(struct view_chunks *chunks, size_t bytes_max, unsigned rec
 {
     struct buffer origins = {0};
     struct tree_record record;
-    const uint8_t *first = NULL, *last = NULL;
     unsigned count = 0;
     int code = 0;
     while (!code && into->length + origins.length < bytes_max && count++ < records_max) {
@@ -28,14 +29,10 @@ static int fill_chunk(struct view_chunks *chunks, size_t bytes_max, unsigned rec
                                        .created = record.origin.created,
                                        .version = record.origin.version};
         snapshot_chunk_add(into, &added);
-        first = first ? first : record.value.bytes;
-        last = record.value.length ? record.value.bytes + record.value.length : last;
         if (chunks->has_origins && chunks->tree == TREE_KEYS)
             snapshot_origins_add(&origins, &added);
         code = cursor_next(&chunks->cursor);
     }
-    if (!code) /* the pager of an expired view may be closed */
-        pager_read_ahead(view_pager(chunks->cursor.view), first, last, into->length);
     if (origins.length)
         buffer_append(into, origins.bytes, origins.length);
     buffer_free(&origins);
@@ -75,6 +72,15 @@ int view_chunks_read(struct view_chunks *chunks, size_t bytes_max, unsigned reco
     if (code == CURSOR_END)
         code = end_tree(chunks, into->length == empty_bytes);
     return code;
+}
+
+void view_chunks_scout(const struct view_chunks *chunks, size_t bytes_max, unsigned records_max)
+{
+    struct scout_range range = {.direction = FORWARD, .records = records_max, .bytes = bytes_max};
+    const struct tree_position *at = &chunks->cursor.tree;
+    if (!view_is_expired(chunks->cursor.view) &&
+        (!chunks->has_begun || scout_range_from(*at, FORWARD, &range)))
+        scout_range(&at->tree, range);
 }
 
 bool view_chunks_next_record(struct install_records *records, struct tree_record *ret_record)

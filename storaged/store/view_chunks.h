@@ -22,5 +22,7 @@ struct view_chunks view_chunks_of(const struct view *view);
  * chunk, or an error of cursor.h, after which the position must not be used. */
 int view_chunks_read(struct view_chunks *chunks, size_t bytes_max, unsigned records_max,
                      struct buffer *into);
+/* The scout (tree/scout.h) of that call. */
+void view_chunks_scout(const struct view_chunks *chunks, size_t bytes_max, unsigned records_max);
 /* For the receiver: as install_records_next. */
 bool view_chunks_next_record(struct install_records *records, struct tree_record *ret_record);

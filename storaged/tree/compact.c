@@ -1,5 +1,6 @@
 #include "storaged/tree/compact.h"
 
+#include "storaged/tree/scout.h"
 #include "storaged/tree/tree_private.h"
 #include "storaged/tree/view.h"
 
@@ -165,6 +166,19 @@ static void compact_end(struct compact *compact, const struct pager *pager, bool
 void compact_retry(struct compact *compact)
 {
     compact->pages_before = compact->next_build = 0;
+}
+
+void compact_scout(const struct compact *compact, const struct tree trees[TREES_COUNT],
+                   unsigned leaves_max)
+{
+    if (compact->active)
+        scout_range(
+            &trees[compact->tree],
+            (struct scout_range){.from = {compact->key, compact->key_bytes},
+                                 .direction = FORWARD,
+                                 .records = UINT64_MAX,
+                                 .bytes = (leaves_max + STEP_PAGES_MAX) * (uint64_t)PAGE_BYTES,
+                                 .values_from = compact->below});
 }
 
 int compact_step(struct compact *compact, struct tree trees[TREES_COUNT], unsigned leaves_max)

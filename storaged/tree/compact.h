@@ -33,6 +33,10 @@ struct compact {
  * useless. */
 void compact_retry(struct compact *compact);
 
+/* The scout (scout.h) of compact_step. */
+void compact_scout(const struct compact *compact, const struct tree trees[TREES_COUNT],
+                   unsigned leaves_max);
+
 enum compact_outcome {
     COMPACT_IDLE = 1, /* nothing to do at present */
 };

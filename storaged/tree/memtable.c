@@ -1,7 +1,7 @@
 #include "storaged/tree/memtable.h"
 
 #include "storaged/tree/pager.h"
-#include "storaged/tree/position.h"
+#include "storaged/tree/scout.h"
 #include "storaged/tree/view.h"
 
 #include <assert.h>
@@ -382,6 +382,24 @@ int memtable_settle(struct memtable *memtable)
     else if (is_too_large(memtable))
         code = move_some(memtable);
     return code ? code : log_trim(memtable);
+}
+
+/* The keys that move next are far apart in the tree. */
+void memtable_scout(const struct memtable *memtable, uint64_t keys)
+{
+    struct tree_position next = position_in(&memtable->table);
+    struct tree_record record;
+    if (!memtable_has_records(memtable))
+        return;
+    scout_range(memtable->log, (struct scout_range){.direction = BACKWARD, .records = 1});
+    if (table_bytes(memtable) < memtable->bytes_max / 4 * 3 && !is_too_large(memtable))
+        return;
+    int code =
+        position_seek(&next, (struct bytes){memtable->moved, memtable->moved_bytes}, CURSOR_AFTER);
+    for (keys += MEMTABLE_MOVED_RECORDS; !code && keys && !position_peek(&next, &record); keys--) {
+        scout_key(memtable->keys, record.key, false);
+        code = position_step(&next, FORWARD);
+    }
 }
 
 bool memtable_is_settled(const struct memtable *memtable)

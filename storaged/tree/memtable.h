@@ -91,6 +91,8 @@ int memtable_set_origin(struct memtable *memtable, struct memtable_path *path, s
 /* If the table is nearly full, moves up to MEMTABLE_MOVED_RECORDS records to the tree. */
 #define MEMTABLE_MOVED_RECORDS 16u
 int memtable_settle(struct memtable *memtable);
+/* The scout (scout.h) for changing so many keys, and for the calls of memtable_settle after that. */
+void memtable_scout(const struct memtable *memtable, uint64_t keys);
 /* Whether memtable_settle has nothing to do. */
 bool memtable_is_settled(const struct memtable *memtable);
 /* Writes the end of the log. Must be called before each commit. */

@@ -66,6 +66,8 @@ void pager_forget_frame(struct pager *pager, uint64_t number)
 
 const uint8_t *pager_set_damage(struct pager *pager, uint64_t number, const char *what)
 {
+    if (pager->scout) /* the work itself reports it, if it needs the page */
+        return NULL;
     snprintf(pager->damage, sizeof(pager->damage), "page %llu of %s: %s",
              (unsigned long long)number, pager->path, what);
     return NULL;
@@ -113,10 +115,21 @@ static const uint8_t *pager_find(struct pager *pager, struct page_ref ref, bool 
     return pager->map + ref.number * PAGE_BYTES;
 }
 
+/* Only the first page of a run tells its length. */
+static bool scout_finds_run(struct pager *pager, uint64_t number)
+{
+    if (!scout_finds(pager, number, 1))
+        return false;
+    uint32_t pages = page_run(pager->map + number * PAGE_BYTES);
+    return pages == 1 || scout_finds(pager, number, pages);
+}
+
 const uint8_t *pager_read(struct pager *pager, struct page_ref ref, enum page_type type)
 {
     bool is_mapped;
     const uint8_t *page = pager_find(pager, ref, &is_mapped);
+    if (pager->scout && is_mapped && !scout_finds_run(pager, ref.number))
+        return NULL;
     if (is_mapped && !is_checked(pager, ref.number, CHECKED_PAGE))
         page = pager_check_mapped(pager, ref.number);
     if (!page)
@@ -147,6 +160,8 @@ const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t
                                 "it is not the run of the value that refers to it");
     if (ref.transaction > pager->committed)
         return pager->frames[ref.number];
+    if (pager->scout && !scout_finds(pager, ref.number, page_plain_run_of_bytes(bytes)))
+        return NULL;
     const uint8_t *value = pager->map + ref.number * PAGE_BYTES;
     if (is_checked(pager, ref.number, CHECKED_VALUE))
         return value;

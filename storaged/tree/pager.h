@@ -37,10 +37,6 @@ uint64_t pager_file_bytes_max(void);
 int pager_open(struct pager **ret_pager, const char *path, bool read_only, struct meta *ret_meta,
                struct error *error);
 void pager_close(struct pager *pager);
-/* A reader of all records has just read `bytes`, from the address `first` to `last`. If they were
- * consecutive in the file, as after a restore, the kernel begins to read what follows. */
-void pager_read_ahead(const struct pager *pager, const uint8_t *first, const uint8_t *last,
-                      size_t bytes);
 /* Another pager, for pages that are never written: they stay in memory. It belongs to this one. */
 struct pager *pager_memory(struct pager *pager);
 /* If a page of the map cannot be read, because another program truncated the file or the disk
@@ -51,7 +47,7 @@ struct pager *pager_memory(struct pager *pager);
 void pager_guard_maps(void (*on_lost)(const char *line));
 
 /* Returns the page or run. It is valid until it is dropped, or until pager_thaw. NULL: it is
- * damaged; pager_damage says what is wrong. */
+ * damaged; pager_damage says what is wrong. For a scout (scout.h), also if it is not cached. */
 const uint8_t *pager_read(struct pager *pager, struct page_ref ref, enum page_type type);
 /* The same for a plain run with a value of `bytes` bytes. */
 const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t bytes,

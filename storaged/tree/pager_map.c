@@ -17,6 +17,7 @@
 #include <errno.h>
 #include <sys/auxv.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -25,11 +26,7 @@
 #define HUGE_READS_MAX 2u     /* for each huge page of the file */
 #define HUGE_PAGES_PER_KEY 2u /* at most, on average */
 
-/* Records count as consecutive if they fill this part of their span; pages are not full. */
-#define AHEAD_DENSITY 4u
-#define AHEAD_SPANS 4u
-#define AHEAD_CALL_BYTES                                                                           \
-    (128u << 10) /* Linux may cut a longer request to the size of its readahead */
+#define CACHED_CALL_PAGES 64u
 
 /* A file may take this part of the addresses. A process maps two files while it installs a snapshot,
  * and its program and libraries split the free addresses. */
@@ -100,17 +97,21 @@ void pager_unmap(struct pager *pager)
     (void)munmap(pager->checked, pager_checked_bytes(pager->numbers_count));
 }
 
-void pager_read_ahead(const struct pager *pager, const uint8_t *first, const uint8_t *last,
-                      size_t bytes)
+/* The kernel's pages may be larger than ours. */
+bool pager_is_cached(const struct pager *pager, uint64_t number, uint64_t pages)
 {
-    uint64_t begin = (uintptr_t)first - (uintptr_t)pager->map;
-    uint64_t at = (uintptr_t)last - (uintptr_t)pager->map,
-             file_bytes = pager->file_pages * PAGE_BYTES;
-    if (begin > at || at >= file_bytes || at - begin > AHEAD_DENSITY * bytes)
-        return;
-    uint64_t end = at + AHEAD_SPANS * (at - begin);
-    for (at -= at % AHEAD_CALL_BYTES; at < end && at < file_bytes; at += AHEAD_CALL_BYTES)
-        (void)madvise((void *)(uintptr_t)(pager->map + at), AHEAD_CALL_BYTES, MADV_WILLNEED);
+    const uint64_t unit = (uint64_t)getpagesize(), end = (number + pages) * PAGE_BYTES;
+    unsigned char is_cached[CACHED_CALL_PAGES];
+    for (uint64_t at = number * PAGE_BYTES / unit * unit; at < end;
+         at += CACHED_CALL_PAGES * unit) {
+        size_t count = MIN(CACHED_CALL_PAGES, (end - at + unit - 1) / unit);
+        if (mincore((void *)(uintptr_t)(pager->map + at), count * unit, is_cached) < 0)
+            return true;
+        for (size_t i = 0; i < count; i++)
+            if (!(is_cached[i] & 1))
+                return false;
+    }
+    return true;
 }
 
 /* ---- huge pages ---- */

@@ -1,5 +1,5 @@
 /* The data of the pager, for pager.c (pages), frames.c (memory), pager_map.c (the map of the file),
- * pager_commit.c (writing), pager_open.c (opening) and view.c. Owner: storaged; no other file
+ * pager_commit.c (writing), pager_open.c (opening), view.c, scout.c and page_loader.c. Owner: storaged; no other file
  * includes this header.
  *
  * A frame contains a changed page or run. `frames` finds it by page number. It is an array for all
@@ -105,6 +105,7 @@ struct pager {
     uint64_t viewed_pages;              /* the most that one view has reached since none was open */
     struct held_list *closed_lists;     /* of closed views, not yet processed */
     char damage[512];
+    struct scout *scout;  /* between scout_begin and scout_end; otherwise NULL */
     struct pager *memory; /* pager_memory */
 };
 
@@ -129,12 +130,17 @@ void pager_unguard(struct pager *pager);
 int pager_map_file(struct pager *pager);
 void pager_map_numbers(struct pager *pager); /* makes `frames` and `checked` */
 void pager_unmap(struct pager *pager);
+/* Whether these pages of the file can be read without the disk. */
+bool pager_is_cached(const struct pager *pager, uint64_t number, uint64_t pages);
 /* Decides whether the map has huge pages, which a store with so many keys may need. No other thread may use it meanwhile. */
 void pager_choose_map(struct pager *pager, uint64_t keys);
 /* The length of a file that has to contain so many pages. */
 uint64_t pager_file_length(uint64_t pages);
 /* Must be called before branches and leaves are written there. These bytes of the file exist. */
 void pager_load_part(const struct pager *pager, uint64_t offset, size_t bytes);
+
+/* scout.c: as pager_is_cached, and pager->scout notes the pages if they are missing. */
+bool scout_finds(struct pager *pager, uint64_t number, uint64_t pages);
 
 /* frames.c */
 struct frame *frame_new(struct pager *pager, uint64_t number, uint32_t pages);

@@ -155,7 +155,7 @@ void storaged_start(struct daemons *daemons)
     fill_store(daemons, daemons->node->checkpoint.applied_index);
     daemons_must(daemons, loop_new(&storaged->loop));
     loop_at_turn_end(storaged->loop, at_turn_end, daemons);
-    storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store);
+    storaged->wait_queue = wait_queue_new(storaged->loop, storaged->store, NULL);
     storaged->expiry =
         expiry_new(storaged->loop, storaged->store, storaged->wait_queue,
                    daemons->cluster->saves_deadlines ? LEASE_STEP_MS : LEASE_TIMES_STEP_MS);

@@ -161,9 +161,9 @@ void backend_open(void)
             folder);
     storaged.hello = hello_of(PROTO_ROLE_STORAGED, 8, "node1");
     storaged.readers.has_proposer = true;
-    storaged.steps = steps_new(storaged.loop);
-    storaged.wait_queue = wait_queue_new(storaged.loop, storaged.store);
-    storaged.reads = reads_new(storaged.wait_queue, storaged.store);
+    storaged.steps = steps_new(storaged.loop, NULL);
+    storaged.wait_queue = wait_queue_new(storaged.loop, storaged.store, NULL);
+    storaged.reads = reads_new(storaged.wait_queue, storaged.store, NULL);
     storaged.evaluations = evaluations_new(storaged.loop, storaged.wait_queue, storaged.store);
     storaged.old_changes = old_changes_new(storaged.loop, storaged.steps, storaged.store);
     storaged.watches = watches_new(storaged.wait_queue, storaged.old_changes, storaged.store);

@@ -122,10 +122,11 @@ static bool counted_step(void *context)
     return has_more;
 }
 
-WRAP(void, steps_begin, struct steps *steps, struct steps_work *work, steps_fn *fn, void *context)
+WRAP(void, steps_begin, struct steps *steps, struct steps_work *work, steps_fn *fn, fetch_fn *scout,
+     void *context)
 {
     real_step = fn;
-    __real_steps_begin(steps, work, counted_step, context);
+    __real_steps_begin(steps, work, counted_step, scout, context);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,bugprone-macro-parentheses) */
 

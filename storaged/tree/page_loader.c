@@ -1,0 +1,72 @@
+#include "storaged/tree/page_loader.h"
+
+#include "storaged/tree/pager_private.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+/* Linux may cut a longer request to the size of its readahead. */
+#define REQUEST_PAGES 32u
+
+struct page_load page_load_of(const struct pager *pager)
+{
+    return (struct page_load){.fd = fcntl(pager->fd, F_DUPFD_CLOEXEC, 0)};
+}
+
+bool page_load_of_next_part(const struct pager *pager, uint64_t *at, uint64_t end,
+                            struct page_load *ret_load)
+{
+    end = MIN(end, MIN(pager->committed_pages, pager->file_pages));
+    if (*at >= end)
+        return false;
+    *ret_load = page_load_of(pager);
+    ret_load->is_huge = pager->has_huge_pages;
+    ret_load->runs[ret_load->count++] = (struct page_run){*at, MIN(PAGER_HUGE_PAGES, end - *at)};
+    *at += ret_load->runs[0].pages;
+    return true;
+}
+
+/* Only a page fault makes a huge page. Unlike an access, this one cannot raise SIGBUS. */
+static void load_huge(int fd, struct page_run run)
+{
+    size_t bytes = run.pages * PAGE_BYTES;
+    void *map = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, (off_t)(run.number * PAGE_BYTES));
+    if (map == MAP_FAILED)
+        return;
+    (void)madvise(map, bytes, MADV_RANDOM);
+    (void)madvise(map, bytes, MADV_HUGEPAGE);
+    (void)madvise(map, bytes, MADV_POPULATE_READ);
+    (void)munmap(map, bytes);
+}
+
+static void request(int fd, uint64_t number, uint64_t pages)
+{
+    (void)posix_fadvise(fd, (off_t)(number * PAGE_BYTES), (off_t)(pages * PAGE_BYTES),
+                        POSIX_FADV_WILLNEED);
+}
+
+static void await(int fd, uint64_t number, uint64_t pages)
+{
+    uint8_t last;
+    (void)!pread(fd, &last, 1, (off_t)((number + pages) * PAGE_BYTES - 1));
+}
+
+static void for_each_request(const struct page_load *load, void (*fn)(int, uint64_t, uint64_t))
+{
+    for (const struct page_run *run = load->runs; run < load->runs + load->count; run++)
+        for (uint64_t at = 0; at < run->pages; at += REQUEST_PAGES)
+            fn(load->fd, run->number + at, MIN(REQUEST_PAGES, run->pages - at));
+}
+
+void page_load_run(const struct page_load *load)
+{
+    if (load->fd < 0)
+        return;
+    for (unsigned i = 0; load->is_huge && i < load->count; i++)
+        load_huge(load->fd, load->runs[i]);
+    for_each_request(load, request);
+    for_each_request(load, await);
+    (void)close(load->fd);
+}

@@ -1,0 +1,176 @@
+#include "storaged/tree/scout.h"
+
+#include "storaged/tree/pager_private.h"
+#include "storaged/tree/tree_private.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+/* A disk with 3,000 IOPS and 125 MB/s transfers ten pages in the time of one request. */
+#define JOINED_GAP_PAGES 8u
+#define JOINED_PAGES_MAX 64u
+#define MISSING_LEAF_RECORDS 16u /* a guess */
+
+/* ---- pages ---- */
+
+void scout_begin(struct scout *scout, struct pager *pager)
+{
+    scout->missing.length = 0;
+    scout->checks = 0;
+    pager->scout = scout;
+}
+
+void scout_forget(struct scout *scout)
+{
+    memset(scout->cached, 0, sizeof(scout->cached));
+}
+
+bool scout_finds(struct pager *pager, uint64_t number, uint64_t pages)
+{
+    struct scout *scout = pager->scout;
+    uint64_t *cached = &scout->cached[number % SCOUT_CACHED_SLOTS];
+    struct page_run run = {number, pages};
+    if (scout->checks++ >= SCOUT_CHECKS_MAX)
+        return false;
+    if (number >= pager->file_pages || pages > pager->file_pages - number)
+        return false; /* the work itself reports the damage */
+    if ((pages == 1 && *cached == number) || pager_is_cached(pager, number, pages)) {
+        *cached = number;
+        return true;
+    }
+    if (scout->missing.length < SCOUT_RUNS_MAX * sizeof(run))
+        buffer_append(&scout->missing, &run, sizeof(run));
+    return false;
+}
+
+static int compare_runs(const void *a, const void *b)
+{
+    const struct page_run *left = a, *right = b;
+    return (left->number > right->number) - (left->number < right->number);
+}
+
+void scout_end(struct scout *scout, struct pager *pager)
+{
+    struct page_run *runs = (struct page_run *)scout->missing.bytes, *last = runs;
+    size_t count = scout->missing.length / sizeof(*runs);
+    pager->scout = NULL;
+    if (!count)
+        return;
+    qsort(runs, count, sizeof(*runs), compare_runs);
+    for (const struct page_run *run = runs + 1; run < runs + count; run++) {
+        uint64_t distance = run->number - last->number;
+        if (distance <= last->pages + JOINED_GAP_PAGES && distance < JOINED_PAGES_MAX)
+            last->pages = MAX(last->pages, distance + run->pages);
+        else
+            *++last = *run;
+    }
+    scout->missing.length = (size_t)(last + 1 - runs) * sizeof(*runs);
+}
+
+/* ---- ranges: `records` and `bytes` count down, and no records are left at the end ---- */
+
+static void spend(struct scout_range *range, uint64_t records, uint64_t bytes)
+{
+    bool is_spent = records >= range->records || (range->bytes && bytes >= range->bytes);
+    range->records = is_spent ? 0 : range->records - records;
+    range->bytes -= MIN(bytes, range->bytes);
+}
+
+static bool is_beyond(const struct scout_range *range, struct bytes key)
+{
+    int order = range->until.length ? node_compare(key, range->until) : 0;
+    return range->until.length && (range->direction == FORWARD ? order >= 0 : order < 0);
+}
+
+static unsigned first_slot(const uint8_t *page, const struct scout_range *range)
+{
+    unsigned last = node_count(page) - 1u;
+    bool is_found;
+    if (!range->from.length)
+        return range->direction == FORWARD ? 0 : last;
+    if (page_type(page) == PAGE_BRANCH)
+        return branch_search(page, range->from);
+    unsigned slot = leaf_search(page, range->from, &is_found);
+    return range->direction == FORWARD ? slot : MIN(slot, last);
+}
+
+static unsigned next_slot(unsigned slot, const struct scout_range *range)
+{
+    return range->direction == FORWARD ? slot + 1 : slot - 1;
+}
+
+static void scout_value(struct pager *pager, const uint8_t *at, struct scout_range *range)
+{
+    struct tree_record record;
+    record_decode(at, &record);
+    if (is_beyond(range, record.key)) {
+        range->records = 0;
+        return;
+    }
+    bool is_needed = record.is_overflow && record_run(at).number >= range->values_from;
+    if (is_needed && record_run(at).transaction <= pager->committed)
+        (void)scout_finds(pager, record_run(at).number, record_run_pages(&record));
+    spend(range, 1,
+          record.key.length + (is_needed || !record.is_overflow ? record.value.length : 0));
+}
+
+static void scout_leaf(struct pager *pager, const uint8_t *leaf, struct scout_range *range)
+{
+    unsigned count = node_count(leaf), slot = first_slot(leaf, range);
+    if (!range->bytes) {
+        spend(range, range->direction == FORWARD ? count - slot : slot + 1, 0);
+        return;
+    }
+    for (; slot < count && range->records; slot = next_slot(slot, range))
+        scout_value(pager, node_record(leaf, slot), range);
+}
+
+static void scout_page(const struct tree *tree, struct page_ref ref, unsigned level,
+                       struct scout_range *range)
+{
+    bool is_leaf = level + 1 == tree->depth;
+    const uint8_t *page = pager_read(tree->pager, ref, is_leaf ? PAGE_LEAF : PAGE_BRANCH);
+    if (!page) {
+        spend(range, is_leaf ? MISSING_LEAF_RECORDS : range->records, PAGE_BYTES / 2);
+        return;
+    }
+    if (is_leaf) {
+        scout_leaf(tree->pager, page, range);
+        return;
+    }
+    unsigned count = node_count(page);
+    for (unsigned slot = first_slot(page, range); slot < count && range->records;) {
+        scout_page(tree, branch_child(page, slot), level + 1, range);
+        range->from.length = 0;
+        unsigned next = next_slot(slot, range);
+        if (next < count && is_beyond(range, node_key(page, MAX(slot, next))))
+            range->records = 0;
+        slot = next;
+    }
+}
+
+void scout_range(const struct tree *tree, struct scout_range range)
+{
+    if (tree->root.number && tree->depth <= TREE_DEPTH_MAX)
+        scout_page(tree, tree->root, 0, &range);
+}
+
+void scout_key(const struct tree *tree, struct bytes key, bool with_value)
+{
+    struct tree copy = *tree;
+    struct tree_record record;
+    struct tree_path path;
+    if (tree->root.number && !tree_search(&copy, key, &path) && path.found && with_value)
+        (void)tree_load(&copy, &path, &record);
+}
+
+bool scout_range_from(struct tree_position position, enum direction direction,
+                      struct scout_range *range)
+{
+    struct tree_record record;
+    if (position_peek(&position, &record))
+        return false;
+    range->from = record.key;
+    range->direction = direction;
+    return true;
+}

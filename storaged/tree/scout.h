@@ -1,0 +1,52 @@
+/* Finds out which pages some work will need that are not in the page cache, without waiting for any
+ * of them. Owner: storaged.
+ *
+ * Between scout_begin and scout_end, reading such a page fails at once, and the scout notes it. So a
+ * function that only reads can be called to see how far it gets; its result means nothing. Once the
+ * pages are loaded (store/fetcher.h), the next attempt gets one level further.
+ *
+ * A scout only predicts. The work itself waits for a page that was missed or evicted, so no result
+ * depends on it. */
+#pragma once
+
+#include "storaged/tree/position.h"
+
+#define SCOUT_RUNS_MAX 16384u /* further ones are not noted */
+/* Of pages, which take a microsecond each. Then all others seem to be missing, but are not noted. This
+ * bounds the work for a request with many large ranges, which the store itself refuses early. */
+#define SCOUT_CHECKS_MAX 65536u
+#define SCOUT_CACHED_SLOTS 256u
+
+struct page_run {
+    uint64_t number, pages;
+};
+
+/* Zeros at first. */
+struct scout {
+    struct buffer missing; /* of struct page_run */
+    unsigned checks;
+    uint64_t cached[SCOUT_CACHED_SLOTS]; /* single pages that need not be checked again */
+};
+
+void scout_begin(struct scout *scout, struct pager *pager);
+/* Sorts `missing`, and joins runs that are so near that one read is faster than two. */
+void scout_end(struct scout *scout, struct pager *pager);
+/* The pages that were cached may have been evicted since. */
+void scout_forget(struct scout *scout);
+
+struct scout_range {
+    struct bytes from, until; /* in this direction; empty: from the edge, or to the other edge */
+    enum direction direction;
+    uint64_t records; /* at most */
+    /* With this, large values are needed too, until they and the leaves have this size. */
+    uint64_t bytes;
+    uint64_t values_from; /* only the values from this page number on */
+};
+
+/* Notes all missing leaves and values of the range at once, as far as the branches are cached. */
+void scout_range(const struct tree *tree, struct scout_range range);
+void scout_key(const struct tree *tree, struct bytes key, bool with_value);
+/* The range of the records from the position on. Returns false if there are none, or if its own leaf
+ * is missing. */
+bool scout_range_from(struct tree_position position, enum direction direction,
+                      struct scout_range *range);
