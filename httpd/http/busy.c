@@ -1,25 +1,35 @@
 #include "httpd/http/busy.h"
 
+#include "common/crc32c.h"
+
 #include <stddef.h>
 #include <string.h>
 
 /* ---- tables ---- */
 
+static unsigned least_of(const struct busy_row *rows, unsigned count)
+{
+    const struct busy_row *least = rows;
+    for (const struct busy_row *row = rows + 1; row < rows + count; row++)
+        if (row->rank < least->rank)
+            least = row;
+    return (unsigned)(least - rows);
+}
+
 /* Returns the index of the row with this text. A new one has no load but this. */
 static unsigned add(struct busy_row *rows, unsigned *count, unsigned count_max, struct bytes text,
                     const struct busy_load *load)
 {
-    unsigned index = 0, least = 0;
-    for (; index < *count; index++) {
-        if (rows[index].length == text.length && !memcmp(rows[index].text, text.bytes, text.length))
-            break;
-        least = rows[index].rank < rows[least].rank ? index : least;
-    }
+    uint32_t hash = crc32c(0, text.bytes, text.length);
+    unsigned index = 0;
+    while (index < *count && (rows[index].hash != hash || rows[index].length != text.length ||
+                              memcmp(rows[index].text, text.bytes, text.length) != 0))
+        index++;
     if (index == *count) {
         bool is_full = *count == count_max;
-        index = is_full ? least : (*count)++;
-        rows[index] = (struct busy_row){.rank = is_full ? rows[least].rank : 0,
-                                        .length = (uint8_t)text.length};
+        index = is_full ? least_of(rows, count_max) : (*count)++;
+        rows[index] = (struct busy_row){
+            .rank = is_full ? rows[index].rank : 0, .hash = hash, .length = (uint8_t)text.length};
         memcpy(rows[index].text, text.bytes, text.length);
     }
     struct busy_row *row = &rows[index];

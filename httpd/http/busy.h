@@ -33,6 +33,7 @@ struct busy_load {
 struct busy_row {
     uint64_t rank; /* includes the work of the row that it has replaced */
     struct busy_load load;
+    uint32_t hash; /* of the text */
     uint8_t length;
     /* A prefix, or the address and then the name of a client. */
     uint8_t text[sizeof(struct in6_addr) + BUSY_NAME_BYTES_MAX];

@@ -97,9 +97,11 @@ static struct share_part *next_part(const struct share_part *part, enum share_ki
     (void)share_own();
     uint64_t used = __atomic_load_n(&share->used, __ATOMIC_ACQUIRE);
     for (unsigned i = part ? (unsigned)(part - share->parts) + 1 : 0; i < PARTS_MAX && used >> i;
-         i++)
-        if (used >> i & 1 && (kind == SHARE_ALL || i / LIMIT_FRONTS_MAX == (unsigned)kind))
+         i++) {
+        i += (unsigned)__builtin_ctzll(used >> i);
+        if (i < PARTS_MAX && (kind == SHARE_ALL || i / LIMIT_FRONTS_MAX == (unsigned)kind))
             return &share->parts[i];
+    }
     return NULL;
 }
 
