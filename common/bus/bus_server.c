@@ -39,6 +39,7 @@ struct bus_server {
     uint64_t accepted_ms; /* when the current period began */
     uint32_t accepted_count;
     struct link links[LIMIT_BUS_PEERS_MAX];
+    unsigned links_end; /* no slot from here on was ever used */
     uint64_t links_made;
     struct bus_server_counters counters;
     struct link *greeting; /* during on_hello */
@@ -84,7 +85,7 @@ uint64_t bus_route_name(const struct bus_route *route)
 static uint64_t link_of_name(const struct bus_server *server, uint64_t name)
 {
     uint64_t number = 0;
-    for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++) {
+    for (unsigned i = 0; i < server->links_end; i++) {
         const struct link *link = &server->links[i];
         if (link->is_greeted && link->name == name && link->number > number)
             number = link->number; /* an older connection has ended */
@@ -362,6 +363,8 @@ static void link_open(struct bus_server *server, nng_stream *connection)
     if (!link->stream)
         return;
     link->server = server;
+    if (link == server->links + server->links_end)
+        server->links_end++;
     link->number = ++server->links_made * LIMIT_BUS_PEERS_MAX + (uint64_t)(link - server->links);
     link_await_hello(link);
     if (server->options.silence_ms_max && !loop_timer_is_set(&server->silence_timer))

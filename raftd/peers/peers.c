@@ -299,6 +299,7 @@ void peers_send(struct peers *peers, const struct raft_message *message)
     if (!peer->queued.length)
         peer_raft_begin(&peer->queued);
     peer_raft_add(&peer->queued, message);
+    peers->has_queued = true;
 }
 
 static int cast_on(struct peer *peer, int link, uint16_t type, struct buffer *body)
@@ -311,6 +312,9 @@ static int cast_on(struct peer *peer, int link, uint16_t type, struct buffer *bo
 
 void peers_flush(struct peers *peers)
 {
+    if (!peers->has_queued)
+        return;
+    peers->has_queued = false;
     for (uint32_t i = 0; i < PEERS_MAX; i++) {
         struct peer *peer = peers->list[i];
         if (!peer || !peer->queued.length)

@@ -114,6 +114,7 @@ struct peers {
     struct loop_timer keys_timer;
     struct bus_server *server;
     struct peer *list[PEERS_MAX]; /* NULL: free */
+    bool has_queued;              /* a message since peers_flush */
     struct membership members;
     bool lacks_slot; /* for one of `members` */
     struct loop_timer tick_timer, change_timer;
