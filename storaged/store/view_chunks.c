@@ -15,6 +15,7 @@ static int fill_chunk(struct view_chunks *chunks, size_t bytes_max, unsigned rec
 {
     struct buffer origins = {0};
     struct tree_record record;
+    bool has_origin = false;
     unsigned count = 0;
     int code = 0;
     while (!code && into->length + origins.length < bytes_max && count++ < records_max) {
@@ -31,9 +32,10 @@ static int fill_chunk(struct view_chunks *chunks, size_t bytes_max, unsigned rec
         snapshot_chunk_add(into, &added);
         if (chunks->has_origins && chunks->tree == TREE_KEYS)
             snapshot_origins_add(&origins, &added);
+        has_origin = has_origin || added.version;
         code = cursor_next(&chunks->cursor);
     }
-    if (origins.length)
+    if (origins.length && has_origin)
         buffer_append(into, origins.bytes, origins.length);
     buffer_free(&origins);
     return code;

@@ -22,8 +22,7 @@ KILL_PAUSE_S = 4
 
 class LargeStoreTest(unittest.TestCase):
     def setUp(self):
-        # Authors in a history would raise the format version above the one that proves a memtable.
-        self.cluster = self.enterContext(Cluster(BUILD, hosts=one_host(3), has_etcd=False, history=0))
+        self.cluster = self.enterContext(Cluster(BUILD, hosts=one_host(3), has_etcd=False))
         self.nodes = self.cluster.nodes
 
     def load(self, *more):
@@ -47,7 +46,8 @@ class LargeStoreTest(unittest.TestCase):
             file = node.data / "store/conure.db"
             output_of(f"{BUILD}/conure-storaged", "--check", file)
             if number < 3:
-                self.assertRegex(output_of(f"{BUILD}/conure-storaged", "--stat", file), r"format_version +3(\n|$)")
+                # Without leases, only the log of a memtable makes the system tree so large.
+                self.assertRegex(output_of(f"{BUILD}/conure-storaged", "--stat", file), r"pages_system +\d{3,}\n")
 
     def test_no_write_is_lost(self):
         self.assertEqual(self.load("--fill").wait(), 0)
