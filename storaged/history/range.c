@@ -187,8 +187,10 @@ bool range_scout(const struct range *range, const struct view *view,
                  const struct range_cache *cache, bool is_open, struct scout_range *ahead)
 {
     const struct span *span = &range->span;
-    if (span->at)
+    if (span->at) {
+        (void)range_oldest_instead(view, span->at);
         overlay_scout(&cache->overlays, range->overlay, span, view, ahead->bytes);
+    }
     ahead->direction = span->is_reverse ? BACKWARD : FORWARD;
     ahead->from = bound_bytes(span->is_reverse ? &span->end : &span->start);
     ahead->until = bound_bytes(span->is_reverse ? &span->start : &span->end);
@@ -360,7 +362,12 @@ int range_count_rest(struct range *range, struct range_cache *cache)
         return code;
     uint64_t revision = span->at ? span->at : view_state(range->cursor.view)->applied_index;
     range->count = counts_begin(&cache->counts, span, revision, record.key);
-    return span->at ? begin_part(range, cache) : 0;
+    return 0;
+}
+
+int range_begin_count(struct range *range, struct range_cache *cache)
+{
+    return range->count && range->span.at ? begin_part(range, cache) : 0;
 }
 
 uint64_t range_counted(struct range *range, struct range_cache *cache, uint64_t counted)

@@ -87,5 +87,7 @@ struct lineage range_old_lineage(const struct range *range);
  * and range_counted turns their number into the wanted one. `cache` is NULL unless the range shows
  * the keys of a whole revision. May return -EAGAIN as range_peek. */
 int range_count_rest(struct range *range, struct range_cache *cache);
+/* This or range_open must follow, because the range may continue elsewhere. */
+int range_begin_count(struct range *range, struct range_cache *cache);
 uint64_t range_counted(struct range *range, struct range_cache *cache, uint64_t counted);
 /* All functions can also return -ESTALE or -EBADMSG, as those of a cursor. */

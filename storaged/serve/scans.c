@@ -322,7 +322,10 @@ static int scan_count_rest(struct scan *scan, struct buffer *into)
     scan->keys_max = UINT64_MAX;
     scan->sent_keys = scan->keys;
     int code = range_count_rest(&scan->range, is_revision ? &scan->scans->cache : NULL);
-    return code || !steps_has_pages(&scan->work) ? code : fill_or_count(scan, into);
+    if (code || !steps_has_pages(&scan->work))
+        return code;
+    code = range_begin_count(&scan->range, &scan->scans->cache);
+    return code ? code : fill_or_count(scan, into);
 }
 
 /* Fills the next chunk. Returns 0 if there is more, CURSOR_END, or an error. */

@@ -16,7 +16,7 @@ struct page_load {
 
 /* In the event loop: a load without runs. page_load_run must follow. */
 struct page_load page_load_of(const struct pager *pager);
-/* The same with the 2 MiB from page *at on, and *at is moved behind them. Returns false at the end of
+/* The same with the 2 MiB from page *at on, and *at moves to their end. Returns false at the end of
  * the file, or at the page `end`. */
 bool page_load_of_next_part(const struct pager *pager, uint64_t *at, uint64_t end,
                             struct page_load *ret_load);

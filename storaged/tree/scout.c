@@ -9,7 +9,7 @@
 /* A disk with 3,000 IOPS and 125 MB/s transfers ten pages in the time of one request. */
 #define JOINED_GAP_PAGES 8u
 #define JOINED_PAGES_MAX 64u
-#define MISSING_LEAF_RECORDS 16u /* a guess */
+#define MISSING_PAGE_RECORDS 16u /* a guess, for branches too */
 
 /* ---- pages ---- */
 
@@ -131,7 +131,10 @@ static void scout_page(const struct tree *tree, struct page_ref ref, unsigned le
     bool is_leaf = level + 1 == tree->depth;
     const uint8_t *page = pager_read(tree->pager, ref, is_leaf ? PAGE_LEAF : PAGE_BRANCH);
     if (!page) {
-        spend(range, is_leaf ? MISSING_LEAF_RECORDS : range->records, PAGE_BYTES / 2);
+        uint64_t leaves = 1;
+        for (unsigned below = level + 1; below < tree->depth && leaves < UINT32_MAX; below++)
+            leaves *= MISSING_PAGE_RECORDS;
+        spend(range, leaves * MISSING_PAGE_RECORDS, leaves * PAGE_BYTES / 2);
         return;
     }
     if (is_leaf) {
