@@ -49,6 +49,7 @@ storaged_sources = files(
   'serve/lease_times.c',
   'serve/lock_waits.c',
   'serve/old_changes.c',
+  'serve/old_keys.c',
   'serve/reads.c',
   'serve/scan_times.c',
   'serve/scans.c',

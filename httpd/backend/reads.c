@@ -120,6 +120,13 @@ static void read_at_index(struct request *request, struct read_queue *queue)
     request_move(request, &queue->requests);
 }
 
+static bool needs_scan(const struct request *request, const struct read_ok_head *head,
+                       const struct read_record *record)
+{
+    return request->read->at && record->status != PROTO_STATUS_TIMEOUT &&
+           (!head->knows_at || record->status == PROTO_STATUS_GAP);
+}
+
 /* Returns how many requests of the batch were answered or are read again. */
 static unsigned batch_answer(struct read_batch *batch, struct wire_reader *body)
 {
@@ -135,10 +142,12 @@ static unsigned batch_answer(struct read_batch *batch, struct wire_reader *body)
     for (; done < batch->count && read_ok_next(&list, &record); done++)
         if (!batch->slots[done])
             continue;
-        else if (is_valid)
-            read_answer(batch->slots[done], &record, head.applied_index);
-        else
+        else if (!is_valid)
             read_at_index(batch->slots[done], batch->queue);
+        else if (needs_scan(batch->slots[done], &head, &record))
+            batch->slots[done]->read->scan_instead(batch->slots[done], head.applied_index);
+        else
+            read_answer(batch->slots[done], &record, head.applied_index);
     if (!is_valid)
         batch->reads->may_read_ahead = false;
     return done;
@@ -263,7 +272,7 @@ static unsigned reads_encode(struct reads *reads, const struct request_list *lis
             continue;
         if (count == LIMIT_BATCH_RECORDS_MAX || reads->message.length >= LIMIT_BATCH_BYTES_SOFT)
             break;
-        read_add(&reads->message, &(struct read_key){read->key, read->key_bytes});
+        read_add(&reads->message, &(struct read_key){read->key, read->key_bytes, read->at});
         count++;
     }
     return count;

@@ -17,6 +17,7 @@ struct read {
     bool is_local; /* the node's own data, whatever the leader has */
     const uint8_t *key;
     size_t key_bytes;
+    uint64_t at; /* the revision of the key; 0: the current state */
     /* Answers with the record of the key, whose status is OK or NOT_FOUND. `applied_index` is that
      * of the state in which it was found. */
     void (*answer)(struct request *request, const struct read_record *record,
@@ -25,6 +26,8 @@ struct read {
      * index or a later one (0: any). The function moves it to another list or slot, or answers it.
      * If `is_local`, it also sets its timeout. */
     void (*on_index)(struct request *request, uint64_t index);
+    /* With `at`: only a scan can read the key. The rules are those of `on_index`. */
+    void (*scan_instead)(struct request *request, uint64_t index);
 };
 
 struct reads;

@@ -4,8 +4,9 @@
 #include "proto/format_table.h"
 #include "proto/message.h"
 
-static const struct format key_format = {sizeof(struct read_key),
-                                         MEMBERS(BLOB(read_key, key, 1, LIMIT_KEY_BYTES_CAP))};
+static const struct format key_format = {
+    sizeof(struct read_key),
+    MEMBERS(BLOB(read_key, key, 1, LIMIT_KEY_BYTES_CAP), SINCE(8), MEMBER(read_key, at))};
 
 const struct format read_format = {sizeof(struct read_head),
                                    MEMBERS(MEMBER(read_head, index_min), MEMBER(read_head, wait_ms),
@@ -19,6 +20,7 @@ static const struct format record_format = {
             BLOB(read_record, value, 0, LIMIT_VALUE_BYTES_CAP), SINCE(8),
             LINEAGE(read_record, lineage))};
 
-const struct format read_ok_format = {sizeof(struct read_ok_head),
-                                      MEMBERS(MEMBER(read_ok_head, applied_index)),
-                                      .record = &record_format};
+const struct format read_ok_format = {
+    sizeof(struct read_ok_head),
+    MEMBERS(MEMBER(read_ok_head, applied_index), SINCE(8), MEMBER(read_ok_head, knows_at)),
+    .record = &record_format};

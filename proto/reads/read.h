@@ -17,15 +17,18 @@ struct read_head {
 struct read_key {
     const uint8_t *key;
     size_t key_bytes;
+    uint64_t at; /* the revision; 0: the current state */
 };
 LIST_FORMAT(read, read_head, read_key)
 
 struct read_ok_head {
     uint64_t applied_index;
+    bool knows_at; /* otherwise all records are the current ones */
 };
 struct read_record {
     /* OK, NOT_FOUND, AGAIN (omitted because the reply is too large, or by `only_cached`; request it again), TIMEOUT (the
-     * index was not reached in time) or DAMAGED */
+     * index was not reached in time) or DAMAGED. A key with `at` gets
+     * GAP if only a scan can tell its record. */
     uint16_t status;
     uint64_t revision;
     const uint8_t *value;

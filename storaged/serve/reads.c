@@ -4,6 +4,7 @@
 #include "common/process/watchdog.h"
 #include "proto/message.h"
 #include "proto/reads/read.h"
+#include "storaged/serve/old_keys.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/scouts.h"
 
@@ -15,6 +16,7 @@ struct reads {
     struct fetcher *fetcher;
     struct bytes scouted;     /* the key of scout_one */
     struct lineages lineages; /* while a call with lineage is being answered */
+    struct old_keys old_keys; /* the same, for any call */
     struct buffer reply;
 };
 
@@ -61,15 +63,26 @@ static void read_lineage(struct reads *reads, const struct tree_record *found,
     *record = (struct read_record){.status = PROTO_STATUS_DAMAGED};
 }
 
-/* Reads up to MEMTABLE_LOADS_MAX keys. Returns false if they were the last ones. */
+/* The pages of the history have no scout here. */
+static void read_old_key(struct reads *reads, const struct read_key *key)
+{
+    struct read_record record = {.status = PROTO_STATUS_AGAIN};
+    if (reads->reply.length <= LIMIT_BATCH_BYTES_SOFT &&
+        (fetcher_is_cold(reads->fetcher) || !old_keys_read(&reads->old_keys, key, &record)))
+        record.status = PROTO_STATUS_GAP;
+    read_ok_add(&reads->reply, &record);
+}
+
+/* Reads up to MEMTABLE_LOADS_MAX current keys, and an old one that follows them. Returns false if
+ * they were the last ones. */
 static bool read_next_keys(struct reads *reads, bool with_lineage, struct message_list *list)
 {
     struct memtable_load loads[MEMTABLE_LOADS_MAX];
-    struct read_key key;
+    struct read_key key = {0};
     unsigned count = 0;
-    while (count < MEMTABLE_LOADS_MAX && read_next(list, &key))
+    while (count < MEMTABLE_LOADS_MAX && read_next(list, &key) && !key.at)
         loads[count++].key = (struct bytes){key.key, key.key_bytes};
-    if (reads->reply.length <= LIMIT_BATCH_BYTES_SOFT) /* otherwise read_fill says AGAIN */
+    if (count && reads->reply.length <= LIMIT_BATCH_BYTES_SOFT) /* otherwise read_fill says AGAIN */
         store_get_many(reads->store, loads, count);
     for (unsigned i = 0; i < count; i++) {
         struct read_record record;
@@ -78,7 +91,9 @@ static bool read_next_keys(struct reads *reads, bool with_lineage, struct messag
             read_lineage(reads, &loads[i].record, &record);
         read_ok_add(&reads->reply, &record);
     }
-    return count == MEMTABLE_LOADS_MAX;
+    if (key.at)
+        read_old_key(reads, &key);
+    return list->left > 0;
 }
 
 static void scout_one(void *context)
@@ -95,8 +110,8 @@ static void read_cached_keys(struct reads *reads, bool with_lineage, struct mess
     for (; read_next(list, &key); one = *list) {
         reads->scouted = (struct bytes){key.key, key.key_bytes};
         one.left = 1;
-        if (reads->reply.length <= LIMIT_BATCH_BYTES_SOFT &&
-            fetcher_has_pages(reads->fetcher, scout_one, reads))
+        if (key.at || (reads->reply.length <= LIMIT_BATCH_BYTES_SOFT &&
+                       fetcher_has_pages(reads->fetcher, scout_one, reads)))
             (void)read_next_keys(reads, with_lineage, &one);
         else
             read_ok_add(&reads->reply, &(struct read_record){.status = PROTO_STATUS_AGAIN});
@@ -108,7 +123,9 @@ static void reads_answer(struct reads *reads, const struct bus_request *request,
 {
     bool with_lineage = head->with_lineage;
     struct read_key key;
-    read_ok_begin(&reads->reply, &(struct read_ok_head){store_applied_index(reads->store)});
+    read_ok_begin(&reads->reply,
+                  &(struct read_ok_head){store_applied_index(reads->store), .knows_at = true});
+    reads->old_keys = (struct old_keys){reads->store, with_lineage ? &reads->lineages : NULL};
     if (with_lineage)
         reads->lineages = lineages_now(reads->store);
     while (!in_time && read_next(&list, &key))
@@ -117,6 +134,7 @@ static void reads_answer(struct reads *reads, const struct bus_request *request,
         read_cached_keys(reads, with_lineage, &list);
     while (in_time && read_next_keys(reads, with_lineage, &list))
         watchdog_pulse();
+    old_keys_end(&reads->old_keys);
     bus_reply(&request->route, PROTO_READ_OK, &reads->reply);
     buffer_clear(&reads->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
@@ -138,7 +156,8 @@ static void scout_keys(void *context, struct bus_request request)
     if (read_decode(&request.body, &head, &list))
         return;
     while (read_next(&list, &key))
-        scouts_key(reads->store, (struct bytes){key.key, key.key_bytes}, true);
+        if (!key.at)
+            scouts_key(reads->store, (struct bytes){key.key, key.key_bytes}, true);
 }
 
 int reads_on_request(struct reads *reads, struct bus_request *request)

@@ -82,7 +82,7 @@ static void begin_fetch(struct request *request, uint64_t index)
                                         .context = call});
 }
 
-/* The most frequent request: one key, as it is now. */
+/* The most frequent request: one key. */
 static void answer_key(struct request *request, const struct read_record *record,
                        uint64_t applied_index)
 {
@@ -101,14 +101,17 @@ static void answer_key(struct request *request, const struct read_record *record
 
 static struct read read_for(const struct etcd_range_request *range, bool is_stream)
 {
-    bool is_key = keys_are_one(range->range_end) && !range->revision &&
+    bool is_old = range->revision > 0 && !range->serializable;
+    bool is_key = keys_are_one(range->range_end) && (!range->revision || is_old) &&
                   range->key.length <= LIMIT_KEY_BYTES_CAP;
     if (!is_key || is_stream)
         return (struct read){.is_local = range->serializable, .on_index = begin_fetch};
     return (struct read){.is_local = range->serializable,
                          .key = range->key.bytes,
                          .key_bytes = range->key.length,
-                         .answer = answer_key};
+                         .at = (uint64_t)range->revision,
+                         .answer = answer_key,
+                         .scan_instead = begin_fetch};
 }
 
 static void serve(struct request *request, bool is_stream)

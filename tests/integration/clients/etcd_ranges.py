@@ -155,6 +155,27 @@ class Case(unittest.TestCase):
         self.delete(b"d/")
         self.delete(b"p")
 
+    def check_old_keys(self):
+        """Concurrent gets share a READ. The keys stay, change, are created, and are deleted briefly or permanently."""
+        keys, states = [b"o/%s7" % name for name in (b"same", b"changed", b"new", b"gone", b"back")], {}
+        for written, deleted in (((0, 1, 3, 4), ()), ((1,), (3, 4)), ((1, 2, 4), ())):
+            for i in deleted:
+                self.delete(keys[i])
+            self.put({keys[i]: self.chance.randbytes(3000) for i in written})
+            states[self.revision] = dict(self.state)
+        cases = [({"key": key, "revision": revision, **option}, state) for key in keys
+                 for revision, state in [*states.items(), (0, self.state)]
+                 for option in ({}, {"keys_only": True}, {"count_only": True})]
+        for response, case in zip(self.pool.map(lambda case: self.client.call("Range", **case[0]), cases), cases):
+            self.assert_range(response, *case)
+            self.assertGreaterEqual(response.header.revision, self.revision)
+        first, second, _ = states
+        self.client.call("Compaction", revision=second)
+        self.check({"key": keys[1], "revision": second}, states[second])
+        for revision, text in ((first, "has been compacted"), (1 << 50, "future revision")):
+            with self.assertRaisesRegex(grpc.RpcError, text):
+                self.client.call("Range", key=keys[0], revision=revision)
+
 
 class Results(Case):
     def test_options_now_and_at_an_old_revision(self):
@@ -166,6 +187,7 @@ class Results(Case):
         self.delete(b"a/0025")
         for option in options:
             self.check(prefix(b"a/", revision=revision, **option), state, [Grpc])
+        self.check_old_keys()
 
     @not_on_etcd
     def test_a_stream_is_complete_at_its_last_key(self):
@@ -230,6 +252,7 @@ class OlderStoraged(Case):
         self.fill(b"a/", 20)
         self.check(prefix(b"a/"))
         self.check(prefix(b"a/", sort_target=MOD))
+        self.check_old_keys()
         self.wait_until_freed()
 
 

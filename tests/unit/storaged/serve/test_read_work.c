@@ -378,11 +378,14 @@ static void try_gets(void)
 {
     struct buffer body = {0};
     uint8_t key[LIMIT_KEY_BYTES_CAP + 1];
-    uint64_t letter = random_folder();
+    uint64_t letter = random_folder(), at = PICK(0, random_revision(), world.marks[1]);
+    uint64_t revisions = at ? PICK(1, 2) : 1;
+    unsigned keys = letter == HOT && at ? HOT_KEYS : world.keys;
     read_begin(&body, &(struct read_head){.with_lineage = PICK(0, 1)});
     for (unsigned i = 0; i < LIMIT_BATCH_RECORDS_MAX; i++) {
-        unsigned number = letter == LARGE ? 1 + i % (LARGE_KEYS - 1) : i * 997 % world.keys;
-        read_add(&body, &(struct read_key){key, key_of(letter, number, key).length});
+        unsigned number = letter == LARGE ? 1 + i % (LARGE_KEYS - 1) : i * 997 % keys;
+        read_add(&body,
+                 &(struct read_key){key, key_of(letter, number, key).length, at + i % revisions});
     }
     (void)call(GETS, PROTO_READ, &body, PROTO_READ_OK);
     buffer_free(&body);

@@ -108,6 +108,41 @@ START_TEST(test_records_lookup_waits_for_its_index)
 }
 END_TEST
 
+START_TEST(test_records_lookup_mixes_revisions)
+{
+    struct buffer body = {0};
+    struct read_ok_head head;
+    caller_open(&caller);
+    uint64_t lease = grant(), same = put_text("s", "1", 0), old = put_text("c", "2", lease),
+             middle = put_text("c", "3", 0), last = put_text("c", "4", 0);
+    const struct {
+        const char *key;
+        uint64_t at;
+        const char *value; /* NULL: it needs a scan */
+        uint64_t revision, lease;
+    } cases[] = {{"c", 0, "4", last},        {"c", old, "2", old, lease}, {"s", old, "1", same},
+                 {"c", same, NULL},          {"s", 0, "1", same},         {"none", old, NULL},
+                 {"c", middle, "3", middle}, {"s", last + 1, NULL},       {"c", last, "4", last}};
+    const size_t count = sizeof(cases) / sizeof(*cases);
+    read_begin(&body, &(struct read_head){.with_lineage = true});
+    for (size_t i = 0; i < count; i++)
+        read_add(&body, &(struct read_key){(const uint8_t *)cases[i].key, strlen(cases[i].key),
+                                           cases[i].at});
+    struct wire_reader reply = caller_call(&caller, PROTO_READ, &body, PROTO_READ_OK);
+    ck_assert_int_eq(read_ok_decode(&reply, &head, &list), 0);
+    ck_assert(head.knows_at && list.left == count);
+    for (size_t i = 0; i < count; i++) {
+        struct read_record record = next_found();
+        ck_assert_uint_eq(record.status, cases[i].value ? PROTO_STATUS_OK : PROTO_STATUS_GAP);
+        ck_assert_uint_eq(record.revision, cases[i].revision);
+        ck_assert_uint_eq(record.lineage.lease, cases[i].lease);
+        ck_assert(!cases[i].value || (record.value_bytes == 1 && *record.value == *cases[i].value));
+    }
+    buffer_free(&body);
+    caller_close(&caller);
+}
+END_TEST
+
 /* ---- SCAN_OPEN ---- */
 
 static struct scan_chunk_head open_records(const struct scan_open *open)
@@ -198,5 +233,6 @@ START_TEST(test_scans_refuse_options_that_exclude_each_other)
 END_TEST
 
 UNIT_MAIN("records", test_records_lookup_returns_the_lineage,
-          test_records_lookup_waits_for_its_index, test_records_of_a_range_have_a_lineage,
-          test_records_can_be_the_ids_of_leases, test_scans_refuse_options_that_exclude_each_other)
+          test_records_lookup_waits_for_its_index, test_records_lookup_mixes_revisions,
+          test_records_of_a_range_have_a_lineage, test_records_can_be_the_ids_of_leases,
+          test_scans_refuse_options_that_exclude_each_other)
