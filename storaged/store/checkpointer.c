@@ -112,14 +112,13 @@ static void checkpointer_compact_now(void *context)
 }
 
 /* Continues until the round is over or a checkpoint must come first. Called again after every
- * checkpoint. */
+ * checkpoint. While a step waits for its pages, it asks for no checkpoint: the store takes a few
+ * without moved pages to mean that the file cannot shrink. */
 static void checkpointer_compact(void *context)
 {
     struct checkpointer *checkpointer = context;
-    if (fetch_is_waiting(&checkpointer->compact_fetch) ||
-        fetch_must_wait(checkpointer->options.fetcher, &checkpointer->compact_fetch))
-        checkpointer_check(checkpointer);
-    else
+    if (!fetch_is_waiting(&checkpointer->compact_fetch) &&
+        !fetch_must_wait(checkpointer->options.fetcher, &checkpointer->compact_fetch))
         checkpointer_compact_now(checkpointer);
 }
 

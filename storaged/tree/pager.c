@@ -229,6 +229,7 @@ static void pager_on_bus_error(int signal_number, siginfo_t *info, void *context
     uintptr_t at = (uintptr_t)info->si_addr, map = guarded ? (uintptr_t)guarded->map : 0;
     (void)context;
     if (guarded && at >= map && at - map < guarded->map_bytes) {
+        guarded->scout = NULL; /* it does not return, so it must report the page */
         (void)pager_set_damage(guarded, (at - map) / PAGE_BYTES,
                                "it cannot be read: the file was truncated, or the disk failed");
         guarded_on_lost(guarded->damage);
