@@ -194,6 +194,7 @@ bool range_scout(const struct range *range, const struct view *view,
     ahead->direction = span->is_reverse ? BACKWARD : FORWARD;
     ahead->from = bound_bytes(span->is_reverse ? &span->end : &span->start);
     ahead->until = bound_bytes(span->is_reverse ? &span->start : &span->end);
+    ahead->delimiter_from = range->delimiter_from;
     if (is_open && !scout_range_from(range->cursor.tree, ahead->direction, ahead))
         return false;
     scout_range(&view_state(view)->trees[range->tree], *ahead);

@@ -504,16 +504,17 @@ static bool scan_read_chunk(void *context)
 /* How far a step may read. */
 static struct scout_range reach_of(const struct scan *scan)
 {
-    bool is_counted = scan->flags & SCAN_COUNT_ONLY && !is_past(scan);
+    bool reads_all = scan->usage || scan->text.length; /* whatever the limit and the folders are */
+    bool is_counted = scan->flags & SCAN_COUNT_ONLY && !is_past(scan) && !reads_all;
     bool has_values = scan->text.length || !(scan->flags & (SCAN_KEYS_ONLY | SCAN_COUNT_ONLY) ||
                                              scan->sizes_only || scan->usage);
-    uint64_t records = scan->range.delimiter.length && !scan->usage ? 1
-                       : is_counted                                 ? LIMIT_SCAN_CHUNK_COUNT_MAX
-                                                                    : LIMIT_SCAN_CHUNK_RECORDS_MAX;
+    uint64_t records = is_counted ? LIMIT_SCAN_CHUNK_COUNT_MAX : LIMIT_SCAN_CHUNK_RECORDS_MAX;
     uint64_t bytes = scan->text.length ? LIMIT_SCAN_CHUNK_RECORDS_MAX * SEARCH_WORK_PER_RECORD
                                        : LIMIT_SCAN_CHUNK_BYTES_SOFT;
-    return (struct scout_range){.records = MIN(records - 1, scan->keys_max - scan->keys) + 1,
-                                .bytes = has_values ? bytes : 0};
+    return (struct scout_range){
+        .records = reads_all ? records : MIN(records - 1, scan->keys_max - scan->keys) + 1,
+        .bytes = has_values ? bytes : 0,
+        .delimiter = {scan->range.delimiter.bytes, reads_all ? 0 : scan->range.delimiter.length}};
 }
 
 static void scout_chunk(void *context)

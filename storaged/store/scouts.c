@@ -45,31 +45,55 @@ void scouts_lineages(const struct tree *system, struct scout_range keys)
     struct system_key until = lease_bound(keys.until, keys.direction == FORWARD);
     keys.from = system_bytes(&from);
     keys.until = system_bytes(&until);
-    keys.bytes = 0;
+    keys.bytes = keys.delimiter.length = 0;
     scout_range(system, keys);
 }
 
-static void scout_keys(struct store *store, struct scout_range keys)
+static uint64_t scout_keys(struct store *store, struct scout_range keys)
 {
-    scout_range(&store->trees[TREE_KEYS], keys);
     if (store->has_leased_keys)
         scouts_lineages(&store->trees[TREE_SYSTEM], keys);
+    return scout_range(&store->trees[TREE_KEYS], keys);
+}
+
+/* The keys that are overwritten or deleted leave their leases. */
+static void scout_detach(struct store *store, struct bytes start, struct bytes end, unsigned keys)
+{
+    struct system_key from = lease_bound(start, false), until = lease_bound(end, true);
+    struct tree_position at = position_in(&store->trees[TREE_SYSTEM]);
+    struct tree_record owner;
+    int code = position_seek(&at, system_bytes(&from), CURSOR_AT_OR_AFTER);
+    for (; !code && keys && !position_load(&at, &owner); keys--) {
+        if (bytes_compare(owner.key, system_bytes(&until)) > 0 ||
+            owner.value.length < sizeof(uint64_t))
+            return;
+        uint64_t lease = wire_load_u64(owner.value.bytes);
+        scout_system(store, 'L', &lease, NULL);
+        scout_system(store, 'K', &lease,
+                     &(struct bytes){owner.key.bytes + 1, owner.key.length - 1});
+        code = position_step(&at, FORWARD);
+    }
 }
 
 static void scout_write(struct store *store, struct bytes key, uint64_t lease, bool with_value)
 {
     scouts_key(store, key, with_value);
+    if (store->has_leased_keys)
+        scout_detach(store, key, key, 1);
     if (!lease || key.length > LIMIT_KEY_BYTES_CAP)
         return;
     scout_system(store, 'L', &lease, NULL);
     scout_system(store, 'K', &lease, &key);
 }
 
-static void scout_delete(struct store *store, struct bytes start, struct bytes end)
+/* The changes of one entry share blocks of the history, so its keys count less than single ones. */
+static uint64_t scout_delete(struct store *store, struct bytes start, struct bytes end)
 {
-    scout_keys(store,
-               (struct scout_range){
-                   .from = start, .until = end, .direction = FORWARD, .records = DELETED_KEYS_MAX});
+    struct scout_range keys = {
+        .from = start, .until = end, .direction = FORWARD, .records = DELETED_KEYS_MAX};
+    if (store->has_leased_keys)
+        scout_detach(store, start, end, SCOUT_RUNS_MAX / 2);
+    return scout_keys(store, keys) / TRIMMED_RECORDS;
 }
 
 /* ---- commands ---- */
@@ -85,16 +109,19 @@ static uint64_t scout_key_command(struct store *store, struct bytes command)
     return 1;
 }
 
-static void scout_operations(struct store *store, struct message_list list)
+static uint64_t scout_operations(struct store *store, struct message_list list)
 {
+    uint64_t keys = list.left;
     struct txn_operation operation;
     while (txn_operation_next(&list, &operation)) {
         struct bytes key = {operation.key, operation.key_bytes};
         if (operation.kind == TXN_DELETE_RANGE)
-            scout_delete(store, key, (struct bytes){operation.value, operation.value_bytes});
+            keys +=
+                scout_delete(store, key, (struct bytes){operation.value, operation.value_bytes});
         else
             scout_write(store, key, operation.lease.id, operation.kind == TXN_GET);
     }
+    return keys;
 }
 
 static uint64_t scout_transaction(struct store *store, struct bytes command)
@@ -106,9 +133,8 @@ static uint64_t scout_transaction(struct store *store, struct bytes command)
     while (txn_compare_next(&txn.compares, &compare))
         scouts_key(store, (struct bytes){compare.key, compare.key_bytes},
                    compare.kind == TXN_VALUE);
-    scout_operations(store, txn.thens);
-    scout_operations(store, txn.elses);
-    return MAX(txn.thens.left, txn.elses.left);
+    uint64_t thens = scout_operations(store, txn.thens), elses = scout_operations(store, txn.elses);
+    return MAX(thens, elses);
 }
 
 static bool reads_values(const struct eval_item *item)
@@ -120,18 +146,23 @@ static bool reads_values(const struct eval_item *item)
 }
 
 /* A range is counted to its end, but only its first values are read. */
-static void scout_eval_range(struct store *store, const struct eval_item *item, uint32_t bytes_max)
+static uint64_t scout_eval_range(struct store *store, const struct eval_item *item,
+                                 uint32_t bytes_max)
 {
     struct scout_range keys = {.from = eval_key(item),
                                .until = eval_end(item),
                                .direction = FORWARD,
-                               .records = item->kind == EVAL_DELETE ? DELETED_KEYS_MAX
-                                                                    : LIMIT_SCAN_CHUNK_COUNT_MAX};
-    scout_keys(store, keys);
+                               .records = LIMIT_SCAN_CHUNK_COUNT_MAX};
+    uint64_t writes = 0;
+    if (item->kind == EVAL_DELETE)
+        writes = scout_delete(store, keys.from, keys.until);
+    else
+        scout_keys(store, keys);
     keys.bytes = bytes_max;
     keys.records = item->keys_max ? item->keys_max : keys.records;
     if (reads_values(item) && !(item->flags & EVAL_REVERSE))
         scout_range(&store->trees[TREE_KEYS], keys);
+    return writes;
 }
 
 uint64_t scouts_eval(struct store *store, const struct eval *eval)
@@ -144,7 +175,7 @@ uint64_t scouts_eval(struct store *store, const struct eval *eval)
         if (item.kind == EVAL_BEGIN || (item.kind == EVAL_RANGE && item.number))
             continue;
         if (item.flags & EVAL_HAS_END)
-            scout_eval_range(store, &item, eval->head.records_bytes_max);
+            writes += scout_eval_range(store, &item, eval->head.records_bytes_max);
         else
             scout_write(store, eval_key(&item), item.kind == EVAL_PUT ? item.number : 0,
                         reads_values(&item));
@@ -215,7 +246,7 @@ void scouts_entries(struct store *store, struct message_list entries)
     if (!keys)
         return;
     recorder_scout(&store->recorder, (keys + MEMTABLE_MOVED_RECORDS) * TRIMMED_RECORDS);
-    memtable_scout(&store->memtable, keys);
+    memtable_scout(&store->memtable, MIN(keys, SCOUT_RUNS_MAX));
 }
 
 void scouts_compact_step(struct store *store, unsigned leaves_max)

@@ -137,21 +137,30 @@ static bool compact_is_due(struct compact *compact, const struct pager *pager)
     return false;
 }
 
-static bool compact_begin(struct compact *compact, struct pager *pager)
+/* Returns the page number below which a round would move all pages, or 0 if too few are free. */
+static uint64_t compact_goal(const struct pager *pager)
 {
     const struct freemap *map = pager_freemap(pager);
     uint64_t used = freemap_used(map) + views_held_pages(pager);
     uint64_t share = pager_is_tight(pager) ? COMPACT_TIGHT_SHARE : COMPACT_SHARE;
-    if (map->spare_count < used / share + SPARE_PAGES_MIN || !compact_is_due(compact, pager))
+    if (map->spare_count < used / share + SPARE_PAGES_MIN)
+        return 0;
+    return used + used / 64 + SPARE_PAGES_MIN / 2; /* with some extra space */
+}
+
+static bool compact_begin(struct compact *compact, struct pager *pager)
+{
+    uint64_t below = compact_goal(pager);
+    if (!below || !compact_is_due(compact, pager))
         return false;
     /* Pages that were made a moment ago may have to move, too. */
     (void)pager_seal_transaction(pager);
     compact->active = true;
-    compact->below = used + used / 64 + SPARE_PAGES_MIN / 2; /* with some extra space */
+    compact->below = below;
     compact->tree = TREE_KEYS;
     compact->key_bytes = 0;
     compact->moved_pages = 0;
-    compact->pages_before = map->pages;
+    compact->pages_before = pager_pages(pager);
     return true;
 }
 
@@ -171,14 +180,15 @@ void compact_retry(struct compact *compact)
 void compact_scout(const struct compact *compact, const struct tree trees[TREES_COUNT],
                    unsigned leaves_max)
 {
-    if (compact->active)
-        scout_range(
-            &trees[compact->tree],
-            (struct scout_range){.from = {compact->key, compact->key_bytes},
-                                 .direction = FORWARD,
-                                 .records = UINT64_MAX,
-                                 .bytes = (leaves_max + STEP_PAGES_MAX) * (uint64_t)PAGE_BYTES,
-                                 .values_from = compact->below});
+    const struct pager *pager = trees[TREE_KEYS].pager;
+    bool is_active = compact->active;
+    struct scout_range next = {.from = {compact->key, is_active ? compact->key_bytes : 0},
+                               .direction = FORWARD,
+                               .records = UINT64_MAX,
+                               .bytes = (leaves_max + STEP_PAGES_MAX) * (uint64_t)PAGE_BYTES,
+                               .values_from = is_active ? compact->below : compact_goal(pager)};
+    if (is_active || (next.values_from && pager_build(pager) >= compact->next_build))
+        scout_range(&trees[is_active ? compact->tree : TREE_KEYS], next);
 }
 
 int compact_step(struct compact *compact, struct tree trees[TREES_COUNT], unsigned leaves_max)

@@ -10,6 +10,7 @@
 #define JOINED_GAP_PAGES 8u
 #define JOINED_PAGES_MAX 64u
 #define MISSING_PAGE_RECORDS 16u /* a guess, for branches too */
+#define MISSING_PAGE_FOLDERS 2u
 
 /* ---- pages ---- */
 
@@ -72,6 +73,7 @@ void scout_end(struct scout *scout, struct pager *pager)
 static void spend(struct scout_range *range, uint64_t records, uint64_t bytes)
 {
     bool is_spent = records >= range->records || (range->bytes && bytes >= range->bytes);
+    range->passed += MIN(records, range->records);
     range->records = is_spent ? 0 : range->records - records;
     range->bytes -= MIN(bytes, range->bytes);
 }
@@ -99,6 +101,29 @@ static unsigned next_slot(unsigned slot, const struct scout_range *range)
     return range->direction == FORWARD ? slot + 1 : slot - 1;
 }
 
+/* Returns 0 if the key is in no folder. */
+static size_t folder_bytes(const struct scout_range *range, struct bytes key)
+{
+    size_t from = range->delimiter_from;
+    if (!range->delimiter.length || key.length <= from)
+        return 0;
+    const uint8_t *found = memmem(key.bytes + from, key.length - from, range->delimiter.bytes,
+                                  range->delimiter.length);
+    return found ? (size_t)(found - key.bytes) + range->delimiter.length : 0;
+}
+
+/* Whether the keys of this slot and the next one are in the same folder, and so all between them. The
+ * last folder of a leaf is taken to continue. */
+static bool is_inside_folder(const uint8_t *page, unsigned slot, const struct scout_range *range)
+{
+    bool is_last = slot + 1 == node_count(page);
+    if (!range->delimiter.length || (is_last && page_type(page) == PAGE_BRANCH))
+        return false;
+    struct bytes key = node_key(page, slot), next = node_key(page, slot + !is_last);
+    size_t bytes = folder_bytes(range, key);
+    return bytes && next.length >= bytes && !memcmp(key.bytes, next.bytes, bytes);
+}
+
 static void scout_value(struct pager *pager, const uint8_t *at, struct scout_range *range)
 {
     struct tree_record record;
@@ -107,7 +132,8 @@ static void scout_value(struct pager *pager, const uint8_t *at, struct scout_ran
         range->records = 0;
         return;
     }
-    bool is_needed = record.is_overflow && record_run(at).number >= range->values_from;
+    bool is_needed = record.is_overflow && record_run(at).number >= range->values_from &&
+                     range->bytes && !folder_bytes(range, record.key);
     if (is_needed && record_run(at).transaction <= pager->committed)
         (void)scout_finds(pager, record_run(at).number, record_run_pages(&record));
     spend(range, 1,
@@ -117,12 +143,13 @@ static void scout_value(struct pager *pager, const uint8_t *at, struct scout_ran
 static void scout_leaf(struct pager *pager, const uint8_t *leaf, struct scout_range *range)
 {
     unsigned count = node_count(leaf), slot = first_slot(leaf, range);
-    if (!range->bytes) {
+    if (!range->bytes && !range->delimiter.length) {
         spend(range, range->direction == FORWARD ? count - slot : slot + 1, 0);
         return;
     }
     for (; slot < count && range->records; slot = next_slot(slot, range))
-        scout_value(pager, node_record(leaf, slot), range);
+        if (!is_inside_folder(leaf, slot, range))
+            scout_value(pager, node_record(leaf, slot), range);
 }
 
 static void scout_page(const struct tree *tree, struct page_ref ref, unsigned level,
@@ -134,7 +161,9 @@ static void scout_page(const struct tree *tree, struct page_ref ref, unsigned le
         uint64_t leaves = 1;
         for (unsigned below = level + 1; below < tree->depth && leaves < UINT32_MAX; below++)
             leaves *= MISSING_PAGE_RECORDS;
-        spend(range, leaves * MISSING_PAGE_RECORDS, leaves * PAGE_BYTES / 2);
+        spend(range,
+              leaves * (range->delimiter.length ? MISSING_PAGE_FOLDERS : MISSING_PAGE_RECORDS),
+              leaves * PAGE_BYTES / 2);
         return;
     }
     if (is_leaf) {
@@ -143,7 +172,8 @@ static void scout_page(const struct tree *tree, struct page_ref ref, unsigned le
     }
     unsigned count = node_count(page);
     for (unsigned slot = first_slot(page, range); slot < count && range->records;) {
-        scout_page(tree, branch_child(page, slot), level + 1, range);
+        if (range->from.length || !is_inside_folder(page, slot, range))
+            scout_page(tree, branch_child(page, slot), level + 1, range);
         range->from.length = 0;
         unsigned next = next_slot(slot, range);
         if (next < count && is_beyond(range, node_key(page, MAX(slot, next))))
@@ -152,10 +182,12 @@ static void scout_page(const struct tree *tree, struct page_ref ref, unsigned le
     }
 }
 
-void scout_range(const struct tree *tree, struct scout_range range)
+uint64_t scout_range(const struct tree *tree, struct scout_range range)
 {
+    range.passed = 0;
     if (tree->root.number && tree->depth <= TREE_DEPTH_MAX)
         scout_page(tree, tree->root, 0, &range);
+    return range.passed;
 }
 
 void scout_key(const struct tree *tree, struct bytes key, bool with_value)

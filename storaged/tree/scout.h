@@ -41,10 +41,15 @@ struct scout_range {
     /* With this, large values are needed too, until they and the leaves have this size. */
     uint64_t bytes;
     uint64_t values_from; /* only the values from this page number on */
+    /* Of the keys in a folder, only one is needed. Both members are as in struct scan_open. */
+    struct bytes delimiter;
+    size_t delimiter_from;
+    uint64_t passed; /* only for scout.c */
 };
 
-/* Notes all missing leaves and values of the range at once, as far as the branches are cached. */
-void scout_range(const struct tree *tree, struct scout_range range);
+/* Notes all missing leaves and values of the range at once, as far as the branches are cached. Returns
+ * about how many records it has. */
+uint64_t scout_range(const struct tree *tree, struct scout_range range);
 void scout_key(const struct tree *tree, struct bytes key, bool with_value);
 /* The range of the records from the position on. Returns false if there are none, or if its own leaf
  * is missing. */
