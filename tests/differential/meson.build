@@ -7,3 +7,5 @@ test('differential_users_long', differential, suite: ['nightly', 'faults'], time
   args: [meson.project_build_root(), '--steps', '20000', '--users'])
 test('differential_long', differential, suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), '--steps', '40000'])
+test('differential_cold', differential, suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+  args: [meson.project_build_root(), '--cold'])

@@ -77,12 +77,15 @@ def main():
                         help=f"of the first {LENGTH} steps; each further sequence has the next number")
     parser.add_argument("--steps", type=int, default=COVERING_STEPS)
     parser.add_argument("--shrink-seconds", type=float, default=20, help="for each kind of difference")
+    parser.add_argument("--cold", action="store_true", help="pages of the stores seem to be missing at random")
     parser.add_argument("--users", action="store_true", help="enable auth, change roles, and send requests as users")
     options = parser.parse_args()
     if not shutil.which("etcd"):
         print("skipped: etcd is not on the PATH; sh deploy/packages.sh etcd installs it")
         return SKIPPED
-    with EtcdNode() as etcd, Cluster(options.build, *STABLE_LEADER) as cluster:
+    cold = {"LD_PRELOAD": f"{options.build}/tests/integration/cold_store_preload.so", "CONURE_COLD": "1",
+            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"} if options.cold else {}
+    with EtcdNode() as etcd, Cluster(options.build, *STABLE_LEADER, environment=cold) as cluster:
         return run(etcd, cluster, options)
 
 

@@ -113,6 +113,8 @@ UNUSED static void harness_open(struct harness *harness)
     ck_assert_int_eq(
         storaged_create_parts(storaged, harness_on_checkpoint_failed, harness_on_install_failed),
         0);
+    if (getenv("CONURE_COLD")) /* tests/lib/cold_store.c */
+        ck_assert_int_eq(fetcher_start(storaged->fetcher, storaged_on_progress, storaged), 0);
     ck_assert_msg(storaged_listen(storaged, &error) == 0, "%s", error.text);
     harness->client = harness_dial(harness, PROTO_ROLE_RAFTD);
 }

@@ -61,14 +61,25 @@ wraps = {'test_limits': '-Wl,--wrap=clock_gettime,--wrap=getrusage', 'test_space
   'test_install_space': '-Wl,--wrap=statvfs64',
   'test_archive_model': '-Wl,--wrap=clock_wall_ms',
   'test_archive_limits': '-Wl,--wrap=clock_wall_ms'}
+# These also run with a store whose pages seem to be missing at random (tests/lib/cold_store.c).
+cold_names = ['test_answers', 'test_records', 'test_scans', 'test_snapshots', 'test_versions', 'test_watches']
+long_cold_names = ['test_change_log', 'test_dispatch', 'test_eval', 'test_folders', 'test_fronts', 'test_install',
+  'test_install_faults', 'test_install_space', 'test_lease_pages', 'test_leases', 'test_locks', 'test_once', 'test_origins',
+  'test_past', 'test_seek', 'test_transaction']
 programs = {}
 foreach path : names
   name = fs.name(path)
-  programs += {name: executable('storaged_' + name, path + '.c', dependencies: [storaged_dep, check],
+  has_cold_variant = name in cold_names + long_cold_names
+  programs += {name: executable('storaged_' + name, path + '.c', has_cold_variant ? cold_store : [],
+    dependencies: [storaged_dep, check],
     link_args: wraps.get(name, []), implicit_include_directories: false)}
   unit_programs += {'unit/storaged' / path: programs[name]}
   test(name, programs[name], suite: ['unit', 'storaged'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files'})
+  if has_cold_variant
+    test(name + '_cold', programs[name], suite: name in cold_names ? ['unit', 'storaged'] : ['nightly', 'models'],
+      timeout: 600, env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_COLD': '1', 'CK_TIMEOUT_MULTIPLIER': '5'})
+  endif
 endforeach
 # The same with plain runs (storaged/tree/page.h).
 foreach name : ['test_compact', 'test_pager', 'test_space', 'test_store', 'test_tree', 'test_versions', 'test_view']
