@@ -26,6 +26,9 @@ binaries += shared_module('wall_clock_preload', 'lib/wall_clock_preload.c', name
 binaries += shared_module('slow_sync_preload', 'lib/slow_sync_preload.c', name_prefix: '',
   implicit_include_directories: false)
 
+# Preloaded into the daemons by differential/run.py.
+binaries += shared_module('cold_store_preload', cold_store, name_prefix: '', implicit_include_directories: false)
+
 # Preloaded into the daemons by clients/test_copies.c.
 binaries += shared_module('copies_preload', 'lib/copies_preload.c', name_prefix: '',
   c_args: ['-fno-builtin', '-U_FORTIFY_SOURCE'], implicit_include_directories: false)
@@ -211,6 +214,12 @@ endforeach
 
 test('memory_cap', find_program('operation/memory_cap.py'), suite: 'nightly', timeout: 1800, is_parallel: false,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+cold_work = find_program('operation/cold_store.py')
+test('cold_store', cold_work, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), 'Common'])
+test('cold_store_all', cold_work, suite: 'nightly', timeout: 1200, is_parallel: false, depends: binaries,
+  args: [meson.project_build_root(), 'Reads', 'Writes', 'Copies', 'Disk'])
+test('beyond_memory', find_program('operation/beyond_memory.py'), suite: 'nightly', timeout: 1800, is_parallel: false,
+  depends: binaries, args: meson.project_build_root())
 test('large_store', find_program('operation/large_store.py'), suite: 'nightly', timeout: 1200, is_parallel: false,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 
