@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 static bool bit_get(const uint8_t *bits, uint64_t at)
 {
@@ -61,15 +62,13 @@ void freemap_mark_unused(struct freemap *map, uint64_t number, uint32_t pages)
     map->unused_count += pages;
 }
 
-void freemap_make_reusable(struct freemap *map, uint64_t number, uint32_t pages)
+static void set_reusable(struct freemap *map, uint64_t number, uint32_t pages)
 {
     for (uint32_t i = 0; i < pages; i++) {
         assert(bit_get(map->unused, number + i) && !bit_get(map->reusable, number + i));
         bit_set(map->reusable, number + i);
     }
     map->reusable_count += pages;
-    if (pages >= map->missing_run)
-        map->missing_run = 0;
 }
 
 /* Returns the first run of `pages` reusable pages in [from, until), or 0. Reads 64 bits at a time;
@@ -92,6 +91,21 @@ static uint64_t freemap_find(const struct freemap *map, uint64_t from, uint64_t 
         at += ones;
     }
     return 0;
+}
+
+void freemap_make_reusable(struct freemap *map, uint64_t number, uint32_t pages)
+{
+    uint32_t missing = map->missing_run;
+    set_reusable(map, number, pages);
+    if (!missing)
+        return;
+    uint64_t end = number + pages; /* its neighbours may make it long enough */
+    uint64_t from = freemap_find(map, number - MIN(number, missing - 1),
+                                 MIN(end + missing - 1, map->pages), missing);
+    if (!from)
+        return;
+    map->freed_from = map->freed_until ? MIN(map->freed_from, from) : from;
+    map->freed_until = MAX(map->freed_until, end);
 }
 
 void freemap_prefer_front(struct freemap *map)
@@ -117,15 +131,23 @@ static uint64_t find_around(const struct freemap *map, uint64_t hint, uint32_t p
     return number || !hint ? number : freemap_find(map, 0, map->pages, pages);
 }
 
-/* The search for a run that does not exist reads the complete bitmap. If the file can grow, it is
- * repeated only after the next commit, or after such a run was freed. */
+/* The search for a run that does not exist reads the complete bitmap. Until the next commit, later
+ * ones read only the part in which runs were freed; otherwise, filling a file takes quadratic time. */
 static uint64_t find_run(struct freemap *map, uint32_t pages)
 {
-    if (map->may_grow && map->missing_run && pages >= map->missing_run)
+    bool is_missing = map->missing_run && pages >= map->missing_run;
+    if (is_missing && !map->freed_until)
         return 0;
-    uint64_t number = find_around(map, map->run_hint, pages);
-    if (!number)
+    uint64_t until = MIN(map->freed_until + pages, map->pages);
+    uint64_t number = is_missing ? freemap_find(map, map->freed_from, until, pages)
+                                 : find_around(map, map->run_hint, pages);
+    if (!number) {
         map->missing_run = pages;
+        map->freed_until = 0;
+    } else if (pages == map->missing_run) {
+        map->freed_from = number + pages;
+        map->freed_until = map->freed_from < map->freed_until ? map->freed_until : 0;
+    }
     return number;
 }
 
@@ -135,7 +157,7 @@ static uint64_t grow_by_cluster(struct freemap *map)
     uint64_t number = map->pages;
     freemap_grow(map, number + FREEMAP_CLUSTER_PAGES);
     freemap_mark_unused(map, number, FREEMAP_CLUSTER_PAGES);
-    freemap_make_reusable(map, number, FREEMAP_CLUSTER_PAGES);
+    set_reusable(map, number, FREEMAP_CLUSTER_PAGES); /* it is not meant for runs */
     return number;
 }
 

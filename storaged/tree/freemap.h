@@ -50,7 +50,10 @@ struct freemap {
     /* The same for the time between the two commits before: these pages were not needed. */
     uint64_t spare_count;
     uint64_t hint, run_hint; /* where the next search begins: for one page, for several pages */
-    uint32_t missing_run;    /* the last search for so many pages found nothing; 0: none failed */
+    /* A search for so many pages found nothing; 0: none failed. Runs that were freed since then begin
+     * in [freed_from, freed_until). */
+    uint32_t missing_run;
+    uint64_t freed_from, freed_until;
     bool takes_clusters;
     struct freemap_cluster clusters[2]; /* from which single pages are taken, by `lives_long` */
     /* Set by the pager. */

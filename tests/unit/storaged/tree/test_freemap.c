@@ -2,6 +2,7 @@
 
 #include "storaged/tree/freemap.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* A file of `pages` pages, which are reusable from page 10 on. */
@@ -156,24 +157,52 @@ START_TEST(test_freemap_takes_scattered_pages_if_there_are_many)
 }
 END_TEST
 
+/* A run is freed without the map's knowledge, so only a search of the whole bitmap finds it. */
 START_TEST(test_freemap_searches_for_a_missing_run_only_if_there_may_be_one)
 {
-    struct freemap map = map_of(100);
-    map.may_grow = true;
-    ck_assert_uint_gt(freemap_allocate(&map, 80), 0);
-    ck_assert_uint_eq(freemap_allocate(&map, 20), 0);
-    free_pages(&map, 20, 50, 1);
-    ck_assert_uint_eq(freemap_allocate(&map, 20), 0); /* the file grows instead */
-    map.may_grow = false;
-    ck_assert_uint_eq(freemap_allocate(&map, 20), 20);
-    map.may_grow = true;
-    free_pages(&map, 20, 40, 1);
+    struct freemap map = {.may_grow = true};
+    freemap_grow(&map, 4000);
+    free_pages(&map, 20, 40, 2);
     commit(&map, 1);
-    ck_assert_uint_eq(freemap_allocate(&map, 20), 20);
-    ck_assert_uint_eq(freemap_allocate(&map, 20), 0);
-    freemap_mark_unused(&map, 20, 20);
-    freemap_make_reusable(&map, 20, 20);
-    ck_assert_uint_eq(freemap_allocate(&map, 20), 20);
+    ck_assert_uint_eq(freemap_allocate(&map, 2), 0);
+    map.unused[100] = map.reusable[100] = 3;
+    ck_assert_uint_eq(freemap_allocate(&map, 1), 4000); /* a new cluster */
+    ck_assert_uint_eq(freemap_allocate(&map, 2), 0);
+    map.may_grow = false;
+    ck_assert_uint_eq(freemap_allocate(&map, 2), 0);
+    free_pages(&map, 21, 22, 1);
+    ck_assert_uint_eq(freemap_allocate(&map, 3), 20);
+    free_pages(&map, 50, 52, 1);
+    ck_assert_uint_eq(freemap_allocate(&map, 2), 50);
+    free_pages(&map, 3000, 3002, 1);
+    ck_assert_uint_eq(freemap_allocate(&map, 2), 3000);
+    ck_assert_uint_eq(freemap_allocate(&map, 2), 0);
+    commit(&map, 2);
+    ck_assert_uint_eq(freemap_allocate(&map, 2), 800);
+    freemap_free(&map);
+}
+END_TEST
+
+/* On a full disk, the file cannot grow instead. */
+START_TEST(test_freemap_misses_no_run)
+{
+    struct freemap map = {0};
+    unsigned seed = 1;
+    freemap_grow(&map, 600);
+    for (unsigned i = 0; i < 20000; i++) {
+        uint32_t pages = 1 + (uint32_t)rand_r(&seed) % 6;
+        uint64_t at = 2 + (uint64_t)rand_r(&seed) % 598;
+        if (rand_r(&seed) % 3) {
+            for (uint64_t end = at + pages; at < end && at < 600; at++)
+                free_pages(&map, at, at + !freemap_is_unused(&map, at), 1);
+            continue;
+        }
+        for (bool exists = true; exists;) {
+            exists = freemap_count_in_runs(&map, pages, 1) > 0;
+            ck_assert((freemap_allocate(&map, pages) > 0) == exists);
+            exists = exists && rand_r(&seed) % 4;
+        }
+    }
     freemap_free(&map);
 }
 END_TEST
@@ -209,7 +238,7 @@ START_TEST(test_freemap_load_keeps_the_pages_of_the_previous_commit)
 }
 END_TEST
 
-UNIT_MAIN("freemap", test_freemap_counts_only_pages_that_can_hold_a_run,
+UNIT_MAIN("freemap", test_freemap_misses_no_run, test_freemap_counts_only_pages_that_can_hold_a_run,
           test_freemap_runs_are_found_across_words_and_never_twice,
           test_freemap_single_pages_come_from_clusters_first,
           test_freemap_takes_scattered_pages_if_there_are_many,
