@@ -17,7 +17,7 @@
 
 #define PROBE_MS_MAX 10000L
 #define READ_MS_MAX 60000L
-#define SAVE_MS_MAX 3600000L /* as long as storaged keeps the view */
+#define SAVE_MS_MAX 86400000L /* enough for the largest store on a slow disk */
 #define NAME "{name}"
 #define STOPPED "etcdd of this node " REFUSE_STOPPED
 #define ADVICE                                                                                     \

@@ -10,7 +10,7 @@
 #include "httpd/backend/rpc.h"
 #include "httpd/http/stream.h"
 
-/* As long as storaged keeps the view of a backup. */
+/* As long as storaged keeps the view of a backup that is not read. */
 #define PARTS_OPEN_MS_MAX 3600000u
 /* If there was nothing to send for this long, a client that has closed its side of the connection counts
  * as gone. */

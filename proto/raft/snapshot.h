@@ -30,7 +30,7 @@
 /* ---- from the leader's storaged ---- */
 
 struct snapshot_open {
-    uint32_t live_ms; /* lifetime of the view */
+    uint32_t live_ms; /* lifetime of the view, which begins again with each chunk */
 };
 MESSAGE_FORMAT(snapshot_open, snapshot_open)
 

@@ -99,6 +99,7 @@ static struct export_part make_part(struct exports *exports, const struct backup
         close_slot(slot);
         return part;
     }
+    view_set_deadline(slot->view, loop_now_ms(exports->loop) + SNAPSHOTS_MS_MAX);
     slot->next_part++;
     part.view = slot->number;
     part.remaining = export_remaining_bytes(slot->exporter);

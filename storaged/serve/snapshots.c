@@ -10,11 +10,13 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 struct snapshot {
     uint64_t number; /* 0: this slot is free; numbers are never reused */
     uint64_t link;   /* the client that reads it; 0: raftd */
     struct view *view;
+    uint32_t idle_ms;
     uint32_t next_chunk;
     struct view_chunks next; /* the beginning of the next chunk */
     struct view_chunks last; /* the beginning of the last chunk */
@@ -67,9 +69,9 @@ int snapshots_open(struct snapshots *snapshots, uint32_t live_ms, uint64_t link,
         return -EBUSY;
     struct snapshot *snapshot = free_slot(snapshots);
     struct bytes configuration = store_configuration(snapshots->store);
-    uint64_t life_ms = live_ms < SNAPSHOTS_MS_MAX ? live_ms : SNAPSHOTS_MS_MAX;
-    int code =
-        store_view(snapshots->store, loop_now_ms(snapshots->loop) + life_ms, &snapshot->view);
+    snapshot->idle_ms = MIN(live_ms, SNAPSHOTS_MS_MAX);
+    int code = store_view(snapshots->store, loop_now_ms(snapshots->loop) + snapshot->idle_ms,
+                          &snapshot->view);
     if (code)
         return code;
     const struct view_state *state = view_state(snapshot->view);
@@ -153,6 +155,7 @@ void snapshots_read(struct snapshots *snapshots, const struct snapshot_read *rea
     int code = 0;
     snapshot_chunk_begin(reply, NULL);
     if (snapshot && has_chunk(snapshot, read->chunk)) {
+        view_set_deadline(snapshot->view, loop_now_ms(snapshots->loop) + snapshot->idle_ms);
         code = read_chunk(snapshot, read->chunk, reply);
         status = status_of(code);
     }

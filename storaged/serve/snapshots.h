@@ -3,7 +3,7 @@
  *
  * The size of a chunk is limited, so that the event loop is not blocked for long. raftd requests
  * the next chunk when it has sent the one before, or the same chunk again. A snapshot is a read
- * view with a deadline (view.h): if it is read too slowly, the reply is TIMEOUT. */
+ * view with a deadline (view.h) that each chunk renews: after too long a pause, the reply is TIMEOUT. */
 #pragma once
 
 #include "common/bus/bus.h"
@@ -17,7 +17,7 @@
 #define SNAPSHOTS_CHUNK_BYTES (256u << 10)
 /* Or after this many records; reading them takes one or two milliseconds. */
 #define SNAPSHOTS_RECORDS_MAX LIMIT_BATCH_RECORDS_MAX
-#define SNAPSHOTS_MS_MAX 3600000u /* the longest lifetime that a request can ask for */
+#define SNAPSHOTS_MS_MAX 3600000u /* the longest pause that a request can ask for */
 
 struct snapshots;
 

@@ -5,6 +5,7 @@
 #include "proto/commands/token.h"
 #include "proto/commands/txn.h"
 #include "proto/contracts/backup_file.h"
+#include "proto/reads/backup.h"
 #include "proto/reads/scan.h"
 #include "proto/reads/watch.h"
 #include "storaged/offline/restore.h"
@@ -269,6 +270,37 @@ START_TEST(test_limits_of_the_time_for_a_snapshot)
 }
 END_TEST
 
+static uint64_t export_next(uint64_t view, uint32_t number)
+{
+    struct export_part part;
+    struct wire_reader reader =
+        caller_call(&caller, PROTO_EXPORT, backup_message(&(struct backup_request){view, number}),
+                    PROTO_EXPORT_PART);
+    ck_assert_int_eq(export_part_decode(&reader, &part), 0);
+    ck_assert_uint_eq(part.status, PROTO_STATUS_OK);
+    return part.view;
+}
+
+START_TEST(test_limits_of_time_do_not_end_copies_that_make_progress)
+{
+    struct buffer chunk = {0};
+    bool is_last;
+    caller_open(&caller);
+    put_keys(2000, 1000);
+    uint64_t snapshot = harness_open_snapshot(&caller.harness, SNAPSHOTS_MS_MAX).view;
+    uint64_t exported = export_next(0, 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        pass(SNAPSHOTS_MS_MAX - 1000);
+        ck_assert_uint_eq(harness_read_chunk(&caller.harness, snapshot, i, &chunk, &is_last), 0);
+        ck_assert_uint_eq(export_next(exported, i + 1), exported);
+    }
+    pass(SNAPSHOTS_MS_MAX + 1000);
+    ck_assert_uint_eq(views_open(store_pager(caller_store(&caller))), 0);
+    buffer_free(&chunk);
+    end();
+}
+END_TEST
+
 /* A search in a long history gets a reply before it has found anything, and can be continued. */
 START_TEST(test_limits_of_the_time_for_a_reply)
 {
@@ -455,6 +487,8 @@ UNIT_MAIN("limits", test_limits_overlays_are_bounded_and_freed_when_idle, test_l
           test_limits_of_ranges_with_the_longest_keys, test_limits_of_tokens,
           test_limits_of_held_pages_grow_with_the_store, test_limits_of_the_file,
           test_limits_of_a_dump, test_limits_of_waiting_requests,
-          test_limits_of_the_time_for_a_snapshot, test_limits_of_the_time_for_a_reply,
-          test_limits_of_growth, test_limits_of_the_pause_between_useless_compactions,
+          test_limits_of_the_time_for_a_snapshot,
+          test_limits_of_time_do_not_end_copies_that_make_progress,
+          test_limits_of_the_time_for_a_reply, test_limits_of_growth,
+          test_limits_of_the_pause_between_useless_compactions,
           test_limits_of_disk_reads_with_huge_pages, test_limits_of_the_index_and_term_of_a_backup)
