@@ -112,7 +112,7 @@
 /* Entries that storaged has not applied yet are kept in memory up to this size. Further ones are
  * read from the log when they are needed. */
 #define LIMIT_LOG_MEMORY_BYTES (64u << 20)
-/* While a snapshot is being sent, the entries after it remain in the log up to this size. */
+/* The log waits for the receiver of a snapshot up to this size, plus that of the snapshot. */
 #define LIMIT_LOG_HELD_BYTES (1024u << 20)
 
 /* ---- writes ---- */

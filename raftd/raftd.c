@@ -247,7 +247,8 @@ void raftd_flush(struct raftd *raftd)
     raftd->key_budget = key_budget_of(raftd, health);
     lease_barrier_flush(raftd->lease_barrier);
     leases_flush(raftd->leases, raftd->key_budget);
-    consensus_keep_after(raftd->consensus, snapshot_out_keep_after(raftd->snapshot_out));
+    consensus_keep_after(raftd->consensus, snapshot_out_keep_after(raftd->snapshot_out),
+                         snapshot_out_keep_bytes(raftd->snapshot_out));
     int code = replicate_flush(raftd->replicate);
     if (code)
         consensus_fail(code, "log read");

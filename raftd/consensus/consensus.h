@@ -201,6 +201,6 @@ int consensus_install_begin(struct consensus *consensus, uint64_t index, uint64_
 /* storaged has stored the entries up to `durable_index` durably. Compacts the log, but keeps some
  * entries for followers that are behind. */
 void consensus_on_store_durable(struct consensus *consensus, uint64_t durable_index);
-/* Keeps the entries after `index`, because a snapshot of that index is being sent, and its receiver
- * will need them. UINT64_MAX: no snapshot is being sent. */
-void consensus_keep_after(struct consensus *consensus, uint64_t index);
+/* Keeps the entries after `index`, up to a log of `bytes`, because the receiver of a snapshot needs
+ * them. UINT64_MAX: there is no such receiver. */
+void consensus_keep_after(struct consensus *consensus, uint64_t index, uint64_t bytes);

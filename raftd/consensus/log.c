@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* ---- opening, and what the log reports ---- */
 
@@ -92,14 +93,14 @@ static uint64_t index_to_compact(const struct consensus *consensus, uint64_t dur
 {
     if (log_is_disk_full(consensus->log) || is_disk_tight())
         return durable_index;
-    uint64_t limit =
-        consensus->keep_after_index == UINT64_MAX ? LIMIT_LOG_KEPT_BYTES : LIMIT_LOG_HELD_BYTES;
-    uint64_t by_bytes = log_index_over_bytes(consensus->log, limit);
+    uint64_t by_bytes = log_index_over_bytes(consensus->log, LIMIT_LOG_KEPT_BYTES);
     uint64_t by_count = index_followers_have(consensus, durable_index);
-    if (by_count > consensus->keep_after_index)
-        by_count = consensus->keep_after_index;
-    uint64_t index = by_bytes > by_count ? by_bytes : by_count;
-    return index < durable_index ? index : durable_index;
+    uint64_t index = MAX(by_bytes, by_count);
+    if (index > consensus->keep_after_index) {
+        by_bytes = log_index_over_bytes(consensus->log, consensus->keep_bytes);
+        index = MAX(by_bytes, consensus->keep_after_index);
+    }
+    return MIN(index, durable_index);
 }
 
 void consensus_compact(struct consensus *consensus)
@@ -137,7 +138,8 @@ void consensus_on_store_durable(struct consensus *consensus, uint64_t durable_in
         consensus_compact(consensus);
 }
 
-void consensus_keep_after(struct consensus *consensus, uint64_t index)
+void consensus_keep_after(struct consensus *consensus, uint64_t index, uint64_t bytes)
 {
     consensus->keep_after_index = index;
+    consensus->keep_bytes = bytes;
 }

@@ -28,7 +28,7 @@ struct consensus {
     struct membership membership; /* in force: raft.configuration with addresses */
     struct log *log;
     uint64_t random_state; /* of consensus_random */
-    uint64_t store_durable_index, keep_after_index;
+    uint64_t store_durable_index, keep_after_index, keep_bytes;
     uint64_t store_reports;
     struct loop_timer tick_timer;
     uint64_t tick_ms;          /* when the core last received RAFT_ON_TICK */

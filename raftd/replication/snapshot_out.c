@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* One transfer. It is freed when it is over and its last call has ended. */
 struct stream {
@@ -27,9 +28,11 @@ struct stream {
     uint64_t records, bytes, began_ms; /* for the log */
 };
 
-/* After a failed transfer. The other members do not wait for it. */
-struct pause {
+/* What follows a member's last transfer: a pause after a failure, or else its catch-up from the log.
+ * The other members do not wait for either. */
+struct receiver {
     uint64_t member, until_ms;
+    uint64_t index;      /* it needs the entries after this one; 0: the transfer has failed */
     uint32_t reason_crc; /* a refusal that only repeats the last one is not logged */
 };
 
@@ -37,8 +40,8 @@ struct snapshot_out {
     struct snapshot_out_options options;
     struct stream *stream; /* NULL: none */
     struct stream *all;    /* also those that are over and wait for their calls */
-    struct pause pauses[RAFT_MEMBERS_MAX];
-    uint64_t keep_after_index, keep_until_ms;
+    struct receiver receivers[RAFT_MEMBERS_MAX];
+    uint64_t largest_bytes; /* of all transfers so far */
 };
 
 static void stream_pump(struct stream *stream);
@@ -117,16 +120,16 @@ static void stream_log(const struct stream *stream, const char *event, const cha
                 logger_quoted(quoted, sizeof(quoted), reason));
 }
 
-/* If the member has none, it gets the slot of the pause that ends first. */
-static struct pause *pause_of(struct snapshot_out *out, uint64_t member)
+/* If the member has no slot, it gets the one that ends first. */
+static struct receiver *receiver_of(struct snapshot_out *out, uint64_t member)
 {
-    struct pause *first = out->pauses;
-    for (struct pause *pause = out->pauses; pause < out->pauses + RAFT_MEMBERS_MAX; pause++) {
-        if (pause->member == member)
-            return pause;
-        first = pause->until_ms < first->until_ms ? pause : first;
+    struct receiver *first = out->receivers;
+    for (struct receiver *each = first; each < out->receivers + RAFT_MEMBERS_MAX; each++) {
+        if (each->member == member)
+            return each;
+        first = each->until_ms < first->until_ms ? each : first;
     }
-    *first = (struct pause){.member = member};
+    *first = (struct receiver){.member = member};
     return first;
 }
 
@@ -135,13 +138,14 @@ static void stream_fail(struct stream *stream, const char *reason)
     struct snapshot_out *out = stream->out;
     if (stream->is_over)
         return;
-    struct pause *pause = pause_of(out, stream->member);
+    struct receiver *receiver = receiver_of(out, stream->member);
     uint32_t reason_crc = crc32c(0, reason, strlen(reason));
-    if (stream->chunks_read || reason_crc != pause->reason_crc)
+    if (stream->chunks_read || reason_crc != receiver->reason_crc)
         stream_log(stream, "snapshot_failed", reason);
     stream_close(stream);
-    pause->reason_crc = reason_crc;
-    pause->until_ms = stream_now_ms(stream) + SNAPSHOT_OUT_PAUSE_MS;
+    receiver->index = 0;
+    receiver->reason_crc = reason_crc;
+    receiver->until_ms = stream_now_ms(stream) + SNAPSHOT_OUT_PAUSE_MS;
     consensus_snapshot_sent(out->options.consensus, stream->member, stream->end.index, false);
 }
 
@@ -149,10 +153,11 @@ static void stream_succeed(struct stream *stream)
 {
     struct snapshot_out *out = stream->out;
     stream_log(stream, "snapshot_sent", "");
-    pause_of(out, stream->member)->reason_crc = 0;
     stream_close(stream);
-    out->keep_after_index = stream->end.index;
-    out->keep_until_ms = loop_now_ms(out->options.loop) + SNAPSHOT_OUT_KEEP_MS;
+    *receiver_of(out, stream->member) =
+        (struct receiver){.member = stream->member,
+                          .until_ms = stream_now_ms(stream) + SNAPSHOT_OUT_KEEP_MS,
+                          .index = stream->end.index};
     consensus_snapshot_sent(out->options.consensus, stream->member, stream->end.index, true);
 }
 
@@ -220,6 +225,7 @@ static void stream_forward(struct stream *stream, const struct snapshot_part *pa
     stream->window_bytes += part->chunk_bytes;
     stream->records += snapshot_chunk_count(part->chunk, part->chunk_bytes);
     stream->bytes += part->chunk_bytes;
+    stream->out->largest_bytes = MAX(stream->out->largest_bytes, stream->bytes);
     if (stream_ask_member(stream, PROTO_SNAPSHOT_CHUNK_TO, &body, SNAPSHOT_OUT_CHUNK_MS_MAX,
                           on_chunk_accepted))
         stream_fail(stream, "the member is not connected");
@@ -341,7 +347,10 @@ static void on_opened(void *context, enum bus_end end, uint16_t type, struct wir
 void snapshot_out_begin(struct snapshot_out *out, uint64_t member)
 {
     struct buffer body = {0};
-    if (out->stream || loop_now_ms(out->options.loop) < pause_of(out, member)->until_ms)
+    if (out->stream)
+        return;
+    const struct receiver *receiver = receiver_of(out, member);
+    if (!receiver->index && loop_now_ms(out->options.loop) < receiver->until_ms)
         return;
     struct stream *stream = memory_new_zeroed(1, sizeof(*stream));
     stream->out = out;
@@ -349,7 +358,7 @@ void snapshot_out_begin(struct snapshot_out *out, uint64_t member)
     stream->began_ms = loop_now_ms(out->options.loop);
     stream->next = out->all;
     out->stream = out->all = stream;
-    snapshot_open_encode(&body, &(struct snapshot_open){SNAPSHOT_OUT_MS_MAX});
+    snapshot_open_encode(&body, &(struct snapshot_open){SNAPSHOT_OUT_IDLE_MS_MAX});
     if (stream_ask_storaged(stream, PROTO_SNAPSHOT_OPEN, &body, on_opened)) {
         stream_fail(stream, "storaged is not connected");
         stream_unref(stream);
@@ -372,12 +381,36 @@ void snapshot_out_stop_all(struct snapshot_out *out)
     stream_unref(stream);
 }
 
-uint64_t snapshot_out_keep_after(const struct snapshot_out *out)
+/* ---- keeping the log ---- */
+
+/* Returns false if the member has caught up, or has stopped taking entries. */
+static bool receiver_follow(struct receiver *receiver, const struct raft *raft, uint64_t now_ms)
 {
-    if (out->stream && out->stream->view)
-        return out->stream->end.index;
-    return loop_now_ms(out->options.loop) < out->keep_until_ms ? out->keep_after_index : UINT64_MAX;
+    const struct progress *progress = raft_progress(raft, receiver->member);
+    if (now_ms < receiver->until_ms && progress && progress->match > receiver->index) {
+        receiver->index = progress->match;
+        receiver->until_ms =
+            progress->match < raft->commit_index ? now_ms + SNAPSHOT_OUT_KEEP_MS : 0;
+    }
+    return now_ms < receiver->until_ms;
 }
+
+uint64_t snapshot_out_keep_after(struct snapshot_out *out)
+{
+    const struct raft *raft = consensus_raft(out->options.consensus);
+    uint64_t index = out->stream && out->stream->view ? out->stream->end.index : UINT64_MAX;
+    for (struct receiver *each = out->receivers; each < out->receivers + RAFT_MEMBERS_MAX; each++)
+        if (each->index && receiver_follow(each, raft, loop_now_ms(out->options.loop)))
+            index = MIN(index, each->index);
+    return index;
+}
+
+uint64_t snapshot_out_keep_bytes(const struct snapshot_out *out)
+{
+    return MIN(LIMIT_LOG_HELD_BYTES + out->largest_bytes, SNAPSHOT_OUT_KEEP_BYTES_MAX);
+}
+
+/* ---- life ---- */
 
 struct snapshot_out *snapshot_out_new(const struct snapshot_out_options *options)
 {

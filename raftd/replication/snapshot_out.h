@@ -9,22 +9,28 @@
  *   3. send the chunks
  *   4. the member verifies the snapshot and makes it durable
  *
- * Every error ends the transfer, also a member that is too slow. Then the core requests a new one,
- * which begins after SNAPSHOT_OUT_PAUSE_MS. Meanwhile, another member can get its snapshot. */
+ * Every error ends the transfer, also a chunk that takes too long; the whole has no time limit. Then
+ * the core requests a new one, which begins after SNAPSHOT_OUT_PAUSE_MS. Meanwhile, another member can
+ * get its snapshot.
+ *
+ * The log keeps the entries after the snapshot until the member has caught up. Otherwise, a member of
+ * a large and busy cluster would need one snapshot after the other. */
 #pragma once
 
 #include "raftd/peers/peers.h"
 #include "raftd/replication/feed.h"
+#include "raftd/replication/snapshot_in.h"
 
 /* At most so many chunks are in flight. No chunk is read while so many bytes are in flight, so that
  * a chunk with a large value is sent alone and does not share its time limit with others. */
 #define SNAPSHOT_OUT_WINDOW 4u
 #define SNAPSHOT_OUT_WINDOW_BYTES (1u << 20)
 #define SNAPSHOT_OUT_CHUNK_MS_MAX 20000u /* the time that a member has for one chunk */
-#define SNAPSHOT_OUT_END_MS_MAX 120000u  /* the time to sync the whole snapshot */
-#define SNAPSHOT_OUT_MS_MAX 900000u      /* a slow member may keep the read view open for so long */
+#define SNAPSHOT_OUT_END_MS_MAX SNAPSHOT_IN_END_MS_MAX
+#define SNAPSHOT_OUT_IDLE_MS_MAX 900000u /* storaged ends a view that is not read for so long */
 #define SNAPSHOT_OUT_PAUSE_MS 1000u
-#define SNAPSHOT_OUT_KEEP_MS 5000u /* the log keeps the entries after a snapshot for so long */
+#define SNAPSHOT_OUT_KEEP_MS 20000u /* the log waits so long for a receiver that takes no entries */
+#define SNAPSHOT_OUT_KEEP_BYTES_MAX (8ull << 30) /* then the log has 512 open files */
 
 struct snapshot_out;
 
@@ -42,5 +48,6 @@ void snapshot_out_begin(struct snapshot_out *out, uint64_t member);
 bool snapshot_out_is_sending(const struct snapshot_out *out, uint64_t member);
 /* This node is not the leader any more. */
 void snapshot_out_stop_all(struct snapshot_out *out);
-/* The log must keep the entries after this index (consensus_keep_after). */
-uint64_t snapshot_out_keep_after(const struct snapshot_out *out);
+/* The arguments of consensus_keep_after. Call the first in each turn: it notes the members' progress. */
+uint64_t snapshot_out_keep_after(struct snapshot_out *out);
+uint64_t snapshot_out_keep_bytes(const struct snapshot_out *out);

@@ -412,6 +412,32 @@ START_TEST(test_snapshot_out_pause_and_kept_entries_end)
 }
 END_TEST
 
+START_TEST(test_snapshot_out_keeps_the_log_until_the_member_has_caught_up)
+{
+    raft.configuration.members_count = 1;
+    raft.configuration.members[0].number = MEMBER;
+    raft.commit_index = INDEX + 10;
+    for (unsigned stalls = 0; stalls < 2; stalls++) {
+        uint64_t *match = &raft.progress[0].match;
+        *match = 0;
+        begin(6, 100);
+        snapshot_out_begin(out, MEMBER);
+        run(false);
+        ck_assert_uint_eq(snapshot_out_keep_bytes(out), LIMIT_LOG_HELD_BYTES + 6 * 100);
+        snapshot_out_begin(out, MEMBER + 1); /* its view is not open yet */
+        for (*match = INDEX + 1; *match < raft.commit_index; ++*match) {
+            now_ms += SNAPSHOT_OUT_KEEP_MS - 1;
+            ck_assert_uint_eq(snapshot_out_keep_after(out), *match);
+        }
+        *match -= stalls;
+        now_ms += stalls ? SNAPSHOT_OUT_KEEP_MS : 0;
+        ck_assert_uint_eq(snapshot_out_keep_after(out), UINT64_MAX);
+        end();
+    }
+    raft.configuration.members_count = 0;
+}
+END_TEST
+
 /* Otherwise, a member with a full disk would keep all that follow it from catching up. */
 START_TEST(test_snapshot_out_pause_concerns_only_one_member)
 {
@@ -431,5 +457,6 @@ END_TEST
 UNIT_MAIN("snapshot_out", test_snapshot_out_pause_concerns_only_one_member,
           test_snapshot_out_pause_and_kept_entries_end, test_snapshot_out_sends_everything_in_order,
           test_snapshot_out_sends_large_chunks_alone,
+          test_snapshot_out_keeps_the_log_until_the_member_has_caught_up,
           test_snapshot_out_any_failure_ends_the_transfer_once,
           test_snapshot_out_sends_nothing_after_it_was_stopped)

@@ -24,7 +24,7 @@ static void grow_beyond(uint64_t bytes)
 /* As after a checkpoint of storaged, while a snapshot at this index is being sent. */
 static void compact(uint64_t snapshot_index)
 {
-    consensus_keep_after(raftd.consensus, snapshot_index);
+    consensus_keep_after(raftd.consensus, snapshot_index, LIMIT_LOG_HELD_BYTES);
     consensus_on_store_durable(raftd.consensus, storaged.applied_index);
 }
 
@@ -70,6 +70,9 @@ START_TEST(test_kept_bytes_and_recycled_segments)
     grow_beyond(LIMIT_LOG_KEPT_BYTES + SEGMENT_BYTES);
     compact(1);
     ck_assert_uint_eq(log_first_index(own_log()), 1);
+    consensus_keep_after(raftd.consensus, 1, log_bytes(own_log()) - 1);
+    consensus_on_store_durable(raftd.consensus, storaged.applied_index);
+    expect_bytes(LIMIT_LOG_KEPT_BYTES + SEGMENT_BYTES);
     if (getenv("CONURE_NIGHTLY")) {
         grow_beyond(LIMIT_LOG_HELD_BYTES);
         compact(1);
