@@ -22,7 +22,7 @@ PODS = [f"pods/{number % 50:02}/{number:04}" for number in range(1000)]
 SMALL = [f"small/{number % 200:03}/{number:05}" for number in range(12000)]
 LEASED = SMALL[::7]
 LEASE = 7
-FAULTS_FREE = 8  # for the roots of the trees, and the users and tokens
+FAULTS_FREE = 32  # for the roots of the trees, and for evicted pages of the program itself
 PAGES_PER_FAULT = 20
 
 
