@@ -92,10 +92,12 @@ static void waiting_on_timeout(void *context)
 
 /* ---- waiting for the disk ---- */
 
+/* The first ordered request also loads the pages of those behind it, so that their waits overlap. */
 static void waiting_scout(void *context)
 {
-    struct waiting *waiting = context;
-    waiting->options.scout(waiting->options.context, waiting->request);
+    for (struct waiting *each = context; each; each = each->options.is_ordered ? each->next : NULL)
+        if (each->options.scout)
+            each->options.scout(each->options.context, each->request);
 }
 
 static bool waiting_must_fetch(struct waiting *waiting)
