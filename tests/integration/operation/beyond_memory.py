@@ -1,10 +1,12 @@
 #!/usr/bin/python3
 """Three nodes whose stores are four times as large as their memory, on throttled disks. Four clients list and one
 takes a backup while random objects are updated. Prints the rate of the lists and the latency of the updates."""
+import collections
 import concurrent.futures
 import multiprocessing
 import os
 import random
+import re
 import sys
 import time
 import unittest
@@ -92,7 +94,7 @@ class BeyondMemory(unittest.TestCase):
         return sum(major_faults(node.pid("storaged")) for node in self.cluster.nodes)
 
     def run_load(self, read_iops, rate, seconds, backup_seconds):
-        """Updates go on until the lists and the backup have ended. Returns the bytes of the backup."""
+        """Updates go on until the lists and the backup have ended. Returns its bytes, and the failures."""
         for limits in self.limits:
             limits.throttle(self.cluster.folder, "read", read_iops, 125_000_000)
             limits.throttle(self.cluster.folder, "write", 3000, 125_000_000)
@@ -111,17 +113,21 @@ class BeyondMemory(unittest.TestCase):
               f"p50 {p50:.0f} ms, p99 {p99:.0f} ms, at most {most:.0f} ms; {self.faults() - faults} page faults in "
               f"the loops; load average {os.getloadavg()[0]:.1f}", flush=True)
         self.assertEqual(self.state(), state, "no restart and no election")
+        for node in self.cluster.nodes:
+            print(node.name, collections.Counter(re.findall(r"level=(?:warning|error) .*?event=(\w+)", node.output())))
         size, took = backup.result()
         print(f"{size / 1e6:.0f} MB of the backup in {took:.0f} s", flush=True)
-        self.assertEqual(failed + failed_pages, [])
-        return size
+        return size, failed + failed_pages
 
     def test_cloud_disk(self):
-        self.assertGreater(self.run_load(3000, rate=100, seconds=60, backup_seconds=900), OBJECTS * len(VALUE))
+        size, failed = self.run_load(3000, rate=100, seconds=60, backup_seconds=900)
+        self.assertEqual(failed, [])
+        self.assertGreater(size, OBJECTS * len(VALUE))
 
     def test_slow_disk(self):
-        """A cold update needs a few reads, so this disk cannot serve many more."""
-        self.run_load(100, rate=5, seconds=40, backup_seconds=40)
+        """Requests may time out, but waiting must not look like a hang."""
+        _, failed = self.run_load(100, rate=5, seconds=40, backup_seconds=40)
+        self.assertLessEqual(set(failed), {"etcdserver: request timed out"})
 
 
 if __name__ == "__main__":
