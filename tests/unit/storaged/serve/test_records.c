@@ -133,6 +133,10 @@ START_TEST(test_records_lookup_mixes_revisions)
     ck_assert(head.knows_at && list.left == count);
     for (size_t i = 0; i < count; i++) {
         struct read_record record = next_found();
+        if (cases[i].at && getenv("CONURE_COLD")) { /* only a scan has a scout for the history */
+            ck_assert_uint_eq(record.status, PROTO_STATUS_GAP);
+            continue;
+        }
         ck_assert_uint_eq(record.status, cases[i].value ? PROTO_STATUS_OK : PROTO_STATUS_GAP);
         ck_assert_uint_eq(record.revision, cases[i].revision);
         ck_assert_uint_eq(record.lineage.lease, cases[i].lease);
