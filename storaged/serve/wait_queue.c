@@ -92,7 +92,7 @@ static void waiting_on_timeout(void *context)
 
 /* ---- waiting for the disk ---- */
 
-/* The first ordered request also loads the pages of those behind it, so that their waits overlap. */
+/* The first ordered request also loads the pages of those after it, so that their waits overlap. */
 static void waiting_scout(void *context)
 {
     for (struct waiting *each = context; each; each = each->options.is_ordered ? each->next : NULL)
