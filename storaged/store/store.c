@@ -8,6 +8,7 @@
 #include "proto/hello.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/system.h"
+#include "storaged/tree/scout.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -287,10 +288,11 @@ int store_peek(struct store *store, struct bytes key, struct tree_record *ret_re
     return path.found ? memtable_peek(&store->memtable, &path, ret_record) : STORE_NOT_FOUND;
 }
 
-/* If the history cannot be written, because a page is damaged, no checkpoint begins any more. */
+/* If the history cannot be written, because a page is damaged, no checkpoint begins any more. A
+ * scout must not write it, because a missing page would look damaged; its view lacks the last changes. */
 static struct view_state store_view_state(struct store *store)
 {
-    if (recorder_flush(&store->recorder))
+    if (!scout_is_running(store->pager) && recorder_flush(&store->recorder))
         store->is_half_applied = true;
     struct view_state state = {
         .keys = store->keys,

@@ -277,6 +277,7 @@ static uint64_t pager_allocate(struct pager *pager, uint32_t pages)
 /* Its bytes are not initialized. */
 static struct frame *make_frame(struct pager *pager, uint32_t pages, struct page_ref *ret_ref)
 {
+    assert(!pager->scout);
     (void)views_release(pager, RELEASE_RUNS);
     uint64_t number = pager_allocate(pager, pages);
     struct frame *frame = frame_new(pager, number, pages);
@@ -380,6 +381,7 @@ void pager_expect_long_life(struct pager *pager, bool lives_long)
 
 uint8_t *pager_copy(struct pager *pager, struct page_ref *ref, enum page_type type)
 {
+    assert(!pager->scout);
     const uint8_t *old = pager_read(pager, *ref, type);
     if (!old)
         return NULL;

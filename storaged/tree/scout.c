@@ -21,6 +21,11 @@ void scout_begin(struct scout *scout, struct pager *pager)
     pager->scout = scout;
 }
 
+bool scout_is_running(const struct pager *pager)
+{
+    return pager->scout != NULL;
+}
+
 void scout_forget(struct scout *scout)
 {
     memset(scout->cached, 0, sizeof(scout->cached));

@@ -31,6 +31,8 @@ struct scout {
 void scout_begin(struct scout *scout, struct pager *pager);
 /* Sorts `missing`, and joins runs that are so near that one read is faster than two. */
 void scout_end(struct scout *scout, struct pager *pager);
+/* No page may be changed meanwhile. */
+bool scout_is_running(const struct pager *pager);
 /* The pages that were cached may have been evicted since. */
 void scout_forget(struct scout *scout);
 
