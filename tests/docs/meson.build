@@ -7,6 +7,7 @@ foreach name, document : {
   'api_watches': 'deploy/docs/api-watches.md',
   'backup_restore': 'deploy/docs/backup-restore.md',
   'clustering': 'deploy/docs/clustering.md',
+  'concepts': 'deploy/docs/concepts.md',
   'config_files': 'deploy/docs/config-files.md',
   'etcd': 'deploy/docs/etcd.md',
   'monitoring': 'deploy/docs/monitoring.md',
