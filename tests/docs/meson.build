@@ -10,6 +10,7 @@ foreach name, document : {
   'concepts': 'deploy/docs/concepts.md',
   'config_files': 'deploy/docs/config-files.md',
   'etcd': 'deploy/docs/etcd.md',
+  'install': 'deploy/docs/install.md',
   'monitoring': 'deploy/docs/monitoring.md',
   'production': 'deploy/docs/production.md',
   'rotation': 'deploy/docs/rotation.md',
