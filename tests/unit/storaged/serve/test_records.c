@@ -140,7 +140,8 @@ START_TEST(test_records_lookup_mixes_revisions)
         ck_assert_uint_eq(record.status, cases[i].value ? PROTO_STATUS_OK : PROTO_STATUS_GAP);
         ck_assert_uint_eq(record.revision, cases[i].revision);
         ck_assert_uint_eq(record.lineage.lease, cases[i].lease);
-        ck_assert(!cases[i].value || (record.value_bytes == 1 && *record.value == *cases[i].value));
+        ck_assert(!cases[i].value ||
+                  (record.value_bytes == 1 && !memcmp(record.value, cases[i].value, 1)));
     }
     buffer_free(&body);
     caller_close(&caller);

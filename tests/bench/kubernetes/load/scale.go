@@ -1,4 +1,4 @@
-// Further commands for the client in kubernetes/load. scale.py compiles them into it.
+// The commands that scale.py sends.
 package main
 
 import (

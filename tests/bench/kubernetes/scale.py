@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs one large store through its life, for ConureDB and then for etcd. See README.md.
+"""Runs one large store through its life, for ConureDB and then for etcd. See ../README.md.
 
 A writer sends 100 small puts a second during each step. Each step appends a line of JSON to INTO/scale.jsonl.
 The disk needs space for four times the data. Needs golang-go and golang-etcd-server-dev.
@@ -11,18 +11,15 @@ import os
 import pathlib
 import select
 import shutil
-import subprocess
 import sys
 import tempfile
 import time
 from typing import Any, Callable, Iterator
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE / "kubernetes"))
-import debian_etcd  # noqa: E402
-import processes  # noqa: E402
-from lib.cluster import HOSTS, Cluster  # noqa: E402
-from processes import Figures  # noqa: E402
+import debian_etcd
+import processes
+from lib.cluster import HOSTS, Cluster
+from processes import Figures
 
 OBJECT_BYTES = 5000
 OVERWRITTEN = 0.1  # of the objects
@@ -33,14 +30,6 @@ ETCD_FLAGS = ["--quota-backend-bytes=68719476736", "--backend-bbolt-freelist-typ
 ETCD_FILLING, ETCD_SERVING = "--snapshot-count=200", "--snapshot-count=10000"
 
 Step = Iterator[Figures]  # yields while it waits, so that the caller can take samples and end it
-
-
-def build_client(folder: pathlib.Path) -> pathlib.Path:
-    load, overlay, program = processes.HERE / "load", folder / "overlay.json", folder / "load"
-    overlay.write_text(json.dumps({"Replace": {str(load / "scale.go"): str(HERE / "scale_load.go")}}))
-    subprocess.run(["go", "build", "-buildvcs=false", f"-overlay={overlay}", "-o", program], cwd=load,
-                   env=os.environ | processes.GO, check=True)
-    return program
 
 
 def files(folder: pathlib.Path) -> list[pathlib.Path]:
@@ -229,7 +218,7 @@ def main() -> int:
     into = options.into or options.build / "bench"
     into.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="scale-", dir=into) as folder, open(into / "scale.jsonl", "a") as results:
-        client = build_client(pathlib.Path(folder))
+        client = processes.build_go("load", pathlib.Path(folder))
         for name in options.stores:
             program = options.etcd or debian_etcd.install(options.build) if name == "etcd" else None
             flags = [*ETCD_FLAGS, ETCD_FILLING] if program else []
