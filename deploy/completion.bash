@@ -19,7 +19,7 @@ _conure_launch()
     -*) list=$("$program" --help "${COMP_WORDS[@]:1:$COMP_CWORD-1}" 2>/dev/null | grep -oE '^  (-[a-z], )?--[a-z0-9-]+' | grep -oE -e '--.*') ;;
     *:start | *:stop | *:restart) list="storaged raftd httpd etcdd" ;;
     *:"${program##*/}" | *:"$program")
-        list=$("$program" --help 2>/dev/null | sed 's/.*\[flags\]//; q' | grep -oE '[[|] ?[a-z][a-z-]+' | tr -d '[| ') ;;
+        list=$("$program" --help 2>/dev/null | sed -n 's/^  \([a-z][a-z-]*\).*/\1/p') ;;
     esac
     COMPREPLY=($(compgen -W "$list" -- "$word"))
 }

@@ -20,8 +20,9 @@ static const struct config_flag flags[] = {
 };
 const struct config_program client_program = {
     .name = "conure-launch",
-    .purpose = "Sends a command to the launcher of a running node. D is " KINDS_NAMES ".",
-    .operands = "status [--json] | start D | stop D | restart D | reload",
+    .purpose = "Sends a command to the launcher of a running node; conure-launch --help explains "
+               "each.\nDAEMON is " KINDS_NAMES ".",
+    .operands = "status [--json] | start DAEMON | stop DAEMON | restart DAEMON | reload",
     .flags = flags,
     .has_late_flags = true,
     .finds_node = true,

@@ -21,18 +21,11 @@
 
 #include <string.h>
 
+/* Its purpose is the text of describe_commands. */
 static struct config_program launch_program = {
     .name = "conure-launch",
-    .purpose =
-        "Starts the daemons of a ConureDB node and keeps them running. A command is sent to the "
-        "launcher in the\ndata directory; D is " KINDS_NAMES ". new-key creates a "
-        "cluster_key_file,\nnew-token an initial_token_file. ready exits with 0 if the node is "
-        "ready.\nself-test shows whether the sandboxes of the daemons work on this "
-        "machine. from-etcd converts etcd's settings, to-etcd the data.\ninit creates the files of "
-        "a cluster with "
-        "TLS; "
-        "see conure-launch init --help.",
-    .has_late_flags = true, /* the operands are those of `commands` */
+    .operands = "[COMMAND]",
+    .has_late_flags = true,
 };
 
 /* Returns the exit code. words[0] is the name of the command, if its program has operands. */
@@ -43,28 +36,59 @@ static const struct command {
     const char *usage; /* what follows the name; NULL: the command is not for users */
     command_fn *run;
     const struct config_program *program; /* its flags and --help; NULL: it reads them itself */
+    const char *help;
 } commands[] = {
-    {"init", " DIR NAME=HOST...", init_run, NULL},
-    {"status", " [--json]", client_run, &client_program},
-    {"start", " D", client_run_for_daemon, &client_program},
-    {"stop", " D", client_run_for_daemon, &client_program},
-    {"restart", " D", client_run_for_daemon, &client_program},
-    {"reload", "", client_run, &client_program},
-    {"doctor", "", doctor_run, &doctor_program},
-    {"restore", " FILE", restore_run, &restore_program},
-    {"recover", "", recover_run, &recover_program},
-    {"from-etcd", " [FILE]", from_etcd_run, NULL},
-    {"to-etcd", " FILE", to_etcd_run, &to_etcd_program},
-    {"ready", " [URL]", ready_run, &ready_program},
-    {"new-key", " [FILE]", new_key_run, &launch_program},
-    {"new-token", " [FILE]", new_token_run, &launch_program},
-    {"self-test", "", self_test_run, &launch_program},
+    {"init", "DIR NAME=HOST...", init_run, NULL,
+     "create the configuration, certificates and secrets of a cluster"},
+    {"status", "[--json]", client_run, &client_program,
+     "show the state, uptime, restarts and memory of each daemon"},
+    {"start", "DAEMON", client_run_for_daemon, &client_program,
+     "start a daemon that was stopped or has failed"},
+    {"stop", "DAEMON", client_run_for_daemon, &client_program,
+     "stop one daemon, and leave the others running"},
+    {"restart", "DAEMON", client_run_for_daemon, &client_program,
+     "stop one daemon, and start it again"},
+    {"reload", "", client_run, &client_program,
+     "apply a changed configuration, and name what needs a restart"},
+    {"ready", "[URL]", ready_run, &ready_program,
+     "exit with 0 if this node, or the one at URL, can serve clients"},
+    {"doctor", "", doctor_run, &doctor_program,
+     "check the machine, node and cluster, and name each problem's remedy"},
+    {"restore", "FILE|DIR", restore_run, &restore_program,
+     "create a new cluster from a backup, or from a running etcd (--follow)"},
+    {"recover", "", recover_run, &recover_program,
+     "create a new cluster from this node's data, if most nodes are lost"},
+    {"from-etcd", "[FILE]", from_etcd_run, NULL,
+     "convert the settings of an etcd member to a configuration"},
+    {"to-etcd", "FILE", to_etcd_run, &to_etcd_program,
+     "save the data as a snapshot for etcd, to move back to it"},
+    {"new-key", "[FILE]", new_key_run, &launch_program, "create a key for cluster_key_file"},
+    {"new-token", "[FILE]", new_token_run, &launch_program,
+     "create a token for initial_token_file"},
+    {"self-test", "", self_test_run, &launch_program,
+     "show whether the sandboxes of the daemons work on this machine"},
     {PLAN_RELOAD, NULL, reload_run, NULL},
     {PLAN_RESTART, NULL, reload_note_restart, NULL},
     {PLAN_CHECK, NULL, reload_check_files, NULL},
     {PLAN_REFUSE, NULL, refuse_run, NULL},
 };
 #define COMMANDS (sizeof(commands) / sizeof(*commands))
+
+/* The text of --help before the flags. completion.bash takes the commands from it. */
+static const char *describe_commands(void)
+{
+    static struct buffer text;
+    buffer_printf(&text, "Without a command, runs a ConureDB node: starts its daemons, and keeps "
+                         "them running.\n\ncommands:\n");
+    for (size_t i = 0; i < COMMANDS; i++)
+        if (commands[i].usage)
+            buffer_printf(&text, "  %-9s %-16s  %s\n", commands[i].name, commands[i].usage,
+                          commands[i].help);
+    buffer_printf(&text, "DAEMON is " KINDS_NAMES ".\n\"conure-launch COMMAND --help\" shows the "
+                         "flags of a command.");
+    buffer_append(&text, "", 1);
+    return (const char *)text.bytes;
+}
 
 /* Returns the index of the command, or argc if there is none. Flags may precede it. */
 static int find_word(int argc, char **argv)
@@ -83,20 +107,16 @@ static int find_word(int argc, char **argv)
 int main(int argc, char **argv)
 {
     static struct config config;
-    static struct buffer usage;
     const char *names[COMMANDS + 1] = {NULL};
     const struct command *command = NULL;
     int word = find_word(argc, argv);
     for (size_t i = 0, listed = 0; i < COMMANDS; i++) {
         if (word < argc && !strcmp(argv[word], commands[i].name))
             command = &commands[i];
-        if (!commands[i].usage)
-            continue;
-        buffer_printf(&usage, "%s%s%s", listed ? " | " : "[", commands[i].name, commands[i].usage);
-        names[listed++] = commands[i].name;
+        if (commands[i].usage)
+            names[listed++] = commands[i].name;
     }
-    buffer_append(&usage, "]", sizeof("]"));
-    launch_program.operands = (const char *)usage.bytes;
+    launch_program.purpose = describe_commands();
 
     if (!command || command->usage)
         environment_warn(launch_program.name, stderr);

@@ -119,8 +119,8 @@ def names_in_help(build):
     for command in ("restore", "recover"):
         options = options_of(run(build, "conure-launch", command, "--help"))
         yield from (f"option conure-launch {command} {name}" for name in options)
-    usage = re.search(r"^usage: conure-launch \[flags\] \[(.*)\]$", run(build, "conure-launch", "--help"), re.M)
-    yield from (f"command conure-launch {words.split()[0]}" for words in usage[1].split(" | "))
+    for name in re.findall(r"^  ([a-z][a-z-]+) ", run(build, "conure-launch", "--help"), re.M):
+        yield f"command conure-launch {name}"
     commands, _, aliases = run(build, "conure-repl", "--help").split("\ncommands:\n")[1].partition("\nAliases:")
     for name in re.findall(r"^  ([a-z]+) ", commands, re.M) + re.findall(r"(\w+) \(\w+\)", aliases):
         yield f"command conure-repl {name}"
