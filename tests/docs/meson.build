@@ -15,6 +15,7 @@ foreach name, document : {
   'production': 'deploy/docs/production.md',
   'rotation': 'deploy/docs/rotation.md',
   'security': 'deploy/docs/security.md',
+  'tour': 'deploy/docs/tour.md',
   'upgrade': 'deploy/docs/upgrade.md',
   'usage': 'deploy/docs/usage.md',
 }
