@@ -22,6 +22,7 @@ install_subdir('../httpd/docs', install_dir: manual / 'httpd')
 install_data('../httpd/API.md', install_dir: manual / 'httpd')
 install_data('../.github/SECURITY.md', install_dir: manual / '.github')
 install_data('../README.md', install_dir: manual)
+meson.add_install_script('manual_links.py', manual)
 
 prefix = get_option('prefix')
 configure_file(

@@ -2,6 +2,7 @@
 """Checks the links of all Markdown pages, and the size of the README.
 
 usage: links.py SOURCE_ROOT
+       links.py --installed FOLDER   checks the pages of an installation, or of an unpacked package
 
 - Each relative link leads to a file, and its anchor to a heading.
 - So does each page of the manual that a program, an alert or a man page names.
@@ -61,10 +62,14 @@ def check_link(source, folder, link):
         yield f"{source}: {link}: no such heading"
 
 
-def check_pages():
+def check_links():
     for page in files(".md"):
         for link in links(page):
             yield from check_link(page, page.parent, link)
+
+
+def check_examples():
+    for page in files(".md"):
         if "```console" in read(page) and f"'{page}'" not in read("tests/docs/meson.build"):
             yield f"{page}: tests/docs/meson.build does not run its examples"
 
@@ -94,8 +99,13 @@ def check_readme():
 
 
 def main():
-    os.chdir(sys.argv[1])
-    errors = [*check_pages(), *check_programs(), *check_readme()]
+    if sys.argv[1] == "--installed":
+        manual, = Path(sys.argv[2]).glob("**/share/doc/conuredb")
+        os.chdir(manual)
+        errors = [*check_links(), *check_readme()]
+    else:
+        os.chdir(sys.argv[1])
+        errors = [*check_links(), *check_examples(), *check_programs(), *check_readme()]
     print("\n".join(errors) or "All links and sizes are valid.")
     return 1 if errors else 0
 

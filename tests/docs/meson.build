@@ -36,6 +36,8 @@ test('docs_move_back', find_program('move_back.py'), suite: 'integration', timeo
 test('docs_reference', find_program('reference.py'), suite: 'unit', timeout: 60, depends: binaries,
   args: [meson.project_source_root(), meson.project_build_root()])
 test('docs_links', find_program('links.py'), suite: 'unit', timeout: 60, args: [meson.project_source_root()])
+test('docs_installed', find_program('installed.sh'), suite: 'integration', timeout: 120, depends: binaries,
+  args: [meson.project_build_root()])
 
 # The programs in deploy/docs/examples, and the linter for openapi.json. The nightly ones need npm.
 test('docs_clients_python', find_program('clients.py'), suite: 'integration', timeout: 600, depends: binaries,

@@ -33,6 +33,8 @@ build() {
     cp /work/source/build-package/*.deb /work/old
     apt-get install -y -qq --no-install-recommends lintian > /dev/null 2>&1
     lintian --allow-root --fail-on error,warning /work/old/*.deb
+    dpkg-deb --extract /work/old/conuredb_*.deb /tmp/unpacked
+    python3 /work/source/tests/docs/links.py --installed /tmp/unpacked
     for package in /work/old/*.deb; do # the same programs with a higher version
         rm -rf /tmp/package
         dpkg-deb --raw-extract "$package" /tmp/package
