@@ -9,14 +9,16 @@ foreach name, document : {
   'clustering': 'deploy/docs/clustering.md',
   'concepts': 'deploy/docs/concepts.md',
   'config_files': 'deploy/docs/config-files.md',
+  'configuration': 'deploy/docs/configuration.md',
   'etcd': 'deploy/docs/etcd.md',
   'install': 'deploy/docs/install.md',
+  'limits': 'deploy/docs/limits.md',
   'monitoring': 'deploy/docs/monitoring.md',
   'production': 'deploy/docs/production.md',
   'rotation': 'deploy/docs/rotation.md',
   'security': 'deploy/docs/security.md',
   'tour': 'deploy/docs/tour.md',
-  'upgrade': 'deploy/docs/upgrade.md',
+  'sizing': 'deploy/docs/sizing.md',
   'usage': 'deploy/docs/usage.md',
 }
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
@@ -29,6 +31,8 @@ test('docs_incidents_console', find_program('incidents.py'), suite: ['nightly', 
   args: incidents_args)
 test('docs_move', find_program('examples.py'), suite: 'nightly', timeout: 900, depends: binaries,
   args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/move.md'])
+test('docs_upgrade', find_program('examples.py'), suite: 'nightly', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/upgrade.md'])
 test('docs_from_archive', find_program('from_archive.sh'), suite: ['nightly', 'packages'], timeout: 3600, is_parallel: false,
   env: downloads)
 test('docs_move_back', find_program('move_back.py'), suite: 'integration', timeout: 600, depends: binaries,

@@ -9,14 +9,17 @@ import sys
 import tarfile
 import threading
 import time
+from datetime import datetime, timezone
 from pathlib import Path
 
 from docs import etcd_hosts, hosts
 from lib.timing import PATIENCE_S, wait_for
 
 SOURCE = Path(__file__).resolve().parents[2]
+UNPACK = "tar -xzf conuredb-*.tar.gz"
 NODES = ["node1", "node2", "node3"]
 PAUSE_S = 0.2
+TIMESTAMP_S = 0.2  # twice the resolution of the times in a backup
 
 
 class Failure(Exception):
@@ -94,6 +97,7 @@ class Site:
     def __init__(self, folder, build, real_archive):
         self.folder, self.build, self.real_archive = Path(folder, "hosts"), build, real_archive
         self.archive, self.hosts, self.writer, self.writers_count = None, {}, None, 0
+        self.moments = {}  # for a time that the page shows, the real one
 
     def __enter__(self):
         return self
@@ -121,6 +125,8 @@ class Site:
         """What the command prints; with the name "nodes", on the first node where that is not the expected text."""
         if not self.hosts:
             self.boot()
+        for shown, real in self.moments.items():
+            command = command.replace(shown, real)
         for each in NODES if name == "nodes" else [name]:
             printed = self.type_on(self.hosts[each], command, is_expected)
             if not is_expected(printed):
@@ -129,7 +135,7 @@ class Site:
             self.writer.await_round()
         return printed
 
-    def type_on(self, host, command, is_expected):
+    def type_on(self, host, command, is_expected=lambda _: True):
         until = time.monotonic() + PATIENCE_S
         while True:
             code, printed = host.run(command)
@@ -162,6 +168,29 @@ class Site:
         for other in set(kept.parent.iterdir()) - {kept}:
             shutil.rmtree(other)
 
+    def start_open_cluster(self, names):
+        self.boot()
+        seeds = ", ".join(f"http://{hosts.ADDRESSES[name]}:8081" for name in names)
+        for name in names:
+            settings = (f"node_id: {name}\ndata_dir: /var/lib/conuredb\nraft_addr: {hosts.ADDRESSES[name]}:7001\n"
+                        f"seeds: [{seeds}]\ninsecure: true")
+            self.type_on(self.hosts[name], f"{UNPACK} && conuredb-*/install.sh && "
+                         f"echo '{settings}' > /etc/conuredb/conuredb.yaml && systemctl start conuredb")
+        admin, shell = self.hosts["admin"], f"conure-repl --server {seeds.replace(' ', '')} --timeout 1m"
+        self.type_on(admin, f"{UNPACK} && conuredb-*/install.sh && {shell} put greeting hello")
+        self.type_on(admin, f"test $({shell} members | grep -cE '(leader|voter) +connected') = {len(names)} # repeat")
+
+    def delete_after(self, words):
+        """Returns once the continuous backup of node1 has the delete."""
+        key, shown = words[0], words[-1]
+        self.type_on(self.hosts["admin"], f"conure-repl put {key} 10")
+        time.sleep(TIMESTAMP_S)
+        self.moments[shown] = datetime.now(timezone.utc).isoformat(timespec="milliseconds")
+        time.sleep(TIMESTAMP_S)
+        log = self.type_on(self.hosts["admin"], f"conure-repl delete {key} > /dev/null && conure-repl log {key}")
+        saved = "conure-repl --data-dir /var/lib/conuredb status | sed -n 's/^backup_revision//p'"
+        self.type_on(self.hosts["node1"], f"test $({saved}) -ge {log.split()[0]} # repeat")
+
     def start_etcd(self, names):
         self.boot()
         etcd_hosts.set_up([self.hosts[name] for name in names])
@@ -185,5 +214,6 @@ class Site:
 
 
 EVENTS = {"destroy": Site.destroy, "new machine for": Site.renew, "keep only": Site.keep_only,
+          "an open cluster runs on": Site.start_open_cluster, "delete": Site.delete_after,
           "etcd runs on": Site.start_etcd, "kill a fenced move on": Site.kill_move,
           "keep writing through": Site.start_writing, "check writes on": Site.check_writes}
