@@ -4,6 +4,7 @@ foreach name, document : {
   'api': 'deploy/docs/api.md',
   'api_cluster': 'deploy/docs/api-cluster.md',
   'api_leases': 'deploy/docs/api-leases.md',
+  'api_usage': 'deploy/docs/api-usage.md',
   'api_watches': 'deploy/docs/api-watches.md',
   'backup_restore': 'deploy/docs/backup-restore.md',
   'clustering': 'deploy/docs/clustering.md',
@@ -11,6 +12,7 @@ foreach name, document : {
   'config_files': 'deploy/docs/config-files.md',
   'configuration': 'deploy/docs/configuration.md',
   'etcd': 'deploy/docs/etcd.md',
+  'etcd_monitoring': 'deploy/docs/etcd-monitoring.md',
   'install': 'deploy/docs/install.md',
   'limits': 'deploy/docs/limits.md',
   'monitoring': 'deploy/docs/monitoring.md',
@@ -19,7 +21,6 @@ foreach name, document : {
   'security': 'deploy/docs/security.md',
   'tour': 'deploy/docs/tour.md',
   'sizing': 'deploy/docs/sizing.md',
-  'usage': 'deploy/docs/usage.md',
 }
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
     timeout: 120, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])
@@ -29,6 +30,8 @@ test('docs_incidents', find_program('incidents.py'), suite: 'integration', timeo
   args: ['--no-console', incidents_args])
 test('docs_incidents_console', find_program('incidents.py'), suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
   args: incidents_args)
+test('docs_incidents_usage', find_program('incidents.py'), suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
+  args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/usage.md'])
 test('docs_move', find_program('examples.py'), suite: 'nightly', timeout: 900, depends: binaries,
   args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/move.md'])
 test('docs_upgrade', find_program('examples.py'), suite: 'nightly', timeout: 300, depends: binaries,
