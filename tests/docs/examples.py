@@ -28,6 +28,9 @@ from docs import procedures
 
 COMMAND_SECONDS_MAX = 30
 START_SECONDS_MAX = 120
+# By default, etcdctl allows 2 s for a login, which is too little for bcrypt on a busy machine. It reads the variable
+# for the second flag too late.
+PATIENT_ETCDCTL = 'etcdctl() { command etcdctl --dial-timeout=25s --command-timeout=25s "$@"; }\n'
 PROMPT = re.compile(r"(\$|[a-z]\w*[$#]) (.*)")
 EVENT = re.compile(r" *<!-- test: (.*) -->")
 Example = collections.namedtuple("Example", "prompt command lines")  # an event has no prompt, and other text no command
@@ -50,8 +53,9 @@ def run(command, folder):
     """What the command prints. The output goes to a file, because a process in the background keeps it open."""
     with open(os.path.join(folder, ".output"), "w+b") as output:
         try:
-            subprocess.run(["bash", "-c", command], cwd=folder, env={**os.environ, "HOME": folder}, stdout=output,
-                           stderr=output, stdin=subprocess.DEVNULL, timeout=COMMAND_SECONDS_MAX, check=False)
+            subprocess.run(["bash", "-c", PATIENT_ETCDCTL + command], cwd=folder, env={**os.environ, "HOME": folder},
+                           stdout=output, stderr=output, stdin=subprocess.DEVNULL, timeout=COMMAND_SECONDS_MAX,
+                           check=False)
         except subprocess.TimeoutExpired:
             return f"(still running after {COMMAND_SECONDS_MAX} s)\n"
         output.seek(0)
