@@ -1,5 +1,6 @@
 /* conure-repl runs one command from the command line, an interactive session, or a script from
  * standard input. */
+#include "repl/client/interrupt.h"
 #include "repl/client/options.h"
 #include "repl/client/session.h"
 #include "repl/client/settings.h"
@@ -101,6 +102,7 @@ int main(int argc, char **argv)
     struct error error = {""};
     unsigned count = argc > 0 ? (unsigned)argc - 1 : 0;
     characters_start();
+    interrupt_start();
     (void)signal(SIGPIPE, SIG_IGN);
     if (words_of(argv + 1, count, words))
         return fail_usage("too many arguments");

@@ -25,10 +25,19 @@ static volatile sig_atomic_t ending; /* the signal that has asked for it; 0: non
 
 /* ---- signals ---- */
 
-static bool has_ended(int options)
+bool child_has_ended(void)
 {
     siginfo_t info = {0};
-    return !waitid(P_PID, (id_t)keeper, &info, WEXITED | WNOWAIT | options) && info.si_pid;
+    return waitid(P_PID, (id_t)keeper, &info, WEXITED | WNOWAIT | WNOHANG) || info.si_pid;
+}
+
+/* The keeper is left for child_wait, which then reaps those that it has hidden. */
+static void reap_orphans(void)
+{
+    siginfo_t info = {0};
+    while (!waitid(P_ALL, 0, &info, WEXITED | WNOWAIT | WNOHANG) && info.si_pid &&
+           info.si_pid != keeper)
+        (void)waitpid(info.si_pid, NULL, WNOHANG);
 }
 
 /* Many services reload on SIGHUP. */
@@ -47,7 +56,8 @@ static void on_signal(int signal_number, siginfo_t *info, void *context)
     bool is_sent = info->si_code <= 0; /* by a process, not by the kernel */
     (void)context;
     if (signal_number == SIGCHLD) {
-        if (is_service && keeper && has_ended(WNOHANG))
+        reap_orphans();
+        if (is_service && keeper && child_has_ended())
             interrupt_requested = 1;
     } else {
         if (asks_to_end(signal_number, is_sent)) {
@@ -74,6 +84,7 @@ void child_catch(enum child_kind kind)
             (former[i].sa_handler != SIG_IGN || signals[i] == SIGCHLD))
             (void)sigaction(signals[i], &action, NULL);
     }
+    reap_orphans();
 }
 
 int child_release(void)
@@ -230,11 +241,11 @@ void child_stop(void)
 /* The pid stays taken for as long as a signal handler can use it. */
 int child_wait(void)
 {
-    int status = 0;
-    pid_t pid = keeper;
-    while (!has_ended(0) && errno == EINTR)
+    siginfo_t info = {0};
+    while (waitid(P_PID, (id_t)keeper, &info, WEXITED | WNOWAIT) && errno == EINTR)
         ;
     keeper = 0;
-    (void)waitpid(pid, &status, 0);
-    return status;
+    reap_orphans();
+    return info.si_code == CLD_EXITED ? W_EXITCODE(info.si_status, 0)
+                                      : W_EXITCODE(0, info.si_status);
 }

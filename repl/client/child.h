@@ -17,7 +17,8 @@ enum child_kind {
     CHILD_SERVICE,
 };
 
-/* From here to child_release, the signals that end a process set interrupt_requested. */
+/* From here to child_release, the signals that end a process set interrupt_requested, and every child
+ * that ends is reaped: as process 1 of a container, conure-repl inherits all orphans. */
 void child_catch(enum child_kind kind);
 /* Returns the signal that has asked conure-repl to end, or 0. */
 int child_release(void);
@@ -30,6 +31,8 @@ void child_disconnect(struct session *session);
 bool child_start(const struct invocation *invocation, unsigned first, char *const *environment);
 /* Sends SIGTERM to all processes of the program, and SIGKILL after REPL_STOP_MS_MAX. */
 void child_stop(void);
+/* Whether child_wait would return at once. */
+bool child_has_ended(void);
 /* Returns the program's status, as in waitpid. */
 int child_wait(void);
 /* Replaces this process with the program. */

@@ -54,13 +54,13 @@ static struct word prefix_of(const struct follower *follower)
                          .length = follower->prefix.length};
 }
 
-/* Each pause is longer than the one before. */
-static void back_off(struct follower *follower)
+bool follower_pause(struct follower *follower)
 {
     if (follower->pause_ms < REPL_FOLLOW_PAUSE_MS_MAX)
         follower->pause_ms += REPL_RETRY_MS;
     for (uint64_t ms = 0; ms < follower->pause_ms && !interrupt_requested; ms += REPL_RETRY_MS)
         (void)request_pause();
+    return !interrupt_requested;
 }
 
 struct news {
@@ -117,7 +117,7 @@ static void wait_for_changes(struct follower *follower)
         follower->pause_ms = 0;
     if (!news.has_event) {
         client_prefer_next(&invocation->session->client, &invocation->options->servers);
-        back_off(follower);
+        (void)follower_pause(follower);
         return;
     }
     news.is_endless = false;
@@ -142,29 +142,38 @@ static bool is_lost(struct follower *follower, uint64_t keys, uint64_t revision)
 }
 
 /* Returns whether the state is to be yielded. Frees the pairs or keeps them. */
-static bool take(struct follower *follower, const struct listing *listing, struct buffer *pairs)
+static bool take(struct follower *follower, const struct listing *listing, struct buffer *pairs,
+                 uint64_t keys)
 {
     uint64_t revision = strtoull(listing->revision, NULL, 10);
     bool is_new = !follower->has_state ||
                   bytes_compare((struct bytes){pairs->bytes, pairs->length},
                                 (struct bytes){follower->pairs.bytes, follower->pairs.length});
-    if (is_lost(follower, listing->keys, revision) || !is_new) {
+    if (is_lost(follower, keys, revision) || !is_new) {
         is_new = false;
         buffer_free(pairs);
     } else {
         buffer_free(&follower->pairs);
         follower->pairs = *pairs;
-        follower->keys = listing->keys;
+        follower->keys = keys;
     }
     follower->revision = revision;
     follower->has_state = true;
+    follower->has_changed = is_new;
     return is_new || follower->needs_repeat;
+}
+
+static bool is_folder(const struct record *record)
+{
+    struct bytes key = record_key(record);
+    return !record->value.length && key.length && key.bytes[key.length - 1] == '/';
 }
 
 static int list(struct follower *follower, bool is_muted, bool *ret_yields)
 {
     struct session *session = follower->invocation->session;
     struct buffer pairs = {0};
+    uint64_t keys = 0;
     struct listing listing = {.invocation = follower->invocation,
                               .prefix = prefix_of(follower),
                               .at = follower->at,
@@ -172,6 +181,9 @@ static int list(struct follower *follower, bool is_muted, bool *ret_yields)
     session->is_muted = is_muted;
     int exit_code = listing_next(&listing);
     for (; !exit_code && listing.has_record; exit_code = listing_next(&listing)) {
+        if (is_folder(&listing.record))
+            continue;
+        keys++;
         append_bytes(&pairs, listing.record.key);
         append_bytes(&pairs, listing.record.value);
     }
@@ -179,7 +191,7 @@ static int list(struct follower *follower, bool is_muted, bool *ret_yields)
     if (exit_code)
         buffer_free(&pairs);
     else
-        *ret_yields = take(follower, &listing, &pairs);
+        *ret_yields = take(follower, &listing, &pairs, keys);
     listing_free(&listing);
     return exit_code;
 }
@@ -206,7 +218,7 @@ static int list_patiently(struct follower *follower, bool *ret_yields)
         if (!exit_code || !is_retried(follower, exit_code))
             return exit_code;
         printed = exit_code;
-        back_off(follower);
+        (void)follower_pause(follower);
     }
     return EXIT_CODE_FAILURE;
 }
@@ -216,7 +228,7 @@ int follower_next(struct follower *follower)
     int exit_code = EXIT_CODE_OK;
     for (bool yields = false; !exit_code && !yields;) {
         if (follower->needs_repeat)
-            back_off(follower);
+            (void)follower_pause(follower);
         else if (follower->has_state)
             wait_for_changes(follower);
         exit_code = list_patiently(follower, &yields);

@@ -2,7 +2,9 @@
  *
  * A state always comes from a list. The watch only tells when to list again: after a change, and
  * whenever it ends. So half a revision, trimmed history, a failover and a restored or replaced
- * cluster need no code of their own. The price is one list for each group of changes. */
+ * cluster need no code of their own. The price is one list for each group of changes.
+ *
+ * Consul stores a folder as an empty key that ends with a slash. Such keys are not part of a state. */
 #pragma once
 
 #include "repl/client/session.h"
@@ -23,6 +25,7 @@ struct follower {
     struct buffer pairs; /* read them with follower_read */
     uint64_t keys, revision;
     bool has_state;
+    bool has_changed;  /* the last state is not a repetition */
     bool is_replaced;  /* the revision went back, and the prefix has been empty since */
     uint64_t pause_ms; /* before the next attempt */
 };
@@ -30,6 +33,8 @@ struct follower {
 /* Waits for the first state, or for one that differs from the last. Returns an exit code if the first
  * one cannot be read, or if interrupt_requested is set. Later errors are printed once and retried. */
 int follower_next(struct follower *follower);
+/* Waits for pause_ms, which grows with each call. False if interrupt_requested is set. */
+bool follower_pause(struct follower *follower);
 /* Reads the pairs in the order of their keys. *at is 0 at first. False after the last one. */
 bool follower_read(const struct follower *follower, size_t *at, struct follower_pair *ret_pair);
 /* Prints "KEY: reason". */

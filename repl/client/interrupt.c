@@ -1,6 +1,7 @@
 #include "repl/client/interrupt.h"
 
 #include <stddef.h>
+#include <unistd.h>
 
 static const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 #define SIGNALS (sizeof(signals) / sizeof(*signals))
@@ -14,6 +15,18 @@ static void on_signal(int signal_number)
 {
     caught = signal_number;
     interrupt_requested = 1;
+}
+
+static void end_process(int signal_number)
+{
+    _exit(128 + signal_number);
+}
+
+void interrupt_start(void)
+{
+    for (unsigned i = 0; getpid() == 1 && i < SIGNALS; i++)
+        if (signal(signals[i], end_process) == SIG_IGN)
+            (void)signal(signals[i], SIG_IGN);
 }
 
 /* Signals that are ignored remain so, for example after nohup. */

@@ -6,6 +6,9 @@
 /* Set by a signal handler. Requests then end at once, until it is 0 again. */
 extern volatile sig_atomic_t interrupt_requested;
 
+/* Process 1 of a container gets no signal for which it has no handler. After this call, the signals that
+ * end other processes also end it. */
+void interrupt_start(void);
 /* From here to interrupt_release, the signals that end a process only set interrupt_requested. */
 void interrupt_catch(void);
 /* Returns the last signal that has arrived, or 0. */

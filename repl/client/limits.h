@@ -60,8 +60,11 @@
 /* pull and env: changes belong to one group until there is none for REPL_RETRY_MS, but at most for this
  * time. Later ones begin the next group. */
 #define REPL_FOLLOW_GROUP_MS_MAX 2000u
-/* Their pause between two failed attempts grows up to this time. */
+/* Their pause between two failed attempts grows up to this time. It is also that of --retries. */
 #define REPL_FOLLOW_PAUSE_MS_MAX 2000u
+/* pull --watch reports a command that has run for this time, and again whenever the time has doubled. A
+ * reload normally takes a fraction of it. */
+#define REPL_PULL_SLOW_MS 10000u
 /* pull syncs so many files and folders one by one. For more, one sync of the file system is faster. */
 #define REPL_PULL_SYNCS_MAX 64u
 /* env: NAME=VALUE with its NUL, and all variables and arguments. Linux accepts no more, and less with

@@ -81,12 +81,22 @@ static int set_all(struct options *options, const char *value, struct error *err
     return code ? code : add_prefix(options, "", true, error);
 }
 
+static int add_name(struct options_list *list, const char *value, struct error *error)
+{
+    if (list->count == REPL_WORDS_MAX)
+        return error_set(error, -EINVAL, "at most %u names are allowed", REPL_WORDS_MAX);
+    list->names[list->count++] = value;
+    return 0;
+}
+
 static int add_allowed(struct options *options, const char *value, struct error *error)
 {
-    if (options->allowed.count == REPL_WORDS_MAX)
-        return error_set(error, -EINVAL, "at most %u names are allowed", REPL_WORDS_MAX);
-    options->allowed.names[options->allowed.count++] = value;
-    return 0;
+    return add_name(&options->allowed, value, error);
+}
+
+static int add_excluded(struct options *options, const char *value, struct error *error)
+{
+    return add_name(&options->excluded, value, error);
 }
 
 static int set_duration(const char *value, uint64_t ms_min, const char *allowed, uint64_t *ret_ms,
@@ -109,6 +119,18 @@ static int set_timeout(struct options *options, const char *value, struct error 
 static int set_wait(struct options *options, const char *value, struct error *error)
 {
     return set_duration(value, 0, "0s to 1h", &options->wait_ms, error);
+}
+
+static int set_command_timeout(struct options *options, const char *value, struct error *error)
+{
+    return set_duration(value, 1, "1ms to 1h", &options->command_timeout_ms, error);
+}
+
+static int set_retries(struct options *options, const char *value, struct error *error)
+{
+    return text_read_number(value, strlen(value), &options->retries)
+               ? 0
+               : error_set(error, -EINVAL, "allowed: numbers from 0");
 }
 
 static int set_limit(struct options *options, const char *value, struct error *error)
@@ -193,7 +215,20 @@ static const struct option_row table[] = {
     {"--csv", NULL, NULL, "the file has two columns, also without the header \"key,value\"",
      SET(csv)},
     {"--delete", NULL, NULL, "also delete what the source does not have", SET(deletes)},
+    {"--exclude", NULL, "PATTERN",
+     "leave out the files and folders that match, such as '*~', and keep their keys", add_excluded},
+    {"--no-diff", NULL, NULL, "print only the names of keys, never values", SET(no_diff)},
     {"--watch", NULL, NULL, "follow changes, and run the command again after each", SET(watch)},
+    {"--check", NULL, "COMMAND",
+     "a shell command that tests the new files in the folder $CONURE_NEW; if it fails, the old "
+     "files remain",
+     SET(check)},
+    {"--command-timeout", NULL, "DURATION",
+     "stop the check or the command after this time (default: never)", set_command_timeout},
+    {"--retries", NULL, "N", "repeat a failed check or command up to N times (default 0)",
+     set_retries},
+    {"--require-keys", NULL, NULL, "do not run the program if no key sets a variable",
+     SET(require_keys)},
     {"--allow", NULL, "NAME", "let a key set this protected variable, such as PATH", add_allowed},
     {"--read", NULL, "PREFIX", "allow reading the keys that begin with PREFIX", add_read},
     {"--write", NULL, "PREFIX", "allow writing the keys that begin with PREFIX", add_write},

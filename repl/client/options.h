@@ -47,10 +47,16 @@ struct options {
         bool cluster, tokens;
     } rights;   /* token create */
     bool watch; /* pull, env: follow changes */
-    struct options_allowed {
+    struct options_list {
         const char *names[REPL_WORDS_MAX];
         unsigned count;
-    } allowed; /* env: protected variables that keys may set */
+    } allowed;                    /* env: protected variables that keys may set */
+    bool require_keys;            /* env: refuse a prefix without keys */
+    struct options_list excluded; /* push: patterns of files that are left out */
+    bool no_diff;                 /* push: print no values */
+    const char *check;            /* pull: a shell command that tests new files; NULL: none */
+    uint64_t command_timeout_ms;  /* pull: for the check and the command; 0: none */
+    uint64_t retries;             /* pull: after one of them has failed */
     bool help, version;
     const char *complete; /* the command line to complete; NULL: not given */
     /* One bit for each row of the table: the options in effect, and those of them that were typed

@@ -63,6 +63,9 @@ static const char *find_obstacle(const struct command *command, const struct inv
         return "it needs --prefix";
     if (word_is_listed(option->name, RIGHTS) && !word_is(&invocation->words[1], "create"))
         return "it is for token create";
+    if (word_is_listed(option->name, "--command-timeout --retries") && !options->check &&
+        invocation->words_count == 3)
+        return "there is no command and no --check";
     if (!strcmp(option->name, "--at") && word_is_listed(command->name, "diff revert") &&
         invocation->words_count > 2 && (!command->changes || options->prefix))
         return "an operand names the revision";

@@ -340,6 +340,11 @@ foreach name : ['Pull', 'Watch', 'Outages', 'Nginx', 'Env']
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
+foreach name : ['Attributes', 'Obstacles', 'Commands', 'Container']
+  test('pull_servers_' + name.to_lower(), find_program('clients/pull_servers.py'), args: name, suite: 'integration',
+    timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
 foreach name : ['Elapsed', 'Stalls']
   test('lease_times_' + name.to_lower(), find_program('clients/lease_times.py'), args: name, suite: 'integration',
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})

@@ -4,6 +4,7 @@
 
 #include "repl/client/child.h"
 #include "repl/client/interrupt.h"
+#include "repl/client/request.h"
 #include "repl/commands/files/env_variables.h"
 #include "repl/commands/files/folder_path.h"
 
@@ -12,12 +13,25 @@
 
 #define COMMAND_WORD 2u
 
+/* Returns an exit code after an error was printed. */
+static int make_variables(const struct follower *follower, struct env_variables *ret_variables)
+{
+    if (!env_variables_make(follower, ret_variables))
+        return EXIT_CODE_FAILURE;
+    if (ret_variables->text.length || !follower->invocation->options->require_keys)
+        return EXIT_CODE_OK;
+    env_variables_free(ret_variables);
+    return FAIL(follower->invocation, follower->keys ? EXIT_CODE_FAILURE : EXIT_NOT_FOUND,
+                "no %skey begins with \"%s\"", follower->keys ? "usable " : "",
+                (const char *)follower->prefix.bytes);
+}
+
 /* Waits for an environment that differs and is valid. False: the program has ended, or is to end. */
 static bool wait_for_change(struct follower *follower, struct env_variables *variables)
 {
     while (!follower_next(follower)) {
         struct env_variables next;
-        if (!env_variables_make(follower, &next)) {
+        if (make_variables(follower, &next)) {
             (void)FAIL(follower->invocation, 0, "the program keeps its environment");
         } else if (env_variables_equal(&next, variables)) {
             env_variables_free(&next);
@@ -65,14 +79,17 @@ int command_env(const struct invocation *invocation)
     const struct word *word = &invocation->words[1];
     struct env_variables variables = {0};
     struct buffer prefix = {0};
+    if (invocation->options->require_keys && !word->length)
+        return FAIL(invocation, EXIT_CODE_USAGE, "the prefix is empty: name one, such as app/");
     folder_path_append_prefix((struct bytes){(const uint8_t *)word->bytes, word->length}, &prefix);
     struct follower follower = {.invocation = invocation,
                                 .prefix = {prefix.bytes, prefix.length},
                                 .is_patient = invocation->options->watch};
     int exit_code = follower_next(&follower);
     if (!exit_code)
-        exit_code = env_variables_make(&follower, &variables) ? run(&follower, &variables)
-                                                              : EXIT_CODE_FAILURE;
+        exit_code = make_variables(&follower, &variables);
+    if (!exit_code)
+        exit_code = run(&follower, &variables);
     env_variables_free(&variables);
     follower_free(&follower);
     buffer_free(&prefix);

@@ -77,6 +77,12 @@ const char *folder_path_append_key(struct bytes prefix, struct bytes path, size_
     return NULL;
 }
 
+/* The others have the snapshots of NetApp and ZFS. */
+bool folder_path_is_of_system(const char *name)
+{
+    return !strcmp(name, "lost+found") || !strcmp(name, ".snapshot") || !strcmp(name, ".zfs");
+}
+
 /* "a.txt" lies between "a" and "a/b", but every path between them begins with "a". */
 const char *folder_path_order_add(struct folder_path_order *order, struct bytes path)
 {

@@ -24,6 +24,9 @@ const char *folder_path_of_key(struct bytes prefix, struct bytes key, struct byt
 const char *folder_path_append_key(struct bytes prefix, struct bytes path, size_t key_bytes_max,
                                    struct buffer *into);
 
+/* Whether a file system creates a folder with this name, such as lost+found. */
+bool folder_path_is_of_system(const char *name);
+
 /* Finds paths that need a file to be a folder, such as "a/b" after "a". Zero-initialised it has
  * seen no path. */
 struct folder_path_order {

@@ -1,5 +1,7 @@
-/* pull writes each state of a prefix into a folder, and then runs the command. It does one after the
- * other, so the files do not change while the command runs. */
+/* pull writes each state of a prefix into a folder (pull_folder.h), with the check before the swap, and
+ * then runs the command. It does one after the other, so the files do not change while a command runs.
+ *
+ * With --watch, a retry begins with a new list, so it never delays the correction of a bad state. */
 #include "repl/commands/functions.h"
 
 #include "repl/client/child.h"
@@ -7,16 +9,13 @@
 #include "repl/client/interrupt.h"
 #include "repl/client/request.h"
 #include "repl/commands/files/folder_path.h"
+#include "repl/commands/files/pull_command.h"
 #include "repl/commands/files/pull_folder.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#define COMMAND_WORD 3u
 
 struct pull {
     const struct invocation *invocation;
@@ -24,14 +23,17 @@ struct pull {
     struct pull_folder folder;
     struct pull_file *files;
     size_t count;
-    bool has_completed;   /* an update, with the command */
-    struct error printed; /* the last error of the folder, which a retry does not repeat */
+    bool has_completed;    /* an update */
+    bool owes_command;     /* it has failed for the files in the folder, and gets a retry */
+    uint64_t retries;      /* for this state */
+    bool will_retry;       /* after this attempt */
+    struct buffer printed; /* the last problems of the folder, which are not repeated */
 };
 
 static bool is_temporary(const char *path)
 {
-    return !strncmp(path, PULL_FOLDER_TEMPORARY, strlen(PULL_FOLDER_TEMPORARY)) ||
-           strstr(path, "/" PULL_FOLDER_TEMPORARY);
+    return !strncmp(path, PULL_TEMPORARY, strlen(PULL_TEMPORARY)) ||
+           strstr(path, "/" PULL_TEMPORARY);
 }
 
 /* A key that can never be a file is left out. But if two keys exclude each other, leaving one out would
@@ -60,29 +62,70 @@ static bool choose_files(struct pull *pull)
     return true;
 }
 
-static void print_once(struct pull *pull, const struct error *error)
+static void print_problems(struct pull *pull)
 {
-    if (strcmp(error->text, pull->printed.text) != 0)
-        (void)FAIL(pull->invocation, 0, "%s", error->text);
-    pull->printed = *error;
+    const struct buffer *lines = &pull->folder.plan.problems;
+    if (!bytes_compare((struct bytes){lines->bytes, lines->length},
+                       (struct bytes){pull->printed.bytes, pull->printed.length}))
+        return;
+    for (size_t at = 0; at < lines->length; at += strlen((const char *)lines->bytes + at) + 1)
+        (void)FAIL(pull->invocation, 0, "%s", (const char *)lines->bytes + at);
+    pull->printed.length = 0;
+    buffer_append(&pull->printed, lines->bytes, lines->length);
 }
 
-static int write_files(struct pull *pull)
+static int open_folder(struct pull *pull)
 {
-    struct error error = {""};
     int code;
-    while ((code = pull_folder_open(&pull->folder, &error)) == -EWOULDBLOCK &&
-           !interrupt_requested) {
-        print_once(pull, &error);
+    while ((code = pull_folder_open(&pull->folder)) == -EWOULDBLOCK && !interrupt_requested) {
+        print_problems(pull);
+        pull_folder_close(&pull->folder);
         (void)request_pause();
     }
-    if (!code)
-        code = pull_folder_update(&pull->folder, pull->files, pull->count, &error);
-    if (code)
-        print_once(pull, &error);
-    else
-        pull->printed.text[0] = '\0';
     return code;
+}
+
+/* The check or the command has failed. Says what happens next. */
+static void plan_retry(struct pull *pull)
+{
+    const struct options *options = pull->invocation->options;
+    pull->will_retry = pull->retries < options->retries && !interrupt_requested;
+    if (pull->will_retry)
+        (void)FAIL(pull->invocation, 0, "retry %" PRIu64 " of %" PRIu64 " in %u s", ++pull->retries,
+                   options->retries, REPL_FOLLOW_PAUSE_MS_MAX / 1000);
+    else if (options->watch && !interrupt_requested)
+        (void)FAIL(pull->invocation, 0, "no retry until the next change%s",
+                   options->retries ? "" : " (see --retries)");
+}
+
+/* A check that a signal has stopped has not passed, whatever its status is. */
+static int check(struct pull *pull)
+{
+    int exit_code = pull_command_check(pull->invocation, pull->folder.preview);
+    if (!exit_code && !interrupt_requested)
+        return EXIT_CODE_OK;
+    (void)FAIL(pull->invocation, 0, "revision %" PRIu64 " was not written",
+               pull->follower.revision);
+    plan_retry(pull);
+    return exit_code ? exit_code : EXIT_CODE_FAILURE;
+}
+
+/* Problems of the folder are retried without a limit, because they end without a change of keys. */
+static int write_files(struct pull *pull)
+{
+    struct pull_folder *folder = &pull->folder;
+    int exit_code = EXIT_CODE_OK, code = open_folder(pull);
+    if (!code)
+        code = pull_folder_stage(folder, pull->files, pull->count);
+    bool changes = folder->plan.steps_count || folder->plan.obsolete.length;
+    if (!code && changes && pull->invocation->options->check &&
+        !(code = pull_folder_preview(folder)))
+        exit_code = check(pull);
+    if (!code && !exit_code)
+        code = pull_folder_swap(folder);
+    print_problems(pull);
+    pull->follower.needs_repeat = code != 0;
+    return code ? EXIT_CODE_FAILURE : exit_code;
 }
 
 static int print_summary(const struct pull *pull)
@@ -97,31 +140,21 @@ static int print_summary(const struct pull *pull)
     return print_result(pull->invocation, &text);
 }
 
-static int run_command(const struct invocation *invocation)
-{
-    const char *name = invocation->words[COMMAND_WORD].bytes;
-    if (!child_start(invocation, COMMAND_WORD, environ))
-        return EXIT_CODE_FAILURE;
-    int status = child_wait();
-    if (WIFSIGNALED(status))
-        return FAIL(invocation, 128 + WTERMSIG(status), "%s was ended by signal %d", name,
-                    WTERMSIG(status));
-    if (WEXITSTATUS(status))
-        return FAIL(invocation, WEXITSTATUS(status), "%s failed with exit code %d", name,
-                    WEXITSTATUS(status));
-    return EXIT_CODE_OK;
-}
-
 /* The files are complete. */
 static int complete(struct pull *pull)
 {
-    if (pull->has_completed && !pull->folder.written && !pull->folder.deleted)
+    bool is_new = !pull->has_completed || pull->folder.written || pull->folder.deleted;
+    if (!is_new && !pull->owes_command)
         return EXIT_CODE_OK;
-    int exit_code = print_summary(pull);
+    int exit_code = is_new ? print_summary(pull) : EXIT_CODE_OK;
     pull->has_completed = true;
     pull->folder.written = pull->folder.deleted = 0;
-    int command_code =
-        pull->invocation->words_count > COMMAND_WORD ? run_command(pull->invocation) : 0;
+    int command_code = pull_command_run(pull->invocation);
+    if (command_code)
+        plan_retry(pull);
+    else if (pull->owes_command && !is_new)
+        (void)FAIL(pull->invocation, 0, "the retry has succeeded");
+    pull->owes_command = pull->will_retry;
     return command_code ? command_code : exit_code;
 }
 
@@ -138,10 +171,36 @@ static int apply(struct pull *pull)
                     "no %skey begins with \"%s\"; %s", follower->keys ? "usable " : "",
                     (const char *)follower->prefix.bytes,
                     follower->is_patient ? "waiting for keys" : "nothing was changed");
-    follower->needs_repeat = write_files(pull) != 0;
-    int exit_code = follower->needs_repeat ? EXIT_CODE_FAILURE : complete(pull);
+    int exit_code = write_files(pull);
+    if (!exit_code)
+        exit_code = complete(pull);
     pull_folder_close(&pull->folder);
     return !exit_code && pull->count < follower->keys ? EXIT_CODE_FAILURE : exit_code;
+}
+
+/* Without --watch, a retry uses the same state. */
+static int follow(struct pull *pull)
+{
+    struct follower *follower = &pull->follower;
+    bool watches = pull->invocation->options->watch;
+    int exit_code = follower_next(follower);
+    while (!exit_code) {
+        pull->will_retry = false;
+        exit_code = apply(pull);
+        if (pull->will_retry) {
+            follower->needs_repeat = true;
+            follower->pause_ms = REPL_FOLLOW_PAUSE_MS_MAX;
+        }
+        if (watches)
+            exit_code = follower_next(follower);
+        else if (pull->will_retry && follower_pause(follower))
+            exit_code = EXIT_CODE_OK;
+        else
+            break;
+        if (watches && follower->has_changed)
+            pull->retries = 0;
+    }
+    return exit_code;
 }
 
 int command_pull(const struct invocation *invocation)
@@ -149,34 +208,33 @@ int command_pull(const struct invocation *invocation)
     const struct options *options = invocation->options;
     const struct word *words = invocation->words;
     struct buffer prefix = {0};
-    if (invocation->words_count > COMMAND_WORD &&
-        (!options->dashes_at || options->dashes_at > COMMAND_WORD))
+    if (invocation->words_count > PULL_COMMAND_WORD &&
+        (!options->dashes_at || options->dashes_at > PULL_COMMAND_WORD))
         return FAIL(invocation, EXIT_CODE_USAGE, "put -- between DIR and the command");
+    if (options->check && !strstr(options->check, PULL_COMMAND_VARIABLE))
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "--check must use $" PULL_COMMAND_VARIABLE ", the folder with the new files, "
+                    "because DIR still has the old ones; put the command in single quotes");
     if (options->watch && options->at)
         return FAIL(invocation, EXIT_CODE_USAGE, "--at cannot be combined with --watch");
     if (!words[2].length || strlen(words[2].bytes) != words[2].length)
         return FAIL(invocation, EXIT_CODE_USAGE, "the folder's name is empty or has a NUL byte");
     folder_path_append_prefix((struct bytes){(const uint8_t *)words[1].bytes, words[1].length},
                               &prefix);
-    struct pull pull = {
-        .invocation = invocation,
-        .follower = {.invocation = invocation,
-                     .prefix = {prefix.bytes, prefix.length},
-                     .at = options->at,
-                     .is_patient = options->watch},
-        .folder = {.name = words[2].bytes, .deletes_others = options->deletes, .fd = -1}};
-    int exit_code;
+    struct pull pull = {.invocation = invocation,
+                        .follower = {.invocation = invocation,
+                                     .prefix = {prefix.bytes, prefix.length},
+                                     .at = options->at,
+                                     .is_patient = options->watch},
+                        .folder = {.name = words[2].bytes, .deletes_others = options->deletes}};
     child_catch(CHILD_TASK);
-    while (!(exit_code = follower_next(&pull.follower))) {
-        exit_code = apply(&pull);
-        if (!options->watch)
-            break;
-    }
+    int exit_code = follow(&pull);
     if (child_release() && options->watch)
         exit_code = EXIT_CODE_OK;
     pull_folder_free(&pull.folder);
     follower_free(&pull.follower);
     free(pull.files);
+    buffer_free(&pull.printed);
     buffer_free(&prefix);
     return exit_code;
 }

@@ -1,21 +1,15 @@
-/* Makes the files in a folder equal to a set of values.
+/* Makes the files in a folder equal to a set of values:
  *
- * An update first writes and syncs all changed files under temporary names. Only then does it delete
- * and rename. So a full disk, a file in the way or a signal leaves the previous state complete. Each
- * component of a path is opened relative to its parent, and never through a symbolic link. */
+ *    open --> stage --> preview, if there is a check --> swap --> close
+ *
+ * Staging makes the plan, and writes and syncs all changed files and new folders under temporary
+ * names. The swap only deletes and renames. So an obstacle, a full disk, a failed check or a signal
+ * leaves the previous state complete.
+ *
+ * After a function has failed, plan.problems has the reasons. */
 #pragma once
 
-#include "common/buffer.h"
-#include "common/error.h"
-
-#include <stdbool.h>
-
-#define PULL_FOLDER_TEMPORARY ".conure-pull." /* the beginning of temporary names */
-
-struct pull_file {
-    const char *path; /* that folder_path.h accepts */
-    struct bytes value;
-};
+#include "repl/commands/files/pull_plan.h"
 
 struct pull_folder {
     /* Set by the owner. */
@@ -23,14 +17,23 @@ struct pull_folder {
     bool deletes_others; /* not only the files of earlier updates are deleted */
     /* Set here. The owner may reset the counts. */
     uint64_t written, deleted;
-    int fd;              /* between pull_folder_open and pull_folder_close */
-    struct buffer owned; /* an array of allocated paths, sorted */
+    struct buffer owned; /* the paths of earlier updates (path_set.h) */
+    /* From pull_folder_open to pull_folder_close. */
+    struct pull_plan plan;
+    uint64_t id;    /* in temporary names */
+    size_t staged;  /* so many steps may have a temporary entry */
+    unsigned syncs; /* since the last sync of the file system */
+    char *preview;  /* an absolute path; NULL: there is none */
 };
 
-/* Creates the folder if necessary, and locks it against other pulls. -EWOULDBLOCK: one has the lock. */
-int pull_folder_open(struct pull_folder *folder, struct error *error);
-/* The files are sorted by their paths. -EINTR if interrupt_requested was set before anything changed. */
-int pull_folder_update(struct pull_folder *folder, const struct pull_file *files, size_t count,
-                       struct error *error);
+/* Creates the folder if necessary, and locks it against other pulls. -EWOULDBLOCK: one has the lock.
+ * The folder must also be closed after an error. */
+int pull_folder_open(struct pull_folder *folder);
+/* The files are sorted by their paths. It fails if interrupt_requested is set. */
+int pull_folder_stage(struct pull_folder *folder, const struct pull_file *files, size_t count);
+/* Writes all files, changed or not, into a private temporary folder, and sets `preview`. */
+int pull_folder_preview(struct pull_folder *folder);
+int pull_folder_swap(struct pull_folder *folder);
+/* Deletes what is temporary, and releases the lock. */
 void pull_folder_close(struct pull_folder *folder);
 void pull_folder_free(struct pull_folder *folder);

@@ -76,7 +76,7 @@ static int add_file(struct push *push, struct change *file, const struct record 
                     "the key has a TTL or a lease: delete it first to replace it with a file");
         return EXIT_CODE_OK;
     }
-    if (stored)
+    if (stored && !push->plan.invocation->options->no_diff)
         append_diff(push, stored, file, &diff);
     int exit_code =
         plan_add(&push->plan, change_new(key, &value, stored ? stored->revision : 0), &diff);
@@ -120,11 +120,15 @@ static bool collides(const struct push *push, struct bytes key)
     return found;
 }
 
-static void add_extra(struct push *push, const struct record *stored)
+static void add_extra(struct push *push, const struct record *stored, size_t prefix_bytes)
 {
-    bool deletes = push->plan.invocation->options->deletes;
+    const struct options *options = push->plan.invocation->options;
     struct bytes key = record_key(stored);
-    push->extra += !stored->lease;
+    bool is_ignored = key.length > prefix_bytes &&
+                      push_files_ignores(options, (struct bytes){key.bytes + prefix_bytes,
+                                                                 key.length - prefix_bytes});
+    bool deletes = options->deletes && !is_ignored;
+    push->extra += !stored->lease && !is_ignored;
     if (deletes && !stored->lease) {
         struct change change = change_new(key, NULL, stored->revision);
         buffer_append(&push->deletes, &change, sizeof(change));
@@ -166,7 +170,7 @@ static int compare(struct push *push, struct bytes prefix)
         if (order <= 0)
             exit_code = add_file(push, &push->files[next++], order ? NULL : &keys.record);
         else
-            add_extra(push, &keys.record);
+            add_extra(push, &keys.record, prefix.length);
         if (!exit_code && order >= 0)
             exit_code = listing_next(&keys);
     }

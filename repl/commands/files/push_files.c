@@ -5,6 +5,8 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -28,6 +30,64 @@ struct ancestor {
     const struct ancestor *parent;
     struct stat status;
 };
+
+/* ---- exclusions ---- */
+
+static const char *last_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash ? slash + 1 : path;
+}
+
+/* A pattern with a slash before its end is for the whole path, any other for the last name. */
+static bool matches(const char *given, const char *path)
+{
+    char *pattern = memory_copy_string(given);
+    for (size_t end = strlen(pattern); end && pattern[end - 1] == '/';)
+        pattern[--end] = '\0';
+    const char *rest = pattern + (strncmp(pattern, "./", 2) ? 0 : 1);
+    bool is_match = !fnmatch(rest + strspn(rest, "/"),
+                             strchr(pattern, '/') ? path : last_name(path), FNM_PATHNAME);
+    free(pattern);
+    return is_match;
+}
+
+static bool is_excluded(const struct options *options, const char *path)
+{
+    for (unsigned i = 0; i < options->excluded.count; i++)
+        if (matches(options->excluded.names[i], path))
+            return true;
+    return false;
+}
+
+bool push_files_ignores(const struct options *options, struct bytes path)
+{
+    char part[LIMIT_KEY_BYTES_CAP + 1];
+    for (size_t end = 1; end <= path.length; end++) {
+        if (end < path.length && path.bytes[end] != '/')
+            continue;
+        snprintf(part, sizeof(part), "%.*s", (int)end, (const char *)path.bytes);
+        if (is_excluded(options, part) ||
+            (end < path.length && folder_path_is_of_system(last_name(part))))
+            return true;
+    }
+    return false;
+}
+
+/* While a file has unsaved changes, Emacs has a link beside it that leads to nothing. */
+static bool is_skipped(const char *path, const char *name)
+{
+    struct stat status;
+    if (!strcmp(name, ".git") || !strncmp(name, ".conure-", strlen(".conure-")))
+        return true;
+    if (lstat(path, &status))
+        return false;
+    if (S_ISLNK(status.st_mode))
+        return !strncmp(name, ".#", 2) && stat(path, &status);
+    return S_ISSOCK(status.st_mode) || (S_ISDIR(status.st_mode) && folder_path_is_of_system(name));
+}
+
+/* ---- reading ---- */
 
 /* The functions that return a text return the reason for a refusal, or NULL. */
 static const char *read_folder(struct walk *walk, const struct ancestor *folder);
@@ -121,11 +181,13 @@ static void visit(struct walk *walk, const struct ancestor *folder, const char *
 {
     size_t length = walk->path.length;
     buffer_printf(&walk->path, "%s%s", length > walk->path_begin ? "/" : "", name);
-    bool is_skipped = !strcmp(name, ".git") || !strncmp(name, ".conure-", strlen(".conure-"));
-    const char *why = is_skipped ? "skipped" : read_entry(walk, folder);
-    if (why)
-        plan_report(walk->plan, is_skipped ? EXIT_CODE_OK : EXIT_CODE_FAILURE,
-                    buffer_bytes(&walk->path), why);
+    const char *path = path_of(walk), *why;
+    if (!is_excluded(walk->plan->invocation->options, path + walk->path_begin)) {
+        if (is_skipped(path, name))
+            plan_report(walk->plan, EXIT_CODE_OK, buffer_bytes(&walk->path), "skipped");
+        else if ((why = read_entry(walk, folder)))
+            plan_report(walk->plan, EXIT_CODE_FAILURE, buffer_bytes(&walk->path), why);
+    }
     walk->path.length = length;
 }
 

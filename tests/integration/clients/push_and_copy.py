@@ -10,6 +10,7 @@ import http.server
 import json
 import os
 import pathlib
+import socket
 import subprocess
 import sys
 import tempfile
@@ -170,6 +171,37 @@ class Push(Case):
         self.assertIn(".git: skipped", self.push().stderr)
         self.assertEqual(self.values(), ODD_FILES)
         self.assertIn(f"0 written, 0 deleted, {len(ODD_FILES)} unchanged", self.push("--delete").stdout)
+
+    def test_what_ordinary_folders_contain(self):
+        self.write({"a": b"1", "lost+found/#12": b"recovered", "sub/.snapshot/a": b"0", "a~": b"2"})
+        (self.folder / ".#a").symlink_to("user@host.1")
+        with socket.socket(socket.AF_UNIX) as listener, contextlib.chdir(self.folder):
+            listener.bind("socket")
+        self.assertEqual(self.push().stderr.count(": skipped"), 4)
+        self.put("sub/.snapshot/b", "3")
+        self.push("--delete")
+        self.assertEqual(self.values(), {b"a": b"1", b"a~": b"2", b"sub/.snapshot/b": b"3"})
+
+    def test_exclude(self):
+        kept = {b"a": b"1", b"sub/top": b"1", b"sub/deep/x.key": b"1", b"other/sub/x.key": b"1"}
+        self.write({**kept, **dict.fromkeys(["a~", "sub/.a.swp", "top", "first", "sub/x.key", "sub/tmp/a/b"], b"2")})
+        os.mkfifo(self.folder / "pipe")
+        (self.folder / "broken~").symlink_to("nothing")
+        for name in "a~", "tmp/without_file", "extra":
+            self.put(name, "stored")
+        patterns = [f"--exclude={each}" for each in ("*~", "*.swp", "/top", "./first", "sub/*.key", "tmp/", "pipe")]
+        self.assertIn("keys without a file: 1;", self.push(*patterns).stderr)
+        self.push(*patterns, "--delete")
+        self.assertEqual(self.values(), {**kept, b"a~": b"stored", b"tmp/without_file": b"stored"})
+
+    def test_no_diff(self):
+        self.put("a", "old secret")
+        self.write({"a": b"new secret"})
+        for words in ["--dry-run"], ["--dry-run", "--json"], []:
+            done = self.push("--no-diff", *words)
+            self.assertIn("update", done.stdout)
+            self.assertNotIn("secret", done.stdout + done.stderr)
+        self.assertEqual(self.values(), {b"a": b"new secret"})
 
     def test_odd_files_survive_a_pull(self):
         self.write(ODD_FILES)
