@@ -4,9 +4,10 @@
 usage: examples.py [--rewrite] [--archive FILE] BUILD DOCUMENT
 
 An example is a block that begins with ```console. Lines that begin with "$ " are commands, which continue in the
-next line after a backslash. A command NAME=$(...) sets a variable for the commands after it. The lines after a command
-are its expected output, in which "..." matches any text. The commands run in order, in a new folder, with the programs
-of BUILD as ./build, and with a node on the default ports. Further processes may run in the background.
+next line after a backslash, or after <<'EOF' up to the line EOF. A command NAME=$(...) sets a variable for the commands
+after it. The lines after a command are its expected output, in which "..." matches any text. The commands run in order,
+in a new folder, with the programs of BUILD as ./build, and with a node on the default ports. Further processes may run
+in the background.
 
 A command with the name of a host in its prompt, such as "node1# ", belongs to a procedure, and runs on that host
 (README.md). The hosts install the programs of BUILD, or with --archive that archive.
@@ -89,6 +90,10 @@ def start_node(build, folder):
         time.sleep(0.05)
 
 
+def is_continued(command):
+    return command.endswith("\\") or ("<<'EOF'" in command and not command.endswith("\nEOF"))
+
+
 def split(document):
     """The commands, each with the lines that follow it, and the text between them."""
     parts, inside = [Example(None, None, [])], False
@@ -96,12 +101,12 @@ def split(document):
         if line.startswith("```"):
             inside = line.startswith("```console")
             parts.append(Example(None, None, [line]))
+        elif inside and is_continued(parts[-1].command or ""):
+            parts[-1] = parts[-1]._replace(command=parts[-1].command + "\n" + line.rstrip("\n"))
         elif inside and (typed := PROMPT.match(line)):
             parts.append(Example(typed[1], typed[2], []))
         elif not inside and (event := EVENT.match(line)):
             parts += [Example(None, event[1], [line]), Example(None, None, [])]
-        elif inside and (parts[-1].command or "").endswith("\\"):
-            parts[-1] = parts[-1]._replace(command=parts[-1].command + "\n" + line.rstrip("\n"))
         else:
             parts[-1].lines.append(line)
     return parts

@@ -14,7 +14,8 @@ from pathlib import Path
 
 from lib.timing import PATIENCE_S, wait_for
 
-ADDRESSES = {"node1": "10.0.0.1", "node2": "10.0.0.2", "node3": "10.0.0.3", "spare": "10.0.0.4", "admin": "10.0.0.100"}
+ADDRESSES = {"node1": "10.0.0.1", "node2": "10.0.0.2", "node3": "10.0.0.3", "spare": "10.0.0.4", "web": "10.0.0.5",
+             "admin": "10.0.0.100"}
 PATH = "/run/test/stand_ins:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 VARIABLES = {"PATH": PATH, "HOME": "/root"}
 VARIABLES.update({name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")})
@@ -28,7 +29,7 @@ mount --no-canonicalize --bind . /run/test
 cd /run/test/$1
 mount -t overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/work etc /etc
 rm -rf /etc/conuredb
-mkdir -p /etc/systemd/system opt usr/local var/lib var/log
+mkdir -p /etc/systemd/system opt usr/local var/lib/nginx var/log/nginx
 ln -s /etc usr/local/etc
 for folder in opt root usr/local var; do mount --bind $folder /$folder; done
 printf 'silent\\nshow-error\\n' > /root/.curlrc

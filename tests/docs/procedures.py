@@ -195,6 +195,14 @@ class Site:
         self.boot()
         etcd_hosts.set_up([self.hosts[name] for name in names])
 
+    def start_nginx(self, names):
+        """Without Debian's default site, which needs IPv6."""
+        if not shutil.which("nginx", path=hosts.PATH):
+            print("skipped: nginx is not installed")
+            sys.exit(77)
+        for name in names:
+            self.type(name, "rm -f /etc/nginx/sites-enabled/* /etc/nginx/conf.d/* && nginx", bool)
+
     def kill_move(self, words):
         """The stop command runs while etcd is fenced, and its parent is the move."""
         name, endpoint = words
@@ -216,4 +224,5 @@ class Site:
 EVENTS = {"destroy": Site.destroy, "new machine for": Site.renew, "keep only": Site.keep_only,
           "an open cluster runs on": Site.start_open_cluster, "delete": Site.delete_after,
           "etcd runs on": Site.start_etcd, "kill a fenced move on": Site.kill_move,
+          "nginx runs on": Site.start_nginx,
           "keep writing through": Site.start_writing, "check writes on": Site.check_writes}
