@@ -4,8 +4,8 @@ set -eu
 cd "$(dirname "$0")/../.."
 architecture=$(dpkg --print-architecture)
 [ "${1:-}" = --built ] || sh deploy/archive.sh "$architecture"
-# incidents.py, not examples.py, runs the excluded pages.
-for page in $(grep -l '^admin\$ ' --exclude=troubleshooting.md --exclude=usage.md deploy/docs/*.md); do
+# incidents.py, not examples.py, runs usage.md.
+for page in $(grep -l '^admin\$ ' --exclude=usage.md deploy/docs/*.md); do
     PYTHONPATH=tests python3 tests/docs/examples.py --archive build-archive/conuredb-*-"$architecture".tar.gz \
         build-archive/"$architecture"/conuredb-*/bin "$page"
 done

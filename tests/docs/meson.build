@@ -25,13 +25,11 @@ foreach name, document : {
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
     timeout: 120, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])
 endforeach
-incidents_args = [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/troubleshooting.md']
+incidents_args = [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/usage.md']
 test('docs_incidents', find_program('incidents.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: ['--no-console', incidents_args])
 test('docs_incidents_console', find_program('incidents.py'), suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
   args: incidents_args)
-test('docs_incidents_usage', find_program('incidents.py'), suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
-  args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/usage.md'])
 test('docs_move', find_program('examples.py'), suite: 'nightly', timeout: 900, depends: binaries,
   args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/move.md'])
 test('docs_upgrade', find_program('examples.py'), suite: 'nightly', timeout: 300, depends: binaries,
