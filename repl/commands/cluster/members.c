@@ -58,7 +58,8 @@ static void describe_state(const cJSON *server, char into[64])
                  is_known ? " for " : "", is_known ? duration : "");
 }
 
-/* How many of the leader's log entries this member does not have yet. */
+/* How many of the leader's log entries this member does not have yet. Each leader begins with a
+ * match_index of 0, and after a restore, the log does not begin at 1. */
 static void describe_lag(const cJSON *server, const cJSON *configuration, char into[32])
 {
     double match = 0, last = 0;
@@ -67,7 +68,10 @@ static void describe_lag(const cJSON *server, const cJSON *configuration, char i
         !read_number(configuration, "last_log_index", &last))
         return;
     double lag = last > match ? last - match : 0;
-    snprintf(into, 32, "%.0f %s", lag, lag == 1 ? "entry" : "entries");
+    if (match > 0)
+        snprintf(into, 32, "%.0f %s", lag, lag == 1 ? "entry" : "entries");
+    else
+        strcpy(into, "unknown");
 }
 
 static void append_table(const cJSON *configuration, struct buffer *into)

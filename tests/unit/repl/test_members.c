@@ -41,17 +41,17 @@ START_TEST(test_members_are_requested_from_the_leader)
     snprintf(follower_says, sizeof(follower_says), FOLLOWER_SAYS, leader.url);
     for (unsigned i = 0; i < 2; i++) {
         ck_assert_int_eq(run("members", i ? leader.url : follower.url, NULL), 0);
-        ck_assert_str_eq(
-            output, "ID     ROLE     STATE                  LAG           RAFT ADDRESS    HTTP "
-                    "URL\n"
-                    "node1  leader   connected              -             10.0.0.1:7001   "
-                    "http://a:1\n"
-                    "n2     voter    connected              0 entries     10.0.0.22:7001  "
-                    "http://b:1\n"
-                    "n3     voter    unreachable for 5m12s  12 entries    c:7             "
-                    "http://c:1\n"
-                    "n4     staging  silent for 1m01s       1040 entries  d:7             "
-                    "http://\\x1bd:1\n");
+        ck_assert_str_eq(output,
+                         "ID     ROLE     STATE                  LAG         RAFT ADDRESS    HTTP "
+                         "URL\n"
+                         "node1  leader   connected              -           10.0.0.1:7001   "
+                         "http://a:1\n"
+                         "n2     voter    connected              0 entries   10.0.0.22:7001  "
+                         "http://b:1\n"
+                         "n3     voter    unreachable for 5m12s  12 entries  c:7             "
+                         "http://c:1\n"
+                         "n4     staging  silent for 1m01s       unknown     d:7             "
+                         "http://\\x1bd:1\n");
     }
     ck_assert_int_eq(run("members --json", follower.url, NULL), 0);
     ck_assert_int_eq(strncmp(output, leader_says, strlen(leader_says)), 0);
