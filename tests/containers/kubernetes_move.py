@@ -5,21 +5,22 @@ import base64
 import json
 import os
 import pathlib
+import shutil
 import sys
 
 import real_cluster
 from lib.etcd_clients import Grpc
 from lib.node import EtcdNode
-from programs import install
+from programs import debian_etcd, install
 from programs.harness import call, etcdctl
 
 OBJECTS_PER_MB = 40
 
 
-def etcd_3_5(_):
+def etcd_3_5(folder):
     """etcdutl has come with 3.5."""
-    for program in "etcd", "etcdctl", "etcdutl":
-        install.require(program)
+    if not shutil.which("etcdutl"):
+        os.environ["PATH"] = f"{debian_etcd.install(folder.parent).parent}:{os.environ['PATH']}"
 
 
 def report(name):
@@ -45,7 +46,7 @@ def main():
     parser.add_argument("--megabytes", type=int, default=1000, help="of objects in etcd; default: 1000")
     parser.add_argument("--folder", type=os.path.abspath, help="keeps the image, the filled snapshot and the logs")
     options = parser.parse_args()
-    install.provide(options.build, [etcd_3_5, *real_cluster.NEEDS])
+    install.provide(options.build, [*real_cluster.NEEDS, etcd_3_5])
     with real_cluster.prepared(options.folder, options.build, "etcd", "etcdctl", "etcdutl") as cluster:
         snapshot = cluster.folder / f"filled-{options.megabytes}.db"
         if not snapshot.exists():

@@ -61,7 +61,7 @@ class Host:
                                       cwd=folder, stdout=subprocess.PIPE, umask=0o022)
         if self.first.stdout.readline() != b"booted\n":
             raise RuntimeError(f"{name} did not boot")
-        self.enter = ["nsenter", f"--target={self.first.pid}", *NAMESPACES]
+        self.enter = ["nsenter", f"--target={self.first.pid}", *NAMESPACES, "--root", "--wd"]  # stays in a chroot
         (folder / f"{self.address}.pid").write_text(str(self.first.pid))  # for the stand-in of ssh
         mac = "02:00:" + socket.inet_aton(self.address).hex(":")  # a successor has the same, so no ARP cache is stale
         ip(f"link add name {name} up master lan type veth peer name eth0 address {mac} netns {self.first.pid}")

@@ -17,7 +17,6 @@ import time
 from typing import Any, Callable, Iterator
 
 import cold
-import debian_etcd
 import method
 import page
 import processes
@@ -26,6 +25,7 @@ from lib.cluster import Cluster
 from lib.node import output_of
 from method import Row, Run
 from processes import Figures
+from programs import debian_etcd
 
 ROOT = processes.HERE.parents[2]
 LIMIT_MS = 100  # for the p99 of writes and of watch delivery in the mixed workload

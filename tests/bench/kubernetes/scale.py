@@ -16,10 +16,10 @@ import tempfile
 import time
 from typing import Any, Callable, Iterator
 
-import debian_etcd
 import processes
 from lib.cluster import HOSTS, Cluster
 from processes import Figures
+from programs import debian_etcd
 
 OBJECT_BYTES = 5000
 OVERWRITTEN = 0.1  # of the objects

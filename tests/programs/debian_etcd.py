@@ -1,4 +1,4 @@
-"""The newest etcd that Debian has. Its program also runs on older releases, so the package is only unpacked."""
+"""The newest etcd that Debian has. Its programs also run on older releases, so the packages are only unpacked."""
 import pathlib
 import subprocess
 import sys
@@ -10,13 +10,14 @@ KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 def mirror() -> str:
     found = subprocess.check_output(["apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian"], text=True)
     if not found:
-        sys.exit("apt knows no Debian mirror: run apt-get update, or give --etcd")
+        sys.exit("apt knows no Debian mirror: run apt-get update")
     return found.split()[0]
 
 
 def install(build: pathlib.Path) -> pathlib.Path:
-    """Returns the program. apt verifies the signature of the index and the SHA256 of the package. It has its own
-    sources and lists here, so the system's stay as they are. Remove the folder to get a newer version.
+    """Returns the server, which has etcdctl and etcdutl beside it. apt verifies the signature of the index and the
+    SHA256 of the packages. It has its own sources and lists here, so the system's stay as they are. Remove the folder
+    to get a newer version.
     """
     folder = build / "installed/etcd-unstable"
     if not folder.exists():
@@ -30,8 +31,9 @@ def install(build: pathlib.Path) -> pathlib.Path:
                         "Dir::Cache": work, "Dir::State::Lists": work / "lists", "Dir::State::Status": "/dev/null"}
             apt = ["apt-get", "-qq", *(f"-o{key}={value}" for key, value in settings.items())]
             subprocess.run([*apt, "update", "--error-on=any"], check=True)
-            subprocess.run([*apt, "download", "etcd-server"], cwd=work, check=True)
-            subprocess.run(["dpkg-deb", "--extract", *work.glob("*.deb"), work / "unpacked"], check=True)
+            subprocess.run([*apt, "download", "etcd-server", "etcd-client"], cwd=work, check=True)
+            for package in work.glob("*.deb"):
+                subprocess.run(["dpkg-deb", "--extract", package, work / "unpacked"], check=True)
             (work / "unpacked").rename(folder)
     return folder / "usr/bin/etcd"
 
