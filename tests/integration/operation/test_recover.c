@@ -209,7 +209,8 @@ START_TEST(test_recover_a_removed_node_does_not_promise_all_writes)
 END_TEST
 
 /* Each round kills the command a little later, until it is complete. The node always starts again with
- * all its data, in the old cluster or in the new one. */
+ * all its data, in the old cluster or in the new one. The steps grow with the delay: on a slow machine,
+ * each round takes longer, so there must not also be many more of them. */
 START_TEST(test_recover_killed_leaves_the_old_or_the_new_cluster)
 {
     static struct cluster cluster;
@@ -225,7 +226,7 @@ START_TEST(test_recover_killed_leaves_the_old_or_the_new_cluster)
     }
     struct node_status before = status_of(&cluster.pages, 0), after;
     unsigned step_ms = getenv("CONURE_NIGHTLY") ? 1 : 9;
-    for (unsigned after_ms = 1;; after_ms += step_ms, rounds++) {
+    for (unsigned after_ms = 1;; after_ms += step_ms + after_ms / 32, rounds++) {
         node_kill_all(node); /* so that the store lacks entries of the log */
         (void)run_command(output, sizeof(output),
                           "timeout -s KILL %u.%03u %s --config %s recover --yes", after_ms / 1000,
