@@ -390,16 +390,18 @@ test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, 
   args: [meson.project_build_root(), '--megabytes', '500'], env: {'CONURE_BENCH': '1'})
 
 # These build the previous release first.
-upgrade_launcher = executable('integration_test_upgrade_launcher', 'cluster/test_upgrade_launcher.c',
-  link_with: integration_lib, dependencies: [tests_dep, proto_dep, check, curl, threads], implicit_include_directories: false)
-test('test_upgrade_launcher', find_program('previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600,
-  args: [meson.project_build_root(), upgrade_launcher], depends: binaries,
-  env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
-upgrade = executable('integration_test_upgrade', 'cluster/test_upgrade.c', 'cluster/upgrade_work.c',
-  'cluster/upgrade_reads.c', 'cluster/upgrade_status.c',
-  c_args: '-DFILES_OF_0_3="@0@"'.format(meson.project_source_root() / 'tests/names/files/0.3.0-2af833fe-etcd.tar.xz'),
-  link_with: integration_lib,
-  dependencies: [tests_dep, proto_dep, check, curl, threads], implicit_include_directories: false)
-test('test_upgrade', find_program('previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600, priority: 10,
-  args: [meson.project_build_root(), upgrade], depends: binaries,
-  env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
+upgrades = {
+  'test_upgrade': {'part': 'load', 'with': files('cluster/upgrade_nodes.c', 'cluster/upgrade_work.c')},
+  'test_upgrade_finish': {'part': 'faults', 'with': files('cluster/upgrade_nodes.c', 'cluster/upgrade_work.c')},
+  'test_upgrade_mixed': {'part': 'faults', 'with': files('cluster/upgrade_nodes.c', 'cluster/upgrade_work.c',
+    'cluster/upgrade_reads.c', 'cluster/upgrade_status.c')},
+  'test_upgrade_launcher': {'part': 'faults', 'with': []},
+}
+foreach name, upgrade : upgrades
+  program = executable('integration_' + name, 'cluster' / name + '.c', upgrade['with'], link_with: integration_lib,
+    c_args: '-DFILES_OF_0_3="@0@"'.format(meson.project_source_root() / 'tests/names/files/0.3.0-2af833fe-etcd.tar.xz'),
+    dependencies: [tests_dep, proto_dep, check, curl, threads], implicit_include_directories: false)
+  test(name, find_program('previous_release.sh'), suite: ['nightly', upgrade['part']], timeout: 3600, priority: 10,
+    is_parallel: upgrade['part'] == 'faults', args: [meson.project_build_root(), program], depends: binaries,
+    env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
+endforeach

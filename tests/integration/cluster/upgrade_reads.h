@@ -1,4 +1,4 @@
-/* For test_upgrade: every kind of read, scan and watch through both APIs of a single node. Their responses
+/* For test_upgrade_mixed: every kind of read, scan and watch through both APIs of a single node. Their responses
  * must not depend on the releases of its daemons. */
 #pragma once
 
