@@ -32,12 +32,17 @@ def state(stores, cluster, members):
             [each.sql("select pg_postmaster_start_time()") for each in members])
 
 
+def patronictl(member, *words):
+    harness.call("patronictl", "-c", member.config, *words)
+
+
 def test(stores, members):
     wait_for("the first server", lambda: members[0].get("/health"))
     primary, standby = patroni.roles(members)
     primary.sql("create table rows as select 1 as number")
     before = state(stores, stores.etcd, members)
 
+    patronictl(primary, "pause", "--wait", "test")  # as the manual says: a renewal may still carry etcd's login
     command = stores.move("--yes")
     command.hold_at("drain")
     time.sleep(FENCED_S)
@@ -46,11 +51,11 @@ def test(stores, members):
     print(command.output().splitlines()[-1], flush=True)
     expiry = time.time() + patroni.TTL_S  # of a lease that is no longer renewed
     wait_for("all use ConureDB", lambda: all(each.get("/health")["dcs_last_seen"] > expiry for each in members))
+    patronictl(primary, "resume", "--wait", "test")
     equal(state(stores, stores.conure, members), before)
     primary.sql("insert into rows values (3)")
 
-    harness.call("patronictl", "-c", primary.config, "switchover", "test", "--leader", primary.name,
-                 "--candidate", standby.name, "--force")
+    patronictl(primary, "switchover", "test", "--leader", primary.name, "--candidate", standby.name, "--force")
     wait_for("the candidate is the primary", lambda: standby.get("/primary"))
     equal(sorted(standby.sql("table rows")), list("123"))
     outside = harness.etcdctl(*stores.addresses) + ("--user=patroni:of patroni", "put", "/service/other", "value")
