@@ -376,7 +376,9 @@ endforeach
 
 large_deletes = find_program('clients/large_deletes.py')
 foreach name : ['Atomic', 'Limits', 'FullDisk']
+  # etcd's deletes cannot be retried, and three sanitized nodes need the cores to finish one before its timeout.
   test('large_deletes_' + name.to_lower(), large_deletes, args: name, suite: 'integration', timeout: 600,
+    is_parallel: not (name == 'Atomic' and get_option('sanitize')),
     depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 test('large_deletes_nightly', large_deletes, args: 'Atomic', suite: 'nightly', timeout: 1200, is_parallel: false,

@@ -181,10 +181,11 @@ class SecureWorld(World):
 
     async def slow_down_replay(self):
         """Small entries that take long to apply: a joining node has the whole log while its state is still open."""
-        client, compare = self.clients[self.nodes[0]], {**range_of(b"slow/"), "result": "GREATER"}
+        compare = {**range_of(b"slow/"), "result": "GREATER"}
         puts = [{"request_put": {"key": b"slow/%d" % i}} for i in range(1000)]
-        for request in [{"success": puts}, *[{"compare": [compare] * 1000, "success": puts[:1]}] * 5]:
-            await self.until("a slow write", lambda: client.send("Txn", **request))
+        async with Client(self.history, self.nodes[0]) as client:  # the others would give up too soon
+            for request in [{"success": puts}, *[{"compare": [compare] * 1000, "success": puts[:1]}] * 5]:
+                await self.until("a slow write", lambda: client.send("Txn", **request))
 
     async def start(self):
         """The cluster is closed during the first fault."""
