@@ -36,6 +36,8 @@ def faults(store, nodes_with):
     def expect(expression, *nodes, action=lambda: None):
         wait_for(f"{expression} on {nodes}", lambda: action() or nodes_with(expression) == {*nodes})
 
+    for node in store.nodes:
+        node.v3("maintenance/status")  # so that each has served a client
     for series in POSITIVE:
         expect(f"{series} > 0", 0, 1, 2)
     equal(nodes_with(f"{NEW_LEADERS} or {SLOW_SYNCS}"), set())
