@@ -211,6 +211,13 @@ class Site:
         if "Stopping etcd" not in output or code not in (-signal.SIGKILL, 128 + signal.SIGKILL):
             raise Failure(f"the move was not killed:\n{output}(exit code {code})")
 
+    def refuse_owner(self, words):
+        name, endpoint = words
+        code, output = self.hosts[name].run(f"conure-launch restore --follow {endpoint} --config $CONFIG --dry-run")
+        remedies = [f"chown conuredb /etc/conuredb/{file}" for file in ("cluster.key", "tls/server.key")]
+        if not code or not all(remedy in output for remedy in remedies):
+            raise Failure(f"the dry run accepts files of root:\n{output}(exit code {code})")
+
     def start_writing(self, names):
         self.writers_count += 1
         self.writer = Writer(self.hosts["admin"], names, f"writer{self.writers_count}/")
@@ -224,5 +231,5 @@ class Site:
 EVENTS = {"destroy": Site.destroy, "new machine for": Site.renew, "keep only": Site.keep_only,
           "an open cluster runs on": Site.start_open_cluster, "delete": Site.delete_after,
           "etcd runs on": Site.start_etcd, "kill a fenced move on": Site.kill_move,
-          "nginx runs on": Site.start_nginx,
+          "files of root fail the dry run on": Site.refuse_owner, "nginx runs on": Site.start_nginx,
           "keep writing through": Site.start_writing, "check writes on": Site.check_writes}

@@ -10,7 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define INSTALLED_USER "conuredb" /* as in deploy/conuredb.service.in */
+/* As in deploy/conuredb.service.in. systemd gives the directory to the user. */
+#define INSTALLED_USER "conuredb"
+#define INSTALLED_DATA_DIR "/var/lib/conuredb"
+
 #define GROUPS_MAX 64
 
 struct identity {
@@ -53,7 +56,9 @@ void user_find(const struct doctor *doctor)
     if (!doctor->is_new && status.st_uid == 0) /* as the top of a volume; the node creates run/ */
         (void)stat(DATADIR_RUN_PATH, &status);
     bool is_unknown = doctor->is_new && status.st_uid == 0;
-    const struct passwd *entry = is_unknown && doctor->config->naming == NAMED_INSTALLED
+    bool is_installed = doctor->config->naming == NAMED_INSTALLED ||
+                        !strcmp(doctor->config->data_dir, INSTALLED_DATA_DIR);
+    const struct passwd *entry = is_unknown && is_installed
                                      ? getpwnam(INSTALLED_USER)
                                      : getpwuid(is_unknown ? own.user : status.st_uid);
     node = (struct identity){.user = is_unknown ? own.user : status.st_uid, .group = status.st_gid};
