@@ -312,40 +312,51 @@ END_TEST
 
 /* ---- guessing ---- */
 
+#define GUESSERS 100u
 #define GUESSES_AT_ONCE 100u
 #define ASKS_MAX 100000u
 
 static struct node guessed;
 static atomic_bool guesses_end;
 
-/* Sends wrong tokens from another address, as fast as the node answers. */
-static void *guess(void *context)
+static void await_refusals(int fd)
 {
     static const char answer[] = "HTTP/1.1 4"; /* 401, then 429 */
     static char text[GUESSES_AT_ONCE * 1024];
+    size_t length = 0;
+    for (unsigned answers = 0; answers < GUESSES_AT_ONCE;) {
+        ssize_t more = recv(fd, text + length, sizeof(text) - 1 - length, 0);
+        ck_assert_int_gt(more, 0);
+        text[length += (size_t)more] = '\0';
+        answers = 0;
+        for (const char *at = text; (at = strstr(at, answer)); at++)
+            answers++;
+    }
+}
+
+/* Sends wrong tokens from another address, as fast as the node answers. A connection gets one refusal
+ * in each HTTPD_REFRESH_PACE_MS, so a flood needs many. */
+static void *guess(void *context)
+{
     struct buffer requests = {0};
     unsigned count = *(unsigned *)context;
-    int fd = raw_connect_from(&guessed, 9, 0);
+    int fds[GUESSERS];
+    for (unsigned i = 0; i < GUESSERS; i++)
+        fds[i] = raw_connect_from(&guessed, 9, 0);
     for (unsigned i = 0; i < GUESSES_AT_ONCE; i++)
         buffer_printf(&requests,
                       "GET /kv/a HTTP/1.1\r\nHost: localhost\r\n"
                       "Authorization: Bearer conure_admin_%043u\r\n\r\n",
                       i);
     buffer_append(&requests, "", 1);
-    for (unsigned sent = 0; sent < count; sent += GUESSES_AT_ONCE) {
-        size_t length = 0;
-        unsigned answers = 0;
-        raw_send(fd, (const char *)requests.bytes);
-        while (answers < GUESSES_AT_ONCE) {
-            ssize_t more = recv(fd, text + length, sizeof(text) - 1 - length, 0);
-            ck_assert_int_gt(more, 0);
-            text[length += (size_t)more] = '\0';
-            answers = 0;
-            for (const char *at = text; (at = strstr(at, answer)); at++)
-                answers++;
-        }
+    for (unsigned sent = 0; sent < count; sent += GUESSERS * GUESSES_AT_ONCE) {
+        for (unsigned i = 0; i < GUESSERS; i++)
+            raw_send(fds[i], (const char *)requests.bytes);
+        for (unsigned i = 0; i < GUESSERS; i++)
+            await_refusals(fds[i]);
     }
-    close(fd);
+    for (unsigned i = 0; i < GUESSERS; i++)
+        close(fds[i]);
     buffer_free(&requests);
     guesses_end = true;
     return NULL;
