@@ -223,6 +223,7 @@ static bool is_block(const struct tree_record *record)
 
 static int remove_at(struct recorder *recorder, struct tree_position *position)
 {
+    recorder->on_deleted(recorder->context);
     position->path.found = true;
     int code = tree_remove(recorder->tree, &position->path);
     if (!code)

@@ -29,7 +29,10 @@ struct recorder {
     uint64_t uncompacted_bytes_max, uncompacted_space_bytes;
     const uint64_t *compacted; /* the oldest revision that those clients may read and watch */
     uint64_t dropped_bytes;    /* uncompacted changes that were deleted, except for their age */
-    bool is_on;                /* changes are recorded, and the tree contains a complete history */
+    /* Called for each deleted record, because one large value may displace thousands. */
+    void (*on_deleted)(void *context);
+    void *context;
+    bool is_on; /* changes are recorded, and the tree contains a complete history */
     /* Sizes of all records that were ever written and deleted. The name of an author counts as deleted
      * with the block during which it was written, although it stays for up to a window longer. */
     uint64_t written_bytes, deleted_bytes;

@@ -52,12 +52,19 @@ void store_read_disk_space(struct store *store)
         (space_bytes + unused_bytes) / LIMIT_UNCOMPACTED_DISK_SHARE;
 }
 
+static void on_history_deleted(void *store)
+{
+    store_note_progress(store);
+}
+
 /* The latest changes are in memory only if they are applied from now on; earlier ones are read from
  * the history tree. If one of its pages is damaged, store_damage says so, and no more changes are
  * recorded. */
 static void store_open_history(struct store *store)
 {
     store->recorder.compacted = &store->compacted;
+    store->recorder.on_deleted = on_history_deleted;
+    store->recorder.context = store;
     (void)recorder_open(&store->recorder, &store->trees[TREE_HISTORY], store->applied_index);
     store->clock_ms = store->recorder.opened_ms;
     history_reset(store->history, store->applied_index);

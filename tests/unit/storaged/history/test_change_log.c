@@ -377,6 +377,31 @@ START_TEST(test_change_log_follows_compaction)
 }
 END_TEST
 
+static void count_report(void *reports)
+{
+    ++*(unsigned *)reports;
+}
+
+/* The large value displaces about a thousand blocks, and each of them may wait for a slow disk. */
+START_TEST(test_change_log_reports_progress_while_it_is_trimmed)
+{
+    enum { LARGE_BYTES = 2 << 20 };
+    unsigned reports = 0;
+    uint8_t *large = memory_new_zeroed(1, LARGE_BYTES);
+    struct store *store = begin();
+    store_limit_history(store, LARGE_BYTES, 0);
+    for (unsigned i = 0; i < 2 * LARGE_BYTES / 1024; i++)
+        (void)put(store, key_of(8).bytes, key_of(8).length, large, 1);
+    (void)put(store, "large", 5, large, LARGE_BYTES);
+    store_on_progress(store, count_report, &reports);
+    ck_assert(del(store, "large", 5).existed);
+    (void)put(store, "small", 5, large, 1); /* begins the next block */
+    ck_assert_uint_gt(reports, 50);
+    free(large);
+    end(store);
+}
+END_TEST
+
 /* On a slow machine, there may be a checkpoint after each step. */
 START_TEST(test_change_log_is_released_in_steps_down_to_the_floor)
 {
@@ -551,7 +576,7 @@ END_TEST
 UNIT_MAIN("change_log", test_change_log_matches_the_model,
           test_change_log_without_history_leaves_nothing, test_change_log_deletes_changes_by_age,
           test_change_log_numbers_the_changes_of_a_transaction, test_change_log_is_in_snapshots,
-          test_change_log_follows_compaction,
+          test_change_log_follows_compaction, test_change_log_reports_progress_while_it_is_trimmed,
           test_change_log_is_released_in_steps_down_to_the_floor,
           test_change_log_counts_uncompacted_changes_above_the_cap,
           test_change_log_refuses_invalid_blocks)
