@@ -36,7 +36,7 @@ static void begin_block(struct recorder *recorder, uint64_t revision, uint32_t o
     recorder->block.length = 0;
     wire_put_u64(&recorder->block, recorder->written_bytes);
     recorder->is_changed = false;
-    recorder->block_bytes = recorder->values_bytes = 0;
+    recorder->block_bytes = recorder->values_bytes = recorder->copied_bytes = 0;
 }
 
 /* Without a block, the tree would not tell where the history begins. */
@@ -53,11 +53,14 @@ int recorder_flush(struct recorder *recorder)
     return put_record(recorder, &record);
 }
 
-/* Deletes old changes up to twice as fast as new ones are written. */
+/* Deletes old changes up to twice as fast as new ones are written. An overflow run counts when it is
+ * put, not when it moves here: only then does it take space, and only the put declares work for its
+ * size (invariant 24). So deletes of large values may leave the history above its limit, until later
+ * puts or store_compact_step trim it. */
 static int begin_next_block(struct recorder *recorder, const struct change *change)
 {
     int code = recorder_flush(recorder);
-    uint64_t written_bytes = recorder->block_bytes + recorder->values_bytes;
+    uint64_t written_bytes = recorder->block_bytes + recorder->copied_bytes;
     begin_block(recorder, change->revision, change->ordinal);
     if (!code)
         code = recorder_trim(recorder, change->time_ms, 2 * written_bytes);
@@ -77,6 +80,7 @@ static int put_value(struct recorder *recorder, const struct change *change,
     else
         record = record_of(key_bytes, old->revision, old->value);
     recorder->values_bytes += size_of(&record);
+    recorder->copied_bytes += old->is_overflow ? record_bytes(&record) : size_of(&record);
     return put_record(recorder, &record);
 }
 
@@ -92,11 +96,12 @@ static int put_author(struct recorder *recorder, struct change *change)
     struct tree_record record =
         record_of((struct bytes){key.bytes, AUTHOR_KEY_BYTES}, change->author_id, name);
     recorder->values_bytes += size_of(&record);
+    recorder->copied_bytes += size_of(&record);
     return put_record(recorder, &record);
 }
 
 int recorder_add(struct recorder *recorder, const struct change *change,
-                 const struct tree_record *old)
+                 const struct tree_record *old, size_t value_bytes)
 {
     struct change added = *change;
     int code = added.author_bytes ? put_author(recorder, &added) : 0;
@@ -107,7 +112,9 @@ int recorder_add(struct recorder *recorder, const struct change *change,
         added.old_revision = old->revision;
         added.old_value = old->value;
     }
-    if (recorder->values_bytes > RECORDER_VALUES_BYTES_SOFT ||
+    if (record_value_overflows(change->key.length, value_bytes))
+        recorder->copied_bytes += (uint64_t)page_run_of_bytes(value_bytes) * PAGE_BYTES;
+    if (MAX(recorder->values_bytes, recorder->copied_bytes) > RECORDER_VALUES_BYTES_SOFT ||
         !change_write(&recorder->block, &recorder->last, &added)) {
         code = begin_next_block(recorder, &added);
         if (!code && !change_write(&recorder->block, &recorder->last, &added)) {
@@ -280,17 +287,22 @@ static int delete_block(struct recorder *recorder, uint64_t now_ms, uint64_t *by
     return code < 0 ? code : 0;
 }
 
+static bool may_exceed_limit(const struct recorder *recorder)
+{
+    return !recorder->is_on || recorder->age_ms_max || is_large(recorder);
+}
+
 /* The newest block must be in the tree, because its values would otherwise seem to belong to the
  * block before it. */
 int recorder_trim(struct recorder *recorder, uint64_t now_ms, uint64_t bytes)
 {
-    if (recorder->is_on && !recorder->age_ms_max && !is_large(recorder))
+    if (!may_exceed_limit(recorder))
         return 1;
     int code = recorder_flush(recorder);
     for (uint64_t deleted = 0; !code && deleted < bytes;) {
         code = delete_author(recorder, &deleted);
         if (code == 1)
-            code = delete_block(recorder, now_ms, &deleted);
+            code = may_exceed_limit(recorder) ? delete_block(recorder, now_ms, &deleted) : 1;
     }
     return code;
 }
@@ -298,7 +310,7 @@ int recorder_trim(struct recorder *recorder, uint64_t now_ms, uint64_t bytes)
 void recorder_scout(const struct recorder *recorder, uint64_t records)
 {
     scout_range(recorder->tree, (struct scout_range){.direction = BACKWARD, .records = 1});
-    if (recorder->is_on && !recorder->age_ms_max && !is_large(recorder))
+    if (!may_exceed_limit(recorder))
         return;
     struct scout_range oldest = {.direction = FORWARD, .records = 1};
     scout_range(recorder->tree, oldest);

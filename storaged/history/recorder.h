@@ -41,6 +41,7 @@ struct recorder {
     bool is_changed;       /* since the block was written to the tree */
     uint64_t block_bytes;  /* size of the block in the tree; 0: it was never written */
     uint64_t values_bytes; /* size of the values and names that were written with it */
+    uint64_t copied_bytes; /* the same, but with the overflow runs of new values, not old ones */
     struct change_place last;
     struct author_cache authors;
     uint64_t opened_ms; /* the time of the last change when the history was opened; 0: unknown */
@@ -55,9 +56,9 @@ void recorder_free(struct recorder *recorder);
 int recorder_begin_entry(struct recorder *recorder, uint64_t index, bool has_space);
 /* Adds a change of the current entry, if is_on. `change` contains its revision, kind, time, key and author.
  * `old` is the replaced record, or NULL. If its value is in an overflow run (old->run), the run then
- * belongs to the history. */
+ * belongs to the history. `value_bytes` is the length of the new value. */
 int recorder_add(struct recorder *recorder, const struct change *change,
-                 const struct tree_record *old);
+                 const struct tree_record *old, size_t value_bytes);
 /* Gives up the history, which recorder_trim then deletes. */
 int recorder_stop(struct recorder *recorder);
 int recorder_flush(struct recorder *recorder);

@@ -86,7 +86,7 @@ static int change_lease(struct apply *apply, const struct command *command, stru
 
 /* Must be called before the record is replaced. */
 static int record_change(struct store *store, struct memtable_path *path, struct tree_record *old,
-                         const struct change *change)
+                         const struct change *change, size_t value_bytes)
 {
     int code = 0;
     if (!store->recorder.is_on)
@@ -94,7 +94,7 @@ static int record_change(struct store *store, struct memtable_path *path, struct
     old->origin = (struct origin){0}; /* the change contains it */
     if (old->is_overflow)
         code = tree_take_run(&store->trees[TREE_KEYS], &path->tree, &old->run);
-    return code ? code : recorder_add(&store->recorder, change, old);
+    return code ? code : recorder_add(&store->recorder, change, old, value_bytes);
 }
 
 int apply_key_command(struct apply *apply, const struct command *command,
@@ -132,7 +132,7 @@ int apply_key_command(struct apply *apply, const struct command *command,
     struct origin origin;
     code = lineage_count(store, &old, &change, &origin);
     if (!code)
-        code = record_change(store, &path, &old, &change);
+        code = record_change(store, &path, &old, &change, command->value_bytes);
     if (!code)
         code = put ? apply_put(store, &path, command, apply->index, origin)
                    : memtable_remove(memtable, &path, key);

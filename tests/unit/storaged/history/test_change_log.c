@@ -393,12 +393,44 @@ START_TEST(test_change_log_reports_progress_while_it_is_trimmed)
     for (unsigned i = 0; i < 2 * LARGE_BYTES / 1024; i++)
         (void)put(store, key_of(8).bytes, key_of(8).length, large, 1);
     (void)put(store, "large", 5, large, LARGE_BYTES);
-    store_on_progress(store, count_report, &reports);
     ck_assert(del(store, "large", 5).existed);
-    (void)put(store, "small", 5, large, 1); /* begins the next block */
+    store_on_progress(store, count_report, &reports);
+    (void)put(store, "large", 5, large, LARGE_BYTES);
     ck_assert_uint_gt(reports, 50);
     free(large);
     end(store);
+}
+END_TEST
+
+/* Invariant 24: a delete declares no work for the size of its value, so it must not displace as much.
+ * The history returns to its limit with the next puts, or without any. */
+START_TEST(test_change_log_is_trimmed_for_large_values_when_they_are_put)
+{
+    enum { LIMIT_BYTES = 4 << 20, VALUES_BYTES = 2 << 20 };
+    static const uint32_t sizes[] = {5000, 60000, 70000, VALUES_BYTES / 4};
+    uint8_t *large = memory_new_zeroed(1, VALUES_BYTES);
+    for (unsigned i = 0; i < sizeof(sizes) / sizeof(*sizes); i++) {
+        struct store *store = begin();
+        const struct recorder *recorder = &store->recorder;
+        uint32_t count = VALUES_BYTES / sizes[i];
+        store_limit_history(store, LIMIT_BYTES, 0);
+        while (recorder_bytes(recorder) < LIMIT_BYTES - PAGE_BYTES)
+            (void)put(store, key_of(8).bytes, key_of(8).length, large, 1);
+        for (unsigned round = 0; round < 6; round++) {
+            for (uint32_t key = 0; key < count; key++)
+                (void)put(store, &key, sizeof(key), large, sizes[i]);
+            ck_assert_uint_le(recorder_bytes(recorder), LIMIT_BYTES + RECORDER_VALUES_BYTES_SOFT);
+            uint64_t deleted_bytes = recorder->deleted_bytes;
+            for (uint32_t key = 0; key < count; key++)
+                ck_assert(del(store, &key, sizeof(key)).existed);
+            if (round == 0) /* while the oldest changes are small */
+                ck_assert_uint_le(recorder->deleted_bytes - deleted_bytes, count * PAGE_BYTES);
+        }
+        settle(store);
+        ck_assert_uint_le(recorder_bytes(recorder), LIMIT_BYTES);
+        end(store);
+    }
+    free(large);
 }
 END_TEST
 
@@ -577,6 +609,7 @@ UNIT_MAIN("change_log", test_change_log_matches_the_model,
           test_change_log_without_history_leaves_nothing, test_change_log_deletes_changes_by_age,
           test_change_log_numbers_the_changes_of_a_transaction, test_change_log_is_in_snapshots,
           test_change_log_follows_compaction, test_change_log_reports_progress_while_it_is_trimmed,
+          test_change_log_is_trimmed_for_large_values_when_they_are_put,
           test_change_log_is_released_in_steps_down_to_the_floor,
           test_change_log_counts_uncompacted_changes_above_the_cap,
           test_change_log_refuses_invalid_blocks)
