@@ -70,6 +70,7 @@ int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end
     int code = 0;
     *ret_count = 0;
     leases_begin_deletes(apply);
+    store_use_trails(apply->store, true);
     while (!code) {
         struct view *view = store_borrow_view(apply->store);
         keys.length = 0;
@@ -78,6 +79,7 @@ int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end
         int failure = code < 0 ? 0 : delete_keys(apply, &keys, ret_count);
         code = failure ? failure : code;
     }
+    store_use_trails(apply->store, false);
     buffer_free(&keys);
     return code < 0 ? code : leases_end_deletes(apply);
 }

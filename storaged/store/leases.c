@@ -220,18 +220,20 @@ static int delete_key(struct apply *apply, struct bytes key)
     return apply_key_command(apply, &command, &result);
 }
 
-/* Copies the first key of the lease. STORE_NOT_FOUND: the lease has no more keys. */
-static int first_key(struct store *store, uint64_t id, struct system_key *ret_key)
+/* Replaces `key`, which is empty or was deleted, with the next one of the lease. STORE_NOT_FOUND: the
+ * lease has no more keys. */
+static int next_key(struct store *store, uint64_t id, struct system_key *key)
 {
-    struct system_key prefix = system_key_of('K', &id, NULL);
+    struct bytes last = system_bytes(key);
+    struct system_key prefix = system_key_of('K', &id, NULL), from = system_key_of('K', &id, &last);
     struct tree_record record;
-    int code = system_find(store, system_bytes(&prefix), &record);
+    int code = system_find(store, system_bytes(&from), &record);
     if (code)
         return code;
     if (record.key.length <= prefix.length || memcmp(record.key.bytes, prefix.bytes, prefix.length))
         return STORE_NOT_FOUND;
-    ret_key->length = 0;
-    system_append(ret_key, record.key.bytes + prefix.length, record.key.length - prefix.length);
+    key->length = 0;
+    system_append(key, record.key.bytes + prefix.length, record.key.length - prefix.length);
     return 0;
 }
 
@@ -241,12 +243,15 @@ static int delete_keys(struct apply *apply, const struct lease *lease, uint32_t 
     int code = 0;
     if (lease->key_bytes)
         return delete_key(apply, (struct bytes){lease->key, lease->key_bytes});
+    key.length = 0;
     leases_begin_deletes(apply);
+    store_use_trails(apply->store, true);
     for (; !code && count; count--) {
-        code = first_key(apply->store, lease->info.id, &key);
+        code = next_key(apply->store, lease->info.id, &key);
         if (!code)
             code = delete_key(apply, system_bytes(&key));
     }
+    store_use_trails(apply->store, false);
     return code < 0 ? code : leases_end_deletes(apply);
 }
 

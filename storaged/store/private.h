@@ -8,9 +8,12 @@
 #include "storaged/store/users.h"
 #include "storaged/tree/memtable.h"
 
+#define STORE_TRAILED_TREES 3u
+
 struct store {
     struct pager *pager;
     struct tree trees[TREES_COUNT];
+    struct tree_trails trails[STORE_TRAILED_TREES]; /* for store_use_trails */
     struct memtable memtable; /* the latest changes of the keys; all others are in their tree */
     bool must_use_memtable;   /* store_use_memtable */
     bool avoids_memtable;     /* mirror.h */
@@ -85,6 +88,8 @@ void store_forget_rights(struct store *store);
 void store_tell_lease(struct store *store, uint64_t id, uint64_t ttl_ms);
 /* A loop over many keys has handled one key or page. */
 void store_note_progress(struct store *store);
+/* For a loop that deletes many keys in their order (struct tree_trails). */
+void store_use_trails(struct store *store, bool is_on);
 /* The leaves that change when so many leased keys are deleted. */
 uint64_t store_leaves_of_leased(const struct store *store, uint64_t keys);
 /* The leaves that change when a key is written or deleted: that of the key, two with records about

@@ -217,6 +217,17 @@ void store_note_progress(struct store *store)
         store->on_progress(store->on_progress_context);
 }
 
+/* Old trails are forgotten, because their pages may have left the memory. */
+void store_use_trails(struct store *store, bool is_on)
+{
+    struct tree *trees[STORE_TRAILED_TREES] = {&store->trees[TREE_KEYS], &store->trees[TREE_SYSTEM],
+                                               &store->memtable.table};
+    for (unsigned i = 0; i < STORE_TRAILED_TREES; i++) {
+        store->trails[i] = (struct tree_trails){0};
+        trees[i]->trails = is_on ? &store->trails[i] : NULL;
+    }
+}
+
 void store_on_lease(struct store *store, store_lease_fn *fn, void *context)
 {
     store->on_lease = fn;

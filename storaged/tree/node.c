@@ -3,6 +3,7 @@
 #include "storaged/tree/origin.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 static uint16_t heap_start(const uint8_t *page)
 {
@@ -142,26 +143,19 @@ static int compare_skipped(const uint8_t *page, unsigned slot, struct bytes key)
     return node_compare(key, all);
 }
 
-/* Returns the first slot from `low` on whose key is >= `key`, or > `key` if `above` is set. The
- * heads, which are stored side by side, nearly always decide. Only the record that the caller is
- * going to read is needed, because it tells whether the key begins as all others do; and those with
- * equal heads. */
-static unsigned node_search(const uint8_t *page, unsigned low, struct bytes key, bool above)
+/* Returns the first slot in [low, high) whose key is >= `key`, or > `key` if `above` is set. Sets
+ * *is_equal if one of them has this key. */
+static unsigned keys_search(const uint8_t *page, unsigned low, unsigned high, struct bytes key,
+                            bool above, bool *is_equal)
 {
-    unsigned high = node_count(page), from = low, skipped = skipped_bytes(page);
-    uint32_t head = head_of(key, skipped);
-    low = heads_search(page, from, high, head);
-    if (skipped && from < high) {
-        int side = compare_skipped(page, low == high || (above && low > from) ? low - 1 : low, key);
-        if (side)
-            return side < 0 ? from : high;
-    }
-    if (low < high && slot_head(page, low) == head && head < UINT32_MAX)
-        high = heads_search(page, low, high, head + 1);
-    while (low < high && slot_head(page, low) == head) {
+    while (low < high) {
         unsigned middle = (low + high) / 2;
         int order = node_compare(node_key(page, middle), key);
-        if (order < 0 || (above && order == 0))
+        if (order == 0) {
+            *is_equal = true;
+            return middle + above;
+        }
+        if (order < 0)
             low = middle + 1;
         else
             high = middle;
@@ -169,26 +163,50 @@ static unsigned node_search(const uint8_t *page, unsigned low, struct bytes key,
     return low;
 }
 
+/* The same up to the end of the page. The heads, which are stored side by side, nearly always decide.
+ * Only the record that the caller is going to read is needed, because it tells whether the key begins
+ * as all others do; and those with equal heads. */
+static unsigned node_search(const uint8_t *page, unsigned low, struct bytes key, bool above,
+                            bool *is_equal)
+{
+    unsigned high = node_count(page), from = low, skipped = skipped_bytes(page);
+    if (skipped == UINT8_MAX) /* the keys have even more in common, so the heads rarely differ */
+        return keys_search(page, low, high, key, above, is_equal);
+    uint32_t head = head_of(key, skipped);
+    low = heads_search(page, from, high, head);
+    if (skipped && from < high) {
+        int side = compare_skipped(page, low == high || (above && low > from) ? low - 1 : low, key);
+        if (side)
+            return side < 0 ? from : high;
+    }
+    if (low == high || slot_head(page, low) != head)
+        return low;
+    if (head < UINT32_MAX)
+        high = heads_search(page, low, high, head + 1);
+    return keys_search(page, low, high, key, above, is_equal);
+}
+
 unsigned leaf_search(const uint8_t *page, struct bytes key, bool *ret_found)
 {
-    unsigned slot = node_search(page, 0, key, false);
-    *ret_found = slot < node_count(page) &&
-                 slot_head(page, slot) == head_of(key, skipped_bytes(page)) &&
-                 node_compare(node_key(page, slot), key) == 0;
-    return slot;
+    *ret_found = false;
+    return node_search(page, 0, key, false, ret_found);
 }
 
 unsigned branch_search(const uint8_t *page, struct bytes key)
 {
-    return node_search(page, 1, key, true) - 1; /* the first record has no lower limit */
+    bool is_equal;
+    return node_search(page, 1, key, true, &is_equal) - 1; /* the first record has no lower limit */
 }
 
 /* ---- changes ---- */
 
 static unsigned common_bytes(struct bytes a, struct bytes b)
 {
+    size_t most = MIN(MIN(a.length, b.length), UINT8_MAX);
     unsigned i = 0;
-    while (i < a.length && i < b.length && i < UINT8_MAX && a.bytes[i] == b.bytes[i])
+    while (i + 8 <= most && wire_load_u64(a.bytes + i) == wire_load_u64(b.bytes + i))
+        i += 8;
+    while (i < most && a.bytes[i] == b.bytes[i])
         i++;
     return i;
 }

@@ -53,19 +53,79 @@ static int search_level(struct tree *tree, struct bytes key, struct tree_path *p
     return 0;
 }
 
-int tree_search(struct tree *tree, struct bytes key, struct tree_path *path)
+static int search_from(struct tree *tree, struct bytes key, struct tree_path *path, unsigned level)
 {
-    int code = tree->depth > TREE_DEPTH_MAX ? -EBADMSG : 0;
-    path->refs[0] = tree->root;
-    path->found = false;
-    for (unsigned level = 0; level < tree->depth && !code; level++)
+    int code = 0;
+    for (; level < tree->depth && !code; level++)
         code = search_level(tree, key, path, level);
     return code;
+}
+
+/* `path` leads to any leaf. Searches from the lowest of its pages to which the key belongs. The
+ * nearest separators above a page tell its range of keys. */
+static int search_again(struct tree *tree, struct bytes key, struct tree_path *path)
+{
+    unsigned from = tree->depth - 1;
+    bool is_above_low = false, is_below_high = false;
+    for (unsigned level = from; level-- > 0 && !(is_above_low && is_below_high);) {
+        const uint8_t *page = pager_read(tree->pager, path->refs[level], PAGE_BRANCH);
+        unsigned slot = path->slots[level];
+        if (!page)
+            return -EBADMSG;
+        if (!is_above_low && slot > 0) {
+            is_above_low = node_compare(key, node_key(page, slot)) >= 0;
+            from = is_above_low ? from : level;
+        }
+        if (!is_below_high && slot + 1 < node_count(page)) {
+            is_below_high = node_compare(key, node_key(page, slot + 1)) < 0;
+            from = is_below_high ? from : level;
+        }
+    }
+    return search_from(tree, key, path, from);
+}
+
+/* Returns whether the slots of the trail still lead to a leaf. */
+static bool follow_trail(struct tree *tree, const struct tree_trail *trail, struct tree_path *path)
+{
+    if (trail->depth != tree->depth)
+        return false;
+    for (unsigned level = 0; level + 1 < tree->depth; level++) {
+        const uint8_t *page = pager_read(tree->pager, path->refs[level], PAGE_BRANCH);
+        path->slots[level] = trail->slots[level];
+        if (!page || path->slots[level] >= node_count(page))
+            return false;
+        path->refs[level + 1] = branch_child(page, path->slots[level]);
+    }
+    return true;
+}
+
+static int search_with_trail(struct tree *tree, struct bytes key, struct tree_path *path)
+{
+    struct tree_trail *trail = &tree->trails->by_first_byte[key.bytes[0] % TREE_TRAILS];
+    int code = follow_trail(tree, trail, path) ? search_again(tree, key, path)
+                                               : search_from(tree, key, path, 0);
+    trail->depth = code ? 0 : tree->depth;
+    memcpy(trail->slots, path->slots, trail->depth * sizeof(*trail->slots));
+    return code;
+}
+
+int tree_search(struct tree *tree, struct bytes key, struct tree_path *path)
+{
+    path->refs[0] = tree->root;
+    path->found = false;
+    if (tree->depth > TREE_DEPTH_MAX)
+        return -EBADMSG;
+    return tree->trails && key.length && tree->depth > 1 ? search_with_trail(tree, key, path)
+                                                         : search_from(tree, key, path, 0);
 }
 
 int tree_search_both(struct tree *trees[2], struct bytes key, struct tree_path *paths[2])
 {
     int code = 0;
+    if (trees[0]->trails || trees[1]->trails) {
+        code = tree_search(trees[0], key, paths[0]);
+        return code ? code : tree_search(trees[1], key, paths[1]);
+    }
     for (unsigned i = 0; i < 2; i++) {
         paths[i]->refs[0] = trees[i]->root;
         paths[i]->found = false;
@@ -92,7 +152,7 @@ int tree_search_near(struct tree *tree, struct bytes key, struct tree_path *path
         return -EBADMSG;
     path->slots[level] = leaf_search(leaf, key, &path->found);
     bool is_inside = path->slots[level] > 0 && path->slots[level] < node_count(leaf);
-    return path->found || is_inside ? 0 : tree_search(tree, key, path);
+    return path->found || is_inside ? 0 : search_again(tree, key, path);
 }
 
 /* Searches all keys level by level. In a tree that is larger than the processor's caches, most of

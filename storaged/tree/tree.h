@@ -15,10 +15,22 @@
 
 #define TREE_DEPTH_MAX 24u /* enough for 2^23 leaves even if every page has only two records */
 
+/* The slots of the last searches, which tree_search tries first. That saves most comparisons while many
+ * keys are changed in their order. A trail is only a guess, so the tree may change in any way. Keys
+ * that begin with different bytes have different trails, for the kinds of records in the system tree. */
+#define TREE_TRAILS 8u
+struct tree_trails {
+    struct tree_trail {
+        uint32_t depth; /* of the tree at that time; 0: there was no search */
+        unsigned slots[TREE_DEPTH_MAX];
+    } by_first_byte[TREE_TRAILS];
+};
+
 struct tree {
     struct pager *pager;
-    struct page_ref root; /* number 0: the tree has no records and no pages */
-    uint32_t depth;       /* 1: the root is a leaf */
+    struct tree_trails *trails; /* NULL: every search begins anew */
+    struct page_ref root;       /* number 0: the tree has no records and no pages */
+    uint32_t depth;             /* 1: the root is a leaf */
 };
 
 struct tree tree_of(struct pager *pager, const struct tree_root *root);
@@ -41,8 +53,8 @@ int tree_search(struct tree *tree, struct bytes key, struct tree_path *path);
 /* Searches the key in two trees at once, which takes less time than one after the other (see
  * tree_search_many). */
 int tree_search_both(struct tree *trees[2], struct bytes key, struct tree_path *paths[2]);
-/* The same for a key that may be near the last one: `path` is that of a search since the last
- * change. If the key is in the same leaf, or would be, this is much faster. */
+/* The same for a key that may be near the last one: `path` is that of the last tree_put, or of a
+ * search since the last change. The nearer the key is, the faster this is. */
 int tree_search_near(struct tree *tree, struct bytes key, struct tree_path *path);
 /* Searches several keys at once, which is faster in a large tree. */
 struct tree_search {

@@ -115,5 +115,41 @@ START_TEST(test_tree_search_near_finds_the_same)
 }
 END_TEST
 
+/* The trail is kept while the tree grows and shrinks, so it is often wrong or leads nowhere. Long keys
+ * make the tree deep. */
+START_TEST(test_tree_search_with_a_trail_finds_the_same)
+{
+    enum { KEYS = 3000, STEPS = 40000 };
+    uint8_t key[900] = {0};
+    struct bytes searched = {key, sizeof(key)};
+    struct tree_trails trails = {0};
+    unsigned number = 0, depth_max = 0;
+    random_state = 8;
+    enter_folder();
+    struct store *store = open_store_without_history();
+    for (unsigned i = 0; i < STEPS; i++) {
+        struct tree plain = store_trees(store)[TREE_KEYS], guided = plain;
+        struct tree_path expected, path;
+        guided.trails = &trails;
+        number = i % 50 ? number + (unsigned)(random_next() % 5) - 1 : (unsigned)random_next();
+        wire_store_u32(key + sizeof(key) - 4, htobe32(number % KEYS));
+        ck_assert_int_eq(tree_search(&guided, searched, &path), 0);
+        ck_assert_int_eq(tree_search(&plain, searched, &expected), 0);
+        if (path.found != expected.found ||
+            memcmp(path.slots, expected.slots, plain.depth * sizeof(*path.slots)) ||
+            memcmp(path.refs, expected.refs, plain.depth * sizeof(*path.refs)))
+            ck_abort_msg("another place in step %u", i);
+        depth_max = plain.depth > depth_max ? plain.depth : depth_max;
+        if (i % (STEPS / 2) < STEPS / 8)
+            (void)put(store, key, sizeof(key), value, 1);
+        else
+            (void)del(store, key, sizeof(key));
+    }
+    ck_assert_uint_gt(depth_max, 4);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 UNIT_MAIN("tree", test_tree_many_keys_and_reused_pages, test_tree_random_keys_fill_their_leaves,
-          test_tree_search_near_finds_the_same)
+          test_tree_search_near_finds_the_same, test_tree_search_with_a_trail_finds_the_same)
