@@ -28,7 +28,7 @@ struct tree_trails {
 
 struct tree {
     struct pager *pager;
-    struct tree_trails *trails; /* NULL: every search begins anew */
+    struct tree_trails *trails; /* NULL: every search begins at the root */
     struct page_ref root;       /* number 0: the tree has no records and no pages */
     uint32_t depth;             /* 1: the root is a leaf */
 };
