@@ -4,6 +4,7 @@
 import json
 import subprocess
 
+from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.keys import Keys
 
 from lib.testing import run_tests
@@ -23,7 +24,9 @@ class FrameTest(PageTest):
     def test_skip_link_leads_to_the_content_of_the_same_view(self):
         self.open("#/locks")
         self.browser.find("main h1", "Locks")
-        self.browser.all(".skip")[0].send_keys(Keys.ENTER)
+        ActionChains(self.browser.driver).send_keys(Keys.TAB).perform()
+        self.browser.find(".skip:focus")
+        ActionChains(self.browser.driver).send_keys(Keys.ENTER).perform()
         self.assertEqual(self.browser.driver.switch_to.active_element.get_attribute("id"), "view")
         self.assertTrue(self.browser.driver.current_url.endswith("#/locks"))
 
