@@ -3,6 +3,7 @@
 
 import json
 
+from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from editor_test import EditorTest
@@ -10,6 +11,12 @@ from lib.testing import run_tests
 
 
 class ValueTest(EditorTest):
+    def undo(self, text, count=1):
+        """Undoes the last of so many changes with this notice. The node has a change before the page says so."""
+        def notices():
+            return [notice for notice in self.browser.all(".notice") if text in notice.text][count - 1:]
+        self.browser.wait(notices, text)[0].find_element(By.TAG_NAME, "button").click()
+
     def test_saving_shows_the_difference_and_can_be_undone(self):
         self.node.put("edit/color", "red\n")
         self.open("#/keys/edit/color")
@@ -22,7 +29,7 @@ class ValueTest(EditorTest):
         self.type("green")  # editing continues
         self.save()
         self.wait_for_value("edit/color", "blue\ngreen")
-        self.browser.all(".notice button")[-2].click()
+        self.undo("is saved", count=2)
         self.wait_for_value("edit/color", "blue\n")
         self.browser.wait(lambda: self.value() == "blue\n", "the page shows the old value")
 
@@ -90,7 +97,7 @@ class ValueTest(EditorTest):
             self.wait_for_value(f"lease/{name}", "b")
             self.browser.click(".panel .danger", "Delete")
             self.wait_for_value(f"lease/{name}", None)
-            self.browser.all(".notice button")[-2].click()
+            self.undo(f"lease/{name} is deleted")
             self.wait_for_value(f"lease/{name}", "b")
         leased = self.node.ask("GET", "/kv?prefix=lease/&leases=true&keys_only=true")
         self.assertEqual(leased.count('"lease":'), 2)
