@@ -3,6 +3,7 @@
 
 #include "proto/commands/command.h"
 #include "proto/raft/propose.h"
+#include "tests/unit/injected_clock.h"
 #include "tests/unit/storaged/harness.h"
 
 enum { FRONTS = 2 };
@@ -88,7 +89,9 @@ static uint64_t apply_and_answer(const struct waiting_call *calls, unsigned call
     apply_and_answer_add(&body, &(struct apply_entry){1, ENTRY_CLOCK, time, sizeof(time)});
     for (unsigned i = 0; i < puts; i++)
         add_put(&body, (char)('a' + i));
+    clock_stop_after_ms(0); /* after LIMIT_APPLY_MS_SOFT, storaged leaves the other entries */
     harness_request(&harness, PROTO_APPLY_AND_ANSWER, &body, &reply);
+    clock_resume();
     struct wire_reader reader = answer_body(&reply, PROTO_APPLIED_AND_ANSWERED);
     ck_assert_int_eq(applied_and_answered_decode(&reader, &head, &results), 0);
     ck_assert_uint_eq(head.applied.status, PROTO_STATUS_OK);
