@@ -2,10 +2,9 @@
 """The console of one node shows the load of all nodes."""
 
 import json
-import os
-import signal
 
 from lib.node import STABLE_LEADER
+from lib.process import frozen
 from lib.testing import run_tests
 from page_test import PageTest
 
@@ -39,13 +38,9 @@ class BusiestTest(PageTest):
                           and not self.texts(".load .hint strong"), "the load of both other nodes")
         self.assertEqual(self.members(team), [])
 
-        raftd = third.pid("raftd")
-        os.kill(raftd, signal.SIGSTOP)
-        try:
+        with frozen(third.child.pid, third.pid("raftd")):  # or else the launcher would replace raftd after 10 seconds
             self.browser.wait(lambda: shows(users[0]) and self.texts(".load .hint strong") == ["Not included: node3."],
                               "the load without the node that hangs")
-        finally:
-            os.kill(raftd, signal.SIGCONT)
 
         self.open_with(team, "#/cluster")
         self.browser.find(".node")
