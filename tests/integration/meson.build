@@ -221,7 +221,7 @@ test('cold_store_all', cold_work, suite: 'nightly', timeout: 1200, is_parallel: 
 test('beyond_memory', find_program('operation/beyond_memory.py'), suite: 'nightly', timeout: 1800, is_parallel: false,
   depends: binaries, args: meson.project_build_root())
 test('large_store', find_program('operation/large_store.py'), suite: 'nightly', timeout: 1200, is_parallel: false,
-  depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+  depends: [binaries, bench_load], env: {'CONURE_BIN': meson.project_build_root()})
 
 foreach name, group : {'limits_visibility': 'Visibility', 'limits_back_pressure': 'BackPressure'}
   test(name, find_program('clients/limits.py'), args: group, suite: 'integration', timeout: 300, depends: binaries,
