@@ -239,6 +239,9 @@ END_TEST
 START_TEST(test_launcher_waits_for_the_daemons_of_a_killed_one)
 {
     struct node node;
+    int status = 0;
+    /* The kernel continues a stopped process unless its new parent is in the same session. */
+    ck_assert_int_eq(prctl(PR_SET_CHILD_SUBREAPER, 1), 0);
     node_new_with(&node, &(struct node_options){.more = "http_processes: 3\n"});
     node_start(&node);
     pid_t last = node_daemon_pid(&node, "httpd3");
@@ -246,6 +249,7 @@ START_TEST(test_launcher_waits_for_the_daemons_of_a_killed_one)
     ck_assert_int_eq(kill(last, SIGSTOP), 0);
     kill(node.pid, SIGKILL);
     ck_assert_int_eq(waitpid(node.pid, NULL, 0), node.pid);
+    ck_assert(waitpid(last, &status, WUNTRACED) == last && WIFSTOPPED(status));
     node_launch(&node);
     for (uint64_t until_ms = now_ms() + 1000; now_ms() < until_ms; node_pause())
         ck_assert(!node_has_ended(&node));
