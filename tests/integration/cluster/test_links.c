@@ -209,7 +209,8 @@ START_TEST(test_links_to_a_silent_name_server_do_not_block_raftd)
 }
 END_TEST
 
-/* The node keeps its keys, and its log says how it gets the new ones. */
+/* The node keeps its keys, and its log says why. The new file is invalid at first, because otherwise
+ * the launcher may restart raftd before raftd has tried to read it. */
 START_TEST(test_links_to_another_key_file_need_a_restart)
 {
     struct node node;
@@ -219,7 +220,7 @@ START_TEST(test_links_to_another_key_file_need_a_restart)
     node_configure(&node, more);
     int code = run_command(output, sizeof(output),
                            "cd %s && mkdir old new && cp keys/key old && cp keys/key new && "
-                           "ln -s old/key key",
+                           "echo invalid > new/key && ln -s old/key key",
                            node.folder);
     ck_assert_msg(code == 0, "%s", output);
     node_start(&node);
@@ -227,9 +228,17 @@ START_TEST(test_links_to_another_key_file_need_a_restart)
     ck_assert_msg(code == 0, "%s", output);
     NODE_WAIT(&node, node_log_count(&node, "event=cluster_keys_invalid", "sandbox", NULL),
               READY_MS_MAX);
-    ck_assert_int_eq(node_launch_command(&node, "restart raftd", output, sizeof(output)), 0);
-    NODE_WAIT(&node, node_is_ready(&node), READY_MS_MAX);
+    NODE_WAIT(&node, node_log_count(&node, "event=file_not_applied", "child=raftd", NULL),
+              READY_MS_MAX);
     ck_assert_uint_eq(node_log_count(&node, "event=cluster_keys_invalid", NULL, NULL), 1);
+    ck_assert_uint_eq(node_log_count(&node, "event=restarting", NULL, NULL), 0);
+    code = run_command(output, sizeof(output), "cd %s && cp old/key new/k && mv new/k new/key",
+                       node.folder);
+    ck_assert_msg(code == 0, "%s", output);
+    NODE_WAIT(&node, node_log_count(&node, "event=child_ready", "child=raftd", NULL) == 2,
+              READY_MS_MAX);
+    NODE_WAIT(&node, node_is_ready(&node), READY_MS_MAX);
+    ck_assert_uint_eq(node_log_count(&node, "event=restarting", "child=raftd", NULL), 1);
     node_free(&node);
 }
 END_TEST
