@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -313,8 +314,8 @@ START_TEST(test_backup_of_a_follower_under_load_is_one_state)
 }
 END_TEST
 
-/* A client receives the old state although every key is overwritten before it reads on, more than
- * once. */
+/* A client receives the old state although every key is overwritten twice before it has read half of
+ * it. It reads slowly in the meantime, because the node disconnects it after a minute without progress. */
 START_TEST(test_backup_is_complete_although_all_keys_change)
 {
     static struct cluster cluster;
@@ -329,16 +330,19 @@ START_TEST(test_backup_is_complete_although_all_keys_change)
     if (pid == 0)
         _exit(run_command(output, sizeof(output),
                           "curl -sSf %s/backup | { head -c 1000000; touch '%s.begun'; while [ ! -e "
-                          "'%s.continues' ]; do sleep 0.1; done; cat; } > '%s'",
+                          "'%s.continues' ]; do head -c 8192; sleep 0.1; done; cat; } > '%s'",
                           node->url, file, file, file));
     NODE_WAIT(node, !run_command(output, sizeof(output), "test -e '%s.begun'", file), 10000);
     fill_put(&cluster, &fill);
     fill_put(&cluster, &fill);
     int status = 0;
+    struct stat part, whole;
     ck_assert_int_eq(waitpid(pid, &status, WNOHANG), 0);
+    ck_assert_int_eq(stat(file, &part), 0);
     ck_assert_int_eq(run_command(output, sizeof(output), "touch '%s.continues'", file), 0);
     ck_assert_int_eq(waitpid(pid, &status, 0), pid);
     CLUSTER_CHECK(&cluster, WIFEXITED(status) && WEXITSTATUS(status) == 0);
+    CLUSTER_CHECK(&cluster, !stat(file, &whole) && part.st_size < whole.st_size / 2);
     check_command(
         &cluster,
         run_command(output, sizeof(output), "%s --check '%s'", binary("conure-storaged"), file),

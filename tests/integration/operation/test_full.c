@@ -146,14 +146,14 @@ static unsigned reports(const char *event)
 }
 
 /* The disk may have had space since the last fill, even before a delete. The log reports that it is full
- * again only if it has reported the space, for which it waits DISK_SPACE_STABLE_MS. */
+ * again only if it has reported the space, for which it waits DISK_SPACE_STABLE_MS each time. */
 static void fill_again(void)
 {
     uint64_t since_ms = full_ms;
     unsigned before = reports("event=disk_full");
     fill();
-    bool was_stable = now_ms() - since_ms >= DISK_SPACE_STABLE_MS + REFUSED_MS;
-    ck_assert_uint_le(reports("event=disk_full"), before + was_stable);
+    uint64_t stable_periods = (now_ms() - since_ms - REFUSED_MS) / DISK_SPACE_STABLE_MS;
+    ck_assert_uint_le(reports("event=disk_full"), before + stable_periods);
     ck_assert_uint_eq(reports("event=disk_full"), reports("event=disk_has_space") + 1);
 }
 
