@@ -12,13 +12,14 @@ import resource
 import select
 import socket
 import struct
+import time
 import unittest
 
 from lib.http_client import figures
 from lib.node import Node
 from lib.ports import port_of
 from lib.testing import run_tests
-from lib.timing import wait_for
+from lib.timing import POLL_S, wait_for
 from parallel_lists import GrpcList, b64, fill
 
 frame, string = GrpcList.frame, GrpcList.string
@@ -253,15 +254,21 @@ class BackPressure(NodeTest):
         self.assertEqual(self.ask(self.http, head("GET /kv/small")), (404, None))
         wait_for("a disconnect", lambda: self.counts()["response_memory"])
 
-    def test_etcdd_waits_for_the_memory_that_httpd_holds(self):
+    def does_etcdd_wait(self):
+        """The shortage ends as httpd aborts the stalled responses, so a slow test may come too late to see it."""
         clients = self.leave_unread()
         client = Http2(self.send(self.etcd), 1 << 30)
         call = client.call(RANGE, message("k000000000"))
-        wait_for("the wait of etcdd", lambda: self.begun_or_waiting(clients) > len(clients))
+        while not (waits := self.begun_or_waiting(clients) > len(clients)) and self.figure("response_waits"):
+            time.sleep(POLL_S)
         for each in clients:
             each.close()
         client.read_until(lambda: call in client.ended)
         self.assertGreater(client.received[call], 8 * MIB)
+        return waits
+
+    def test_etcdd_waits_for_the_memory_that_httpd_holds(self):
+        wait_for("the wait of etcdd", self.does_etcdd_wait)
 
     def pile_up(self, frames):
         client = Http2(self.send(self.etcd), 0)
