@@ -239,6 +239,7 @@ class BackPressure(NodeTest):
         return len(select.select(clients, [], [], 0)[0]) + self.figure("response_waits")
 
     def leave_unread(self):
+        """The shortage ends as httpd aborts the stalled responses, so a slow test may have to cause it again."""
         fill(self.node, "k", 1, 8 * MIB)
         clients = [self.send(self.http, head("GET /kv/k000000000")) for _ in range(60)]
         # The gauge falls again when the last responses begin, so it is not part of the second condition.
@@ -246,16 +247,21 @@ class BackPressure(NodeTest):
         wait_for("waiting requests", lambda: self.begun_or_waiting(clients) == 60)
         return clients
 
+    def does_httpd_wait(self):
+        clients = self.leave_unread()
+        if not (waits := self.figure("response_waits")):
+            for each in clients:
+                each.close()
+        return waits
+
     def test_unread_http1_responses_have_a_common_limit(self):
-        self.leave_unread()
         # /metrics waits while the account is exceeded, so the gauge alone would never show that.
-        self.assertGreater(self.figure("response_waits"), 0)
+        wait_for("the wait of httpd", self.does_httpd_wait)
         self.assertLessEqual(self.figure("response_bytes"), 192 * MIB)
         self.assertEqual(self.ask(self.http, head("GET /kv/small")), (404, None))
         wait_for("a disconnect", lambda: self.counts()["response_memory"])
 
     def does_etcdd_wait(self):
-        """The shortage ends as httpd aborts the stalled responses, so a slow test may come too late to see it."""
         clients = self.leave_unread()
         client = Http2(self.send(self.etcd), 1 << 30)
         call = client.call(RANGE, message("k000000000"))
