@@ -289,7 +289,8 @@ test('denials', find_program('clients/denials.py'), suite: 'integration', timeou
   args: meson.project_build_root())
 
 expensive = find_program('clients/expensive.py')
-test('expensive', expensive, suite: 'integration', timeout: 300, depends: binaries,
+# It counts attempts, so it cannot retry, and three sanitized nodes need the cores to finish one before its timeout.
+test('expensive', expensive, suite: 'integration', timeout: 300, depends: binaries, is_parallel: not get_option('sanitize'),
   args: [meson.project_build_root(), 'Results'])
 test('expensive_floods', expensive, suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), 'Floods'])
