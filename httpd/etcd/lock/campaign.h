@@ -4,7 +4,8 @@
  *   campaign_begin --+--> a lease is granted --+--> the key is stored --> waits --> on_first
  *                    +-------------------------+
  *
- * If the client leaves before this, its key is deleted, so that it does not block the others. */
+ * If the client leaves while it waits, its key is deleted, so that it does not block the others. If it
+ * leaves before the result of the write has arrived, the key stays until the lease ends, as in etcd. */
 #pragma once
 
 #include "httpd/etcd/kv/txn.h"
