@@ -3,6 +3,7 @@ import collections
 import contextlib
 import re
 
+import gateway
 import known
 import stricter
 from fields import abridged, payload_bytes
@@ -57,6 +58,7 @@ def compare(clients, etcd_version, counts, steps):
         known.drop_lost_deletes(etcd_version, [watch, conure.watches[number]], counts)
     for number, (expected, actual) in enumerate(zip(etcd.named(etcd.results), conure.named(conure.results))):
         method = all_steps[number][0]
+        gateway.check(expected)
         known.update_http_status(etcd_version, expected)
         counts["errors"] += "error" in expected
         if all_steps[number][1].get("as") in USERS and method in DECIDED:

@@ -6,6 +6,7 @@ the state after the first change, and so on. In requests, "now-2" is the state t
 import bisect
 import contextlib
 
+import gateway
 import users
 from fields import mapped
 from generator import EVERYTHING
@@ -37,6 +38,8 @@ class Replay:
 
     def require(self, method, /, **request):
         response = self.client.call(method, **request)
+        if self.is_etcd:
+            gateway.check(response)
         assert "error" not in response, f"{method} on {'etcd' if self.is_etcd else 'ConureDB'}: {response}"
         return response
 

@@ -9,6 +9,7 @@ import random
 import shutil
 import sys
 
+import gateway
 import users
 from comparison import compare
 from fields import abridged
@@ -42,7 +43,8 @@ def run(etcd, cluster, options):
         addresses = etcd.etcd, cluster.addresses[leader() - (role == "follower")]
         clients = [{user: protocol(address, token) for user, token in tokens.items()}
                    for address, tokens in zip(addresses, logins)]
-        return compare(clients, tuple(map(int, version.split("."))), counts, steps)
+        attempt = functools.partial(compare, clients, tuple(map(int, version.split("."))), steps=steps)
+        return gateway.repeat_if_truncated(attempt, counts)
 
     def leader():
         statuses = (Json(address, logins[1]["root"]).call("Status") for address in cluster.addresses)
