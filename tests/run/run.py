@@ -44,7 +44,7 @@ NIGHTLY = {
     "bench": nightly("bench", processes=1),
     "models": nightly("models", processes=CORES),
     "mutants": nightly("mutants", processes=CORES),
-    "sanitizers": Part("integration", build="build-sanitize"),
+    "sanitizers": Part("integration", build="build-sanitize", packages="test etcd"),
     "programs": nightly("programs", processes=CORES),
     "packages": nightly("packages"),
 }
@@ -55,8 +55,12 @@ def run(*command):
     return subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL).returncode == 0
 
 
+def install(part):
+    return all(run("sh", "deploy/packages.sh", packages) for packages in part.packages.split())
+
+
 def prepare(part):
-    return (all(run("sh", "deploy/packages.sh", packages) for packages in part.packages.split())
+    return (install(part)
             and ((ROOT / part.build / "build.ninja").exists()
                  or run("meson", "setup", part.build, "-Dwerror=true", *BUILDS[part.build]))
             and (not part.builds_all or run("ninja", "-C", part.build)))
@@ -117,8 +121,11 @@ def parse():
 
 def main():
     began, totals, lines = time.monotonic(), collections.Counter(passed=0, failed=0, skipped=0), []
-    endings = []
-    for name in parse():
+    names, endings = parse(), []
+    # Some tests skip cases without the packages of a later part. A part reports its own failure to install.
+    for name in names:
+        install(PARTS[name])
+    for name in names:
         part_began = time.monotonic()
         results = run_part(name, PARTS[name], endings)
         totals.update(outcome for outcome, _, _ in results)

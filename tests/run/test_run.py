@@ -11,17 +11,17 @@ UNUSUAL = "umask 077; exec env --ignore-signal=INT,QUIT --block-signal=TERM TZ=J
 
 
 class Run(unittest.TestCase):
-    def summary(self, code, more="", **tests):
+    def summary(self, code, more="", options="", **tests):
         root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree(ROOT / "tests/run", root / "tests/run")
         (root / "deploy").mkdir()
-        (root / "deploy/packages.sh").touch()
+        (root / "deploy/packages.sh").write_text('touch "installed-$1"')
         shutil.copy(ROOT / "deploy/test.sh", root / "deploy")
         (root / "meson.build").write_text(
             "project('conuredb')\nadd_test_setup('default', exe_wrapper: find_program('tests/run/clean.sh'))\n"
             + "".join(f"test('{name}', find_program('sh'), args: ['-c', '{text}'], suite: 'unit')\n"
                       for name, text in tests.items()) + more)
-        done = subprocess.run(UNUSUAL, shell=True, cwd=root, capture_output=True, text=True)
+        done = subprocess.run(f"{UNUSUAL} {options}", shell=True, cwd=root, capture_output=True, text=True)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         self.output = done.stdout
         return done.stdout.split("\nquick: ")[-1].rsplit(" in ", 1)[0].splitlines()[1:]
@@ -39,6 +39,10 @@ class Run(unittest.TestCase):
     def test_output_of_a_failure_is_repeated_at_the_end(self):
         self.summary(1, a="seq 100; echo the reason >&2; exit 1", b="echo fine")
         self.assertRegex(self.output, r"---- a ended with:\n77\n(\d+\n){23}the reason\n\nquick: ")
+
+    def test_first_part_has_the_packages_of_later_ones(self):
+        lines = self.summary(0, "test('b', find_program('true'))", "--only quick,rest", a="ls ../installed-etcd")
+        self.assertEqual(lines[-1], "2 passed, 0 failed, 0 skipped")
 
     def test_failed_build_is_a_failure(self):
         self.assertEqual(self.summary(1, "error('broken')", a="true")[-1], "0 passed, 1 failed, 0 skipped")
