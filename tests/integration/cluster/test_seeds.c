@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #define STARTS 2u
 #define STARTS_NIGHTLY 30u
@@ -62,10 +63,20 @@ static void pause_up_to(struct chance *chance, unsigned ms)
     nanosleep(&pause, NULL);
 }
 
-/* Starts the nodes in a random order with random pauses. One of them may be isolated, and one may
- * be killed and started again. */
-static void start_at_random(struct cluster *cluster, struct chance *chance)
+static bool has_stored_a_cluster(const struct node *node)
 {
+    char path[sizeof(node->data) + sizeof("/raft/hard_state")];
+    snprintf(path, sizeof(path), "%s/raft/hard_state", node->data);
+    return access(path, F_OK) == 0;
+}
+
+/* Starts the nodes in a random order with random pauses. One of them may be isolated, and one may
+ * be killed and started again. Returns whether the first seed was killed after it had created a
+ * cluster, but before that had reached its log. */
+static bool start_at_random(struct cluster *cluster, struct chance *chance)
+{
+    unsigned before = clusters_created(cluster);
+    bool is_unlogged = false;
     unsigned first = (unsigned)chance_below(chance, 3),
              step = 1 + (unsigned)chance_below(chance, 2);
     unsigned victim = (unsigned)chance_below(chance, 3);
@@ -79,12 +90,15 @@ static void start_at_random(struct cluster *cluster, struct chance *chance)
     if (chance_below(chance, 2)) {
         pause_up_to(chance, 600);
         node_kill_all(&cluster->nodes[victim]);
+        is_unlogged = victim == 0 && has_stored_a_cluster(&cluster->nodes[0]) &&
+                      clusters_created(cluster) == before;
         pause_up_to(chance, 300);
         node_launch(&cluster->nodes[victim]);
     }
     pause_up_to(chance, 500);
     if (is_cut)
         cluster_heal(cluster);
+    return is_unlogged;
 }
 
 START_TEST(test_seeds_nodes_that_start_at_random_form_one_cluster)
@@ -96,9 +110,9 @@ START_TEST(test_seeds_nodes_that_start_at_random_form_one_cluster)
     write_seeds(&cluster, 3);
     for (unsigned i = 0; i < starts; i++) {
         unsigned before = clusters_created(&cluster);
-        start_at_random(&cluster, &chance);
+        bool is_unlogged = start_at_random(&cluster, &chance);
         expect_one_cluster(&cluster, 3);
-        CLUSTER_CHECK(&cluster, clusters_created(&cluster) == before + 1);
+        CLUSTER_CHECK(&cluster, clusters_created(&cluster) + is_unlogged == before + 1);
         for (unsigned k = 0; k < 3 && i + 1 < starts; k++) {
             node_kill_all(&cluster.nodes[k]);
             node_wipe(&cluster.nodes[k]);
