@@ -45,6 +45,7 @@ common_dep = declare_dependency(link_with: common_lib, dependencies: [yaml, isal
 bus_lib = static_library('bus',
   'bus/bus_client.c',
   'bus/bus_descriptor.c',
+  'bus/bus_dialer.c',
   'bus/bus_lookup.c',
   'bus/bus_server.c',
   'bus/bus_stream.c',

@@ -19,6 +19,7 @@
  * not called back yet. For the same reason, a timer of the loop limits the attempt, not a timeout
  * of nng, which might access the dialer after the attempt has ended. */
 #include "common/bus/bus.h"
+#include "common/bus/bus_dialer.h"
 #include "common/bus/bus_lookup.h"
 #include "common/bus/bus_stream.h"
 
@@ -382,12 +383,16 @@ static void client_dial_next(struct bus_client *client)
     client_dial_later(client);
 }
 
-static void client_end_attempt(struct bus_client *client)
+/* `is_cancelled`: nng may not have finished the attempt. */
+static void client_end_attempt(struct bus_client *client, bool is_cancelled)
 {
     if (client->dialer)
         nng_stream_dialer_close(client->dialer);
     bus_transfer_end(&client->dial, true);
-    nng_stream_dialer_free(client->dialer);
+    if (client->dialer && is_cancelled)
+        bus_dialer_free_later(client->dialer);
+    else
+        nng_stream_dialer_free(client->dialer);
     client->dialer = NULL;
 }
 
@@ -397,7 +402,7 @@ static void client_on_dial_timeout(void *context)
     struct bus_client *client = context;
     client_note_failure(client, -ETIMEDOUT);
     client->dial_pause_ms = LIMIT_RECONNECT_MS_MIN;
-    client_end_attempt(client);
+    client_end_attempt(client, true);
     client_dial_next(client);
 }
 
@@ -418,7 +423,7 @@ static int client_try(struct bus_client *client)
     if (!code && client->is_tcp)
         code = bus_errno(nng_stream_dialer_set_bool(client->dialer, NNG_OPT_TCP_NODELAY, true));
     if (code) {
-        client_end_attempt(client);
+        client_end_attempt(client, false);
         return code;
     }
     bus_transfer_begin(&client->dial);
@@ -508,7 +513,7 @@ static void client_on_dialled(struct bus_client *client)
     if (!code)
         connection = nng_aio_get_output(client->dial.aio, 0);
     loop_timer_cancel(client->options.loop, &client->dial_timer);
-    client_end_attempt(client);
+    client_end_attempt(client, false);
     if (connection) {
         client->dial_code = 0;
         client_on_connected(client, connection);
@@ -570,7 +575,7 @@ void bus_client_free(struct bus_client *client)
     if (!client)
         return;
     struct loop *loop = client->options.loop;
-    client_end_attempt(client);
+    client_end_attempt(client, true);
     bus_lookup_end(&client->lookup);
     bus_stream_free(client->stream);
     bus_wakeup_free(&client->wakeup);

@@ -28,6 +28,7 @@ foreach name : [
   'test_bus_eagain',
   'test_bus_limits',
   'test_bus_peers',
+  'test_bus_preempted',
   'test_bus_tcp',
 ]
   binary = executable(name, name + '.c', 'bus_fixture.c', dependencies: [bus_dep, check],
