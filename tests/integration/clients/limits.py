@@ -4,6 +4,8 @@
 usage: CONURE_BIN=BUILD limits.py [CLASS[.TEST]]
 """
 import collections
+import concurrent.futures
+import contextlib
 import http.client
 import json
 import os
@@ -12,14 +14,14 @@ import resource
 import select
 import socket
 import struct
-import time
+import threading
 import unittest
 
 from lib.http_client import figures
 from lib.node import Node
 from lib.ports import port_of
 from lib.testing import run_tests
-from lib.timing import POLL_S, wait_for
+from lib.timing import PATIENCE_S, wait_for
 from parallel_lists import GrpcList, b64, fill
 
 frame, string = GrpcList.frame, GrpcList.string
@@ -97,7 +99,7 @@ class Http2:
 class NodeTest(unittest.TestCase):
     def setUp(self):
         self.node = self.enterContext(Node(os.environ["CONURE_BIN"], "--value-bytes-max=16MiB", "--http-processes=1",
-                                           "--etcd-processes=1"))
+                                           "--etcd-processes=1", f"--barrier-timeout={PATIENCE_S}s"))
         self.http, self.etcd = port_of(self.node.http), port_of(self.node.etcd)
         self.monitor = http.client.HTTPConnection("127.0.0.1", self.http, TIMEOUT_S)
         self.addCleanup(self.monitor.close)
@@ -234,47 +236,49 @@ class BackPressure(NodeTest):
         self.assertLess(self.figure("response_bytes"), 5 * MIB)
         self.assertEqual(self.counts(), {})
 
-    def begun_or_waiting(self, clients):
-        """Unlike the gauge, the sum stays the same when stalled responses are aborted and waiting ones begin."""
-        return len(select.select(clients, [], [], 0)[0]) + self.figure("response_waits")
-
-    def leave_unread(self):
-        """The shortage ends as httpd aborts the stalled responses, so a slow test may have to cause it again."""
+    @contextlib.contextmanager
+    def slow_readers(self, count):
+        """Yields the clients whose response has begun; 16 use the memory. They read a little until the block ends,
+        because httpd aborts stalled responses, on a slow machine before the others have begun."""
         fill(self.node, "k", 1, 8 * MIB)
-        clients = [self.send(self.http, head("GET /kv/k000000000")) for _ in range(60)]
-        # The gauge falls again when the last responses begin, so it is not part of the second condition.
-        wait_for("the used memory", lambda: self.figure("response_bytes") >= 128 * MIB)
-        wait_for("waiting requests", lambda: self.begun_or_waiting(clients) == 60)
-        return clients
+        clients = [self.send(self.http, head("GET /kv/k000000000")) for _ in range(count)]
+        begun, has_ended = set(), threading.Event()
 
-    def does_httpd_wait(self):
-        clients = self.leave_unread()
-        if not (waits := self.figure("response_waits")):
-            for each in clients:
-                each.close()
-        return waits
+        def read():
+            while not has_ended.wait(1):
+                for each in select.select(clients, [], [], 0)[0]:
+                    begun.add(each)
+                    each.recv(256 << 10)
+
+        for each in clients:
+            each.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 128 << 10)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            reading = pool.submit(read)
+            try:
+                yield begun
+            finally:
+                has_ended.set()
+            reading.result()
 
     def test_unread_http1_responses_have_a_common_limit(self):
-        # /metrics waits while the account is exceeded, so the gauge alone would never show that.
-        wait_for("the wait of httpd", self.does_httpd_wait)
-        self.assertLessEqual(self.figure("response_bytes"), 192 * MIB)
-        self.assertEqual(self.ask(self.http, head("GET /kv/small")), (404, None))
+        with self.slow_readers(60) as begun:
+            # /metrics waits while the account is exceeded, so the gauge alone would never show that.
+            wait_for("waiting requests", lambda: len(begun) + self.figure("response_waits") == 60)
+            self.assertGreater(self.figure("response_waits"), 0)
+            self.assertGreaterEqual(self.figure("response_bytes"), 128 * MIB)
+            self.assertLessEqual(self.figure("response_bytes"), 192 * MIB)
+            self.assertEqual(self.ask(self.http, head("GET /kv/small")), (404, None))
+            self.assertEqual(self.counts()["response_memory"], 0)
         wait_for("a disconnect", lambda: self.counts()["response_memory"])
 
-    def does_etcdd_wait(self):
-        clients = self.leave_unread()
-        client = Http2(self.send(self.etcd), 1 << 30)
-        call = client.call(RANGE, message("k000000000"))
-        while not (waits := self.begun_or_waiting(clients) > len(clients)) and self.figure("response_waits"):
-            time.sleep(POLL_S)
-        for each in clients:
-            each.close()
+    def test_etcdd_waits_for_the_memory_that_httpd_holds(self):
+        with self.slow_readers(16) as begun:
+            wait_for("all responses of httpd", lambda: len(begun) == 16)
+            client = Http2(self.send(self.etcd), 1 << 30)
+            call = client.call(RANGE, message("k000000000"))
+            wait_for("the wait of etcdd", lambda: self.figure("response_waits"))
         client.read_until(lambda: call in client.ended)
         self.assertGreater(client.received[call], 8 * MIB)
-        return waits
-
-    def test_etcdd_waits_for_the_memory_that_httpd_holds(self):
-        wait_for("the wait of etcdd", self.does_etcdd_wait)
 
     def pile_up(self, frames):
         client = Http2(self.send(self.etcd), 0)
