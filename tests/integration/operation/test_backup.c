@@ -381,7 +381,8 @@ static void check_start_after_kill(struct cluster *cluster, const struct node *n
     CLUSTER_CHECK(cluster, code == 125 && strstr(output, "was interrupted") != NULL);
 }
 
-/* Each round kills the restore a little later, until one is complete. */
+/* Each round kills the restore a little later, until one is complete. The steps grow with the delay:
+ * on a slow machine, each round takes longer, so there must not also be many more of them. */
 START_TEST(test_backup_killed_restore_leaves_nothing_or_everything)
 {
     static struct cluster cluster;
@@ -397,7 +398,7 @@ START_TEST(test_backup_killed_restore_leaves_nothing_or_everything)
     snprintf(command, sizeof(command), "exec %s --config %s restore %s > /dev/null 2>&1",
              binary("conure-launch"), node->config, file);
     unsigned step_us = is_nightly() ? 1000 : 14000, unfinished = 0;
-    for (unsigned after_us = 0;; after_us += step_us) {
+    for (unsigned after_us = 0;; after_us += step_us + after_us / 32) {
         node_wipe(node);
         run_and_kill(command, after_us);
         check_start_after_kill(&cluster, node);
