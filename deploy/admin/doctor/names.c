@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -24,17 +23,17 @@ static int try_to_read(const char *path)
     return code;
 }
 
-/* Takes the user and the mounts of the node. Only root can do this; others usually are that user. */
+/* Takes the user and the root directory of the node, which has its mounts. Only root can do this; others
+ * usually are that user. */
 static void become_node(void)
 {
-    char mounts[64];
+    char root[64];
     pid_t pid = datadir_lock_owner("raftd");
     if (geteuid() != 0)
         return;
-    snprintf(mounts, sizeof(mounts), "/proc/%d/ns/mnt", (int)pid);
-    int fd = pid ? open(mounts, O_RDONLY | O_CLOEXEC) : -1;
-    if (fd >= 0)
-        (void)setns(fd, CLONE_NEWNS);
+    snprintf(root, sizeof(root), "/proc/%d/root", (int)pid);
+    if (pid)
+        (void)!chroot(root);
     user_become_node();
 }
 

@@ -11,7 +11,6 @@
 
 #include <arpa/inet.h>
 #include <curl/curlver.h>
-#include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -261,13 +260,12 @@ START_TEST(test_links_that_only_the_node_cannot_follow)
     node_configure(&second, more);
     node_start(&second);
     node_stop(&first);
-    int machine = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     shell("mount -t tmpfs -o mode=0 tmpfs /home");
     node_launch(&first);
     NODE_WAIT(&first, node_log_count(&first, "event=member_unreachable", "second", NULL), 30000);
-    ck_assert_int_eq(setns(machine, CLONE_NEWNS), 0);
-    close(machine);
+    ck_assert_int_eq(unshare(CLONE_NEWNS), 0); /* going back with setns would leave a chroot */
+    shell("umount /home");
     ck_assert_int_eq(node_launch_command(&first, "doctor", output, sizeof(output)), 1);
     ck_assert_msg(strstr(output, "the node cannot read /etc/hosts") &&
                       strstr(output, "this node may not find the address of second:") &&
