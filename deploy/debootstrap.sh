@@ -18,6 +18,8 @@ debootstrap --variant=minbase --include="ca-certificates${3:+,$3}" "$release" "$
     { tail -n 20 "$folder.log" >&2; exit 1; }
 # apt has the same settings as here, for example a proxy.
 apt-config dump Acquire | sed '/Auto-*Detect/d' > "$folder.new/etc/apt/apt.conf.d/machine"
+# An installer or a container engine writes this file, but debootstrap does not.
+printf '127.0.0.1 localhost\n::1 localhost\n' > "$folder.new/etc/hosts"
 # The system is worthless after a power failure, so dpkg need not wait for the disk.
 echo force-unsafe-io > "$folder.new/etc/dpkg/dpkg.cfg.d/fast"
 mv "$folder.new" "$folder"
