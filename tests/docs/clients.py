@@ -144,8 +144,12 @@ def cached_config(world):
 
 
 def is_gone(world, revision):
-    target = f"/watch?from={revision}&until=now"
-    return all(requests.get(url + target, timeout=PATIENCE_S).status_code == 410 for url in world.urls)
+    """Reads only the status. While the cache of watches has the revision, the body has all later changes."""
+    def status(url):
+        with requests.get(f"{url}/watch?from={revision}&until=now", timeout=PATIENCE_S, stream=True) as response:
+            return response.status_code
+
+    return all(status(url) == 410 for url in world.urls)
 
 
 def compare_and_swap(world):
