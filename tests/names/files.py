@@ -13,6 +13,7 @@ import contextlib
 import json
 import lzma
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -88,8 +89,12 @@ def back_up(build, node, folder):
     shell = [f"{build}/conure-repl", "--data-dir", node.data]
     run(*shell, "backup", folder / "backup")
     revision = json.loads(run(*shell, "put", "backed-up", "1", "--json"))["revision"]
-    wait_for(f"the continuous backup has revision {revision}", lambda: f"(revision {revision})" in names.run(
-        build, "conure-launch", "restore", folder / "continuous", "--list"))
+
+    def newest():  # the node may add entries of its own after the put
+        listing = names.run(build, "conure-launch", "restore", folder / "continuous", "--list")
+        return max(map(int, re.findall(r"\(revision (\d+)\)", listing)), default=0)
+
+    wait_for(f"the continuous backup has revision {revision}", lambda: newest() >= revision)
 
 
 def write(build, archive, folder):
