@@ -107,6 +107,8 @@ int position_seek(struct tree_position *position, struct bytes key, enum cursor_
     bool found = position->path.found;
     if (where == CURSOR_AT_OR_AFTER || where == CURSOR_AFTER) {
         const uint8_t *page = position_page(position, leaf);
+        if (!page)
+            return position_end_at(position, -EBADMSG);
         *slot += found && where == CURSOR_AFTER;
         if (*slot >= node_count(page))
             code = position_next_leaf(position, FORWARD);

@@ -3,7 +3,8 @@
  *
  * Between scout_begin and scout_end, reading such a page fails at once, and the scout notes it. So a
  * function that only reads can be called to see how far it gets; its result means nothing. Once the
- * pages are loaded (store/fetcher.h), the next attempt gets one level further.
+ * pages are loaded (store/fetcher.h), the next attempt gets one level further. Any read can fail,
+ * even that of a page that was read just before.
  *
  * A scout only predicts. The work itself waits for a page that was missed or evicted, so no result
  * depends on it. */

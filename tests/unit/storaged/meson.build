@@ -39,6 +39,7 @@ names = [
   'serve/test_seek',
   'serve/test_slow_clients',
   'serve/test_snapshots',
+  'tree/test_scout',
   'tree/test_space',
   'serve/test_text_search',
   'store/test_store',
