@@ -63,6 +63,8 @@ void storaged_on_progress(void *context)
         return;
     storaged->applying_ms = now_ms + APPLYING_MS;
     watchdog_pulse();
+    if (!storaged->server)
+        return;
     (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_APPLYING, NULL);
     bus_server_flush(storaged->server);
 }
@@ -442,4 +444,10 @@ int storaged_listen(struct storaged *storaged, struct error *error)
     eval_set_readers(storaged->store, &storaged->readers);
     loop_at_turn_end(storaged->loop, storaged_at_turn_end, storaged);
     return bus_server_new(&storaged->server, &options, error);
+}
+
+void storaged_stop_listening(struct storaged *storaged)
+{
+    bus_server_free(storaged->server);
+    storaged->server = NULL;
 }

@@ -47,9 +47,9 @@ struct storaged {
     struct token_calls *token_calls;
     struct archive *archive; /* NULL: backup_dir is not set */
     struct catch_up catch_up;
-    bool has_deferred_fronts; /* they wait for WELCOME until it has caught up */
-    struct bus_server *server;
-    struct hello hello; /* what this process sends in a HELLO */
+    bool has_deferred_fronts;  /* they wait for WELCOME until it has caught up */
+    struct bus_server *server; /* NULL: it does not listen */
+    struct hello hello;        /* what this process sends in a HELLO */
     struct buffer reply;
     const struct format *applied_format; /* of the reply to APPLY or APPLY_AND_ANSWER */
     uint64_t raftd_name;                 /* on the bus */
@@ -64,6 +64,8 @@ struct storaged {
 /* Listens on DATADIR_STORAGED_URL. All other members of `storaged` must be set. Errors as in
  * bus_server_new. */
 int storaged_listen(struct storaged *storaged, struct error *error);
+/* Closes all connections. The store may still work afterwards, to finish a checkpoint. */
+void storaged_stop_listening(struct storaged *storaged);
 /* The callback for install_options.on_ended: answers the requests that waited for the end. */
 void storaged_on_install_ended(void *context, bool is_installed);
 /* Tells raftd and the watchdog that a long entry, or the loading of its pages, goes on. */

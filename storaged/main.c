@@ -252,7 +252,7 @@ static int run(struct storaged *storaged)
     daemon_ready(storaged->loop);
     int exit_code = loop_run(storaged->loop);
     inherit_notify("STOPPING=1");
-    bus_server_free(storaged->server);
+    storaged_stop_listening(storaged);
     if (exit_code != EXIT_CODE_OK)
         return exit_code; /* an entry may be half applied, so nothing is written */
     install_free(storaged->install);

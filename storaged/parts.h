@@ -8,6 +8,6 @@
 int storaged_create_parts(struct storaged *storaged,
                           void (*on_checkpoint_failed)(void *loop, int code),
                           void (*on_install_failed)(void *storaged, int code, const char *reason));
-/* Call it after bus_server_free, install_free and checkpointer_finish. It also closes the store and
- * frees the loop. */
+/* Call it after storaged_stop_listening, install_free and checkpointer_finish. It also closes the
+ * store and frees the loop. */
 void storaged_free_parts(struct storaged *storaged);

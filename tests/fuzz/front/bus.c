@@ -209,6 +209,12 @@ int bus_server_new(struct bus_server **ret_server, const struct bus_server_optio
     return 0;
 }
 
+/* The servers last as long as the process. */
+void bus_server_free(struct bus_server *server)
+{
+    (void)server;
+}
+
 void bus_server_greet_deferred(struct bus_server *server)
 {
     (void)server;

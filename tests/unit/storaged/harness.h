@@ -124,7 +124,7 @@ UNUSED static void harness_close(struct harness *harness)
 {
     struct storaged *storaged = &harness->storaged;
     bus_client_free(harness->client);
-    bus_server_free(storaged->server);
+    storaged_stop_listening(storaged);
     install_free(storaged->install);
     ck_assert_int_eq(checkpointer_finish(storaged->checkpointer), 0);
     storaged_free_parts(storaged);

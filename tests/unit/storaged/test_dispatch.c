@@ -6,6 +6,7 @@
 #include "proto/previous/reads.h"
 #include "proto/previous/status.h"
 #include "storaged/dispatch.h"
+#include "storaged/store/private.h"
 
 /* There is a handler for every message that messages.def addresses to storaged, and for no
  * other. Those of the previous release are converted first. */
@@ -98,5 +99,34 @@ START_TEST(test_dispatch_applies_entries_only_for_a_short_time)
 }
 END_TEST
 
+/* The end of a checkpoint begins to trim the history, which reports its progress to raftd. */
+START_TEST(test_dispatch_stops_during_a_checkpoint_with_history_to_trim)
+{
+    ck_assert_int_eq(unsetenv("CONURE_COLD"), 0); /* the trimming would wait for its pages */
+    enter_folder();
+    harness_open(&harness);
+    struct store *store = harness.storaged.store;
+    for (uint32_t i = 0; i < 1000; i++) {
+        fill_value(value, 2000, i);
+        (void)put(store, "k", 1, value, 2000);
+    }
+    uint64_t applied_index = store_applied_index(store);
+    checkpointer_check(harness.storaged.checkpointer);
+    HARNESS_UNTIL(&harness, store_checkpoint_is_open(store));
+    uint64_t history_bytes = recorder_bytes(&store->recorder);
+    store_limit_history(store, PAGE_BYTES, 0);
+    harness.storaged.applying_ms = 0;
+    harness_close(&harness);
+
+    check_clean();
+    store = open_store();
+    ck_assert_uint_eq(store_applied_index(store), applied_index);
+    ck_assert_uint_lt(recorder_bytes(&store->recorder), history_bytes);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 UNIT_MAIN("dispatch", test_dispatch_handles_every_message_for_storaged,
-          test_dispatch_applies_entries_only_for_a_short_time)
+          test_dispatch_applies_entries_only_for_a_short_time,
+          test_dispatch_stops_during_a_checkpoint_with_history_to_trim)
