@@ -207,7 +207,8 @@ def test_limits():
         keys = [b"a\x1b[2J\xff\"" + b"k" * 3000] + [b"k" * 1024 + b"%03d" % i for i in range(101)]
         etcd.call("kv/txn", success=[{"request_put": {"key": key}} for key in keys + [b"k" * 1024]])
         etcd.call("kv/deleterange", key=keys.pop(1))
-        etcd.call("kv/put", key=b"large", value=bytes((16 << 20) + 1))
+        # On a busy machine, this can exceed etcd's fixed request timeout.
+        wait_for("the large put", lambda: etcd.call("kv/put", key=b"large", value=bytes((16 << 20) + 1)))
         for lease in 254, 255:
             etcd.call("lease/grant", ID=lease, TTL=366 * 86400 + lease - 254)
         etcd.call("kv/put", key=b"leased", lease=255)
