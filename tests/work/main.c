@@ -4,6 +4,7 @@
 #include "proto/commands/work.h"
 #include "proto/message.h"
 #include "storaged/store/eval.h"
+#include "storaged/tree/pager.h"
 #include "tests/work/candidate.h"
 #include "tests/work/meter.h"
 
@@ -26,6 +27,10 @@
  * chosen, and freeing a page of a large value. */
 #define CHOSEN_ID_BLOCKS 10u
 #define FREED_PAGE_BLOCKS 100u
+/* The search for free pages, from one checkpoint to the next: for each page of the file, and for each
+ * page that is taken. */
+#define SEARCHED_PAGE_BLOCKS 1u
+#define TAKEN_PAGE_BLOCKS 100u
 
 enum measure { PER_STEP, TOTAL, SILENT, MEASURES_COUNT };
 
@@ -50,6 +55,26 @@ static struct {
 
 static struct world world;
 static struct score *measured; /* shared with the child */
+
+/* ---- the work of a checkpoint ---- */
+
+/* After a checkpoint, the search for free pages crosses the file once, for all commands together. It is
+ * completed here, because otherwise each candidate would repeat it. Returns whether it kept its bound. */
+static bool take_free_pages(void)
+{
+    struct pager *pager = store_pager(world.store);
+    uint64_t pages = pager_pages(pager), blocks = 0, bound = pages * SEARCHED_PAGE_BLOCKS;
+    for (; pager_pages(pager) == pages; bound += TAKEN_PAGE_BLOCKS) {
+        struct page_ref ref;
+        assert(!store_reserve(world.store, PAGE_BYTES, 1));
+        meter_start(UINT64_MAX, NULL);
+        (void)pager_make(pager, PAGE_LEAF, 1, &ref);
+        blocks += meter_stop().blocks;
+    }
+    printf("%s: %llu blocks to take the free pages; the bound is %llu\n",
+           blocks > bound ? "FAULT" : "ok", (unsigned long long)blocks, (unsigned long long)bound);
+    return blocks <= bound;
+}
 
 /* ---- one candidate ---- */
 
@@ -194,5 +219,5 @@ int main(int argc, char **argv)
     measured =
         mmap(NULL, sizeof(*measured), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert(measured != MAP_FAILED);
-    return search(&chance) ? 1 : 0;
+    return !take_free_pages() || search(&chance) ? 1 : 0;
 }
