@@ -516,13 +516,16 @@ START_TEST(test_scans_need_no_other_event_to_disconnect_the_slowest_client)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     play(2, 130);
     store.value_bytes = 90000;
-    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
+    clock_stop_after_ms(0); /* no client may count as slow before the memory is full */
+    uint64_t until_us = timing_now_us(CLOCK_MONOTONIC) + 1000ull * TIMING_PATIENCE_MS;
     for (unsigned i = 0; i < SLOW; i++)
         slow[i] = fixture_begin(&fixture, "GET /kv?prefix=k HTTP/1.1\r\nHost: localhost\r\n\r\n");
     while (!share_own()->figures.now.response_waits) {
-        ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
+        ck_assert_uint_lt(timing_now_us(CLOCK_MONOTONIC), until_us);
         fixture_turn(&fixture, 1);
     }
+    clock_resume();
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
     play(1, 10);
     store.value_bytes = 90000;
     int fd = fixture_begin(&fixture, "GET /kv?prefix=k&at=5 HTTP/1.1\r\nHost: localhost\r\n\r\n");
