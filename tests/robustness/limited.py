@@ -61,9 +61,12 @@ class Limited:
     async def watch(self, attempt, metadata):
         request = {**range_of(attempt.folder), "start_revision": self.start_of_watch(attempt.folder)}
         call = self.etcd.channel.stream_stream(*signature("Watch"))(
-            iter([{"create_request": request}]), timeout=self.duration_of_watch(attempt.folder), metadata=metadata)
+            timeout=self.duration_of_watch(attempt.folder), metadata=metadata)
         first, revision = None, 0
         try:
+            # Given an iterator, gRPC cancels a call that fails while it half-closes, which hides the real status.
+            with contextlib.suppress(asyncio.InvalidStateError):
+                await call.write({"create_request": request})
             async for response in call:
                 if response.events:
                     first, revision = first or time.monotonic(), response.events[-1].kv.mod_revision
