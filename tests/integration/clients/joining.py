@@ -34,9 +34,16 @@ class Joining(unittest.TestCase):
         self.client.call("Put", key=b"secret", value=b"value")
         # Small entries that take long to apply, so the node has the whole log long before it has applied it.
         self.client.call("Txn", success=[{"request_put": {"key": b"a/%d" % i}} for i in range(1000)])
-        for _ in range(8):
+        wait_for("eight slow entries are applied", lambda: self.write_slowly() >= 8)
+
+    def write_slowly(self):
+        """Returns how many such writes have been applied. On a busy machine, one can time out or be refused."""
+        with contextlib.suppress(grpc.RpcError):
             self.client.call("Txn", compare=[prefix(b"a/", target="VERSION", result="GREATER")] * 1000,
                              success=[{"request_put": {"key": b"done"}}])
+        with contextlib.suppress(grpc.RpcError):
+            return sum(kv.version for kv in self.client.call("Range", key=b"done").kvs)
+        return 0
 
     def ask_until(self, done, url, body):
         """Returns the responses with the status 200 that contain data."""
