@@ -183,7 +183,7 @@ def test_tokens():
         contains(conure.control(partial, "snapshot", "save", "no.db", fails=True), "permission denied")
         snapshot = conure.save(user)
         assert b"confState{}" in pathlib.Path(snapshot).read_bytes(), "etcd 3.6 cannot detect the storage version"
-        contains(conure.output(), "snapshot_without_auth")
+        wait_for("the warning", lambda: "snapshot_without_auth" in conure.output())
     with Conure(snapshot) as conure:
         contains(conure.control("get", "native", fails=True), "user name is empty")
         contains(conure.control(user, "get", "native"), "value")

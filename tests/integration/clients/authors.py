@@ -240,7 +240,7 @@ class Case(unittest.TestCase):
         cluster.nodes[0].shell("backup", backup)
         self.assertEqual(struct.unpack_from(SECOND_RECORD, backup.read_bytes()), FENCE)
         restored = self.enterContext(Cluster(BUILD, *FLAGS, hosts=HOSTS[:2], snapshot=backup, has_key=True))
-        self.assertRegex(restored.nodes[1].output(), "event=snapshot_installed")
+        wait_for("it has a snapshot", lambda: "event=snapshot_installed" in restored.nodes[1].output())
         return restored
 
     def check_format(self, node):

@@ -114,7 +114,8 @@ START_TEST(test_https_replaces_the_certificate_under_load)
           "cp second.pem new; mv new cert.pem",
           node.folder, node.http_port, node.folder);
     expect_name("first");
-    ck_assert_uint_ge(node_log_count(&node, "certificate_refused", "does not belong", NULL), 1);
+    NODE_WAIT(&node, node_log_count(&node, "certificate_refused", "does not belong", NULL) >= 1,
+              TIMING_PATIENCE_MS);
     TYPES(0, "cd %s/tls; cp second.key new; mv new key.pem", node.folder);
     expect_name("second");
     NODE_WAIT(&node, !run_command(output, sizeof(output), "test -e %s/tls/done", node.folder),
@@ -130,7 +131,8 @@ START_TEST(test_https_refuses_a_key_that_others_can_read)
     start(NULL);
     TYPES(0, "chmod 644 %s/tls/key.pem", node.folder);
     TYPES(0, "%s/readyz", curl("-f"));
-    ck_assert_uint_eq(node_log_count(&node, "certificate_refused", "use chmod 600", NULL), 1);
+    NODE_WAIT(&node, node_log_count(&node, "certificate_refused", "use chmod 600", NULL) == 1,
+              TIMING_PATIENCE_MS);
     node_stop(&node);
     node_launch(&node);
     NODE_WAIT(&node, node_log_count(&node, "start_failed", "use chmod 600", NULL) > 0, 20000);
@@ -265,7 +267,8 @@ START_TEST(test_https_replaces_the_client_ca)
         expect_client("", false);
         expect_client("client2", true);
     }
-    ck_assert_uint_ge(node_log_count(&node, "certificate_refused", "clients/ca.pem", NULL), 1);
+    NODE_WAIT(&node, node_log_count(&node, "certificate_refused", "clients/ca.pem", NULL) >= 1,
+              TIMING_PATIENCE_MS);
     TYPES(0, "cd %s/tls; cp second.key first.key", node.folder);
     expect_name("second");
     node_stop(&node);

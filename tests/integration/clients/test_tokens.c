@@ -303,7 +303,7 @@ START_TEST(test_tokens_other_machines_need_one)
     node_start(&node);
     ck_assert_int_eq(client_do(far, "GET", "/kv/a", NULL, 0, header).status, 200);
     ck_assert_int_eq(client_do(far, "GET", "/kv/a", NULL, 0, NULL).status, 401);
-    ck_assert_uint_ge(node_log_count(&node, "event=insecure", NULL, NULL), 1);
+    NODE_WAIT(&node, node_log_count(&node, "event=insecure", NULL, NULL) >= 1, TIMING_PATIENCE_MS);
     client_free(far);
     client_free(near);
     node_free(&node);

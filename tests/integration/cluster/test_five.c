@@ -94,8 +94,10 @@ START_TEST(test_five_nodes_work_without_two_and_stop_without_three)
     node_launch(&cluster.nodes[behind(leader, 1)]);
     CLUSTER_WAIT(&cluster, cluster_has_voters(&cluster, 5), CLUSTER_SETTLE_MS);
     for (unsigned i = 0; i < 2; i++)
-        CLUSTER_CHECK(&cluster, node_log_count(&cluster.nodes[left[i]], "event=majority_back", NULL,
-                                               NULL) == 1);
+        CLUSTER_WAIT(&cluster,
+                     node_log_count(&cluster.nodes[left[i]], "event=majority_back", NULL, NULL) ==
+                         1,
+                     CLUSTER_SETTLE_MS);
     clients_stop(clients);
     CLUSTER_WAIT(&cluster, cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
     clients_read_all(clients);

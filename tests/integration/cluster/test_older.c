@@ -128,7 +128,8 @@ START_TEST(test_older_member_delays_new_commands)
     write_keys();
     upgrade(older);
     CLUSTER_WAIT(&cluster, cluster_proposes(&cluster, 2, COUNT_VERSIONS, "ok"), CLUSTER_SETTLE_MS);
-    CLUSTER_CHECK(&cluster, cluster_log_count(&cluster, "event=release_required", NULL, NULL) == 1);
+    CLUSTER_WAIT(&cluster, cluster_log_count(&cluster, "event=release_required", NULL, NULL) == 1,
+                 CLUSTER_SETTLE_MS);
     CLUSTER_CHECK(&cluster, cluster_proposes(&cluster, 2, GRANT_LEASE_AS_77, "ok"));
     acquire_locks("late");
     write_keys();
@@ -185,7 +186,8 @@ START_TEST(test_operator_finishes_an_upgrade)
     CLUSTER_WAIT(&cluster, finish_upgrade(1).status == 200, CLUSTER_SETTLE_MS);
     CLUSTER_CHECK(&cluster, finish_upgrade(2).status == 200);
     acquire_locks("finished");
-    CLUSTER_CHECK(&cluster, cluster_log_count(&cluster, "event=release_required", NULL, NULL) == 1);
+    CLUSTER_WAIT(&cluster, cluster_log_count(&cluster, "event=release_required", NULL, NULL) == 1,
+                 CLUSTER_SETTLE_MS);
     cluster_free(&cluster);
 }
 END_TEST

@@ -76,7 +76,8 @@ static void expect_five_without_loss(struct clients *clients)
     clients_check(clients);
     clients_free(clients);
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
-    CHECK(events("event=cluster_created") == 1 && !events("event=seeds_wrong"));
+    WAIT(events("event=cluster_created") == 1);
+    CHECK(!events("event=seeds_wrong"));
     cluster_free(&cluster);
 }
 
@@ -95,7 +96,7 @@ START_TEST(test_scaling_up_and_down_loses_no_write)
         }
         list_on_all(FIVE);
         WAIT(cluster_has_voters(&cluster, 5));
-        CHECK(events("event=returning") >= 2 * round);
+        WAIT(events("event=returning") >= 2 * round);
         node_stop(&cluster.nodes[3]);
         node_kill_all(&cluster.nodes[4]);
         list_on_all(THREE);
@@ -239,7 +240,7 @@ START_TEST(test_scaling_returns_a_node_that_knows_no_leader)
     list_on_all(FOUR);
     node_launch(&cluster.nodes[3]);
     WAIT(cluster_has_voters(&cluster, 4));
-    CHECK(logged(3, "event=returning", NULL));
+    WAIT(logged(3, "event=returning", NULL));
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
     cluster_free(&cluster);
 }

@@ -112,7 +112,8 @@ START_TEST(test_seeds_nodes_that_start_at_random_form_one_cluster)
         unsigned before = clusters_created(&cluster);
         bool is_unlogged = start_at_random(&cluster, &chance);
         expect_one_cluster(&cluster, 3);
-        CLUSTER_CHECK(&cluster, clusters_created(&cluster) + is_unlogged == before + 1);
+        CLUSTER_WAIT(&cluster, clusters_created(&cluster) + is_unlogged == before + 1,
+                     CLUSTER_SETTLE_MS);
         for (unsigned k = 0; k < 3 && i + 1 < starts; k++) {
             node_kill_all(&cluster.nodes[k]);
             node_wipe(&cluster.nodes[k]);
@@ -157,7 +158,7 @@ START_TEST(test_seeds_a_new_node_answers_nothing_until_it_has_a_cluster)
     CLUSTER_CHECK(&cluster, clusters_created(&cluster) == 0);
     node_launch(&cluster.nodes[1]);
     expect_one_cluster(&cluster, 2);
-    CLUSTER_CHECK(&cluster, clusters_created(&cluster) == 1);
+    CLUSTER_WAIT(&cluster, clusters_created(&cluster) == 1, CLUSTER_SETTLE_MS);
     cluster_free(&cluster);
 }
 END_TEST

@@ -97,7 +97,8 @@ START_TEST(test_small_disk_is_reported_and_history_is_dropped)
     CLUSTER_WAIT(&cluster, node_is_ready(follower), CLUSTER_SETTLE_MS);
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
     fill_check(&cluster, &keys, FOLLOWER, 20);
-    CLUSTER_CHECK(&cluster, node_log_count(follower, "event=store_replaced", "history=cut", NULL));
+    CLUSTER_WAIT(&cluster, node_log_count(follower, "event=store_replaced", "history=cut", NULL),
+                 CLUSTER_SETTLE_MS);
     CLUSTER_CHECK(&cluster, node_log_count(follower, "event=snapshot_too_large", NULL, NULL) == 1);
     CLUSTER_CHECK(&cluster, responds(&cluster.nodes[0], watch, 200, "fill-0"));
     CLUSTER_CHECK(&cluster, responds(follower, watch, 410, ""));

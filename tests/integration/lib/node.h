@@ -105,7 +105,8 @@ void node_kill_daemon(const struct node *node, const char *daemon);
  * the caller and has output_bytes, gets the output. */
 int node_launch_command(const struct node *node, const char *words, char *ret_output,
                         unsigned output_bytes);
-/* The number of lines in the launcher's log that contain all of these strings (NULL: ignored). */
+/* The number of lines in the launcher's log that contain all of these strings (NULL: ignored). A
+ * daemon's line passes through the launcher and can arrive after the response, so wait for it. */
 unsigned node_log_count(const struct node *node, const char *a, const char *b, const char *c);
 
 /* Random numbers from CONURE_SEED in the environment, or from a new seed. Prints the seed. */

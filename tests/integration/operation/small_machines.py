@@ -4,6 +4,7 @@
 usage: CONURE_BIN=BUILD small_machines.py [CLASS[.TEST]]
 """
 import os
+import re
 import subprocess
 import unittest
 
@@ -31,12 +32,14 @@ class Seccomp(Case):
     def test_each_daemon_warns_and_runs(self):
         node = self.start([f"{BUILD}/tests/integration/integration_no_seccomp"])
         for daemon in "storaged", "raftd", "httpd":
-            self.assertRegex(node.output(), f"{daemon}.*sandbox_incomplete missing=seccomp")
+            warning = f"{daemon}.*sandbox_incomplete missing=seccomp"
+            node.wait_until(warning, lambda: re.search(warning, node.output()))
 
 
 class Addresses(Case):
     def test_39_bits(self):
-        self.assertIn(f"store_bytes_max={64 << 30}\n", self.start(with_addresses(1 << 39)).output())
+        node = self.start(with_addresses(1 << 39))
+        node.wait_until("the limit is logged", lambda: f"store_bytes_max={64 << 30}\n" in node.output())
 
     def test_the_end_of_the_map_is_a_full_disk(self):
         node = self.start(with_addresses(2048 * MIB))

@@ -153,8 +153,9 @@ static void fill_again(void)
     unsigned before = reports("event=disk_full");
     fill();
     uint64_t stable_periods = (now_ms() - since_ms - REFUSED_MS) / DISK_SPACE_STABLE_MS;
+    NODE_WAIT(&node, reports("event=disk_full") == reports("event=disk_has_space") + 1,
+              TIMING_PATIENCE_MS);
     ck_assert_uint_le(reports("event=disk_full"), before + stable_periods);
-    ck_assert_uint_eq(reports("event=disk_full"), reports("event=disk_has_space") + 1);
 }
 
 /* The log reports once that the disk is full, although a little space becomes free again and again. */
@@ -163,7 +164,7 @@ START_TEST(test_full_disk_refuses_only_puts)
     if (!begin_on_small_disk())
         return;
     fill();
-    ck_assert_uint_eq(reports("event=disk_full"), 1);
+    NODE_WAIT(&node, reports("event=disk_full") == 1, TIMING_PATIENCE_MS);
     ck_assert_uint_eq(reports("event=disk_has_space"), 0);
     ck_assert_uint_gt(keys_count, 300); /* a third of the disk is not too little */
     make_value(keys_count);

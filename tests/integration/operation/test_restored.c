@@ -48,10 +48,12 @@ START_TEST(test_restored_member_rejoins_as_a_new_one)
                  CLUSTER_SETTLE_MS);
     CLUSTER_WAIT(&cluster, cluster_has_voters(&cluster, 3), CLUSTER_SETTLE_MS);
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
-    CLUSTER_CHECK(&cluster,
-                  cluster_log_count(&cluster, "level=error", "event=member_lost_entries", NULL));
-    CLUSTER_CHECK(&cluster,
-                  node_log_count(node, "level=error", "event=acknowledged_entries_lost", NULL));
+    CLUSTER_WAIT(&cluster,
+                 cluster_log_count(&cluster, "level=error", "event=member_lost_entries", NULL),
+                 CLUSTER_SETTLE_MS);
+    CLUSTER_WAIT(&cluster,
+                 node_log_count(node, "level=error", "event=acknowledged_entries_lost", NULL),
+                 CLUSTER_SETTLE_MS);
     node_kill_all(&cluster.nodes[other]); /* now every write needs the restored member */
     CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, leader), CLUSTER_SETTLE_MS);
     cluster_free(&cluster);
