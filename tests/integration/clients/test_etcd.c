@@ -503,8 +503,8 @@ static const struct row full_lease_rows[] = {
 START_TEST(test_etcd_full_lease_is_no_missing_lease)
 {
     open_node();
-    ck_assert_int_eq(post("lease/grant", "{\"TTL\":100,\"ID\":1}").status, 200);
-    ck_assert_int_eq(post("lease/grant", "{\"TTL\":100,\"ID\":2}").status, 200);
+    ck_assert_int_eq(post("lease/grant", "{\"TTL\":3600,\"ID\":1}").status, 200);
+    ck_assert_int_eq(post("lease/grant", "{\"TTL\":3600,\"ID\":2}").status, 200);
     for (unsigned first = 0; first < 262144; first += 1024)
         ck_assert_int_eq(put_many_with(first, 1024, 1, 1).status, 200);
     CHECK_ROWS(full_lease_rows);
