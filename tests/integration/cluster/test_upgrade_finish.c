@@ -92,7 +92,7 @@ START_TEST(test_upgrade_work_limits_begin_when_it_is_finished)
         check_entries_of_delete(&cluster, i, 1);
     ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 0);
     CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 1) == 200, SERVES_MS_MAX);
-    CLUSTER_WAIT(&cluster, required_count(&cluster, MESSAGES_VERSION) == 1, CLUSTER_SETTLE_MS);
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 1);
     for (unsigned i = 0; i < NODES; i++)
         check_entries_of_delete(&cluster, i, 2);
     /* The leader does not know the release of front ends, so older ones must still work. */
@@ -191,8 +191,7 @@ START_TEST(test_upgrade_after_an_unfinished_one)
         wait_for_whole_round(&cluster);
         install_all(&cluster.nodes[i], this_release());
         node_start(&cluster.nodes[i]);
-        CLUSTER_WAIT(&cluster, required_count(&cluster, MESSAGES_VERSION_MIN) == 1,
-                     CLUSTER_SETTLE_MS);
+        ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 1);
     }
     strict.is_stopping = true;
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
@@ -202,7 +201,7 @@ START_TEST(test_upgrade_after_an_unfinished_one)
     replace_node(&cluster, 0, this_release());
     ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 0);
     CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 0) == 200, SERVES_MS_MAX);
-    CLUSTER_WAIT(&cluster, required_count(&cluster, MESSAGES_VERSION) == 1, CLUSTER_SETTLE_MS);
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 1);
     CLUSTER_CHECK(&cluster, cluster_get(&cluster, 2, "last").status == 200); /* from the archive */
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
     cluster_check_logs(&cluster);
@@ -237,7 +236,7 @@ START_TEST(test_upgrade_after_an_unfinished_one_with_a_member_down)
     ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 0);
     make_leader(&cluster, 0);
     CLUSTER_WAIT(&cluster, node_is_ready(node), CLUSTER_SETTLE_MS);
-    CLUSTER_WAIT(&cluster, required_count(&cluster, MESSAGES_VERSION_MIN) == 1, CLUSTER_SETTLE_MS);
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 1);
     write_strictly(node);
     node_start(&cluster.nodes[1]);
     write_strictly(&cluster.nodes[1]);
