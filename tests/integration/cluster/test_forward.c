@@ -362,18 +362,19 @@ START_TEST(test_forward_hides_an_election)
 END_TEST
 
 /* The election ends long before the connection to the old leader is closed. Reads are in flight there,
- * and are sent to the new one. */
+ * and are sent to the new one. After a split vote, each request is refused until there is a leader, so
+ * this counts elections, not requests. */
 START_TEST(test_forward_repeats_reads_after_a_quick_election)
 {
-    unsigned refused = 0;
+    unsigned hidden = 0;
     cluster_make(&cluster, &(struct cluster_options){.count = NODES,
                                                      .more = "follower_mode: forward\n"
                                                              "election_timeout: 300ms\n"
                                                              "heartbeat_interval: 50ms\n"});
     ck_assert_int_eq(ask(0, "PUT", "/kv/k", "v", NULL).status, 200);
     for (unsigned i = 0; i < ELECTIONS; i++)
-        refused += ask_while_leader_hangs("GET", NULL);
-    TIMING_BOUND(refused, <=, 1); /* one may take long on a busy machine */
+        hidden += !ask_while_leader_hangs("GET", NULL);
+    TIMING_BOUND(hidden, >=, ELECTIONS - 1); /* one may take long on a busy machine */
     end_cluster();
 }
 END_TEST
