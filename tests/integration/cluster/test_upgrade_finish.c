@@ -2,6 +2,7 @@
  * upgrade also succeeds if the one before it was never finished. */
 #include "tests/unit/unit.h"
 
+#include "common/clock.h"
 #include "proto/hello.h"
 #include "tests/integration/cluster/upgrade_nodes.h"
 #include "tests/integration/cluster/upgrade_work.h"
@@ -9,6 +10,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -19,6 +21,22 @@ static unsigned required_count(const struct cluster *cluster, unsigned messages)
     char text[32];
     snprintf(text, sizeof(text), "messages=%u ", messages);
     return cluster_log_count(cluster, "event=release_required", text, NULL);
+}
+
+/* The log line passes through the launcher and may arrive later, so its time shows the order. */
+static void check_was_required_once(struct cluster *cluster, unsigned messages)
+{
+    char time_ms[64];
+    uint64_t now_ms = clock_wall_ms();
+    CLUSTER_WAIT(cluster, required_count(cluster, messages) > 0, CLUSTER_SETTLE_MS);
+    ck_assert_uint_eq(required_count(cluster, messages), 1);
+    int code =
+        run_command(time_ms, sizeof(time_ms),
+                    "grep -hoP 'time=\\K\\S+(?= .*event=release_required messages=%u )' "
+                    "%s %s %s | date -f - +%%s%%3N",
+                    messages, cluster->nodes[0].log, cluster->nodes[1].log, cluster->nodes[2].log);
+    ck_assert_msg(code == 0 && time_ms[0], "no time in the log line: %s", time_ms);
+    ck_assert_uint_le(strtoull(time_ms, NULL, 10), now_ms);
 }
 
 static int finish_upgrade(struct cluster *cluster, unsigned via)
@@ -92,7 +110,7 @@ START_TEST(test_upgrade_work_limits_begin_when_it_is_finished)
         check_entries_of_delete(&cluster, i, 1);
     ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 0);
     CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 1) == 200, SERVES_MS_MAX);
-    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 1);
+    check_was_required_once(&cluster, MESSAGES_VERSION);
     for (unsigned i = 0; i < NODES; i++)
         check_entries_of_delete(&cluster, i, 2);
     /* The leader does not know the release of front ends, so older ones must still work. */
@@ -191,7 +209,7 @@ START_TEST(test_upgrade_after_an_unfinished_one)
         wait_for_whole_round(&cluster);
         install_all(&cluster.nodes[i], this_release());
         node_start(&cluster.nodes[i]);
-        ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 1);
+        check_was_required_once(&cluster, MESSAGES_VERSION_MIN);
     }
     strict.is_stopping = true;
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
@@ -201,7 +219,7 @@ START_TEST(test_upgrade_after_an_unfinished_one)
     replace_node(&cluster, 0, this_release());
     ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 0);
     CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 0) == 200, SERVES_MS_MAX);
-    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 1);
+    check_was_required_once(&cluster, MESSAGES_VERSION);
     CLUSTER_CHECK(&cluster, cluster_get(&cluster, 2, "last").status == 200); /* from the archive */
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
     cluster_check_logs(&cluster);
@@ -236,7 +254,7 @@ START_TEST(test_upgrade_after_an_unfinished_one_with_a_member_down)
     ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 0);
     make_leader(&cluster, 0);
     CLUSTER_WAIT(&cluster, node_is_ready(node), CLUSTER_SETTLE_MS);
-    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 1);
+    check_was_required_once(&cluster, MESSAGES_VERSION_MIN);
     write_strictly(node);
     node_start(&cluster.nodes[1]);
     write_strictly(&cluster.nodes[1]);
