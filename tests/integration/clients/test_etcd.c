@@ -267,7 +267,7 @@ END_TEST
 static const struct row txn_rows[] = {
     {"a", "kv/put", "{'key':<a>,'value':<1>}", 200, "{}"},
     {"b", "kv/put", "{'key':<b>,'value':<2>}", 200, "{}"},
-    {NULL, "lease/grant", "{'TTL':60,'ID':55}", 200, "{'ID':'55','TTL':'60'}"},
+    {NULL, "lease/grant", "{'TTL':3600,'ID':55}", 200, "{'ID':'55','TTL':'3600'}"},
     {NULL, "kv/txn", "{}", 200, "{'succeeded':true}"},
     /* ranges see what the operations before them have written */
     {"t", "kv/txn",
@@ -376,7 +376,7 @@ static void compare(const char *key, unsigned target, long long number, bool wri
 START_TEST(test_etcd_transactions_compare_everything)
 {
     static const struct row rows[] = {
-        {NULL, "lease/grant", "{'TTL':60,'ID':55}", 200, "{'ID':'55','TTL':'60'}"},
+        {NULL, "lease/grant", "{'TTL':3600,'ID':55}", 200, "{'ID':'55','TTL':'3600'}"},
         {"a", "kv/put", "{'key':<a>,'value':<1>,'lease':55}", 200, "{}"},
         {"b", "kv/put", "{'key':<a>,'value':<5>,'lease':55}", 200, "{}"}};
     open_node();
