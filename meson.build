@@ -8,7 +8,8 @@ cc = meson.get_compiler('c')
 
 # Every daemon is a static library. An include names the folder of the header, as in "proto/reads/read.h"; tests/tidy/includes.py
 # checks which folder may include which.
-add_project_arguments('-iquote', meson.project_source_root(), '-iquote', meson.project_build_root(), language: 'c')
+# The build directory is '.': ninja does not recognise a generated file by its absolute path, and would use a stale object.
+add_project_arguments('-iquote', meson.project_source_root(), '-iquote', '.', language: 'c')
 add_project_arguments('-Wshadow', '-Wconversion', '-Wstrict-prototypes', '-Wmissing-prototypes',
   '-Wno-missing-field-initializers', '-fno-strict-aliasing', '-D_GNU_SOURCE',
   '-DCONURE_VERSION="' + meson.project_version() + '"', language: 'c')
