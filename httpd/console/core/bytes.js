@@ -5,6 +5,7 @@
 
 const KEY_BYTES_MAX = 1024;
 const plain = /[A-Za-z0-9\-_.~/]/;
+const allPlain = new RegExp(`^${plain.source}*$`);
 const strict = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true});
 
 export function keyOfBytes(bytes) {
@@ -46,6 +47,8 @@ export function textOfBytes(bytes) {
 
 /** The key as people read it. Characters that cannot be seen, and bytes that are not text, appear as \xNN. */
 export function readable(key) {
+  if (allPlain.test(key))
+    return key;
   const bytes = bytesOfKey(key);
   const text = textOfBytes(bytes) ?? orderOf(key).replace(/[\x80-\xff]/g, escapeByte);
   return text.replace(/[\x00-\x1f\x7f]/g, escapeByte)

@@ -41,6 +41,7 @@ export function showName(element, part, neighbours, searched = '') {
       : [name.slice(from, begin), h('mark', {}, name.slice(begin, end)), name.slice(end, until)];
   };
   element.title = name;
+  element.classList.toggle('short', name.length <= SHORT);
   element.dataset.start = String(start);
   return fill(element, start ? [h('span', {}, piece(0, start)), h('span', {}, piece(start, name.length))] : piece(0, name.length));
 }

@@ -44,6 +44,7 @@ export function openTree(place, address) {
   const rowOf = new WeakMap(); // by their element
   let rows = new Map(); // by their id: {element, item, level}
   let chosen = {}, at;
+  let tabStop = null; // the element that the Tab key reaches
   let root = null; // the outermost folder that the token may read
   const search = makeSearch(isShown => { list.hidden = isShown; });
   const create = h('button', {type: 'button', onclick: () => createKey(folderOf(chosen))}, 'New key');
@@ -73,7 +74,7 @@ export function openTree(place, address) {
         item.kind === 'more' ? 'Show more' : 'Show earlier ones');
     const options = {at, key: !item.isFolder && item.key.endsWith('/')};
     const element = h('a', {role: 'treeitem', href: addressOf('keys', item.key, options), tabindex: -1},
-      h('span', {class: 'arrow', 'aria-hidden': 'true'}),
+      item.isFolder && h('span', {class: 'arrow', 'aria-hidden': 'true'}),
       h('span', {class: 'name'}),
       item.isFolder && h('span', {class: 'count'}));
     if (item.isFolder)
@@ -83,27 +84,27 @@ export function openTree(place, address) {
 
   /* Thousands of rows may be open, so only what is different is set. */
   function updateRow(row, before) {
-    const {element, item, level, prefix, near} = row;
-    row.state = [level, idOf(item) === idOf(chosen), item.isFolder && folders.has(item.key)];
-    if (String(row.state) !== String(before?.state)) {
-      [element.ariaLevel, element.ariaSelected] = row.state;
-      element.ariaExpanded = item.isFolder ? row.state[2] : null;
+    const {element, item, level, prefix, near, isChosen, isExpanded} = row;
+    if (level !== before?.level || isChosen !== before.isChosen || isExpanded !== before.isExpanded) {
+      [element.ariaLevel, element.ariaSelected, element.ariaExpanded] = [level, isChosen, isExpanded];
       element.style.setProperty('--level', Math.min(level, 12) - 1); // deeper ones are not moved further to the right
     }
-    if (near && near.some((key, index) => !before || key !== before.near[index]))
-      showName(element.children[1], item.key.slice(prefix.length), near.map(key => key?.slice(prefix.length)));
+    if (near && (!before || near[0] !== before.near[0] || near[1] !== before.near[1]))
+      showName(element.querySelector('.name'), item.key.slice(prefix.length), near.map(key => key?.slice(prefix.length)));
     if (before && before.item.revision !== item.revision)
       element.classList.add('changed');
   }
 
   /* Rows that stay keep their elements, and with them the focus and the position. */
   function draw() {
-    const old = rows;
+    const old = rows, chosenId = idOf(chosen);
     rows = new Map();
     let next = list.firstElementChild;
     for (const row of rowsOf(root, 1)) {
       const id = idOf(row.item), before = old.get(id);
       row.element = before?.element ?? makeRow(row);
+      row.isChosen = id === chosenId;
+      row.isExpanded = row.item.isFolder ? folders.has(row.item.key) : null;
       old.delete(id);
       rows.set(id, row);
       rowOf.set(row.element, row);
@@ -115,7 +116,8 @@ export function openTree(place, address) {
     }
     for (const {element} of old.values())
       removeRow(element);
-    setStop(list.querySelector('[tabindex="0"]') ?? rows.get(idOf(chosen))?.element ?? list.firstElementChild);
+    if (!list.contains(tabStop))
+      setStop(rows.get(chosenId)?.element ?? list.firstElementChild);
   }
 
   function removeRow(element) {
@@ -249,8 +251,9 @@ export function openTree(place, address) {
 
   /* The whole tree is one stop for the Tab key. */
   function setStop(element) {
-    list.querySelector('[tabindex="0"]')?.setAttribute('tabindex', -1);
-    element?.setAttribute('tabindex', 0);
+    tabStop?.setAttribute('tabindex', -1);
+    tabStop = element;
+    tabStop?.setAttribute('tabindex', 0);
   }
 
   function focus(element) {
