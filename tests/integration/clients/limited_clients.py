@@ -149,6 +149,19 @@ class Puts(Case):
         record = self.root.call("Range", key=b"a/1").kvs[0]
         self.assertEqual((record.value, record.lease, record.version), (b"new", lease, 5))
 
+    def test_keeping_the_value_does_not_reach_the_lease_of_another_user(self):
+        """The missing key is reported first, but only to a user who may write it."""
+        self.enable_auth()
+        user = self.user("user", prefix(b"a/", permType=WRITE))
+        lease = self.root.call("LeaseGrant", TTL=600).ID
+        self.root.call("Put", key=b"b", lease=lease)
+        user.call("Put", key=b"a/old")
+        with self.assertRaisesRegex(grpc.RpcError, "key not found"):
+            user.call("Put", key=b"a/missing", ignore_value=True, lease=lease)
+        for key in b"a/old", b"b/missing":
+            self.assert_denied(user.call, "Put", key=key, ignore_value=True, lease=lease)
+        self.assertEqual(self.root.call("LeaseTimeToLive", ID=lease, keys=True).keys, [b"b"])
+
 
 def record_hash(key, value, revision):
     """The low 32 bits of what a new key adds to the sum (storaged/tree/state_hash.h)."""
