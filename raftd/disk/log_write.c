@@ -13,6 +13,19 @@
 
 /* ---- appending ---- */
 
+/* The next segment has the same name as an empty one, so its file replaces that of the latter. */
+static void log_forget_empty_segment(struct log *log)
+{
+    struct segment *empty = log->newest, *before = NULL, **link = &log->oldest;
+    if (!empty || empty->last_index >= empty->header.first_index)
+        return;
+    for (; *link != empty; link = &before->next)
+        before = *link;
+    *link = NULL;
+    log->newest = before;
+    segment_free(empty);
+}
+
 /* A segment that begins at `first_index`. The writer creates its file with the first batch. */
 static struct segment *log_new_segment(struct log *log, uint64_t first_index,
                                        uint64_t previous_term)
@@ -41,6 +54,7 @@ static void batch_begin(struct log *log, uint64_t record_bytes)
     batch->first_index = log->last_index + 1;
     batch->last_index = log->last_index;
     if (!segment_has_space(log->newest, record_bytes)) {
+        log_forget_empty_segment(log);
         struct segment *segment = log_new_segment(log, batch->first_index, log->last_term);
         uint8_t header[SEGMENT_HEADER_BYTES];
         segment_header_encode(header, &segment->header);

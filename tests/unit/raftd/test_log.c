@@ -294,6 +294,47 @@ START_TEST(test_log_truncates_at_any_index)
 }
 END_TEST
 
+/* The segment for the record has the same name as the empty one. */
+static void append_largest_to_empty_segment(void)
+{
+    enter_folder();
+    ck_assert_int_eq(log_create_file((const uint8_t[16]){"test"}, 0, 0), 0);
+    ck_assert_int_eq(open_log(0, 0), 0);
+    append(1, RECORD_DATA_BYTES_MAX);
+    sync_all();
+}
+
+START_TEST(test_log_truncates_the_largest_record_in_an_empty_segment)
+{
+    append_largest_to_empty_segment();
+    for (uint64_t term = 2; term < 4; term++) {
+        ck_assert_int_eq(log_truncate(log_open_now, 1, 0), 0);
+        append(term, term == 2 ? 100 : RECORD_DATA_BYTES_MAX);
+        sync_all();
+        reopen();
+        ck_assert_uint_eq(log_last_index(log_open_now), 1);
+        ck_assert_uint_eq(log_last_term(log_open_now), term);
+        check_entries(1, 1, 0);
+    }
+    log_close(log_open_now);
+    leave_folder();
+}
+END_TEST
+
+START_TEST(test_log_compacts_the_largest_record_in_an_empty_segment)
+{
+    append_largest_to_empty_segment();
+    append(1, 100);
+    sync_all();
+    ck_assert_int_eq(log_compact(log_open_now, 0), 0);
+    log_give_back(log_open_now);
+    reopen();
+    check_entries(1, 2, 0);
+    log_close(log_open_now);
+    leave_folder();
+}
+END_TEST
+
 /* A small log with four batches of three entries. */
 static size_t small_log(uint8_t *bytes, size_t capacity)
 {
@@ -587,7 +628,9 @@ END_TEST
 UNIT_MAIN("log", test_log_entries_are_read_back_from_memory_and_after_reopen,
           test_log_reads_entries_that_are_not_written_yet,
           test_log_has_several_segments_and_is_compacted, test_log_uses_removed_segments_again,
-          test_log_truncates_at_any_index, test_log_torn_tail_is_removed,
+          test_log_truncates_at_any_index,
+          test_log_truncates_the_largest_record_in_an_empty_segment,
+          test_log_compacts_the_largest_record_in_an_empty_segment, test_log_torn_tail_is_removed,
           test_log_damaged_byte_is_never_returned,
           test_log_value_that_looks_like_records_is_ignored, test_log_truncated_file_is_refused,
           test_log_impossible_numbers_are_refused,
