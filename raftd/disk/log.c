@@ -14,6 +14,25 @@ void log_add_segment(struct log *log, struct segment *segment)
     log->newest = segment;
 }
 
+struct segment *log_segment_before(const struct log *log, const struct segment *segment)
+{
+    struct segment *before = log->oldest;
+    while (before != segment && before->next != segment)
+        before = before->next;
+    return before == segment ? NULL : before;
+}
+
+void log_forget_newest(struct log *log)
+{
+    struct segment *before = log_segment_before(log, log->newest);
+    segment_free(log->newest);
+    if (before)
+        before->next = NULL;
+    else
+        log->oldest = NULL;
+    log->newest = before;
+}
+
 void log_note_entry(struct log *log, enum entry_kind kind, const uint8_t *data, size_t data_bytes)
 {
     log->has_commands =

@@ -48,6 +48,10 @@ struct log {
 /* log.c */
 /* Adds the newest segment. */
 void log_add_segment(struct log *log, struct segment *segment);
+/* NULL for the oldest segment. */
+struct segment *log_segment_before(const struct log *log, const struct segment *segment);
+/* Takes the newest segment out of the list, and frees it. Its file stays. */
+void log_forget_newest(struct log *log);
 /* Remembers what later entries depend on, when an entry is read or appended. */
 void log_note_entry(struct log *log, enum entry_kind kind, const uint8_t *data, size_t data_bytes);
 /* Frees this batch and all that follow it. */

@@ -31,15 +31,10 @@ static void log_wait_durable(struct log *log)
 
 static int segment_remove_newest(struct log *log)
 {
-    struct segment *last = log->newest, *before = log->oldest;
-    while (before->next != last)
-        before = before->next;
-    int code = file_unlink("log.truncate", last->path);
+    int code = file_unlink("log.truncate", log->newest->path);
     if (!code)
         code = file_sync_directory("log.truncate", "raft");
-    before->next = NULL;
-    log->newest = before;
-    segment_free(last);
+    log_forget_newest(log);
     return code;
 }
 

@@ -13,19 +13,6 @@
 
 /* ---- appending ---- */
 
-/* The next segment has the same name as an empty one, so its file replaces that of the latter. */
-static void log_forget_empty_segment(struct log *log)
-{
-    struct segment *empty = log->newest, *before = NULL, **link = &log->oldest;
-    if (!empty || empty->last_index >= empty->header.first_index)
-        return;
-    for (; *link != empty; link = &before->next)
-        before = *link;
-    *link = NULL;
-    log->newest = before;
-    segment_free(empty);
-}
-
 /* A segment that begins at `first_index`. The writer creates its file with the first batch. */
 static struct segment *log_new_segment(struct log *log, uint64_t first_index,
                                        uint64_t previous_term)
@@ -54,7 +41,8 @@ static void batch_begin(struct log *log, uint64_t record_bytes)
     batch->first_index = log->last_index + 1;
     batch->last_index = log->last_index;
     if (!segment_has_space(log->newest, record_bytes)) {
-        log_forget_empty_segment(log);
+        if (log->newest && log->newest->header.first_index == batch->first_index)
+            log_forget_newest(log); /* it is empty, and the new file takes its name */
         struct segment *segment = log_new_segment(log, batch->first_index, log->last_term);
         uint8_t header[SEGMENT_HEADER_BYTES];
         segment_header_encode(header, &segment->header);
@@ -113,14 +101,6 @@ static size_t batch_end(struct batch *batch)
     return length + SEGMENT_END_BYTES;
 }
 
-static const struct segment *segment_before(const struct log *log, const struct segment *segment)
-{
-    const struct segment *before = log->oldest;
-    while (before != segment && before->next != segment)
-        before = before->next;
-    return before == segment ? NULL : before;
-}
-
 void log_flush(struct log *log)
 {
     struct batch *batch = log->waiting;
@@ -147,7 +127,7 @@ void log_flush(struct log *log)
         .offset = batch->offset,
         .previous_fd = -1,
     };
-    const struct segment *before = log->job.fd < 0 ? segment_before(log, batch->segment) : NULL;
+    const struct segment *before = log->job.fd < 0 ? log_segment_before(log, batch->segment) : NULL;
     if (before) {
         log->job.previous_fd = before->fd;
         log->job.previous_end = before->used_bytes;
