@@ -49,9 +49,11 @@ def overlooked_duplicate(name, request):
 
 def lacks_key_and_lease(etcd, put):
     """The key is missing, and the lease is missing too, or may have keys that the user must not write."""
-    return ("ignore_value" in put and "lease" in put and "ignore_lease" not in put
-            and all(kv["key"] != put["key"] for kv in etcd.store)
-            and (put.get("as", "root") != "root" or etcd.require("LeaseTimeToLive", ID=put["lease"])["TTL"] == -1))
+    if not ("ignore_value" in put and "lease" in put and "ignore_lease" not in put
+            and all(kv["key"] != put["key"] for kv in etcd.store)):
+        return False
+    lease = etcd.require("LeaseTimeToLive", ID=put["lease"], keys=True)
+    return lease["TTL"] == -1 or (put.get("as", "root") != "root" and bool(lease.get("keys")))
 
 
 def request_for_etcd(etcd, method, request, counts):
