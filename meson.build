@@ -6,7 +6,7 @@ project('conuredb', 'c',
 
 cc = meson.get_compiler('c')
 
-# Every daemon is a static library. An include names the folder of the header, as in "proto/reads/read.h"; tests/tidy/includes.py
+# Every daemon is a static library. An include names the folder of the header, as in "proto/reads/read.h"; tests/support/tidy/includes.py
 # checks which folder may include which.
 # The build directory is '.': ninja does not recognise a generated file by its absolute path, and would use a stale object.
 add_project_arguments('-iquote', meson.project_source_root(), '-iquote', '.', language: 'c')

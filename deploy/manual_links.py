@@ -4,7 +4,7 @@
 usage: manual_links.py FOLDER, relative to the prefix
 
 The manual links to pages for contributors, which link to the sources, so installing them would only move the dead
-links. A picture is left alone: it must be installed, and tests/docs/installed.sh reports one that is not.
+links. A picture is left alone: it must be installed, and tests/system/docs/installed.sh reports one that is not.
 """
 import os
 import re

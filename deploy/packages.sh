@@ -1,12 +1,12 @@
 #!/bin/sh
 # Installs the Debian packages that are missing: those to build and run, and with an argument also others:
 #   test, nightly  for the tests; nightly includes prometheus for the alert rules, and systemd-nspawn for the packages
-#   e2e            only what tests/etcd/e2e.py needs
+#   e2e            only what tests/etcd_compat/e2e.py needs
 #   package        for deploy/package.sh
 #   archive CPU    for deploy/archive.sh; includes a cross-compiler if this machine is not x86_64 or aarch64 as given
-#   browser, lint, programs, system   only what tests/console, tests/tidy/lint.py, tests/programs, or deploy/system.sh needs
-#   kubernetes     only what tests/containers/cluster.sh needs
-#   etcd           the server for tests/differential and tests/etcd/snapshots.py
+#   browser, lint, programs, system   only what tests/system/console, tests/support/tidy/lint.py, tests/etcd_compat/programs, or deploy/system.sh needs
+#   kubernetes     only what tests/release/containers/cluster.sh needs
+#   etcd           the server for tests/etcd_compat/differential and tests/etcd_compat/snapshots.py
 # If all are installed, it does nothing and needs no rights.
 set -eu
 packages="build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev

@@ -3,4 +3,4 @@
 set -eu
 here=$(cd "$(dirname "$0")/.." && pwd)
 command -v python3 > /dev/null || sh "$here/deploy/packages.sh" test
-exec python3 "$here/tests/run/run.py" "$@"
+exec python3 "$here/tests/support/run/run.py" "$@"

@@ -15,7 +15,7 @@
 #include "common/clock.h"
 #include "tests/bench/dialect.h"
 #include "tests/bench/latency.h"
-#include "tests/lib/chance.h"
+#include "tests/support/lib/chance.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -19,7 +19,7 @@ import tempfile
 import time
 
 import servers
-from lib.ports import port_of
+from support.lib.ports import port_of
 
 CONNECTIONS = (1, 64)
 STRANGERS_PER_SECOND = 1000

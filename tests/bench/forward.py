@@ -17,7 +17,7 @@ import subprocess
 import tempfile
 
 import servers
-from lib.process import cpu_s_of
+from support.lib.process import cpu_s_of
 
 CONNECTIONS = 64
 PROGRAMS = ("conure-httpd", "conure-raftd", "conure-storaged")

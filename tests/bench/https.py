@@ -15,7 +15,7 @@ import tempfile
 import time
 
 import servers
-from lib.pki import self_signed
+from support.lib.pki import self_signed
 
 CONNECTIONS = 64
 NODES = 3  # of each kind

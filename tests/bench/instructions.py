@@ -14,8 +14,8 @@ import subprocess
 import sys
 import tempfile
 
-from lib.http_client import bearer, connect
-from lib.node import STABLE_LEADER, Node, new_secret
+from support.lib.http_client import bearer, connect
+from support.lib.node import STABLE_LEADER, Node, new_secret
 
 KEYS, REQUESTS, PROCESSES = 100, 5000, 5
 VALUE = "v" * 100

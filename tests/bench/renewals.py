@@ -12,9 +12,9 @@ import os
 import statistics
 import time
 
-from lib.cluster import Cluster, EtcdCluster, one_host
-from lib.ports import port_of
-from lib.renewal_load import GrpcClient, Stream, grpc_message, slow_link
+from support.lib.cluster import Cluster, EtcdCluster, one_host
+from support.lib.ports import port_of
+from support.lib.renewal_load import GrpcClient, Stream, grpc_message, slow_link
 
 LEASES, TTL_S = 10000, 3600
 MESSAGES = [grpc_message(number) for number in range(1, LEASES + 1)]

@@ -6,9 +6,9 @@ import os
 import socket
 import time
 
-from lib.cluster import Cluster, EtcdCluster, one_host
-from lib.ports import free_address, port_of
-from lib.process import Process, cpu_s_of
+from support.lib.cluster import Cluster, EtcdCluster, one_host
+from support.lib.ports import free_address, port_of
+from support.lib.process import Process, cpu_s_of
 
 
 class Server(Cluster):

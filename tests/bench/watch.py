@@ -21,7 +21,7 @@ import time
 import urllib.request
 
 import servers
-from lib.http_client import fetch
+from support.lib.http_client import fetch
 
 ROUNDS = 5
 ETCD_STREAMS = 100

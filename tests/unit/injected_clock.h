@@ -3,7 +3,7 @@
 #pragma once
 
 #include "common/clock.h"
-#include "tests/lib/timing.h"
+#include "tests/support/lib/timing.h"
 
 static _Atomic uint64_t injected_offset_us; /* from the real clock, modulo 2^64 */
 static _Atomic uint64_t injected_stop_us = UINT64_MAX;

@@ -1,4 +1,4 @@
 unit_programs = {} # by source file, for tests/bench/bounds
-foreach folder : ['common', 'proto', 'storaged', 'raftd', 'httpd', 'launch', 'repl']
+foreach folder : ['common', 'proto', 'storaged', 'raftd', 'httpd', 'launch', 'repl', 'scenarios']
   subdir(folder)
 endforeach

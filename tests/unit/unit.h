@@ -3,7 +3,7 @@
  * debugger, and CK_RUN_CASE=NAME runs one test alone. */
 #pragma once
 
-#include "tests/lib/timing.h"
+#include "tests/support/lib/timing.h"
 
 #include <check.h>
 #include <stdlib.h>

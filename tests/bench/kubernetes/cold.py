@@ -5,7 +5,7 @@ import pathlib
 import time
 from typing import Iterator
 
-from lib.cluster import Cluster
+from support.lib.cluster import Cluster
 from processes import Figures
 
 READS, BYTES = 3000, 125_000_000  # per second

@@ -8,12 +8,12 @@ import subprocess
 import time
 from typing import Any, Optional
 
-from lib import timing
-from lib.cluster import HOSTS, Cluster, EtcdCluster
-from lib.http_client import request
-from lib.node import EtcdNode, Member
-from lib.pki import Pki
-from lib.timing import wait_for
+from support.lib import timing
+from support.lib.cluster import HOSTS, Cluster, EtcdCluster
+from support.lib.http_client import request
+from support.lib.node import EtcdNode, Member
+from support.lib.pki import Pki
+from support.lib.timing import wait_for
 
 HERE = pathlib.Path(__file__).resolve().parent
 

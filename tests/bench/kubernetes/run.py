@@ -21,11 +21,11 @@ import method
 import page
 import processes
 import report
-from lib.cluster import Cluster
-from lib.node import output_of
+from support.lib.cluster import Cluster
+from support.lib.node import output_of
 from method import Row, Run
 from processes import Figures
-from programs import debian_etcd
+from etcd_compat.programs import debian_etcd
 
 ROOT = processes.HERE.parents[2]
 LIMIT_MS = 100  # for the p99 of writes and of watch delivery in the mixed workload

@@ -17,9 +17,9 @@ import time
 from typing import Any, Callable, Iterator
 
 import processes
-from lib.cluster import HOSTS, Cluster
+from support.lib.cluster import HOSTS, Cluster
 from processes import Figures
-from programs import debian_etcd
+from etcd_compat.programs import debian_etcd
 
 OBJECT_BYTES = 5000
 OVERWRITTEN = 0.1  # of the objects

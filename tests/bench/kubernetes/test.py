@@ -14,7 +14,7 @@ import tempfile
 import time
 
 import processes
-from lib.http_client import fetch
+from support.lib.http_client import fetch
 
 SKIPPED = 77  # the exit code for meson
 OBJECTS = 1100  # the last page is shorter

@@ -2,7 +2,7 @@
 
 #include "common/bus/frame.h"
 
-#include "tests/lib/ports.h"
+#include "tests/support/lib/ports.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -11,7 +11,7 @@
 #include "proto/commands/author.h"
 #include "proto/commands/work.h"
 #include "proto/status/availability.h"
-#include "tests/lib/timing.h"
+#include "tests/support/lib/timing.h"
 
 #include <arpa/inet.h>
 #include <check.h>

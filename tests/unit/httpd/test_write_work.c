@@ -4,7 +4,7 @@
 #include "tests/unit/unit.h"
 
 #include "proto/commands/work.h"
-#include "tests/lib/timing.h"
+#include "tests/support/lib/timing.h"
 
 #include <stdio.h>
 #include <stdlib.h>

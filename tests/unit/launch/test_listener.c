@@ -3,7 +3,7 @@
 #include "common/process/listen.h"
 #include "deploy/admin/listener.h"
 
-#include "tests/lib/ports.h"
+#include "tests/support/lib/ports.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

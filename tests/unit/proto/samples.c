@@ -1,6 +1,6 @@
 #include "tests/unit/proto/samples.h"
 
-#include "tests/lib/message_formats.h"
+#include "tests/support/lib/message_formats.h"
 
 #define TEXT_AT(text) ((const uint8_t *)(text))
 #define TEXT(text) TEXT_AT(text), sizeof(text) - 1

@@ -2,7 +2,7 @@
 #include "tests/unit/unit.h"
 
 #include "proto/convert/convert.h"
-#include "tests/lib/message_formats.h"
+#include "tests/support/lib/message_formats.h"
 #include "tests/unit/proto/samples.h"
 
 #include <stdlib.h>

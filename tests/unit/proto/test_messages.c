@@ -1,6 +1,6 @@
 #include "tests/unit/unit.h"
 
-#include "tests/lib/message_formats.h"
+#include "tests/support/lib/message_formats.h"
 #include "tests/unit/proto/samples.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
 
 #include "common/buffer.h"
 
-#include "tests/lib/ports.h"
+#include "tests/support/lib/ports.h"
 
 #include <arpa/inet.h>
 #include <check.h>

@@ -13,7 +13,7 @@
 #include "storaged/store/checkpointer.h"
 #include "storaged/store/view_chunks.h"
 #include "storaged/tree/cursor.h"
-#include "tests/lib/timing.h"
+#include "tests/support/lib/timing.h"
 
 #include <errno.h>
 
@@ -113,7 +113,7 @@ UNUSED static void harness_open(struct harness *harness)
     ck_assert_int_eq(
         storaged_create_parts(storaged, harness_on_checkpoint_failed, harness_on_install_failed),
         0);
-    if (getenv("CONURE_COLD")) /* tests/lib/cold_store.c */
+    if (getenv("CONURE_COLD")) /* tests/support/lib/cold_store.c */
         ck_assert_int_eq(fetcher_start(storaged->fetcher, storaged_on_progress, storaged), 0);
     ck_assert_msg(storaged_listen(storaged, &error) == 0, "%s", error.text);
     harness->client = harness_dial(harness, PROTO_ROLE_RAFTD);

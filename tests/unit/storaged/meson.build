@@ -62,7 +62,7 @@ wraps = {'test_limits': '-Wl,--wrap=clock_gettime,--wrap=getrusage', 'test_space
   'test_install_space': '-Wl,--wrap=statvfs64',
   'test_archive_model': '-Wl,--wrap=clock_wall_ms',
   'test_archive_limits': '-Wl,--wrap=clock_wall_ms'}
-# These also run with a store whose pages seem to be missing at random (tests/lib/cold_store.c).
+# These also run with a store whose pages seem to be missing at random (tests/support/lib/cold_store.c).
 cold_names = ['test_answers', 'test_records', 'test_scans', 'test_snapshots', 'test_versions', 'test_watches']
 long_cold_names = ['test_change_log', 'test_dispatch', 'test_eval', 'test_folders', 'test_fronts', 'test_install',
   'test_install_faults', 'test_install_space', 'test_lease_pages', 'test_leases', 'test_locks', 'test_once', 'test_origins',

@@ -4,7 +4,7 @@
  * are the numbers of an enum encoding. Writes for each "ok LENGTH" and the message, or "error LENGTH" and
  * the reason. */
 #include "httpd/etcd/codec/codec.h"
-#include "tests/lib/etcd_schemas.h"
+#include "tests/support/lib/etcd_schemas.h"
 
 #include <stdio.h>
 #include <stdlib.h>

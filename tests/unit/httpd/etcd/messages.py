@@ -3,7 +3,7 @@
 
 usage: messages.py CONVERT
 
-CONVERT is the program convert.c. The fields of the messages are in tests/lib/etcd_messages.py.
+CONVERT is the program convert.c. The fields of the messages are in tests/support/lib/etcd_messages.py.
 """
 
 import json
@@ -11,7 +11,7 @@ import random
 import subprocess
 import sys
 
-from lib.etcd_messages import TYPES, Field
+from support.lib.etcd_messages import TYPES, Field
 
 from google.protobuf import json_format  # second, because etcd_messages explains how to install it
 

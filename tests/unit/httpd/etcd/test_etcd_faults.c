@@ -14,7 +14,7 @@
 #include "proto/reads/read.h"
 #include "proto/reads/scan.h"
 #include "proto/reads/watch.h"
-#include "tests/lib/chance.h"
+#include "tests/support/lib/chance.h"
 #include "tests/unit/injected_clock.h"
 
 #include <stdio.h>

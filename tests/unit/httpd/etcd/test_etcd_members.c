@@ -47,7 +47,7 @@ static void expect_for(const char *path, const char *node_id, const char *rest, 
     expect(path, body, http_status, part);
 }
 
-/* tests/integration/cluster/etcd_members.py has the URLs that reach raftd. */
+/* tests/etcd_compat/api/etcd_members.py has the URLs that reach raftd. */
 START_TEST(test_etcd_members_add_checks_the_urls)
 {
     static const struct {

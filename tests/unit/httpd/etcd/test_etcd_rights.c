@@ -1,12 +1,12 @@
 /* Every method of etcd's API with every kind of token, in gRPC and in JSON. Who may use a certain
- * lease is decided by storaged: see tests/integration/clients/test_lease_rights.c. */
+ * lease is decided by storaged: see tests/system/clients/test_lease_rights.c. */
 #include "proto/reads/watch.h"
 #include "tests/unit/httpd/http2_client.h"
 #include "tests/unit/injected_clock.h"
 
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/routes.h"
-#include "tests/lib/etcd_schemas.h"
+#include "tests/support/lib/etcd_schemas.h"
 
 #include <stdio.h>
 #include <string.h>

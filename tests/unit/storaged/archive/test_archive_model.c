@@ -10,7 +10,7 @@
  * CONURE_SEED=N repeats one run. */
 #include "tests/unit/storaged/archive/archive_node.h"
 
-#include "tests/lib/chance.h"
+#include "tests/support/lib/chance.h"
 
 #include <sys/param.h>
 

@@ -260,7 +260,7 @@ static struct store *open_model_store(void)
     return store;
 }
 
-/* Everything is written first, because tests/crash tests what a crash loses. */
+/* Everything is written first, because tests/search/crash tests what a crash loses. */
 static struct store *reopen(struct store *store)
 {
     for (unsigned i = 0; i < VIEWS; i++)

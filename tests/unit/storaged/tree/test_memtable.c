@@ -1,4 +1,4 @@
-/* What only the memtable does. test_model and tests/crash compare stores with and without it. */
+/* What only the memtable does. test_model and tests/search/crash compare stores with and without it. */
 #include "tests/unit/storaged/fixture.h"
 
 #include "proto/commands/txn.h"

@@ -1,0 +1,132 @@
+#!/usr/bin/python3
+"""Users and roles on three nodes. usage: etcd_auth.py BUILD [--large] [--etcd]; --etcd runs etcd 3.5 from the PATH."""
+import contextlib
+import sys
+
+import grpc
+
+from support.lib.cluster import Cluster, EtcdCluster
+from support.lib.etcd_clients import Grpc, Json
+from support.lib.etcd_messages import TYPES
+from support.lib.http_client import fetch
+from support.lib.node import STABLE_LEADER
+
+
+@contextlib.contextmanager
+def refused(text):
+    try:
+        yield
+    except (grpc.RpcError, OSError) as error:
+        assert text in str(error), error
+    else:
+        raise AssertionError(f"not refused with {text!r}")
+
+
+def log_in(store, name, password="secret", kind=Grpc):
+    """At one node, for use at another."""
+    token = kind(store.addresses[0]).call("Authenticate", name=name, password=password).token
+    return kind(store.addresses[1], token)
+
+
+def check_setup(store):
+    anyone = Grpc(store.addresses[0])
+    with refused("root user does not exist"):
+        anyone.call("AuthEnable")
+    for name in ("root", "a b"):
+        anyone.call("AuthUserAdd", name=name, password="secret")
+    anyone.call("AuthUserGrantRole", user="root", role="root")
+    for role, key, end in (("1", b"a", b"c"), ("2", b"c", b"e"), ("3", b"k", b"")):
+        anyone.call("AuthRoleAdd", name=role)
+        anyone.call("AuthRoleGrantPermission", name=role, perm={"permType": 2, "key": key, "range_end": end})
+        anyone.call("AuthUserGrantRole", user="a b", role=role)
+    anyone.call("AuthEnable")
+    with refused("user name is empty"):
+        anyone.call("Put", key=b"a")
+    for _ in ("before the first login", "after it"):
+        with refused("authentication failed"):
+            log_in(store, "root", "wrong")
+        assert log_in(store, "root", kind=Json).call("AuthUserList").users == ["a b", "root"]
+
+
+def check_rights(store):
+    root, user = log_in(store, "root"), log_in(store, "a b")
+    user.call("Range", key=b"a", range_end=b"e")
+    assert user.call("AuthUserGet", name="a b").roles == ["1", "2", "3"]
+    lease = user.call("LeaseGrant", TTL=600).ID
+    for client, key in ((user, b"a"), (user, b"k"), (user, b"b"), (root, b"f")):
+        client.call("Put", key=key, lease=lease)
+    for name, fields in (("Range", {"key": b"a", "range_end": b"e\0"}), ("Put", {"key": b"k\0"}),
+                         ("Put", {"key": b"c", "lease": lease}), ("LeaseRevoke", {"ID": lease}),
+                         ("AuthUserGet", {"name": "root"}), ("AuthRoleGet", {"role": "root"}),
+                         ("AuthUserGrantRole", {"user": "a b", "role": "root"}), ("AuthDisable", {})):
+        with refused("permission denied"):
+            user.call(name, **fields)
+    root.call("AuthRoleDelete", role="3")
+    with refused("permission denied"):
+        user.call("Put", key=b"k")
+    root.call("AuthUserChangePassword", name="a b", password="secret")
+    with refused("invalid auth token"):
+        user.call("Put", key=b"a")
+
+
+def check_tokens_of_etcd(store):
+    """After a move, many clients on one machine bring them. Each must be able to log in again."""
+    for token in ("sjUsGbtUoPhcFvYr.17", "eyJhbGciOiJSUzI1NiJ9.eyJ1c2VybmFtZSI6InJvb3QifQ.c2ln") * 15:
+        with refused("invalid auth token"):
+            Grpc(store.addresses[0], token).call("Range", key=b"a")
+    log_in(store, "root").call("Range", key=b"a")
+
+
+def check_watch_ends(store):
+    user = log_in(store, "a b")
+    create = TYPES["WatchRequest"](create_request={"key": b"a"}).SerializeToString()
+    watch = user.channel.stream_stream("/etcdserverpb.Watch/Watch")(iter([create]), **user.options)
+    assert not TYPES["WatchResponse"].FromString(next(watch)).canceled
+    log_in(store, "root").call("AuthRoleRevokePermission", role="1", key=b"a", range_end=b"c")
+    with refused("invalid auth token"):
+        next(watch)
+
+
+def check_restart(store):
+    token = Json(store.addresses[0]).call("Authenticate", name="root", password="secret").token
+    store.kill(2)
+    store.revive(2)
+    store.wait_until_healthy()
+    assert Json(store.addresses[2], token).call("AuthRoleList").roles == ["1", "2"]
+
+
+def check_limit(store):
+    root = log_in(store, "root")
+    for first in range(2, 20000, 99):
+        for call in [root.start("AuthUserAdd", name=f"u{i}", options={"no_password": True})
+                     for i in range(first, first + 99)]:
+            call.result()
+    with refused("20000 users"):
+        root.call("AuthUserAdd", name="more", password="secret")
+    assert len(root.call("AuthUserList").users) == 20000
+
+
+def check_tokens(store):
+    with refused("401"):
+        fetch(f"{store.nodes[0].url}/kv/a")
+    token = store.nodes[0].shell("token", "create", "rescue", "--all")
+    Grpc(store.addresses[0], token).call("AuthUserChangePassword", name="root", password="new")
+    root = log_in(store, "root", "new")
+    root.call("AuthDisable")
+    with refused("invalid auth token"):
+        root.call("Range", key=b"a")
+    with refused("user name is empty"):
+        Grpc(store.addresses[1]).call("Range", key=b"a")
+
+
+def main():
+    is_etcd = "--etcd" in sys.argv
+    with EtcdCluster(None) if is_etcd else Cluster(sys.argv[1], *STABLE_LEADER) as store:
+        large = [check_limit] if "--large" in sys.argv else []
+        own = [] if is_etcd else [check_watch_ends, *large, check_restart, check_tokens]
+        for check in [check_setup, check_rights, check_tokens_of_etcd, *own]:
+            check(store)
+            print("ok", check.__name__, flush=True)
+
+
+main()

@@ -1,4 +1,0 @@
-"""Real nodes, clusters and clients for all tests and benchmarks in Python. See README.md."""
-from lib import grpc_workaround
-
-grpc_workaround.disable_deadlock_detector()

@@ -1,0 +1,5 @@
+subdir('apply')
+subdir('containers')
+subdir('names')
+subdir('packages')
+subdir('upgrade')

@@ -1,0 +1,108 @@
+#!/usr/bin/env python3
+"""Checks that the previous release uses the backups and data of this build correctly, or refuses them.
+
+usage: previous.py BUILD   with the folder of the previous release in $CONURE_PREVIOUS
+"""
+import contextlib
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+import files
+import names
+from support.lib.node import output_of
+from support.lib.timing import wait_for
+
+BUILD, PREVIOUS = sys.argv[1], os.environ["CONURE_PREVIOUS"]
+REFUSAL = "has format version 5, but this program supports only 1 to 4"
+
+
+def restore(build: str, backup: pathlib.Path, *options: str) -> tuple[pathlib.Path, str]:
+    """Returns the folder of the new node, and the error, if there is one."""
+    folder = pathlib.Path(tempfile.mkdtemp(dir=backup.parent))
+    command = [f"{build}/conure-launch", "restore", str(backup), "--node-id=node1", f"--data-dir={folder}/node1"]
+    done = subprocess.run([*command, *options], capture_output=True, text=True, check=False)
+    return folder, done.stderr if done.returncode else ""
+
+
+def check_restores(build: str, backup: pathlib.Path, expected: dict[str, int], *options: str) -> None:
+    """`expected` has the status of a read for each key."""
+    folder, error = restore(build, backup, *options)
+    assert not error, error
+    with files.running(build, folder) as node:
+        found = {key: names.ask(node, "GET", f"/kv/{key}")[0] for key in expected}
+        for key in expected:
+            status, _, text = names.ask(node, "GET", f"/kv/{key}?versions=true")
+            assert status in (200, 404), f"{backup}: the history cannot be read: {text}"
+    assert found == expected, f"{backup}: {found} instead of {expected}"
+
+
+def contents(folder: pathlib.Path) -> dict[pathlib.Path, bytes]:
+    return {path: path.read_bytes() for name in ("node1/store", "node1/raft", "continuous")
+            for path in (folder / name).rglob("*") if path.is_file()}
+
+
+def check_data_is_refused(folder: pathlib.Path) -> None:
+    before = contents(folder)
+    with contextlib.closing(names.make_node(PREVIOUS, folder, "node1", backup_dir=folder / "continuous")) as node:
+        node.log.unlink()
+        node.spawn()
+        wait_for("the refusal", lambda: REFUSAL in node.output())
+    command = [f"{PREVIOUS}/conure-launch", "recover", "--node-id=node1", f"--data-dir={folder}/node1"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
+    assert done.returncode and REFUSAL in done.stderr, done
+    after = contents(folder)
+    changed = [path for path in before | after if before.get(path) != after.get(path)]
+    assert not changed, changed
+
+
+def check_backup_is_refused(backup: pathlib.Path, reason: str) -> None:
+    folder, error = restore(PREVIOUS, backup)
+    assert reason in error, error
+    assert not (folder / "node1/store/conure.db").exists()
+
+
+def check_ways_back(backup: pathlib.Path, expected: dict[str, int]) -> None:
+    """Neither a dump nor a snapshot in etcd's format has the history."""
+    folder, dump, snapshot = restore(BUILD, backup)[0], backup.with_name("dump"), backup.with_name("etcd.db")
+    dump.write_text(files.run(f"{BUILD}/conure-storaged", "--dump", folder / "node1/store/conure.db"))
+    with files.running(BUILD, folder) as node:
+        output_of("etcdctl", f"--endpoints={node.etcd}", "snapshot", "save", snapshot)
+    for source in dump, snapshot:
+        check_restores(PREVIOUS, source, expected)
+
+
+def check(folder: pathlib.Path) -> None:
+    backup, continuous = folder / "backup", folder / "continuous"
+    continuous.mkdir()
+    with files.running(PREVIOUS, folder, backup_dir=continuous) as node:
+        for key in "abc":
+            files.succeed(node, "PUT", f"/kv/{key}", "1")
+        files.back_up(BUILD, node, folder)
+    with files.running(BUILD, folder, backup_dir=continuous) as node:
+        files.succeed(node, "DELETE", "/kv?prefix=a")
+        backup.unlink()
+        files.back_up(BUILD, node, folder)
+    check_restores(PREVIOUS, backup, {"a": 404, "b": 200})
+    check_restores(PREVIOUS, continuous, {"a": 404, "b": 200})
+    with files.running(BUILD, folder, backup_dir=continuous) as node:
+        files.succeed(node, "POST", "/finish-upgrade")
+    with files.running(BUILD, folder, backup_dir=continuous) as node:
+        files.succeed(node, "DELETE", "/kv?prefix=b")  # with a work limit and an author
+        backup.unlink()
+        files.back_up(BUILD, node, folder)
+    check_backup_is_refused(backup, "it contains an unknown record")
+    check_backup_is_refused(restore(BUILD, backup)[0] / "node1/store/conure.db", REFUSAL)
+    check_ways_back(backup, {"a": 404, "b": 404, "c": 200})
+    advice = re.search(r"add --at (\d+)", restore(PREVIOUS, continuous)[1])
+    assert advice, "the previous release has restored commands that it does not know"
+    check_restores(PREVIOUS, continuous, {"a": 404, "b": 200}, "--at", advice[1])
+    check_data_is_refused(folder)
+    check_restores(BUILD, continuous, {"a": 404, "b": 404, "backed-up": 200})
+
+
+with tempfile.TemporaryDirectory(prefix="conure-previous-") as temporary:
+    check(pathlib.Path(temporary))

@@ -1,0 +1,4 @@
+subdir('sim')
+subdir('work')
+subdir('crash')
+subdir('fuzz')

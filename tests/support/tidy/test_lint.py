@@ -1,0 +1,54 @@
+#!/usr/bin/env python3
+"""ESLint, tsc and mypy, as lint.py runs them, reject bad new files, and accept good ones that import bad old ones."""
+import pathlib
+import re
+import shutil
+import tempfile
+import unittest
+
+import lint
+
+OLD = {"app/old.js": "export function old(untyped) { var unused = missing; return untyped; }\n",
+       "app/old.py": "wrong: int = ''\ndef old(untyped): return untyped\n"}
+GOOD = {"app/good.js": """import {old} from './old.js';
+            export class Cache { size = 0n; }
+            /** @param {string[]} [names] */
+            export async function last(names) {
+              document.title ||= names?.at(-1) ?? '';
+              return old(await import('./old.js'));
+            }""",
+        "app/good.py": "from old import old\ndef same(number: int) -> int: return old(number)\n",
+        "tests/untyped.mjs": "export const exit = code => process.exit(code);\n",
+        "tests/untyped.py": "def same(number): return number\n"}
+# The text of each file, and the error that it must get.
+BAD = {"app/unused.js": ("const unused = 1;\n", "no-unused-vars"),
+       "tests/undefined.mjs": ("missing();\n", "no-undef"),
+       "app/untyped.js": ("export const same = value => value;\n", "TS7006"),
+       "app/wrong.js": ("import './old.js';\n/** @type {number} */\nexport const count = '';\n", "TS2322"),
+       "app/untyped.py": ("def same(number): return number\n", "no-untyped-def"),
+       "app/wrong.py": ("import old\ncount: int = ''\n", "assignment")}
+
+
+def findings(new):
+    with tempfile.TemporaryDirectory(prefix="conure-lint-") as root:
+        shutil.copy(pathlib.Path(__file__).parents[3] / ".eslintrc.json", root)
+        for name, text in (OLD | new).items():
+            path = pathlib.Path(root, name)
+            path.parent.mkdir(exist_ok=True)
+            path.write_text(text)
+        return "".join(lint.run(root, command) or "" for command in lint.script_commands(list(new)))
+
+
+class Linters(unittest.TestCase):
+    def test_good_files_are_accepted(self):
+        found = findings(GOOD)
+        self.assertFalse(found, found)
+
+    def test_bad_files_are_rejected(self):
+        found = findings({name: text for name, (text, _) in BAD.items()})
+        for name, (_, error) in BAD.items():
+            self.assertRegex(found, rf"{re.escape(name)}[:(]\d.*{error}")
+        self.assertNotIn("app/old", found)
+
+
+unittest.main()

@@ -1,0 +1,100 @@
+#!/usr/bin/python3
+"""The view of the cluster: the leader fails, httpd restarts, and a node leaves and joins, while the page is open.
+
+The page comes from a node that is not the leader, and whose follower_mode is `redirect`."""
+
+import os
+import re
+import subprocess
+import unittest
+
+from selenium.webdriver.common.keys import Keys
+
+from browser import Browser
+from support.lib.ports import free_port
+from support.lib.testing import run_tests
+from page_test import BUILD, kill_daemon, leader_of, make_cluster
+
+PLOT = ".plot svg[aria-label='Requests per second']"
+
+
+class ClusterTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(make_cluster(3))
+        self.browser = self.enterContext(Browser())
+        self.leader = leader_of(self.cluster)
+        self.node, self.other = [node for node in self.cluster.nodes if node is not self.leader]
+        self.browser.open(f"{self.node.url}/#/cluster")
+        self.browser.find("h1", "All 3 nodes are healthy")
+
+    def tearDown(self):
+        # The browser also logs that a node did not answer.
+        self.assertEqual([text for text in self.browser.errors() if "net::ERR_" not in text], [])
+
+    def sample_with_writes(self):
+        """Writes a key, and returns what a screen reader says about the newest sample, if this contains writes."""
+        self.leader.put("key", "value")
+        plot = self.browser.find(PLOT)
+        plot.send_keys(Keys.END)
+        text = plot.get_attribute("aria-valuetext")
+        return text if re.search(r"writes: [\d.]*[1-9]", text) else None
+
+    def find_sample(self, text):
+        """Goes back in the plot with the keyboard until it shows this sample."""
+        plot = self.browser.find(PLOT)
+        self.browser.wait(lambda: plot.send_keys(Keys.LEFT) or plot.get_attribute("aria-valuetext") == text, text)
+
+    def test_leader_fails_and_httpd_restarts(self):
+        browser = self.browser
+        browser.find("main", f"{self.leader.name} leads. A change needs 2 of the 3 nodes, so one may fail.")
+        sample = browser.wait(self.sample_with_writes, "the writes are in the plot")
+
+        self.leader.stop()
+        browser.find(".problems li", f"{self.leader.name} does not answer")
+        browser.find("main", "2 can be reached: no other may fail.")
+        leader = leader_of(self.cluster)
+        browser.find(f".node[aria-label={leader.name}] .role", "leader")
+        browser.find(".event text", f"{leader.name} leads")
+        browser.find("#state", "1 warning")
+
+        kill_daemon(self.node, "httpd")
+        self.node.wait_until_ready()
+        browser.driver.refresh()
+        browser.find(".event text", f"{leader.name} leads")
+        self.find_sample(sample)
+
+    def test_node_leaves_and_joins(self):
+        browser = self.browser
+        self.other.stop()
+        browser.find(".problems li", f"{self.other.name} does not answer")
+        browser.click(f"[aria-label='Remove: {self.leader.name}']")
+        browser.find("dialog .problem", "The majority would be lost")
+        browser.click("dialog button.danger")
+        browser.find(".notice", f"{self.other.name} is down")
+        browser.click(f"[aria-label='Remove: {self.other.name}']")
+        browser.find("dialog", "Afterwards: A change needs both nodes, so none may fail.")
+        browser.click("dialog button.danger")
+        browser.find(".notice", f"{self.other.name} was removed")
+        browser.wait(lambda: len(browser.all(".node")) == 2, "two nodes are left")
+
+        browser.click("button", "Add a node")
+        browser.find("dialog", "Afterwards: A change needs 2 of the 3 nodes, so one may fail.")
+        command = browser.find("#new-command pre").text
+        name = re.search(r"--node-id (\S+)", command).group(1)
+        command = re.sub(r"(-addr 127.0.0.1):\d+", lambda match: f"{match.group(1)}:{free_port()}", command)
+        with open(os.path.join(self.cluster.folder, "new.log"), "wb") as log:
+            launcher = subprocess.Popen(["sh", "-c", f"exec {command}"], cwd=self.cluster.folder, stderr=log,
+                                        env={**os.environ, "PATH": f"{os.path.abspath(BUILD)}:{os.environ['PATH']}"})
+        try:
+            browser.find(".notice", f"{name} is a member. A change needs 2 of the 3 nodes, so one may fail.")
+            browser.find("h1", "All 3 nodes are healthy")
+            browser.click(f"[aria-label='Make leader: {name}']")
+            browser.click("dialog button.primary")
+            browser.find(f".node[aria-label={name}] .role", "leader")
+        finally:
+            launcher.terminate()
+            launcher.wait()
+
+
+if __name__ == "__main__":
+    run_tests()

@@ -1,0 +1,78 @@
+#!/usr/bin/python3
+"""Access tokens: the first one, others with fewer rights, and deleting them. What a token may not read is not shown."""
+
+import json
+import urllib.error
+from urllib.parse import quote
+
+from support.lib.testing import run_tests
+from page_test import PageTest
+
+
+class TokensTest(PageTest):
+    def status(self, target, token=None):
+        try:
+            self.node.ask("GET", target, token=token)
+            return 200
+        except urllib.error.HTTPError as error:
+            return error.code
+
+    def test_tokens_from_the_first_to_the_last(self):
+        self.node.put("app/color", "blue")
+        self.node.ask("POST", f"/locks/{quote('app/<b>x', safe='')}?ttl=10m&client=ann")
+        self.node.ask("POST", "/locks/secret?ttl=10m&client=eve")
+        self.open("#/tokens")
+        self.browser.find("main", "every client needs one")
+        self.browser.click("button", "Create the token")
+        admin = self.browser.find("#secret").get_attribute("value")
+        self.assertEqual(self.status("/kv?key=app/color"), 401)
+        self.assertEqual(self.status("/kv?key=app/color", admin), 200)
+        self.browser.find("main tr", "used in this tab")
+
+        self.browser.click("summary", "New token")
+        self.browser.find("#token-id").send_keys("a b")
+        self.browser.click("button", "Create the token")
+        self.browser.find(".problem", "letters")
+        self.browser.find("#token-id").send_keys("\ue003\ue003-part")
+        self.browser.click("button", "Create the token")
+        self.browser.find(".problem", "Choose what the token allows")
+        self.browser.find("#token-read").send_keys("app")
+        self.browser.find(".hint", "app also allows")
+        self.browser.find("#token-read").send_keys("/\napp2/<i>")
+        self.browser.click("button", "Create the token")
+        self.browser.find("h2", "a-part")
+        part = self.browser.find("#secret").get_attribute("value")
+        self.browser.find("main tr", "reads keys that begin with app2/<i>")
+        tokens = json.loads(self.node.ask("GET", "/tokens", token=admin))["tokens"]
+        self.assertEqual(tokens[0], {"id": "a-part", "read": ["app/", "app2/<i>"], "write": [], "cluster": False,
+                                     "tokens": False})
+
+        self.open_with(part, "#/locks")
+        self.browser.find(".problem", "may show only some locks")
+        self.browser.find("#lock-name").send_keys("app/")
+        self.browser.find("main tr", "app/<b>x")
+        self.assertNotIn("secret", self.browser.find("main").text)
+        self.browser.click("main tr button")
+        self.browser.find(".notice.error", "lacks the right 'write'")
+
+        self.open_with(part, "#/changes")
+        self.browser.find("main li", "app/color")
+
+        self.node.ask("PUT", "/kv/app/session?ttl=600s", "ann", token=admin)
+        self.open_with(part, "#/keys")
+        self.browser.click("[role=treeitem]", "app/")
+        self.browser.click("[role=treeitem]", "session")
+        self.browser.find(".panel [role=status]", "expires with lease")
+
+        self.open_with(admin, "#/tokens")
+        self.browser.find("main tr button[aria-label='Delete a-part']").click()
+        self.browser.click("dialog .danger")
+        self.browser.wait(lambda: self.status("/kv?key=app/color", part) == 401, "the token is deleted")
+        self.browser.wait(lambda: len(self.browser.all("main tbody tr")) == 1, "the list is shorter")
+        self.browser.click("main tr button")
+        self.browser.find("dialog", "This is the last token")
+        self.assertEqual(self.browser.all("dialog .danger"), [])
+
+
+if __name__ == "__main__":
+    run_tests()

@@ -1,0 +1,164 @@
+#!/usr/bin/env python3
+"""Runs the examples of a document against a real node, and compares what they print.
+
+usage: examples.py [--rewrite] [--archive FILE] BUILD DOCUMENT
+
+An example is a block that begins with ```console. Lines that begin with "$ " are commands, which continue in the
+next line after a backslash, or after <<'EOF' up to the line EOF. A command NAME=$(...) sets a variable for the commands
+after it. The lines after a command are its expected output, in which "..." matches any text. The commands run in order,
+in a new folder, with the programs of BUILD as ./build, and with a node on the default ports. Further processes may run
+in the background.
+
+A command with the name of a host in its prompt, such as "node1# ", belongs to a procedure, and runs on that host
+(README.md). The hosts install the programs of BUILD, or with --archive that archive.
+
+The test runs in its own network and process namespaces, so that the ports are free and no process remains. Without the
+right to create them, the test is skipped. --rewrite replaces the expected output where the commands print something
+else.
+"""
+import argparse
+import collections
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import time
+
+from system.docs import procedures
+
+COMMAND_SECONDS_MAX = 30
+START_SECONDS_MAX = 120
+# By default, etcdctl allows 2 s for a login, which is too little for bcrypt on a busy machine. It reads the variable
+# for the second flag too late.
+PATIENT_ETCDCTL = 'etcdctl() { command etcdctl --dial-timeout=25s --command-timeout=25s "$@"; }\n'
+PROMPT = re.compile(r"(\$|[a-z]\w*[$#]) (.*)")
+EVENT = re.compile(r" *<!-- test: (.*) -->")
+Example = collections.namedtuple("Example", "prompt command lines")  # an event has no prompt, and other text no command
+
+
+def run_inside():
+    """Runs this program again, with nothing but a loopback device and its own processes. The shell is process 1, which
+    must wait for all processes that end. The nodes of the examples end with it. Only then is their folder deleted,
+    because a node that still runs would create files in it."""
+    unshare = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    if subprocess.run(unshare + ["true"], stderr=subprocess.DEVNULL, check=False).returncode:
+        print("skipped: no right to create namespaces")
+        return 77
+    with tempfile.TemporaryDirectory(prefix="conure-examples-") as folder:
+        command = unshare + ["sh", "-c", 'ip link set lo up && "$@"; exit $?', "sh", sys.executable] + sys.argv
+        return subprocess.run(command, env={**os.environ, "CONURE_EXAMPLES": folder}, check=False).returncode
+
+
+def run(command, folder):
+    """What the command prints. The output goes to a file, because a process in the background keeps it open."""
+    with open(os.path.join(folder, ".output"), "w+b") as output:
+        try:
+            subprocess.run(["bash", "-c", PATIENT_ETCDCTL + command], cwd=folder, env={**os.environ, "HOME": folder},
+                           stdout=output, stderr=output, stdin=subprocess.DEVNULL, timeout=COMMAND_SECONDS_MAX,
+                           check=False)
+        except subprocess.TimeoutExpired:
+            return f"(still running after {COMMAND_SECONDS_MAX} s)\n"
+        output.seek(0)
+        return output.read().decode(errors="replace").replace("\r\n", "\n")
+
+
+def run_example(command, folder):
+    """As run, but an assignment remains valid, as on a terminal."""
+    assignment = re.match(r"([A-Z]+)=\$\(.*\)$", command)
+    if not assignment:
+        return run(command, folder)
+    os.environ[assignment[1]] = run(f"{command}; echo ${assignment[1]}", folder).strip()
+    return ""
+
+
+def matches(expected, printed):
+    parts = [re.escape(part) for part in expected.strip().split("...")]
+    return re.fullmatch(".*".join(parts), printed.strip(), re.DOTALL) is not None
+
+
+def start_node(build, folder):
+    with open(os.path.join(folder, ".curlrc"), "w", encoding="utf-8") as settings:
+        settings.write("silent\nshow-error\n")  # as on a terminal: no progress meter
+    os.symlink(os.path.abspath(build), os.path.join(folder, "build"))
+    log = open(os.path.join(folder, "node.log"), "wb")
+    subprocess.Popen(["build/conure-launch"], cwd=folder, stdout=log, stderr=log)
+    until = time.monotonic() + START_SECONDS_MAX
+    while "OK" not in run("curl -s localhost:8081/readyz", folder):
+        if time.monotonic() > until:
+            sys.exit("the node is not ready:\n" + run("tail -20 node.log", folder))
+        time.sleep(0.05)
+
+
+def is_continued(command):
+    return command.endswith("\\") or ("<<'EOF'" in command and not command.endswith("\nEOF"))
+
+
+def split(document):
+    """The commands, each with the lines that follow it, and the text between them."""
+    parts, inside = [Example(None, None, [])], False
+    for line in open(document, encoding="utf-8"):
+        if line.startswith("```"):
+            inside = line.startswith("```console")
+            parts.append(Example(None, None, [line]))
+        elif inside and is_continued(parts[-1].command or ""):
+            parts[-1] = parts[-1]._replace(command=parts[-1].command + "\n" + line.rstrip("\n"))
+        elif inside and (typed := PROMPT.match(line)):
+            parts.append(Example(typed[1], typed[2], []))
+        elif not inside and (event := EVENT.match(line)):
+            parts += [Example(None, event[1], [line]), Example(None, None, [])]
+        else:
+            parts[-1].lines.append(line)
+    return parts
+
+
+def check(build, document, rewrite, folder, site=None):
+    parts = split(document)
+    if any(part.prompt == "$" for part in parts):
+        start_node(build, folder)
+    failed, count, text = 0, 0, []
+    for prompt, command, lines in parts:
+        if prompt is None:
+            text += lines
+            if command == "set up":
+                site.reset()
+                failed += check(build, os.path.join(os.path.dirname(document), "production.md"), False, folder, site)
+            elif command:
+                site.cause(command)
+            continue
+        expected = "".join(lines)
+        if prompt == "$":
+            printed = run_example(command, folder)
+        else:
+            printed = site.type(prompt[:-1], command, lambda output: matches(expected, output))
+        count += 1
+        is_same = matches(expected, printed)
+        if not is_same and not rewrite:
+            failed += 1
+            print(f"{document}: {prompt} {command}\n--- expected\n{expected}--- printed\n{printed}")
+            if prompt != "$":
+                raise procedures.Failure("the next steps depend on this one")
+        text.append(f"{prompt} {command}\n" + (expected if is_same else printed.rstrip("\n") + "\n"))
+    if rewrite:
+        open(document, "w", encoding="utf-8").write("".join(text))
+    print(f"{document}: {count} commands, {failed} failed")
+    return failed
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, usage=argparse.SUPPRESS,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rewrite", action="store_true")
+    parser.add_argument("--archive")
+    parser.add_argument("build")
+    parser.add_argument("document")
+    options = parser.parse_args()
+    if "CONURE_EXAMPLES" not in os.environ:
+        return run_inside()
+    folder = os.environ["CONURE_EXAMPLES"]
+    with procedures.Site(folder, options.build, options.archive) as site:
+        return 1 if check(options.build, options.document, options.rewrite, folder, site) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,11 @@
+#!/bin/sh
+# Builds the archive, and runs the procedures of the manual with it. --built uses the one that is in build-archive/.
+set -eu
+cd "$(dirname "$0")/../../.."
+architecture=$(dpkg --print-architecture)
+[ "${1:-}" = --built ] || sh deploy/archive.sh "$architecture"
+# incidents.py, not examples.py, runs usage.md.
+for page in $(grep -l '^admin\$ ' --exclude=usage.md deploy/docs/*.md); do
+    PYTHONPATH=tests python3 tests/system/docs/examples.py --archive build-archive/conuredb-*-"$architecture".tar.gz \
+        build-archive/"$architecture"/conuredb-*/bin "$page"
+done

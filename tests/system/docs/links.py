@@ -1,0 +1,114 @@
+#!/usr/bin/env python3
+"""Checks the links of all Markdown pages, and the size of the README.
+
+usage: links.py SOURCE_ROOT
+       links.py --installed FOLDER   checks the pages of an installation, or of an unpacked package
+
+- Each relative link leads to a file, and its anchor to a heading.
+- So does each page of the manual that a program, an alert or a man page names.
+- deploy/OPERATING.md has a link under each heading that released programs and alerts cite.
+- The README links to each page of the manual, and a test runs its examples.
+- A search for each of TERMS finds a page to which the README links.
+"""
+
+import functools
+import os
+import re
+import sys
+from pathlib import Path
+
+README_LINES_MAX = 160
+README = Path("README.md")
+TERMS = ("quorum loss", "point-in-time recovery", "mTLS", "compare-and-swap", "memory sizing",
+         "differences from etcd", "p99")
+# Printed by releases up to 0.3. Never remove one.
+RELEASED_HEADINGS = (
+    "Access", "Backup and restore", "Configuration", "Encrypt the connections between nodes", "Encryption",
+    "If a clock is wrong", "If a daemon does not run", "If a member cannot be reached", "If a port is in use",
+    "If memory runs out", "If requests fail or are slow", "If the disk is full", "Install", "Limits", "Log",
+    "Most nodes are lost", "Replace a machine or a disk", "Restore an earlier moment", "Use another directory")
+
+
+def files(*suffixes):
+    for folder, below, names in os.walk("."):
+        below[:] = [name for name in below if name == ".github" or not name.startswith((".", "build", "data", "node_"))]
+        yield from (Path(folder, name) for name in sorted(names) if name.endswith(suffixes))
+
+
+@functools.cache
+def read(path):
+    return Path(path).read_text(encoding="utf-8")
+
+
+def prose(page):
+    return re.sub(r"^ *```.*?^ *```", "", read(page), flags=re.M | re.S)
+
+
+def anchors(page):
+    headings = re.findall(r"^#+ (.*)", prose(page), re.M)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def links(page):
+    return re.findall(r"\]\((?!https?:)([^)\s]+)\)", prose(page))
+
+
+def check_link(source, folder, link):
+    name, _, anchor = link.partition("#")
+    target = Path(folder, name) if name else source
+    if not target.exists():
+        yield f"{source}: {link}: no such file"
+    elif anchor and anchor not in anchors(target):
+        yield f"{source}: {link}: no such heading"
+
+
+def check_links():
+    for page in files(".md"):
+        for link in links(page):
+            yield from check_link(page, page.parent, link)
+
+
+def check_examples():
+    for page in files(".md"):
+        if "```console" in read(page) and f"'{page}'" not in read("tests/system/docs/meson.build"):
+            yield f"{page}: tests/system/docs/meson.build does not run its examples"
+
+
+def check_programs():
+    for source in files(".c", ".h", ".js", ".yml", ".1", ".5", ".8"):
+        # The doctor's strings lack the folder.
+        for link in re.findall(r'(?:deploy/docs/|")([a-z-]+\.md\b(?:#[\w-]+)?)', read(source)):
+            yield from check_link(source, "deploy/docs", link)
+        for heading in re.findall(r'finding_problem\(\s*doctor,\s*"([^".]+)"', read(source)):
+            yield f"{source}: '{heading}' is not a page of deploy/docs"
+    for heading in RELEASED_HEADINGS:
+        if not re.search(rf"^## {heading}\n+\[.*\]\(docs/", read("deploy/OPERATING.md"), re.M):
+            yield f"deploy/OPERATING.md: no link under the heading '{heading}'"
+
+
+def check_readme():
+    if (lines := read(README).count("\n")) > README_LINES_MAX:
+        yield f"{README}: {lines} lines, but at most {README_LINES_MAX} are allowed"
+    linked = {Path(link.partition("#")[0]) for link in links(README) if ".md" in link}
+    for page in Path().glob("deploy/docs/*.md"):
+        if page not in linked:
+            yield f"{README}: no link to {page}"
+    for term in TERMS:
+        if not any(term in read(page) for page in linked if page.exists()):
+            yield f"{README}: no linked page contains '{term}'"
+
+
+def main():
+    if sys.argv[1] == "--installed":
+        manual, = Path(sys.argv[2]).glob("**/share/doc/conuredb")
+        os.chdir(manual)
+        errors = [*check_links(), *check_readme()]
+    else:
+        os.chdir(sys.argv[1])
+        errors = [*check_links(), *check_examples(), *check_programs(), *check_readme()]
+    print("\n".join(errors) or "All links and sizes are valid.")
+    return 1 if errors else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,326 @@
+# The cases of these programs are tests of their own, because they wait most of the time and can run in parallel. To run
+# all cases of one program: meson test -C build --suite test_members
+split = [
+  'clients/test_guard',
+  'clients/test_leases',
+  'clients/test_locks',
+  'clients/test_scan',
+  'clients/test_watch',
+  'clients/test_watch_liveness',
+  'cluster/test_encryption',
+  'cluster/test_failover',
+  'cluster/test_forward',
+  'cluster/test_leader',
+  'cluster/test_members',
+  'cluster/test_mistakes',
+  'cluster/test_moved',
+  'cluster/test_older',
+  'cluster/test_ready',
+  'cluster/test_replace',
+  'cluster/test_scaling',
+  'cluster/test_seeds',
+  'cluster/test_snapshot_join',
+  'cluster/test_transfer',
+  'cluster/test_walkthrough',
+  'operation/test_backup',
+  'operation/test_chaos',
+  'operation/test_full',
+  'operation/test_hung',
+  'operation/test_moments',
+  'operation/test_recover',
+  'operation/test_restart',
+]
+whole = [
+  'clients/test_corpus',
+  'clients/test_counters',
+  'clients/test_history',
+  'clients/test_https',
+  'clients/test_import',
+  'clients/test_lease_faults',
+  'clients/test_lease_rights',
+  'clients/test_node',
+  'clients/test_processes',
+  'clients/test_proxy',
+  'clients/test_repeats',
+  'clients/test_repl',
+  'clients/test_slow',
+  'clients/test_tokens',
+  'clients/test_txn',
+  'cluster/test_addresses',
+  'cluster/test_five',
+  'cluster/test_forged',
+  'cluster/test_links',
+  'cluster/test_nodes',
+  'cluster/test_seed_limits',
+  'cluster/test_small_disk',
+  'operation/test_doctor',
+  'operation/test_idle',
+  'operation/test_installed',
+  'operation/test_kill',
+  'operation/test_load',
+  'operation/test_owners',
+  'operation/test_refusals',
+  'operation/test_restored',
+  'operation/test_sandbox',
+]
+if not get_option('sanitize') and not get_option('fuzz') # AddressSanitizer copies with functions of its own
+  whole += 'clients/test_copies'
+endif
+# The cross-section that deploy/test.sh runs without options: a short test of each feature.
+quick = [
+  'test_node', 'test_corpus', 'test_txn', 'test_import', 'test_repeats', 'test_repl', 'test_history',
+  'test_tokens', 'test_https', 'test_nodes', 'test_doctor', 'test_sandbox',
+  'test_scan_has_every_key_at_once_and_page_by_page',
+  'test_watch_sees_every_change_once',
+  'test_leases_with_forwarding',
+  'test_locks_are_held_while_a_program_runs',
+  'test_encryption_key_is_enough_to_join',
+  'test_failover_does_not_wait_for_an_election_timeout',
+  'test_forward_hides_a_transfer',
+  'test_members_the_leader_is_removed',
+  'test_replace_a_wiped_member_with_seeds_rejoins_by_itself',
+  'test_snapshot_join_idle_and_busy',
+  'test_backup_of_a_follower_under_load_is_one_state',
+  'test_moments_are_restored_as_clients_were_told',
+  'test_recover_one_of_two_nodes_loses_no_write',
+  'test_chaos_one_node_under_kills_stays_linearizable',
+  'test_full_disk_works_again_when_others_free_space',
+  'test_restart_httpd_under_load_fails_no_request',
+]
+# The longest tests start first.
+priorities = {
+  'test_slow': 50,
+  'test_history': 50,
+  'test_repl': 50,
+  'test_load': 40,
+  'test_kill': 40,
+}
+
+# Takes the place of httpd in test_sandbox.
+binaries += executable('integration_intruder', 'intruder.c', dependencies: [tests_dep, proto_dep, bus_dep],
+  implicit_include_directories: false)
+# A front end, and a daemon that claims to be of the previous release, for test_older.
+binaries += executable('integration_propose', 'propose.c', dependencies: [tests_dep, proto_dep, bus_dep],
+  implicit_include_directories: false)
+binaries += executable('integration_older_storaged', '../../storaged/main.c', '../../proto/hello.c',
+  c_args: '-DMESSAGES_VERSION=7u', dependencies: storaged_dep, implicit_include_directories: false)
+fs = import('fs')
+integration = {}
+all_names = []
+foreach path : split + whole
+  program = fs.name(path)
+  integration += {program: executable('integration_' + program, path + '.c', link_with: integration_lib,
+    dependencies: [tests_dep, proto_dep, check, curl, threads], implicit_include_directories: false)}
+  names = path in whole ? [program] : []
+  foreach part : path in split ? fs.read(path + '.c').split('\nSTART_TEST(') : []
+    names += part.startswith('test_') ? [part.split(')')[0]] : []
+  endforeach
+  all_names += names
+  foreach name : names
+    test(name, integration[program], suite: ['integration', program] + (name in quick ? ['quick'] : []),
+      timeout: 300, depends: binaries, priority: priorities.get(name, 0),
+      env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_REFUSING_HTTPD': refusing_httpd} + (path in split ? {'CK_RUN_CASE': name} : {}))
+  endforeach
+endforeach
+foreach name : quick
+  assert(name in all_names, 'there is no test ' + name)
+endforeach
+
+# The cases that CONURE_NIGHTLY makes longer, by the part of the nightly run. An empty list means the whole program.
+long_cases = {
+  'faults': {
+    'cluster/test_snapshot_join': ['test_snapshot_join_interrupted_anywhere_succeeds_later'],
+    'clients/test_counters': [],
+    'clients/test_guard': ['test_guard_lets_only_one_job_run_under_random_faults'],
+    'clients/test_locks': ['test_locks_have_one_owner_while_nodes_are_killed', 'test_locks_have_one_owner_with_forwarding'],
+    'clients/test_repeats': [],
+    'clients/test_watch': ['test_watch_sees_every_change_once'],
+    'clients/test_watch_liveness': ['test_idle_shell_reports_nothing'],
+    'cluster/test_moved': ['test_moved_members_find_each_other'],
+    'cluster/test_scaling': ['test_scaling_converges_after_quick_changes'],
+    'cluster/test_seeds': ['test_seeds_nodes_that_start_at_random_form_one_cluster'],
+    'operation/test_backup': ['test_backup_killed_restore_leaves_nothing_or_everything',
+      'test_backup_damaged_or_truncated_is_refused_with_one_line'],
+    'operation/test_chaos': ['test_chaos_one_node_under_kills_stays_linearizable',
+      'test_chaos_three_nodes_that_forward_stay_linearizable'],
+    'operation/test_kill': [],
+    'operation/test_moments': ['test_moments_are_restored_as_clients_were_told'],
+    'operation/test_recover': ['test_recover_killed_leaves_the_old_or_the_new_cluster'],
+  },
+  'load': {
+    'clients/test_history': ['test_history_is_the_same_on_every_node'],
+    'clients/test_lease_faults': [],
+    'clients/test_scan': ['test_scan_of_all_keys_delays_no_write'],
+    'clients/test_slow': ['test_slow_connections_are_closed_and_do_not_delay_others'],
+    'clients/test_tokens': ['test_tokens_deleted_ones_write_nothing', 'test_tokens_wrong_ones_do_not_slow_down_other_clients'],
+    'cluster/test_failover': ['test_failover_does_not_wait_for_an_election_timeout',
+      'test_failover_is_not_caused_by_a_large_entry_on_a_slow_network'],
+    'cluster/test_snapshot_join': ['test_snapshot_join_idle_and_busy'],
+    'operation/test_backup': ['test_backup_of_a_follower_under_load_is_one_state'],
+  },
+}
+foreach part, paths : long_cases
+  foreach path, cases : paths
+    program = fs.name(path)
+    foreach name : cases == [] ? [program] : cases
+      # Check would run nothing, and pass.
+      assert(cases == [] or fs.read(path + '.c').contains('START_TEST(' + name + ')'), path + ' has no case ' + name)
+      test(name + '_nightly', integration[program], suite: ['nightly', part], timeout: 1800, depends: binaries,
+        is_parallel: part == 'faults',
+        env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1', 'CONURE_BENCH': part == 'load' ? '1' : '0'}
+          + (cases == [] ? {} : {'CK_RUN_CASE': name}))
+    endforeach
+  endforeach
+endforeach
+
+test('memory_cap', find_program('operation/memory_cap.py'), suite: 'nightly', timeout: 1800, is_parallel: false,
+  depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+cold_work = find_program('operation/cold_store.py')
+test('cold_store', cold_work, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), 'Common'])
+test('cold_store_all', cold_work, suite: 'nightly', timeout: 1200, is_parallel: false, depends: binaries,
+  args: [meson.project_build_root(), 'Reads', 'Writes', 'Copies', 'Disk'])
+test('beyond_memory', find_program('operation/beyond_memory.py'), suite: 'nightly', timeout: 1800, is_parallel: false,
+  depends: binaries, args: meson.project_build_root())
+test('large_store', find_program('operation/large_store.py'), suite: 'nightly', timeout: 1200, is_parallel: false,
+  depends: [binaries, bench_load], env: {'CONURE_BIN': meson.project_build_root()})
+
+foreach name, group : {'limits_visibility': 'Visibility', 'limits_back_pressure': 'BackPressure'}
+  test(name, find_program('clients/limits.py'), args: group, suite: 'integration', timeout: 300, depends: binaries,
+    env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
+usage = find_program('clients/usage.py')
+test('usage', usage, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Sums', 'ShortHistory', 'OlderStoraged'])
+test('usage_ten_million', usage, suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
+  args: [meson.project_build_root(), 'TenMillion'])
+
+test('completion', find_program('clients/completion.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
+foreach name : ['Bootstrap', 'Seeds', 'Files']
+  test('formation_' + name.to_lower(), find_program('cluster/formation.py'), suite: 'integration', timeout: 300,
+    depends: binaries, args: [meson.project_build_root(), name])
+endforeach
+
+foreach path : ['operation/in_pod', 'clients/wrong_scheme']
+  test(fs.name(path), find_program(path + '.py'), suite: 'integration', timeout: 300, depends: binaries,
+    args: meson.project_build_root())
+endforeach
+
+new_node = find_program('operation/new_node.py')
+some_states = []
+foreach state : ['without_directory_by_flags', 'stopped_with_environment', 'running_with_flags', 'owner_of_tls_key',
+    'init_copied_without_modes', 'one_of_all_seeds_is_silent', 'other_list', 'wrong_key_with_tokens', 'wrong_ca', 'wrong_name',
+    'http_seeds', 'no_bootstrap', 'unlisted', 'learner', 'removed', 'empty_beside_survivor', 'planted_start']
+  some_states += 'NewNode.test_' + state
+endforeach
+test('new_node', new_node, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), some_states])
+test('new_node_nightly', new_node, suite: 'nightly', timeout: 900, depends: binaries, args: meson.project_build_root())
+
+test('from_etcd', find_program('operation/from_etcd.py'), suite: ['integration', 'quick'], timeout: 300,
+  depends: binaries, args: meson.project_build_root())
+
+test('init_cluster', find_program('operation/init_cluster.py'), suite: ['integration', 'quick'], timeout: 300,
+  depends: binaries, args: meson.project_build_root())
+
+test('joining', find_program('clients/joining.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
+test('takeover', find_program('clients/takeover.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
+test('denials', find_program('clients/denials.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
+expensive = find_program('clients/expensive.py')
+# It counts attempts, so it cannot retry, and three sanitized nodes need the cores to finish one before its timeout.
+test('expensive', expensive, suite: 'integration', timeout: 300, depends: binaries, is_parallel: not get_option('sanitize'),
+  args: [meson.project_build_root(), 'Results'])
+test('expensive_floods', expensive, suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
+  args: [meson.project_build_root(), 'Floods'])
+
+test('busiest', find_program('operation/busiest.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
+test('limited_clients', find_program('clients/limited_clients.py'), suite: 'integration', timeout: 300,
+  depends: binaries, args: meson.project_build_root())
+
+authors = find_program('clients/authors.py')
+test('authors', authors, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Lifetime', 'Daemons'])
+test('authors_upgrade', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+  args: [meson.project_build_root(), authors.full_path(), meson.project_build_root(), 'Upgrade'])
+
+test('long_bounds', find_program('clients/long_bounds.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
+# A kernel without seccomp, for small_machines.
+no_seccomp = executable('integration_no_seccomp', 'no_seccomp.c', dependencies: seccomp)
+# AddressSanitizer needs more addresses.
+test('small_machines', find_program('operation/small_machines.py'), suite: 'integration', timeout: 300,
+  args: get_option('sanitize') ? ['Seccomp'] : [], depends: [binaries, no_seccomp], env: {'CONURE_BIN': meson.project_build_root()})
+
+test('streamed_bodies', find_program('clients/streamed_bodies.py'), suite: 'integration', timeout: 300, depends: binaries,
+  env: {'CONURE_BIN': meson.project_build_root()})
+
+test('local_reads', find_program('clients/local_reads.py'), suite: 'integration', timeout: 300, depends: binaries,
+  env: {'CONURE_BIN': meson.project_build_root()})
+
+foreach name : ['Pull', 'Watch', 'Outages', 'Nginx', 'Env']
+  test('pull_env_' + name.to_lower(), find_program('clients/pull_env.py'), args: name, suite: 'integration',
+    timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
+foreach name : ['Attributes', 'Obstacles', 'Commands', 'Container']
+  test('pull_servers_' + name.to_lower(), find_program('clients/pull_servers.py'), args: name, suite: 'integration',
+    timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
+foreach name : ['Elapsed', 'Stalls']
+  test('lease_times_' + name.to_lower(), find_program('clients/lease_times.py'), args: name, suite: 'integration',
+    timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
+request_log = find_program('operation/request_log.py')
+foreach name : ['Audit', 'Readers', 'Slow']
+  test('request_log_' + name.to_lower(), request_log, args: name, suite: 'integration', timeout: 300, depends: binaries,
+    env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
+renewals = find_program('clients/renewals.py')
+foreach name : ['Distant', 'Queues', 'SameId']
+  test('renewals_' + name.to_lower(), renewals, args: name, suite: 'integration', timeout: 300, depends: binaries,
+    env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+foreach api : ['http', 'etcd']
+  test('renewals_nightly_' + api, renewals, args: 'Distant.test_' + api, suite: 'nightly', timeout: 900,
+    is_parallel: false, depends: binaries, env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
+endforeach
+
+foreach name : ['Push', 'Sizes', 'Copy', 'Tokens']
+  test('push_and_copy_' + name.to_lower(), find_program('clients/push_and_copy.py'), args: name, suite: 'integration',
+    timeout: 600, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+
+large_deletes = find_program('clients/large_deletes.py')
+foreach name : ['Atomic', 'Limits', 'FullDisk']
+  # etcd's deletes cannot be retried, and three sanitized nodes need the cores to finish one before its timeout.
+  test('large_deletes_' + name.to_lower(), large_deletes, args: name, suite: 'integration', timeout: 600,
+    is_parallel: not (name == 'Atomic' and get_option('sanitize')),
+    depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+endforeach
+test('large_deletes_nightly', large_deletes, args: 'Atomic', suite: 'nightly', timeout: 1200, is_parallel: false,
+  depends: binaries, env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
+
+parallel_lists = find_program('clients/parallel_lists.py')
+# AddressSanitizer keeps 256 MiB of freed memory in each of the two front ends.
+test('parallel_lists', parallel_lists, suite: 'integration', timeout: 300,
+  depends: binaries, args: [meson.project_build_root(), get_option('sanitize') ? ['--memory-mib', '912'] : []])
+test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, is_parallel: false, depends: binaries,
+  args: [meson.project_build_root(), '--megabytes', '500'], env: {'CONURE_BENCH': '1'})
+
+subdir('console')
+subdir('docs')
+subdir('monitoring')
+subdir('robustness')

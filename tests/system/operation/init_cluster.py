@@ -1,0 +1,366 @@
+#!/usr/bin/env python3
+"""conure-launch init, the clusters that it describes, and the settings of the shell.
+
+usage: init_cluster.py BUILD [unittest arguments]
+"""
+import fcntl
+import http.server
+import json
+import os
+import pathlib
+import resource
+import shutil
+import socket
+import ssl
+import subprocess
+import sys
+import tempfile
+import threading
+import unittest
+
+from support.lib.http_client import request
+from support.lib.ports import free_ports
+from support.lib.process import Process
+from support.lib.testing import run_tests
+from support.lib.timing import PATIENCE_S, wait_for
+
+BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
+THREE = "n1=10.0.0.1", "n2=DB2.example.com", "n3=fd00:0::3"  # only written into files
+
+
+def has_ipv6():
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        return True
+    except OSError:
+        return False
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="conure-init-")))
+        self.cluster, self.admin = self.folder / "cluster", self.folder / "cluster/admin"
+
+    def run_program(self, *words, code=0, variables=None, **options):
+        """Returns stdout, or after a failure stderr. With code=None, a failure returns None."""
+        environment = {"PATH": f"{BUILD}:{os.environ['PATH']}", "HOME": str(self.folder), **(variables or {})}
+        result = subprocess.run(words, cwd=self.folder, env=environment, capture_output=True, text=True,
+                                timeout=PATIENCE_S, **options)
+        if code is None:
+            return None if result.returncode else result.stdout
+        self.assertEqual(result.returncode, code, f"{words}: {result.stdout}{result.stderr}")
+        return result.stderr if code else result.stdout
+
+    def init(self, *words, **options):
+        return self.run_program("conure-launch", "init", "cluster", *words, **options)
+
+    def files(self):
+        return {str(path.relative_to(self.folder)): path.is_file() and path.read_bytes()
+                for path in self.folder.rglob("*")}
+
+    def refuse(self, words, reason, code=2, **options):
+        with self.subTest(words):
+            before = self.files()
+            error = self.run_program("conure-launch", "init", *words.split(), code=code, **options)
+            self.assertIn(reason, error)
+            self.assertEqual(error.count("\n"), 1, error)
+            self.assertEqual(self.files(), before)
+
+
+class Files(Case):
+    def test_layout_and_modes(self):
+        self.init(*THREE, "--client", "kube", umask=0)
+        node = "conuredb.yaml tls/ca.pem tls/node.pem tls/node.key secrets/cluster.key secrets/initial.token"
+        client = "ca.pem client.pem client.key"
+        expected = {"n1": node, "n2": node, "n3": node, "kube": client,
+                    "admin": f"{client} ca.key cluster.key admin.token shell.yaml cluster.txt"}
+        self.assertEqual({path for path, content in self.files().items() if content},
+                         {f"cluster/{folder}/{name}" for folder, names in expected.items() for name in names.split()})
+        for path in self.folder.rglob("*"):
+            self.assertEqual(path.stat().st_mode & 0o777, 0o700 if path.is_dir() else 0o600, path)
+
+    def test_certificates_and_addresses(self):
+        self.init(*THREE, "--name", "lb.example.com", "--days", "30")
+        for name, check, host in (("n1", "ip", "10.0.0.1"), ("n2", "hostname", "db2.example.com"),
+                                  ("n3", "ip", "fd00::3"), ("n1", "hostname", "lb.example.com"), ("n2", "ip", "::1")):
+            self.run_program("openssl", "verify", "-x509_strict", "-purpose", "sslserver", f"-verify_{check}", host,
+                             "-CAfile", "cluster/admin/ca.pem", f"cluster/{name}/tls/node.pem")
+        self.run_program("openssl", "verify", "-purpose", "sslserver", "-CAfile", "cluster/admin/ca.pem",
+                         "cluster/admin/client.pem", code=2)
+        for days, code in (29, 0), (31, 1):
+            self.run_program("openssl", "x509", "-in", "cluster/n1/tls/node.pem", "-checkend", str(days * 86400),
+                             "-noout", code=code)
+        config = (self.cluster / "n2/conuredb.yaml").read_text()
+        self.assertIn('raft_addr: ":7001"\nraft_advertise_addr: "db2.example.com:7001"\n', config)
+        self.assertIn('seeds: ["https://10.0.0.1:8081", "https://db2.example.com:8081", "https://[fd00::3]:8081"]\n'
+                      "bootstrap_quorum: all\n", config)
+        self.assertNotIn("etcd_addr", config)
+
+    def test_wrong_first_command(self):
+        (self.folder / "used").mkdir()
+        (self.folder / "used/notes").write_text("mine")
+        for host in ("", "10.0.0.256", "10.0.1", "0.0.0.0", "::", "[::1", "https://h", "h:0", "h:65536", "h:",
+                     "h:1:2:3:4", "a..b", "a,b", "fe80::1%eth0", "h" * 300):
+            self.refuse(f"c a={host}", "a: invalid host")
+        for words, reason in {
+            "": "name the folder first", "a=h b=g": "name the folder first", "c": "1 to 16 nodes",
+            "c " + " ".join(f"n{i}=h{i}" for i in range(17)): "1 to 16 nodes",
+            "c h": "use NAME=HOST", "c =h": "invalid name", "c ..=h": "invalid name", "c a/b=h": "invalid name",
+            f"c {'a' * 65}=h": "invalid name", "c admin=h": "needs the folder admin", "c a=h a=g": "a is taken",
+            "c a=h --client a": "a is taken", "c a=h b=H": "a and b would use port 8081 of h twice",
+            "c a=h:7001": "a would use port 7001", "c a=h b=h:1:2 --etcd": "port 2379",
+            "c a=localhost b=127.0.0.1": "port 8081", "c a=localhost b=h": "cannot reach each other",
+            "c a=h --days 0": "use 1 to 3650", "c a=h --days": "value is missing", "c a=h --name h:1": "without a port",
+            "c a=h --tls": "unknown flag --tls", "c a=h -xy": "unknown flag -x", "used a=h": "used is not empty",
+            "c --renew": "c/admin/cluster.txt does not exist", "used --add a=h": "does not exist",
+        }.items():
+            self.refuse(words, reason)
+        self.refuse("no/c a=h", "cannot create no/c", code=1)
+        self.refuse("used/notes a=h", "Not a directory", code=1)
+
+    def test_wrong_later_command(self):
+        self.init(*THREE)
+        (self.cluster / "notes").mkdir()
+        for words, reason in {
+            "n4=h": "already has a cluster", "--add": "needs a node", "--add n1=h": "or --replace",
+            "--add notes=h": "the folder notes exists", "--add n4=10.0.0.1": "port 8081",
+            "--replace n4=h": 'no node "n4": admin/cluster.txt has n1 n2 n3', "--replace n1 n1": "given twice",
+            "--remove n1 n2 n3": "1 to 16 nodes", "--renew n1": "applies to all nodes", "--renew --new-ca": "not both",
+            "--renew --etcd": "cannot be used with --renew", "--drop-old-ca": "only one CA",
+        }.items():
+            self.refuse(f"cluster {words}", reason)
+        self.init("--new-ca")
+        self.refuse("cluster --new-ca", "already being replaced")
+        self.refuse("cluster --drop-old-ca", "use --renew")
+        lock = os.open(self.cluster, os.O_RDONLY)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        self.refuse("cluster --renew", "another conure-launch init", code=1)
+        os.close(lock)
+        (self.admin / "admin.token").write_text("")
+        self.refuse("cluster --add n4=h", "admin/admin.token: expected one token")
+        shutil.copy(self.admin / "client.key", self.admin / "ca.key")
+        self.refuse("cluster --renew", "belongs to no certificate", code=1)
+        (self.admin / "ca.key").unlink()
+        self.refuse("cluster --renew", "admin/ca.key is missing", code=1)
+
+    def test_failed_write_leaves_nothing(self):
+        def limit():  # keys fit, certificates do not
+            resource.setrlimit(resource.RLIMIT_FSIZE, (400, 400))
+        self.refuse("cluster a=h", "cannot write admin/ca.pem", code=1, preexec_fn=limit)
+        self.init(*THREE)
+        self.refuse("cluster --new-ca", "cannot write admin/ca.pem", code=1, preexec_fn=limit)
+
+    def test_interrupted_command_is_completed(self):
+        self.init(*THREE)
+        shutil.rmtree(self.cluster / "n2")
+        (self.cluster / "n2").touch()
+        self.assertIn("will complete this command", self.init("--renew", code=1))
+        (self.cluster / "n2").unlink()
+        self.assertIn("completed the previous command", self.init("--new-ca", code=1))
+        for name in "n1", "n2", "n3":
+            tls = self.cluster / name / "tls"
+            ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(tls / "node.pem", tls / "node.key")
+        self.assertFalse([*self.cluster.glob(".*")])
+
+    def test_later_commands_lose_nothing(self):
+        self.init(*THREE)
+        with open(self.cluster / "n1/conuredb.yaml", "a") as config:
+            config.write("history: 1GiB\n")
+        for number, words in enumerate(("--replace n1=h", "--renew", "--add --client kube", "--remove n2"), 1):
+            before = self.files()
+            self.assertIn(f"cluster/old/{number}.", self.init(*words.split()))
+            after = self.files()
+            for path, content in before.items():
+                self.assertIn(content, (after[path], after.get(path.replace("/", f"/old/{number}/", 1))), path)
+        self.assertIn('server: ["https://h:8081", "https://[fd00::3]:8081"]', (self.admin / "shell.yaml").read_text())
+
+    def test_service_keeps_its_data_in_var(self):
+        prefix = ["unshare", "--map-root-user", "--mount", "sh", "-ec"]
+        mounts = "mount -t tmpfs none /etc; mount -t tmpfs none /var/lib; "
+        if self.run_program(*prefix, mounts, code=None) is None:
+            self.skipTest("no user namespaces")
+        self.init(*THREE)
+        script = "cp -rT cluster/n1 /etc/conuredb; conure-launch --config /etc/conuredb/conuredb.yaml ready"
+        self.assertIn("/var/lib/conuredb", self.run_program(*prefix, mounts + script, code=1))
+
+
+class Running(Case):
+    """Each node runs from a copy of its folder, with another working directory."""
+
+    def place(self, name, host):
+        ports = free_ports(3)
+        self.http[name], self.etcd[name] = f"{host}:{ports[0]}", f"{host}:{ports[2]}"
+        return f"{name}={host}:{ports[0]}:{ports[1]}:{ports[2]}"
+
+    def start(self, name):
+        home = pathlib.Path(tempfile.mkdtemp(prefix="host ", dir=self.folder)) / name
+        shutil.copytree(self.cluster / name, home)
+        self.homes[name] = home
+        self.nodes[name] = Process(name, BUILD / "conure-launch", "--config", f"{name}/conuredb.yaml")
+        self.addCleanup(self.nodes[name].spawn(cwd=home.parent).close)
+
+    def launch(self, name, *words, **options):
+        return self.run_program("conure-launch", "--config", self.homes[name] / "conuredb.yaml", *words, **options)
+
+    def shell(self, *words, **options):
+        return self.run_program("conure-repl", "--settings", "cluster/admin/shell.yaml", "--timeout", "100s", *words,
+                                **options)
+
+    def wait_for_voters(self):
+        for name, node in self.nodes.items():
+            node.wait_until("ready", lambda: self.launch(name, "ready", code=None))
+
+        def voters():
+            rows = [line.split() for line in (self.shell("members", code=None) or "").splitlines()]
+            return {row[0] for row in rows if row[1] in ("leader", "voter")}
+        wait_for("all nodes vote", lambda: voters() == set(self.nodes))
+
+    def context(self, client):
+        context = ssl.create_default_context(cafile=self.admin / "ca.pem")
+        context.load_cert_chain(client / "client.pem", client / "client.key")
+        return context
+
+    def served_certificate(self, name):
+        host, port = self.http[name].rsplit(":", 1)
+        with socket.create_connection((host.strip("[]"), int(port))) as plain:
+            with self.context(self.admin).wrap_socket(plain, server_hostname=host.strip("[]")) as secure:
+                return secure.getpeercert(True)
+
+    def status(self, name, client):
+        token = (self.admin / "admin.token").read_text().strip()
+        return request(self.http[name], "GET /kv/greeting", token, context=self.context(client))[0]
+
+    def roll_out(self, flag):
+        self.init(flag)
+        for name, home in self.homes.items():
+            shutil.copytree(self.cluster / name / "tls", home / "tls", dirs_exist_ok=True)
+            expected = ssl.PEM_cert_to_DER_cert((home / "tls/node.pem").read_text())
+            wait_for(f"{name} has its certificate", lambda: self.served_certificate(name) == expected)
+            wait_for(f"{name} admits the administrator", lambda: self.status(name, self.admin) == 200)
+        self.shell("put", "step", flag.strip("-"))
+
+    def etcdctl(self, name, *words):
+        return wait_for(f"etcdctl {words}", lambda: self.run_program(
+            "etcdctl", "--endpoints", f"https://{self.etcd[name]}", "--cacert", "cluster/kube/ca.pem", "--cert",
+            "cluster/kube/client.pem", "--key", "cluster/kube/client.key", "--command-timeout=100s", *words, code=None))
+
+    def test_life_of_a_cluster(self):
+        self.http, self.etcd, self.homes, self.nodes = {}, {}, {}, {}
+        self.init(self.place("n1", "127.0.0.1"), self.place("n2", "localhost"),
+                  self.place("n3", "[::1]" if has_ipv6() else "127.0.0.1"), "--client", "kube")
+        for name in self.http:
+            self.start(name)
+        self.wait_for_voters()
+        self.assertEqual(self.shell("put", "greeting", "hello"), "OK\n")
+        wait_for("a certificate without a token is refused",
+                 lambda: request(self.http["n1"], "GET /kv/greeting", context=self.context(self.admin))[0] == 401)
+        self.assertTrue((self.homes["n1"] / "data/raft").is_dir())
+        self.assertEqual(self.etcdctl("n1", "put", "/registry/a", "b"), "OK\n")
+        self.assertEqual(self.etcdctl("n3", "get", "greeting"), "greeting\nhello\n")
+        revision = json.loads(self.etcdctl("n2", "get", "a", "-w=json"))["header"]["revision"]
+        self.etcdctl("n2", "compaction", str(revision))
+        for node in self.nodes.values():
+            self.assertNotIn("missing=cluster_key_file", node.output())
+
+        self.nodes["n1"].kill()
+        self.assertEqual(self.shell("put", "failover", "yes"), "OK\n")
+        advice = self.init("--replace", self.place("n1", "127.0.0.1"))
+        self.assertRegex(advice, f'seeds: ."https://{self.http["n1"]}".* # on n2')
+        self.start("n1")
+        self.wait_for_voters()
+
+        shutil.copytree(self.admin, self.folder / "former")
+        self.roll_out("--renew")
+        self.roll_out("--new-ca")
+        self.roll_out("--renew")
+        wait_for("the old CA is still trusted", lambda: self.status("n2", self.folder / "former") == 200)
+        self.roll_out("--drop-old-ca")
+        for name in self.nodes:
+            wait_for("the old CA is refused", lambda: self.status(name, self.folder / "former") == 403)
+
+        self.init("--add", self.place("n4", "127.0.0.1"))
+        self.start("n4")
+        self.wait_for_voters()
+        self.assertEqual(self.etcdctl("n4", "get", "failover"), "failover\nyes\n")
+
+
+class Recorder(http.server.BaseHTTPRequestHandler):
+    """Each value is the name of the server and the token that it has received."""
+
+    def do_GET(self):
+        body = f"{self.server.name} {self.headers.get('Authorization', 'Bearer none')[7:]}".encode()
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_):
+        pass
+
+
+class Settings(Case):
+    def serve(self, name):
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Recorder)
+        server.name = name
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        return f"127.0.0.1:{server.server_port}"
+
+    def setUp(self):
+        super().setUp()
+        self.a, self.b, self.other = self.serve("a"), self.serve("b"), self.serve("other")
+        self.admin.mkdir(parents=True)
+        self.file = self.admin / "shell.yaml"
+        self.text = f"# café\nserver:\n  - {self.a}\n  - http://{self.b}/\ntoken_file: token\n"
+        self.file.write_text(self.text)
+        (self.admin / "token").write_text("conure_file_x\n")
+        (self.folder / "mine").write_text("conure_flag_x\n")
+        (self.folder / ".config/conure").mkdir(parents=True)
+        (self.folder / ".config/conure/shell.yaml").symlink_to(self.file)
+
+    def get(self, *words, code=0, **variables):
+        return self.run_program("conure-repl", *words, "get", "k", code=code, variables=variables).strip()
+
+    def test_flags_override_variables_which_override_the_file(self):
+        self.assertEqual(self.get(), "a conure_file_x")
+        self.assertEqual(self.get(XDG_CONFIG_HOME="/none", CONURE_SETTINGS=str(self.file)), "a conure_file_x")
+        self.assertEqual(self.get("--settings", self.admin, CONURE_SETTINGS="none"), "a conure_file_x")
+        self.assertEqual(self.get(CONURE_SERVER=self.b, CONURE_TOKEN="conure_variable_x"), "b conure_variable_x")
+        self.assertEqual(self.get("--server", self.b, CONURE_SERVER=self.other), "b conure_file_x")
+        self.assertEqual(self.get("--token-file", "mine", CONURE_TOKEN="conure_variable_x"), "a conure_flag_x")
+        self.assertIn("unset it", self.get("--settings", self.file, CONURE_SERVER=self.other, code=2))
+
+    def test_token_stays_with_its_servers(self):
+        self.assertEqual(self.get("--server", self.other), "other none")
+        self.assertEqual(self.get("--server", f"{self.other},{self.a}"), "other none")
+        self.assertEqual(self.get(CONURE_SERVER=self.other), "other none")
+        self.assertEqual(self.get("--server", self.other, CONURE_TOKEN="conure_variable_x"), "other conure_variable_x")
+        script = f"get k --server {self.other}\nget k\nget k --token-file mine --server {self.other}\n"
+        self.assertEqual(self.run_program("conure-repl", input=script).splitlines(),
+                         ["other none", "a conure_file_x", "other conure_flag_x"])
+
+    def test_any_editor(self):
+        for encoding in "utf-8-sig", "utf-16":
+            self.file.write_bytes(self.text.replace("\n", " \r\n").encode(encoding))
+            self.assertEqual(self.get(), "a conure_file_x")
+        self.file.write_text(f"server: {self.b},{self.a}\ntoken_file: ~/mine")
+        self.assertEqual(self.get(), "b conure_flag_x")
+
+    def test_wrong_file(self):
+        server = f"server: {self.a}\n"
+        for text, reason in {
+            "": "server is missing", "servers: a": ':1: unknown key "servers": did you mean "server"?',
+            "server: ftp://a": "invalid server", server + server: ":2: the key server occurs twice",
+            server + "cacert: none": "cacert: cannot read", server + "token_file: none": "No such file",
+            server + "token_file: shell.yaml": "must contain one token", "server: [": "invalid YAML",
+        }.items():
+            self.file.write_text(text)
+            self.assertIn(reason, self.get(code=2))
+        self.run_program("conure-repl", "--help")
+        self.assertIn("admin.sock", self.get("--data-dir", ".", code=5))
+        self.assertIn("No such file", self.get("--settings", "none", code=2))
+
+
+if __name__ == "__main__":
+    run_tests()
