@@ -17,8 +17,6 @@ proto_sources = files(
   'contracts/applied_file.c',
   'contracts/backup_file.c',
   'convert/convert.c',
-  'previous/reads.c',
-  'previous/status.c',
   'raft/apply.c',
   'raft/members.c',
   'raft/peer.c',

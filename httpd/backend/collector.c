@@ -3,7 +3,6 @@
 #include "common/logger.h"
 #include "httpd/backend/rpc.h"
 #include "proto/message.h"
-#include "proto/previous/status.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +24,6 @@ struct poller {
     struct collector *collector;
     enum upstream_peer peer;
     uint16_t call;
-    struct status_request request; /* of the call in flight */
     bool is_in_flight;
 };
 
@@ -54,12 +52,12 @@ static void send_call(struct poller *poller)
     }
     if (!(unsent & daemon))
         return;
-    poller->request = (struct status_request){.wants_metrics = needs & COLLECT_METRICS,
-                                              .omits_hash = !(needs & COLLECT_HASH)};
+    struct status_request request = {.wants_metrics = needs & COLLECT_METRICS,
+                                     .omits_hash = !(needs & COLLECT_HASH)};
     poller->is_in_flight = true;
     rpc_call(poller->collector->front,
              &(struct rpc_options){.type = poller->call,
-                                   .body = status_request_message(&poller->request),
+                                   .body = status_request_message(&request),
                                    .on_end = on_reply,
                                    .context = poller});
 }
@@ -93,7 +91,7 @@ static void finish(struct waiter *waiter, const struct node_status *status)
 }
 
 /* The callbacks come last, because they may ask again. */
-static void on_complete(void *context, unsigned error, struct wire_reader *body)
+static void on_reply(void *context, unsigned error, struct wire_reader *body)
 {
     struct poller *poller = context;
     struct collector *collector = poller->collector;
@@ -115,26 +113,6 @@ static void on_complete(void *context, unsigned error, struct wire_reader *body)
         finish(waiter, &collector->status);
         free(waiter);
     }
-}
-
-/* A daemon of the previous release needs further calls. */
-static void on_reply(void *context, unsigned error, struct wire_reader *body)
-{
-    const struct poller *poller = context;
-    const struct front *front = poller->collector->front;
-    const struct upstream *upstream = &front->upstreams[poller->peer];
-    if (error || !upstream->converter)
-        on_complete(context, error, body);
-    else
-        previous_status_complete(
-            &(struct previous_status_options){.client = upstream->client,
-                                              .call = poller->call,
-                                              .wants_metrics = poller->request.wants_metrics,
-                                              .deadline_ms = loop_now_ms(front->loop) +
-                                                             HTTPD_NODE_STATUS_MS_MAX,
-                                              .on_end = on_complete,
-                                              .context = context},
-            body);
 }
 
 static struct waiter *add_waiter(struct collector *collector, struct waiter value)

@@ -87,9 +87,14 @@ static struct propose_head head_without_author(const struct write *write)
     return (struct propose_head){.since = write->since};
 }
 
+static bool is_gated_by_author(const struct write *write)
+{
+    return write->has_author && write->since <= COMMAND_WITH_AUTHOR_SINCE;
+}
+
 static struct propose_head head_of(const struct write *write)
 {
-    if (write->has_author && write->since <= COMMAND_WITH_AUTHOR_SINCE)
+    if (is_gated_by_author(write))
         return (struct propose_head){.since = COMMAND_WITH_AUTHOR_SINCE, .is_optional = true};
     return head_without_author(write);
 }
@@ -194,7 +199,7 @@ static void write_answer(struct request *request, const struct result_record *re
         return;
     if (record->status == PROTO_STATUS_BUSY && has_limit)
         send_after_pause(request);
-    else if (record->status == PROTO_STATUS_BAD_REQUEST && request->write->has_author)
+    else if (record->status == PROTO_STATUS_BAD_REQUEST && is_gated_by_author(request->write))
         fail(request, PROTO_STATUS_UNAVAILABLE, hint); /* the leader has an older configuration */
     else if (record->status != PROTO_STATUS_OK)
         fail(request, record->status, hint);

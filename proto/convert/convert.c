@@ -1,7 +1,5 @@
 #include "proto/convert/convert.h"
 
-#include "proto/previous/reads.h"
-#include "proto/previous/status.h"
 #include "proto/reads/evaluate.h"
 #include "proto/reads/read.h"
 #include "proto/reads/scan.h"
@@ -29,48 +27,31 @@ const struct format *extensible_format(uint16_t type)
     return type < PROTO_NUMBERS_END ? extensible[type] : NULL;
 }
 
-static struct format_version current(uint16_t type)
+static void convert(uint16_t type, struct wire_reader *body, uint16_t from, uint16_t to,
+                    struct buffer *space)
 {
-    return (struct format_version){extensible_format(type), MESSAGES_VERSION};
+    const struct format *format = extensible_format(type);
+    if (!format)
+        return;
+    int code = format_convert(*body, (struct format_version){format, from},
+                              (struct format_version){format, to}, NULL, space);
+    *body =
+        code ? (struct wire_reader){.failed = true} : wire_reader_of(space->bytes, space->length);
 }
 
 /* The handshake refuses releases that are even older. */
-static struct format_version previous(uint16_t type)
-{
-    const struct previous_read *read = previous_read_of(type);
-    return (struct format_version){read ? read->format : extensible_format(type),
-                                   MESSAGES_VERSION - 1};
-}
-
-static void convert(struct wire_reader *body, struct format_version from, struct format_version to,
-                    const void *defaults, struct buffer *space)
-{
-    if (from.format)
-        *body = format_convert(*body, from, to, defaults, space)
-                    ? (struct wire_reader){.failed = true}
-                    : wire_reader_of(space->bytes, space->length);
-}
-
 static uint16_t from_previous(uint16_t type, struct wire_reader *body, struct buffer *space)
 {
-    if (previous_status_is_call(type))
-        return previous_status_received(type, body, space);
-    const struct previous_read *read = previous_read_of(type);
-    uint16_t current_type = read ? read->current : type;
-    convert(body, previous(type), current(current_type), read ? &read->implied : NULL, space);
-    return current_type;
+    convert(type, body, MESSAGES_VERSION_MIN, MESSAGES_VERSION, space);
+    return type;
 }
 
 static uint16_t to_previous(uint16_t call, uint16_t type, struct wire_reader *body,
                             struct buffer *space)
 {
-    if (previous_status_is_call(call) && type != PROTO_REFUSED)
-        return previous_status_to_send(call, body, space);
-    const struct previous_read *read = previous_read_of(call);
-    uint16_t previous_type =
-        read && type != PROTO_REFUSED ? read->reply : previous_read_type(type, *body);
-    convert(body, current(type), previous(previous_type), NULL, space);
-    return previous_type;
+    (void)call; /* both releases have the same types of messages */
+    convert(type, body, MESSAGES_VERSION, MESSAGES_VERSION_MIN, space);
+    return type;
 }
 
 const struct bus_converter *converter_for(const struct hello *own, const struct hello *peer)

@@ -28,7 +28,11 @@ static bool open_is_valid(const void *value)
 
 const struct format scan_open_format = {
     sizeof(struct scan_open),
-    MEMBERS(SCAN_OPEN_MEMBERS, SINCE(8), MEMBER(scan_open, is_time),
+    MEMBERS(MEMBER(scan_open, index_min), MEMBER(scan_open, wait_ms),
+            MEMBER_UP_TO(scan_open, flags, SCAN_FLAGS_MAX), MEMBER(scan_open, keys_max),
+            MEMBER(scan_open, at), BLOB(scan_open, start, 0, LIMIT_KEY_BYTES_CAP),
+            BLOB(scan_open, end, 0, LIMIT_KEY_BYTES_CAP + 1),
+            BLOB(scan_open, after, 0, LIMIT_KEY_BYTES_CAP), SINCE(8), MEMBER(scan_open, is_time),
             MEMBER(scan_open, with_lineage),
             MEMBER_UP_TO(scan_open, delimiter_from, LIMIT_KEY_BYTES_CAP),
             BLOB(scan_open, delimiter, 0, LIMIT_KEY_BYTES_CAP),

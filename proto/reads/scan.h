@@ -117,12 +117,6 @@ struct scan_record {
 LIST_FORMAT(scan_chunk, scan_chunk_head, scan_record)
 
 /* Rows that are frozen, because other formats have them, too (format_table.h). */
-#define SCAN_OPEN_MEMBERS                                                                          \
-    MEMBER(scan_open, index_min), MEMBER(scan_open, wait_ms),                                      \
-        MEMBER_UP_TO(scan_open, flags, SCAN_FLAGS_MAX), MEMBER(scan_open, keys_max),               \
-        MEMBER(scan_open, at), BLOB(scan_open, start, 0, LIMIT_KEY_BYTES_CAP),                     \
-        BLOB(scan_open, end, 0, LIMIT_KEY_BYTES_CAP + 1),                                          \
-        BLOB(scan_open, after, 0, LIMIT_KEY_BYTES_CAP)
 #define SCAN_CHUNK_MEMBERS                                                                         \
     MEMBER_UP_TO(scan_chunk_head, status, PROTO_STATUS_UNREACHABLE),                               \
         MEMBER(scan_chunk_head, scan), MEMBER(scan_chunk_head, index),                             \

@@ -9,9 +9,11 @@
 
 const struct format watch_format = {
     sizeof(struct watch),
-    MEMBERS(WATCH_MEMBERS, SINCE(8), BLOB(watch, end, 0, LIMIT_KEY_BYTES_CAP + 1),
-            MEMBER(watch, with_lineage), MEMBER(watch, hides_compacted),
-            MEMBER(watch, with_authors))};
+    MEMBERS(MEMBER(watch, from), MEMBER(watch, skip), MEMBER_UP_TO(watch, filter, WATCH_RANGE),
+            MEMBER(watch, with_replaced), MEMBER(watch, wait_ms), MEMBER(watch, bytes_soft),
+            BLOB(watch, key, 0, LIMIT_KEY_BYTES_CAP), SINCE(8),
+            BLOB(watch, end, 0, LIMIT_KEY_BYTES_CAP + 1), MEMBER(watch, with_lineage),
+            MEMBER(watch, hides_compacted), MEMBER(watch, with_authors))};
 
 bool watch_accepts(const struct watch *watch, const uint8_t *key, size_t key_bytes)
 {
@@ -49,12 +51,17 @@ static bool change_is_valid(const void *value)
 
 static const struct format change_format = {
     sizeof(struct watch_change),
-    MEMBERS(WATCH_CHANGE_NUMBERS, BLOB(watch_change, key, 1, LIMIT_KEY_BYTES_CAP),
+    MEMBERS(MEMBER(watch_change, index), MEMBER(watch_change, ordinal), MEMBER(watch_change, kind),
+            MEMBER(watch_change, time_ms), MEMBER(watch_change, replaced_revision),
+            BLOB(watch_change, key, 1, LIMIT_KEY_BYTES_CAP),
             BLOB(watch_change, value, 0, LIMIT_VALUE_BYTES_CAP),
             BLOB(watch_change, replaced_value, 0, LIMIT_VALUE_BYTES_CAP), SINCE(8),
             LINEAGE(watch_change, lineage), LINEAGE(watch_change, replaced_lineage),
             BLOB(watch_change, author, 0, AUTHOR_BYTES_MAX)),
     .is_valid = change_is_valid};
 
-const struct format watch_ok_format = {sizeof(struct watch_head), MEMBERS(WATCH_HEAD_MEMBERS),
-                                       .record = &change_format};
+const struct format watch_ok_format = {
+    sizeof(struct watch_head),
+    MEMBERS(MEMBER_UP_TO(watch_head, status, PROTO_STATUS_UNREACHABLE), MEMBER(watch_head, oldest),
+            MEMBER(watch_head, applied), MEMBER(watch_head, next), MEMBER(watch_head, next_skip)),
+    .record = &change_format};

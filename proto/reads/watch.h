@@ -68,15 +68,3 @@ struct watch_change {
     size_t author_bytes;
 };
 LIST_FORMAT(watch_ok, watch_head, watch_change)
-
-/* Rows that are frozen, because other formats have them, too (format_table.h). */
-#define WATCH_MEMBERS                                                                              \
-    MEMBER(watch, from), MEMBER(watch, skip), MEMBER_UP_TO(watch, filter, WATCH_RANGE),            \
-        MEMBER(watch, with_replaced), MEMBER(watch, wait_ms), MEMBER(watch, bytes_soft),           \
-        BLOB(watch, key, 0, LIMIT_KEY_BYTES_CAP)
-#define WATCH_HEAD_MEMBERS                                                                         \
-    MEMBER_UP_TO(watch_head, status, PROTO_STATUS_UNREACHABLE), MEMBER(watch_head, oldest),        \
-        MEMBER(watch_head, applied), MEMBER(watch_head, next), MEMBER(watch_head, next_skip)
-#define WATCH_CHANGE_NUMBERS                                                                       \
-    MEMBER(watch_change, index), MEMBER(watch_change, ordinal), MEMBER(watch_change, kind),        \
-        MEMBER(watch_change, time_ms), MEMBER(watch_change, replaced_revision)

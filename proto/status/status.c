@@ -75,10 +75,9 @@ const struct format raft_status_format = {
             MEMBER(raft_status, metrics.synced_index)),
     &member_format};
 
-const struct format_member raft_summary_head[] = {SUMMARY_HEAD, {.size = 0}};
 static const struct format summary_member_format = {sizeof(struct status_member),
                                                     MEMBERS(SUMMARY_MEMBER)};
-const struct format raft_summary_format = {sizeof(struct raft_status), raft_summary_head,
+const struct format raft_summary_format = {sizeof(struct raft_status), MEMBERS(SUMMARY_HEAD),
                                            &summary_member_format};
 
 void raft_status_encode(struct buffer *into, const struct format *format,

@@ -116,7 +116,6 @@ struct status_member {
 extern const struct format raft_status_format;
 /* Only the members that RAFT_STATUS_OK had in version 7, for NODES_OK, which is frozen. */
 extern const struct format raft_summary_format;
-extern const struct format_member raft_summary_head[];
 void raft_status_encode(struct buffer *into, const struct format *format,
                         const struct raft_status *status);
 int raft_status_decode(struct wire_reader *body, const struct format *format,

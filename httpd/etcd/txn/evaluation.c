@@ -8,7 +8,6 @@
 #include "proto/commands/eval.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
-#include "proto/previous/reads.h"
 #include "proto/reads/evaluate.h"
 
 /* The steps that EVALUATE allows a read-only transaction, besides those of its operations. The front end
@@ -234,8 +233,7 @@ static void on_index(struct request *request, uint64_t index)
 {
     struct txn_call *call = request->data;
     call->index = index;
-    if (has_writes(call) ||
-        request->front->upstreams[UPSTREAM_STORAGED].version_max < EVALUATE_WORK_LIMIT_SINCE)
+    if (has_writes(call))
         ask(call, RPC_PLAIN, 0);
     else if (steps_of_items(call) > SHORT_STEPS || call->call.body.length > LIMIT_BATCH_BYTES_SOFT)
         ask(call, RPC_LONG, 0);

@@ -26,6 +26,7 @@ ARCHIVES = pathlib.Path(__file__).resolve().parent / "files"
 BACKUPS = ("backup", "continuous")
 SIZES = [*range(1, 200, 5), 2100, 4096, 4097, 20000]  # in leaves, and in runs of pages
 CHANGING = {"remaining_s"}
+VERSIONS = "?versions=true"
 ETCD = "etcd:"  # such a target is a key that is read with etcd's API
 
 
@@ -56,13 +57,14 @@ def write_keys(node, prefix):
 
 
 def write_others(node, prefix):
-    """The same for a lease, a lock and the history."""
+    """The same for a lease, a lock, and the history with its authors."""
     lease = json.loads(succeed(node, "POST", "/leases?ttl=1h"))["id"]
     succeed(node, "POST", f"/locks/{prefix}?ttl=1h")
     succeed(node, "PUT", f"/kv/{prefix}", "old")
     revision = json.loads(succeed(node, "GET", "/kv?prefix=&count_only=true"))["revision"]
     succeed(node, "PUT", f"/kv/{prefix}?lease={lease}", "new")
-    return [f"/leases/{lease}", f"/locks/{prefix}", f"/kv/{prefix}", f"/kv/{prefix}?at={revision}"]
+    return [f"/leases/{lease}", f"/locks/{prefix}", f"/kv/{prefix}", f"/kv/{prefix}?at={revision}",
+            f"/kv/{prefix}{VERSIONS}"]
 
 
 def call_etcd(node, method, **fields):
@@ -81,6 +83,9 @@ def write_versions(node, prefix):
 def read(node, target):
     if target.startswith(ETCD):
         return call_etcd(node, "range", key=target)["kvs"][0]
+    if target.endswith(VERSIONS):  # the last line has the current revision
+        versions = map(json.loads, succeed(node, "GET", target).splitlines()[:-1])
+        return {str(version["revision"]): version for version in versions}
     status, _, text = names.ask(node, "GET", target)
     return status if status != 200 else json.loads(text) if text.startswith("{") else text
 

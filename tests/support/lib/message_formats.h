@@ -15,8 +15,6 @@
 #include "proto/format_table.h"
 #include "proto/hello.h"
 #include "proto/message.h"
-#include "proto/previous/reads.h"
-#include "proto/previous/status.h"
 #include "proto/raft/apply.h"
 #include "proto/raft/members.h"
 #include "proto/raft/peer.h"

@@ -14,8 +14,7 @@ import sys
 
 COMMON = ["common", "common/config", "common/process"]
 CONTRACTS = "proto/contracts"
-PROTO = ["proto", "proto/commands", "proto/raft", "proto/reads", "proto/status", "proto/previous", "proto/convert",
-         CONTRACTS]
+PROTO = ["proto", "proto/commands", "proto/raft", "proto/reads", "proto/status", "proto/convert", CONTRACTS]
 MESSAGES = [*COMMON, "common/bus", *PROTO]
 SHELL = ["repl/client", "repl/commands", "common", "common/config", CONTRACTS]
 ALLOWED = {
@@ -28,9 +27,7 @@ ALLOWED = {
     "proto/commands": ["proto", "proto/raft", "proto/reads", *COMMON],
     "proto/reads": ["proto", "common"],
     "proto/status": ["proto", "proto/raft", *COMMON],
-    "proto/previous": ["proto", "proto/commands", "proto/raft", "proto/reads", "proto/status", "common",
-                       "common/bus"],
-    "proto/convert": ["proto", "common/bus", "proto/commands", "proto/reads", "proto/status", "proto/previous"],
+    "proto/convert": ["proto", "common/bus", "proto/commands", "proto/reads", "proto/status"],
     CONTRACTS: ["common"],
     "storaged/tree": ["common"],
     "storaged/history": ["storaged/tree", *MESSAGES],

@@ -256,7 +256,7 @@ class ShortHistory(Case):
 
 
 class OlderStoraged(Case):
-    def test_there_is_an_error_instead_of_figures(self):
+    def test_figures_are_complete(self):
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-usage-"))
         for name in "launch", "admin", "raftd", "httpd":
             shutil.copy(f"{BUILD}/conure-{name}", folder)
@@ -265,8 +265,13 @@ class OlderStoraged(Case):
         self.node.release = folder
         self.enterContext(self.node)
         revision = self.write({b"a/1": b"1", b"b/1": b"1", b"c": b"1"})
-        for query in {}, {"prefix": "none"}, {"at": revision}, {"since": revision}:
-            self.assertIn("previous release", self.refusal(503, **query))
+        old = self.export()
+        self.write({b"a/2": b"22", b"c": None})
+        now = self.export()
+        self.check(now, None)
+        self.check(now, None, prefix=b"none")
+        self.check(old, None, at=revision)
+        self.check(now, old, since=revision)
 
 
 class TenMillion(Case):

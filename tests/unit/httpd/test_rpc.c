@@ -3,8 +3,6 @@
 
 #include "common/limits.h"
 #include "proto/message.h"
-#include "proto/previous/reads.h"
-#include "proto/previous/status.h"
 
 #include "tests/unit/unit.h"
 
@@ -24,8 +22,7 @@ START_TEST(test_rpc_covers_the_message_table)
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         bool sent = entry->kind == PROTO_KIND_CALL && entry->from == PROTO_ROLE_HTTPD;
         bool received = entry->kind == PROTO_KIND_REPLY && entry->to == PROTO_ROLE_HTTPD;
-        if ((!sent && !received) || previous_read_of(entry->number) ||
-            previous_status_is_call(entry->number - received))
+        if (!sent && !received)
             continue;
         count++;
         ck_assert_msg(is_listed(entry->number), "%s", entry->name);

@@ -96,8 +96,6 @@ START_TEST(test_only_local_reads_and_status_grow)
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         const struct format *format = message_formats[entry->number];
         bool has_grown = last_version(format) || (format->record && last_version(format->record));
-        if (previous_read_of(entry->number))
-            continue;
         if (!has_grown && !extensible_format(entry->number))
             continue;
         ck_assert_msg(is_local_read_or_status(entry), "%s is frozen", entry->name);
@@ -125,19 +123,19 @@ static struct buffer released_bytes(uint16_t type)
     struct buffer bytes = {0};
     while (sample->number != type)
         sample++;
-    for (const char *hex = sample->golden; *hex; hex += 2)
+    for (const char *hex = sample->golden_8 ? sample->golden_8 : sample->golden; *hex; hex += 2)
         wire_put_u8(&bytes, (uint8_t)strtoul((char[]){hex[0], hex[1], 0}, NULL, 16));
     return bytes;
 }
 
-/* The message of 0.4 becomes a valid one of this release, and then the same bytes again. */
-static void check_round_trip(uint16_t call, uint16_t type, uint16_t current)
+/* The message of 0.5 becomes a valid one of this release, and then the same bytes again. */
+static void check_round_trip(uint16_t type)
 {
     struct buffer released = released_bytes(type), received = {0}, sent = {0};
     struct wire_reader body = wire_reader_of(released.bytes, released.length);
-    ck_assert_uint_eq(converter()->received(type, &body, &received), current);
-    ck_assert_int_eq(message_rewrite(message_formats[current], body.at, body.left, &sent), 0);
-    ck_assert_uint_eq(converter()->to_send(call, current, &body, &sent), type);
+    ck_assert_uint_eq(converter()->received(type, &body, &received), type);
+    ck_assert_int_eq(message_rewrite(message_formats[type], body.at, body.left, &sent), 0);
+    ck_assert_uint_eq(converter()->to_send(0, type, &body, &sent), type);
     ck_assert_uint_eq(body.left, released.length);
     ck_assert_mem_eq(body.at, released.bytes, released.length);
     body = wire_reader_of(released.bytes, released.length - 1);
@@ -148,30 +146,16 @@ static void check_round_trip(uint16_t call, uint16_t type, uint16_t current)
     buffer_free(&sent);
 }
 
-START_TEST(test_reads_of_the_previous_release_are_converted_in_both_directions)
+START_TEST(test_messages_of_the_previous_release_are_converted_in_both_directions)
 {
-    static const struct {
-        uint16_t call, reply, current_call, current_reply;
-    } reads[] = {
-        {PROTO_READ, PROTO_READ_OK, PROTO_READ, PROTO_READ_OK},
-        {PROTO_LOOKUP, PROTO_LOOKUP_OK, PROTO_READ, PROTO_READ_OK},
-        {PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
-        {PROTO_SCAN_OPEN_TIME, PROTO_SCAN_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
-        {PROTO_LIST_OPEN, PROTO_SCAN_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
-        {PROTO_RECORDS_OPEN, PROTO_RECORDS_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
-        {PROTO_LEASE_KEYS_OPEN, PROTO_RECORDS_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
-        {PROTO_RECORDS_SEEK, PROTO_RECORDS_CHUNK, PROTO_SCAN_OPEN, PROTO_SCAN_CHUNK},
-        {PROTO_SCAN_NEXT, PROTO_SCAN_CHUNK, PROTO_SCAN_NEXT, PROTO_SCAN_CHUNK},
-        {PROTO_RECORDS_NEXT, PROTO_RECORDS_CHUNK, PROTO_SCAN_NEXT, PROTO_SCAN_CHUNK},
-        {PROTO_WATCH, PROTO_WATCH_OK, PROTO_WATCH, PROTO_WATCH_OK},
-        {PROTO_EVENTS, PROTO_EVENTS_OK, PROTO_WATCH, PROTO_WATCH_OK},
-        {PROTO_FOLLOW, PROTO_EVENTS_OK, PROTO_WATCH, PROTO_WATCH_OK},
-    };
-    for (size_t i = 0; i < sizeof(reads) / sizeof(*reads); i++) {
-        check_round_trip(0, reads[i].call, reads[i].current_call);
-        check_round_trip(reads[i].call, reads[i].reply, reads[i].current_reply);
+    unsigned count = 0;
+    for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
+        if (!extensible_format(entry->number))
+            continue;
+        check_round_trip(entry->number);
+        count++;
     }
-    check_round_trip(0, PROTO_EVALUATE, PROTO_EVALUATE);
+    ck_assert_uint_ge(count, 12);
 }
 END_TEST
 
@@ -179,7 +163,7 @@ START_TEST(test_refusals_are_not_converted)
 {
     struct buffer space = {0};
     struct wire_reader body = wire_reader_of("no", 2);
-    ck_assert_uint_eq(converter()->to_send(PROTO_LOOKUP, PROTO_REFUSED, &body, &space),
+    ck_assert_uint_eq(converter()->to_send(PROTO_READ, PROTO_REFUSED, &body, &space),
                       PROTO_REFUSED);
     ck_assert_uint_eq(converter()->received(PROTO_REFUSED, &body, &space), PROTO_REFUSED);
     ck_assert(body.left == 2 && !body.failed && !space.bytes);
@@ -188,5 +172,5 @@ END_TEST
 
 UNIT_MAIN("convert", test_members_of_later_versions_are_left_out_and_read_as_zeros,
           test_only_local_reads_and_status_grow,
-          test_reads_of_the_previous_release_are_converted_in_both_directions,
+          test_messages_of_the_previous_release_are_converted_in_both_directions,
           test_refusals_are_not_converted)

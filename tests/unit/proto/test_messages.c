@@ -65,10 +65,8 @@ START_TEST(test_messages_every_entry_of_the_table_has_golden_bytes)
                                         (struct format_version){format, 7}, NULL, &first),
                          0);
         assert_bytes(entry->name, &first, sample->golden);
-        bool is_previous = previous_read_of(entry->number);
-        if (!is_previous)
-            assert_bytes(entry->name, &body, sample->golden_8 ? sample->golden_8 : sample->golden);
-        ck_assert_uint_le(is_previous ? first.length : body.length, entry->body_bytes_max);
+        assert_bytes(entry->name, &body, sample->golden_8 ? sample->golden_8 : sample->golden);
+        ck_assert_uint_le(body.length, entry->body_bytes_max);
         buffer_free(&first);
         ck_assert_int_eq(decode_exactly(sample, body.bytes, body.length), 0);
         buffer_free(&body);
@@ -124,6 +122,27 @@ START_TEST(test_messages_hello_of_a_member_has_golden_bytes)
     }
     ck_assert_uint_eq(decoded.number, 3);
     ck_assert_str_eq(decoded.hello.node_id, "n1");
+    buffer_free(&body);
+}
+END_TEST
+
+/* The result of a transaction contains its ranges in a format of their own. */
+START_TEST(test_messages_range_of_a_transaction_has_golden_bytes)
+{
+    struct scan_chunk_head head = {.scan = 1, .index = 9, .oldest = 4, .keys = 3, .more = true};
+    struct scan_record record = {.revision = 8,
+                                 .key = (const uint8_t *)"k",
+                                 .key_bytes = 1,
+                                 .value = (const uint8_t *)"vv",
+                                 .value_bytes = 2,
+                                 .lineage = {3, 2, 1024}};
+    struct buffer body = {0};
+    format_begin(&body, &eval_chunk_format, &head);
+    format_add(&body, &eval_chunk_format, &record);
+    assert_bytes(
+        "the range", &body,
+        "00000100000000000000090000000000000004000000000000000300000000000000010100000008000000"
+        "00000000030000000000000002000000000000000004000000000000010000006b020000007676");
     buffer_free(&body);
 }
 END_TEST
@@ -298,6 +317,7 @@ END_TEST
 UNIT_MAIN("messages", test_messages_every_entry_of_the_table_has_golden_bytes,
           test_messages_short_and_trailing_bodies_are_refused,
           test_messages_hello_of_a_member_has_golden_bytes,
+          test_messages_range_of_a_transaction_has_golden_bytes,
           test_messages_random_and_mutated_bodies_never_crash,
           test_messages_terms_and_indexes_above_the_limit_are_refused,
           test_messages_only_the_named_sender_may_call,

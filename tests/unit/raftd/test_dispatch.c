@@ -1,7 +1,6 @@
 #include "tests/unit/unit.h"
 
 #include "proto/message.h"
-#include "proto/previous/status.h"
 #include "raftd/raftd.h"
 
 /* Every message that messages.def addresses to raftd has a handler, and no other message has
@@ -11,8 +10,7 @@ START_TEST(test_dispatch_handles_what_the_table_addresses_here)
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
         const struct router_rule *rule = &raftd_rules[entry->number];
         bool is_for_raftd = entry->to == PROTO_ROLE_RAFTD && entry->kind != PROTO_KIND_REPLY &&
-                            entry->from != PROTO_ROLE_STORAGED &&
-                            !previous_status_is_call(entry->number);
+                            entry->from != PROTO_ROLE_STORAGED;
         ck_assert_msg(!!rule->serve == is_for_raftd, "%s", entry->name);
         ck_assert_msg((rule->refuse && rule->ms_max) == (rule->server == LEADER), "%s",
                       entry->name);

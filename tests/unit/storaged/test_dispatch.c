@@ -3,19 +3,15 @@
 #include "proto/commands/lease.h"
 #include "proto/commands/txn.h"
 #include "proto/message.h"
-#include "proto/previous/reads.h"
-#include "proto/previous/status.h"
 #include "storaged/dispatch.h"
 #include "storaged/store/private.h"
 
 /* There is a handler for every message that messages.def addresses to storaged, and for no
- * other. Those of the previous release are converted first. */
+ * other. */
 START_TEST(test_dispatch_handles_every_message_for_storaged)
 {
     for (const struct proto_entry *entry = proto_table(); entry->number; entry++) {
-        bool is_for_storaged =
-            entry->to == PROTO_ROLE_STORAGED && entry->kind != PROTO_KIND_REPLY &&
-            !previous_read_of(entry->number) && !previous_status_is_call(entry->number);
+        bool is_for_storaged = entry->to == PROTO_ROLE_STORAGED && entry->kind != PROTO_KIND_REPLY;
         ck_assert_msg(storaged_handles(entry->number) == is_for_storaged, "%s", entry->name);
     }
 }
