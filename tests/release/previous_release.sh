@@ -3,27 +3,51 @@
 # $CONURE_PREVIOUS. Exits with 77 (skipped) and the reason if the repository does not contain that commit, for example
 # because the clone is shallow.
 #
+# The build is kept in ${XDG_CACHE_HOME:-~/.cache}/conuredb/, which you may delete. Tests get a copy in BUILD_FOLDER,
+# because some run programs as a user who cannot enter the home directory. Its sources are in $CONURE_PREVIOUS/../source.
+#
 # usage: previous_release.sh BUILD_FOLDER TEST [ARGUMENT...]
 set -eu
 source=$(cd "$(dirname "$0")/../.." && pwd)
 release=$(python3 "$source/tests/support/tidy/releases.py" "$source" --previous)
 version=${release% *} commit=${release#* }
-folder=$1/previous-release/$version-$commit
+system=$(. /etc/os-release && echo "$ID-${VERSION_ID:-rolling}-$(uname -m)")
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/conuredb
+cached=$cache/release-$version-$commit-$system
+copies=$(cd "$1" && pwd)/previous-release
+copy=$copies/${cached##*/}
 
-if ! git -C "$source" cat-file -e "$commit^{commit}" 2> /dev/null; then
-    echo "skipped: $version cannot be built: this folder is not a clone that contains its commit $commit" >&2
-    exit 77
-fi
-exec 9> "$1/previous-release.lock"
-flock 9 # tests run in parallel
-if [ ! -f "$folder/done" ]; then
-    rm -rf "$1/previous-release"
-    mkdir -p "$folder/source"
-    git -C "$source" archive "$commit" | tar -x -C "$folder/source"
-    # A newer compiler may have new warnings.
-    meson setup "$folder/build" "$folder/source" -Dwerror=false > "$folder/log"
-    ninja -C "$folder/build" conure-launch conure-admin conure-storaged conure-raftd conure-httpd conure-etcdd >> "$folder/log"
-    touch "$folder/done"
+build() {
+    if ! git -C "$source" cat-file -e "$commit^{commit}" 2> /dev/null; then
+        echo "skipped: $version cannot be built: this folder is not a clone that contains its commit $commit" >&2
+        exit 77
+    fi
+    rm -rf "$cached" "$copies"
+    mkdir -p "$cached/source/tests"
+    git -C "$source" archive "$commit" | tar -x -C "$cached/source" --anchored --exclude=tests
+    touch "$cached/source/tests/meson.build"
+    # Most of the time would go to optimisation and debug information. ccache would only miss, and a newer compiler
+    # may have new warnings.
+    if ! (export CCACHE_DISABLE=1 &&
+        meson setup "$cached/build" "$cached/source" -Doptimization=0 -Ddebug=false -Dwerror=false &&
+        ninja -C "$cached/build" conure-launch conure-admin conure-storaged conure-raftd conure-httpd conure-etcdd
+    ) > "$cached/log" 2>&1; then
+        tail -n 40 "$cached/log" >&2
+        exit 1
+    fi
+    touch "$cached/done"
+}
+
+mkdir -p "$cache"
+exec 9> "$cached.lock"
+flock 9 # tests run in parallel, also in several clones
+[ -f "$cached/done" ] || build
+if [ ! -f "$copy/done" ]; then
+    rm -rf "$copies"
+    mkdir -p "$copy"
+    cp -R "$cached/source" "$cached/build" "$copy"
+    chmod -R a+rX "$copies"
+    touch "$copy/done"
 fi
 shift
-CONURE_PREVIOUS=$folder/build exec "$@" 9>&-
+CONURE_PREVIOUS=$copy/build exec "$@" 9>&-
