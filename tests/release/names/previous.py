@@ -17,7 +17,7 @@ from support.lib.node import output_of
 from support.lib.timing import wait_for
 
 BUILD, PREVIOUS = sys.argv[1], os.environ["CONURE_PREVIOUS"]
-REFUSAL = "has format version 5, but this program supports only 1 to 4"
+REFUSAL = re.compile(r"the entries after revision (\d+) need a later release")
 
 
 def restore(build: str, backup: pathlib.Path, *options: str) -> tuple[pathlib.Path, str]:
@@ -45,24 +45,31 @@ def contents(folder: pathlib.Path) -> dict[pathlib.Path, bytes]:
             for path in (folder / name).rglob("*") if path.is_file()}
 
 
-def check_data_is_refused(folder: pathlib.Path) -> None:
+def check_data_is_refused(folder: pathlib.Path, cluster_id: str) -> None:
     before = contents(folder)
+    command = [f"{PREVIOUS}/conure-launch", "recover", "--node-id=node1", f"--data-dir={folder}/node1"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False, input="yes\n")
+    assert done.returncode and REFUSAL.search(done.stderr), done
+    after = contents(folder)
+    changed = [path for path in before | after if before.get(path) != after.get(path)]
+    # recover first notes its intent, which the next start discards (raftd/new_cluster.h).
+    assert changed == [folder / "node1/raft/hard_state"], changed
     with contextlib.closing(names.make_node(PREVIOUS, folder, "node1", backup_dir=folder / "continuous")) as node:
         node.log.unlink()
         node.spawn()
-        wait_for("the refusal", lambda: REFUSAL in node.output())
-    command = [f"{PREVIOUS}/conure-launch", "recover", "--node-id=node1", f"--data-dir={folder}/node1"]
-    done = subprocess.run(command, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
-    assert done.returncode and REFUSAL in done.stderr, done
-    after = contents(folder)
-    changed = [path for path in before | after if before.get(path) != after.get(path)]
-    assert not changed, changed
+        wait_for("the refusal", lambda: "event=storaged_refused" in node.output())
+    with files.running(BUILD, folder, backup_dir=folder / "continuous") as node:
+        assert [files.read(node, f"/kv/{key}") for key in "abc"] == [404, 404, "1"]
+        assert files.read(node, "/status")["cluster_id"] == cluster_id
 
 
-def check_backup_is_refused(backup: pathlib.Path, reason: str) -> None:
+def check_backup_is_refused(backup: pathlib.Path) -> str:
+    """Returns the last revision that the previous release can restore."""
     folder, error = restore(PREVIOUS, backup)
-    assert reason in error, error
+    refusal = REFUSAL.search(error)
+    assert refusal, error or "the previous release has applied entries that may contain unknown commands"
     assert not (folder / "node1/store/conure.db").exists()
+    return refusal[1]
 
 
 def check_ways_back(backup: pathlib.Path, expected: dict[str, int]) -> None:
@@ -91,16 +98,18 @@ def check(folder: pathlib.Path) -> None:
     with files.running(BUILD, folder, backup_dir=continuous) as node:
         files.succeed(node, "POST", "/finish-upgrade")
     with files.running(BUILD, folder, backup_dir=continuous) as node:
-        files.succeed(node, "DELETE", "/kv?prefix=b")  # with a work limit and an author
+        files.succeed(node, "DELETE", "/kv?prefix=b")
         backup.unlink()
         files.back_up(BUILD, node, folder)
-    check_backup_is_refused(backup, "it contains an unknown record")
-    check_backup_is_refused(restore(BUILD, backup)[0] / "node1/store/conure.db", REFUSAL)
-    check_ways_back(backup, {"a": 404, "b": 404, "c": 200})
-    advice = re.search(r"add --at (\d+)", restore(PREVIOUS, continuous)[1])
-    assert advice, "the previous release has restored commands that it does not know"
-    check_restores(PREVIOUS, continuous, {"a": 404, "b": 200}, "--at", advice[1])
-    check_data_is_refused(folder)
+        cluster_id = files.read(node, "/status")["cluster_id"]
+        node.kill()  # so recover must apply entries
+    expected = {"a": 404, "b": 404, "c": 200}
+    # Both releases have the same formats for the state.
+    check_restores(PREVIOUS, backup, expected)
+    check_restores(PREVIOUS, restore(BUILD, backup)[0] / "node1/store/conure.db", expected)
+    check_ways_back(backup, expected)
+    check_restores(PREVIOUS, continuous, {"a": 404, "b": 200}, "--at", check_backup_is_refused(continuous))
+    check_data_is_refused(folder, cluster_id)
     check_restores(BUILD, continuous, {"a": 404, "b": 404, "backed-up": 200})
 
 

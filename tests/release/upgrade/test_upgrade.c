@@ -177,7 +177,7 @@ END_TEST
 
 /* ---- what the previous release has written ---- */
 
-/* All values that a key has had, with their revisions and times. 0.4 has no field for authors. */
+/* All values that a key has had, with their revisions, times and authors. */
 static void read_versions(struct cluster *cluster, unsigned via, char *into, size_t size)
 {
     struct answer answer =
@@ -187,9 +187,6 @@ static void read_versions(struct cluster *cluster, unsigned via, char *into, siz
         strstr(answer.body, "{\"count\""); /* the last line has the current revision */
     CLUSTER_CHECK(cluster, end && (size_t)(end - answer.body) < size);
     snprintf(into, size, "%.*s", (int)(end - answer.body), answer.body);
-    static const char no_author[] = ",\"author\":null";
-    for (char *at = into; (at = strstr(at, no_author));)
-        memmove(at, at + strlen(no_author), strlen(at) - strlen(no_author) + 1);
 }
 
 static unsigned long long number_after(const struct answer *answer, const char *name)

@@ -1,4 +1,4 @@
-/* The end of an upgrade: new commands and work limits need all nodes, and end the way back. The
+/* The end of an upgrade: new commands need all nodes, and end the way back. The
  * upgrade also succeeds if the one before it was never finished. */
 #include "tests/unit/unit.h"
 
@@ -71,7 +71,7 @@ START_TEST(test_upgrade_new_command_needs_all_nodes_and_ends_downgrades)
     node_stop(older);
     install_all(older, previous_release());
     node_launch(older);
-    CLUSTER_WAIT(&cluster, node_log_count(older, "has format version 5", NULL, NULL) > 0,
+    CLUSTER_WAIT(&cluster, node_log_count(older, "event=storaged_refused", NULL, NULL) > 0,
                  CLUSTER_SETTLE_MS);
     CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, 1), SERVES_MS_MAX);
     CLUSTER_WAIT(
@@ -88,50 +88,10 @@ START_TEST(test_upgrade_new_command_needs_all_nodes_and_ends_downgrades)
 }
 END_TEST
 
-static void check_entries_of_delete(struct cluster *cluster, unsigned via, uint64_t expected)
-{
-    ck_assert_uint_eq(work_entries_of_delete(cluster, via, false), expected);
-    ck_assert_uint_eq(work_entries_of_delete(cluster, via, true), expected);
-}
-
-/* A large delete takes a second entry only if the first one had a work limit. */
-START_TEST(test_upgrade_work_limits_begin_when_it_is_finished)
-{
-    static struct cluster cluster;
-    struct cluster_options patient = options;
-    patient.more = "follower_mode: forward\n" CLUSTER_PATIENT;
-    cluster_new(&cluster, &patient);
-    for (unsigned i = 0; i < NODES; i++)
-        install_first(&cluster.nodes[i], previous_release());
-    cluster_start(&cluster);
-    for (unsigned i = 0; i < NODES; i++)
-        replace_node(&cluster, i, this_release());
-    for (unsigned i = 0; i < NODES; i++)
-        check_entries_of_delete(&cluster, i, 1);
-    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 0);
-    CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 1) == 200, SERVES_MS_MAX);
-    check_was_required_once(&cluster, MESSAGES_VERSION);
-    for (unsigned i = 0; i < NODES; i++)
-        check_entries_of_delete(&cluster, i, 2);
-    /* The leader does not know the release of front ends, so older ones must still work. */
-    struct node *node = &cluster.nodes[0];
-    node_stop(node);
-    install(node, "conure-httpd", previous_release());
-    install(node, "conure-etcdd", previous_release());
-    node_start(node);
-    CLUSTER_WAIT(&cluster, cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
-    check_entries_of_delete(&cluster, 0, 1);
-    work_prepare(&cluster);
-    use(&cluster);
-    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
-    cluster_check_logs(&cluster);
-    cluster_free(&cluster);
-}
-END_TEST
-
 /* ---- an earlier upgrade that was never finished ---- */
 
-/* The cluster was created by 0.3, and runs the previous release. Its last node leads. */
+/* The cluster was created by 0.3, and runs the previous release, which has finished only the
+ * upgrade to the one before it. The last node leads. */
 static void start_unfinished(struct cluster *cluster, bool forwards)
 {
     char output[512];
@@ -227,6 +187,43 @@ START_TEST(test_upgrade_after_an_unfinished_one)
 }
 END_TEST
 
+static void check_entries_of_delete(struct cluster *cluster, unsigned via, uint64_t expected)
+{
+    ck_assert_uint_eq(work_entries_of_delete(cluster, via, false), expected);
+    ck_assert_uint_eq(work_entries_of_delete(cluster, via, true), expected);
+}
+
+/* A large delete takes a second entry only if the first one had a work limit, which 0.5 has added. */
+START_TEST(test_upgrade_after_an_unfinished_one_enables_work_limits)
+{
+    static struct cluster cluster;
+    start_unfinished(&cluster, true);
+    for (unsigned i = 0; i < NODES; i++)
+        check_entries_of_delete(&cluster, i, 1);
+    replace_node(&cluster, 0, this_release());
+    for (unsigned i = 0; i < NODES; i++)
+        check_entries_of_delete(&cluster, i, 2);
+    for (unsigned i = 1; i < NODES; i++)
+        replace_node(&cluster, i, this_release());
+    ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION), 0);
+    CLUSTER_WAIT(&cluster, finish_upgrade(&cluster, 1) == 200, SERVES_MS_MAX);
+    check_was_required_once(&cluster, MESSAGES_VERSION);
+    /* The leader does not know the release of front ends, so older ones must still work. */
+    struct node *node = &cluster.nodes[0];
+    node_stop(node);
+    install(node, "conure-httpd", previous_release());
+    install(node, "conure-etcdd", previous_release());
+    node_start(node);
+    CLUSTER_WAIT(&cluster, cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
+    check_entries_of_delete(&cluster, 0, 2);
+    work_prepare(&cluster);
+    use(&cluster);
+    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
+    cluster_check_logs(&cluster);
+    cluster_free(&cluster);
+}
+END_TEST
+
 static bool asks_for_transfer(struct cluster *cluster)
 {
     struct answer answer =
@@ -247,8 +244,9 @@ START_TEST(test_upgrade_after_an_unfinished_one_with_a_member_down)
     node_launch(node);
     CLUSTER_WAIT(&cluster, asks_for_transfer(&cluster), CLUSTER_SETTLE_MS);
     CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, 0), CLUSTER_SETTLE_MS);
-    /* UNAVAILABLE closes a JSON connection, so that the client tries another node. */
-    ck_assert_int_eq(etcd_call(node, "kv/deleterange", GET_E, ""), 0);
+    write_strictly(node);
+    /* A command that the cluster does not allow yet is held until its timeout. */
+    ck_assert_int_eq(finish_upgrade(&cluster, 0), 503);
     write_strictly(&cluster.nodes[2]);
     CLUSTER_CHECK(&cluster, asks_for_transfer(&cluster));
     ck_assert_uint_eq(required_count(&cluster, MESSAGES_VERSION_MIN), 0);
@@ -301,8 +299,8 @@ END_TEST
 
 UNIT_MAIN_WITHIN(3600, "upgrade_finish",
                  test_upgrade_new_command_needs_all_nodes_and_ends_downgrades,
-                 test_upgrade_work_limits_begin_when_it_is_finished,
                  test_upgrade_after_an_unfinished_one,
+                 test_upgrade_after_an_unfinished_one_enables_work_limits,
                  test_upgrade_after_an_unfinished_one_with_a_member_down,
                  test_upgrade_after_an_unfinished_one_begins_with_a_front_end,
                  test_upgrade_after_an_unfinished_one_begins_with_raftd)

@@ -87,12 +87,9 @@ START_TEST(test_upgrade_launcher_of_the_previous_release)
 }
 END_TEST
 
-/* The conure-admin of 0.4 lacks the commands that the supervisor needs for reload. */
 START_TEST(test_upgrade_launcher_after_a_downgrade)
 {
     replace_programs("CONURE_BIN", "CONURE_PREVIOUS");
-    expect("reload", 1, "nothing was changed: conure-admin");
-    install("CONURE_BIN");
     expect("reload", 0, "value_bytes_max: applied");
     NODE_WAIT(&node, status_of("PUT", "123456") == 413, 5000);
     node_stop(&node);

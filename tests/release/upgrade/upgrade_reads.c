@@ -49,9 +49,8 @@ static const struct read {
 
 static char variables[96];
 
-/* Saves the response without the current revision, which any entry increases, and without the empty
- * authors, which 0.4 does not mention. A stream of etcd has no end, so it is cut after the line
- * with the text. */
+/* Saves the response without the current revision, which any entry increases. A stream of etcd has
+ * no end, so it is cut after the line with the text. */
 static bool save_response(const struct node *node, unsigned number, const char *name)
 {
     const struct read *read = &reads[number];
@@ -60,8 +59,8 @@ static bool save_response(const struct node *node, unsigned number, const char *
         output, sizeof(output),
         "%s; sh -c 'echo $$; exec curl -sN --noproxy \\* -m 30 \"$@\"' curl \"%s%s\" %s%s%s | "
         "{ read pid; %s '%s'; kill $pid 2>/dev/null; } | "
-        "sed -E 's/\"header\":\\{[^}]*\\}//g; /^\\{\"count\"/s/\"revision\":[0-9]+//; "
-        "s/,\"author\":null//' > %s/%s.%u; "
+        "sed -E 's/\"header\":\\{[^}]*\\}//g; /^\\{\"count\"/s/\"revision\":[0-9]+//' "
+        "> %s/%s.%u; "
         "grep -qF '%s' %s/%s.%u",
         variables, read->body ? node->etcd_url : node->url, read->target, read->body ? "-d '" : "",
         read->body ? read->body : "", read->body ? "'" : "",

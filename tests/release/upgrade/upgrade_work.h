@@ -1,6 +1,5 @@
-/* For test_upgrade*: requests whose work depends on the data, renewals and expiry. Releases 0.4 and 0.5
- * use different commands and messages for them, and must give the same results. The nodes must
- * forward requests to the leader. */
+/* For test_upgrade*: requests whose work depends on the data, renewals and expiry. Both releases
+ * must give the same results. The nodes must forward requests to the leader. */
 #pragma once
 
 #include "tests/support/harness/cluster.h"

@@ -37,6 +37,7 @@ BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 FLAGS = *STABLE_LEADER, "--follower-mode=forward", "--etcd-processes=1"
 COMMON_NAME = "kube-apiserver-etcd-client"  # of the client in a Pki
 PROBE = "probe"  # a key that the model does not have
+FILES_OF_0_4 = os.path.join(os.path.dirname(__file__), "../../release/names/files/0.4.0-06e1927a.tar.xz")
 SECOND_RECORD, FENCE = "<60xI4xI", (0, 6)  # length and kind, as in proto/contracts/backup_file.h
 USER = 'zoë\t"<b>\x1b[2J'
 
@@ -47,6 +48,7 @@ class Model:
     def __init__(self):
         self.changes = collections.defaultdict(list)
         self.records_authors = True
+        self.ignored_keys = {PROBE}
 
     def add(self, kind, author, *keys):
         for key in keys:
@@ -227,8 +229,8 @@ class Case(unittest.TestCase):
         for node in nodes:
             events = collections.defaultdict(list)
             for event in events_of(node, revision):
-                events[event["key"]].append(change_of(event))
-            events.pop(PROBE, None)
+                if event["key"] not in self.model.ignored_keys:
+                    events[event["key"]].append(change_of(event))
             self.assertEqual(dict(events), dict(self.model.changes), node.name)
             for key, changes in self.model.changes.items():
                 lines = node.admin_get(f"/kv/{urllib.parse.quote(key)}?versions=true&stale=true").split("\n")[:-2]
@@ -244,7 +246,7 @@ class Case(unittest.TestCase):
         return restored
 
     def check_format(self, node):
-        """The previous release must refuse a history with authors. Stops the node."""
+        """Release 0.4 must refuse a history with authors. Stops the node."""
         node.stop()
         figures = output_of(f"{BUILD}/conure-storaged", "--stat", node.data / "store/conure.db")
         self.assertRegex(figures, r"format_version +5\b", node.name)
@@ -429,17 +431,28 @@ class Upgrade(Case):
     def work(self, nodes):
         self.write_without_credentials(nodes)
         self.let_a_key_expire(nodes[-1])
-        self.check([node for node in nodes if not node.release])
+        self.check(nodes)
 
-    def test_authors_begin_when_the_upgrade_is_finished(self):
+    def test_authors_begin_with_the_first_upgraded_node(self):
+        """The upgrade from 0.4 was never finished."""
         cluster, previous = Cluster(BUILD, *FLAGS, has_key=True), os.environ["CONURE_PREVIOUS"]
         nodes = cluster.nodes
         for node in nodes:
             node.release = previous
+        nodes[0].name = "node1"  # as in the archive
+        nodes[0].data.mkdir()
+        output_of("tar", "-xf", FILES_OF_0_4, "-C", nodes[0].data, "--no-same-owner", "--strip-components=1", "node1")
         self.enterContext(cluster)
+        self.model.ignored_keys |= {event["key"] for event in events_of(nodes[0], "now")}
         self.model.records_authors = False
-        self.write_without_credentials(nodes)
-        for node in reversed(nodes):
+        self.work(nodes)
+
+        self.switch(cluster, nodes[-1], None)
+        for client in [kind(Model(), node, "anonymous") for node in nodes for kind in (Http, Etcd)]:
+            wait_for("the front end has learned of it", lambda: self.is_recorded(client))
+        self.model.records_authors = True
+        self.work(nodes)
+        for node in reversed(nodes[:-1]):
             self.switch(cluster, node, None)
             self.work(nodes)
         self.switch(cluster, nodes[0], previous)  # it must still understand all entries and files
@@ -447,9 +460,6 @@ class Upgrade(Case):
         self.switch(cluster, nodes[0], None)
 
         nodes[0].shell("finish-upgrade")
-        for client in [kind(Model(), node, "anonymous") for node in nodes for kind in (Http, Etcd)]:
-            wait_for("the front end has learned of it", lambda: self.is_recorded(client))
-        self.model.records_authors = True
         self.work(nodes)
         cluster.restart(cluster.leader())
         self.work(nodes)
