@@ -13,4 +13,9 @@ foreach name, upgrade : upgrades
   test(name, find_program('../previous_release.sh'), suite: ['nightly', upgrade['part']], timeout: 3600, priority: 10,
     is_parallel: upgrade['part'] == 'faults', args: [meson.project_build_root(), program], depends: binaries,
     env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_NIGHTLY': '1'})
+  if name == 'test_upgrade_finish'
+    test('rolling_upgrade', find_program('../previous_release.sh'), suite: 'integration', timeout: 1800, priority: 10,
+      args: [meson.project_build_root(), program], depends: binaries,
+      env: {'CONURE_BIN': meson.project_build_root(), 'CK_RUN_CASE': 'test_upgrade_after_an_unfinished_one'})
+  endif
 endforeach
