@@ -87,7 +87,7 @@ const struct config_key config_keys[] = {
      "space for old revisions; 0 keeps none (default: 64MiB, with etcd_addr up to 2GiB "
      "until compacted)"},
     {"history_max_age", SCOPE_STORAGED, KIND_DURATION, AT(history_age_ms_max), NULL, 1000,
-     LIMIT_HISTORY_MS_CAP, "maximum retention of old revisions; unlimited if not set"},
+     LIMIT_HISTORY_MS_CAP, "how long replaced revisions are kept; unlimited if not set"},
     {"backup_dir", SCOPE_NODE, KIND_FOLDER, AT(backup_dir), NULL, 0, 0,
      "directory of the continuous backup for point-in-time recovery"},
     {"backup_size", SCOPE_STORAGED, KIND_SIZE, AT(backup_bytes_max), "10GiB", 1 << 20,

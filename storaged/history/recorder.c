@@ -36,6 +36,7 @@ static void begin_block(struct recorder *recorder, uint64_t revision, uint32_t o
     recorder->block.length = 0;
     wire_put_u64(&recorder->block, recorder->written_bytes);
     recorder->is_changed = false;
+    recorder->begun_ms = 0;
     recorder->block_bytes = recorder->values_bytes = recorder->copied_bytes = 0;
 }
 
@@ -100,6 +101,15 @@ static int put_author(struct recorder *recorder, struct change *change)
     return put_record(recorder, &record);
 }
 
+/* Whether the newest block ends before a change at this time, even if that would fit. */
+static bool must_end_block(const struct recorder *recorder, uint64_t time_ms)
+{
+    if (MAX(recorder->values_bytes, recorder->copied_bytes) > RECORDER_VALUES_BYTES_SOFT)
+        return true;
+    return recorder->age_ms_max && recorder->begun_ms &&
+           time_ms > recorder->begun_ms + recorder->age_ms_max / RECORDER_BLOCKS_PER_AGE;
+}
+
 int recorder_add(struct recorder *recorder, const struct change *change,
                  const struct tree_record *old, size_t value_bytes)
 {
@@ -114,7 +124,7 @@ int recorder_add(struct recorder *recorder, const struct change *change,
     }
     if (record_value_overflows(change->key.length, value_bytes))
         recorder->copied_bytes += (uint64_t)page_run_of_bytes(value_bytes) * PAGE_BYTES;
-    if (MAX(recorder->values_bytes, recorder->copied_bytes) > RECORDER_VALUES_BYTES_SOFT ||
+    if (must_end_block(recorder, added.time_ms) ||
         !change_write(&recorder->block, &recorder->last, &added)) {
         code = begin_next_block(recorder, &added);
         if (!code && !change_write(&recorder->block, &recorder->last, &added)) {
@@ -123,6 +133,8 @@ int recorder_add(struct recorder *recorder, const struct change *change,
         }
     }
     recorder->is_changed = true;
+    if (!recorder->begun_ms)
+        recorder->begun_ms = added.time_ms;
     if (!code && added.old_value.length && !added.old_value.bytes)
         code = put_value(recorder, &added, old);
     return code;
@@ -162,13 +174,36 @@ int recorder_begin_entry(struct recorder *recorder, uint64_t index, bool has_spa
 
 /* ---- deleting ---- */
 
-static bool is_too_old(const struct tree_record *block, uint64_t now_ms, uint64_t age_ms_max)
+/* Finds the block after the one at `position`. */
+static bool peek_next_block(struct tree_position position, struct tree_record *ret_block)
+{
+    while (!position_step(&position, FORWARD) && !position_peek(&position, ret_block))
+        if (ret_block->key.length == CHANGE_KEY_BYTES)
+            return true;
+    return false;
+}
+
+/* Returns 0 if the time is unknown, or the block is empty. */
+static uint64_t time_of_first_change(const struct tree_record *block)
 {
     struct change_place place = change_place_of(block->key.bytes);
     struct change first;
     size_t at = CHANGE_BLOCK_HEADER_BYTES;
-    return age_ms_max && !change_read(block->value, &at, &place, &first) && first.time_ms &&
-           first.time_ms + age_ms_max < now_ms;
+    return change_read(block->value, &at, &place, &first) ? 0 : first.time_ms;
+}
+
+/* Whether the history still reaches back by age_ms_max without the block at `at`. The age of its own
+ * changes does not tell: the last one's revision was current until the next block began, and a read
+ * at a time in between needs that change to find it. */
+static bool is_too_old(const struct recorder *recorder, const struct tree_position *at,
+                       const struct tree_record *block, uint64_t now_ms)
+{
+    struct tree_record next;
+    if (!recorder->age_ms_max || time_of_first_change(block) + recorder->age_ms_max >= now_ms ||
+        !peek_next_block(*at, &next))
+        return false;
+    uint64_t end_ms = time_of_first_change(&next);
+    return end_ms && end_ms + recorder->age_ms_max < now_ms;
 }
 
 uint64_t recorder_limit_bytes(const struct recorder *recorder)
@@ -188,14 +223,9 @@ static bool is_large(const struct recorder *recorder)
 static bool is_compacted(const struct recorder *recorder, const struct tree_position *at,
                          const struct tree_record *block)
 {
-    if (block->revision >= *recorder->compacted)
-        return false;
-    struct tree_position position = *at;
     struct tree_record next;
-    while (!position_step(&position, FORWARD) && !position_peek(&position, &next))
-        if (next.key.length == CHANGE_KEY_BYTES)
-            return change_place_of(next.key.bytes).revision <= *recorder->compacted;
-    return false;
+    return block->revision < *recorder->compacted && peek_next_block(*at, &next) &&
+           change_place_of(next.key.bytes).revision <= *recorder->compacted;
 }
 
 enum fate { KEEP, RELEASE, DROP /* although etcd's clients may need it */ };
@@ -207,7 +237,7 @@ static enum fate fate_of(const struct recorder *recorder, const struct tree_posi
         return is_compacted(recorder, at, block) ? RELEASE : DROP;
     if (!memcmp(block->key.bytes, recorder->key.bytes, CHANGE_KEY_BYTES))
         return KEEP; /* the newest block */
-    if (is_too_old(block, now_ms, recorder->age_ms_max) ||
+    if (is_too_old(recorder, at, block, now_ms) ||
         (is_large(recorder) && is_compacted(recorder, at, block)))
         return RELEASE;
     return recorder_bytes(recorder) > recorder_limit_bytes(recorder) ? DROP : KEEP;

@@ -3,7 +3,7 @@
  *
  * The newest changes are collected in memory, in a block that recorder_flush writes to the history
  * tree: when it is full, before a checkpoint, and before a read view is opened. A block that is not
- * full is written again later under the same key. So the tree contains only full blocks and the
+ * full is written again later under the same key. So the tree contains only ended blocks and the
  * newest one, and many changes of keys cost only one change of the history tree.
  *
  * If the history is switched off or the disk is short of space, changes are not recorded. What the
@@ -18,6 +18,8 @@
 /* A block ends if its replaced values that are records of their own exceed this size, because all
  * of them are deleted together. */
 #define RECORDER_VALUES_BYTES_SOFT (64u << 10)
+/* For the same reason, a block ends after this fraction of age_ms_max. */
+#define RECORDER_BLOCKS_PER_AGE 10u
 
 struct recorder {
     struct tree *tree;
@@ -39,6 +41,7 @@ struct recorder {
     struct buffer block;   /* the newest one */
     struct change_key key; /* of that block */
     bool is_changed;       /* since the block was written to the tree */
+    uint64_t begun_ms;     /* the time of its first change; 0: unknown */
     uint64_t block_bytes;  /* size of the block in the tree; 0: it was never written */
     uint64_t values_bytes; /* size of the values and names that were written with it */
     uint64_t copied_bytes; /* the same, but with the overflow runs of new values, not old ones */

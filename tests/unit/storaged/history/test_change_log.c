@@ -327,6 +327,64 @@ START_TEST(test_change_log_deletes_changes_by_age)
 }
 END_TEST
 
+static void put_at(struct store *store, uint64_t time_ms, size_t bytes)
+{
+    struct bytes key = key_of(0);
+    set_clock(store, time_ms);
+    list[++revisions] = (struct written){.is_change = true, .value_bytes = bytes};
+    fill_value_of(revisions);
+    (void)put(store, key.bytes, key.length, value, bytes);
+}
+
+static void check_reaches_back(struct store *store, uint64_t time_ms)
+{
+    struct change_search search = {.time_ms = time_ms};
+    struct view *view = store_borrow_view(store);
+    int code = -EAGAIN;
+    while (code == -EAGAIN)
+        code = change_search_step(&search, view);
+    view_close(view);
+    ck_assert_int_eq(code, 0);
+    ck_assert_uint_le(oldest(store), search.revision + 1);
+}
+
+enum { AGE_MS = 10000 };
+
+/* Bursts and quiet times alternate. Blocks that were written without the limit span both. */
+START_TEST(test_change_log_keeps_every_state_within_the_age)
+{
+    uint64_t now_ms = 1 + AGE_MS;
+    random_state = 5;
+    struct store *store = begin();
+    put_at(store, 1, 10);
+    for (unsigned i = 0; i < 600; i++) {
+        store_limit_history(store, UINT64_MAX, i % 100 < 20 ? 0 : AGE_MS);
+        now_ms += random_next() % (i % 15 ? 100 : 3 * AGE_MS);
+        put_at(store, now_ms, random_bytes());
+        if (i % 40 == 20)
+            settle(store); /* trims in the background */
+        check_reaches_back(store, now_ms - AGE_MS);
+    }
+    ck_assert_uint_gt(oldest(store), revisions / 2);
+    check_history(store);
+    end(store);
+}
+END_TEST
+
+START_TEST(test_change_log_deletes_by_age_although_no_block_fills)
+{
+    struct store *store = begin();
+    store_limit_history(store, UINT64_MAX, AGE_MS);
+    for (uint64_t now_ms = 500; now_ms <= 30000; now_ms += 500)
+        put_at(store, now_ms, 1);
+    settle(store);
+    ck_assert_uint_gt(oldest(store), 1);
+    ck_assert_uint_ge(time_of(store, oldest(store)), 18500);
+    check_reaches_back(store, 20000);
+    end(store);
+}
+END_TEST
+
 static int apply_bytes(struct store *store, const struct buffer *bytes)
 {
     struct command_result ignored;
@@ -607,6 +665,8 @@ END_TEST
 
 UNIT_MAIN("change_log", test_change_log_matches_the_model,
           test_change_log_without_history_leaves_nothing, test_change_log_deletes_changes_by_age,
+          test_change_log_keeps_every_state_within_the_age,
+          test_change_log_deletes_by_age_although_no_block_fills,
           test_change_log_numbers_the_changes_of_a_transaction, test_change_log_is_in_snapshots,
           test_change_log_follows_compaction, test_change_log_reports_progress_while_it_is_trimmed,
           test_change_log_is_trimmed_for_large_values_when_they_are_put,
