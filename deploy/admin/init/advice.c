@@ -1,5 +1,7 @@
 #include "deploy/admin/init/advice.h"
 
+#include "common/config/value.h"
+
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -67,6 +69,18 @@ static void print_start(const struct advice *advice)
            node->name, node->name);
 }
 
+static void print_rights(const struct roster *roster)
+{
+    if (roster_has_clients(roster))
+        printf(
+            "\nBecause of --client, every certificate of this CA has all rights on the etcd port,\n"
+            "even one that names a limited token (etcd_trust_client_ca).\n");
+    else if (roster->has_etcd && roster->has_mtls)
+        printf(
+            "\nOn the etcd port, a certificate has the rights of the token that its common name\n"
+            "names, unless a node has etcd_trust_client_ca: true.\n");
+}
+
 static void print_client(const struct advice *advice)
 {
     const struct roster *roster = &advice->folders->roster;
@@ -78,6 +92,7 @@ static void print_client(const struct advice *advice)
         printf("\nAll clients need a certificate, also curl and browsers. Yours is "
                "%s/admin/client.pem.\n",
                advice->directory);
+    print_rights(roster);
     if (!has_new)
         return;
     printf("\nGive kube-apiserver the files of a client's folder:\n"
@@ -90,6 +105,30 @@ static void print_client(const struct advice *advice)
             separator = ",";
         }
     printf("\n");
+}
+
+/* Release 0.5 set the key without any --client, and it remains after the last one is removed. */
+static void print_needless_trust(const struct advice *advice)
+{
+    static struct config config;
+    const struct roster *roster = &advice->folders->roster;
+    const char *title =
+        "\nWarning: there is no --client, but these files give every certificate all rights\n"
+        "on the etcd port. Unless you want that, set etcd_trust_client_ca: false in them\n"
+        "and on the hosts, and run conure-launch reload there:\n";
+    if (roster_has_clients(roster))
+        return;
+    for (unsigned i = 0; i < roster->count; i++) {
+        char path[LIMIT_NODE_ID_BYTES_MAX + sizeof("/conuredb.yaml")];
+        struct error ignored; /* only the folder admin has to exist */
+        snprintf(path, sizeof(path), "%s/conuredb.yaml", roster->entries[i].name);
+        memset(&config, 0, sizeof(config));
+        (void)config_read_yaml(&config, path, &ignored);
+        if (config.etcd_trust_client_ca) {
+            printf("%s  %s/%s\n", title, advice->directory, path);
+            title = "";
+        }
+    }
 }
 
 /* init leaves the configuration of the other nodes alone, because the operator may have edited it.
@@ -229,5 +268,6 @@ void advice_print(advice_fn *fn, struct advice advice)
     fn(&advice);
     if (advice.folders->batch.old[0])
         printf("The previous files are in %s/%s.\n", advice.directory, advice.folders->batch.old);
+    print_needless_trust(&advice);
     buffer_free(&escaped);
 }

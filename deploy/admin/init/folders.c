@@ -139,8 +139,11 @@ void folders_format_config(const struct roster *roster, const struct roster_entr
                         "tls_key: \"{config_dir}/tls/node.key\"\n"
                         "tls_ca: \"{config_dir}/tls/ca.pem\"\n");
     if (roster->has_mtls)
-        buffer_printf(into, "tls_client_ca: \"{config_dir}/tls/ca.pem\"\n%s",
-                      roster->has_etcd ? "etcd_trust_client_ca: true\n" : "");
+        buffer_printf(into, "tls_client_ca: \"{config_dir}/tls/ca.pem\"\n");
+    /* The default is written, too, so that advice.c prints it when the last client is removed. */
+    if (roster->has_mtls && roster->has_etcd)
+        buffer_printf(into, "etcd_trust_client_ca: %s\n",
+                      roster_has_clients(roster) ? "true" : "false");
 }
 
 void folders_add_node(struct folders *folders, const struct roster_entry *node)

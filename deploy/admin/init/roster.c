@@ -159,6 +159,11 @@ int roster_add_client(struct roster *roster, const char *name, struct error *err
     return add(roster, name, strlen(name), error);
 }
 
+bool roster_has_clients(const struct roster *roster)
+{
+    return roster->count > roster_count_nodes(roster);
+}
+
 int roster_add_name(struct roster *roster, const char *host, struct error *error)
 {
     if (roster->names_count == LIMIT_HTTP_HOSTS_MAX)

@@ -8,6 +8,7 @@ import http.server
 import json
 import os
 import pathlib
+import re
 import resource
 import shutil
 import socket
@@ -19,12 +20,15 @@ import threading
 import unittest
 
 from support.lib.http_client import request
+from support.lib.pki import issue
 from support.lib.ports import free_ports
 from support.lib.process import Process
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, wait_for
 
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
+CHANGELOG = pathlib.Path(__file__).resolve().parents[3] / "deploy/CHANGELOG.md"
+TRUST = "etcd_trust_client_ca: true"
 THREE = "n1=10.0.0.1", "n2=DB2.example.com", "n3=fd00:0::3"  # only written into files
 
 
@@ -53,6 +57,13 @@ class Case(unittest.TestCase):
 
     def init(self, *words, **options):
         return self.run_program("conure-launch", "init", "cluster", *words, **options)
+
+    def trusting_nodes(self):
+        return {path.parent.name for path in self.cluster.glob("*/conuredb.yaml") if TRUST in path.read_text()}
+
+    def trust_as_release_0_5(self, *folders):
+        for config in (folder / "conuredb.yaml" for folder in folders):
+            config.write_text(config.read_text().replace("etcd_trust_client_ca: false", TRUST))
 
     def files(self):
         return {str(path.relative_to(self.folder)): path.is_file() and path.read_bytes()
@@ -95,6 +106,29 @@ class Files(Case):
         self.assertIn('seeds: ["https://10.0.0.1:8081", "https://db2.example.com:8081", "https://[fd00::3]:8081"]\n'
                       "bootstrap_quorum: all\n", config)
         self.assertNotIn("etcd_addr", config)
+
+    def test_only_a_client_makes_nodes_trust_the_ca(self):
+        for flags in "", "--etcd", "--mtls", "--etcd --mtls", "--client kube", "--etcd --mtls --client kube":
+            with self.subTest(flags):
+                shutil.rmtree(self.cluster, ignore_errors=True)
+                for words in f"n1=a n2=b {flags}", "--add n3=c", "--replace n1":
+                    self.assertEqual("every certificate" in self.init(*words.split()), "kube" in flags)
+                self.assertEqual(self.trusting_nodes(), {"n1", "n2", "n3"} if "kube" in flags else set())
+
+    def test_trust_begins_with_the_first_client_and_ends_with_the_last(self):
+        self.init(*THREE, "--etcd", "--mtls")
+        self.assertIn(f"{TRUST}  # on n3", self.init("--add", "--client", "a", "--client", "b"))
+        self.assertNotIn("etcd_trust_client_ca", self.init("--remove", "a"))
+        self.assertIn("etcd_trust_client_ca: false  # on n3", self.init("--remove", "b"))
+
+    def test_later_commands_warn_of_trust_without_a_client(self):
+        self.init(*THREE, "--etcd", "--mtls")
+        self.trust_as_release_0_5(self.cluster / "n1", self.cluster / "n2")
+        shutil.rmtree(self.cluster / "n3")
+        for words in "--replace n1", "--add n4=h", "--new-ca", "--renew", "--drop-old-ca", "--remove n3":
+            warning = self.init(*words.split()).partition("Warning:")[2]
+            self.assertEqual(re.findall(r"cluster/(.*)/conuredb.yaml", warning), ["n2"], words)
+        self.assertEqual(self.trusting_nodes(), {"n2"})
 
     def test_wrong_first_command(self):
         (self.folder / "used").mkdir()
@@ -187,6 +221,10 @@ class Files(Case):
 class Running(Case):
     """Each node runs from a copy of its folder, with another working directory."""
 
+    def setUp(self):
+        super().setUp()
+        self.http, self.etcd, self.homes, self.nodes = {}, {}, {}, {}
+
     def place(self, name, host):
         ports = free_ports(3)
         self.http[name], self.etcd[name] = f"{host}:{ports[0]}", f"{host}:{ports[2]}"
@@ -244,8 +282,40 @@ class Running(Case):
             "etcdctl", "--endpoints", f"https://{self.etcd[name]}", "--cacert", "cluster/kube/ca.pem", "--cert",
             "cluster/kube/client.pem", "--key", "cluster/kube/client.key", "--command-timeout=100s", *words, code=None))
 
+    def start_with_limited_token(self):
+        self.start("n1")
+        self.wait_for_voters()
+        self.shell("token", "create", "shop", "--read", "shop/", "--write", "shop/")
+        issue(self.folder, "shop", "-CA", self.admin / "ca.pem", "-CAkey", self.admin / "ca.key",
+              "-addext", "basicConstraints=CA:false")
+
+    def etcdctl_as(self, certificate, words, **options):
+        return self.run_program("etcdctl", f"--endpoints=https://{self.etcd['n1']}", "--cacert=cluster/admin/ca.pem",
+                                f"--cert={certificate}.pem", f"--key={certificate}.key", "--dial-timeout=100s",
+                                "--command-timeout=100s", *words.split(), **options)
+
+    def expect_limited_rights(self):
+        wait_for("the token's prefix is writable", lambda: self.etcdctl_as("shop", "put shop/a b", code=None))
+        for words in "get payroll", "del payroll", "user add root:password":
+            self.assertIn("PermissionDenied", self.etcdctl_as("shop", words, code=1))
+        self.assertIn("user name is empty", self.etcdctl_as("cluster/n1/tls/node", "get payroll", code=1))
+
+    def test_certificate_has_the_rights_of_its_token(self):
+        self.init(self.place("n1", "127.0.0.1"), "--etcd", "--mtls")
+        self.start_with_limited_token()
+        self.expect_limited_rights()
+
+    def test_changelog_corrects_a_folder_of_release_0_5(self):
+        self.init(self.place("n1", "127.0.0.1"), "--etcd", "--mtls")
+        self.trust_as_release_0_5(self.cluster / "n1")
+        self.start_with_limited_token()
+        wait_for("any key is writable", lambda: self.etcdctl_as("shop", "put payroll 1", code=None))
+        script, = re.findall(r"```sh\n([^`]*etcd_trust_client_ca[^`]*)```", CHANGELOG.read_text())
+        self.run_program("sh", "-ec", script.replace("/etc/conuredb", f"'{self.homes['n1']}'"))
+        self.expect_limited_rights()
+        self.assertEqual(self.trusting_nodes(), set())
+
     def test_life_of_a_cluster(self):
-        self.http, self.etcd, self.homes, self.nodes = {}, {}, {}, {}
         self.init(self.place("n1", "127.0.0.1"), self.place("n2", "localhost"),
                   self.place("n3", "[::1]" if has_ipv6() else "127.0.0.1"), "--client", "kube")
         for name in self.http:
