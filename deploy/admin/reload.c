@@ -42,6 +42,21 @@ static uint32_t checksum_of(const struct config *config, const struct config_key
     return crc32c(0, (const char *)config + key->offset, key->bytes);
 }
 
+static bool is_changed(const struct config *config, const struct config_key *key)
+{
+    const struct setting *setting = setting_of(key);
+    return !setting->name[0] || setting->checksum != checksum_of(config, key);
+}
+
+/* The seeds do not count, because a member works without them. */
+static bool needs_restart(const struct config *config)
+{
+    for (const struct config_key *key = config_keys; key->name; key++)
+        if (key->kind != KIND_URLS && is_changed(config, key))
+            return true;
+    return false;
+}
+
 /* A running raftd takes other seeds, but its sandbox depends on whether it has any. */
 static enum config_scope scope_of(const struct config *config, const struct config_key *key)
 {
@@ -52,14 +67,25 @@ static enum config_scope scope_of(const struct config *config, const struct conf
     return key->scope;
 }
 
+/* The old front ends stop first, so new ones that cannot start would leave the node without any. */
+static int check_new_fronts(const struct config *config, struct error *error)
+{
+    for (const struct config_key *key = config_keys; key->name; key++)
+        if (scope_of(config, key) == SCOPE_FRONTS && is_changed(config, key)) {
+            int code = certificate_open(config, error);
+            certificate_close();
+            return code;
+        }
+    return 0;
+}
+
 /* httpd only shows the seeds. raftd, which uses them, gets them in a file. */
 static int pass_seeds(const struct config *config, struct error *error)
 {
     const struct config_key *key = config_key_of("seeds", '_');
     char path[LIMIT_PATH_BYTES_MAX + sizeof("/" DATADIR_SEEDS_PATH)];
     struct buffer text = {0};
-    if (scope_of(config, key) != SCOPE_FRONTS ||
-        setting_of(key)->checksum == checksum_of(config, key))
+    if (scope_of(config, key) != SCOPE_FRONTS || !is_changed(config, key))
         return 0;
     for (uint32_t i = 0; i < config->seeds_count; i++)
         buffer_printf(&text, "%s%s", i ? "," : "", config->seeds[i]);
@@ -76,12 +102,11 @@ static bool take_changes(const struct config *config, enum config_scope scope, c
 {
     bool has_changed = false;
     for (const struct config_key *key = config_keys; key->name; key++) {
-        uint32_t checksum = checksum_of(config, key);
         struct setting *setting = setting_of(key);
-        if (scope_of(config, key) != scope || (setting->name[0] && setting->checksum == checksum))
+        if (scope_of(config, key) != scope || !is_changed(config, key))
             continue;
         snprintf(setting->name, sizeof(setting->name), "%s", key->name);
-        setting->checksum = checksum;
+        setting->checksum = checksum_of(config, key);
         if (message)
             buffer_printf(message, "%s%s",
                           has_changed       ? ", "
@@ -124,16 +149,19 @@ int reload_run(const struct config *unused, int words_count, char **words)
     static struct config config;
     struct error error = {""};
     struct buffer message = {0};
-    const char *result = "failed";
+    bool replaces_fronts = false, is_complete = false;
     (void)unused;
     int code = load(&config, words_count, words, &error);
     bool is_blocked = !code && take_changes(&config, SCOPE_NODE, BLOCKED_ADVICE, &message);
+    if (!code && !is_blocked)
+        code = check_new_fronts(&config, &error);
     if (!code && !is_blocked)
         code = pass_seeds(&config, &error);
     if (code) {
         buffer_printf(&message, "nothing was changed: %s", error.text);
     } else if (!is_blocked) {
-        result = take_changes(&config, SCOPE_FRONTS, "applied", &message) ? "restart" : "done";
+        replaces_fronts = take_changes(&config, SCOPE_FRONTS, "applied", &message);
+        is_complete = !needs_restart(&config);
         (void)save(inherit_shared_fd()); /* without the following changes, which are not applied */
         (void)take_changes(&config, SCOPE_STORAGED, "apply it with conure-launch restart storaged",
                            &message);
@@ -143,9 +171,10 @@ int reload_run(const struct config *unused, int words_count, char **words)
     }
     if (!message.length)
         buffer_printf(&message, "the configuration has not changed");
+    const char *result = replaces_fronts ? "restart" : is_complete ? "done" : "failed";
     printf("%s %.*s", result, (int)message.length, (const char *)message.bytes);
     buffer_free(&message);
-    return strcmp(result, "failed") ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
+    return is_complete ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
 }
 
 int reload_note_restart(const struct config *unused, int words_count, char **words)

@@ -109,6 +109,7 @@ int child_run(struct child_plan plan, char *output, size_t output_bytes, struct 
     int fds[2];
     pid_t pid = 0;
     size_t length = 0;
+    int status = 0;
     if (pipe2(fds, O_CLOEXEC) < 0)
         return error_set_errno(error, -errno, "cannot create a pipe");
     plan.output_fd = fds[1];
@@ -123,8 +124,8 @@ int child_run(struct child_plan plan, char *output, size_t output_bytes, struct 
     output[length] = '\0';
     (void)close(fds[0]);
     if (pid && !kill(pid, SIGKILL) && !code) /* one that hangs is reaped by the loop */
-        (void)waitpid(pid, NULL, 0);
-    return code;
+        (void)waitpid(pid, &status, 0);
+    return status ? CHILD_FAILED : code;
 }
 
 int child_find_programs(char ret_directory[PATH_MAX], struct error *error)

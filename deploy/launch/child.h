@@ -30,7 +30,9 @@ struct child_plan {
 int child_spawn(const struct child_plan *plan, pid_t *ret_pid, struct error *error);
 
 /* Runs the program to its end, and returns its stdout as a string, which may be truncated. Blocks
- * for at most LAUNCH_ADMIN_MS_MAX without output. Errors: negative errno with a line. */
+ * for at most LAUNCH_ADMIN_MS_MAX without output. Returns 0, CHILD_FAILED if the program did not
+ * exit with 0, or a negative errno with a line. */
+#define CHILD_FAILED 1
 int child_run(struct child_plan plan, char *output, size_t output_bytes, struct error *error);
 
 /* The directory of this program. Errors: negative errno with a line. */

@@ -82,7 +82,7 @@ static void respond_if_finished(struct control_call *call, bool is_late)
                  must_catch_up && node_is_behind(node)
                      ? ", but the node cannot catch up now: /readyz has the reason"
                      : "");
-    respond(call, ok, call->note);
+    respond(call, ok && !call->is_partial, call->note);
 }
 
 static void on_turn_end(void *context)
@@ -154,8 +154,8 @@ static void send_event(struct node *node, unsigned kinds, enum event event)
             service_event(&node->services[i], event);
 }
 
-/* Lets conure-admin compare the configuration (plan.h). Returns whether that has succeeded, and the
- * bits of the kinds that must be restarted. */
+/* Lets conure-admin compare the configuration (plan.h). Returns the bits of the kinds that must be
+ * restarted, and whether that applies all of it. */
 static bool reload(struct node *node, unsigned *ret_kinds, char note[LAUNCH_NOTE_BYTES])
 {
     char output[LAUNCH_NOTE_BYTES], result[16] = "";
@@ -163,7 +163,8 @@ static bool reload(struct node *node, unsigned *ret_kinds, char note[LAUNCH_NOTE
     struct child_plan plan = node->admin;
     int message_at = 0;
     plan.words[0] = PLAN_RELOAD;
-    if (!node_run_admin(node, plan, output, sizeof(output), &error))
+    int code = node_run_admin(node, plan, output, sizeof(output), &error);
+    if (code >= 0)
         (void)sscanf(output, "%15s %n", result, &message_at);
     if (message_at)
         snprintf(note, LAUNCH_NOTE_BYTES, "%s", output + message_at);
@@ -172,7 +173,7 @@ static bool reload(struct node *node, unsigned *ret_kinds, char note[LAUNCH_NOTE
     *ret_kinds = 0;
     for (unsigned i = 0; i < PLAN_KINDS && !strcmp(result, "restart"); i++)
         *ret_kinds |= kind_is_front(&node->plan->kinds[i]) ? 1u << i : 0;
-    return *ret_kinds || !strcmp(result, "done");
+    return !code && (*ret_kinds || !strcmp(result, "done"));
 }
 
 static void on_hangup(void *context, int signal_number)
@@ -192,6 +193,7 @@ static void on_hangup(void *context, int signal_number)
 static void call_reload(struct node *node, struct control_call *call)
 {
     bool ok = reload(node, &call->awaited, call->note);
+    call->is_partial = !ok;
     call->goal = STATE_READY;
     send_event(node, call->awaited, EVENT_RESTART);
     if (!call->awaited)

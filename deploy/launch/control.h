@@ -21,6 +21,7 @@ struct control_call {
     unsigned awaited;             /* bits of the kinds for which it waits; 0: still reading */
     enum state goal;              /* STATE_READY or STATE_STOPPED */
     char note[LAUNCH_NOTE_BYTES]; /* the response at the goal; empty: the daemon's state */
+    bool is_partial; /* a reload that leaves settings unapplied fails even at the goal */
 };
 
 struct control {

@@ -31,7 +31,8 @@ struct plan {
 /* The commands of conure-admin that only the supervisor runs, followed by the node's flags. The
  * program may have been replaced by a later release since the start, so these must not change.
  *
- *   internal-reload          prints "done", "restart" (the front ends) or "failed", and a message
+ *   internal-reload          prints "done", "restart" (the front ends) or "failed", and a message;
+ *                            exits with 1 if settings remain unapplied, also after "restart"
  *   internal-restart KIND    notes that these daemons get the current settings
  *   internal-check           prints "ok", or why a daemon must not be restarted now
  *   internal-refuse KIND WHY responds to clients on the kind's socket until SIGTERM; WHY is

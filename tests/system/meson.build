@@ -221,6 +221,9 @@ test('new_node_nightly', new_node, suite: 'nightly', timeout: 900, depends: bina
 test('from_etcd', find_program('operation/from_etcd.py'), suite: ['integration', 'quick'], timeout: 300,
   depends: binaries, args: meson.project_build_root())
 
+test('reload', find_program('operation/reload.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 test('init_cluster', find_program('operation/init_cluster.py'), suite: ['integration', 'quick'], timeout: 300,
   depends: binaries, args: meson.project_build_root())
 

@@ -244,7 +244,7 @@ START_TEST(test_node_reload_applies_what_it_can)
     pid_t httpd = node_daemon_pid(&node, "httpd"), raftd = node_daemon_pid(&node, "raftd");
     expect_reload(&node, "", 0, "the configuration has not changed");
     expect_reload(
-        &node, "value_bytes_max: 5\nhistory: 1MiB\n", 0,
+        &node, "value_bytes_max: 5\nhistory: 1MiB\n", 1,
         "value_bytes_max: applied; history: apply it with conure-launch restart storaged");
     ck_assert_int_ne(node_daemon_pid(&node, "httpd"), httpd);
     ck_assert_int_eq(client_do(client, "PUT", "/kv/a", "123456", 6, NULL).status, 413);
@@ -261,8 +261,8 @@ START_TEST(test_node_reload_applies_what_it_can)
     NODE_WAIT(&node, client_do(client, "PUT", "/kv/a", "123456", 6, NULL).status == 200, 5000);
     /* A setting is named until the daemon has been restarted with it. */
     char output[256];
-    expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 0, "history: apply it with");
-    expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 0, "history: apply it with");
+    expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 1, "history: apply it with");
+    expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 1, "history: apply it with");
     ck_assert_int_eq(node_launch_command(&node, "restart storaged", output, sizeof(output)), 0);
     expect_reload(&node, "value_bytes_max: 6\nhistory: 2MiB\n", 0, "has not changed");
     client_free(client);
