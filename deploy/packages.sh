@@ -11,7 +11,7 @@
 set -eu
 packages="build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev
 libcurl4-openssl-dev libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check
-libcrypt-dev nettle-dev python3-xstatic-js-yaml libjs-codemirror"
+libcrypt-dev python3-xstatic-js-yaml libjs-codemirror"
 case ${1:-} in test | nightly) packages="$packages curl openssl openssh-client procps iproute2 util-linux btrfs-progs xfsprogs nginx-light python3-protobuf python3-grpcio python3-requests etcd-client zsh" ;; esac
 [ "${1:-}" = nightly ] && packages="$packages prometheus debootstrap systemd-container"
 [ "${1:-}" = package ] && packages="$packages debhelper"

@@ -28,7 +28,6 @@ module libnghttp2 libnghttp2-devel
 module libseccomp libseccomp-devel
 module libxcrypt libxcrypt-devel
 module libxxhash xxhash-devel
-module nettle nettle-devel
 module yaml-0.1 libyaml-devel
 END
 [ -n "$names" ] || exit 0

@@ -113,5 +113,5 @@ storaged_sources = files(
   'tree/view.c',
 )
 storaged_lib = static_library('storaged', storaged_sources,
-  dependencies: [proto_dep, bus_dep, xxhash, nettle], implicit_include_directories: false)
-storaged_dep = declare_dependency(link_with: storaged_lib, dependencies: [proto_dep, bus_dep, xxhash, nettle])
+  dependencies: [proto_dep, bus_dep, xxhash, gnutls], implicit_include_directories: false)
+storaged_dep = declare_dependency(link_with: storaged_lib, dependencies: [proto_dep, bus_dep, xxhash, gnutls])

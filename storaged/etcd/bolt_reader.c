@@ -4,9 +4,9 @@
 #include "common/limits.h"
 #include "proto/contracts/etcd_file.h"
 #include "storaged/etcd/bolt.h"
+#include "storaged/store/sha256.h"
 
 #include <errno.h>
-#include <nettle/sha2.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/param.h>
@@ -59,18 +59,19 @@ static int read_meta(struct bolt_reader *reader, uint64_t offset, struct buffer 
 
 static int verify_checksum(struct bolt_reader *reader, uint64_t bytes, struct buffer *block)
 {
-    struct sha256_ctx hash;
-    uint8_t digest[SHA256_DIGEST_SIZE];
-    sha256_init(&hash);
+    gnutls_hash_hd_t hash = sha256_begin();
+    uint8_t digest[SHA256_BYTES];
+    int code = 0;
     for (uint64_t at = 0; at < bytes; at += MIB) {
-        int code = bolt_read(reader, at, MIN(MIB, bytes - at), block);
+        code = bolt_read(reader, at, MIN(MIB, bytes - at), block);
         if (code)
-            return code;
-        sha256_update(&hash, block->length, block->bytes);
+            break;
+        sha256_add(hash, block->bytes, block->length);
         reader->progress("MiB verified", at / MIB + 1, howmany(bytes, MIB));
     }
-    sha256_digest(&hash, sizeof(digest), digest);
-    int code = bolt_read(reader, bytes, sizeof(digest), block);
+    gnutls_hash_deinit(hash, digest);
+    if (!code)
+        code = bolt_read(reader, bytes, sizeof(digest), block);
     if (!code && memcmp(digest, block->bytes, sizeof(digest)) != 0)
         return error_set(reader->error, -EBADMSG,
                          "the snapshot is damaged: it does not match its SHA-256 checksum");
@@ -88,7 +89,7 @@ int bolt_open(struct bolt_reader *reader)
     int code = file_size(reader->fd, &bytes);
     if (code)
         return error_set_errno(reader->error, code, "cannot read it");
-    reader->has_checksum = bytes % SECTOR_BYTES == SHA256_DIGEST_SIZE;
+    reader->has_checksum = bytes % SECTOR_BYTES == SHA256_BYTES;
     code = read_meta(reader, 0, &block);
     if (!code)
         code = read_meta(reader, reader->page_bytes, &block);
@@ -97,7 +98,7 @@ int bolt_open(struct bolt_reader *reader)
             reader->error, -EBADMSG, "the snapshot is incomplete: it has %llu of %llu pages",
             (unsigned long long)(bytes / reader->page_bytes), (unsigned long long)reader->pages);
     if (!code && reader->has_checksum)
-        code = verify_checksum(reader, bytes - SHA256_DIGEST_SIZE, &block);
+        code = verify_checksum(reader, bytes - SHA256_BYTES, &block);
     else if (!code && bytes % SECTOR_BYTES)
         code = bolt_damaged(reader, bytes, "it ends with neither a page nor a checksum");
     buffer_free(&block);

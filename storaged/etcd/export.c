@@ -8,11 +8,11 @@
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/scouts.h"
+#include "storaged/store/sha256.h"
 #include "storaged/store/system.h"
 #include "storaged/tree/cursor.h"
 
 #include <errno.h>
-#include <nettle/sha2.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -45,7 +45,7 @@ struct exporter {
     struct buffer message;
     struct bolt_writer writer;
     uint64_t pages;
-    struct sha256_ctx hash;
+    gnutls_hash_hd_t hash;
 };
 
 static struct bytes revision_key(uint64_t revision, uint64_t change,
@@ -286,9 +286,8 @@ int export_step(struct exporter *exporter, struct buffer *into)
 {
     size_t begin = into->length;
     if (exporter->phase == HASHING) {
-        sha256_digest(&exporter->hash, SHA256_DIGEST_SIZE,
-                      buffer_reserve(into, SHA256_DIGEST_SIZE));
-        into->length += SHA256_DIGEST_SIZE;
+        gnutls_hash_output(exporter->hash, buffer_reserve(into, SHA256_BYTES));
+        into->length += SHA256_BYTES;
         return EXPORT_END;
     }
     if (view_is_expired(exporter->view))
@@ -308,7 +307,7 @@ int export_step(struct exporter *exporter, struct buffer *into)
             next_bucket(exporter, into);
     }
     if (into->length > begin)
-        sha256_update(&exporter->hash, into->length - begin, into->bytes + begin);
+        sha256_add(exporter->hash, into->bytes + begin, into->length - begin);
     return 0;
 }
 
@@ -353,7 +352,7 @@ int export_begin(struct exporter **ret_exporter, struct store *store, const stru
     struct exporter *exporter = memory_new(sizeof(*exporter));
     *exporter = (struct exporter){
         .view = view, .clock = clock, .cursor = cursor_of(view), .keys = sorter_new(directory)};
-    sha256_init(&exporter->hash);
+    exporter->hash = sha256_begin();
     *ret_exporter = exporter;
     return 0;
 }
@@ -366,5 +365,6 @@ void export_free(struct exporter *exporter)
     bolt_writer_free(&exporter->writer);
     buffer_free(&exporter->ahead);
     buffer_free(&exporter->message);
+    gnutls_hash_deinit(exporter->hash, NULL);
     free(exporter);
 }

@@ -553,7 +553,7 @@ def sources_of(files):
 
 def link(objects, libraries, folder):
     binary = os.path.join(folder, "conure-sim")
-    done = run(["cc", "-o", binary, *sorted(objects.values()), *libraries, "-lisal", "-lnettle", "-lpthread"])
+    done = run(["cc", "-o", binary, *sorted(objects.values()), *libraries, "-lisal", "-lgnutls", "-lpthread"])
     if done.returncode:
         raise RuntimeError("does not link:\n" + done.stdout)
     return binary

@@ -3,7 +3,7 @@ if get_option('sanitize') or get_option('fuzz')
   subdir_done()
 endif
 metered = static_library('metered', storaged_sources, proto_sources, c_args: '-fsanitize-coverage=trace-pc',
-  dependencies: [common_dep, bus_dep, xxhash, nettle], implicit_include_directories: false)
+  dependencies: [common_dep, bus_dep, xxhash, gnutls], implicit_include_directories: false)
 search = executable('conure-work-search', 'candidate.c', 'main.c', 'meter.c', 'world.c', link_with: metered,
   link_args: '-Wl,--wrap=memcmp,--wrap=memcpy,--wrap=crc32c', dependencies: [common_dep, tests_dep],
   implicit_include_directories: false)

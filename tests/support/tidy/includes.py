@@ -185,6 +185,13 @@ def frozen_formats(texts):
             yield f"{file} uses SINCE, but commands, files and messages between nodes are frozen"
 
 
+def nettle_uses(texts):
+    """The headers are installed with those of GnuTLS, so the compiler does not object."""
+    for file, text in texts.items():
+        if re.search(r"#\s*include\s*<nettle/", text):
+            yield f"{file} includes Nettle, whose versions 3 and 4 are incompatible: use <gnutls/crypto.h>"
+
+
 def layer_errors(texts):
     """Where a module includes one that LAYERS puts after it."""
     for folder, names in LAYERS.items():
@@ -205,6 +212,7 @@ def main():
     errors += private_uses(texts)
     errors += layer_errors(texts)
     errors += frozen_formats(texts)
+    errors += nettle_uses(texts)
     graph = {module(file): set() for file in texts}
     for file, text in texts.items():
         folder = os.path.dirname(file)

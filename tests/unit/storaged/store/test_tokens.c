@@ -313,7 +313,25 @@ START_TEST(test_tokens_give_the_state_hash_a_key_after_an_upgrade)
 }
 END_TEST
 
+/* Clients compare nodes of different releases, so the result must stay that of release 0.5. */
+START_TEST(test_tokens_give_the_released_state_hash)
+{
+    uint8_t shown[STATE_HASH_BYTES];
+    enter_folder();
+    struct store *store = open_store();
+    ck_assert_uint_ne(create(store, TOKEN_ADMIN, "a", ""), 0);
+    ck_assert_uint_ne(create(store, TOKEN_ADMIN, "b", ""), 0);
+    memcpy(store->state_hash, "0123456789abcdef", STATE_HASH_BYTES);
+    shown_hash_get(store, shown);
+    ck_assert_mem_eq(shown, "\xb4\x56\x1f\x74\xbc\x27\xcf\x70\x69\xb7\xac\xcd\xb6\xad\xa6\xde",
+                     sizeof(shown));
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 UNIT_MAIN("tokens", test_tokens_deleted_ones_change_nothing, test_tokens_survive_a_restart,
           test_tokens_protect_leases, test_tokens_protect_each_key_of_a_lease,
           test_tokens_are_not_needed_by_the_cluster, test_tokens_are_sent_when_they_change,
+          test_tokens_give_the_released_state_hash,
           test_tokens_give_the_state_hash_a_key_after_an_upgrade)
