@@ -1,9 +1,7 @@
 /* The store with a faulty disk or without memory: the n-th write, sync, resize, rename or
- * allocation fails, for every n, once or from then on. Owner: tests/search/crash.
+ * allocation fails, once or from then on. A full round tries every n, and the others a sample.
  *
- *   crash_faults [--seed N] [--round N]
- *
- * Each run consists of the same entries and checkpoints. After the fault, the error must be
+ * The runs of a round have the same entries and checkpoints. After the fault, the error must be
  * reported with a text; reads must still work if only disk space is missing; nothing may write to a
  * file whose sync failed; and every crash state must open to a valid commit. A failed allocation
  * must end the process with abort (buffer.h), and the files must stay valid. */
@@ -25,7 +23,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define CHECKPOINTS 6u
+#define SAMPLED_FAULTS 2u /* for each kind of call, on average */
 
 enum { MARK_BEGUN, MARK_DURABLE };
 
@@ -33,7 +31,8 @@ struct progress {
     unsigned durable, begun;
 };
 
-static struct program program = {.name = "crash_faults", .states = 1};
+static struct program program = {
+    .name = "crash_faults", .histories = 100, .long_every = 7, .full_every = 47};
 static struct random store_random;
 static struct progress *progress; /* shared with the child processes */
 static uint64_t faults_seen;
@@ -119,10 +118,13 @@ static int run(struct round *round, struct disk *disk)
     int code = store_open(&store, TREE_FILE, &error);
     if (code)
         return error.text[0] ? code : -ENOTRECOVERABLE; /* the error has no text */
-    if (getenv("CONURE_MEMTABLE"))
+    unsigned checkpoints = program.is_long ? 6 : 1 + random_below(round->random, 3);
+    unsigned entries_max = program.is_long ? 30 : 2u << random_below(round->random, 5);
+    if (program.round % 2)
         store_use_memtable(store);
-    for (unsigned i = 0; i < CHECKPOINTS && !code; i++) {
-        for (unsigned entries = 1 + i * 7 % 30; entries > 0 && !code; entries--)
+    for (unsigned i = 0; i < checkpoints && !code; i++) {
+        for (unsigned entries = 1 + random_below(round->random, entries_max); entries > 0 && !code;
+             entries--)
             code = model_apply_next(&round->model, store);
         if (!code)
             code = run_checkpoint(round, store, disk);
@@ -163,7 +165,6 @@ static bool check_state(void *context)
 
 static bool crashes_are_legal(struct round *round, const struct disk *disk)
 {
-    char folder[FOLDER_PATH_BYTES];
     struct replay_options options = {.block_bytes = PAGE_BYTES,
                                      .exhaustive_max = 4,
                                      .samples = 3,
@@ -171,15 +172,8 @@ static bool crashes_are_legal(struct round *round, const struct disk *disk)
                                      .on_mark = on_mark,
                                      .check = check_state,
                                      .context = round};
-    struct replay_result result = {0};
-    folder_name(folder, "replay", 0);
-    folder_make(folder);
-    options.folder = folder;
     round->durable = round->begun = 0;
-    replay_run(disk, &options, &result);
-    folder_remove(folder);
-    program.moments += result.points;
-    return !result.stopped;
+    return program_replay(&program, disk, 0, options);
 }
 
 static bool fault_is_reported(const struct disk_fault *fault, int code)
@@ -192,8 +186,9 @@ static bool fault_is_reported(const struct disk_fault *fault, int code)
            (fault->call == DISK_CALL_SYNC && code == -EIO);
 }
 
-/* Sets *ret_hit to false if the run ended before the n-th call. */
-static bool disk_fault_try(uint64_t round_seed, const struct disk_fault *fault, bool *ret_hit)
+/* Sets *ret_calls to the number of calls of the kind that the fault concerns. */
+static bool disk_fault_try(uint64_t round_seed, const struct disk_fault *fault,
+                           unsigned long *ret_calls)
 {
     struct random random;
     struct round round;
@@ -205,8 +200,8 @@ static bool disk_fault_try(uint64_t round_seed, const struct disk_fault *fault, 
     struct disk *disk = disk_begin(fault);
     int code = run(&round, disk);
     disk_end(disk);
-    *ret_hit = disk->failed > 0;
-    bool good = *ret_hit ? fault_is_reported(fault, code) : code == 0;
+    *ret_calls = disk->calls[fault->call];
+    bool good = disk->failed ? fault_is_reported(fault, code) : code == 0;
     if (!good)
         fprintf(stderr, "the run says %s\n", strerror(-code));
     if (disk->after_failed_sync) {
@@ -223,24 +218,32 @@ static bool disk_fault_try(uint64_t round_seed, const struct disk_fault *fault, 
         fprintf(stderr, "  call %d, the %lu-th%s, %s%s\n", (int)fault->call, fault->nth,
                 fault->sticky ? " and all later" : "", strerror(-fault->code),
                 fault->half ? ", half written" : "");
-    faults_seen++;
+    faults_seen += fault->nth > 0;
     return good;
 }
 
-static bool disk_faults(uint64_t round_seed)
+/* Bit 0 of the variant makes the fault last, bit 1 selects the error, and bit 2 halves a write. */
+static struct disk_fault fault_of(enum disk_call call, unsigned long nth, unsigned variant)
 {
-    static const int codes[] = {-EIO, -ENOSPC};
-    for (unsigned kind = 0; kind < DISK_CALLS * 8u; kind++) {
-        struct disk_fault fault = {.call = (enum disk_call)(kind / 8),
-                                   .sticky = kind & 1,
-                                   .code = codes[kind >> 1 & 1],
-                                   .half = kind >> 2 & 1};
-        bool hit = !(fault.half && fault.call != DISK_CALL_WRITE);
-        for (fault.nth = 1; hit; fault.nth++)
-            if (!disk_fault_try(round_seed, &fault, &hit))
-                return false;
+    return (struct disk_fault){.call = call,
+                               .nth = nth,
+                               .sticky = variant & 1,
+                               .code = variant & 2 ? -ENOSPC : -EIO,
+                               .half = variant & 4};
+}
+
+/* A first run without a fault counts the calls. */
+static bool disk_faults(uint64_t round_seed, enum disk_call call, struct random *random)
+{
+    unsigned long calls, ignored;
+    bool good = disk_fault_try(round_seed, &(struct disk_fault){.call = call}, &calls);
+    uint32_t variants = call == DISK_CALL_WRITE ? 8 : 4, faults = (uint32_t)calls * variants;
+    for (uint32_t i = 0; good && i < faults; i++) {
+        struct disk_fault fault = fault_of(call, 1 + i / variants, i % variants);
+        if (program.is_full || random_below(random, faults) < SAMPLED_FAULTS)
+            good = disk_fault_try(round_seed, &fault, &ignored);
     }
-    return true;
+    return good;
 }
 
 /* ---- faults of the memory ---- */
@@ -284,7 +287,7 @@ static bool allocation_fault_try(struct round *whole, uint64_t round_seed, unsig
     return good;
 }
 
-/* Every allocation at the beginning, when the file is opened, then fewer and fewer. */
+/* A full round tries every allocation while the file is opened, then fewer and fewer. */
 static bool allocation_faults(uint64_t round_seed)
 {
     struct random random;
@@ -298,8 +301,10 @@ static bool allocation_faults(uint64_t round_seed)
     folder_leave(here);
     folder_remove(live);
     bool hit = good;
-    for (unsigned long nth = 1; good && hit; nth += 1 + nth / 200)
+    for (uint32_t nth = 0; good && hit;) {
+        nth += 1 + (program.is_full ? nth / 200 : random_below(&random, 64 + 4 * nth));
         good = allocation_fault_try(&whole, round_seed, nth, &hit);
+    }
     model_free(&whole.model);
     return good;
 }
@@ -307,7 +312,10 @@ static bool allocation_faults(uint64_t round_seed)
 static bool round_new(struct random *random)
 {
     uint64_t round_seed = random_next(random);
-    return disk_faults(round_seed) && allocation_faults(round_seed);
+    for (enum disk_call call = 0; call < DISK_CALLS; call++)
+        if (!disk_faults(round_seed, call, random))
+            return false;
+    return allocation_faults(round_seed);
 }
 
 int main(int argc, char **argv)
@@ -318,6 +326,7 @@ int main(int argc, char **argv)
     if (progress == MAP_FAILED)
         return 1;
     int code = program_run(&program, round_new);
-    printf("%" PRIu64 " faults\n", faults_seen);
+    if (!code)
+        printf("%" PRIu64 " faults\n", faults_seen);
     return code;
 }

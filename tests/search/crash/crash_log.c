@@ -1,8 +1,6 @@
 /* Power loss while raftd writes its log and hard state: every acknowledged record must survive,
  * nothing may appear that was not written, and term and vote may never go back. Owner: tests/search/crash.
  *
- *   crash_log [--seed N|random] [--states N] [--round N]
- *
  * Each round records appends, truncations, compactions and hard states in segments of 24 KiB, and
  * replays them sector by sector. The real code opens each crash state and may repair it. Some of
  * these runs continue, are recorded, and crash again, up to three times. */
@@ -11,7 +9,7 @@
 
 #include "common/buffer.h"
 #include "raftd/disk/hard_state.h"
-#include "raftd/disk/log.h"
+#include "raftd/disk/log_private.h"
 #include "tests/search/crash/disk.h"
 #include "tests/search/crash/folder.h"
 #include "tests/search/crash/program.h"
@@ -22,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define DEPTH_MAX 3u
 #define LEGALS_MAX 4096u
@@ -60,14 +59,41 @@ struct round {
     bool failed;
 };
 
-static struct program program = {.name = "crash_log", .states = 20000};
+static struct program program = {
+    .name = "crash_log", .histories = 500, .long_every = 97, .full_every = 59};
+
+/* Each round chooses its own sizes and mix of steps. */
+static struct mix {
+    uint32_t salt;
+    uint32_t small_bytes, large_one_in;         /* of the entries */
+    uint32_t batch_max, kept_max;               /* entries of an append, and after a compaction */
+    uint32_t saves, cuts, truncations, appends; /* weights */
+    bool reuses_segments;
+} mix;
+
+/* Long histories and full replays have fewer large entries, because each takes a file. */
+static void mix_choose(struct random *random)
+{
+    mix.salt = random_below(random, 1u << 30);
+    mix.small_bytes = 40u << random_below(random, 6);
+    mix.batch_max = 1u << random_below(random, 5);
+    mix.large_one_in = 1u << random_below(random, 6);
+    if (program.is_long || program.is_full)
+        mix.large_one_in += mix.batch_max;
+    mix.kept_max = 1u << random_below(random, 6);
+    mix.saves = random_below(random, 3);
+    mix.cuts = random_below(random, 4);
+    mix.truncations = random_below(random, 4);
+    mix.appends = 2 + random_below(random, 6);
+    mix.reuses_segments = program.is_long || random_below(random, 4) == 0;
+}
 
 /* ---- entries by index and term ---- */
 
 static size_t data_make(uint8_t *into, uint64_t index, uint64_t term)
 {
-    struct random random = random_of(index * 7919 + term);
-    uint32_t below = random_below(&random, 40) ? 600 : DATA_BYTES_MAX;
+    struct random random = random_of(index * 7919 + term + mix.salt);
+    uint32_t below = random_below(&random, mix.large_one_in) ? mix.small_bytes : DATA_BYTES_MAX;
     size_t bytes = random_below(&random, below);
     for (size_t i = 0; i < bytes; i++)
         into[i] = (uint8_t)(index * 13 + term * 5 + i);
@@ -112,6 +138,18 @@ static void legal_note(struct round *round, struct disk *disk)
 /* ---- the log that is tested ---- */
 
 static struct loop *loop;
+
+void __real_log_forget_newest(struct log *log);
+void __wrap_log_forget_newest(struct log *log);
+
+/* A mutant: an empty segment stays in the list when a long record replaces its file. The other
+ * caller, a truncation, has already removed the file. */
+void __wrap_log_forget_newest(struct log *log)
+{
+    bool is_mutant = program.mutant && !strcmp(program.mutant, "keep-empty-segment");
+    if (!is_mutant || access(log->newest->path, F_OK))
+        __real_log_forget_newest(log);
+}
 
 static void on_durable(void *context, uint64_t index, uint64_t term)
 {
@@ -275,20 +313,17 @@ static bool run_truncate(struct round *round, struct log *log, struct disk *disk
 
 static bool run_step(struct round *round, struct log *log, struct disk *disk)
 {
-    switch (random_below(round->random, 12)) {
-    case 0:
-    case 1:
+    uint32_t step =
+        random_below(round->random, mix.saves + mix.cuts + mix.truncations + mix.appends);
+    if (step < mix.saves)
         return run_save(round, disk, round->hards[round->now.hard_most]);
-    case 2:
-    case 3:
-        return run_cut(round, log, disk, random_below(round->random, 30));
-    case 4:
+    if (step < mix.saves + mix.cuts)
+        return run_cut(round, log, disk, random_below(round->random, mix.kept_max));
+    if (step < mix.saves + mix.cuts + mix.truncations)
         return run_truncate(round, log, disk);
-    default:
-        round->term += random_below(round->random, 8) == 0;
-        run_append(round, log, disk, 1 + random_below(round->random, 12));
-        return !round->failed;
-    }
+    round->term += random_below(round->random, 8) == 0;
+    run_append(round, log, disk, 1 + random_below(round->random, mix.batch_max));
+    return !round->failed;
 }
 
 /* Each entry takes a segment of its own. Its term decides its size. */
@@ -327,22 +362,15 @@ static bool round_check(void *context);
 
 static bool replay(struct round *round, const struct disk *disk)
 {
-    char folder[FOLDER_PATH_BYTES];
+    bool is_thorough = program.is_long && !round->depth;
     struct replay_options options = {.block_bytes = REPLAY_SECTOR_BYTES,
-                                     .exhaustive_max = round->depth ? 4 : 8,
+                                     .exhaustive_max = is_thorough ? 8 : 4,
                                      .samples = round->depth ? 2 : 6,
                                      .random = round->random,
                                      .on_mark = on_mark,
                                      .check = round_check,
                                      .context = round};
-    struct replay_result result = {0};
-    folder_name(folder, "replay", round->depth);
-    folder_make(folder);
-    options.folder = folder;
-    replay_run(disk, &options, &result);
-    folder_remove(folder);
-    program.moments += result.points;
-    return !result.stopped;
+    return program_replay(&program, disk, round->depth, options);
 }
 
 static void round_free(struct round *round)
@@ -369,7 +397,7 @@ static bool run_and_crash(struct round *round, unsigned steps)
         round->term = (round->durable ? line_now(round)->terms[round->durable - 1] : 0) + 1;
         legal_note(round, disk);
     }
-    if (good && !round->depth)
+    if (good && !round->depth && mix.reuses_segments)
         good = run_reuse(round, log, disk);
     for (unsigned i = 0; i < steps && good; i++)
         good = run_step(round, log, disk);
@@ -437,7 +465,13 @@ static bool round_new(struct random *random)
     folder_name(live, "live", 0);
     folder_make(live);
     folder_enter(live, here);
-    bool good = run_and_crash(round, 20 + random_below(random, 100));
+    mix_choose(random);
+    /* Half of the logs begin with an empty segment, as they do after a snapshot. */
+    if (random_below(random, 2) && log_create_file((const uint8_t[16]){"crash"}, 0, 0))
+        abort();
+    unsigned steps = program.is_long ? 20 + random_below(random, 100)
+                                     : 2u << random_below(random, program.is_full ? 2 : 4);
+    bool good = run_and_crash(round, steps);
     folder_leave(here);
     folder_remove(live);
     round_free(round);

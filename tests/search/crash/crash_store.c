@@ -1,12 +1,9 @@
 /* Power loss while the store is written: every crash state of a random run must open, be intact,
  * and contain the last acknowledged commit or the one that was being written. Owner: tests/search/crash.
  *
- *   crash_store [--seed N|random] [--states N] [--round N]
- *
  * Each round records a random run of puts, deletes, large values, configurations, checkpoints and
- * restarts (disk.h) and replays it (replay.h), until enough states were checked. Some states
- * continue, are recorded, and crash again, up to three times. The seed is printed first. With the
- * number of the failed round, which is printed last, it reproduces the failure. */
+ * restarts (disk.h) and replays it (replay.h). Some states continue, are recorded, and crash again,
+ * up to three times. */
 #include "common/buffer.h"
 #include "tests/search/crash/disk.h"
 #include "tests/search/crash/folder.h"
@@ -31,8 +28,15 @@
 
 enum { MARK_BEGUN, MARK_DURABLE };
 
-static struct program program = {.name = "crash_store", .states = 20000};
+static struct program program = {
+    .name = "crash_store", .histories = 300, .long_every = 23, .full_every = 29};
 static struct random store_random;
+
+/* Each round chooses its own mix. The model chooses the sizes. */
+static struct mix {
+    uint32_t entries_max, many_one_in; /* most checkpoints have only a few entries */
+    uint32_t restart_one_in;
+} mix;
 
 /* The random numbers of the store (store id, skipped transactions) depend on the seed, too. */
 ssize_t getrandom(void *bytes, size_t length, unsigned flags)
@@ -117,7 +121,9 @@ static struct store *must_open(struct round *round)
 
 static bool apply_some(struct round *round, struct store *store)
 {
-    uint32_t below = round->model.wave ? 80 : random_below(round->random, 4) ? 4 : 40;
+    uint32_t below = round->model.wave                              ? 80
+                     : random_below(round->random, mix.many_one_in) ? 4
+                                                                    : mix.entries_max;
     unsigned count = 1 + random_below(round->random, below);
     for (unsigned i = 0; i < count; i++)
         if (model_apply_next(&round->model, store)) {
@@ -197,7 +203,7 @@ static bool round_record(struct round *round, unsigned checkpoints, struct disk 
     struct store *store = open_again(round, disk);
     bool good = store;
     for (unsigned i = 0; i < checkpoints && good; i++) {
-        bool ends = random_below(round->random, 12) == 0;
+        bool ends = random_below(round->random, mix.restart_one_in) == 0;
         if (ends && random_below(round->random, 2))
             kill_soon(round, disk);
         good = apply_some(round, store) && checkpoint(round, store, disk);
@@ -214,15 +220,11 @@ static bool round_record(struct round *round, unsigned checkpoints, struct disk 
 /* Continues with the files in the working directory. */
 static bool round_run(struct round *round, unsigned checkpoints)
 {
-    char folder[FOLDER_PATH_BYTES];
     round->base = round->model.commits_count - 1;
     struct disk *disk = disk_begin(NULL);
     bool good = round_record(round, checkpoints, disk);
     disk_end(disk);
-    folder_name(folder, "replay", round->depth);
-    folder_make(folder);
-    struct replay_options options = {.folder = folder,
-                                     .block_bytes = PAGE_BYTES,
+    struct replay_options options = {.block_bytes = PAGE_BYTES,
                                      .exhaustive_max = round->depth ? 6 : round->exhaustive_max,
                                      .samples = round->depth        ? 4
                                                 : round->model.wave ? 6
@@ -232,14 +234,10 @@ static bool round_run(struct round *round, unsigned checkpoints)
                                      .on_mark = round_on_mark,
                                      .check = round_check,
                                      .context = round};
-    struct replay_result result = {0};
     round->durable = round->begun = round->base;
-    if (good)
-        replay_run(disk, &options, &result);
-    folder_remove(folder);
+    good = good && program_replay(&program, disk, round->depth, options);
     disk_free(disk);
-    program.moments += result.points;
-    return good && !result.stopped;
+    return good;
 }
 
 static bool round_new(struct random *random)
@@ -249,11 +247,16 @@ static bool round_new(struct random *random)
     store_random = random_of(random_next(random));
     /* 12 choices have 4096 combinations at each moment */
     round.exhaustive_max = program.round % 4 ? 8 : 12;
+    mix.entries_max = 20u << random_below(random, 3);
+    mix.many_one_in = 1u << random_below(random, 4);
+    mix.restart_one_in = 2u << random_below(random, 4);
+    unsigned checkpoints =
+        program.is_long ? 10 + random_below(random, 60) : 1 + random_below(random, 8);
     model_begin(&round.model, random);
     folder_name(live, "live", 0);
     folder_make(live);
     folder_enter(live, here);
-    bool good = round_run(&round, 10 + random_below(random, 60));
+    bool good = round_run(&round, checkpoints);
     folder_leave(here);
     folder_remove(live);
     model_free(&round.model);

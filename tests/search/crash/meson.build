@@ -6,12 +6,6 @@ crash_model_lib = static_library('crash_model', 'model.c', dependencies: [storag
 
 crash_store = executable('crash_store', 'crash_store.c', 'mapping.c', 'store_round.c', link_args: ['-Wl,--wrap=mmap64,--wrap=munmap'], link_with: [crash_lib, crash_model_lib],
   dependencies: [storaged_dep], implicit_include_directories: false)
-# A sanitized build is some ten times slower.
-crash_states = get_option('sanitize') ? '20000' : '200000'
-test('crash_store', crash_store, args: ['--seed', '1', '--states', crash_states], suite: 'crash', timeout: 300,
-  priority: 30) # it takes long, so it starts early
-test('crash_store_nightly', crash_store, args: ['--seed', 'random', '--states', '500000'], suite: ['nightly', 'models'],
-  timeout: 1800)
 
 # The same with deliberate errors, in a copy of the pager that no other program uses.
 crash_mutant_lib = static_library('crash_mutant', '../../../storaged/tree/meta.c', '../../../storaged/tree/pager.c',
@@ -22,7 +16,7 @@ crash_store_mutants = executable('crash_store_mutants', 'crash_store.c', 'mappin
   link_args: ['-Wl,--wrap=mmap64,--wrap=munmap'], link_whole: crash_mutant_lib, link_with: [crash_lib, crash_model_lib],
   c_args: '-DCRASH_MUTANTS', dependencies: [storaged_dep], implicit_include_directories: false)
 test('crash_store_mutants', find_program('mutants.sh'),
-  args: [crash_store_mutants, '200000', 'skip-first-sync', 'skip-second-sync', 'meta-first', 'reuse-early', 'no-checksum'],
+  args: [crash_store_mutants, 'skip-first-sync', 'skip-second-sync', 'meta-first', 'reuse-early', 'no-checksum'],
   suite: 'crash', timeout: 300)
 
 # raftd's log, with small segments and syncs that can be left out.
@@ -31,20 +25,26 @@ crash_log_lib = static_library('crash_log', '../../../raftd/disk/log.c', '../../
   '../../../raftd/disk/log_write.c', '../../../raftd/disk/segment.c', '../../../raftd/disk/state_file.c', '../../../raftd/disk/writer.c', dependencies: [raftd_dep], implicit_include_directories: false,
   c_args: ['-include', meson.current_source_dir() / 'log_mutant.h'])
 crash_log = executable('crash_log', 'crash_log.c', 'log_mutant.c', link_whole: crash_log_lib, link_with: crash_lib,
-  dependencies: [raftd_dep], implicit_include_directories: false)
-test('crash_log', crash_log, args: ['--seed', '1', '--states', get_option('sanitize') ? '3000' : '20000'],
-  suite: 'crash', timeout: 300)
-test('crash_log_nightly', crash_log, args: ['--seed', 'random', '--states', '150000'], suite: ['nightly', 'models'],
-  timeout: 1800)
+  link_args: '-Wl,--wrap=log_forget_newest', dependencies: [raftd_dep], implicit_include_directories: false)
 # Not tested: the syncs of log.repair and log.compact. Another sync follows before anything depends on them.
 test('crash_log_mutants', find_program('mutants.sh'),
-  args: [crash_log, '20000', 'log.sync', 'log.rename', 'log.truncate', 'log.create', 'hard_state.save'],
+  args: [crash_log, 'log.sync', 'log.rename', 'log.truncate', 'log.create', 'hard_state.save', 'keep-empty-segment'],
   suite: 'crash', timeout: 300)
 
 crash_faults = executable('crash_faults', 'crash_faults.c', 'mapping.c', 'store_round.c',
   link_args: ['-Wl,--wrap=mmap64,--wrap=munmap,--wrap=malloc,--wrap=calloc,--wrap=realloc'],
   link_with: [crash_lib, crash_model_lib], dependencies: [storaged_dep], implicit_include_directories: false)
-test('crash_faults', crash_faults, args: ['--seed', '1', '--states', get_option('sanitize') ? '1' : '30000'],
-  suite: ['crash', 'quick'], timeout: 300)
-test('crash_faults_memtable', crash_faults, args: ['--seed', '1', '--states', '1'], env: {'CONURE_MEMTABLE': '1'},
-  suite: ['nightly', 'models'], timeout: 1200)
+
+# CI runs each program with its defaults. The numbers are the nightly histories: mixed, and long with the full replay.
+foreach each : [
+  [crash_store, ['crash'], '6000', '40'],
+  [crash_log, ['crash'], '6000', '8'],
+  [crash_faults, ['crash', 'quick'], '2000', '4'],
+]
+  name = each[0].name()
+  test(name, each[0], suite: each[1], timeout: 300, priority: 30)
+  test(name + '_nightly', each[0], args: ['--seed', 'random', '--histories', each[2]], suite: ['nightly', 'models'],
+    timeout: 3600)
+  test(name + '_long_nightly', each[0], suite: ['nightly', 'models'], timeout: 3600,
+    args: ['--seed', 'random', '--histories', each[3], '--long-every', '1', '--full-every', '1'])
+endforeach

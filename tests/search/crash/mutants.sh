@@ -1,18 +1,18 @@
 #!/bin/sh
-# Each deliberate bug must be found by the crash proof, and the same program without one must pass.
-#   mutants.sh PROGRAM STATES MUTANT...
-program=$1 states=$2
-shift 2
+# Each deliberate bug must be found in the histories that CI runs, and the same program without one must pass.
+#   mutants.sh PROGRAM MUTANT...
+program=$1
+shift
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
-if ! "$program" --seed 1 --states 2000 >"$output" 2>&1; then
+if ! "$program" --histories 60 >"$output" 2>&1; then
     cat "$output"
     echo "FAILED: something is found where there is no mutant"
     exit 1
 fi
 missed=0
 for mutant in "$@"; do
-    "$program" --seed 1 --states "$states" --mutant "$mutant" >"$output" 2>&1
+    "$program" --mutant "$mutant" >"$output" 2>&1
     code=$?
     if [ $code -eq 0 ]; then
         echo "MISSED $mutant: $(tail -n 1 "$output")"

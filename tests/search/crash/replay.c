@@ -482,7 +482,9 @@ static int compare_choices(const void *a, const void *b)
 static void replay_enumerate(struct replay *replay)
 {
     bool grows = false;
-    if (replay->result->stopped)
+    bool is_skipped = replay->event < replay->disk->events_count &&
+                      random_below(replay->options->random, 100) < replay->options->skipped_percent;
+    if (replay->result->stopped || is_skipped)
         return;
     replay->result->points++;
     if (replay->choices_count)

@@ -28,6 +28,7 @@ struct replay_options {
     bool tear;               /* also try a torn block */
     /* Number of random states, and of random prefixes, omissions and torn blocks. */
     unsigned samples;
+    unsigned skipped_percent; /* of the moments; the end of the journal is always tried */
     struct random *random;
     /* Called for each mark of the test. Returns true if crashes must be tried here. */
     bool (*on_mark)(void *context, uint64_t number, uint64_t value);
