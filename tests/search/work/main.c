@@ -1,5 +1,6 @@
 /* Searches for commands that break invariant 24 (README.md). Each candidate is applied in a child
  * process, so all begin with the same store. */
+#include "common/crc32c.h"
 #include "common/datadir.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
@@ -49,9 +50,9 @@ struct score {
 };
 
 static struct {
-    uint64_t seed, candidates, long_keys;
+    uint64_t seed, candidates, mutations, long_keys;
     bool has_no_limits, is_verbose;
-} options = {.seed = 1, .candidates = 60, .long_keys = 8192};
+} options = {.seed = 1, .candidates = 24, .long_keys = 8192};
 
 static struct world world;
 static struct score *measured; /* shared with the child */
@@ -152,21 +153,40 @@ static struct score score_of(struct candidate candidate)
 
 /* ---- the search ---- */
 
-/* The first half of the candidates is random. Most others are mutations of the worst so far. Returns how
+/* Many genes do not matter for a kind of command, so different candidates often are the same command. */
+static bool is_new(const struct candidate *candidate, uint32_t *hashes, uint64_t count)
+{
+    struct buffer command = {0};
+    (void)candidate_encode(candidate, &world, &command);
+    hashes[count] = crc32c(0, command.bytes, command.length);
+    buffer_free(&command);
+    for (uint64_t i = 0; i < count; i++)
+        if (hashes[i] == hashes[count])
+            return false;
+    return true;
+}
+
+/* The first candidates are random. Most of the last ones are mutations of the worst so far. Returns how
  * many bounds were exceeded. */
 static unsigned search(struct chance *chance)
 {
     struct score worst[MEASURES_COUNT] = {0};
     unsigned exceeded = 0;
+    uint32_t *hashes = memory_new_zeroed(options.candidates + 1, sizeof(*hashes));
     for (uint64_t i = 0; i < options.candidates; i++) {
-        bool is_random = 2 * i < options.candidates || chance_is(chance, 200);
-        struct score score =
-            score_of(is_random ? candidate_random(chance)
-                               : candidate_mutate(worst[i % MEASURES_COUNT].candidate, chance));
+        struct candidate candidate;
+        do {
+            bool is_random = i + options.mutations < options.candidates || chance_is(chance, 200);
+            candidate = is_random ? candidate_random(chance)
+                                  : candidate_mutate(worst[i % MEASURES_COUNT].candidate, chance);
+        } while (!is_new(&candidate, hashes, i));
+        struct score score = score_of(candidate);
         for (enum measure each = 0; each < MEASURES_COUNT; each++)
             if (score.values[each] >= worst[each].values[each])
                 worst[each] = score;
     }
+    free(hashes);
+    printf("%llu histories, each with another command\n", (unsigned long long)options.candidates);
     for (enum measure each = 0; each < MEASURES_COUNT; each++) {
         bool is_above = worst[each].values[each] > measures[each].bound;
         exceeded += is_above;
@@ -180,15 +200,19 @@ static unsigned search(struct chance *chance)
 
 static void parse(int argc, char **argv)
 {
-    static const struct option names[] = {
-        {"seed", required_argument, NULL, 's'},      {"candidates", required_argument, NULL, 'c'},
-        {"long-keys", required_argument, NULL, 'k'}, {"no-limits", no_argument, NULL, 'n'},
-        {"verbose", no_argument, NULL, 'v'},         {0}};
+    static const struct option names[] = {{"seed", required_argument, NULL, 's'},
+                                          {"candidates", required_argument, NULL, 'c'},
+                                          {"long-keys", required_argument, NULL, 'k'},
+                                          {"no-limits", no_argument, NULL, 'n'},
+                                          {"verbose", no_argument, NULL, 'v'},
+                                          {"mutations", required_argument, NULL, 'm'},
+                                          {0}};
     for (int name; (name = getopt_long(argc, argv, "", names, NULL)) != -1;) {
         if (name == '?')
             exit(2);
         uint64_t *number = name == 's'   ? &options.seed
                            : name == 'c' ? &options.candidates
+                           : name == 'm' ? &options.mutations
                                          : &options.long_keys;
         if (optarg)
             *number = strtoull(optarg, NULL, 10);

@@ -9,5 +9,5 @@ search = executable('conure-work-search', 'candidate.c', 'main.c', 'meter.c', 'w
   implicit_include_directories: false)
 
 test('work_search', search, args: ['--seed', '1'], suite: 'sim', timeout: 600, priority: 30)
-test('work_search_nightly', fresh_seed, args: [search, '--candidates', '1000', '--long-keys', '261120'],
+test('work_search_nightly', fresh_seed, args: [search, '--candidates', '1000', '--mutations', '500', '--long-keys', '261120'],
   suite: ['nightly', 'models'], timeout: 3600)
