@@ -85,7 +85,7 @@ int main(int argc, char **argv)
     logger_start("sim");
     struct options options = {.seed = 1, .seeds = 100, .cluster.events_min = 10000};
     struct cluster_result total = {0};
-    if (parse(&options, argc, argv)) {
+    if (parse(&options, argc, argv) || !options.seeds) {
         fprintf(stderr,
                 "usage: conure-sim [--leases] [--seed N] [--seeds N] [--events N] [--twice] "
                 "[--count] [--trace] [--verbose]\n");
@@ -99,7 +99,8 @@ int main(int argc, char **argv)
     for (uint64_t i = 0; i < options.seeds; i++)
         if (run_seed(&options, options.seed + i, &total))
             return 1;
-    printf("no violation: events %llu, commits %llu, reads %llu, elections %llu, crashes %llu, "
+    printf("no violation in %llu histories: ", (unsigned long long)options.seeds);
+    printf("events %llu, commits %llu, reads %llu, elections %llu, crashes %llu, "
            "snapshots %llu, changes %llu, transfers %llu, restores %llu, replacements %llu, "
            "leases %llu, expired %llu\n",
            (unsigned long long)total.events, (unsigned long long)total.commits,

@@ -235,6 +235,8 @@ int main(int argc, char **argv)
             printf("running %lu\n", seed);
         run_seed();
     }
+    CHECK(given[SEEDS], "no history has run");
+    printf("%lu histories: ", given[SEEDS]);
     printf("%lu events, %lu fragments, %lu progress revisions, %lu compacted watches, %lu broken "
            "streams\n",
            totals.events, totals.fragments, totals.progress, totals.gone, totals.broken);
