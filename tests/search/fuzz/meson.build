@@ -10,17 +10,17 @@ fuzz_unsealed_lib = static_library('fuzz_unsealed', '../../../storaged/tree/meta
 
 fuzz_targets = [
   # name, tested library, further sources, libraries, link arguments, number of inputs, and an input that once found a bug
-  ['proto', raftd_dep, [], [], [], '20000'],
-  ['http', httpd_dep, [], [], [], '20000'],
-  ['http2', http2_dep, [], [], [], '2000'],
-  ['etcd', etcd_codec_dep, [], [], [], '100000'],
-  ['operations', storaged_dep, [], [], [], '100'],
-  ['snapshot', storaged_dep, [], [], [], '1000'],
-  ['log', raftd_dep, ['../crash/log_mutant.c'], [crash_log_lib], [], '500'],
+  ['proto', raftd_dep, [], [], [], '100000'],
+  ['http', httpd_dep, [], [], [], '100000'],
+  ['http2', http2_dep, [], [], [], '4000'],
+  ['etcd', etcd_codec_dep, [], [], [], '200000'],
+  ['operations', storaged_dep, [], [], [], '600'],
+  ['snapshot', storaged_dep, [], [], [], '2000'],
+  ['log', raftd_dep, ['../crash/log_mutant.c'], [crash_log_lib], [], '3000'],
   ['session', raftd_dep, ['../crash/log_mutant.c', 'session_bus.c', 'session_node.c'], [crash_log_lib],
     ['-Wl,--wrap=clock_monotonic_ms,--wrap=clock_monotonic_us,--wrap=datadir_lock_directory,--wrap=file_free_bytes,--wrap=loop_stop,--wrap=_exit,--wrap=getrandom,--wrap=logger_event'],
-    '100', files('found/session-replaces-two-configurations')],
-  ['file', storaged_dep, ['../crash/mapping.c'], [fuzz_unsealed_lib], ['-Wl,--wrap=mmap64,--wrap=munmap'], '500',
+    '600', files('found/session-replaces-two-configurations')],
+  ['file', storaged_dep, ['../crash/mapping.c'], [fuzz_unsealed_lib], ['-Wl,--wrap=mmap64,--wrap=munmap'], '3000',
     files('found/file-fallback-to-fewer-pages')],
 ]
 foreach target : fuzz_targets

@@ -6,6 +6,8 @@
 
 #include "tests/search/crash/random.h"
 
+#include <stdbool.h>
+
 #define INPUT_BYTES_MAX 2000u
 
 int LLVMFuzzerInitialize(int *argc, char ***argv) __attribute__((weak));
@@ -23,9 +25,24 @@ static void try_file(const char *path)
     LLVMFuzzerTestOneInput(bytes, length);
 }
 
-int main(int argc, char **argv)
+/* Each input has its own alphabet, and thereby its own mix of steps and sizes: all bytes, small numbers,
+ * which reach further in a decoder, or a few random bytes. Most inputs are short. */
+static void try_random(struct random *random)
 {
     static uint8_t bytes[INPUT_BYTES_MAX];
+    uint8_t alphabet[256];
+    uint32_t letters = 4u << 2 * random_below(random, 4);
+    bool is_ascending = random_below(random, 2);
+    for (uint32_t i = 0; i < letters; i++)
+        alphabet[i] = (uint8_t)(is_ascending ? i : random_below(random, 256));
+    uint32_t length = random_below(random, INPUT_BYTES_MAX >> 2 * random_below(random, 3));
+    for (uint32_t i = 0; i < length; i++)
+        bytes[i] = alphabet[random_below(random, letters)];
+    LLVMFuzzerTestOneInput(bytes, length);
+}
+
+int main(int argc, char **argv)
+{
     struct random random = random_of(1);
     unsigned long count = argc > 1 ? strtoul(argv[1], NULL, 10) : 0;
     if (!count)
@@ -34,13 +51,8 @@ int main(int argc, char **argv)
         LLVMFuzzerInitialize(&argc, &argv);
     for (int i = 2; i < argc; i++)
         try_file(argv[i]);
-    for (; count > 0; count--) {
-        uint32_t length = random_below(&random, INPUT_BYTES_MAX);
-        uint32_t few = random_below(&random, 4); /* small numbers reach further than random ones */
-        for (uint32_t i = 0; i < length; i++)
-            bytes[i] = (uint8_t)(few ? random_below(&random, 1u << (2 * few))
-                                     : random_next(&random) >> 40);
-        LLVMFuzzerTestOneInput(bytes, length);
-    }
+    for (unsigned long i = 0; i < count; i++)
+        try_random(&random);
+    printf("%lu histories\n", count);
     return 0;
 }

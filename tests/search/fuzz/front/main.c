@@ -12,17 +12,18 @@
 #include "tests/search/fuzz/front/client.h"
 #include "tests/search/fuzz/front/world.h"
 
+#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
-#define SEEDS_DEFAULT 16u
-#define BUSY_MS 5000u
+#define SEEDS_DEFAULT 50u
+#define BUSY_MS 5000u /* in a long history; the others take a quarter to a 32nd of it */
+#define LONG_EVERY 5u
 #define PATIENCE_MS 60000u /* for the requests that are in progress after that */
 #define SETTLE_MS 1000u
 #define RUN_S_MAX 120u /* of real time */
@@ -228,7 +229,7 @@ static void run(uint64_t seed)
     front->node_state.version_min = seed % 4 ? MESSAGES_VERSION : 0; /* 0: during an upgrade */
     has_faults = world_one_in(2);
     clients_open(&front->server);
-    run_for(BUSY_MS, NULL);
+    run_for(seed % LONG_EVERY ? BUSY_MS >> (2 + world_below(4)) : BUSY_MS, NULL);
     world.is_ending = true;
     run_for(PATIENCE_MS, is_unfinished);
     if (clients_find_waiting())
@@ -269,20 +270,26 @@ static bool report_goals(void)
 
 int main(int argc, char **argv)
 {
-    unsigned long long first = argc > 1 ? strtoull(argv[1], NULL, 10) : 1, seed = first;
-    time_t until = argc > 2 ? time(NULL) + strtol(argv[2], NULL, 10) : 0;
+    static const struct option options[] = {
+        {"seed", required_argument, NULL, 's'}, {"seeds", required_argument, NULL, 'n'}, {0}};
+    unsigned long long first = 1, count = SEEDS_DEFAULT;
+    for (int name; (name = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+        if (name == '?')
+            return 2;
+        *(name == 's' ? &first : &count) = strtoull(optarg, NULL, 10);
+    }
     world.reached = mmap(NULL, GOALS_COUNT * sizeof(uint64_t), PROT_READ | PROT_WRITE,
                          MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     REQUIRE(world.reached != MAP_FAILED, "no memory");
-    if (argc == 2) {
-        run(seed);
+    if (count == 1) {
+        run(first);
         return 0;
     }
-    for (; seed < first + SEEDS_DEFAULT || time(NULL) < until; seed++)
+    for (unsigned long long seed = first; seed < first + count; seed++)
         if (!passes(seed)) {
-            printf("failed; to repeat it: %s %llu\n", argv[0], seed);
+            printf("failed; to repeat it: %s --seed %llu --seeds 1\n", argv[0], seed);
             return 1;
         }
-    printf("%10llu seeds\n", seed - first);
+    printf("%10llu histories\n", count);
     return !report_goals();
 }

@@ -19,8 +19,11 @@ foreach name, parts : {
     top / 'httpd/etcd/rpc/selection.c', top / 'httpd/etcd/rpc/splice.c', top / 'httpd/etcd/rpc/window.c',
     top / 'httpd/etcd/txn/evaluation.c', top / 'httpd/etcd/kv/range.c']],
 }
-  test('fuzz_' + name, executable('fuzz_' + name, name + '.c', parts[1], link_whole: small_front,
+  fuzz_front = executable('fuzz_' + name, name + '.c', parts[1], link_whole: small_front,
     link_with: fuzz_backend, dependencies: [parts[0], nghttp2],
     link_args: '-Wl,--wrap=epoll_wait,--wrap=epoll_pwait2,--wrap=logger_event,--wrap=request_add_body',
-    kwargs: small), suite: 'unit', timeout: 300)
+    kwargs: small)
+  test('fuzz_' + name, fuzz_front, suite: 'unit', timeout: 300)
+  test('fuzz_' + name + '_nightly', fresh_seed, args: [fuzz_front, '--seeds', '1000'], suite: ['nightly', 'models'],
+    timeout: 1800)
 endforeach
