@@ -117,6 +117,8 @@ test('test_model', model, suite: ['unit', 'storaged'], timeout: 120)
 test('test_model_plain_runs', model, suite: ['unit', 'storaged'], timeout: 120, env: {'CONURE_PLAIN_RUNS': '1'})
 test('test_model_memtable', model, suite: ['unit', 'storaged'], timeout: 120, env: {'CONURE_MEMTABLE': '1'})
 test('test_model_nightly', model, suite: ['nightly', 'models'], timeout: 7200,
-  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_SEED': '0', 'CONURE_MODEL_ENTRIES': '150000'})
+  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_SEED': '0', 'CONURE_MODEL_HISTORIES': '3000',
+    'CONURE_MODEL_ENTRIES': '150000'})
 test('test_model_memtable_nightly', model, suite: ['nightly', 'models'], timeout: 7200,
-  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_SEED': '0', 'CONURE_MODEL_ENTRIES': '50000', 'CONURE_MEMTABLE': '1'})
+  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_SEED': '0', 'CONURE_MODEL_HISTORIES': '3000',
+    'CONURE_MODEL_ENTRIES': '50000', 'CONURE_MEMTABLE': '1'})

@@ -1,7 +1,8 @@
-/* Compares the store with a sorted array during long random runs of conditional puts and deletes,
+/* Compares the store with a sorted array during random histories of conditional puts and deletes,
  * with checkpoints in parallel, restarts and open views. After each entry, the result is compared
- * and the tree is verified in memory. The seed is printed first; CONURE_MODEL_SEED and
- * CONURE_MODEL_ENTRIES select another run. */
+ * and the tree is verified in memory. The seed is printed first; CONURE_MODEL_SEED selects another
+ * one, and 0 a new one. CONURE_MODEL_ENTRIES is the length of the long history, and
+ * CONURE_MODEL_HISTORIES the number of short ones. */
 #include "tests/unit/storaged/fixture.h"
 
 #include "common/entropy.h"
@@ -26,6 +27,12 @@ struct expected_view {
     uint64_t revision[KEYS];
     size_t value_bytes[KEYS];
 };
+
+/* The sizes and the mix of steps of one history. */
+static struct mix {
+    unsigned keys, wave;
+    unsigned large_one_in, checkpoint_one_in, view_one_in, restart_one_in;
+} mix;
 
 static struct row rows[KEYS]; /* in the order of the keys */
 static struct expected_view expected_view[VIEWS];
@@ -56,7 +63,7 @@ static void rows_make(void)
 
 static size_t random_bytes(void)
 {
-    switch (random_next() % 12) {
+    switch (random_next() % mix.large_one_in) {
     case 0:
         return 0;
     case 1:
@@ -85,8 +92,8 @@ static bool condition_holds(const struct command *command, const struct row *row
 
 static void entry_apply(struct store *store)
 {
-    struct row *row = &rows[random_next() % KEYS];
-    bool full = entries_wanted / 300 % 2; /* the tree grows and shrinks alternately */
+    struct row *row = &rows[random_next() % mix.keys * KEYS / mix.keys];
+    bool full = entries_wanted / mix.wave % 2; /* the tree grows and shrinks alternately */
     bool delete = random_next() % 10 < (full ? 7 : 2);
     uint64_t index = store_applied_index(store) + 1;
     struct command command = {.operation = delete ? COMMAND_DELETE : COMMAND_PUT,
@@ -280,15 +287,15 @@ static struct store *model_turn(struct store *store)
 {
     entry_apply(store);
     verify_now(store);
-    if (random_next() % 12 == 0)
+    if (random_next() % mix.checkpoint_one_in == 0)
         checkpoint_turn(store);
-    if (random_next() % 25 == 0)
+    if (random_next() % mix.view_one_in == 0)
         view_turn(store);
     if (random_next() % 60 == 0) {
         compare_gets(store);
         compare_walk(store);
     }
-    if (random_next() % 400 == 0)
+    if (random_next() % mix.restart_one_in == 0)
         store = reopen(store);
     verify_now(store);
     return store;
@@ -300,27 +307,62 @@ static uint64_t number_from(const char *name, uint64_t otherwise)
     return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
-START_TEST(test_model_matches_the_store_after_a_long_run)
+/* Sets the seed, and returns the number in this variable. */
+static uint64_t begin(const char *variable, uint64_t otherwise)
 {
-    uint64_t seed = number_from("CONURE_MODEL_SEED", 1);
-    entries_wanted = number_from("CONURE_MODEL_ENTRIES", 6000);
+    uint64_t seed = number_from("CONURE_MODEL_SEED", 1), count = number_from(variable, otherwise);
     if (seed == 0)
         seed = entropy_number();
-    fprintf(stderr, "replay: CONURE_MODEL_SEED=%llu CONURE_MODEL_ENTRIES=%llu\n",
-            (unsigned long long)seed, (unsigned long long)entries_wanted);
+    fprintf(stderr, "replay: CONURE_MODEL_SEED=%llu %s=%llu\n", (unsigned long long)seed, variable,
+            (unsigned long long)count);
     random_state = seed * 0x9E3779B97F4A7C15ull | 1;
-    enter_folder();
+    ck_assert_uint_gt(count, 0);
+    return count;
+}
+
+static void run_history(uint64_t entries)
+{
     rows_make();
     struct store *store = open_model_store();
-    for (; entries_wanted > 0; entries_wanted--)
+    for (entries_wanted = entries; entries_wanted > 0; entries_wanted--)
         store = model_turn(store);
-    if (getenv("CONURE_MEMTABLE"))
-        ck_assert_uint_gt(states_with_memtable, states / 2);
     store = reopen(store);
     compare_gets(store);
     store_close(store);
+    ck_assert_int_eq(unlink(TREE_FILE), 0);
+}
+
+START_TEST(test_model_matches_the_store_after_a_long_run)
+{
+    mix = (struct mix){.keys = KEYS,
+                       .wave = 300,
+                       .large_one_in = 12,
+                       .checkpoint_one_in = 12,
+                       .view_one_in = 25,
+                       .restart_one_in = 400};
+    enter_folder();
+    run_history(begin("CONURE_MODEL_ENTRIES", 6000));
+    if (getenv("CONURE_MEMTABLE"))
+        ck_assert_uint_gt(states_with_memtable, states / 2);
     leave_folder();
 }
 END_TEST
 
-UNIT_MAIN("model", test_model_matches_the_store_after_a_long_run)
+START_TEST(test_model_matches_the_store_in_short_histories)
+{
+    enter_folder();
+    for (uint64_t left = begin("CONURE_MODEL_HISTORIES", 100); left > 0; left--) {
+        mix.keys = KEYS >> random_next() % 8;
+        mix.wave = 4u << random_next() % 5;
+        mix.large_one_in = 3u << random_next() % 4;
+        mix.checkpoint_one_in = 2u << random_next() % 4;
+        mix.view_one_in = 2u << random_next() % 4;
+        mix.restart_one_in = 8u << random_next() % 5;
+        run_history(4u << random_next() % 6);
+    }
+    leave_folder();
+}
+END_TEST
+
+UNIT_MAIN("model", test_model_matches_the_store_after_a_long_run,
+          test_model_matches_the_store_in_short_histories)
