@@ -47,7 +47,8 @@ static void file_make(struct script *script, uint64_t first, uint64_t *index,
                       uint32_t *previous_crc)
 {
     struct buffer bytes = {0};
-    struct segment_header header = {.first_index = first, .cluster_id = "fuzz"};
+    struct segment_header header = {
+        .first_index = first, .previous_term = first > 1, .cluster_id = "fuzz"};
     static const uint8_t data[256];
     char *path = made[made_count++];
     segment_header_encode(buffer_reserve(&bytes, SEGMENT_HEADER_BYTES), &header);
@@ -72,6 +73,8 @@ static void file_make(struct script *script, uint64_t first, uint64_t *index,
     segment_path(path, first);
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     must(fd >= 0 && write(fd, bytes.bytes, bytes.length) == (ssize_t)bytes.length);
+    if (script_next(script, 1) != UINT8_MAX) /* a shorter file is refused without being read */
+        must(!ftruncate(fd, SEGMENT_BYTES));
     (void)close(fd);
     buffer_free(&bytes);
 }
@@ -110,7 +113,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length)
         (void)unlink(made[made_count - 1]);
     for (uint32_t files = 1 + script_next(&script, 1) % 2; files > 0; files--)
         file_make(&script, index, &index, &previous_crc);
-    if (open_once(&last))
+    bool opens = open_once(&last);
+    must(opens || length); /* the empty input is a valid log */
+    if (opens)
         must(open_once(&again) && again == last); /* the torn tail was removed the first time */
     return 0;
 }
