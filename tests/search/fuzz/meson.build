@@ -1,5 +1,4 @@
-# libFuzzer targets with CC=clang meson setup build-fuzz -Dfuzz=true; then e.g.
-# build-fuzz/tests/search/fuzz/fuzz_proto -max_total_time=60. Without clang, each target runs on some fixed inputs (standalone.c).
+# See README.md. Without libFuzzer, each target runs on fixed inputs (standalone.c).
 has_libfuzzer = get_option('fuzz')
 fuzz_args = has_libfuzzer ? ['-fsanitize=fuzzer'] : []
 
@@ -28,7 +27,9 @@ foreach target : fuzz_targets
   fuzz_program = executable('fuzz_' + target[0], fuzz_sources + (has_libfuzzer ? [] : ['standalone.c']),
     dependencies: target[1], link_whole: target[3], link_args: fuzz_args + target[4],
     implicit_include_directories: false)
-  if not has_libfuzzer
+  if has_libfuzzer
+    test('libfuzzer_' + target[0], find_program('libfuzzer.py'), args: fuzz_program, suite: ['nightly', 'fuzzers'], timeout: 900)
+  else
     test('fuzz_' + target[0], fuzz_program, args: [target[5], target.length() > 6 ? target[6] : []], suite: 'unit', timeout: 300)
   endif
 endforeach
