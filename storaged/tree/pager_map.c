@@ -40,6 +40,9 @@ static uint64_t address_bytes(void)
 {
     struct rlimit limit = {.rlim_cur = RLIM_INFINITY};
     uint64_t bytes = 1ull << (64 - __builtin_clzll(getauxval(AT_RANDOM)));
+#ifdef __SANITIZE_THREAD__ /* it keeps most addresses for itself */
+    bytes = MIN(bytes, 1ull << 36);
+#endif
     (void)getrlimit(RLIMIT_AS, &limit);
     return limit.rlim_cur < bytes ? limit.rlim_cur : bytes;
 }
