@@ -21,7 +21,7 @@ elif get_option('sanitize')
   add_project_arguments('-fsanitize=address,undefined', '-fno-sanitize-recover=undefined',
     '-fno-omit-frame-pointer', language: 'c')
   add_project_link_arguments('-fsanitize=address,undefined', language: 'c')
-else
+elif get_option('b_sanitize') != 'thread' # ThreadSanitizer does not see into the checked functions of the C library
   # The C library warns if it shall check buffers in code that is not optimised. Some compilers and packagers choose a
   # level themselves.
   if get_option('optimization') not in ['0', 'plain'] and cc.get_define('_FORTIFY_SOURCE') == ''

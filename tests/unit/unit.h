@@ -37,3 +37,21 @@ static inline void unit_mark_point(const char *file, int line)
         srunner_free(runner);                                                                      \
         return failed ? EXIT_FAILURE : EXIT_SUCCESS;                                               \
     }
+
+#ifdef __SANITIZE_THREAD__
+const char *unit_race_options(void) __asm__("__tsan_default_options");
+const char *unit_race_suppressions(void) __asm__("__tsan_default_suppressions");
+
+/* Otherwise a report only changes the exit code, which a process that is killed does not have. */
+__attribute__((weak)) const char *unit_race_options(void)
+{
+    return "halt_on_error=1";
+}
+
+/* nng is not instrumented, so ThreadSanitizer sees its mutexes but not its atomic operations. This
+ * also hides races in the callbacks that nng's threads run. */
+__attribute__((weak)) const char *unit_race_suppressions(void)
+{
+    return "race:libnng.so\n";
+}
+#endif

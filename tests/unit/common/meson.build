@@ -20,7 +20,7 @@ endforeach
 bus_tls_test = executable('test_bus_tls', 'test_bus_tls.c', 'bus_fixture.c',
   dependencies: [bus_dep, tls_dep, gnutls, check], implicit_include_directories: false)
 unit_programs += {'unit/common/test_bus_tls': bus_tls_test}
-test('test_bus_tls', bus_tls_test, suite: ['unit', 'common'], timeout: 300, priority: 50)
+test('test_bus_tls', bus_tls_test, suite: ['unit', 'common', 'threads'], timeout: 300, priority: 50)
 test('test_bus_tls_nightly', bus_tls_test, suite: ['nightly', 'models'], timeout: 1200,
   env: {'CONURE_NIGHTLY': '1', 'CK_RUN_CASE': 'test_bus_tls_carries_many_small_frames', 'CK_TIMEOUT_MULTIPLIER': '20'})
 foreach name : [
@@ -34,10 +34,10 @@ foreach name : [
   binary = executable(name, name + '.c', 'bus_fixture.c', dependencies: [bus_dep, check],
     implicit_include_directories: false)
   unit_programs += {'unit/common' / name: binary}
-  test(name, binary, suite: ['unit', 'common'], timeout: 300, priority: 50)
+  test(name, binary, suite: ['unit', 'common', 'threads'], timeout: 300, priority: 50)
   if get_option('fault_points')
     # The same tests while nng's threads receive the messages (common/bus/bus_descriptor.h).
-    test(name + '_by_threads', binary, suite: ['unit', 'common'], timeout: 300, priority: 50,
+    test(name + '_by_threads', binary, suite: ['unit', 'common', 'threads'], timeout: 300, priority: 50,
       env: ['CONURE_FAULT=bus.descriptor:1+=EAGAIN'])
   endif
 endforeach

@@ -133,7 +133,7 @@ static void call_large(size_t bytes)
     for (size_t i = 0; i < bytes; i += 4099)
         body.bytes[i] = (uint8_t)(i / 4099);
     ck_assert_int_eq(
-        bus_call(client, TYPE_ECHO, &body, clock_monotonic_ms() + 30000, on_large_reply, NULL), 0);
+        bus_call(client, TYPE_ECHO, &body, clock_monotonic_ms() + 300000, on_large_reply, NULL), 0);
     buffer_free(&body);
 }
 

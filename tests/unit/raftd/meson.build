@@ -1,7 +1,8 @@
 foreach name : ['test_consensus', 'test_consensus_snapshot', 'test_core', 'test_dispatch', 'test_files', 'test_formation',
   'test_removal', 'test_samples', 'test_log']
   test(name, executable('raftd_' + name, name + '.c', dependencies: [raftd_dep, check],
-    implicit_include_directories: false), suite: ['unit', 'raftd'], timeout: 120, priority: name == 'test_log' ? 50 : 0)
+    implicit_include_directories: false), suite: ['unit', 'raftd'] + (name == 'test_log' ? ['threads'] : []),
+    timeout: 300, priority: name == 'test_log' ? 50 : 0)
 endforeach
 # The connections between nodes. The tests that take longest start first, so that the others run beside them.
 peers_nodes = static_library('peers_nodes', 'output.c', 'peers_nodes.c', 'proxy.c', dependencies: [raftd_dep, check],

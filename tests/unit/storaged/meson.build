@@ -67,6 +67,8 @@ cold_names = ['test_answers', 'test_records', 'test_scans', 'test_snapshots', 't
 long_cold_names = ['test_change_log', 'test_dispatch', 'test_eval', 'test_folders', 'test_fronts', 'test_install',
   'test_install_faults', 'test_install_space', 'test_lease_pages', 'test_leases', 'test_locks', 'test_once', 'test_origins',
   'test_past', 'test_seek', 'test_transaction']
+# These use the worker threads. The cold variants also use those of the fetcher.
+thread_names = ['test_archive', 'test_checkpointer', 'test_install']
 programs = {}
 foreach path : names
   name = fs.name(path)
@@ -75,10 +77,10 @@ foreach path : names
     dependencies: [storaged_dep, check],
     link_args: wraps.get(name, []), implicit_include_directories: false)}
   unit_programs += {'unit/storaged' / path: programs[name]}
-  test(name, programs[name], suite: ['unit', 'storaged'], timeout: 120,
+  test(name, programs[name], suite: ['unit', 'storaged'] + (name in thread_names ? ['threads'] : []), timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files'})
   if has_cold_variant
-    test(name + '_cold', programs[name], suite: name in cold_names ? ['unit', 'storaged'] : ['nightly', 'models'],
+    test(name + '_cold', programs[name], suite: name in cold_names ? ['unit', 'storaged', 'threads'] : ['nightly', 'models'],
       timeout: 600, env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_COLD': '1', 'CK_TIMEOUT_MULTIPLIER': '5'})
   endif
 endforeach
