@@ -517,7 +517,10 @@ START_TEST(test_log_entries_after_a_failed_sync_are_written_again)
     ck_assert_int_eq(open_log(0, 0), 0);
     append(1, 100);
     sync_all();
-    power_begin(FIRST_SEGMENT, 1);
+    log_close(log_open_now); /* its thread uses the file layer */
+    power_begin(FIRST_SEGMENT, UINT32_MAX);
+    ck_assert_int_eq(open_log(0, 0), 0);
+    power.syncs_left = 1;
     append(1, 200);
     sync_all();
     failure_wanted = -EIO;
