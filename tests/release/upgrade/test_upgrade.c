@@ -168,6 +168,7 @@ START_TEST(test_upgrade_daemons_one_at_a_time)
         if (step != COMBINATIONS)
             continue;
         install(node, programs[0], previous_release());
+        install(node, "conure-admin", previous_release()); /* a start needs both of one release */
         node_stop(node);
         node_start(node);
     }
