@@ -17,7 +17,7 @@ loader_fd=$(sed -n 's/^#define LOADER_FD //p' "$here/deploy/archive/loader.h")
 work="$here/build-archive/$architecture"
 sysroot="$work/sysroot" top="$work/$name"
 
-sh "$here/deploy/packages.sh" archive "$cpu"
+sh "$here/deploy/packages.sh" build "$cpu"
 rm -rf "$work/build" "$work/installed" "$work"/conuredb-* "$here/build-archive/"conuredb-*-"$architecture".tar.gz
 # libc-bin has the locale, and base-files the licences to which the copyright files refer.
 sh "$here/deploy/archive/sysroot.sh" "$architecture" "$sysroot" libc6-dev libc-bin base-files \

@@ -5,7 +5,7 @@
 # Exits with 77 if apt uses no mirror of Debian.
 set -eu
 release=$1 folder=$2
-sh "$(dirname "$0")/packages.sh" system
+sh "$(dirname "$0")/packages.sh" debootstrap
 [ -n "$(ls /var/lib/apt/lists/*Release 2> /dev/null)" ] || apt-get update -qq
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' 'Component: main' \
     "Codename: $(. /etc/os-release && echo "${VERSION_CODENAME:-}")" | head -n 1)

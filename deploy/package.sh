@@ -6,7 +6,7 @@ here=$(cd "$(dirname "$0")/.." && pwd)
 # The packages for Debian 13 are newer than those for Debian 12, so that they replace them after an upgrade of the system.
 system=$(. /etc/os-release && echo "${ID%ian}${VERSION_ID:-sid}")
 version=${1:-$(sh "$here/deploy/version.sh")}~${system}u1
-sh "$here/deploy/packages.sh" package
+sh "$here/deploy/packages.sh" build package
 
 # Debian's tools expect the folder debian/ at the top, and write the packages next to the source tree.
 output="$here/build-package"

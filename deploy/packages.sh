@@ -1,53 +1,95 @@
 #!/bin/sh
-# Installs the Debian packages that are missing: those to build and run, and with an argument also others:
-#   test, nightly  for the tests; nightly includes prometheus for the alert rules, and systemd-nspawn for the packages
-#   e2e            only what tests/etcd_compat/e2e.py needs
-#   package        for deploy/package.sh
-#   archive CPU    for deploy/archive.sh; includes a cross-compiler if this machine is not x86_64 or aarch64 as given
-#   browser, lint, programs, system   only what tests/system/console, tests/support/tidy/lint.py, tests/etcd_compat/programs, or deploy/system.sh needs
-#   kubernetes     only what tests/release/containers/cluster.sh needs
-#   etcd           the server for tests/etcd_compat/differential and tests/etcd_compat/snapshots.py
-# If all are installed, it does nothing and needs no rights.
+# Provides the Debian packages of the given groups; the default is `build`. If all are there, it does nothing and needs no rights.
+#
+# Debian enables the service of a package that it installs. So such packages are only unpacked into build-servers/, where the
+# tests find them, and only their libraries are installed. Remove that folder to get newer versions.
+#
+# usage: packages.sh [GROUP...]
 set -eu
-packages="build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev
-libcurl4-openssl-dev libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check
-libcrypt-dev python3-xstatic-js-yaml libjs-codemirror"
-case ${1:-} in test | nightly) packages="$packages curl openssl openssh-client procps iproute2 util-linux btrfs-progs xfsprogs nginx-light python3-protobuf python3-grpcio python3-requests etcd-client zsh" ;; esac
-[ "${1:-}" = nightly ] && packages="$packages prometheus debootstrap systemd-container"
-[ "${1:-}" = package ] && packages="$packages debhelper"
-[ "${1:-}" = archive ] && [ "$2" != "$(uname -m)" ] && packages="$packages gcc-$(echo "$2" | tr _ -)-linux-gnu"
-[ "${1:-}" = browser ] && packages="chromium chromium-driver python3-selenium"
-[ "${1:-}" = etcd ] && packages="etcd-server"
-[ "${1:-}" = lint ] && packages="git clang-tidy flake8 mypy eslint node-typescript"
-if [ "${1:-}" = programs ]; then
-    packages="etcd-client bind9-dnsutils patroni postgresql python3-etcd python3-etcd3 python3-etcd3gw python3-tooz
-    python3-testtools python3-fixtures prometheus strace golang-go golang-etcd-server-dev"
-    # Other builds of Node.js include npm, and conflict with Debian's.
-    command -v npm >/dev/null || packages="$packages npm"
-fi
-if [ "${1:-}" = kubernetes ]; then
-    packages="containernetworking-plugins buildah debootstrap nftables iproute2 procps util-linux openssl curl gcc libc6-dev etcd-client"
-    # Docker's build of containerd includes runc, and conflicts with Debian's.
-    command -v containerd >/dev/null || packages="$packages containerd runc"
-fi
-[ "${1:-}" = e2e ] && packages="golang-etcd-server-dev golang-go etcd-client curl iproute2"
-[ "${1:-}" = system ] && packages="debootstrap util-linux"
+umask 022 # tests run some servers as another user
+servers=$(cd "$(dirname "$0")/.." && pwd)/build-servers
+to_install="" to_unpack=""
 
-missing=""
-for package in $packages; do
-    dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q 'ok installed' || missing="$missing $package"
-done
-[ -z "$missing" ] && exit 0
+is_installed() { dpkg-query -W -f='${Status}' "$1" 2> /dev/null | grep -q 'ok installed'; }
+has() { command -v "$1" > /dev/null; }
+install() { for package; do is_installed "$package" || to_install="$to_install $package"; done; }
+unpack() { for package; do [ -e "$servers/unpacked/$package" ] || to_unpack="$to_unpack $package"; done; }
 
-as_root=""
-if [ "$(id -u)" -ne 0 ]; then
-    command -v sudo >/dev/null || { echo "run this as root, or install sudo; these packages are missing:$missing" >&2; exit 1; }
-    as_root=sudo
+select_group() {
+    case $1 in
+    build)
+        install build-essential meson ninja-build pkg-config libnng-dev libyaml-dev libcjson-dev libcurl4-openssl-dev \
+            libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check libcrypt-dev \
+            python3-xstatic-js-yaml libjs-codemirror ;;
+    package) install debhelper ;;
+    x86_64 | aarch64) [ "$1" = "$(uname -m)" ] || install "gcc-$(echo "$1" | tr _ -)-linux-gnu" ;;
+    debootstrap) install debootstrap util-linux ;;
+    # The parts in tests/support/run/parts.py name the groups below, and some long tests ask for their own.
+    quick) install curl openssl procps iproute2 util-linux python3-protobuf python3-grpcio etcd-client ;;
+    ccache) install ccache ;;
+    lint) install git clang-tidy flake8 mypy eslint node-typescript ;;
+    fuzzers) install clang libclang-rt-dev llvm ;;
+    etcd) unpack etcd-server ;;
+    system)
+        install git openssh-client btrfs-progs python3-requests zsh
+        unpack nginx nginx-common xfsprogs $promtool ;;
+    browser)
+        # Chromium needs a session bus, and the default one brings the services of systemd and D-Bus.
+        is_installed dbus-user-session || install dbus-x11
+        install chromium chromium-driver python3-selenium ;;
+    go) install golang-go golang-etcd-server-dev ;;
+    programs)
+        install bind9-dnsutils python3-etcd python3-etcd3 python3-etcd3gw python3-tooz python3-testtools python3-fixtures strace tzdata
+        has npm || install npm # other builds of Node.js include it, and conflict with Debian's
+        unpack patroni postgresql-$postgresql postgresql-client-$postgresql prometheus $promtool ;;
+    kubernetes)
+        install containernetworking-plugins buildah debootstrap nftables
+        has runc || install runc # Docker's containerd includes it, and conflicts with Debian's
+        unpack containerd ;;
+    nspawn) unpack systemd-container ;;
+    *) echo "packages.sh: unknown group \"$1\"; select_group in this file lists them" >&2 && exit 2 ;;
+    esac
+}
+
+as_root() {
+    [ "$(id -u)" -eq 0 ] || set -- sudo "$@"
+    has "$1" || { echo "run this as root, or install sudo; these packages are missing:$to_install$to_unpack" >&2; exit 1; }
+    "$@"
+}
+
+update() {
+    [ -n "${is_updated:-}" ] || as_root apt-get update -qq
+    is_updated=yes
+}
+
+case $(. /etc/os-release && echo "${VERSION_CODENAME:-}") in
+bookworm) postgresql=15 promtool=prometheus ;;
+*) postgresql=17 promtool=promtool ;;
+esac
+for group in ${*:-build}; do select_group "$group"; done
+
+if [ -n "$to_unpack" ]; then
+    echo "unpacking into $servers:$to_unpack" >&2
+    mkdir -p "$servers/unpacked"
+    downloads=$(mktemp -d)
+    trap 'rm -rf "$downloads"' EXIT
+    cd "$downloads"
+    apt-get download -qq $to_unpack 2> /dev/null || { update && apt-get download -qq $to_unpack; }
+    for file in *.deb; do
+        dpkg-deb --extract "$file" "$servers"
+        install $(dpkg-deb --field "$file" Depends | tr , '\n' | grep -oE '^ ?(lib|python3-)[^ :]*' | grep -v libjs-)
+    done
 fi
-echo "installing:$missing" >&2
-$as_root apt-get update -qq
-# A derivative of Debian may lack the console's libraries. The build then warns.
-for package in $missing; do
-    case $package in python3-xstatic-* | libjs-*) apt-cache show "$package" >/dev/null 2>&1 || missing=${missing%%" $package"*}${missing#*" $package"} ;; esac
-done
-$as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing >&2
+
+if [ -n "$to_install" ]; then
+    echo "installing:$to_install" >&2
+    update
+    available=""
+    for package in $to_install; do
+        # A derivative of Debian may lack the console's libraries. The build then warns.
+        case $package in python3-xstatic-* | libjs-*) apt-cache show "$package" > /dev/null 2>&1 || continue ;; esac
+        available="$available $package"
+    done
+    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $available >&2
+fi
+for package in $to_unpack; do touch "$servers/unpacked/$package"; done

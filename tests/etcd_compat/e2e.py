@@ -21,7 +21,7 @@ SANDBOX = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"
 
 
 def compile_tests(build):
-    install.run("etcd's tests", "sh", HERE.parents[1] / "deploy/packages.sh", "e2e")
+    install.debian(build, "quick go")
     if not (SOURCES / "integration/fixtures").exists():
         install.skip("the installed sources are not those of etcd 3.4")
     subprocess.run(["go", "test", "-c", "-o", build / "e2e.test", "go.etcd.io/etcd/tests/e2e"], check=True,

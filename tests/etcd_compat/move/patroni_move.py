@@ -12,6 +12,7 @@ from etcd_compat.move.command import MOVED
 from etcd_compat.move.stores import Stores
 from etcd_compat.programs import harness, install, patroni
 from etcd_compat.programs.harness import equal
+from etcd_compat.programs.patroni import patronictl
 
 KEYS = prefix(b"/service/test/")
 FENCED_S = 2  # so that each Patroni runs its loop under the fence
@@ -30,10 +31,6 @@ def state(stores, cluster, members):
     primary, standby = patroni.roles(members)
     return (primary.name, standby.name, leader.value, leader.create_revision, leader.lease,
             [each.sql("select pg_postmaster_start_time()") for each in members])
-
-
-def patronictl(member, *words):
-    harness.call("patronictl", "-c", member.config, *words)
 
 
 def test(stores, members):

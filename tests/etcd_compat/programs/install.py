@@ -26,8 +26,8 @@ def run(what, *command):
         skip(f"cannot install {what}")
 
 
-def debian(_, group="programs"):
-    run("the Debian packages", "sh", pathlib.Path(__file__).parents[3] / "deploy/packages.sh", group)
+def debian(_, groups="quick go programs"):
+    run("the Debian packages", "sh", pathlib.Path(__file__).parents[3] / "deploy/packages.sh", *groups.split())
     importlib.invalidate_caches()
 
 

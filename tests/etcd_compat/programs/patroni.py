@@ -1,13 +1,16 @@
 #!/usr/bin/python3
 """Patroni with three PostgreSQL servers: a restart of the store's leader, switchover and failover. No row is lost."""
 import contextlib
-import glob
+import functools
 import json
 import os
+import pathlib
 import shutil
 import subprocess
+import tempfile
 import time
 
+from support.lib import servers
 from support.lib.http_client import fetch
 from support.lib.process import Process
 from support.lib.timing import wait_for
@@ -16,18 +19,34 @@ from etcd_compat.programs.harness import equal
 
 TTL_S = 20  # the minimum of Patroni 4
 # PostgreSQL refuses to run as root.
-USER = {"user": "postgres", "group": "postgres", "extra_groups": []} if os.geteuid() == 0 else {}
+USER = {"user": "nobody", "group": "nogroup", "extra_groups": []} if os.geteuid() == 0 else {}
+MODULES = "usr/lib/python3/dist-packages"
 REPLICAS = "select sync_state from pg_stat_replication where state = 'streaming' and application_name like 'pg_'"
+
+
+@functools.cache
+def shared_copy():
+    """A copy of the unpacked programs, because USER may be unable to reach the originals. It lasts until the exit."""
+    copy = tempfile.TemporaryDirectory(prefix="conure-patroni-")
+    os.chmod(copy.name, 0o755)
+    subprocess.run(["cp", "-a", "--parents", "usr/bin/patroni", MODULES, "usr/lib/postgresql", "usr/share/postgresql",
+                    copy.name], cwd=servers.FOLDER, check=True)
+    return copy
+
+
+def patronictl(member, *words):
+    harness.call("env", f"PYTHONPATH={member.root / MODULES}", "patronictl", "-c", member.config, *words)
 
 
 class Member(Process):
     """Patroni and its PostgreSQL."""
 
     def __init__(self, name, host, store):
-        super().__init__(name, "patroni")
+        self.root = pathlib.Path(shared_copy().name)
+        super().__init__(name, self.root / "usr/bin/patroni")
         self.store = store
         self.address, self.api = f"{host}:15432", f"{host}:18008"
-        self.bin = os.path.dirname(max(glob.glob("/usr/lib/postgresql/*/bin/postgres")))
+        self.bin = os.path.dirname(max(self.root.glob("usr/lib/postgresql/*/bin/postgres")))
         self.config = self.folder / "patroni.json"
         self.words.append(self.config)
 
@@ -50,7 +69,8 @@ class Member(Process):
         self.config.write_text(json.dumps(self.settings()))
         if USER:
             shutil.chown(self.folder, USER["user"])
-        self.spawn(cwd=self.folder, env={"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8"}, **USER)
+        environment = {"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8", "PYTHONPATH": self.root / MODULES}
+        self.spawn(cwd=self.folder, env=environment, **USER)
 
     def stop(self):
         """A crash: Patroni does not release its lease, and the files remain."""
@@ -91,8 +111,7 @@ def steps(store, members):
     primary.sql("insert into rows values (2)")
     yield "a restart of the store's leader causes no failover"
     _, standby = roles(members)
-    harness.call("patronictl", "-c", primary.config, "switchover", "test", "--leader", primary.name,
-                 "--candidate", standby.name, "--force")
+    patronictl(primary, "switchover", "test", "--leader", primary.name, "--candidate", standby.name, "--force")
     wait_for("the candidate is the primary", lambda: standby.get("/primary"))
     primary, standby = roles(members)
     primary.sql("insert into rows values (3)")

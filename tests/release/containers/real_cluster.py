@@ -9,10 +9,12 @@ import sys
 import tempfile
 
 from etcd_compat.programs import install
+from support.lib import servers
 
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 STAGED = "deploy/helm", "deploy/docs", "tests/release/containers", "tests/support/lib", "tests/etcd_compat/programs"
-PROGRAMS = "kubeadm kubectl kubelet kube-apiserver kube-controller-manager kube-scheduler kube-proxy".split()
+PROGRAMS = ("kubeadm kubectl kubelet kube-apiserver kube-controller-manager kube-scheduler kube-proxy "
+            "containerd containerd-shim-runc-v2 ctr").split()
 PATH = "/usr/lib/cni:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
@@ -22,7 +24,8 @@ def namespaces(_):
         install.skip("Kubernetes needs root and user namespaces")
 
 
-NEEDS = namespaces, lambda folder: install.debian(folder, "kubernetes"), install.conda("kubernetes=1.34", "kubelet")
+NEEDS = (namespaces, lambda folder: install.debian(folder, "build quick kubernetes"),
+         install.conda("kubernetes=1.34", "kubelet"))
 
 
 class RealCluster:
@@ -58,6 +61,7 @@ class RealCluster:
 def prepared(folder, build, *programs):
     """Ends the cluster afterwards. `folder` is None for a temporary one. `programs` are further ones on the PATH."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
+    servers.add_to_path()
     files = *map(shutil.which, (*PROGRAMS, *programs)), *filter(os.path.isfile, build.glob("conure-*"))
     with tempfile.TemporaryDirectory(prefix="conure-kubernetes-") as temporary:
         cluster = RealCluster(pathlib.Path(folder or temporary), files)

@@ -23,8 +23,7 @@ inside() {
     sh deploy/package.sh
     step "install the packages"
     apt-get install -y -qq ./build-package/*.deb > /dev/null
-    sh deploy/packages.sh test
-    sh deploy/packages.sh etcd
+    sh deploy/packages.sh quick etcd
     step "the README with the installed packages"
     PYTHONPATH=tests python3 tests/system/docs/examples.py /usr/bin README.md || [ $? -eq 77 ]
     step "build"

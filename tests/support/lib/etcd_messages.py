@@ -8,7 +8,7 @@ import sys
 try:
     from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 except ImportError:
-    sys.exit("python3-protobuf is not installed: sh deploy/packages.sh test installs it")
+    sys.exit("python3-protobuf is not installed: sh deploy/packages.sh quick installs it")
 
 # ENUM NAME NAME ..., numbered from 0
 ENUMS = """

@@ -7,7 +7,9 @@ unset LANGUAGE NO_COLOR COLUMNS LINES XDG_STATE_HOME CONURE_TOKEN CONURE_SEEDS C
     CONURE_SERVER CONURE_SETTINGS CONURE_CACERT CONURE_CLIENT_CERT CONURE_CLIENT_KEY \
     $(env | grep -o '^ETCD\(CTL\)\?_[A-Z_]*')
 [ -n "$CONURE_DOWNLOADS" ] || unset SSL_CERT_FILE $(env | grep -io '^[a-z]*_proxy')
-export LC_ALL=C.UTF-8 TZ=UTC TERM=xterm PATH="$PATH:/usr/sbin:/sbin" no_proxy="${no_proxy:+$no_proxy,}localhost,127.0.0.1"
+servers=$(cd "${0%/*}/../../.." && pwd)/build-servers # see deploy/packages.sh
+export PATH="$PATH:/usr/sbin:/sbin:$servers/usr/bin:$servers/usr/sbin:$servers/sbin"
+export LC_ALL=C.UTF-8 TZ=UTC TERM=xterm no_proxy="${no_proxy:+$no_proxy,}localhost,127.0.0.1"
 [ -n "$CONURE_DOWNLOADS" ] || unset no_proxy
 # The developer's settings file would send the shell's commands to a real cluster.
 export XDG_CONFIG_HOME="${TMPDIR:-/tmp}/conure-tests-config-$(id -u)"

@@ -22,19 +22,19 @@ class Part:
     suites: str
     without: str = ""  # suites
     build: str = "build"
-    packages: str = "test"  # arguments of deploy/packages.sh
+    packages: str = "build quick"  # arguments of deploy/packages.sh
     processes: int = 3 * CORES  # most tests wait more than they work
     setup: str = "default"
     builds_all: bool = False  # also the benchmarks, which no test needs
 
 
 def nightly(suites, **more):
-    return Part(suites, packages="nightly browser etcd", setup="nightly", **more)
+    return Part(suites, packages="build quick system browser etcd debootstrap nspawn", setup="nightly", **more)
 
 
 QUICK = {"quick": Part("unit quick", processes=4 * CORES)}
 ALL = QUICK | {
-    "rest": Part("", without="unit quick", packages="test lint browser etcd", builds_all=True),
+    "rest": Part("", without="unit quick", packages="build quick system lint browser etcd", builds_all=True),
     "unit_sanitized": Part("unit", build="build-sanitize"),
     "other_release": Part("other_release"),
 }
@@ -44,7 +44,7 @@ NIGHTLY = {
     "bench": nightly("bench", processes=1),
     "models": nightly("models", processes=CORES),
     "mutants": nightly("mutants", processes=CORES),
-    "sanitizers": Part("integration", build="build-sanitize", packages="test etcd"),
+    "sanitizers": Part("integration", build="build-sanitize", packages="build quick system etcd"),
     "programs": nightly("programs", processes=CORES),
     "packages": nightly("packages"),
 }

@@ -27,6 +27,7 @@ static const char configuration[] =
     "  access_log off;\n"
     "  client_body_temp_path %1$s/body;\n"
     "  proxy_temp_path %1$s/proxy;\n"
+    "  fastcgi_temp_path cgi;\n  uwsgi_temp_path cgi;\n  scgi_temp_path cgi;\n"
     "  proxy_cache_path %1$s/cache keys_zone=cache:1m;\n"
     "  gzip on;\n  gzip_types application/octet-stream;\n  gzip_min_length 1;\n  gzip_proxied "
     "any;\n"
@@ -61,7 +62,7 @@ static bool is_listening(void)
 static bool begin(void)
 {
     char path[128], output[256];
-    if (run_command(output, sizeof(output), "PATH=$PATH:/usr/sbin nginx -v")) {
+    if (run_command(output, sizeof(output), "nginx -v")) {
         printf("skipped: nginx is not installed\n");
         return false;
     }
@@ -74,7 +75,7 @@ static bool begin(void)
     nginx = fork();
     if (nginx == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
-        (void)execl("/usr/sbin/nginx", "nginx", "-p", node.folder, "-c", path, (char *)NULL);
+        (void)execlp("nginx", "nginx", "-p", node.folder, "-c", path, "-e", "stderr", (char *)NULL);
         _exit(127);
     }
     NODE_WAIT(&node, is_listening(), 10000);

@@ -12,11 +12,12 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from support.lib import servers
 from support.lib.timing import PATIENCE_S, wait_for
 
 ADDRESSES = {"node1": "10.0.0.1", "node2": "10.0.0.2", "node3": "10.0.0.3", "spare": "10.0.0.4", "web": "10.0.0.5",
              "admin": "10.0.0.100"}
-PATH = "/run/test/stand_ins:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+PATH = "/run/test/stand_ins:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/run/servers/usr/bin:/run/servers/usr/sbin"
 VARIABLES = {"PATH": PATH, "HOME": "/root"}
 VARIABLES.update({name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")})
 NAMESPACES = ["--net", "--mount", "--uts"]
@@ -24,7 +25,8 @@ NAMESPACES = ["--net", "--mount", "--uts"]
 # archive looks for the installed configuration in /usr/local/etc.
 BOOT = """set -e
 mount -t tmpfs -o mode=755 run /run
-mkdir /run/test /run/etc /run/work
+mkdir /run/test /run/etc /run/work /run/servers
+[ ! -d "$3" ] || mount --bind "$3" /run/servers
 mount --no-canonicalize --bind . /run/test
 cd /run/test/$1
 mount -t overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/work etc /etc
@@ -57,8 +59,8 @@ class Host:
         self.profile = ""
         (self.disk / "root").mkdir(mode=0o700)
         os.link(archive, self.disk / "root" / archive.name)
-        self.first = subprocess.Popen(["unshare", *NAMESPACES, "sh", "-c", BOOT, "sh", self.disk.name, name],
-                                      cwd=folder, stdout=subprocess.PIPE, umask=0o022)
+        boot = ["unshare", *NAMESPACES, "sh", "-c", BOOT, "sh", self.disk.name, name, servers.FOLDER]
+        self.first = subprocess.Popen(boot, cwd=folder, stdout=subprocess.PIPE, umask=0o022)
         if self.first.stdout.readline() != b"booted\n":
             raise RuntimeError(f"{name} did not boot")
         self.enter = ["nsenter", f"--target={self.first.pid}", *NAMESPACES, "--root", "--wd"]  # stays in a chroot

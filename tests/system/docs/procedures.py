@@ -12,6 +12,7 @@ import time
 from datetime import datetime, timezone
 from pathlib import Path
 
+from support.lib import servers
 from system.docs import etcd_hosts, hosts
 from support.lib.timing import PATIENCE_S, wait_for
 
@@ -197,11 +198,11 @@ class Site:
 
     def start_nginx(self, names):
         """Without Debian's default site, which needs IPv6."""
-        if not shutil.which("nginx", path=hosts.PATH):
-            print("skipped: nginx is not installed")
+        if not (servers.FOLDER / "etc/nginx").exists():
+            print("skipped: nginx is missing; sh deploy/packages.sh system provides it")
             sys.exit(77)
         for name in names:
-            self.type(name, "rm -f /etc/nginx/sites-enabled/* /etc/nginx/conf.d/* && nginx", bool)
+            self.type(name, "rm -rf /etc/nginx && cp -r /run/servers/etc/nginx /etc && nginx", bool)
 
     def kill_move(self, words):
         """The stop command runs while etcd is fenced, and its parent is the move."""
