@@ -25,7 +25,7 @@ select_group() {
     x86_64 | aarch64) [ "$1" = "$(uname -m)" ] || install "gcc-$(echo "$1" | tr _ -)-linux-gnu" ;;
     debootstrap) install debootstrap util-linux ;;
     # The parts in tests/support/run/parts.py name the groups below, and some long tests ask for their own.
-    quick) install curl openssl procps iproute2 util-linux python3-protobuf python3-grpcio etcd-client ;;
+    quick) install curl openssl procps iproute2 util-linux locales python3-protobuf python3-grpcio etcd-client ;;
     ccache) install ccache ;;
     lint) install git clang-tidy flake8 mypy eslint node-typescript ;;
     fuzzers) install clang libclang-rt-dev llvm ;;

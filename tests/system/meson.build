@@ -87,6 +87,8 @@ quick = [
   'test_full_disk_works_again_when_others_free_space',
   'test_restart_httpd_under_load_fails_no_request',
 ]
+# Cases without a short version. `long_cases` runs them.
+only_nightly = ['test_idle_shell_reports_nothing', 'test_failover_is_not_caused_by_a_large_entry_on_a_slow_network']
 # The longest tests start first.
 priorities = {
   'test_slow': 50,
@@ -113,7 +115,8 @@ foreach path : split + whole
     dependencies: [tests_dep, proto_dep, check, curl, threads], implicit_include_directories: false)}
   names = path in whole ? [program] : []
   foreach part : path in split ? fs.read(path + '.c').split('\nSTART_TEST(') : []
-    names += part.startswith('test_') ? [part.split(')')[0]] : []
+    name = part.split(')')[0]
+    names += name.startswith('test_') and name not in only_nightly ? [name] : []
   endforeach
   all_names += names
   foreach name : names
@@ -218,8 +221,11 @@ endforeach
 test('new_node', new_node, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), some_states])
 test('new_node_nightly', new_node, suite: 'nightly', timeout: 900, depends: binaries, args: meson.project_build_root())
 
-test('from_etcd', find_program('operation/from_etcd.py'), suite: ['integration', 'quick'], timeout: 300,
-  depends: binaries, args: meson.project_build_root())
+from_etcd = find_program('operation/from_etcd.py')
+test('from_etcd', from_etcd, suite: ['integration', 'quick'], timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Files'])
+test('from_real_etcd', from_etcd, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Compared', 'Running'])
 
 test('reload', find_program('operation/reload.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
@@ -292,8 +298,8 @@ foreach name : ['Audit', 'Readers', 'Slow']
 endforeach
 
 renewals = find_program('clients/renewals.py')
-foreach name : ['Distant', 'Queues', 'SameId']
-  test('renewals_' + name.to_lower(), renewals, args: name, suite: 'integration', timeout: 300, depends: binaries,
+foreach name : ['Distant.test_both', 'Queues', 'SameId']
+  test('renewals_' + name.split('.')[0].to_lower(), renewals, args: name, suite: 'integration', timeout: 300, depends: binaries,
     env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 foreach api : ['http', 'etcd']

@@ -6,6 +6,7 @@
 #include "tests/support/lib/timing.h"
 
 #include <check.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Check records the place of each assertion that holds, with a system call, to report it after a
@@ -34,6 +35,10 @@ static inline void unit_mark_point(const char *file, int line)
         SRunner *runner = srunner_create(suite);                                                   \
         srunner_run_all(runner, CK_ENV);                                                           \
         int failed = srunner_ntests_failed(runner);                                                \
+        if (!srunner_ntests_run(runner)) {                                                         \
+            (void)fputs("no case has run: check CK_RUN_CASE\n", stderr);                           \
+            failed = 1;                                                                            \
+        }                                                                                          \
         srunner_free(runner);                                                                      \
         return failed ? EXIT_FAILURE : EXIT_SUCCESS;                                               \
     }

@@ -41,3 +41,10 @@ foreach path, cases : bounded_cases
       env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_BENCH': '1', 'CK_RUN_CASE': name})
   endforeach
 endforeach
+foreach name, case : {
+  'renewals': [renewals, 'Distant.test_both'],
+  'request_log': [request_log, 'Readers.test_slow_reader_loses_nothing'],
+}
+  test(name + '_bench', case[0], args: case[1], suite: 'bench', is_parallel: false, timeout: 300, depends: binaries,
+    env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_BENCH': '1'})
+endforeach

@@ -89,7 +89,6 @@ class Writer(unittest.TestCase):
             self.assertEqual(len(page.publish(run, self.root)), 1, run["about"])
             self.assertEqual(self.files(), before)
 
-    @unittest.skipUnless((ROOT / page.DATA).exists(), "no run is published")
     def test_manual_shows_the_published_run(self):
         run = json.loads((ROOT / page.DATA).read_text())
         self.assertEqual([*method.objections(run)], [])

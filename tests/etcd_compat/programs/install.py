@@ -1,4 +1,4 @@
-"""Installs what a test needs, or skips the test. A need is a function of the folder for the installed programs."""
+"""Installs what a test needs. A need is a function of the folder for the installed programs."""
 import fcntl
 import importlib
 import os
@@ -23,7 +23,7 @@ def require(program):
 def run(what, *command):
     require(command[0])
     if subprocess.run(command, stdin=subprocess.DEVNULL).returncode:
-        skip(f"cannot install {what}")
+        sys.exit(f"cannot install {what}")
 
 
 def debian(_, groups="quick go programs"):

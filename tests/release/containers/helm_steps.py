@@ -290,7 +290,7 @@ def two_pods():
 def previous_release():
     chart = SOURCE / "previous-chart"
     if not chart.exists():
-        yield "skipped: the sources of the previous release are missing"
+        print("skipped: the sources of the previous release are missing", flush=True)
         return
     db = install("conure5", "image.tag=previous", chart=chart)
     db.check(3)

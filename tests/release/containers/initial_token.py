@@ -37,7 +37,7 @@ def tokens(node, token):
     return [each["id"] for each in json.loads(body)["tokens"]] if status == 200 else status
 
 
-class InitialToken(unittest.TestCase):
+class Case(unittest.TestCase):
     def setUp(self):
         folder = tempfile.TemporaryDirectory(prefix="conure-token-")
         self.addCleanup(folder.cleanup)
@@ -64,6 +64,8 @@ class InitialToken(unittest.TestCase):
         node.wait_until("ready", lambda: self.is_ready(node))
         return node
 
+
+class InitialToken(Case):
     def test_nodes_race_and_a_replaced_token_stays_deleted(self):
         nodes = [self.node(f"n{number}") for number in range(3)]
         for node in nodes:
@@ -146,7 +148,9 @@ class InitialToken(unittest.TestCase):
         self.assertEqual(tokens(self.ready(start(node)), token), ["a_b"])
         self.assertEqual(launch(node, "new-token", path).returncode, 1)
 
-    @unittest.skipUnless("CONURE_PREVIOUS" in os.environ, "needs the previous release")
+
+@unittest.skipUnless("CONURE_PREVIOUS" in os.environ, "needs the previous release")
+class Upgrade(Case):
     def test_leader_of_the_previous_release(self):
         old, new = self.node("old"), self.node("new", bootstrap="false")
         del old.settings["initial_token_file"]

@@ -1,9 +1,9 @@
 no_cache = {'PYTHONDONTWRITEBYTECODE': '1'}
 initial_token = find_program('initial_token.py')
 test('initial_token', initial_token, suite: 'integration', timeout: 300, depends: binaries,
-  args: meson.project_build_root(), env: no_cache)
+  args: [meson.project_build_root(), 'InitialToken'], env: no_cache)
 test('initial_token_upgrade', find_program('../previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600,
-  args: [meson.project_build_root(), initial_token.full_path(), meson.project_build_root(), '-k', 'previous_release'],
+  args: [meson.project_build_root(), initial_token.full_path(), meson.project_build_root(), 'Upgrade'],
   depends: binaries, env: no_cache)
 test('compose', find_program('compose.py'), suite: ['nightly', 'programs'], timeout: 900, depends: binaries,
   args: meson.project_build_root(), env: downloads + no_cache)
@@ -14,4 +14,4 @@ endforeach
 test('helm_pods', find_program('helm_pods.py'), suite: ['nightly', 'programs'], timeout: 5400, is_parallel: false,
   depends: binaries, args: meson.project_build_root(), env: downloads + no_cache)
 test('kubernetes_move', find_program('kubernetes_move.py'), suite: ['nightly', 'programs'], timeout: 3600, is_parallel: false,
-  depends: binaries, args: meson.project_build_root(), env: downloads + no_cache)
+  depends: binaries, args: meson.project_build_root(), env: downloads + no_cache + {'CONURE_BENCH': '1'})

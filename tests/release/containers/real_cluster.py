@@ -53,7 +53,8 @@ class RealCluster:
 
     def run(self, script, *arguments):
         """Runs a script of this folder on the node, and returns its exit code."""
-        return self.call("run", "env", f"PYTHONPATH={self.staged}/tests", "python3", "-B",
+        variables = f"PYTHONPATH={self.staged}/tests", f"CONURE_BENCH={os.environ.get('CONURE_BENCH', '')}"
+        return self.call("run", "env", *variables, "python3", "-B",
                          self.staged / "tests/release/containers" / script, *arguments, check=False).returncode
 
 

@@ -59,6 +59,15 @@ static bool try_on(unsigned number, const char *command)
     return code == 0;
 }
 
+/* The same for a feature that a kernel may lack. */
+static bool try_or_skip(unsigned number, const char *feature, const char *command)
+{
+    bool is_done = try_on(number, command);
+    if (!is_done)
+        fprintf(stderr, "skipped: this kernel has no %s\n", feature);
+    return is_done;
+}
+
 bool network_ip(unsigned number, const char *format, ...)
 {
     char command[256] = "ip ";
@@ -105,7 +114,7 @@ bool network_name(const char *hosts)
 
 bool network_open(void)
 {
-    return network_enter() && network_ip(0, "link add hub type bridge") &&
+    return network_enter() && try_or_skip(0, "bridges", "ip link add hub type bridge") &&
            network_ip(0, "addr add 10.77.0.100/24 dev hub") && network_ip(0, "link set hub up");
 }
 
@@ -199,10 +208,12 @@ void network_plug(unsigned number)
 /* A token bucket drops every packet that is larger than the bucket. */
 bool network_narrow(unsigned number)
 {
-    return try_on(number, "tc qdisc add dev eth0 root tbf rate 1gbit burst 600 latency 50ms");
+    return try_or_skip(number, "traffic shaping",
+                       "tc qdisc add dev eth0 root tbf rate 1gbit burst 600 latency 50ms");
 }
 
 bool network_slow_down(unsigned number)
 {
-    return try_on(number, "tc qdisc add dev eth0 root tbf rate 24mbit burst 32kb latency 200ms");
+    return try_or_skip(number, "traffic shaping",
+                       "tc qdisc add dev eth0 root tbf rate 24mbit burst 32kb latency 200ms");
 }

@@ -16,6 +16,10 @@ class Result(unittest.TextTestResult):
         print_logs(OPEN)
         super().addFailure(test, error)
 
+    def addSkip(self, test, reason):
+        print(f"\nskipped: {reason}", flush=True)  # deploy/test.sh lists these lines
+        super().addSkip(test, reason)
+
     def addSubTest(self, test, subtest, error):
         print_logs(OPEN if error else [])
         super().addSubTest(test, subtest, error)

@@ -275,7 +275,6 @@ class FullDisk(Case):
     def disk(self):
         """A small file system, in a mount namespace of this process."""
         if ctypes.CDLL(None).unshare(CLONE_NEWNS) or subprocess.call(["mount", "--make-rprivate", "/"]):
-            print("skipped: cannot mount a file system")
             self.skipTest("no right to mount")
         folder = self.enterContext(tempfile.TemporaryDirectory())
         subprocess.check_call(["mount", "-t", "tmpfs", "-o", "mode=0700,size=400m", "tmpfs", folder])

@@ -274,7 +274,7 @@ class Outages(Case):
         self.expect("runs", ["1", "2", "1", "3"])
 
 
-@unittest.skipUnless(NGINX, "skipped: nginx is not installed")
+@unittest.skipUnless(NGINX, "nginx is not installed")
 class Nginx(Case):
     """The first and the last file of a state depend on each other, so nginx would refuse half of one."""
     flags = "--election-timeout", "30s"  # only the kill causes an election

@@ -50,8 +50,7 @@ class Case(pull_env.Case):
         try:
             yield
         except (OSError, subprocess.CalledProcessError):
-            print(f"\nskipped: cannot {what}", flush=True)
-            self.skipTest(what)
+            self.skipTest(f"cannot {what}")
 
     def drop(self, *capabilities):
         """From here on, the shell lacks these rights of root."""

@@ -399,7 +399,7 @@ START_TEST(test_guard_works_like_the_program_on_a_terminal)
     struct client *client = client_new(node.url, 10000);
     pid_t pid = open_bash(&terminal);
     if (pid < 0)
-        fprintf(stderr, "no pseudo-terminals here: job control is not tested\n");
+        fprintf(stderr, "skipped: no pseudo-terminals here: job control is not tested\n");
     for (unsigned i = 0; pid > 0 && i < sizeof(dialogue) / sizeof(*dialogue); i++) {
         if (dialogue[i].typed) {
             type(terminal, dialogue[i].typed);

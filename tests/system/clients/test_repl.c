@@ -212,7 +212,7 @@ static pid_t open_shell(const struct node *node, char *const environment[], int 
 {
     pid_t pid = forkpty(ret_terminal, NULL, NULL, NULL);
     if (pid < 0) {
-        fprintf(stderr, "no pseudo-terminals here: the interactive shell is not tested\n");
+        fprintf(stderr, "skipped: no pseudo-terminals here: the interactive shell is not tested\n");
         return 0;
     }
     if (pid == 0) {
@@ -389,7 +389,7 @@ START_TEST(test_repl_interactive_accepts_any_bytes_in_any_locale)
         char *environment[] = {locales[i], is_latin_1 ? path : NULL, "LSAN_OPTIONS=detect_leaks=0",
                                NULL};
         if (is_latin_1 && !has_latin_1(&node)) {
-            fprintf(stderr, "localedef cannot make a Latin-1 locale here: it is not tested\n");
+            fprintf(stderr, "skipped: localedef cannot make a Latin-1 locale\n");
             continue;
         }
         pid_t pid = open_shell(&node, environment, &terminal);

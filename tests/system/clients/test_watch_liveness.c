@@ -184,8 +184,6 @@ END_TEST
 /* Five heartbeats take longer than the shell's limit for silence, and than its timeout. */
 START_TEST(test_idle_shell_reports_nothing)
 {
-    if (!getenv("CONURE_NIGHTLY"))
-        return;
     cluster_make(&cluster, &(struct cluster_options){.count = 3});
     pid_t shell = start_shell(2, 0);
     int fd = open_watch(2, "?key=idle");

@@ -71,7 +71,7 @@ static void wire_open(void)
     wire.fd =
         cluster.has_network ? socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, htons(ETH_P_ALL)) : -1;
     if (wire.fd < 0)
-        fprintf(stderr, "packets cannot be recorded\n");
+        fprintf(stderr, "skipped: packets cannot be recorded\n");
     else
         ck_assert_int_eq(pthread_create(&wire.thread, NULL, record, NULL), 0);
 }

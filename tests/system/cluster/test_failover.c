@@ -148,8 +148,6 @@ START_TEST(test_failover_is_not_caused_by_a_large_entry_on_a_slow_network)
 {
     static struct cluster cluster;
     static char value[16u << 20];
-    if (!is_nightly())
-        return;
     cluster_make(&cluster, &(struct cluster_options){
                                .count = 3, .has_network = true, .more = "value_bytes_max: 16MiB"});
     unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);

@@ -4,7 +4,7 @@
 usage: check.py SOURCE_ROOT BUILD
 
 Every metric that they use must be in /metrics of a real node, and every section that an alert names in OPERATING.md. If
-promtool is installed (it is in the Debian package prometheus), the rules are also evaluated on recorded.txt, and each
+promtool is on the PATH, it also checks that page, the rules are evaluated on recorded.txt, and each
 panel of the dashboard must show something there.
 """
 
@@ -55,14 +55,14 @@ INVENTED = {
 
 
 def metrics_of_a_node(build):
-    """The names in /metrics, with TLS, etcd_addr and a continuous backup, because some metrics exist only then."""
+    """The page /metrics, with TLS, etcd_addr and a continuous backup, because some metrics exist only then."""
     with tempfile.TemporaryDirectory() as folder:
         os.mkdir(f"{folder}/backup")
         with Node(build, backup_dir=f"{folder}/backup", **self_signed(folder)) as node:
             def complete_page():
                 text = node.ask("GET", "/metrics")
                 return all(f"conure_{part}_" in text for part in ("store", "raft", "backup")) and text
-            return set(re.findall(r"^# HELP (\w+)", node.wait_until("all metrics", complete_page), re.M))
+            return node.wait_until("all metrics", complete_page)
 
 
 def check_names(rules, dashboard, operating, metrics):
@@ -122,13 +122,15 @@ def main():
     rules, dashboard, operating, recorded = (open(f"{root}/{path}").read() for path in (
         "deploy/monitoring/alerts.yml", "deploy/monitoring/dashboard.json", "deploy/OPERATING.md",
         "tests/system/monitoring/recorded.txt"))
-    findings = check_names(rules, dashboard, operating, metrics_of_a_node(build))
+    page = metrics_of_a_node(build)
+    findings = check_names(rules, dashboard, operating, set(re.findall(r"^# HELP (\w+)", page, re.M)))
     print("\n".join(findings) or "All metrics and sections exist.")
     if findings:
         sys.exit(1)
     if not shutil.which("promtool"):
         print("skipped: promtool is not installed: the rules are not evaluated")
         return
+    subprocess.run(["promtool", "check", "metrics"], input=page, text=True, check=True)
     tests = [recorded_test(recorded.splitlines(), dashboard)]
     tests += [{"interval": f"{INTERVAL_S}s", "input_series": [{"series": name, "values": values} for name, values in series],
                "promql_expr_test": [firing(1800, {alert: 1})]} for alert, series in INVENTED.items()]

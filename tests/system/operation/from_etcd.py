@@ -238,6 +238,9 @@ class Files(Case):
             self.assertRegex(result.stderr, "seeds: no other member.*\n.*TCP port")
         self.assertNotIn("bootstrap", keys("--name=a"))
 
+
+@unittest.skipUnless(shutil.which("etcd"), "etcd is not installed")
+class Compared(Case):
     def test_certificates_name_users_only_with_client_cert_auth(self):
         pki, ports = Pki(self.folder, ["127.0.0.1"]), member_ports()
         root = pki.issue("root", "-CA", pki.ca, "-CAkey", self.folder / "etcd-ca.key")
@@ -245,7 +248,7 @@ class Files(Case):
         member.flags = ["--client-cert-auth=false"]
         node = Node(BUILD, pki=pki, ports=ports, folder=self.folder)
         configure(node, *member.command()[1:])
-        for server in [member] * bool(shutil.which("etcd")) + [node]:
+        for server in member, node:
             with self.subTest(server.name), server:
                 server.context.load_cert_chain(*root)
                 server.v3("kv/put", key=b"a")
@@ -260,9 +263,6 @@ class Files(Case):
         self.assertNotIn("etcd_client_cert_auth", keys(*member.command()[1:], "--client-cert-auth"))
 
     def test_every_flag_of_the_installed_etcd_is_known(self):
-        if not shutil.which("etcd"):
-            print("\nskipped: etcd is not installed")
-            return
         usage = subprocess.run(["etcd", "--help"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout
         flags = re.findall(r"^\s+(--[\w-]+)", usage, re.M)
         self.assertGreater(len(flags), 50)

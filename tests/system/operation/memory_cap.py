@@ -32,7 +32,7 @@ def make_cgroup(stack):
         with open(group / ("memory.limit_in_bytes" if own else "memory.max"), "r+") as limit:
             limit.write(str(1 << 30))
     except OSError as error:
-        print(f"cannot create a cgroup: {error}")
+        print(f"skipped: cannot create a cgroup: {error}")
         sys.exit(SKIP)
     return group
 

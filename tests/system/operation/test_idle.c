@@ -55,7 +55,7 @@ START_TEST(test_idle_node_uses_little_cpu_and_memory)
     fprintf(stderr, "idle: %.2f %% of a core, %.1f MiB RSS\n", percent, (double)rss_kib / 1024);
     TIMING_BOUND(percent, <, CPU_PERCENT_MAX);
 #ifdef __SANITIZE_ADDRESS__
-    fprintf(stderr, "built with AddressSanitizer: its memory is not measured\n");
+    fprintf(stderr, "skipped: built with AddressSanitizer: its memory is not measured\n");
 #else
     ck_assert_msg(rss_kib < RSS_KIB_MAX, "%lu KiB", rss_kib);
 #endif

@@ -25,6 +25,7 @@ START_TEST(test_sandbox_refuses_everything_in_the_self_test)
     int code = run_command(output, sizeof(output), "%s self-test", binary("conure-launch"));
     if (!has_landlock()) {
         ck_assert_msg(code == 1 && strstr(output, "missing=landlock"), "exit %d: %s", code, output);
+        printf("skipped: this kernel has no Landlock\n");
         return;
     }
     ck_assert_msg(code == 0, "exit %d: %s", code, output);

@@ -111,7 +111,7 @@ START_TEST(test_cluster_key_of_root_may_be_shared_with_a_group)
     make_file(ONE);
     for (unsigned i = 0; i < sizeof(files) / sizeof(*files); i++) {
         if (chown(path, files[i].owner, 1)) {
-            fprintf(stderr, "only root can give files to others: not tested\n");
+            fprintf(stderr, "skipped: only root can give files to others: not tested\n");
             break;
         }
         ck_assert_int_eq(chmod(path, files[i].mode), 0);

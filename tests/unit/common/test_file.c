@@ -221,7 +221,7 @@ START_TEST(test_datadir_follows_no_link_of_others)
         ck_assert_int_eq(datadir_enter("link/", &error), -ELOOP);
         ck_assert_str_eq(error.text, "link is a symbolic link that belongs to another user");
     } else {
-        fprintf(stderr, "only root can test directories of other users\n");
+        fprintf(stderr, "skipped: only root can test directories of other users\n");
     }
     leave_folder();
 }

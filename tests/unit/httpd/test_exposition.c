@@ -163,22 +163,6 @@ START_TEST(test_exposition_is_well_formed)
 }
 END_TEST
 
-/* Checks the text with the tool of Prometheus, if it is installed. */
-START_TEST(test_exposition_satisfies_promtool)
-{
-    if (system("command -v promtool >/dev/null 2>&1"))
-        return;
-    metrics_count(&share_own()->figures.metrics, 0, 200, 10);
-    render();
-    FILE *pipe = popen("promtool check metrics", "w");
-    ck_assert_ptr_nonnull(pipe);
-    ck_assert_int_ge(fputs(text, pipe), 0);
-    ck_assert_int_eq(pclose(pipe), 0);
-    free(text);
-}
-END_TEST
-
 UNIT_MAIN("exposition", test_exposition_shows_the_figures,
           test_exposition_without_daemons_leaves_their_figures_out,
-          test_exposition_counts_answers_and_their_time, test_exposition_is_well_formed,
-          test_exposition_satisfies_promtool)
+          test_exposition_counts_answers_and_their_time, test_exposition_is_well_formed)
