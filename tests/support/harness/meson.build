@@ -28,7 +28,7 @@ binaries += shared_module('slow_sync_preload', 'slow_sync_preload.c', name_prefi
   implicit_include_directories: false)
 
 # Preloaded into the daemons by etcd_compat/differential/run.py.
-binaries += shared_module('cold_store_preload', cold_store, name_prefix: '', implicit_include_directories: false)
+binaries += shared_module('cold_store_preload', link_whole: cold_store, name_prefix: '', implicit_include_directories: false)
 
 # Preloaded into the daemons by system/clients/test_copies.c.
 binaries += shared_module('copies_preload', 'copies_preload.c', name_prefix: '',

@@ -17,7 +17,8 @@ foreach name : [
   test(name, executable(name, name + '.c', dependencies: [bus_dep, check], implicit_include_directories: false),
     suite: ['unit', 'common'], timeout: 120)
 endforeach
-bus_tls_test = executable('test_bus_tls', 'test_bus_tls.c', 'bus_fixture.c',
+bus_fixture = static_library('bus_fixture', 'bus_fixture.c', dependencies: [bus_dep, check], implicit_include_directories: false)
+bus_tls_test = executable('test_bus_tls', 'test_bus_tls.c', link_with: bus_fixture,
   dependencies: [bus_dep, tls_dep, gnutls, check], implicit_include_directories: false)
 unit_programs += {'unit/common/test_bus_tls': bus_tls_test}
 test('test_bus_tls', bus_tls_test, suite: ['unit', 'common', 'threads'], timeout: 300, priority: 50)
@@ -31,7 +32,7 @@ foreach name : [
   'test_bus_preempted',
   'test_bus_tcp',
 ]
-  binary = executable(name, name + '.c', 'bus_fixture.c', dependencies: [bus_dep, check],
+  binary = executable(name, name + '.c', link_with: bus_fixture, dependencies: [bus_dep, check],
     implicit_include_directories: false)
   unit_programs += {'unit/common' / name: binary}
   test(name, binary, suite: ['unit', 'common', 'threads'], timeout: 300, priority: 50)

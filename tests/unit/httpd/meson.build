@@ -1,4 +1,6 @@
 fs = import('fs')
+front_fixture = static_library('front_fixture', 'fixture.c', dependencies: [front_dep, check], implicit_include_directories: false)
+http2_client = static_library('http2_client', 'http2_client.c', dependencies: [http2_dep, check], implicit_include_directories: false)
 foreach path : [
   'test_busy',
   'http/test_channel',
@@ -46,16 +48,15 @@ foreach path : [
   'test_writes',
 ]
   name = fs.name(path)
-  test(name, executable(name, path + '.c', 'fixture.c', dependencies: [httpd_dep, check],
+  test(name, executable(name, path + '.c', link_with: front_fixture, dependencies: [httpd_dep, check],
     implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
 endforeach
-binary = executable('test_http2', 'http/test_http2.c', 'http/http2_routes.c', 'fixture.c',
-  'http2_client.c',
+binary = executable('test_http2', 'http/test_http2.c', 'http/http2_routes.c', link_with: [front_fixture, http2_client],
   dependencies: [httpd_dep, http2_dep, check], implicit_include_directories: false)
 unit_programs += {'unit/httpd/http/test_http2': binary}
 test('test_http2', binary, suite: ['unit', 'httpd'], timeout: 120)
 subdir('etcd')
 
 # The whole library, so that the linker finds every function that it would need from api/ or report/.
-test('test_front', executable('test_front', 'test_front.c', 'fixture.c', link_whole: front_lib,
+test('test_front', executable('test_front', 'test_front.c', link_with: front_fixture, link_whole: front_lib,
   dependencies: [front_dep, check], implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)

@@ -73,7 +73,7 @@ programs = {}
 foreach path : names
   name = fs.name(path)
   has_cold_variant = name in cold_names + long_cold_names
-  programs += {name: executable('storaged_' + name, path + '.c', has_cold_variant ? cold_store : [],
+  programs += {name: executable('storaged_' + name, path + '.c', link_whole: has_cold_variant ? cold_store : [],
     dependencies: [storaged_dep, check],
     link_args: wraps.get(name, []), implicit_include_directories: false)}
   unit_programs += {'unit/storaged' / path: programs[name]}
