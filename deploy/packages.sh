@@ -22,6 +22,7 @@ select_group() {
             libgnutls28-dev libnghttp2-dev libedit-dev libisal-dev libseccomp-dev libxxhash-dev check libcrypt-dev \
             python3-xstatic-js-yaml libjs-codemirror ;;
     package) install debhelper ;;
+    image) install podman ;;
     x86_64 | aarch64) [ "$1" = "$(uname -m)" ] || install "gcc-$(echo "$1" | tr _ -)-linux-gnu" ;;
     debootstrap) install debootstrap util-linux ;;
     # The parts in tests/support/run/parts.py name the groups below, and some long tests ask for their own.

@@ -1,0 +1,22 @@
+name: Nightly
+on:
+  schedule:
+    - cron: '17 1 * * *'
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  part:
+    strategy:
+      fail-fast: false
+      matrix:
+        debian: ['12', '13']
+        # test_run compares this list with tests/support/run/parts.py.
+        part: [lint, unit_sanitized, search, system, console, other_release, quick, faults, load, bench, models, mutants,
+               analyzer, fuzzers, threads, sanitizers, programs, packages]
+    uses: ./.github/workflows/debian.yml
+    with:
+      name: ${{ matrix.part }}
+      debian: ${{ matrix.debian }}
+      run: sh deploy/test.sh --only ${{ matrix.part }}
+      conda: ${{ matrix.part == 'programs' || matrix.part == 'packages' }}
