@@ -1,10 +1,10 @@
-# A program with the flags of etcd that runs ConureDB, for tests which start etcd (tests/README.md).
+# A program with the flags of etcd that runs ConureDB, for tests which start etcd (README.md).
 configure_file(input: 'etcd.py', output: 'etcd', copy: true)
 test('etcd_e2e', find_program('e2e.py'), suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
   args: meson.project_build_root(), env: downloads + {'PYTHONDONTWRITEBYTECODE': '1'})
 
 snapshots = find_program('snapshots.py')
-test('etcd_snapshots', snapshots, suite: 'integration', timeout: 600, depends: binaries,
+test('etcd_snapshots', snapshots, suite: ['integration', 'heavy'], timeout: 600, depends: binaries,
   args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('etcd_snapshots_long', snapshots, suite: 'nightly', timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), '--long'], env: {'PYTHONDONTWRITEBYTECODE': '1'})

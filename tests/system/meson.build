@@ -68,7 +68,7 @@ if not get_option('sanitize') and not get_option('fuzz') # AddressSanitizer copi
 endif
 # The cross-section that deploy/test.sh runs without options: a short test of each feature.
 quick = [
-  'test_node', 'test_corpus', 'test_txn', 'test_import', 'test_repeats', 'test_repl', 'test_history',
+  'test_node', 'test_corpus', 'test_txn', 'test_import', 'test_repeats', 'test_repl',
   'test_tokens', 'test_https', 'test_nodes', 'test_doctor', 'test_sandbox',
   'test_scan_has_every_key_at_once_and_page_by_page',
   'test_watch_sees_every_change_once',
@@ -79,13 +79,20 @@ quick = [
   'test_forward_hides_a_transfer',
   'test_members_the_leader_is_removed',
   'test_replace_a_wiped_member_with_seeds_rejoins_by_itself',
-  'test_snapshot_join_idle_and_busy',
   'test_backup_of_a_follower_under_load_is_one_state',
   'test_moments_are_restored_as_clients_were_told',
   'test_recover_one_of_two_nodes_loses_no_write',
   'test_chaos_one_node_under_kills_stays_linearizable',
   'test_full_disk_works_again_when_others_free_space',
   'test_restart_httpd_under_load_fails_no_request',
+]
+# These keep a core busy for many seconds.
+heavy = [
+  'test_history', 'test_kill', 'test_load', 'test_processes', 'test_small_disk',
+  'test_full_disk_accepts_any_number_of_deletes',
+  'test_full_disk_with_fragmented_space',
+  'test_scan_of_all_keys_delays_no_write',
+  'test_snapshot_join_idle_and_busy',
 ]
 # Cases without a short version. `long_cases` runs them.
 only_nightly = ['test_idle_shell_reports_nothing', 'test_failover_is_not_caused_by_a_large_entry_on_a_slow_network']
@@ -94,8 +101,6 @@ priorities = {
   'test_slow': 50,
   'test_history': 50,
   'test_repl': 50,
-  'test_load': 40,
-  'test_kill': 40,
 }
 
 # Takes the place of httpd in test_sandbox.
@@ -120,12 +125,12 @@ foreach path : split + whole
   endforeach
   all_names += names
   foreach name : names
-    test(name, integration[program], suite: ['integration', program] + (name in quick ? ['quick'] : []),
+    test(name, integration[program], suite: ['integration', program] + (name in quick ? ['quick'] : []) + (name in heavy ? ['heavy'] : []),
       timeout: 300, depends: binaries, priority: priorities.get(name, 0),
       env: {'CONURE_BIN': meson.project_build_root(), 'CONURE_REFUSING_HTTPD': refusing_httpd} + (path in split ? {'CK_RUN_CASE': name} : {}))
   endforeach
 endforeach
-foreach name : quick
+foreach name : quick + heavy
   assert(name in all_names, 'there is no test ' + name)
 endforeach
 
@@ -147,6 +152,7 @@ long_cases = {
     'operation/test_chaos': ['test_chaos_one_node_under_kills_stays_linearizable',
       'test_chaos_three_nodes_that_forward_stay_linearizable'],
     'operation/test_kill': [],
+    'operation/test_load': [],
     'operation/test_moments': ['test_moments_are_restored_as_clients_were_told'],
     'operation/test_recover': ['test_recover_killed_leaves_the_old_or_the_new_cluster'],
   },
@@ -188,7 +194,7 @@ test('large_store', find_program('operation/large_store.py'), suite: 'nightly', 
   depends: [binaries, bench_load], env: {'CONURE_BIN': meson.project_build_root()})
 
 foreach name, group : {'limits_visibility': 'Visibility', 'limits_back_pressure': 'BackPressure'}
-  test(name, find_program('clients/limits.py'), args: group, suite: 'integration', timeout: 300, depends: binaries,
+  test(name, find_program('clients/limits.py'), args: group, suite: ['integration', 'heavy'], timeout: 300, depends: binaries,
     env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
@@ -244,7 +250,7 @@ test('denials', find_program('clients/denials.py'), suite: 'integration', timeou
 
 expensive = find_program('clients/expensive.py')
 # It counts attempts, so it cannot retry, and three sanitized nodes need the cores to finish one before its timeout.
-test('expensive', expensive, suite: 'integration', timeout: 300, depends: binaries, is_parallel: not get_option('sanitize'),
+test('expensive', expensive, suite: ['integration', 'heavy'], timeout: 300, depends: binaries, is_parallel: not get_option('sanitize'),
   args: [meson.project_build_root(), 'Results'])
 test('expensive_floods', expensive, suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), 'Floods'])
@@ -308,14 +314,15 @@ foreach api : ['http', 'etcd']
 endforeach
 
 foreach name : ['Push', 'Sizes', 'Copy', 'Tokens']
-  test('push_and_copy_' + name.to_lower(), find_program('clients/push_and_copy.py'), args: name, suite: 'integration',
+  test('push_and_copy_' + name.to_lower(), find_program('clients/push_and_copy.py'), args: name,
+    suite: ['integration'] + (name == 'Sizes' ? ['heavy'] : []),
     timeout: 600, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
 large_deletes = find_program('clients/large_deletes.py')
 foreach name : ['Atomic', 'Limits', 'FullDisk']
   # etcd's deletes cannot be retried, and three sanitized nodes need the cores to finish one before its timeout.
-  test('large_deletes_' + name.to_lower(), large_deletes, args: name, suite: 'integration', timeout: 600,
+  test('large_deletes_' + name.to_lower(), large_deletes, args: name, suite: ['integration', 'heavy'], timeout: 600,
     is_parallel: not (name == 'Atomic' and get_option('sanitize')),
     depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
@@ -324,7 +331,7 @@ test('large_deletes_nightly', large_deletes, args: 'Atomic', suite: 'nightly', t
 
 parallel_lists = find_program('clients/parallel_lists.py')
 # AddressSanitizer keeps 256 MiB of freed memory in each of the two front ends.
-test('parallel_lists', parallel_lists, suite: 'integration', timeout: 300,
+test('parallel_lists', parallel_lists, suite: ['integration', 'heavy'], timeout: 300,
   depends: binaries, args: [meson.project_build_root(), get_option('sanitize') ? ['--memory-mib', '912'] : []])
 test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), '--megabytes', '500'], env: {'CONURE_BENCH': '1'})

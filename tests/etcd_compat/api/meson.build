@@ -5,7 +5,7 @@ foreach name : ['test_etcd', 'test_etcd_access', 'test_etcdd']
 endforeach
 
 foreach name : ['Results', 'OlderStoraged', 'Interruptions', 'Shortage']
-  test('etcd_ranges_' + name.to_lower(), find_program('etcd_ranges.py'), suite: ['integration', 'etcd_ranges'],
+  test('etcd_ranges_' + name.to_lower(), find_program('etcd_ranges.py'), suite: ['integration', 'etcd_ranges', 'heavy'],
     timeout: 300, depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
@@ -26,7 +26,7 @@ test('etcd_differences', find_program('etcd_differences.py'), suite: 'integratio
 test('etcd_certificates', find_program('etcd_certificates.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 
-test('etcd_contention', find_program('etcd_contention.py'), suite: 'integration', timeout: 300,
+test('etcd_contention', find_program('etcd_contention.py'), suite: ['integration', 'heavy'], timeout: 300,
   depends: binaries, args: [meson.project_build_root()])
 
 test('etcd_auth_nightly', find_program('etcd_auth.py'), suite: 'nightly', timeout: 900, depends: binaries,

@@ -6,5 +6,5 @@ test('restore_by_previous', find_program('../previous_release.sh'), suite: ['nig
   timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), find_program('previous.py').full_path(), meson.project_build_root()])
 # The data directories and backups of the releases can still be used.
-test('released_files', find_program('files.py'), suite: ['integration', 'quick'], timeout: 120, depends: binaries,
+test('released_files', find_program('files.py'), suite: ['integration', 'heavy'], timeout: 120, depends: binaries,
   args: [meson.project_build_root()])

@@ -39,7 +39,7 @@ crash_faults = executable('crash_faults', 'crash_faults.c', 'mapping.c', 'store_
 foreach each : [
   [crash_store, ['crash'], '6000', '40'],
   [crash_log, ['crash'], '6000', '8'],
-  [crash_faults, ['crash', 'quick'], '2000', '4'],
+  [crash_faults, ['crash', 'short_search'], '2000', '4'],
 ]
   name = each[0].name()
   test(name, each[0], suite: each[1], timeout: 300, priority: 30)

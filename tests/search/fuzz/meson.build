@@ -30,7 +30,7 @@ foreach target : fuzz_targets
   if has_libfuzzer
     test('libfuzzer_' + target[0], find_program('libfuzzer.py'), args: fuzz_program, suite: ['nightly', 'fuzzers'], timeout: 900)
   else
-    test('fuzz_' + target[0], fuzz_program, args: [target[5], target.length() > 6 ? target[6] : []], suite: 'unit', timeout: 300)
+    test('fuzz_' + target[0], fuzz_program, args: [target[5], target.length() > 6 ? target[6] : []], suite: ['unit', 'fuzz'], timeout: 300)
   endif
 endforeach
 subdir('front')

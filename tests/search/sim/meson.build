@@ -27,9 +27,9 @@ sim = executable('conure-sim',
 test('sim', sim, args: ['--seeds', '2000'], suite: 'sim', timeout: 600,
   priority: 30) # it takes long, so it starts early
 test('sim_same_seed_same_run', sim, args: ['--seed', '100000', '--seeds', '50', '--twice'],
-  suite: ['sim', 'quick'], timeout: 120)
+  suite: ['sim', 'short_search'], timeout: 120)
 test('sim_leases', sim, args: ['--leases', '--seed', '11', '--seeds', '90'], suite: 'sim', timeout: 120)
-test('sim_leases_same_seed_same_run', sim, args: ['--leases', '--seeds', '10', '--twice'], suite: ['sim', 'quick'], timeout: 120)
+test('sim_leases_same_seed_same_run', sim, args: ['--leases', '--seeds', '10', '--twice'], suite: ['sim', 'short_search'], timeout: 120)
 fresh_seed = find_program('fresh_seed.sh')
 test('sim_nightly', fresh_seed, args: [sim, '--seeds', '20000'], suite: ['nightly', 'models'], timeout: 3600)
 test('sim_leases_nightly', fresh_seed, args: [sim, '--leases', '--seeds', '3000'], suite: ['nightly', 'models'], timeout: 3600)

@@ -1,4 +1,4 @@
-#!/bin/sh
+#!/bin/bash
 # Meson starts every test through this script, so that a result does not depend on how the tests were started.
 # A test that installs programs has CONURE_DOWNLOADS=1, and keeps the proxy for other hosts.
 umask 022
@@ -13,4 +13,8 @@ export LC_ALL=C.UTF-8 TZ=UTC TERM=xterm no_proxy="${no_proxy:+$no_proxy,}localho
 [ -n "$CONURE_DOWNLOADS" ] || unset no_proxy
 # The developer's settings file would send the shell's commands to a real cluster.
 export XDG_CONFIG_HOME="${TMPDIR:-/tmp}/conure-tests-config-$(id -u)"
-exec env --default-signal "$@" < /dev/null
+# Without a seed, a test chooses a new one. Only the nightly setup of meson allows that.
+[ -n "$CONURE_NEW_SEEDS" ] || export CONURE_SEED=${CONURE_SEED:-1}
+trap : TERM # at a timeout, the test gets the signal too, and may still print its logs
+TIMEFORMAT='cpu_seconds: %U %S' # for results.py
+time env --default-signal "$@" < /dev/null

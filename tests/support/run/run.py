@@ -2,103 +2,62 @@
 or was skipped, and ends with the totals."""
 import argparse
 import collections
-import dataclasses
-import json
 import os
 import pathlib
-import re
+import random
 import subprocess
 import sys
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
-CORES = len(os.sched_getaffinity(0))
-FAILURE_LINES = 25  # of each failed test, repeated above the totals, because CI may keep only the end of the output
-BUILDS = {"build": [], "build-sanitize": ["-Dsanitize=true", "-Dfault_points=true"]}
+import changes
+import results
+from parts import ALL, BUILDS, NIGHTLY, PARTS, QUICK
 
 
-@dataclasses.dataclass
-class Part:
-    suites: str
-    without: str = ""  # suites
-    build: str = "build"
-    packages: str = "build quick"  # arguments of deploy/packages.sh
-    processes: int = 3 * CORES  # most tests wait more than they work
-    setup: str = "default"
-    builds_all: bool = False  # also the benchmarks, which no test needs
+class Stopwatch:
+    """The CPU time is that of the whole machine, because nobody waits for the daemons of a killed node."""
 
+    def __init__(self):
+        self.began, self.cpu_began = time.monotonic(), self.cpu_seconds()
 
-def nightly(suites, **more):
-    return Part(suites, packages="build quick system browser etcd debootstrap nspawn", setup="nightly", **more)
+    @staticmethod
+    def cpu_seconds():
+        user, nice, system, _, _, irq, softirq = map(int, pathlib.Path("/proc/stat").read_text().split()[1:8])
+        return (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK")
 
-
-QUICK = {"quick": Part("unit quick", processes=4 * CORES)}
-ALL = QUICK | {
-    "rest": Part("", without="unit quick", packages="build quick system lint browser etcd", builds_all=True),
-    "unit_sanitized": Part("unit", build="build-sanitize"),
-    "other_release": Part("other_release"),
-}
-NIGHTLY = {
-    "faults": nightly("faults"),
-    "load": nightly("nightly", without="faults bench models mutants packages programs", processes=CORES),
-    "bench": nightly("bench", processes=1),
-    "models": nightly("models", processes=CORES),
-    "mutants": nightly("mutants", processes=CORES),
-    "sanitizers": Part("integration", build="build-sanitize", packages="build quick system etcd"),
-    "programs": nightly("programs", processes=CORES),
-    "packages": nightly("packages"),
-}
-PARTS = ALL | NIGHTLY
+    def __str__(self):
+        return f"{time.monotonic() - self.began:.0f} s, {self.cpu_seconds() - self.cpu_began:.0f} CPU s"
 
 
 def run(*command):
-    return subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL).returncode == 0
-
-
-def install(part):
-    return all(run("sh", "deploy/packages.sh", packages) for packages in part.packages.split())
+    return subprocess.run(command, stdin=subprocess.DEVNULL).returncode == 0
 
 
 def prepare(part):
-    return (install(part)
-            and ((ROOT / part.build / "build.ninja").exists()
-                 or run("meson", "setup", part.build, "-Dwerror=true", *BUILDS[part.build]))
-            and (not part.builds_all or run("ninja", "-C", part.build)))
+    return (run("sh", "deploy/packages.sh", "build", *part.packages.split())
+            and (pathlib.Path(part.build, "build.ninja").exists() or run(*BUILDS[part.build].split(), part.build))
+            and (not part.targets or run("ninja", "-C", part.build, *part.targets.split())))
 
 
-def outcome_of(test):
-    """The outcome and its reason. A test prints "skipped: REASON" for all or some of its cases."""
-    output = test["stdout"] + "\n" + test.get("stderr", "")
-    reasons = "; ".join(dict.fromkeys(re.findall(r"^skipped: (.+)", output, re.MULTILINE)))
-    if test["result"] not in ("OK", "SKIP"):
-        return "failed", test["result"]
-    if test["result"] == "SKIP":
-        return "skipped", reasons
-    return ("passed with skips" if reasons else "passed"), reasons
-
-
-def ending_of(test):
-    lines = (test["stdout"] + test.get("stderr", "")).splitlines()
-    return "\n".join([f"---- {test['name']} ended with:", *lines[-FAILURE_LINES:]])
-
-
-def run_part(name, part, endings):
-    """Returns the outcome, its reason and the name of each test. Adds the last lines of failures to `endings`."""
-    logs = ROOT / part.build / "meson-logs"
+def run_part(name, part, variables):
+    broken = results.Result("failed", name, "its tests could not be built or run")
+    if not prepare(part):
+        return [broken]
+    logs, found = pathlib.Path(part.build, "meson-logs"), []
     for log in logs.glob(f"{name}-*"):
         log.unlink()
-    # The name of the project selects all tests, but with it, meson builds only what the suites need.
-    is_ok = prepare(part) and run(
-        "meson", "test", "-C", part.build, "--print-errorlogs", f"--logbase={name}", f"--setup={part.setup}",
-        f"--num-processes={part.processes}",
-        *(f"--suite={suite}" for suite in part.suites.split()),
-        *(f"--no-suite={suite}" for suite in part.without.split()), "conuredb:")
-    tests = [json.loads(line) for log in logs.glob(f"{name}-*.json") for line in log.read_bytes().splitlines()]
-    results = [(*outcome_of(test), test["name"].split(" / ")[-1]) for test in tests]
-    endings += [ending_of(test) for test in tests if outcome_of(test)[0] == "failed"]
-    if not tests or not (is_ok or any(result[0] == "failed" for result in results)):
-        results.append(("failed", "its tests could not be built or run", name))
-    return results
+    for number, (suites, without, processes) in enumerate(part.rounds(), 1):
+        # The name of the project selects all tests, but with it, meson builds only what the suites need.
+        is_ok = run("env", *variables, "meson", "test", "-C", part.build, "--print-errorlogs", f"--setup={part.setup}",
+                    f"--logbase={name}-{number}", f"--num-processes={processes}",
+                    *(f"--suite={suite}" for suite in suites), *(f"--no-suite={suite}" for suite in without),
+                    "conuredb:")
+        tests = results.read(logs.glob(f"{name}-{number}-*.json"))
+        found += tests
+        if not tests or not (is_ok or any(test.outcome == "failed" for test in tests)):
+            return [*found, broken]
+    results.write_times(found, logs / f"{name}-times.txt")
+    return found
 
 
 def parts_named(text):
@@ -108,32 +67,56 @@ def parts_named(text):
     return text.split(",")
 
 
+def commit_named(text):
+    if commit := changes.commit_of(text):
+        return commit
+    raise argparse.ArgumentTypeError(f"this clone has no commit {text!r}")
+
+
 def parse():
     parser = argparse.ArgumentParser(prog="sh deploy/test.sh", description=__doc__)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--all", dest="parts", action="store_const", const=ALL,
-                        help="add the other cluster tests, sanitizers, linters, the browser and the other Debian")
-    choice.add_argument("--nightly", dest="parts", action="store_const", const=PARTS, help="also add the long tests")
+                        help=f"run what CI runs: {', '.join(ALL)}; the last two only if a change concerns them")
+    choice.add_argument("--nightly", dest="parts", action="store_const", const=PARTS, help="run every part, for hours")
     choice.add_argument("--only", dest="parts", type=parts_named, metavar="PART,PART",
                         help="run only these parts: " + ", ".join(PARTS))
-    return parser.parse_args().parts or QUICK
+    parser.add_argument("--base", type=commit_named, metavar="COMMIT",
+                        help="the commit after which the changes begin (default: the last one that has passed --all "
+                             "on this machine, or else the last release)")
+    parser.set_defaults(parts=QUICK)
+    return parser.parse_args()
+
+
+def summary_of(name, tests, note):
+    yield f"{name}: {len(tests)} tests in {note}"
+    for test in sorted(tests):
+        if test.reason:
+            yield f"    {test.outcome}{' with skips' * (test.outcome == 'passed')}: {test.name}: {test.reason}"
 
 
 def main():
-    began, totals, lines = time.monotonic(), collections.Counter(passed=0, failed=0, skipped=0), []
-    names, endings = parse(), []
-    # Some tests skip cases without the packages of a later part. A part reports its own failure to install.
-    for name in names:
-        install(PARTS[name])
-    for name in names:
-        part_began = time.monotonic()
-        results = run_part(name, PARTS[name], endings)
-        totals.update(outcome for outcome, _, _ in results)
-        lines.append(f"{name}: {len(results)} tests in {time.monotonic() - part_began:.0f} s")
-        lines += [f"    {outcome}: {test}: {why}" for outcome, why, test in sorted(results) if outcome != "passed"]
-    counts = ", ".join(f"{count} {outcome}" for outcome, count in totals.items())
-    print("", *endings, "", *lines, f"{counts} in {time.monotonic() - began:.0f} s", sep="\n")
-    return 1 if totals["failed"] else 0
+    os.chdir(pathlib.Path(__file__).resolve().parents[3])
+    options, total, tests, lines = parse(), Stopwatch(), [], []
+    head, base = changes.clean_head(), options.base or changes.find_base()
+    new_seed = os.environ.get("CONURE_SEED") or random.randrange(1, 10**9)
+    for name in options.parts:
+        part, stopwatch = PARTS[name], Stopwatch()
+        if options.parts is ALL and part.concerns and not changes.touches(base, part.concerns.split()):
+            lines.append(f"{name}: not run, because no change since {base[:8]} concerns it")
+            continue
+        seed = [f"CONURE_SEED={new_seed}"] if name in NIGHTLY else []
+        print("====", name, *seed, flush=True)
+        found = run_part(name, part, [f"CONURE_BASE={base or ''}", *seed])
+        tests += found
+        lines += summary_of(name, found, ", ".join([str(stopwatch), *seed]))
+    counts = collections.Counter(test.outcome for test in tests)
+    print("", *(test.ending for test in tests if test.outcome == "failed"), "", *lines, f"total: {total}",
+          ", ".join(f"{counts[outcome]} {outcome}" for outcome in ("passed", "failed", "skipped")), sep="\n")
+    is_checked = options.parts is ALL and not options.base and counts["passed"] == len(tests)
+    if is_checked and head and head == changes.clean_head():
+        changes.note_passed(head)
+    return 1 if counts["failed"] else 0
 
 
 if __name__ == "__main__":

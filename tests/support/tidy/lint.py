@@ -4,15 +4,18 @@
 usage: lint.py SOURCE_ROOT BUILD_ROOT [COMMIT]
 
 With COMMIT, it checks only the new files that differ from that commit, which takes seconds instead of minutes.
+With a commit in $CONURE_BASE, that applies only to the static analyzer of clang-tidy, which takes most of the time.
 README.md lists the linters and their settings. Git knows which files are new, so this fails in a folder that is not a
 complete clone.
 """
 
 import concurrent.futures
+import json
 import os
 import re
 import subprocess
 import sys
+import tempfile
 
 OLD = "6449ce30a9fcec96f5567ea52c5dae8b349c4acc"
 UNTYPED = "40f8bf67e8fc4e6cacb51743bd7c2e939ce4919a"  # as OLD, for ESLint, tsc and mypy
@@ -25,9 +28,9 @@ MYPY = ["mypy", "--strict", "--allow-untyped-calls", "--no-warn-return-any", "--
         "--ignore-missing-imports", f"--cache-dir={os.devnull}"]
 
 
-def git(root, *arguments):
+def git(root, command, *arguments):
     """What a git command lists."""
-    result = subprocess.run(["git", "-C", root, *arguments, "-z"], capture_output=True, text=True)
+    result = subprocess.run(["git", "-C", root, command, "-z", *arguments], capture_output=True, text=True)
     if result.returncode:
         sys.exit(f"cannot find out which files are new: {result.stderr.strip()}\n"
                  f"{root} must be a clone that contains {OLD[:7]}; git fetch --unshallow completes a shallow one")
@@ -54,6 +57,22 @@ def new_files(root, commit=OLD):
 def changed_since(root, commit, files):
     changed = git(root, "diff", "--name-only", commit) + git(root, "ls-files", "--others", "--exclude-standard")
     return sorted(set(files) & set(changed))
+
+
+def to_analyze(root, base, files):
+    """The C files whose code or whose own header has changed. A new name or a new include is no such change."""
+    if not base or git(root, "diff", "--name-only", "-G^[^#]", base, ".clang-tidy"):
+        return files
+    changed = git(root, "diff", "--name-only", "--find-renames", "-G^([^#]|#[^i]|#if)", base)
+    changed += git(root, "ls-files", "--others", "--exclude-standard")
+    return [path for path in files if path in changed or path.removesuffix("c") + "h" in changed]
+
+
+def write_database(build, folder):
+    """Keeps the first command of each file. Tests compile many files again, and clang-tidy would repeat its work."""
+    with open(f"{build}/compile_commands.json") as source, open(f"{folder}/compile_commands.json", "w") as target:
+        first = {os.path.normpath(os.path.join(build, entry["file"])): entry for entry in reversed(json.load(source))}
+        json.dump(list(first.values()), target)
 
 
 def script_commands(files):
@@ -93,16 +112,21 @@ def main():
     headers = "|".join(re.escape(path) for path in files if path.endswith(".h"))
     if sys.argv[3:]:
         files = changed_since(root, sys.argv[3], files)
-    tidy = ["clang-tidy", "--quiet", "-p", build, f"--header-filter=/({headers or 'none'})$"]
-    commands = [[*tidy, path] for path in files if path.endswith(".c")]
+    database = tempfile.TemporaryDirectory(prefix="conure-lint-")
+    write_database(build, database.name)
+    tidy = ["clang-tidy", "--quiet", "-p", database.name, f"--header-filter=/({headers or 'none'})$"]
+    sources = [path for path in files if path.endswith(".c")]
+    analyzed = to_analyze(root, os.environ.get("CONURE_BASE"), sources)
+    commands = [[*tidy, path] for path in analyzed]
+    commands += [[*tidy, "--checks=-clang-analyzer-*", path] for path in sources if path not in analyzed]
     python = [path for path in files if path.endswith(".py")]
     if python:
         commands.append(["flake8", *python])
     commands += script_commands([path for path in new_files(root, UNTYPED) if path in files])
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    with database, concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = [output for output in pool.map(lambda command: run(root, command), commands) if output]
     print(*found, sep="\n")
-    print(f"{len(files)} new files, {len(commands)} commands, {len(found)} of them failed")
+    print(f"{len(files)} new files, {len(analyzed)} analyzed, {len(commands)} commands, {len(found)} of them failed")
     sys.exit(1 if found else 0)
 
 

@@ -6,6 +6,7 @@ test('imports', python, args: [files('imports.py'), meson.project_source_root()]
 test('releases', python, args: [files('releases.py'), meson.project_source_root()], suite: ['unit', 'tidy'])
 test('english', python, args: [files('english.py'), meson.project_source_root()], suite: ['unit', 'tidy'])
 # Not in the suite `unit`, because it needs a complete clone and the linters.
-test('lint', python, args: [files('lint.py'), meson.project_source_root(), meson.project_build_root()], suite: 'tidy',
-  timeout: 1200, priority: 60) # it takes long, so it starts first
+lint = {'args': [files('lint.py'), meson.project_source_root(), meson.project_build_root()], 'depends': [openapi, console_files]}
+test('lint', python, suite: 'tidy', timeout: 1200, is_parallel: false, kwargs: lint)
+test('lint_everything', python, suite: ['nightly', 'analyzer'], timeout: 7200, env: {'CONURE_BASE': ''}, kwargs: lint)
 test('test_lint', python, args: ['-B', files('test_lint.py')], suite: 'tidy', timeout: 1800)

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """ESLint, tsc and mypy, as lint.py runs them, reject bad new files, and accept good ones that import bad old ones."""
+import os
 import pathlib
 import re
 import shutil
+import subprocess
 import tempfile
 import unittest
 
@@ -27,6 +29,13 @@ BAD = {"app/unused.js": ("const unused = 1;\n", "no-unused-vars"),
        "app/wrong.js": ("import './old.js';\n/** @type {number} */\nexport const count = '';\n", "TS2322"),
        "app/untyped.py": ("def same(number): return number\n", "no-untyped-def"),
        "app/wrong.py": ("import old\ncount: int = ''\n", "assignment")}
+CHANGES = """set -e
+for name in same.c old.c code.c header.c header.h .clang-tidy; do seq -f "$name %g" 20 > $name; done
+git init -q && git add -A && git -c user.name=t -c user.email=t commit -qm t
+git mv old.c moved.c && echo '#include "a.h"' >> moved.c
+echo 'int a;' | tee -a code.c > new.c
+echo '#define A 1' >> header.h
+"""
 
 
 def findings(new):
@@ -49,6 +58,15 @@ class Linters(unittest.TestCase):
         for name, (_, error) in BAD.items():
             self.assertRegex(found, rf"{re.escape(name)}[:(]\d.*{error}")
         self.assertNotIn("app/old", found)
+
+    def test_analyzer_gets_the_changed_code(self):
+        root = self.enterContext(tempfile.TemporaryDirectory(prefix="conure-lint-"))
+        subprocess.run(CHANGES, shell=True, cwd=root, check=True, env={"PATH": os.environ["PATH"]})
+        files = ["same.c", "moved.c", "code.c", "header.c", "new.c"]
+        self.assertEqual(lint.to_analyze(root, "HEAD", files), files[2:])
+        self.assertEqual(lint.to_analyze(root, "", files), files)
+        pathlib.Path(root, ".clang-tidy").write_text("Checks: '*'\n")
+        self.assertEqual(lint.to_analyze(root, "HEAD", files), files)
 
 
 unittest.main()

@@ -1,4 +1,5 @@
-# A real browser that uses the console of real nodes.
+# A real browser that uses the console of real nodes. CI always runs these two, and the others after related changes.
+always = ['test_frame', 'test_keys']
 foreach name : [
   'test_busiest',
   'test_cluster',
@@ -19,8 +20,8 @@ foreach name : [
   'test_tokens',
   'test_transfer',
 ]
-  test('console_' + name, find_program(name + '.py'), suite: 'console', timeout: 300, depends: binaries,
-    env: {'CONURE_BIN': meson.project_build_root()})
+  test('console_' + name, find_program(name + '.py'), suite: name in always ? 'console_basics' : 'console',
+    timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
 test('console_test_replace', find_program('test_replace.py'), suite: ['nightly', 'faults'], timeout: 600,

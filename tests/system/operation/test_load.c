@@ -19,7 +19,7 @@ START_TEST(test_load_every_record_survives_restart_and_kill)
 {
     struct node node;
     struct records records;
-    records_load(&records, 0);
+    records_load(&records, getenv("CONURE_NIGHTLY") ? 0 : 10000);
     ck_assert_uint_ge(records.count, 10000);
     bool *deleted = calloc(records.count, sizeof(*deleted));
     node_new(&node, NULL);

@@ -1,12 +1,12 @@
 robustness = find_program('run.py')
-test('robustness', robustness, suite: 'integration', timeout: 1200, depends: binaries,
+test('robustness', robustness, suite: ['integration', 'heavy'], timeout: 1200, depends: binaries,
   args: [meson.project_build_root()])
 test('robustness_long', robustness, suite: ['nightly', 'faults'], timeout: 3600, priority: 10, depends: binaries,
   args: [meson.project_build_root(), '--seconds', '360'])
 test('robustness_upgrade', find_program('../../release/previous_release.sh'), suite: ['nightly', 'faults'],
   timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), robustness.full_path(), meson.project_build_root(), '--upgrade'])
-test('robustness_security', robustness, suite: 'integration', timeout: 1200, depends: binaries,
+test('robustness_security', robustness, suite: ['integration', 'heavy'], timeout: 1200, depends: binaries,
   args: [meson.project_build_root(), '--security'])
 test('robustness_security_long', robustness, suite: ['nightly', 'faults'], timeout: 3600, priority: 10,
   depends: binaries, args: [meson.project_build_root(), '--security', '--seconds', '360'])

@@ -23,7 +23,7 @@ foreach name, parts : {
     link_with: fuzz_backend, dependencies: [parts[0], nghttp2],
     link_args: '-Wl,--wrap=epoll_wait,--wrap=epoll_pwait2,--wrap=logger_event,--wrap=request_add_body',
     kwargs: small)
-  test('fuzz_' + name, fuzz_front, suite: 'unit', timeout: 300)
+  test('fuzz_' + name, fuzz_front, suite: ['unit', 'fuzz'], timeout: 300)
   test('fuzz_' + name + '_nightly', fresh_seed, args: [fuzz_front, '--seeds', '1000'], suite: ['nightly', 'models'],
     timeout: 1800)
 endforeach

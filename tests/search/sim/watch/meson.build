@@ -31,7 +31,7 @@ sim_watch = executable('conure-sim-watch', 'main.c',
   link_with: sim_watch_libs, dependencies: common_dep, implicit_include_directories: false)
 
 test('sim_watch', sim_watch, args: ['--seeds', '5000'], suite: 'sim', timeout: 120)
-test('sim_watch_ids', sim_watch, args: ['--ids', '40000'], suite: ['sim', 'quick'], timeout: 120)
+test('sim_watch_ids', sim_watch, args: ['--ids', '40000'], suite: ['sim', 'short_search'], timeout: 120)
 # CI runs the suite `unit` with AddressSanitizer, which also finds leaks.
 test('sim_watch_short', sim_watch, args: ['--seed', '10000', '--seeds', '500'], suite: 'unit', timeout: 120)
 test('sim_watch_nightly', fresh_seed, args: [sim_watch, '--seeds', '50000'], suite: ['nightly', 'models'], timeout: 3600)

@@ -7,7 +7,7 @@
  *   ambiguous   only near a wrong clock, and the named range contains the state
  *   outside     only if the node was not up to date then, or near a wrong clock
  *
- * CONURE_SEED=N repeats one run. */
+ * CONURE_SEED=N begins with that run. */
 #include "tests/unit/storaged/archive/archive_node.h"
 
 #include "tests/support/lib/chance.h"
@@ -523,14 +523,11 @@ START_TEST(test_archive_verdicts_match_the_true_times)
     static struct file_layer layer;
     const char *chosen = getenv("CONURE_SEED");
     bool is_nightly = getenv("CONURE_NIGHTLY");
-    uint64_t first = is_nightly ? timing_now_us(CLOCK_REALTIME) : 1;
+    uint64_t first = chosen ? strtoull(chosen, NULL, 10) : timing_now_us(CLOCK_REALTIME);
     layer = file_layer_system;
     layer.sync = layer.sync_full = count_sync;
     file_layer = &layer;
-    if (chosen) {
-        run_seed(strtoull(chosen, NULL, 10));
-        return;
-    }
+    (void)fprintf(stderr, "CONURE_SEED=%llu\n", (unsigned long long)first);
     for (uint64_t seed = first; seed < first + (is_nightly ? 1500 : 120); seed++)
         run_seed(seed);
     printf("%u states (%u of another time, with a warning), %u outside, %u ambiguous\n",

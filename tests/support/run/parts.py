@@ -1,0 +1,67 @@
+"""The parts of deploy/test.sh: which of meson's suites each runs, in which build, and after which changes."""
+import dataclasses
+import os
+
+CORES = len(os.sched_getaffinity(0))
+# Sanitizers need only line numbers, and with these options the compiler takes half the time.
+INSTRUMENTED = "-Doptimization=1 -Ddebug=false -Dc_args=-g1"
+BUILDS = {
+    "build": "meson setup -Dwerror=true",
+    "build-sanitize": f"meson setup -Dwerror=true {INSTRUMENTED} -Dsanitize=true -Dfault_points=true",
+    "build-threads": f"meson setup {INSTRUMENTED} -Db_sanitize=thread",
+    "build-fuzz": f"env CC=clang meson setup {INSTRUMENTED} -Dfuzz=true",
+}
+
+
+@dataclasses.dataclass
+class Part:
+    """All strings but `build` and `setup` are lists of words."""
+    computing: str = ""  # suites whose tests keep a core busy; they run first, one on each core
+    waiting: str = ""  # suites whose other tests mostly wait, and share the cores
+    without: str = ""  # suites
+    packages: str = "quick"  # groups of deploy/packages.sh
+    build: str = "build"
+    setup: str = "default"
+    targets: str = ""  # of ninja, to build although no test needs them
+    concerns: str = ""  # beginnings of paths; if there are any, --all runs the part only after a change to one
+    waiting_per_core: int = 3
+
+    def rounds(self):
+        """The suites, the excluded suites and the number of processes of each call of `meson test`."""
+        if self.computing:
+            yield self.computing.split(), self.without.split(), CORES
+        if self.waiting:
+            yield self.waiting.split(), f"{self.without} {self.computing}".split(), self.waiting_per_core * CORES
+
+
+SYSTEM = "quick system etcd"
+QUICK = {"quick": Part("storaged fuzz short_search", "unit quick")}
+ALL = {
+    "lint": Part("tidy", packages="lint ccache"),
+    "unit_sanitized": Part("storaged fuzz", "unit", without="tidy", build="build-sanitize"),
+    "search": Part("sim crash", packages="", targets="benchmarks"),
+    # All other suites, so that no test is forgotten.
+    "system": Part("heavy", "conuredb", without="tidy unit sim crash console other_release nightly bench",
+                   packages=f"{SYSTEM} browser"),
+    "console": Part("console", packages="quick system browser",
+                    concerns="httpd/console/ httpd/api/ httpd/report/ httpd/http/ httpd/routes.c tests/system/console/ "
+                             "tests/support/lib/"),
+    "other_release": Part("other_release", packages="debootstrap",
+                          concerns="common/ meson.build meson_options.txt deploy/meson.build deploy/debian/ "
+                                   "deploy/package deploy/system.sh deploy/debootstrap.sh tests/release/packages/"),
+}
+NIGHTLY = {
+    "faults": Part(waiting="faults", packages=f"{SYSTEM} browser", setup="nightly"),
+    "load": Part("nightly", without="faults bench models mutants analyzer fuzzers packages programs", packages=SYSTEM,
+                 setup="nightly"),
+    "bench": Part("bench", packages="quick system browser", setup="nightly"),
+    "models": Part("models", packages="", setup="nightly"),
+    "mutants": Part("mutants", packages="", setup="nightly"),
+    "analyzer": Part("analyzer", packages="lint", setup="nightly"),
+    "fuzzers": Part("fuzzers", packages="fuzzers", build="build-fuzz", setup="nightly"),
+    "threads": Part("threads", build="build-threads"),
+    "sanitizers": Part("heavy", "integration", packages=SYSTEM, build="build-sanitize"),
+    "programs": Part("programs", packages=f"{SYSTEM} go", setup="nightly"),
+    "packages": Part("packages", packages=f"{SYSTEM} debootstrap nspawn", setup="nightly"),
+}
+PARTS = ALL | QUICK | NIGHTLY
