@@ -66,7 +66,7 @@ whole = [
 if not get_option('sanitize') and not get_option('fuzz') # AddressSanitizer copies with functions of its own
   whole += 'clients/test_copies'
 endif
-# The cross-section that deploy/test.sh runs without options: a short test of each feature.
+# The cross-section that deploy/test.sh runs without options: short tests of the main features.
 quick = [
   'test_node', 'test_corpus', 'test_txn', 'test_import', 'test_repeats', 'test_repl',
   'test_tokens', 'test_https', 'test_nodes', 'test_doctor', 'test_sandbox',

@@ -43,8 +43,8 @@ foreach each : [
 ]
   name = each[0].name()
   test(name, each[0], suite: each[1], timeout: 300, priority: 30)
-  test(name + '_nightly', each[0], args: ['--seed', 'random', '--histories', each[2]], suite: ['nightly', 'models'],
+  test(name + '_nightly', fresh_seed, args: [each[0], '--histories', each[2]], suite: ['nightly', 'models'],
     timeout: 3600)
-  test(name + '_long_nightly', each[0], suite: ['nightly', 'models'], timeout: 3600,
-    args: ['--seed', 'random', '--histories', each[3], '--long-every', '1', '--full-every', '1'])
+  test(name + '_long_nightly', fresh_seed, suite: ['nightly', 'models'], timeout: 3600,
+    args: [each[0], '--histories', each[3], '--long-every', '1', '--full-every', '1'])
 endforeach

@@ -24,7 +24,7 @@ sim = executable('conure-sim',
   c_args: ['-Wno-clobbered', '-Wno-unknown-warning-option']) # clang does not know the first
 
 # The core without bugs must pass these seeds, and behave the same when it runs them again.
-test('sim', sim, args: ['--seeds', '2000'], suite: 'sim', timeout: 600,
+test('sim', sim, args: ['--seeds', '5000'], suite: 'sim', timeout: 600,
   priority: 30) # it takes long, so it starts early
 test('sim_same_seed_same_run', sim, args: ['--seed', '100000', '--seeds', '50', '--twice'],
   suite: ['sim', 'short_search'], timeout: 120)

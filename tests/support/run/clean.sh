@@ -13,8 +13,9 @@ export LC_ALL=C.UTF-8 TZ=UTC TERM=xterm no_proxy="${no_proxy:+$no_proxy,}localho
 [ -n "$CONURE_DOWNLOADS" ] || unset no_proxy
 # The developer's settings file would send the shell's commands to a real cluster.
 export XDG_CONFIG_HOME="${TMPDIR:-/tmp}/conure-tests-config-$(id -u)"
-# Without a seed, a test chooses a new one. Only the nightly setup of meson allows that.
-[ -n "$CONURE_NEW_SEEDS" ] || export CONURE_SEED=${CONURE_SEED:-1}
+# Only the nightly setup of meson has new seeds.
+[ -z "$CONURE_NEW_SEEDS" ] || echo "CONURE_SEED=${CONURE_SEED:=$((RANDOM * 32768 + RANDOM + 1))}"
+export CONURE_SEED=${CONURE_SEED:-1}
 trap : TERM # at a timeout, the test gets the signal too, and may still print its logs
 TIMEFORMAT='cpu_seconds: %U %S' # for results.py
 time env --default-signal "$@" < /dev/null

@@ -8,7 +8,7 @@ INSTRUMENTED = "-Doptimization=1 -Ddebug=false -Dc_args=-g1"
 BUILDS = {
     "build": "meson setup -Dwerror=true",
     "build-sanitize": f"meson setup -Dwerror=true {INSTRUMENTED} -Dsanitize=true -Dfault_points=true",
-    "build-threads": f"meson setup {INSTRUMENTED} -Db_sanitize=thread",
+    "build-threads": f"meson setup {INSTRUMENTED} -Db_sanitize=thread -Dfault_points=true",
     "build-fuzz": f"env CC=clang meson setup {INSTRUMENTED} -Dfuzz=true",
 }
 
@@ -35,7 +35,7 @@ class Part:
 
 
 SYSTEM = "quick system etcd"
-QUICK = {"quick": Part("storaged fuzz short_search", "unit quick")}
+QUICK = {"quick": Part("storaged short_search", "unit quick", without="fuzz thorough")}
 ALL = {
     "lint": Part("tidy", packages="lint ccache"),
     "unit_sanitized": Part("storaged fuzz", "unit", without="tidy", build="build-sanitize"),

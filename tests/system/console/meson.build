@@ -1,5 +1,5 @@
 # A real browser that uses the console of real nodes. CI always runs these two, and the others after related changes.
-always = ['test_frame', 'test_keys']
+always = ['test_changes', 'test_frame']
 foreach name : [
   'test_busiest',
   'test_cluster',

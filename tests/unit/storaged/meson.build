@@ -69,6 +69,8 @@ long_cold_names = ['test_change_log', 'test_dispatch', 'test_eval', 'test_folder
   'test_past', 'test_seek', 'test_transaction']
 # These use the worker threads. The cold variants also use those of the fetcher.
 thread_names = ['test_archive', 'test_checkpointer', 'test_install']
+# These take seconds. Like the variants below, they are left out of the quick tests.
+thorough_names = ['test_archive_model', 'test_install_space', 'test_limits', 'test_long_reads', 'test_memory', 'test_past']
 programs = {}
 foreach path : names
   name = fs.name(path)
@@ -77,16 +79,17 @@ foreach path : names
     dependencies: [storaged_dep, check],
     link_args: wraps.get(name, []), implicit_include_directories: false)}
   unit_programs += {'unit/storaged' / path: programs[name]}
-  test(name, programs[name], suite: ['unit', 'storaged'] + (name in thread_names ? ['threads'] : []), timeout: 120,
+  test(name, programs[name], suite: ['unit', 'storaged'] + (name in thread_names ? ['threads'] : [])
+      + (name in thorough_names ? ['thorough'] : []), timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files'})
   if has_cold_variant
-    test(name + '_cold', programs[name], suite: name in cold_names ? ['unit', 'storaged', 'threads'] : ['nightly', 'models'],
+    test(name + '_cold', programs[name], suite: name in cold_names ? ['unit', 'storaged', 'thorough', 'threads'] : ['nightly', 'models'],
       timeout: 600, env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_COLD': '1', 'CK_TIMEOUT_MULTIPLIER': '5'})
   endif
 endforeach
 # The same with plain runs (storaged/tree/page.h).
 foreach name : ['test_compact', 'test_pager', 'test_space', 'test_store', 'test_tree', 'test_versions', 'test_view']
-  test(name + '_plain_runs', programs[name], suite: ['unit', 'storaged'], timeout: 120,
+  test(name + '_plain_runs', programs[name], suite: ['unit', 'storaged', 'thorough'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_PLAIN_RUNS': '1'})
 endforeach
 # The same in a store with a memtable (storaged/tree/memtable.h), except tests without a store and
@@ -98,7 +101,7 @@ foreach name : programs.keys()
   endif
   is_long = name in ['test_archive_faults', 'test_folders', 'test_install', 'test_install_faults',
                      'test_install_space', 'test_past', 'test_past_pages']
-  test(name + '_memtable', programs[name], suite: is_long ? ['nightly', 'models'] : ['unit', 'storaged'], timeout: 120,
+  test(name + '_memtable', programs[name], suite: is_long ? ['nightly', 'models'] : ['unit', 'storaged', 'thorough'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_MEMTABLE': '1'})
 endforeach
 test('test_archive_model_nightly', programs['test_archive_model'], suite: ['nightly', 'models'], timeout: 1800,
@@ -109,18 +112,18 @@ read_work = executable('storaged_test_read_work', 'serve/test_read_work.c', depe
   implicit_include_directories: false)
 test('test_read_work', read_work, suite: ['unit', 'storaged'], timeout: 300, env: {'CONURE_MEMTABLE': '1'})
 test('test_read_work_nightly', read_work, suite: ['nightly', 'models'], timeout: 2400,
-  env: {'CONURE_SEED': '0', 'CONURE_TRIES': '4000', 'CONURE_PLAIN_RUNS': '1'})
+  env: {'CONURE_TRIES': '4000', 'CONURE_PLAIN_RUNS': '1'})
 test('test_main', executable('storaged_test_main', 'test_main.c', dependencies: [storaged_dep, check],
   implicit_include_directories: false), args: [meson.project_build_root() / 'conure-storaged'], depends: binaries, suite: ['unit', 'storaged'], timeout: 120)
 
 model = executable('storaged_test_model', 'store/test_model.c', dependencies: [storaged_dep, check],
   implicit_include_directories: false)
 test('test_model', model, suite: ['unit', 'storaged'], timeout: 120)
-test('test_model_plain_runs', model, suite: ['unit', 'storaged'], timeout: 120, env: {'CONURE_PLAIN_RUNS': '1'})
+test('test_model_plain_runs', model, suite: ['unit', 'storaged', 'thorough'], timeout: 120, env: {'CONURE_PLAIN_RUNS': '1'})
 test('test_model_memtable', model, suite: ['unit', 'storaged'], timeout: 120, env: {'CONURE_MEMTABLE': '1'})
 test('test_model_nightly', model, suite: ['nightly', 'models'], timeout: 7200,
-  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_SEED': '0', 'CONURE_MODEL_HISTORIES': '3000',
+  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_HISTORIES': '3000',
     'CONURE_MODEL_ENTRIES': '150000'})
 test('test_model_memtable_nightly', model, suite: ['nightly', 'models'], timeout: 7200,
-  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_SEED': '0', 'CONURE_MODEL_HISTORIES': '3000',
+  env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_HISTORIES': '3000',
     'CONURE_MODEL_ENTRIES': '50000', 'CONURE_MEMTABLE': '1'})
