@@ -27,7 +27,7 @@ select_group() {
     debootstrap) install debootstrap util-linux ;;
     # The parts in tests/support/run/parts.py name the groups below, and some long tests ask for their own.
     quick) install curl openssl procps iproute2 util-linux locales python3-protobuf python3-grpcio etcd-client ;;
-    ccache) install ccache ;;
+    ccache | git) install "$1" ;;
     lint) install git clang-tidy flake8 mypy eslint node-typescript ;;
     fuzzers) install clang libclang-rt-dev llvm ;;
     etcd) unpack etcd-server ;;

@@ -98,6 +98,8 @@ def summary_of(name, tests, note):
 def main():
     os.chdir(pathlib.Path(__file__).resolve().parents[3])
     options, total, tests, lines = parse(), Stopwatch(), [], []
+    if "lint" in options.parts:
+        run("sh", "deploy/packages.sh", "git")  # a container may have the clone, but not the program
     head, base = changes.clean_head(), options.base or changes.find_base()
     new_seed = os.environ.get("CONURE_SEED") or random.randrange(1, 10**9)
     for name in options.parts:
