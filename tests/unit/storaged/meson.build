@@ -70,7 +70,8 @@ long_cold_names = ['test_change_log', 'test_dispatch', 'test_eval', 'test_folder
 # These use the worker threads. The cold variants also use those of the fetcher.
 thread_names = ['test_archive', 'test_checkpointer', 'test_install']
 # These take seconds. Like the variants below, they are left out of the quick tests.
-thorough_names = ['test_archive_model', 'test_install_space', 'test_limits', 'test_long_reads', 'test_memory', 'test_past']
+thorough_names = ['test_archive_model', 'test_install_space', 'test_limits', 'test_long_reads', 'test_memory', 'test_past',
+  'test_past_pages', 'test_work']
 programs = {}
 foreach path : names
   name = fs.name(path)
@@ -110,7 +111,7 @@ read_work = executable('storaged_test_read_work', 'serve/test_read_work.c', depe
   link_args: '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=change_read,--wrap=watch_accepts,' +
     '--wrap=key_list_first_from,--wrap=key_list_last_before,--wrap=text_search_finds,--wrap=steps_begin',
   implicit_include_directories: false)
-test('test_read_work', read_work, suite: ['unit', 'storaged'], timeout: 300, env: {'CONURE_MEMTABLE': '1'})
+test('test_read_work', read_work, suite: ['unit', 'storaged', 'thorough'], timeout: 300, env: {'CONURE_MEMTABLE': '1'})
 test('test_read_work_nightly', read_work, suite: ['nightly', 'models'], timeout: 2400,
   env: {'CONURE_TRIES': '4000', 'CONURE_PLAIN_RUNS': '1'})
 test('test_main', executable('storaged_test_main', 'test_main.c', dependencies: [storaged_dep, check],
@@ -120,7 +121,7 @@ model = executable('storaged_test_model', 'store/test_model.c', dependencies: [s
   implicit_include_directories: false)
 test('test_model', model, suite: ['unit', 'storaged'], timeout: 120)
 test('test_model_plain_runs', model, suite: ['unit', 'storaged', 'thorough'], timeout: 120, env: {'CONURE_PLAIN_RUNS': '1'})
-test('test_model_memtable', model, suite: ['unit', 'storaged'], timeout: 120, env: {'CONURE_MEMTABLE': '1'})
+test('test_model_memtable', model, suite: ['unit', 'storaged', 'thorough'], timeout: 120, env: {'CONURE_MEMTABLE': '1'})
 test('test_model_nightly', model, suite: ['nightly', 'models'], timeout: 7200,
   env: {'CK_TIMEOUT_MULTIPLIER': '120', 'CONURE_MODEL_HISTORIES': '3000',
     'CONURE_MODEL_ENTRIES': '150000'})
