@@ -114,7 +114,9 @@ def main():
         files = changed_since(root, sys.argv[3], files)
     database = tempfile.TemporaryDirectory(prefix="conure-lint-")
     write_database(build, database.name)
-    tidy = ["clang-tidy", "--quiet", "-p", database.name, f"--header-filter=/({headers or 'none'})$"]
+    # The analyzer ignores -Werror, and a file must get the same result without it.
+    tidy = ["clang-tidy", "--quiet", "--extra-arg=-Wno-error", "-p", database.name,
+            f"--header-filter=/({headers or 'none'})$"]
     sources = [path for path in files if path.endswith(".c")]
     analyzed = to_analyze(root, os.environ.get("CONURE_BASE"), sources)
     commands = [[*tidy, path] for path in analyzed]
