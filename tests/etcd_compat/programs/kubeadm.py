@@ -39,7 +39,7 @@ def test(store, folder):
 
 def namespaces(_):
     if subprocess.run([*UNSHARE, "true"]).returncode:
-        install.skip("user namespaces are not available")
+        install.skip("no user namespaces")
 
 
 harness.main(test, namespaces, install.conda(apiserver.PACKAGE, "kubeadm"), mtls=True)

@@ -17,8 +17,8 @@ static int mount_image(const char *path, const char *type, unsigned mebibytes, c
 {
     return run_command(output, output_bytes,
                        "PATH=$PATH:/usr/sbin:/sbin; image=%s.image; truncate -s %uM $image && "
-                       "mkfs.%s -q $image && mount -t %s -o loop $image %s; code=$?; "
-                       "rm -f $image; exit $code", /* the mount still uses it */
+                       "mkfs.%s -q $image 2>&1 >/dev/null && mount -t %s -o loop $image %s 2>&1; "
+                       "code=$?; rm -f $image; exit $code", /* the mount still uses it */
                        path, mebibytes, type, type, path);
 }
 

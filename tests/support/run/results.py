@@ -11,6 +11,7 @@ FAILURE_LINES = 25  # of each failed test, repeated above the totals, because CI
 EXCUSED = re.compile("|".join([
     "this kernel has no ",
     "cannot create a disk with (btrfs|xfs): mount: ",
+    "no user namespaces",  # as in a chroot
     "cannot create a cgroup",
     "is not on a block device",
     "cannot evict pages",

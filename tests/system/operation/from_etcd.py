@@ -125,7 +125,7 @@ class Case(unittest.TestCase):
 
     def need_namespaces(self, *flags):
         if subprocess.run([*NAMESPACES, *flags, "true"], capture_output=True).returncode:
-            self.skipTest("namespaces are not available")
+            self.skipTest("no user namespaces")
         return [*NAMESPACES, *flags]
 
 
