@@ -8,12 +8,14 @@
 set -eu
 here=$(cd "$(dirname "$0")/.." && pwd)
 version=$(sh "$here/deploy/version.sh")
-if [ "${1:-}" != --tag ]; then
-    version=${1:-$version}
-elif [ "${2:-}" != "v$version" ]; then
-    echo "release.sh: the tag is \"${2:-}\", but meson.build and deploy/CHANGELOG.md give v$version" >&2
-    exit 1
-fi
+case "$# $*" in
+"0 " | "2 --tag v$version") ;;
+"1 "[0-9]*) version=$1 ;;
+"2 --tag "*)
+    echo "release.sh: the tag is $2, but deploy/CHANGELOG.md gives v$version (with ~ while it is in preparation)" >&2
+    exit 1 ;;
+*) echo "usage: release.sh [VERSION | --tag vVERSION]" >&2 && exit 2 ;;
+esac
 rm -rf "$here/build-release"
 mkdir "$here/build-release"
 for architecture in amd64 arm64; do

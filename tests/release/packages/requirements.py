@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""deploy/run.sh on a system without apt, which is a PATH without it. old_system.sh lets it build there."""
+"""deploy/run.sh on a system without apt, which is a PATH without it. old_system.sh lets it build there.
+Also the arguments of deploy/release.sh."""
 import os
 import pathlib
 import re
@@ -35,6 +36,18 @@ class Requirements(unittest.TestCase):
         result = run("run.sh", TOOLS, PKG_CONFIG_LIBDIR="/nonexistent")
         self.assertEqual(result.returncode, 1)
         self.assertEqual(set(result.stderr.splitlines()[0].split()[1:]), needed)
+
+
+class Release(unittest.TestCase):
+    def test_wrong_arguments_are_refused_before_any_work(self):
+        with tempfile.TemporaryDirectory() as folder:
+            os.mkdir(f"{folder}/deploy")
+            for name in "meson.build", "deploy/CHANGELOG.md", "deploy/version.sh", "deploy/release.sh":
+                shutil.copy(ROOT / name, f"{folder}/{name}")
+            for words in "--help", "--tag", "--tag=v0.1.0", "--tag v0.1.0", "v0.1.0", "0.1.0 --tag v1":
+                result = subprocess.run(f"sh deploy/release.sh {words}", shell=True, cwd=folder, capture_output=True)
+                self.assertEqual(result.returncode, 1 if words == "--tag v0.1.0" else 2, words)
+                self.assertFalse(os.path.exists(f"{folder}/build-release"), words)
 
 
 if __name__ == "__main__":
