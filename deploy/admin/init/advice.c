@@ -78,7 +78,8 @@ static void print_rights(const struct roster *roster)
     else if (roster->has_etcd && roster->has_mtls)
         printf(
             "\nOn the etcd port, a certificate has the rights of the token that its common name\n"
-            "names, unless a node has etcd_trust_client_ca: true.\n");
+            "names, unless a node has etcd_trust_client_ca: true. For yours, run:\n"
+            "  conure-repl token create admin --all\n");
 }
 
 static void print_client(const struct advice *advice)

@@ -301,9 +301,11 @@ class Running(Case):
         self.assertIn("user name is empty", self.etcdctl_as("cluster/n1/tls/node", "get payroll", code=1))
 
     def test_certificate_has_the_rights_of_its_token(self):
-        self.init(self.place("n1", "127.0.0.1"), "--etcd", "--mtls")
+        advice = self.init(self.place("n1", "127.0.0.1"), "--etcd", "--mtls")
         self.start_with_limited_token()
         self.expect_limited_rights()
+        self.shell(*re.search(r"conure-repl (token create admin .*)", advice)[1].split())
+        wait_for("the admin can write", lambda: self.etcdctl_as("cluster/admin/client", "put payroll 1", code=None))
 
     def test_changelog_corrects_a_folder_of_release_0_5(self):
         self.init(self.place("n1", "127.0.0.1"), "--etcd", "--mtls")
