@@ -48,7 +48,7 @@ select_group() {
         has runc || install runc # Docker's containerd includes it, and conflicts with Debian's
         unpack containerd ;;
     nspawn) unpack systemd-container ;;
-    *) echo "packages.sh: unknown group \"$1\"; select_group in this file lists them" >&2 && exit 2 ;;
+    *) echo "packages.sh: unknown group \"$1\": use" $(sed -n 's/^    \([a-z0-9_ |]*\)).*/\1/p' "$0" | tr -d '|') >&2 && exit 2 ;;
     esac
 }
 

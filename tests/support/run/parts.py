@@ -55,7 +55,7 @@ NIGHTLY = {
     "load": Part("nightly", without="faults bench models mutants analyzer fuzzers packages programs", packages=SYSTEM,
                  setup="nightly"),
     "bench": Part("bench", packages="quick system browser", setup="nightly"),
-    "models": Part("models", packages="", setup="nightly"),
+    "models": Part("models", packages="git", setup="nightly"),
     "mutants": Part("mutants", packages="", setup="nightly"),
     "analyzer": Part("analyzer", packages="lint", setup="nightly"),
     "fuzzers": Part("fuzzers", packages="fuzzers", build="build-fuzz", setup="nightly"),

@@ -16,6 +16,7 @@ EXCUSED = re.compile("|".join([
     "is not on a block device",
     "cannot evict pages",
     "AddressSanitizer",
+    "not those of etcd 3.4",  # on Debian 13
 ]))
 
 

@@ -74,18 +74,21 @@ def commit_named(text):
 
 
 def parse():
-    parser = argparse.ArgumentParser(prog="sh deploy/test.sh", description=__doc__)
+    parser = argparse.ArgumentParser(prog="sh deploy/test.sh", description=__doc__, allow_abbrev=False)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--all", dest="parts", action="store_const", const=ALL,
                         help=f"run what CI runs: {', '.join(ALL)}; the last two only if a change concerns them")
     choice.add_argument("--nightly", dest="parts", action="store_const", const=PARTS, help="run every part, for hours")
-    choice.add_argument("--only", dest="parts", type=parts_named, metavar="PART,PART",
+    choice.add_argument("--only", dest="parts", type=parts_named, action="extend", metavar="PART,PART",
                         help="run only these parts: " + ", ".join(PARTS))
     parser.add_argument("--base", type=commit_named, metavar="COMMIT",
                         help="the commit after which the changes begin (default: the last one that has passed --all "
                              "on this machine, or else the last release)")
-    parser.set_defaults(parts=QUICK)
-    return parser.parse_args()
+    options = parser.parse_args()
+    options.parts = options.parts or QUICK
+    if (seed := os.environ.get("CONURE_SEED")) and not seed.isdecimal():
+        parser.error(f"CONURE_SEED: invalid value {seed!r}: use a number")
+    return options
 
 
 def summary_of(name, tests, note):

@@ -101,6 +101,11 @@ class Run(Project):
         self.define(a="echo skipped: $CONURE_SEED")
         self.assertRegex(self.output(0, "--only long"), r"CONURE_SEED=(?!1\n)(\d+)\n    passed with skips: a: \1\n")
 
+    def test_repeated_option_adds_parts(self):
+        self.define()
+        self.assertRegex(self.output(0, "--only long --only page"), r"\nlong: 1 tests.*\npage: 1 tests")
+        self.output(2, "--all --only long")
+
     def test_only_a_complete_pass_becomes_the_base(self):
         self.define(a="test ! -e ../build-fails")
         commit()

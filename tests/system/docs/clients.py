@@ -274,7 +274,7 @@ def python(build, folder):
 
 def install_from_npm(build, *packages):
     """Returns the folder node_modules."""
-    install.require("node")
+    install.provide(build, [install.conda("nodejs=22", "node")])  # Debian 12 has version 18
     if int(subprocess.check_output(["node", "-p", "parseInt(process.versions.node)"])) < 20:
         install.skip("Node.js is older than version 20")
     install.provide(build, [install.npm(*packages)])
