@@ -16,6 +16,7 @@ export XDG_CONFIG_HOME="${TMPDIR:-/tmp}/conure-tests-config-$(id -u)"
 # Only the nightly setup of meson has new seeds.
 [ -z "$CONURE_NEW_SEEDS" ] || echo "CONURE_SEED=${CONURE_SEED:=$((RANDOM * 32768 + RANDOM + 1))}"
 export CONURE_SEED=${CONURE_SEED:-1}
+unset CONURE_NEW_SEEDS # the programs would take it for a misspelled CONURE_SEEDS
 trap : TERM # at a timeout, the test gets the signal too, and may still print its logs
 TIMEFORMAT='cpu_seconds: %U %S' # for results.py
 time env --default-signal "$@" < /dev/null
