@@ -2,7 +2,7 @@
 
 #include "common/bus/tls.h"
 #include "common/config/cluster_key.h"
-#include "deploy/admin/doctor/fetch.h"
+#include "deploy/admin/base/fetch.h"
 #include "deploy/admin/node/staging.h"
 #include "proto/contracts/client_header.h"
 

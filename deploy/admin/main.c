@@ -4,8 +4,9 @@
 #include "common/config/environment.h"
 #include "deploy/admin/client.h"
 #include "deploy/admin/doctor/doctor.h"
-#include "deploy/admin/from_etcd/from_etcd.h"
 #include "deploy/admin/init/init.h"
+#include "deploy/admin/migration/from_etcd/from_etcd.h"
+#include "deploy/admin/migration/to_etcd.h"
 #include "deploy/admin/new_key.h"
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/ready.h"
@@ -15,7 +16,6 @@
 #include "deploy/admin/restore.h"
 #include "deploy/admin/self_test.h"
 #include "deploy/admin/start.h"
-#include "deploy/admin/to_etcd.h"
 #include "deploy/launch/child.h"
 #include "deploy/launch/plan.h"
 

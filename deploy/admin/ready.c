@@ -1,7 +1,7 @@
 #include "deploy/admin/ready.h"
 
 #include "common/datadir.h"
-#include "deploy/admin/doctor/fetch.h"
+#include "deploy/admin/base/fetch.h"
 
 #include <stdio.h>
 

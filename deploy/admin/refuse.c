@@ -35,7 +35,7 @@ static void make_response(const char *name, const char *why)
 {
     char reason[256], body[LAUNCH_REFUSAL_BYTES_MAX / 2];
     if (!strcmp(why, PLAN_STOPPED))
-        snprintf(reason, sizeof(reason), REFUSE_STOPPED ": use conure-launch start %s", name);
+        snprintf(reason, sizeof(reason), KINDS_STOPPED ": use conure-launch start %s", name);
     else
         snprintf(reason, sizeof(reason), "cannot run (%s); the log of the node has the reason",
                  why);

@@ -4,8 +4,5 @@
 
 #include "common/config/config.h"
 
-/* In the reason, if the operator has stopped the front end. to-etcd relies on it. */
-#define REFUSE_STOPPED "was stopped"
-
 /* The supervisor runs this command (deploy/launch/plan.h). */
 int refuse_run(const struct config *unused, int words_count, char **words);

@@ -4,7 +4,7 @@
 #include "common/datadir.h"
 #include "common/moment.h"
 #include "deploy/admin/founder.h"
-#include "deploy/admin/move/move.h"
+#include "deploy/admin/migration/move/move.h"
 #include "deploy/admin/node/admin_limits.h"
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/node/offline.h"

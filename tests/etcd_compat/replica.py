@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The follower of a live move (deploy/admin/move/replica.h) gets the events of the etcd on the PATH. The node
+"""The follower of a live move (deploy/admin/migration/move/replica.h) gets the events of the etcd on the PATH. The node
 that results must then answer like that etcd. Usage: replica.py BUILD DRIVER [TEST...]"""
 import contextlib
 import os

@@ -1,11 +1,11 @@
-/* Calls deploy/admin/move/replica.h for replica.py, in the data directory. Each line of stdin is a
+/* Calls deploy/admin/migration/move/replica.h for replica.py, in the data directory. Each line of stdin is a
  * command, and gets a line with "ok" and the last complete revision, or the error.
  *
  *   check FILE | open FILE    the reply also has the number of keys
  *   apply BYTES               a WatchResponse follows
  *   leases BYTES              a LeaseLeasesResponse follows; a line "ttl ID" asks for each TTL
  *   sync | finish REVISION KEYS */
-#include "deploy/admin/move/replica.h"
+#include "deploy/admin/migration/move/replica.h"
 #include "deploy/admin/node/staging.h"
 #include "httpd/etcd/codec/codec.h"
 

@@ -1,7 +1,7 @@
 /* Uses the running node like a client: connects to http_addr, stores and reads. The write has a
  * condition that never holds. So it takes the way of every other write, into the logs of a majority and
  * to storaged, but no key, lease or history changes. */
-#include "deploy/admin/doctor/fetch.h"
+#include "deploy/admin/base/fetch.h"
 #include "deploy/admin/doctor/program.h"
 
 #include <cjson/cJSON.h>

@@ -1,6 +1,6 @@
 /* Checks of the other members, or of the seeds while the node knows no members. */
-#include "deploy/admin/doctor/fetch.h"
-#include "deploy/admin/doctor/user.h"
+#include "deploy/admin/base/fetch.h"
+#include "deploy/admin/base/user.h"
 
 #include "common/config/members_file.h"
 #include "common/config/value.h"

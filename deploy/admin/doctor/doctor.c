@@ -2,8 +2,8 @@
 
 #include "common/buffer.h"
 #include "common/datadir.h"
-#include "deploy/admin/doctor/findings.h"
-#include "deploy/admin/doctor/user.h"
+#include "deploy/admin/base/findings.h"
+#include "deploy/admin/base/user.h"
 
 #include <curl/curl.h>
 #include <dirent.h>

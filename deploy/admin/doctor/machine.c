@@ -1,7 +1,7 @@
 /* Checks of this machine: the data directory, its disk, the ports and the memory. */
-#include "deploy/admin/doctor/fetch.h"
+#include "deploy/admin/base/fetch.h"
+#include "deploy/admin/base/user.h"
 #include "deploy/admin/doctor/program.h"
-#include "deploy/admin/doctor/user.h"
 
 #include "common/clock.h"
 #include "common/config/owners.h"

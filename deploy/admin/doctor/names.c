@@ -1,7 +1,7 @@
 /* Checks whether the node can resolve the same names as this command. It often runs as another user, and
  * systemd may hide directories from it, so a process with its rights tries to read the files. */
-#include "deploy/admin/doctor/findings.h"
-#include "deploy/admin/doctor/user.h"
+#include "deploy/admin/base/findings.h"
+#include "deploy/admin/base/user.h"
 
 #include "common/datadir.h"
 #include "common/process/sandbox.h"

@@ -2,7 +2,7 @@
  * adds the steps for the operator of this node. */
 #include "common/clock.h"
 #include "common/datadir.h"
-#include "deploy/admin/doctor/fetch.h"
+#include "deploy/admin/base/fetch.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 /* Decides which configuration is checked: the one that this command was given, or the one with which
  * the node was started. The second is often more complete, because of flags and variables. */
 #include "common/config/value.h"
-#include "deploy/admin/doctor/findings.h"
-#include "deploy/admin/doctor/invocation.h"
-#include "deploy/admin/doctor/user.h"
+#include "deploy/admin/base/findings.h"
+#include "deploy/admin/base/user.h"
+#include "deploy/admin/node/invocation.h"
 
 #include <errno.h>
 #include <string.h>

@@ -17,6 +17,8 @@ CONTRACTS = "proto/contracts"
 PROTO = ["proto", "proto/commands", "proto/raft", "proto/reads", "proto/status", "proto/convert", CONTRACTS]
 MESSAGES = [*COMMON, "common/bus", *PROTO]
 SHELL = ["repl/client", "repl/commands", "common", "common/config", CONTRACTS]
+ADMIN = ["deploy/admin/base", "deploy/admin/node", "deploy/launch", *COMMON, CONTRACTS]
+MIGRATION = "deploy/admin/migration"
 ALLOWED = {
     "common": [],
     "common/config": ["common"],
@@ -70,15 +72,16 @@ ALLOWED = {
     "httpd": ["httpd/http", "httpd/backend", "httpd/api", "httpd/console", "httpd/report", *MESSAGES],
     "deploy/archive": [],
     "deploy/launch": ["common", "common/process"],  # neither configuration nor protocols
-    "deploy/admin": ["deploy/admin/doctor", "deploy/admin/from_etcd", "deploy/admin/init", "deploy/launch",
-                     "deploy/admin/move", "deploy/admin/node", "common/bus", "httpd/http", *COMMON, CONTRACTS],
+    "deploy/admin": ["deploy/admin/doctor", "deploy/admin/init", MIGRATION, f"{MIGRATION}/from_etcd",
+                     f"{MIGRATION}/move", "common/bus", "httpd/http", *ADMIN],
+    "deploy/admin/base": ["deploy/launch", *COMMON, CONTRACTS],
+    "deploy/admin/node": ["deploy/admin/base", "deploy/launch", "httpd/http", *COMMON, CONTRACTS],  # httpd's TLS files
+    "deploy/admin/doctor": ADMIN,
     "deploy/admin/init": ["common", "common/config"],
-    "deploy/admin/node": ["deploy/launch", *COMMON, CONTRACTS],
-    "deploy/admin/move": ["deploy/admin/node", "deploy/admin/doctor", "deploy/admin/etcd", "deploy/launch",
-                          "httpd/etcd/codec", *COMMON, CONTRACTS],
-    "deploy/admin/etcd": ["common", "httpd/etcd/codec"],
-    "deploy/admin/from_etcd": ["deploy/admin/etcd", "httpd/etcd/codec", *COMMON, CONTRACTS],
-    "deploy/admin/doctor": ["httpd/http", *COMMON, CONTRACTS],  # to check the certificate like httpd
+    MIGRATION: [f"{MIGRATION}/move", *ADMIN],
+    f"{MIGRATION}/etcd": ["deploy/admin/base", "common", "httpd/etcd/codec"],
+    f"{MIGRATION}/from_etcd": [f"{MIGRATION}/etcd", "httpd/etcd/codec", "deploy/admin/base", *COMMON, CONTRACTS],
+    f"{MIGRATION}/move": [f"{MIGRATION}/etcd", "httpd/etcd/codec", *ADMIN],
     "repl/client": ["common", "common/config", CONTRACTS],
     "repl/commands": ["repl/client", "common", "common/config"],
     "repl/commands/cluster": SHELL,

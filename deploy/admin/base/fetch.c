@@ -1,0 +1,137 @@
+#include "deploy/admin/base/fetch.h"
+
+#include "common/curl_ca.h"
+#include "common/datadir.h"
+#include "deploy/admin/base/user.h"
+#include "proto/contracts/client_header.h"
+#include "proto/contracts/scheme.h"
+
+#include <cjson/cJSON.h>
+#include <curl/curl.h>
+#include <stdio.h>
+#include <string.h>
+
+#define ANSWER_MS_MAX 3000L
+#define BODY_BYTES_MAX (1u << 20)
+
+static size_t on_body(char *bytes, size_t one, size_t length, void *context)
+{
+    struct fetched *fetched = context;
+    (void)one; /* always 1 */
+    if (fetched->body.length + length > BODY_BYTES_MAX)
+        return 0; /* this ends the request */
+    buffer_append(&fetched->body, bytes, length);
+    return length;
+}
+
+static size_t on_header(char *bytes, size_t one, size_t length, void *context)
+{
+    struct fetched *fetched = context;
+    char line[128];
+    (void)one;
+    snprintf(line, sizeof(line), "%.*s", (int)length, bytes);
+    if (!strncasecmp(line, "Date: ", 6))
+        fetched->date = curl_getdate(line + 6, NULL);
+    return length;
+}
+
+/* A node that needs certificates of its clients often has one of the same authority itself. */
+static void set_tls(CURL *easy, const struct config *config, const struct fetch_call *call)
+{
+    (void)curl_ca_trust(easy, config->tls_ca);
+    if (call->is_unchecked) {
+        (void)curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
+        (void)curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
+    }
+    if (config->tls_client_ca[0]) {
+        (void)curl_easy_setopt(easy, CURLOPT_SSLCERT, config->tls_cert);
+        (void)curl_easy_setopt(easy, CURLOPT_SSLKEY, config->tls_key);
+    }
+}
+
+static void take_answer(CURL *easy, CURLcode code, struct fetched *ret)
+{
+    if (!code)
+        (void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &ret->status);
+    else if (!ret->error[0])
+        snprintf(ret->error, sizeof(ret->error), "%s", curl_easy_strerror(code));
+    else if (scheme_mistake(ret->error))
+        snprintf(ret->error, sizeof(ret->error), "%s", scheme_mistake(ret->error));
+    (void)curl_easy_getinfo(easy, CURLINFO_TOTAL_TIME, &ret->took_s);
+    buffer_append(&ret->body, "", 1);
+}
+
+void fetch_with(const struct doctor *doctor, const struct fetch_call *call, struct fetched *ret)
+{
+    char complete[LIMIT_URL_BYTES_MAX + 128];
+    struct curl_slist *headers = NULL;
+    CURL *easy = curl_easy_init();
+    *ret = (struct fetched){.status = 0};
+    snprintf(complete, sizeof(complete), "%s%s", call->url ? call->url : "http://localhost",
+             call->path);
+    if (!call->is_client)
+        headers = curl_slist_append(headers, CLIENT_HEADER ": conure-doctor");
+    if (call->header)
+        headers = curl_slist_append(headers, call->header);
+    (void)curl_easy_setopt(easy, CURLOPT_URL, complete);
+    (void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, call->method);
+    if (call->body)
+        (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDS, call->body);
+    (void)curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
+    (void)curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, call->wait_ms ? call->wait_ms : ANSWER_MS_MAX);
+    (void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, ret->error);
+    (void)curl_easy_setopt(easy, CURLOPT_FAILONERROR, call->into ? 1L : 0L);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, call->into ? NULL : on_body);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, call->into ? (void *)call->into : ret);
+    (void)curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
+    (void)curl_easy_setopt(easy, CURLOPT_HEADERDATA, ret);
+    if (!call->url)
+        (void)curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, DATADIR_ADMIN_PATH);
+    set_tls(easy, doctor->config, call);
+    user_become_node(); /* libcurl opens the files that the configuration names */
+    CURLcode code = curl_easy_perform(easy);
+    user_return();
+    if (!call->url && code == CURLE_COULDNT_CONNECT) /* libcurl would name port 80 */
+        strcpy(ret->error, "nothing listens on " DATADIR_ADMIN_PATH);
+    take_answer(easy, code, ret);
+    curl_slist_free_all(headers);
+    curl_easy_cleanup(easy);
+}
+
+void fetch(const struct doctor *doctor, const char *url, const char *path, struct fetched *ret)
+{
+    fetch_with(doctor, &(struct fetch_call){.url = url, .path = path}, ret);
+}
+
+void fetched_free(struct fetched *fetched)
+{
+    buffer_free(&fetched->body);
+}
+
+bool fetched_is_node(const struct fetched *answer)
+{
+    return fetched_wants_certificate(answer) ||
+           (answer->status == 200 && !strcmp((const char *)answer->body.bytes, "OK\n"));
+}
+
+bool fetched_wants_certificate(const struct fetched *answer)
+{
+    return answer->status == 403 &&
+           strstr((const char *)answer->body.bytes, "a certificate of its authority");
+}
+
+void fetched_describe(const struct fetched *answer, char *into, size_t into_bytes)
+{
+    const char *body = (const char *)answer->body.bytes;
+    cJSON *problem = cJSON_Parse(body);
+    const char *detail = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(problem, "detail"));
+    int length = (int)strcspn(body, "\r\n");
+    if (!answer->status)
+        snprintf(into, into_bytes, "%s", answer->error);
+    else if (detail)
+        snprintf(into, into_bytes, "%ld, %s", answer->status, detail);
+    else
+        snprintf(into, into_bytes, "%ld, %.*s", answer->status, length < 200 ? length : 200, body);
+    cJSON_Delete(problem);
+}

@@ -1,0 +1,107 @@
+#include "deploy/admin/base/user.h"
+
+#include "common/datadir.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* As in deploy/conuredb.service.in. systemd gives the directory to the user. */
+#define INSTALLED_USER "conuredb"
+#define INSTALLED_DATA_DIR "/var/lib/conuredb"
+
+#define GROUPS_MAX 64
+
+struct identity {
+    uid_t user;
+    gid_t group, groups[GROUPS_MAX];
+    int groups_count;
+};
+
+static struct identity node, own;
+
+/* systemd and Kubernetes add groups that /etc/group does not know. */
+static void read_groups(pid_t pid)
+{
+    char path[32], line[1024];
+    snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
+    FILE *file = fopen(path, "re");
+    if (!file)
+        return;
+    while (fgets(line, sizeof(line), file)) {
+        char *rest = NULL;
+        const char *name = strtok_r(line, ":", &rest), *word;
+        if (!strcmp(name, "Gid"))
+            node.group = (gid_t)strtoul(rest, NULL, 10);
+        if (strcmp(name, "Groups") != 0)
+            continue;
+        node.groups_count = 0;
+        while (node.groups_count < GROUPS_MAX && (word = strtok_r(NULL, " \t\n", &rest)))
+            node.groups[node.groups_count++] = (gid_t)strtoul(word, NULL, 10);
+    }
+    (void)fclose(file);
+}
+
+void user_find(const struct doctor *doctor)
+{
+    struct stat status = {.st_uid = geteuid(), .st_gid = getegid()};
+    own = (struct identity){.user = geteuid(), .group = getegid()};
+    own.groups_count = getgroups(GROUPS_MAX, own.groups);
+    if (doctor->has_directory)
+        (void)stat(".", &status);
+    if (!doctor->is_new && status.st_uid == 0) /* as the top of a volume; the node creates run/ */
+        (void)stat(DATADIR_RUN_PATH, &status);
+    bool is_unknown = doctor->is_new && status.st_uid == 0;
+    bool is_installed = doctor->config->naming == NAMED_INSTALLED ||
+                        !strcmp(doctor->config->data_dir, INSTALLED_DATA_DIR);
+    const struct passwd *entry = is_unknown && is_installed
+                                     ? getpwnam(INSTALLED_USER)
+                                     : getpwuid(is_unknown ? own.user : status.st_uid);
+    node = (struct identity){.user = is_unknown ? own.user : status.st_uid, .group = status.st_gid};
+    if (entry) {
+        node = (struct identity){entry->pw_uid, entry->pw_gid, .groups_count = GROUPS_MAX};
+        if (getgrouplist(entry->pw_name, node.group, node.groups, &node.groups_count) < 0)
+            node.groups_count = GROUPS_MAX;
+    }
+    if (doctor->is_running)
+        read_groups(datadir_lock_owner("launch"));
+}
+
+uid_t user_of_node(void)
+{
+    return node.user;
+}
+
+const char *user_name(uid_t user)
+{
+    static char number[16];
+    const struct passwd *entry = getpwuid(user);
+    snprintf(number, sizeof(number), "%u", user);
+    return entry ? entry->pw_name : number;
+}
+
+/* The saved user id stays that of root. If a step is not permitted, the checks use the old rights. */
+static void become(const struct identity *identity)
+{
+    if (own.user != 0 || node.user == 0)
+        return;
+    (void)!setresuid(0, 0, 0);
+    (void)setgroups(identity->groups_count > 0 ? (size_t)identity->groups_count : 0,
+                    identity->groups);
+    (void)!setresgid(identity->group, identity->group, identity->group);
+    (void)!setresuid(identity->user, identity->user, 0);
+}
+
+void user_become_node(void)
+{
+    become(&node);
+}
+
+void user_return(void)
+{
+    become(&own);
+}

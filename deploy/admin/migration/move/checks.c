@@ -1,0 +1,524 @@
+#include "deploy/admin/migration/move/checks.h"
+
+#include "common/clock.h"
+#include "common/datadir.h"
+#include "common/file.h"
+#include "common/process/listen.h"
+#include "common/text.h"
+#include "deploy/admin/base/findings.h"
+#include "deploy/admin/base/user.h"
+#include "deploy/admin/migration/move/fence.h"
+#include "deploy/admin/migration/move/hooks.h"
+#include "deploy/admin/migration/move/members.h"
+#include "deploy/admin/migration/move/replica.h"
+#include "deploy/admin/node/staging.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PAGE "move.md"
+#define MIB (1u << 20)
+#define SPARE_BYTES (256u * MIB) /* for the log, and the changes while the copy follows */
+#define SHOWN_KEY_BYTES 60u
+
+struct checks {
+    struct doctor doctor;
+    const struct config *config;
+    const struct move_options *options;
+    struct source *source;
+    struct error error;
+    bool is_connected, has_space;
+    int64_t file_bytes, used_bytes; /* of the largest member */
+    struct buffer leased;           /* the lease of each key that has one */
+};
+
+#define PROBLEM(checks, ...) finding_problem(&(checks)->doctor, PAGE, __VA_ARGS__)
+
+/* A finding that does not stop the move. */
+__attribute__((format(printf, 2, 3))) static void warn(const struct checks *checks,
+                                                       const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    printf("[!] %-12s ", checks->doctor.check_name);
+    (void)vprintf(format, arguments);
+    va_end(arguments);
+    printf("\n");
+}
+
+/* ---- this node ---- */
+
+/* Changes into the data directory, or into the one in which it will be created. */
+static int check_data_dir(struct checks *checks)
+{
+    const char *data_dir = checks->config->data_dir;
+    char path[LIMIT_PATH_BYTES_MAX];
+    struct stat status;
+    int code = datadir_visit(data_dir, &checks->error);
+    checks->doctor.has_directory = !code;
+    snprintf(path, sizeof(path), "%s", data_dir);
+    for (char *end; code == -ENOENT && (end = strrchr(path, '/')); *end = '\0') {
+        end[1] = '\0';
+        code = chdir(path) < 0 ? -errno : 0;
+    }
+    user_find(&checks->doctor);
+    if (code && code != -ENOENT)
+        return code;
+    if (checks->doctor.has_directory && staging_has_data())
+        PROBLEM(checks, "%s contains the data of a node" THEN "Move it away, or choose another.",
+                data_dir);
+    else if (checks->doctor.has_directory && !stat(".", &status) && status.st_uid &&
+             status.st_uid != geteuid())
+        PROBLEM(checks,
+                "%s belongs to the user %s" THEN "Run this command as that user. If systemd starts "
+                "the node, root may instead remove the empty directory.",
+                data_dir, user_name(status.st_uid));
+    else if (access(".", W_OK) < 0)
+        PROBLEM(checks, "the user %s cannot write %s", user_name(geteuid()), data_dir);
+    else
+        finding_ok(&checks->doctor, "%s has no data", data_dir);
+    return 0;
+}
+
+static int check_key_files(struct checks *checks)
+{
+    check_keys(&checks->doctor);
+    return 0;
+}
+
+static int check_tls_files(struct checks *checks)
+{
+    check_certificate(&checks->doctor);
+    return 0;
+}
+
+/* ---- members ---- */
+
+static int check_endpoints(struct checks *checks)
+{
+    struct source *source = checks->source;
+    unsigned working = 0;
+    for (unsigned i = source->endpoints_count; i-- > 0;) {
+        int64_t revision;
+        source_use(source, i);
+        if (source_revision(source, &revision, &checks->error)) {
+            PROBLEM(checks,
+                    "%s" THEN
+                    "Name the client URLs of running members, with https if etcd has TLS." THEN
+                    "Give etcd's CA with --cacert, and its root's credentials with --cert and "
+                    "--key, or --user.",
+                    checks->error.text);
+            continue;
+        }
+        checks->is_connected = true;
+        working = i;
+    }
+    source_use(source, working);
+    if (checks->is_connected)
+        finding_ok(&checks->doctor, "%s responds", source->endpoints[working].url);
+    return 0;
+}
+
+/* Returns whether one of the URLs accepts connections. */
+static bool add_ports(struct checks *checks, const struct bytes *urls, size_t count)
+{
+    bool has_one = false;
+    (void)error_set(&checks->error, 0, "it has never started");
+    for (size_t i = 0; i < count; i++) {
+        char url[LIMIT_URL_BYTES_MAX];
+        snprintf(url, sizeof(url), "%.*s", (int)urls[i].length, urls[i].bytes);
+        has_one |= !ports_add(&checks->source->ports, url, &checks->error);
+    }
+    return has_one;
+}
+
+/* A URL such as localhost may lead to another member, which would prove nothing about this one. */
+static bool is_reachable(struct checks *checks, const struct etcd_member *member)
+{
+    if (!add_ports(checks, member->clientURLs, member->clientURLs_count) ||
+        !add_ports(checks, member->peerURLs, member->peerURLs_count))
+        return false;
+    for (size_t i = 0; i < member->clientURLs_count; i++) {
+        struct etcd_status_response status;
+        source_use(checks->source, source_add_endpoint(checks->source, member->clientURLs[i]));
+        if (source_call(checks->source, ETCD_STATUS, NULL, &status, &checks->error))
+            continue;
+        (void)error_set(&checks->error, 0, "its client URL leads to another member");
+        if (status.header->member_id != member->ID)
+            continue;
+        if (status.dbSize > checks->file_bytes) {
+            checks->file_bytes = status.dbSize;
+            checks->used_bytes = status.dbSizeInUse;
+        }
+        finding_ok(&checks->doctor, "%.*s runs etcd %.*s", (int)member->name.length,
+                   member->name.bytes, (int)status.version.length, status.version.bytes);
+        return true;
+    }
+    return false;
+}
+
+static void check_member(struct checks *checks, const struct etcd_member *member)
+{
+    struct source_member *known = &checks->source->members[checks->source->members_count++];
+    char url[LIMIT_URL_BYTES_MAX] = "";
+    const char *port;
+    snprintf(known->name, sizeof(known->name), "%.*s", (int)member->name.length,
+             member->name.length ? (const char *)member->name.bytes : "");
+    if (member->peerURLs_count)
+        snprintf(url, sizeof(url), "%.*s", (int)member->peerURLs->length, member->peerURLs->bytes);
+    (void)ports_split_url(url, known->host, &port);
+    if (!is_reachable(checks, member))
+        PROBLEM(checks,
+                "%s (%" PRIx64 "): %s" THEN "Start or remove this member. This host must reach its "
+                "client and peer ports, to see that it stops.",
+                known->name, member->ID, checks->error.text);
+    if (hook_check(checks->options->stop, known, &checks->error) ||
+        hook_check(checks->options->start, known, &checks->error))
+        PROBLEM(checks, "%s", checks->error.text);
+}
+
+static int check_etcd_members(struct checks *checks)
+{
+    struct source *source = checks->source;
+    struct etcd_members_response list;
+    int code = source_members(source, &list, &source->members_checksum, &checks->error);
+    if (code)
+        return code;
+    if (list.members_count > MOVE_MEMBERS_MAX)
+        return error_set(&checks->error, -E2BIG, "etcd has more than %u members", MOVE_MEMBERS_MAX);
+    struct etcd_client *owner = source->client; /* of the list */
+    unsigned first = source->current;
+    source->client = NULL;
+    for (size_t i = 0; i < list.members_count; i++)
+        check_member(checks, &list.members[i]);
+    etcd_client_free(owner);
+    source_use(source, first);
+    return 0;
+}
+
+/* ---- the new cluster ---- */
+
+static int check_node_settings(struct checks *checks)
+{
+    const struct config *config = checks->config;
+    if (!config->etcd_address.port)
+        PROBLEM(checks, "etcd_addr is not set, so no etcd client could connect" THEN
+                        "Create each member's configuration with conure-launch from-etcd.");
+    else if (config->bootstrap && checks->source->members_count > 1)
+        warn(checks, "bootstrap is true" THEN "Set it to false on the other nodes. Otherwise one "
+                     "that starts first may create an empty cluster.");
+    else
+        finding_ok(&checks->doctor, "%s gets the data, and the other nodes join it",
+                   config->node_id);
+    return 0;
+}
+
+static int check_node_ports(struct checks *checks)
+{
+    const struct config *config = checks->config;
+    const struct {
+        const char *key;
+        const struct config_address *address;
+    } ports[] = {{"http_addr", &config->http_address},
+                 {"raft_addr", &config->raft_address},
+                 {"etcd_addr", &config->etcd_address}};
+    for (size_t i = 0; i < sizeof(ports) / sizeof(*ports) && ports[i].address->port; i++) {
+        char text[LIMIT_ADDRESS_BYTES_MAX];
+        int fd, code = listen_open(ports[i].address, "", &fd, NULL);
+        config_address_format(ports[i].address, text, sizeof(text));
+        if (!code)
+            (void)close(fd);
+        if (code == -EADDRINUSE && ports_include(&checks->source->ports, ports[i].address->port))
+            finding_ok(&checks->doctor, "%s %s is taken over from etcd", ports[i].key, text);
+        else if (code && (code != -EADDRINUSE || checks->is_connected))
+            PROBLEM(checks, "%s %s: %s" THEN "Give this node another address.", ports[i].key, text,
+                    strerror(-code));
+        else if (!code && ports[i].address == &config->etcd_address)
+            warn(checks, "etcd does not use %s" THEN "Clients must already know this address.",
+                 text);
+        else if (!code)
+            finding_ok(&checks->doctor, "%s %s is free", ports[i].key, text);
+    }
+    return 0;
+}
+
+/* ---- etcd's state ---- */
+
+static int check_alarms(struct checks *checks)
+{
+    struct etcd_alarm_response list;
+    uint64_t quota_bytes;
+    int code = source_call(checks->source, ETCD_ALARM, &(struct etcd_alarm_request){0}, &list,
+                           &checks->error);
+    if (code)
+        return code;
+    for (size_t i = 0; i < list.alarms_count; i++)
+        if (fence_is_of_a_move(&list.alarms[i]))
+            PROBLEM(checks, "etcd has the fence of another move" THEN
+                            "If that was killed, run its command with --undo.");
+        else
+            PROBLEM(checks,
+                    "etcd has the alarm %s" THEN "Remove the cause." RUN "etcdctl alarm disarm",
+                    list.alarms[i].alarm == ETCD_ALARM_NOSPACE ? "NOSPACE" : "CORRUPT");
+    if (!list.alarms_count)
+        finding_ok(&checks->doctor, "etcd has none");
+    if (!etcd_read_metric(source_client(checks->source), "etcd_server_quota_backend_bytes",
+                          &quota_bytes, NULL) &&
+        quota_bytes && (uint64_t)checks->file_bytes > quota_bytes / 20 * 19)
+        PROBLEM(checks,
+                "etcd has used over 95%% of its quota, and the alarm NOSPACE would replace the "
+                "fence" THEN "Compact and defragment it, or raise --quota-backend-bytes.");
+    return 0;
+}
+
+static int check_users(struct checks *checks)
+{
+    struct etcd_users_response list;
+    struct source_users users;
+    const char *lockout;
+    if (source_call(checks->source, ETCD_USER_LIST, NULL, &list, &checks->error))
+        PROBLEM(checks, "%s" THEN "Use the credentials of a user with the role root.",
+                checks->error.text);
+    else if (source_users(checks->source, &users, &checks->error))
+        PROBLEM(checks,
+                "cannot notice changes of users: %s" THEN
+                "Name a client URL, not a peer URL. If this is one, upgrade etcd to 3.5.",
+                checks->error.text);
+    else if ((lockout = members_find_lockout(checks->config, users.is_enabled)))
+        PROBLEM(checks, "%s", lockout);
+    else if (users.is_enabled && checks->source->members_count > 1 &&
+             !checks->config->cluster_key_file[0])
+        PROBLEM(checks,
+                "authentication is enabled, so other nodes can join only with a cluster key" THEN
+                "Create one with conure-launch new-key, and set cluster_key_file on all nodes.");
+    else
+        finding_ok(&checks->doctor, "%zu; authentication is %s", list.users_count,
+                   users.is_enabled ? "enabled" : "disabled");
+    return 0;
+}
+
+static void report_key(struct checks *checks, struct bytes key)
+{
+    struct buffer shown = {0};
+    json_append_bytes(&shown, "key", key.bytes,
+                      key.length < SHOWN_KEY_BYTES ? key.length : SHOWN_KEY_BYTES);
+    PROBLEM(checks,
+            "%.*s... has %zu bytes, and key_bytes_max is %" PRIu64 THEN "Delete it in etcd.",
+            (int)shown.length, shown.bytes, key.length, checks->config->key_bytes_max);
+    buffer_free(&shown);
+}
+
+static int check_etcd_keys(struct checks *checks)
+{
+    struct buffer next = {0};
+    struct etcd_range_response page = {.more = true};
+    size_t count = 0, long_count = 0;
+    int64_t limit = MOVE_PAGE_KEYS_MIN;
+    int code = 0;
+    while (!code && page.more) {
+        buffer_append(&next, "", 1);
+        struct etcd_range_request request = {.key = {next.bytes, next.length},
+                                             .range_end = {(const uint8_t *)"", 1},
+                                             .limit = limit,
+                                             .keys_only = true};
+        uint64_t begin_ms = clock_monotonic_ms();
+        code = source_call(checks->source, ETCD_RANGE, &request, &page, &checks->error);
+        if (clock_monotonic_ms() - begin_ms < MOVE_PAGE_MS)
+            limit *= limit < MOVE_PAGE_KEYS_MAX ? 2 : 1;
+        else
+            limit /= limit > MOVE_PAGE_KEYS_MIN ? 2 : 1;
+        for (size_t i = 0; !code && i < page.kvs_count; i++, count++) {
+            const struct etcd_key_value *kv = &page.kvs[i];
+            if (kv->key.length > checks->config->key_bytes_max && long_count++ < MOVE_SHOWN_MAX)
+                report_key(checks, kv->key);
+            if (kv->lease)
+                buffer_append(&checks->leased, &kv->lease, sizeof(kv->lease));
+            next.length = 0;
+            buffer_append(&next, kv->key.bytes, kv->key.length);
+        }
+    }
+    buffer_free(&next);
+    if (long_count > MOVE_SHOWN_MAX)
+        PROBLEM(checks, "%zu more keys are too long", long_count - MOVE_SHOWN_MAX);
+    if (!code && !long_count)
+        finding_ok(&checks->doctor, "%zu, none too long", count);
+    return code;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(int64_t));
+}
+
+static void check_keys_of_leases(struct checks *checks)
+{
+    int64_t *ids = (int64_t *)checks->leased.bytes;
+    size_t count = checks->leased.length / sizeof(*ids), run = 0;
+    if (count > LIMIT_BUDGET_KEYS_MAX)
+        qsort(ids, count, sizeof(*ids), compare_ids);
+    for (size_t i = 0; i < count; i++) {
+        run = i && ids[i] == ids[i - 1] ? run + 1 : 1;
+        if (run == LIMIT_BUDGET_KEYS_MAX + 1)
+            PROBLEM(checks, "%016" PRIx64 " has more than %u keys" THEN "Use several leases.",
+                    ids[i], LIMIT_BUDGET_KEYS_MAX);
+    }
+}
+
+static int check_leases(struct checks *checks)
+{
+    struct etcd_lease_leases_response list;
+    unsigned problems = checks->doctor.problems;
+    check_keys_of_leases(checks);
+    int code = source_call(checks->source, ETCD_LEASE_LEASES, NULL, &list, &checks->error);
+    if (code)
+        return code;
+    if (list.leases_count > LIMIT_LEASES_MAX)
+        return error_set(&checks->error, -E2BIG, "etcd has more than %u", LIMIT_LEASES_MAX);
+    struct buffer copy = {0}; /* the next call replaces the list */
+    buffer_append(&copy, list.leases, list.leases_count * sizeof(*list.leases));
+    size_t asked = list.leases_count <= MOVE_ASKED_LEASES_MAX ? list.leases_count : 0;
+    for (size_t i = 0; !code && i < asked; i++) {
+        int64_t id = ((const struct etcd_lease *)copy.bytes)[i].ID, ttl;
+        code = source_lease_ttl(checks->source, id, &ttl, &checks->error);
+        if (!code && ttl > (int64_t)(LIMIT_TTL_MS_MAX / 1000))
+            PROBLEM(checks,
+                    "%016" PRIx64 " has a TTL of %" PRId64 " s, and the limit is %llu" THEN
+                    "Give its keys another lease or none, and revoke it.",
+                    id, ttl, LIMIT_TTL_MS_MAX / 1000);
+    }
+    buffer_free(&copy);
+    if (!code && problems == checks->doctor.problems)
+        finding_ok(&checks->doctor, "%zu, %s", list.leases_count,
+                   asked == list.leases_count ? "all within the limits"
+                                              : "whose TTLs are checked in the snapshot");
+    return code;
+}
+
+/* The snapshot, the store, and the files in which the import sorts the keys. */
+static int check_space(struct checks *checks)
+{
+    uint64_t free_bytes;
+    uint64_t needed = (uint64_t)(checks->file_bytes + checks->used_bytes * 3 / 2) + SPARE_BYTES;
+    int code = file_free_bytes("move.space", ".", &free_bytes);
+    if (code)
+        return error_set_errno(&checks->error, code, "cannot find the free space");
+    checks->has_space = free_bytes >= needed;
+    if (!checks->has_space)
+        PROBLEM(checks,
+                "%" PRIu64 " MiB are free, and the move needs %" PRIu64 THEN
+                "Free some, or compact and defragment etcd.",
+                free_bytes / MIB, needed / MIB);
+    else
+        finding_ok(&checks->doctor, "%" PRIu64 " MiB are free, and the move needs %" PRIu64,
+                   free_bytes / MIB, needed / MIB);
+    return 0;
+}
+
+/* Only a snapshot shows the sizes of values, users and roles. A move imports one anyway. */
+static int check_snapshot(struct checks *checks)
+{
+    char directory[] = "conure-dry-run.XXXXXX", path[sizeof(directory) + sizeof("/etcd.db")];
+    struct replica_state state;
+    if (!checks->options->is_dry_run || !checks->has_space)
+        return 0;
+    if (!mkdtemp(directory))
+        return error_set_errno(&checks->error, -errno, "cannot create a temporary directory");
+    snprintf(path, sizeof(path), "%s/etcd.db", directory);
+    int code = source_save_snapshot(checks->source, path, &checks->error);
+    code = code ? code : replica_check(checks->config, path, &state, &checks->error);
+    (void)unlink(path);
+    (void)rmdir(directory);
+    if (!code)
+        finding_ok(&checks->doctor, "that of revision %" PRId64 " can be imported", state.revision);
+    return code;
+}
+
+/* ---- the pause ---- */
+
+/* Whether a process on this host is a Kubernetes API server that has only one of etcd's URLs. */
+static bool has_lone_api_server(void)
+{
+    static const char flag[] = "--etcd-servers=";
+    glob_t paths = {0};
+    char *word = NULL;
+    size_t capacity = 0;
+    bool has_one = false;
+    (void)glob("/proc/[0-9]*/cmdline", GLOB_NOSORT, NULL, &paths);
+    for (size_t i = 0; i < paths.gl_pathc; i++) {
+        FILE *file = fopen(paths.gl_pathv[i], "re");
+        while (file && getdelim(&word, &capacity, '\0', file) > 0)
+            has_one |= !strncmp(word, flag, strlen(flag)) && !strchr(word, ',');
+        if (file)
+            (void)fclose(file);
+    }
+    free(word);
+    globfree(&paths);
+    return has_one;
+}
+
+static int check_pause(struct checks *checks)
+{
+    const char *stop = checks->options->stop;
+    bool is_tls = !strncmp(etcd_client_url(source_client(checks->source)), "https:", 6);
+    if (is_tls != (checks->config->tls_cert[0] != '\0'))
+        warn(checks, "%s" THEN "Clients must connect to ConureDB with %s.",
+             is_tls ? "etcd uses TLS, but tls_cert is not set"
+                    : "tls_cert is set, but etcd is used without TLS",
+             is_tls ? "http" : "https");
+    if (stop && !strstr(stop, "KILL") && !strstr(stop, "-9"))
+        warn(checks, "after SIGTERM, etcd waits up to 7 s for open watches" THEN
+                     "Let --stop send SIGKILL, which loses nothing.");
+    if (checks->source->members_count > 1 && has_lone_api_server())
+        warn(checks, "an API server on this host knows only one member; on another host, it would "
+                     "wait until that node has copied all data" THEN
+                     "First list all members in --etcd-servers of each API server.");
+    warn(checks,
+         "a watch without events resumes only if etcd has told it a revision after the "
+         "snapshot; otherwise its client lists again" THEN
+         "%s the line \"Idle watches have passed the snapshot\". It takes two of etcd's" THEN
+         "--experimental-watch-progress-notify-interval: 5 s with kubeadm, 10 minutes by default.",
+         checks->options->is_confirmed ? "Omit --yes, and wait for" : "Wait for");
+    return 0;
+}
+
+unsigned checks_run(const struct config *config, const struct move_options *options,
+                    struct source *source)
+{
+    static const struct {
+        const char *name;
+        int (*run)(struct checks *checks); /* an error is a problem, too */
+        bool needs_etcd;
+    } table[] = {
+        {"data_dir", check_data_dir},          {"key", check_key_files},
+        {"certificate", check_tls_files},      {"endpoints", check_endpoints},
+        {"members", check_etcd_members, true}, {"settings", check_node_settings},
+        {"ports", check_node_ports},           {"alarms", check_alarms, true},
+        {"users", check_users, true},          {"keys", check_etcd_keys, true},
+        {"leases", check_leases, true},        {"disk", check_space, true},
+        {"snapshot", check_snapshot, true},    {"clients", check_pause, true},
+    };
+    struct checks checks = {.doctor = {.config = config, .is_new = true},
+                            .config = config,
+                            .options = options,
+                            .source = source};
+    int directory_fd = open(".", O_PATH | O_CLOEXEC);
+    for (size_t i = 0; i < sizeof(table) / sizeof(*table) && !etcd_client_interrupted; i++) {
+        checks.doctor.check_name = table[i].name;
+        source->call_ms =
+            table[i].run == check_etcd_keys ? MOVE_SLOW_CALL_MS_MAX : MOVE_CALL_MS_MAX;
+        if ((checks.is_connected || !table[i].needs_etcd) && table[i].run(&checks))
+            PROBLEM(&checks, "%s", checks.error.text);
+    }
+    if (fchdir(directory_fd) < 0)
+        PROBLEM(&checks, "cannot return to the working directory: %s", strerror(errno));
+    (void)close(directory_fd);
+    buffer_free(&checks.leased);
+    return checks.doctor.problems;
+}

@@ -1,0 +1,217 @@
+#include "deploy/admin/migration/move/members.h"
+
+#include "common/clock.h"
+#include "common/config/value.h"
+#include "common/entropy.h"
+#include "deploy/admin/base/fetch.h"
+#include "deploy/admin/node/admin_limits.h"
+
+#include <cjson/cJSON.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Returns the JSON of a response with the status 200, or NULL with the reason. */
+static cJSON *ask(const struct config *config, const struct fetch_call *call, struct error *reason)
+{
+    struct fetched answer;
+    fetch_with(&(struct doctor){.config = config}, call, &answer);
+    cJSON *json = answer.status == 200 ? cJSON_Parse((const char *)answer.body.bytes) : NULL;
+    fetched_describe(&answer, reason->text, sizeof(reason->text));
+    fetched_free(&answer);
+    return json;
+}
+
+static const char *text_of(const cJSON *object, const char *name)
+{
+    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
+    return text ? text : "";
+}
+
+/* `url` is NULL for this node. */
+static bool is_ready(const struct config *config, const char *url, struct error *reason)
+{
+    struct fetched answer;
+    fetch(&(struct doctor){.config = config}, url, "/readyz", &answer);
+    fetched_describe(&answer, reason->text, sizeof(reason->text));
+    fetched_free(&answer);
+    return answer.status == 200;
+}
+
+/* ---- waiting ---- */
+
+struct roll {
+    unsigned voters;
+    bool is_copying;                /* a learner is connected */
+    char summary[ERROR_TEXT_BYTES]; /* "infra1 votes, infra2 receives the data" */
+};
+
+static void roll_add(struct roll *roll, const char *name, const char *state)
+{
+    size_t length = strlen(roll->summary);
+    (void)snprintf(roll->summary + length, sizeof(roll->summary) - length, "%s%s %s",
+                   length ? ", " : "", name, state);
+}
+
+static bool is_listed(const cJSON *servers, const char *name)
+{
+    const cJSON *server;
+    cJSON_ArrayForEach(server, servers)
+    {
+        if (!strcmp(text_of(server, "id"), name))
+            return true;
+    }
+    return false;
+}
+
+/* A node may have another name than its etcd member, so only the number of voters decides. */
+static struct roll call_roll(const struct config *config, const char *const *names, unsigned count)
+{
+    struct roll roll = {0};
+    struct error reason;
+    cJSON *json = ask(config, &(struct fetch_call){.path = "/raft/config"}, &reason);
+    const cJSON *servers = cJSON_GetObjectItemCaseSensitive(json, "servers"), *server;
+    cJSON_ArrayForEach(server, servers)
+    {
+        bool votes = !strcmp(text_of(server, "suffrage"), "voter");
+        bool is_connected = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(server, "connected"));
+        roll.voters += votes;
+        roll.is_copying |= !votes && is_connected;
+        roll_add(&roll, text_of(server, "id"),
+                 votes          ? "votes"
+                 : is_connected ? "receives the data"
+                                : "is not connected");
+    }
+    for (unsigned i = 0; i < count && json && roll.voters < count; i++)
+        if (!is_listed(servers, names[i]))
+            roll_add(&roll, names[i], "has not joined");
+    if (!json)
+        roll_add(&roll, config->node_id, "does not respond");
+    cJSON_Delete(json);
+    return roll;
+}
+
+/* Only a node itself knows why it does not join. */
+static void print_reasons(const struct config *config)
+{
+    struct error reason;
+    for (uint32_t i = 0; i < config->seeds_count; i++)
+        if (!is_ready(config, config->seeds[i], &reason))
+            printf("  %s: %s\n", config->seeds[i], reason.text);
+    (void)fflush(stdout);
+}
+
+static int wait_until_serving(const struct config *config, struct error *error)
+{
+    struct error reason;
+    uint64_t until_ms = clock_monotonic_ms() + MEMBERS_QUIET_MS_MAX;
+    while (!is_ready(config, NULL, &reason)) {
+        if (clock_monotonic_ms() >= until_ms)
+            return error_set(error, -ETIMEDOUT,
+                             "%s, which has the data, does not serve after %u s (%.300s): start "
+                             "it, and read its log",
+                             config->node_id, MEMBERS_QUIET_MS_MAX / 1000, reason.text);
+        (void)usleep(MEMBERS_SERVING_POLL_MS * 1000);
+    }
+    return 0;
+}
+
+int members_wait(const struct config *config, const char *const *names, unsigned count,
+                 struct members_moments *ret, struct error *error)
+{
+    *ret = (struct members_moments){0};
+    int code = wait_until_serving(config, error);
+    if (code)
+        return code;
+    uint64_t changed_ms = ret->serving_ms = clock_monotonic_ms();
+    bool has_explained = false;
+    for (struct roll shown = {0};; (void)usleep(MEMBERS_VOTING_POLL_MS * 1000)) {
+        struct roll roll = call_roll(config, names, count);
+        uint64_t now_ms = clock_monotonic_ms();
+        if (roll.voters > 1 && !ret->copied_ms)
+            ret->copied_ms = now_ms;
+        if (strcmp(roll.summary, shown.summary) != 0) {
+            printf("Members: %s.\n", roll.summary);
+            (void)fflush(stdout);
+            shown = roll;
+            changed_ms = now_ms;
+            has_explained = false;
+        }
+        if (roll.voters >= count)
+            return 0;
+        bool is_over =
+            now_ms - changed_ms >= (roll.is_copying ? MEMBERS_COPY_MS_MAX : MEMBERS_QUIET_MS_MAX);
+        if (is_over ||
+            (!has_explained && !roll.is_copying && now_ms - changed_ms >= MEMBERS_EXPLAIN_MS)) {
+            print_reasons(config);
+            has_explained = true;
+        }
+        if (is_over)
+            return error_set(error, -ETIMEDOUT,
+                             "%u of %u members vote%s: %.250s. Start the others with empty data "
+                             "directories and the same cluster key, and let them reach this "
+                             "node's HTTP and Raft ports; they then join by themselves",
+                             roll.voters, count, ret->copied_ms ? "" : ", so writes have one copy",
+                             roll.summary);
+    }
+}
+
+/* ---- access ---- */
+
+const char *members_find_lockout(const struct config *config, bool has_users)
+{
+    bool is_identified = has_users || config->etcd_trust_client_ca;
+    if (!is_identified && config->initial_token_file[0])
+        return "initial_token_file would lock out etcd's clients, which have no credentials" THEN
+               "Remove it, or set etcd_trust_client_ca if they have certificates.";
+    if (config->insecure || config_is_loopback(config->etcd_address.host) ||
+        (is_identified && config->tls_cert[0]))
+        return NULL;
+    return "clients on other machines would be refused: they need TLS, and a user or a trusted "
+           "certificate" THEN "To admit them as etcd does, set insecure: true on all nodes.";
+}
+
+/* A client certificate gets the rights of the token that its common name names. So the id must not be
+ * one that a client of etcd may have, such as "admin". */
+static int create_token(const struct config *config, struct error *error)
+{
+    struct error reason;
+    char body[128];
+    (void)snprintf(body, sizeof(body),
+                   "{\"id\":\"admin-%08x\",\"read\":[\"\"],\"write\":[\"\"],\"cluster\":true,"
+                   "\"tokens\":true}",
+                   (unsigned)entropy_number());
+    struct fetch_call call = {.path = "/tokens", .body = body, .wait_ms = 2L * LIMIT_WRITE_MS_MAX};
+    cJSON *json = ask(config, &call, &reason);
+    if (!json)
+        return error_set(error, -EIO,
+                         "cannot create the administrator's token (%.200s); run: conure-repl "
+                         "--data-dir %.200s token create NAME --all",
+                         reason.text, config->data_dir);
+    printf("Token for the shell (CONURE_TOKEN) and the console, shown only once: %s\n",
+           text_of(json, "token"));
+    cJSON_Delete(json);
+    return 0;
+}
+
+/* The first token closes the cluster. That changes nothing for etcd clients only if they all have a user
+ * or a trusted certificate. */
+int members_give_token(const struct config *config, struct error *error)
+{
+    struct error reason;
+    cJSON *json = ask(config, &(struct fetch_call){.path = "/tokens"}, &reason);
+    if (!json)
+        return error_set(error, -EIO, "cannot list the tokens: %.400s", reason.text);
+    bool has_users = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "etcd_auth"));
+    cJSON_Delete(json);
+    if (config->initial_token_file[0] && !has_users)
+        printf("Token for the shell and the console: the one in %s.\n", config->initial_token_file);
+    else if (has_users || config->etcd_trust_client_ca)
+        return create_token(config, error);
+    else
+        printf("Token for the shell and the console: none is needed%s. Creating one would lock out "
+               "etcd clients that have no credentials.\n",
+               config->insecure ? "" : " on the nodes' machines");
+    return 0;
+}

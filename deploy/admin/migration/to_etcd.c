@@ -1,0 +1,242 @@
+#include "deploy/admin/migration/to_etcd.h"
+
+#include "common/clock.h"
+#include "common/datadir.h"
+#include "common/file.h"
+#include "deploy/admin/base/fetch.h"
+#include "deploy/admin/migration/move/ports.h"
+#include "deploy/admin/node/kinds.h"
+#include "deploy/admin/node/offline.h"
+
+#include <cjson/cJSON.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PROBE_MS_MAX 10000L
+#define READ_MS_MAX 60000L
+#define SAVE_MS_MAX 86400000L /* enough for the largest store on a slow disk */
+#define NAME "{name}"
+#define STOPPED "etcdd of this node " KINDS_STOPPED
+#define ADVICE                                                                                     \
+    "Run conure-launch stop etcdd on all nodes. If you have, or if its machine is off, add "       \
+    "--assume-stopped %s"
+
+static const char *etcd_data_dir = "/var/lib/etcd", *peer_scheme, *assumed = "";
+static const struct config_flag flags[] = {
+    {"etcd-data-dir", "DIR",
+     "etcd's data directory, in which " NAME " is the member's name (default: /var/lib/etcd)",
+     &etcd_data_dir},
+    {"peer-scheme", "SCHEME",
+     "of etcd's peer URLs: http or https (default: https if this node has tls_cert)", &peer_scheme},
+    {"assume-stopped", "NAMES",
+     "members that serve no etcd clients, but cannot be reached to prove it", &assumed},
+    {NULL},
+};
+const struct config_program to_etcd_program = {
+    .name = "conure-launch to-etcd",
+    .purpose = "Saves a snapshot for etcd in the new FILE, and prints the command that restores it "
+               "on each member.\nFirst run conure-launch stop etcdd on all nodes, so that no write "
+               "follows the snapshot.",
+    .operands = "FILE",
+    .flags = flags,
+    .has_late_flags = true,
+    .finds_node = true,
+};
+
+static const char *text_of(const cJSON *object, const char *name)
+{
+    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
+    return text ? text : "";
+}
+
+/* ---- saving ---- */
+
+/* ret_json may be NULL. */
+static int ask(const struct config *config, struct fetch_call call, const char *purpose,
+               cJSON **ret_json, struct error *error)
+{
+    struct fetched answer;
+    char reason[ERROR_TEXT_BYTES];
+    fetch_with(&(struct doctor){.config = config}, &call, &answer);
+    fetched_describe(&answer, reason, sizeof(reason));
+    if (ret_json)
+        *ret_json = cJSON_Parse((const char *)answer.body.bytes);
+    fetched_free(&answer);
+    return answer.status == 200 ? 0 : error_set(error, -EAGAIN, "cannot %s: %s", purpose, reason);
+}
+
+static bool is_vouched_for(const char *name)
+{
+    for (const char *at = assumed; *(at += strspn(at, ", ")); at += strcspn(at, ", "))
+        if (strcspn(at, ", ") == strlen(name) && !strncmp(at, name, strlen(name)))
+            return true;
+    return false;
+}
+
+static bool refuses(const char *host, int host_length, int port)
+{
+    char url[LIMIT_URL_BYTES_MAX + 16];
+    struct ports ports = {0};
+    struct error unused;
+    (void)snprintf(url, sizeof(url), "tcp://%.*s:%d", host_length, host, port);
+    int code = ports_add(&ports, url, &unused);
+    buffer_free(&ports.list);
+    return code == -ECONNREFUSED;
+}
+
+/* A running node holds its etcd port, so a refusal there alone comes from a firewall, or means that
+ * the node listens on another interface. */
+static bool is_down(const cJSON *server)
+{
+    const char *address = text_of(server, "address"), *colon = strrchr(address, ':');
+    return colon && refuses(address, (int)(colon - address), (int)strtol(colon + 1, NULL, 10));
+}
+
+/* Only proof counts: the node reports that its etcdd was stopped, or nothing listens. The report needs
+ * plain HTTP also if the node has TLS (refuse.h). */
+static int check_member(const struct config *config, const cJSON *server, struct error *error)
+{
+    const cJSON *known = cJSON_GetObjectItemCaseSensitive(server, "etcd_port");
+    const char *name = text_of(server, "id"), *host = strstr(text_of(server, "http_url"), "://");
+    const char *colon = host ? strrchr(host += strlen("://"), ':') : NULL;
+    int port = known ? known->valueint : config->etcd_address.port;
+    char url[LIMIT_URL_BYTES_MAX + 16], reason[ERROR_TEXT_BYTES];
+    struct fetched answer;
+    if (!port || is_vouched_for(name))
+        return 0;
+    if (!colon)
+        return error_set(error, -EBUSY, "the address of %s is unknown. " ADVICE, name, name);
+    int host_length = (int)(colon - host);
+    (void)snprintf(url, sizeof(url), "http://%.*s:%d", host_length, host, port);
+    fetch_with(&(struct doctor){.config = config},
+               &(struct fetch_call){.url = url, .path = "/version", .wait_ms = PROBE_MS_MAX},
+               &answer);
+    bool is_stopped = answer.status == 503 && strstr((const char *)answer.body.bytes, STOPPED);
+    fetched_describe(&answer, reason, sizeof(reason));
+    fetched_free(&answer);
+    if (is_stopped || (refuses(host, host_length, port) && (!known || is_down(server))))
+        return 0;
+    return error_set(
+        error, -EBUSY,
+        "%s may still serve etcd clients, whose writes would be lost (%s: %.120s). " ADVICE, name,
+        url + strlen("http://"), reason, name);
+}
+
+static int check_closed(const struct config *config, const cJSON *servers, struct error *error)
+{
+    int code = 0;
+    for (const cJSON *server = servers ? servers->child : NULL; server && !code;
+         server = server->next)
+        code = check_member(config, server, error);
+    return code;
+}
+
+/* After a linearizable read, this node has every acknowledged write. */
+static int save(const struct config *config, const cJSON *servers, FILE *file, struct error *error)
+{
+    struct fetch_call read = {.path = "/kv?prefix=&limit=1&keys_only=true", .wait_ms = READ_MS_MAX};
+    struct fetch_call snapshot = {
+        .path = "/backup?etcd=true", .wait_ms = SAVE_MS_MAX, .into = file};
+    int code = check_closed(config, servers, error);
+    if (!code)
+        code = ask(config, read, "catch up with the cluster", NULL, error);
+    if (!code)
+        code = ask(config, snapshot, "save the snapshot", NULL, error);
+    if (!code && (fflush(file) || fsync(fileno(file))))
+        code = error_set_errno(error, -errno, "cannot write the snapshot");
+    return code ? code : check_closed(config, servers, error);
+}
+
+/* ---- the commands ---- */
+
+/* Prints a word for sh, with `name` for each NAME. */
+static void print_word(const char *text, const char *name)
+{
+    for (; *text; text++)
+        if (!strncmp(text, NAME, strlen(NAME))) {
+            printf("%s", name);
+            text += strlen(NAME) - 1;
+        } else {
+            printf("%s%c", strchr(" \t!\"#$&'()*;<>?[\\]`{|}~", *text) ? "\\" : "", *text);
+        }
+}
+
+static void print_peer_url(const cJSON *server)
+{
+    printf("%s://", peer_scheme);
+    print_word(text_of(server, "address"), NAME);
+}
+
+/* A new token keeps out a member that starts with the data of the former etcd cluster. */
+static void print_commands(const cJSON *servers, const char *path)
+{
+    const cJSON *server, *peer;
+    unsigned long long token = clock_wall_ms() / 1000;
+    printf("Saved %s. Stop ConureDB on all nodes, and copy the file to each etcd member.\n"
+           "There, move etcd's old data directory aside, and run the member's command:\n",
+           path);
+    cJSON_ArrayForEach(server, servers)
+    {
+        const char *name = text_of(server, "id");
+        printf("\n# %s\n$(command -v etcdutl || echo etcdctl) snapshot restore ", name);
+        print_word(basename(path), NAME);
+        printf(" --data-dir ");
+        print_word(etcd_data_dir, name);
+        printf(" --name %s --initial-advertise-peer-urls ", name);
+        print_peer_url(server);
+        cJSON_ArrayForEach(peer, servers)
+        {
+            printf("%s%s=", peer == servers->child ? " --initial-cluster " : ",",
+                   text_of(peer, "id"));
+            print_peer_url(peer);
+        }
+        printf(" --initial-cluster-token conuredb-%llu\n", token);
+    }
+}
+
+static int move_back(const struct config *config, FILE *file, const char *path, struct error *error)
+{
+    cJSON *json = NULL;
+    int code = datadir_visit(config->data_dir, error);
+    if (!code)
+        code = ask(config, (struct fetch_call){.path = "/raft/config"}, "list the members", &json,
+                   error);
+    const cJSON *servers = cJSON_GetObjectItemCaseSensitive(json, "servers");
+    if (!code)
+        code = save(config, servers, file, error);
+    if (!code)
+        print_commands(servers, path);
+    if (!code && fflush(stdout))
+        code = error_set_errno(error, -errno, "cannot print the commands");
+    cJSON_Delete(json);
+    return code;
+}
+
+int to_etcd_run(const struct config *config, int words_count, char **words)
+{
+    struct error error = {""};
+    if (!peer_scheme)
+        peer_scheme = config->tls_cert[0] ? "https" : "http";
+    if (words_count != 2 ||
+        (strcmp(peer_scheme, "https") != 0 && strcmp(peer_scheme, "http") != 0)) {
+        fprintf(stderr, "conure-launch: to-etcd: %s\n",
+                words_count != 2 ? "name one new file" : "--peer-scheme: use http or https");
+        return EXIT_CODE_USAGE;
+    }
+    int directory = open(".", O_PATH | O_CLOEXEC); /* the working directory will change */
+    int fd = open(words[1], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
+    int code = file ? move_back(config, file, words[1], &error)
+                    : error_set_errno(&error, -errno, "cannot create %s", words[1]);
+    if (file)
+        (void)fclose(file);
+    if (code && file)
+        (void)unlinkat(directory, words[1], 0);
+    file_close(directory);
+    if (code)
+        (void)offline_fail(code, &error);
+    return code ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+}
