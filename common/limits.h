@@ -47,7 +47,7 @@
 #define LIMIT_BATCH_RECORDS_MAX 4096u
 
 /* Calls of one client in flight. Further calls fail with BUS_FULL, and the caller keeps its records
- * for a later batch. It exceeds the sum of the limits in httpd/backend/rpc.c. */
+ * for a later batch. It exceeds the sum of the limits in httpd/backend/daemons/rpc.c. */
 #define LIMIT_BUS_CALLS_MAX 72u
 /* Replies that a client has not read. The server accepts no further calls from it until it has read
  * some. */

@@ -10,7 +10,7 @@
 #include "httpd/api/tokens.h"
 #include "httpd/api/transaction.h"
 #include "httpd/api/watches.h"
-#include "httpd/backend/writes.h"
+#include "httpd/backend/writes/writes.h"
 #include "httpd/console/console.h"
 #include "httpd/http/metrics.h"
 #include "httpd/report/exposition.h"

@@ -1,11 +1,11 @@
 #include "httpd/api/answer.h"
 
 #include "httpd/api/condition.h"
-#include "httpd/backend/access.h"
-#include "httpd/backend/audit.h"
-#include "httpd/backend/availability_watch.h"
-#include "httpd/backend/key_limits.h"
-#include "httpd/backend/writes.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/auth/audit.h"
+#include "httpd/backend/status/availability_watch.h"
+#include "httpd/backend/writes/key_limits.h"
+#include "httpd/backend/writes/writes.h"
 #include "proto/message.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "httpd/backend/front_state.h"
-#include "httpd/backend/writes.h"
+#include "httpd/backend/writes/writes.h"
 #include "httpd/http/request.h"
 #include "proto/commands/command.h"
 #include "proto/commands/lease.h"

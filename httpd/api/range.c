@@ -2,7 +2,7 @@
 
 #include "common/moment.h"
 #include "common/text.h"
-#include "httpd/backend/bounds.h"
+#include "httpd/backend/reads/bounds.h"
 
 #include <string.h>
 

@@ -2,8 +2,8 @@
  * the keys are read. */
 #pragma once
 
-#include "httpd/backend/reads.h"
-#include "httpd/backend/views.h"
+#include "httpd/backend/reads/reads.h"
+#include "httpd/backend/reads/views.h"
 #include "httpd/http/problem.h"
 #include "httpd/http/request.h"
 #include "httpd/http/uri.h"

@@ -13,7 +13,7 @@
  * `next` is null if `more` is false. Bytes that are not valid UTF-8 appear as key_base64,
  * folder_base64, value_base64 and next_base64.
  *
- * backend/parts.h explains how the parts ("chunks") are requested. A scan that fits into one chunk needs
+ * backend/reads/parts.h explains how the parts ("chunks") are requested. A scan that fits into one chunk needs
  * no view in storaged. If a scan fails or is aborted, its last line is an error (problem.h), and the
  * connection is closed without the end of the body. Writes have priority: while some are pending, all
  * scans together request one chunk every HTTPD_SCAN_PACE_MS. */

@@ -16,7 +16,7 @@
  * Every node answers from its own data. Each client uses the memory of one chunk of changes; the
  * next chunk is requested when the client has received it.
  *
- * If the node no longer learns of changes (backend/liveness.h), the answer ends with the comment
+ * If the node no longer learns of changes (backend/status/liveness.h), the answer ends with the comment
  * `: unavailable: REASON`. It is not an event, because released clients fail at unknown events. */
 #pragma once
 

@@ -7,8 +7,8 @@
 #include "common/process/listen.h"
 #include "common/process/replaced.h"
 #include "common/process/sandbox.h"
+#include "httpd/backend/auth/initial_token.h"
 #include "httpd/backend/front.h"
-#include "httpd/backend/initial_token.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/listener.h"
 

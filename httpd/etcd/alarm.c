@@ -1,9 +1,9 @@
 #include "httpd/etcd/alarm.h"
 
-#include "httpd/backend/access.h"
-#include "httpd/backend/collector.h"
-#include "httpd/backend/confirm.h"
-#include "httpd/backend/rpc.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/auth/confirm.h"
+#include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/status/collector.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/http/share.h"

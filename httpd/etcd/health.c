@@ -1,7 +1,7 @@
 #include "httpd/etcd/health.h"
 
-#include "httpd/backend/access.h"
-#include "httpd/backend/upstreams.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/upstreams.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/etcd.h"

@@ -1,8 +1,8 @@
 #include "httpd/etcd/lease.h"
 
-#include "httpd/backend/access.h"
-#include "httpd/backend/renewals.h"
-#include "httpd/backend/rpc.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/writes/renewals.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/etcd_writes.h"

@@ -1,9 +1,9 @@
 #include "httpd/etcd/lifecycle.h"
 
 #include "common/entropy.h"
-#include "httpd/backend/access.h"
-#include "httpd/backend/availability_watch.h"
+#include "httpd/backend/auth/access.h"
 #include "httpd/backend/front.h"
+#include "httpd/backend/status/availability_watch.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/bcrypt.h"
 #include "httpd/etcd/grpc_series.h"

@@ -2,9 +2,9 @@
 
 #include "common/config/config.h"
 #include "common/entropy.h"
-#include "httpd/backend/audit.h"
-#include "httpd/backend/confirm.h"
-#include "httpd/backend/rpc.h"
+#include "httpd/backend/auth/audit.h"
+#include "httpd/backend/auth/confirm.h"
+#include "httpd/backend/daemons/rpc.h"
 #include "httpd/etcd/cluster.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/http/status.h"

@@ -1,7 +1,7 @@
 #include "httpd/etcd/probes.h"
 
-#include "httpd/backend/access.h"
-#include "httpd/backend/collector.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/status/collector.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "proto/message.h"
 

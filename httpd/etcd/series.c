@@ -1,7 +1,7 @@
 #include "httpd/etcd/series.h"
 
-#include "httpd/backend/collector.h"
-#include "httpd/backend/figures.h"
+#include "httpd/backend/status/collector.h"
+#include "httpd/backend/status/figures.h"
 #include "httpd/etcd/grpc_series.h"
 #include "httpd/etcd/rpc/identity.h"
 #include "httpd/etcd/version.h"

@@ -1,9 +1,9 @@
 #include "httpd/etcd/snapshot.h"
 
 #include "common/logger.h"
-#include "httpd/backend/access.h"
-#include "httpd/backend/audit.h"
-#include "httpd/backend/parts.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/auth/audit.h"
+#include "httpd/backend/reads/parts.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/frame.h"
 #include "httpd/http/reply.h"

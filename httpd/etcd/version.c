@@ -1,9 +1,9 @@
 #include "httpd/etcd/version.h"
 
-#include "httpd/backend/access.h"
-#include "httpd/backend/availability_watch.h"
-#include "httpd/backend/collector.h"
-#include "httpd/backend/upstreams.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/status/availability_watch.h"
+#include "httpd/backend/status/collector.h"
 #include "proto/message.h"
 
 #define TYPE_JSON "application/json"

@@ -1,5 +1,5 @@
 /* Distributes the changes of keys to any number of watchers. A state machine without I/O and without a
- * clock; README.md has its rules, and backend/changes.c connects it to storaged.
+ * clock; README.md has its rules, and backend/reads/changes.c connects it to storaged.
  *
  *   IDLE --the tail has a change for it--> WOKEN --feed_next_news--> TOLD --watcher_peek finds none--> IDLE
  *                                            ^                         |

@@ -67,8 +67,8 @@ struct connection {
 
     uint64_t taken_ms; /* when the client last took a part of a response */
     struct budget_share share;
-    unsigned views_count; /* that storaged keeps for its requests (backend/views.h) */
-    unsigned rpcs_count;  /* of its requests that wait in backend/rpc.c */
+    unsigned views_count; /* that storaged keeps for its requests (backend/reads/views.h) */
+    unsigned rpcs_count;  /* of its requests that wait in backend/daemons/rpc.c */
 
     struct request request;
     struct http2 *http2;    /* with HTTP/2, instead of `request` */

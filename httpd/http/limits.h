@@ -169,26 +169,26 @@
 #define HTTPD_WRONG_ADDRESSES_MAX 256u
 /* Refusals that the audit log contains for each second. Further ones are only counted. */
 #define HTTPD_AUDIT_REFUSALS_MAX 20u
-/* A request that takes this long is logged (backend/slow.h), but only so many in each period.
+/* A request that takes this long is logged (backend/status/slow.h), but only so many in each period.
  * Further ones are only counted. */
 #define HTTPD_SLOW_MS 500u
 #define HTTPD_SLOW_LINES_MAX 10u
 #define HTTPD_SLOW_PERIOD_MS 10000u
 /* The longest header field with a token. */
 #define HTTPD_CREDENTIALS_BYTES_MAX 160u
-/* The longest name of a client (backend/client_name.h). */
+/* The longest name of a client (backend/auth/client_name.h). */
 #define HTTPD_CLIENT_NAME_BYTES_MAX 261u
 /* A client that has created or deleted a token is answered when this node itself knows of it, but
  * after this time in any case. */
 #define HTTPD_TOKEN_CHANGE_MS_MAX 3000u
 #define HTTPD_TOKEN_POLL_MS 2u /* until the other httpds of the node know it, too */
 /* A front end asks the leader at most this often on behalf of the requests that it would deny
- * (backend/refresh.h). They wait for the next time. */
+ * (backend/auth/refresh.h). They wait for the next time. */
 #define HTTPD_REFRESH_PACE_MS 5u
 
 /* ---- calls to raftd and storaged ---- */
 
-/* Calls in flight, of the LIMIT_BUS_CALLS_MAX of a connection; the table in backend/rpc.c has
+/* Calls in flight, of the LIMIT_BUS_CALLS_MAX of a connection; the table in backend/daemons/rpc.c has
  * those of all messages. While all are in use, requests accumulate, and the next message carries them
  * together: this is how batches are formed. */
 #define HTTPD_PROPOSE_CALLS_MAX 4u
@@ -294,7 +294,7 @@
 /* ---- waiting ---- */
 
 #define HTTPD_STALE_READ_MS_MAX 3000u /* then 503 */
-/* How long requests wait for raftd or storaged to be connected again (backend/reconnect.h). They connect
+/* How long requests wait for raftd or storaged to be connected again (backend/daemons/reconnect.h). They connect
  * within a second after they have started. Then 503. */
 #define HTTPD_RECONNECT_MS_MAX 2000u
 /* The same at a given revision: until storaged has applied it and searched the history. */

@@ -37,7 +37,7 @@ struct request_credentials {
     size_t length;  /* 0: they are not in a header field */
     char text[HTTPD_CREDENTIALS_BYTES_MAX];
     char certificate[4 * 64 + 1]; /* the common name of the client's, or "" */
-    /* For backend/client_name.h. */
+    /* For backend/auth/client_name.h. */
     uint64_t named_token;
     size_t name_bytes; /* 0: it has not been computed */
     uint8_t name[HTTPD_CLIENT_NAME_BYTES_MAX + 1];
@@ -107,7 +107,7 @@ struct request {
     /* What the route has read from the request. */
     void *data;
     void (*free_data)(void *data);
-    /* What is read and written for it (backend/reads.h, backend/writes.h). Both are in `data`. */
+    /* What is read and written for it (backend/reads/reads.h, backend/writes/writes.h). Both are in `data`. */
     struct read *read;
     struct write *write;
 
@@ -130,7 +130,7 @@ struct request {
     struct request_list *list; /* the list that the request is in, or NULL */
     TAILQ_ENTRY(request) link;
     struct request **slot; /* points to this request in a call in flight, or NULL */
-    struct rpc *rpc;       /* asked for this request alone (backend/rpc.h), or NULL */
+    struct rpc *rpc;       /* asked for this request alone (backend/daemons/rpc.h), or NULL */
 
     /* For gather.h, about the client: the batch of reads that waits for its next request (0: none),
      * and how often in succession it has returned in time. */

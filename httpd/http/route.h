@@ -24,7 +24,7 @@ enum route_kind {
     ROUTE_BELOW, /* every path that begins with this one, which ends in '/' */
 };
 
-/* Who may use a route (backend/access.h). */
+/* Who may use a route (backend/auth/access.h). */
 enum route_access {
     ACCESS_MISSING = 0, /* the table does not say it: no client with a token */
     ACCESS_EVERYONE,

@@ -54,7 +54,7 @@ struct share_part {
         uint64_t cluster, revision;
     } marks[SHARE_MARKS];    /* they remain when the process ends */
     uint64_t is_accepting;   /* new connections */
-    uint64_t tokens_version; /* that it knows (backend/access.h) */
+    uint64_t tokens_version; /* that it knows (backend/auth/access.h) */
     struct share_figures figures;
     struct attempts attempts;
     struct busy busy;

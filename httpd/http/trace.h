@@ -1,4 +1,4 @@
-/* What a request is about and where its time goes, for the log line of a slow one (backend/slow.h).
+/* What a request is about and where its time goes, for the log line of a slow one (backend/status/slow.h).
  * A request is in one phase at a time. The times are those of the event loop, so no clock is read. */
 #pragma once
 

@@ -4,8 +4,8 @@
 #include "httpd/report/exposition.h"
 
 #include "httpd/api/former_names.h"
-#include "httpd/backend/figures.h"
-#include "httpd/backend/rpc.h"
+#include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/status/figures.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/metrics.h"
 #include "httpd/http/prometheus.h"

@@ -2,7 +2,7 @@
  * Prometheus, version 0.0.4. */
 #pragma once
 
-#include "httpd/backend/collector.h"
+#include "httpd/backend/status/collector.h"
 #include "httpd/http/request.h"
 
 void exposition_serve(struct request *request);

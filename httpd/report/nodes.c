@@ -2,7 +2,7 @@
 
 #include "common/text.h"
 #include "httpd/api/answer.h"
-#include "httpd/backend/rpc.h"
+#include "httpd/backend/daemons/rpc.h"
 #include "httpd/http/metrics.h"
 #include "httpd/http/reply.h"
 #include "proto/message.h"

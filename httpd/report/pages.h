@@ -2,7 +2,7 @@
  * /livez and /readyz. */
 #pragma once
 
-#include "httpd/backend/collector.h"
+#include "httpd/backend/status/collector.h"
 #include "httpd/http/request.h"
 
 void pages_serve_status(struct request *request);

@@ -2,8 +2,8 @@
 
 #include "common/bus/bus.h"
 #include "common/clock.h"
-#include "httpd/backend/collector.h"
-#include "httpd/backend/figures.h"
+#include "httpd/backend/status/collector.h"
+#include "httpd/backend/status/figures.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
 #include "httpd/report/load.h"

@@ -1,5 +1,5 @@
 /* The author of a command, which the history records for each of its changes: the name of a client
- * (httpd/backend/client_name.h). It affects neither the state nor the result. WITH_AUTHOR is outside of
+ * (httpd/backend/auth/client_name.h). It affects neither the state nor the result. WITH_AUTHOR is outside of
  * ONCE, so a repeated request matches whether or not it has one.
  *
  * Front ends add it only if all members must know it anyway, so it never prevents a downgrade. From

@@ -4,7 +4,7 @@
  * work: WITH_WORK_LIMIT, around everything else, names the steps that it may take. storaged counts them
  * before it changes anything. If they do not suffice, the result is a `struct command_result` with the
  * status AGAIN, and the front end proposes the command again with a higher limit
- * (httpd/backend/writes.c). The count depends only on the state and the command (invariant 4).
+ * (httpd/backend/writes/writes.c). The count depends only on the state and the command (invariant 4).
  *
  * The leader adds up the declared work that storaged has yet to do (raftd/replication/backlog.h).
  *

@@ -1,6 +1,6 @@
 /* Authenticate. A user's secret (login.h) is derived from the password. If the cluster knows its
  * hash, that proves the password. Only the first login checks the stored bcrypt hash, and writes. */
-#include "httpd/backend/access.h"
+#include "httpd/backend/auth/access.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/steps.h"
 

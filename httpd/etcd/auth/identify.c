@@ -4,7 +4,7 @@
  * - All other credentials are refused, so that the client logs in again, but an open cluster ignores them.
  * - Without credentials, the common name of the client's certificate names a token or a user,
  *   unless etcd_client_cert_auth is off. */
-#include "httpd/backend/access.h"
+#include "httpd/backend/auth/access.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/login.h"
 #include "proto/commands/command.h"

@@ -1,7 +1,7 @@
 #include "httpd/etcd/auth/login.h"
 
 #include "common/text.h"
-#include "httpd/backend/access.h"
+#include "httpd/backend/auth/access.h"
 #include "proto/format_table.h"
 
 #include <gnutls/gnutls.h>

@@ -1,6 +1,6 @@
 /* The methods of Auth that read. Users may see themselves and their roles. */
-#include "httpd/backend/access.h"
-#include "httpd/backend/availability_watch.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/status/availability_watch.h"
 #include "httpd/etcd/auth/auth.h"
 #include "httpd/etcd/auth/steps.h"
 

@@ -1,6 +1,6 @@
 #include "httpd/etcd/auth/steps.h"
 
-#include "httpd/backend/audit.h"
+#include "httpd/backend/auth/audit.h"
 #include "httpd/http/share.h"
 #include "proto/message.h"
 

@@ -1,6 +1,6 @@
 #include "httpd/etcd/kv/check.h"
 
-#include "httpd/backend/access.h"
+#include "httpd/backend/auth/access.h"
 #include "httpd/etcd/kv/range.h"
 #include "httpd/etcd/rpc/keys.h"
 #include "httpd/etcd/txn/steps.h"

@@ -1,7 +1,7 @@
 #include "httpd/etcd/lock/campaign.h"
 
-#include "httpd/backend/access.h"
-#include "httpd/backend/own_write.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/writes/own_write.h"
 #include "httpd/etcd/rpc/etcd_writes.h"
 #include "proto/commands/command.h"
 #include "proto/commands/lease.h"

@@ -1,6 +1,6 @@
 #include "httpd/etcd/lock/election.h"
 
-#include "httpd/backend/access.h"
+#include "httpd/backend/auth/access.h"
 #include "httpd/etcd/lock/campaign.h"
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/identity.h"

@@ -1,6 +1,6 @@
 #include "httpd/etcd/lock/queue.h"
 
-#include "httpd/backend/access.h"
+#include "httpd/backend/auth/access.h"
 #include "httpd/etcd/rpc/keys.h"
 #include "proto/message.h"
 

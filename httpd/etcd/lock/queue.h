@@ -5,7 +5,7 @@
  *                                           +--> queue_end */
 #pragma once
 
-#include "httpd/backend/changes.h"
+#include "httpd/backend/reads/changes.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/fetch.h"
 

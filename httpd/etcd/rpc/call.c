@@ -2,9 +2,9 @@
 
 #include "common/clock.h"
 #include "common/text.h"
-#include "httpd/backend/access.h"
-#include "httpd/backend/reconnect.h"
-#include "httpd/backend/refresh.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/auth/refresh.h"
+#include "httpd/backend/daemons/reconnect.h"
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
@@ -119,7 +119,7 @@ void etcd_answer_status(struct request *request, unsigned status, const struct l
         etcd_answer_error(request, error);
 }
 
-/* What backend/access.h refuses, in the words by which programs decide whether to log in again. NULL: the
+/* What backend/auth/access.h refuses, in the words by which programs decide whether to log in again. NULL: the
  * problem has no such words. */
 static const struct etcd_error *access_error_of(const struct request *request,
                                                 const struct problem *problem)

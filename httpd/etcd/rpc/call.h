@@ -7,8 +7,8 @@
  * The struct is the data of its request (request.h), so it ends with it. */
 #pragma once
 
-#include "httpd/backend/reads.h"
-#include "httpd/backend/writes.h"
+#include "httpd/backend/reads/reads.h"
+#include "httpd/backend/writes/writes.h"
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/codec/messages.h"
 #include "httpd/etcd/rpc/errors.h"

@@ -1,7 +1,7 @@
 #include "httpd/etcd/rpc/duplex.h"
 
-#include "httpd/backend/liveness.h"
-#include "httpd/backend/refresh.h"
+#include "httpd/backend/auth/refresh.h"
+#include "httpd/backend/status/liveness.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"

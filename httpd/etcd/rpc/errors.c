@@ -1,6 +1,6 @@
 #include "httpd/etcd/rpc/errors.h"
 
-#include "httpd/backend/key_limits.h"
+#include "httpd/backend/writes/key_limits.h"
 #include "httpd/http/status.h"
 #include "proto/message.h"
 

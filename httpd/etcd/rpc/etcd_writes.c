@@ -1,7 +1,7 @@
 #include "httpd/etcd/rpc/etcd_writes.h"
 
-#include "httpd/backend/own_write.h"
-#include "httpd/backend/writes.h"
+#include "httpd/backend/writes/own_write.h"
+#include "httpd/backend/writes/writes.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "proto/commands/command.h"
 #include "proto/message.h"

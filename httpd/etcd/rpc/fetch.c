@@ -1,8 +1,8 @@
 #include "httpd/etcd/rpc/fetch.h"
 
-#include "httpd/backend/parts.h"
-#include "httpd/backend/rpc.h"
-#include "httpd/backend/views.h"
+#include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/reads/parts.h"
+#include "httpd/backend/reads/views.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/keys.h"
 #include "proto/commands/eval.h"

@@ -1,8 +1,8 @@
 #include "httpd/etcd/rpc/identity.h"
 
-#include "httpd/backend/access.h"
-#include "httpd/backend/collector.h"
-#include "httpd/backend/writes.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/status/collector.h"
+#include "httpd/backend/writes/writes.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/http/share.h"
 #include "proto/message.h"

@@ -1,7 +1,7 @@
 #include "httpd/etcd/rpc/keys.h"
 
-#include "httpd/backend/access.h"
-#include "httpd/backend/bounds.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/reads/bounds.h"
 
 bool keys_are_one(struct bytes range_end)
 {

@@ -12,7 +12,7 @@ bool keys_are_open_ended(struct bytes range_end);
 bool keys_contain(struct bytes key, struct bytes range_end, struct bytes other);
 /* Sets what must be fetched. */
 struct scan_open keys_range(struct bytes key, struct bytes range_end);
-/* Makes both fit into a message (backend/bounds.h). A key that is too long to exist becomes an empty range. */
+/* Makes both fit into a message (backend/reads/bounds.h). A key that is too long to exist becomes an empty range. */
 void keys_shorten(struct bytes *key, struct bytes *range_end, uint8_t space[LIMIT_KEY_BYTES_CAP]);
 
 /* NULL, or that the client lacks TOKEN_READ or TOKEN_WRITE for them. */

@@ -1,6 +1,6 @@
 #include "httpd/etcd/txn/evaluation.h"
 
-#include "httpd/backend/rpc.h"
+#include "httpd/backend/daemons/rpc.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/etcd_writes.h"
 #include "httpd/etcd/txn/items.h"

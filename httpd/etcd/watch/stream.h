@@ -1,7 +1,7 @@
 /* A call of Watch and its watches: what the files of this folder share. */
 #pragma once
 
-#include "httpd/backend/changes.h"
+#include "httpd/backend/reads/changes.h"
 #include "httpd/etcd/rpc/duplex.h"
 
 #define WATCH_NO_ID (-1) /* of etcd, in responses that are not about one watch */

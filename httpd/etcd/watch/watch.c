@@ -1,9 +1,9 @@
 #include "httpd/etcd/watch/watch.h"
 
-#include "httpd/backend/access.h"
-#include "httpd/backend/availability_watch.h"
-#include "httpd/backend/rpc.h"
-#include "httpd/backend/writes.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/status/availability_watch.h"
+#include "httpd/backend/writes/writes.h"
 #include "httpd/etcd/rpc/keys.h"
 #include "httpd/etcd/watch/events.h"
 #include "httpd/etcd/watch/progress.h"

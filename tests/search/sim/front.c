@@ -1,10 +1,10 @@
-/* The front end as part of daemons.h: httpd/backend/renewals.c, and functions that replace its
+/* The front end as part of daemons.h: httpd/backend/writes/renewals.c, and functions that replace its
  * connection to raftd. Sometimes that takes no call for a while, so renewals wait in the queue. */
 #include "tests/search/sim/daemons.h"
 
-#include "httpd/backend/renewals.h"
-#include "httpd/backend/rpc.h"
-#include "httpd/backend/upstreams.h"
+#include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/writes/renewals.h"
 
 #include <stdlib.h>
 

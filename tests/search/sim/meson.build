@@ -16,7 +16,7 @@ sim = executable('conure-sim',
   'storaged.c',
   'timeline.c',
   'update.c',
-  '../../../httpd/backend/renewals.c',
+  '../../../httpd/backend/writes/renewals.c',
   '../../../raftd/requests/lease_barrier.c',
   '../../../raftd/requests/leases.c',
   # Without bus_dep: daemons.c has a bus of its own.

@@ -19,7 +19,7 @@ import sys
 
 # The files that are copied and changed. The libraries contain the other ones.
 MUTATED = ["raftd/core/*.[ch]", "raftd/requests/leases.c", "storaged/serve/expiry.c", "storaged/store/leases.c", "storaged/store/locks.c",
-           "storaged/serve/lease_times.c", "raftd/requests/lease_barrier.c", "httpd/backend/renewals.c", "tests/search/sim/*.[ch]"]
+           "storaged/serve/lease_times.c", "raftd/requests/lease_barrier.c", "httpd/backend/writes/renewals.c", "tests/search/sim/*.[ch]"]
 
 # Known mistakes in implementations of Raft, and the rules of the paper. There is a bug for each.
 HAZARDS = {

@@ -11,7 +11,7 @@ struct candidate {
     uint8_t genes[CANDIDATE_GENES];
 };
 
-/* What a front end knows about its command (struct write in httpd/backend/writes.h). */
+/* What a front end knows about its command (struct write in httpd/backend/writes/writes.h). */
 struct declared {
     uint32_t steps;
     bool is_open_ended;

@@ -94,6 +94,8 @@ ALLOWED = {
     "repl/shell": ["repl/client", "repl/commands", "common"],
     "repl": ["repl/client", "repl/commands", "repl/shell"],
 }
+# The subfolders of these are subjects, not layers. They count as their parent, also in the search for cycles.
+GROUPED = ["httpd/backend"]
 # Whose code a folder of httpd/ is; the first match counts. Each part may use only itself and SHARED.
 SHARED = "the shared front end"
 FRONT_PARTS = [(("httpd/http/", "httpd/feed/", "httpd/backend/"), SHARED), ("httpd/etcd/", "etcdd"), ("httpd/", "httpd")]
@@ -106,26 +108,22 @@ LARGEST_CYCLE = 5
 def sources(root):
     """The text of every C file by its path."""
     texts = {}
-    for folder in [folder for folder in [*ALLOWED, *tests(root)] if os.path.isdir(os.path.join(root, folder))]:
-        for name in os.listdir(os.path.join(root, folder)):
-            if name.endswith((".c", ".h")):
-                with open(os.path.join(root, folder, name)) as file:
-                    texts[f"{folder}/{name}"] = file.read()
+    tops = [each for each in os.listdir(root) if not each.startswith((".", "build"))]
+    for folder, _, names in (step for top in tops for step in os.walk(os.path.join(root, top))):
+        for path in (os.path.join(folder, name) for name in names if name.endswith((".c", ".h"))):
+            with open(path) as file:
+                texts[os.path.relpath(path, root)] = file.read()
     return texts
 
 
-def tests(root):
-    """Tests may include everything, but they name the folder, too."""
-    return [os.path.relpath(folder, root) for folder, _, _ in os.walk(os.path.join(root, "tests"))]
+def folder_of(file):
+    """The row of ALLOWED that applies to a file."""
+    return next((folder for folder in GROUPED if file.startswith(f"{folder}/")), os.path.dirname(file))
 
 
-def missing(root):
-    """The folders with C files that ALLOWED does not know."""
-    tops = [each for each in os.listdir(root) if each != "tests" and not each.startswith((".", "build"))]
-    walks = [step for top in tops for step in os.walk(os.path.join(root, top))]
-    folders = {os.path.relpath(folder, root) for folder, _, files in walks
-               if any(name.endswith((".c", ".h")) for name in files)}
-    return sorted(folders - set(ALLOWED))
+def missing(texts):
+    """The folders with C files that ALLOWED does not know. Tests may include everything."""
+    return sorted({folder_of(file) for file in texts if not file.startswith("tests/")} - set(ALLOWED))
 
 
 def includes_of(text):
@@ -211,16 +209,16 @@ def layer_errors(texts):
 def main():
     root = sys.argv[1]
     texts = sources(root)
-    errors = [f"ALLOWED does not say what {folder}/ may include" for folder in missing(root)]
+    errors = [f"ALLOWED does not say what {folder}/ may include" for folder in missing(texts)]
     errors += private_uses(texts)
     errors += layer_errors(texts)
     errors += frozen_formats(texts)
     errors += nettle_uses(texts)
     graph = {module(file): set() for file in texts}
     for file, text in texts.items():
-        folder = os.path.dirname(file)
+        folder = folder_of(file)
         for included in includes_of(text):
-            other = os.path.dirname(included)
+            other = folder_of(included)
             if included not in texts and not included.endswith((".def", ".inc")):
                 errors.append(f'{file} includes "{included}": name the folder, as in "common/file.h"')
             elif folder in ALLOWED and other != folder and other not in ALLOWED[folder]:
@@ -229,7 +227,7 @@ def main():
                 graph[module(file)].add(module(included))
     errors += [f"ALLOWED has a cycle between folders: {' '.join(group)}" for group in cycles(ALLOWED)]
     for group in cycles(graph):
-        if len(group) > LARGEST_CYCLE and os.path.dirname(group[0]) in ALLOWED:
+        if len(group) > LARGEST_CYCLE and folder_of(group[0]) in ALLOWED:
             errors.append(f"{len(group)} files include each other in a cycle: {' '.join(group)}")
     print("\n".join(errors) or "All includes are allowed.")
     sys.exit(1 if errors else 0)

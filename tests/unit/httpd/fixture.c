@@ -2,10 +2,10 @@
 
 #include "common/clock.h"
 #include "common/datadir.h"
-#include "httpd/backend/access.h"
-#include "httpd/backend/availability_watch.h"
-#include "httpd/backend/reads.h"
-#include "httpd/backend/upstreams.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/reads/reads.h"
+#include "httpd/backend/status/availability_watch.h"
 #include "httpd/http/listener.h"
 #include "httpd/lifecycle.h"
 #include "proto/commands/author.h"
@@ -339,7 +339,7 @@ static void storaged_request(void *context, struct bus_request *request)
         return;
     }
     if (request->type == PROTO_STORE_STATUS && !fixture->plays_store_status) {
-        /* Streams end if their probe (backend/liveness.h) gets no reply. */
+        /* Streams end if their probe (backend/status/liveness.h) gets no reply. */
         bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "no");
         return;
     }

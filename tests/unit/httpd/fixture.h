@@ -66,7 +66,7 @@ struct fixture {
     struct bus_route tokens_route;
     bool is_asked_for_tokens;
 
-    /* Both daemons answer the rounds of backend/refresh.h, which are not counted as `calls`. */
+    /* Both daemons answer the rounds of backend/auth/refresh.h, which are not counted as `calls`. */
     unsigned refreshes;
     uint16_t refresh_status; /* raftd's answer */
 

@@ -1,5 +1,5 @@
 /* What clients may do with a token, without one, and on another machine. */
-#include "httpd/backend/access.h"
+#include "httpd/backend/auth/access.h"
 
 #include "httpd/http/attempts.h"
 #include "httpd/routes.h"

@@ -5,7 +5,7 @@
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
-#include "httpd/backend/changes.h"
+#include "httpd/backend/reads/changes.h"
 #include "tests/unit/injected_clock.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "httpd/report/exposition.h"
 
-#include "httpd/backend/rpc.h"
+#include "httpd/backend/daemons/rpc.h"
 #include "httpd/routes.h"
 #include "proto/message.h"
 

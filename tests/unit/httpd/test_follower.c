@@ -1,7 +1,7 @@
 /* What a node that is not the leader answers in each follower_mode. */
 #include "tests/unit/httpd/fixture.h"
 
-#include "httpd/backend/availability_watch.h"
+#include "httpd/backend/status/availability_watch.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>

@@ -4,10 +4,10 @@
 
 #include "tests/unit/unit.h"
 
-#include "httpd/backend/changes.h"
 #include "httpd/backend/front.h"
-#include "httpd/backend/reads.h"
-#include "httpd/backend/writes.h"
+#include "httpd/backend/reads/changes.h"
+#include "httpd/backend/reads/reads.h"
+#include "httpd/backend/writes/writes.h"
 #include "httpd/http/route.h"
 #include "httpd/lifecycle.h"
 #include "proto/reads/read.h"

@@ -2,7 +2,7 @@
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
-#include "httpd/backend/gather.h"
+#include "httpd/backend/reads/gather.h"
 #include "tests/unit/injected_clock.h"
 
 #include <string.h>

@@ -4,7 +4,7 @@
 
 #include "tests/unit/unit.h"
 
-#include "httpd/backend/access.h"
+#include "httpd/backend/auth/access.h"
 #include "httpd/http/limits.h"
 #include "proto/reads/read.h"
 

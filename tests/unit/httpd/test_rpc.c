@@ -1,5 +1,5 @@
-/* The table of httpd/backend/rpc.c. The tests of the modules that ask cover the rest. */
-#include "httpd/backend/rpc.h"
+/* The table of httpd/backend/daemons/rpc.c. The tests of the modules that ask cover the rest. */
+#include "httpd/backend/daemons/rpc.h"
 
 #include "common/limits.h"
 #include "proto/message.h"
@@ -60,7 +60,7 @@ static const struct rpc_row *row_of(uint16_t call)
 START_TEST(test_rpc_limits_fit_into_a_connection)
 {
     const struct rpc_row *row;
-    unsigned calls[UPSTREAMS_COUNT] = {[UPSTREAM_RAFTD] = 1}; /* of backend/pulse.c */
+    unsigned calls[UPSTREAMS_COUNT] = {[UPSTREAM_RAFTD] = 1}; /* of backend/daemons/pulse.c */
     for (unsigned i = 0; (row = rpc_row_at(i)); i++) {
         const struct rpc_row *owner = row->counts_as ? row_of(row->counts_as) : row;
         ck_assert_uint_gt(row->calls_max, 0);

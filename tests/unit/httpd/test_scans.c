@@ -4,8 +4,8 @@
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
-#include "httpd/backend/parts.h"
-#include "httpd/backend/upstreams.h"
+#include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/reads/parts.h"
 #include "httpd/http/limits.h"
 #include "proto/reads/scan.h"
 #include "tests/unit/injected_clock.h"

@@ -3,7 +3,7 @@
 
 #include "tests/unit/unit.h"
 
-#include "httpd/backend/rpc.h"
+#include "httpd/backend/daemons/rpc.h"
 #include "httpd/http/limits.h"
 #include "proto/commands/once.h"
 #include "proto/raft/apply.h"

@@ -1,6 +1,6 @@
 #include "tests/search/fuzz/front/call.h"
 
-#include "httpd/backend/access.h"
+#include "httpd/backend/auth/access.h"
 #include "tests/search/fuzz/front/backend.h"
 #include "tests/search/fuzz/front/world.h"
 

@@ -2,8 +2,8 @@
  *
  * Clients and backend act, and time passes, while the event loop waits. So the loop has no turn that
  * it would not have in a node, and a lost wake-up leaves a client waiting. */
-#include "httpd/backend/parts.h"
-#include "httpd/backend/views.h"
+#include "httpd/backend/reads/parts.h"
+#include "httpd/backend/reads/views.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/share.h"
 #include "tests/search/fuzz/front/backend.h"

@@ -10,7 +10,7 @@ fuzz_backend = shared_library('fuzz_backend', 'backend.c', 'bus.c', 'world.c', l
   override_options: ['b_lundef=false'], kwargs: small)
 
 small_front = static_library('small_front', 'call.c', 'client.c', 'main.c', 'model.c',
-  top / 'httpd/backend/parts.c', top / 'httpd/backend/views.c', top / 'httpd/http/budget.c',
+  top / 'httpd/backend/reads/parts.c', top / 'httpd/backend/reads/views.c', top / 'httpd/http/budget.c',
   top / 'httpd/http/connection.c', top / 'httpd/http/request.c', dependencies: http2_dep, kwargs: small)
 
 foreach name, parts : {

@@ -76,7 +76,7 @@ MUTANTS = {
     "feed/chunk.c": [("next_skip counts one more",
                       "chunk->head.next_skip}", "chunk->head.next_skip + !!chunk->head.next_skip}")],
     "feed/filter.c": [("a range has too long a prefix", "return same + is_successor;", "return watch->key_bytes;")],
-    "backend/changes.c": [("news wait for another turn", "loop_again(front->loop);", ";")],
+    "backend/reads/changes.c": [("news wait for another turn", "loop_again(front->loop);", ";")],
     "etcd/watch/events.c": [
         ("a revision is split between chunks", "if (!event.has_revision || !has_memory", "if (!has_memory"),
         ("a revision is split by size", "&& event.change.index != revision", ""),

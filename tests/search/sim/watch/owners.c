@@ -1,6 +1,6 @@
 /* Clients of the feed itself, like GET /watch, waits for a lock and reads of a future revision. They take
  * single changes, may begin within a revision, and may have a last one. */
-#include "httpd/backend/rpc.h"
+#include "httpd/backend/daemons/rpc.h"
 #include "proto/message.h"
 #include "tests/search/sim/watch/sim.h"
 

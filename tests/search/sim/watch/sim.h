@@ -1,8 +1,8 @@
-/* The simulator of watches. It runs httpd/feed, backend/changes.c, etcd/watch and etcd/rpc/duplex.c on
+/* The simulator of watches. It runs httpd/feed, backend/reads/changes.c, etcd/watch and etcd/rpc/duplex.c on
  * virtual time, and compares what clients get with a plain list of changes. */
 #pragma once
 
-#include "httpd/backend/changes.h"
+#include "httpd/backend/reads/changes.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "tests/support/lib/chance.h"
 

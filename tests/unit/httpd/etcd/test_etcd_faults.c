@@ -5,7 +5,7 @@
 #include "tests/unit/unit.h"
 
 #include "common/clock.h"
-#include "httpd/backend/parts.h"
+#include "httpd/backend/reads/parts.h"
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/codec/messages.h"
 #include "proto/commands/eval.h"

@@ -2,7 +2,7 @@
  * that etcdd accepts. */
 #include "tests/unit/httpd/fixture.h"
 
-#include "httpd/backend/collector.h"
+#include "httpd/backend/status/collector.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>

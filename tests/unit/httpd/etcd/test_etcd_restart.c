@@ -1,7 +1,7 @@
 /* What clients of etcdd notice while raftd is restarted, and while there is no leader. */
 #include "tests/unit/httpd/http2_client.h"
 
-#include "httpd/backend/rpc.h"
+#include "httpd/backend/daemons/rpc.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,0 +1,110 @@
+#include "httpd/backend/status/availability_watch.h"
+
+#include "common/buffer.h"
+#include "common/logger.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/daemons/upstreams.h"
+#include "httpd/http/server.h"
+#include "proto/message.h"
+#include "proto/status/availability.h"
+
+#include <stdio.h>
+
+static void tell(struct front *front, uint64_t version, rpc_fn *on_end, struct rpc **slot)
+{
+    struct availability_call call = {version, front->forwards};
+    rpc_call(front, &(struct rpc_options){.type = PROTO_AVAILABILITY,
+                                          .body = availability_message(&call),
+                                          .on_end = on_end,
+                                          .context = front,
+                                          .slot = slot});
+}
+
+/* If the connection was lost, availability_watch_on_up asks again. */
+static void on_reply(void *context, unsigned status, struct wire_reader *body)
+{
+    struct front *front = context;
+    if (body && availability_ok_decode(body, &front->availability))
+        logger_error("message_damaged", "type=AVAILABILITY_OK");
+    if (body && front->check_streams)
+        front->check_streams(front);
+    if (status != PROTO_STATUS_UNAVAILABLE)
+        tell(front, front->availability.version, on_reply, &front->availability_rpc);
+}
+
+/* raftd answers immediately, because its version is never UINT64_MAX. If the connection is lost, the
+ * next call tells it. While an earlier call is in flight, rpc.c holds back the requests that
+ * must be forwarded; its reply causes the turn in which both are sent. */
+void availability_tell_forwarding(struct front *front)
+{
+    enum config_follower_mode mode = front->config->follower_mode;
+    bool for_all = front->always_forwards || mode == FOLLOWER_FORWARD || access_is_closed(front) ||
+                   front->admin_server.connections_count || front->is_refreshing ||
+                   availability_may_upgrade(front) ||
+                   loop_now_ms(front->loop) < front->page_until_ms;
+    front->forwards_for_streamed =
+        !for_all && mode == FOLLOWER_REDIRECT && front->server.streamed_count;
+    bool forwards = for_all || front->forwards_for_streamed;
+    if (forwards != front->forwards)
+        front->is_forwarding_untold = true;
+    front->forwards = forwards;
+    if (!front->is_forwarding_untold || !rpc_is_possible(front, PROTO_AVAILABILITY))
+        return;
+    front->is_forwarding_untold = false;
+    tell(front, UINT64_MAX, NULL, NULL);
+}
+
+/* A new process of raftd counts its versions from the beginning. */
+void availability_watch_on_up(struct front *front)
+{
+    front->availability.version = 0;
+    tell(front, 0, on_reply, &front->availability_rpc);
+}
+
+bool availability_allows_local_reads(const struct front *front)
+{
+    return front->availability.state.kind == AVAILABILITY_MEMBER;
+}
+
+bool availability_is_joining(const struct front *front)
+{
+    uint8_t kind = front->availability.state.kind;
+    return kind == AVAILABILITY_WAITING || kind == AVAILABILITY_LEARNING;
+}
+
+bool availability_may_be_joining(const struct front *front)
+{
+    return front->availability.state.kind == AVAILABILITY_UNKNOWN || availability_is_joining(front);
+}
+
+bool availability_needs_upgrade(const struct front *front)
+{
+    return front->node_state.version_min < MESSAGES_VERSION_MIN && front->node_state.cluster &&
+           front->availability.state.kind == AVAILABILITY_MEMBER;
+}
+
+/* A new node has its version before it applies anything. It must not store a command, or it could no
+ * longer join another cluster. */
+bool availability_may_upgrade(const struct front *front)
+{
+    return availability_needs_upgrade(front) && front->node_state.applied_index;
+}
+
+const char *availability_reason(const struct front *front)
+{
+    if (front->pulse.is_lost)
+        return "raftd does not answer on this node, perhaps because its disk is hanging";
+    if (!upstream_is_up(front, UPSTREAM_RAFTD))
+        return "raftd is not running on this node";
+    if (!upstream_is_up(front, UPSTREAM_STORAGED))
+        return "storaged is not running on this node";
+    return front->availability.state.reason;
+}
+
+void availability_explain(const struct front *front, struct problem *problem)
+{
+    const char *reason = availability_reason(front);
+    if (reason[0])
+        snprintf(problem->detail, sizeof(problem->detail), "%s; nothing was done", reason);
+}

@@ -1,0 +1,171 @@
+#include "httpd/backend/status/liveness.h"
+
+#include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/status/availability_watch.h"
+#include "httpd/backend/status/collector.h"
+#include "proto/message.h"
+
+#include <stdlib.h>
+
+struct liveness {
+    struct front *front;
+    unsigned streams;
+    uint64_t due_ms[LIVENESS_FAULTS_COUNT]; /* when the fault counts; 0: it is absent */
+    unsigned faults;                        /* a bit for each one that counts */
+    struct loop_timer due_timer, probe_timer;
+
+    bool is_probing;
+    uint64_t committed, applied; /* at the last probe */
+    bool is_store_silent, is_store_stuck;
+};
+
+/* A fault counts after `ms` and so many election timeouts. */
+static const struct {
+    unsigned ms, elections;
+    const char *reason;
+} rows[LIVENESS_FAULTS_COUNT] = {
+    [LIVENESS_REMOVED] = {LIVENESS_PROBE_MS, 0, "this node was removed from its cluster"},
+    [LIVENESS_JOINING] = {0, 0, "this node has not caught up with a cluster yet"},
+    [LIVENESS_NO_STORAGED] = {LIVENESS_RESTART_MS, 0, "storaged is down or hangs on this node"},
+    [LIVENESS_NO_RAFTD] = {LIVENESS_RESTART_MS, 0, "raftd is down or hangs on this node"},
+    [LIVENESS_NOT_APPLYING] = {LIVENESS_RESTART_MS, 0, "this node does not apply committed writes"},
+    [LIVENESS_CUT_OFF] = {LIVENESS_RESTART_MS, 3, "this node has no leader"},
+    [LIVENESS_NO_LEADER] = {0, 2, NULL},
+};
+
+/* ---- probes ---- */
+
+/* If raftd does not reply, pulse.c notices it. */
+static void on_status(void *context, const struct node_status *status)
+{
+    struct liveness *liveness = context;
+    unsigned error = status->errors[UPSTREAM_STORAGED];
+    uint64_t applied = status->store.applied_index;
+    liveness->is_probing = false;
+    liveness->is_store_silent = error == PROTO_STATUS_TIMEOUT || error == PROTO_STATUS_BUSY;
+    liveness->is_store_stuck =
+        status->storaged_up && applied == liveness->applied && applied < liveness->committed;
+    if (status->storaged_up)
+        liveness->applied = applied;
+    if (status->raftd_up)
+        liveness->committed = status->raft.commit_index;
+}
+
+static void check_streams(struct front *front)
+{
+    if (front->check_streams)
+        front->check_streams(front);
+}
+
+static void probe(void *context)
+{
+    struct liveness *liveness = context;
+    if (!liveness->is_probing)
+        collector_ask(liveness->front, COLLECT_BOTH, on_status, liveness);
+    liveness->is_probing = true;
+    if (liveness->faults)
+        check_streams(liveness->front);
+}
+
+/* ---- faults ---- */
+
+/* After a restart, raftd must be connected before an election can begin. */
+static uint64_t grace_ms(const struct front *front, unsigned fault)
+{
+    bool restarts = fault == LIVENESS_NO_LEADER && !upstream_is_up(front, UPSTREAM_RAFTD);
+    return (restarts ? HTTPD_RECONNECT_MS_MAX : rows[fault].ms) +
+           rows[fault].elections * (uint64_t)front->config->election_timeout_ms;
+}
+
+static bool counts(struct liveness *liveness, unsigned fault, bool is_present)
+{
+    struct loop *loop = liveness->front->loop;
+    struct loop_timer *timer = &liveness->due_timer;
+    uint64_t *due_ms = &liveness->due_ms[fault];
+    if (!is_present) {
+        *due_ms = 0;
+        return false;
+    }
+    if (!*due_ms)
+        *due_ms = loop_now_ms(loop) + grace_ms(liveness->front, fault);
+    if (loop_now_ms(loop) >= *due_ms)
+        return true;
+    if (!loop_timer_is_set(timer) || *due_ms < timer->due_ms)
+        loop_again_at(loop, timer, *due_ms);
+    return false;
+}
+
+void liveness_at_turn_end(struct liveness *liveness)
+{
+    struct front *front = liveness->front;
+    const struct availability_state *state = &front->availability.state;
+    bool has_raftd = upstream_is_up(front, UPSTREAM_RAFTD),
+         has_leader = has_raftd && !state->reason[0];
+    const bool is_present[LIVENESS_FAULTS_COUNT] = {
+        [LIVENESS_REMOVED] = state->kind == AVAILABILITY_REMOVED,
+        [LIVENESS_JOINING] = availability_is_joining(front),
+        [LIVENESS_NO_STORAGED] =
+            !upstream_is_up(front, UPSTREAM_STORAGED) || liveness->is_store_silent,
+        [LIVENESS_NO_RAFTD] = !has_raftd,
+        [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,
+        [LIVENESS_CUT_OFF] = !has_leader,
+        [LIVENESS_NO_LEADER] = !has_leader && state->kind != AVAILABILITY_REMOVED,
+    };
+    unsigned before = liveness->faults;
+    liveness->faults = 0;
+    for (unsigned fault = 0; fault < LIVENESS_FAULTS_COUNT; fault++)
+        if (counts(liveness, fault, is_present[fault]))
+            liveness->faults |= 1u << fault;
+    if (liveness->faults & ~before)
+        check_streams(front);
+    if ((liveness->streams || liveness->is_store_silent || liveness->is_store_stuck) &&
+        !loop_timer_is_set(&liveness->probe_timer))
+        loop_timer_set(front->loop, &liveness->probe_timer,
+                       loop_now_ms(front->loop) + LIVENESS_PROBE_MS, probe, liveness);
+}
+
+bool liveness_has(const struct liveness *liveness, enum liveness_fault fault)
+{
+    return liveness->faults & (1u << fault);
+}
+
+const char *liveness_reason(const struct liveness *liveness)
+{
+    for (unsigned fault = 0; fault < LIVENESS_FAULTS_COUNT; fault++)
+        if (liveness_has(liveness, fault))
+            return rows[fault].reason;
+    return NULL;
+}
+
+uint64_t liveness_applied(const struct liveness *liveness)
+{
+    return liveness->applied;
+}
+
+/* ---- life ---- */
+
+/* The end of this turn may have passed, and the first probe needs one. */
+void liveness_add_stream(struct liveness *liveness)
+{
+    if (!liveness->streams++)
+        loop_again(liveness->front->loop);
+}
+
+void liveness_remove_stream(struct liveness *liveness)
+{
+    liveness->streams--;
+}
+
+struct liveness *liveness_new(struct front *front)
+{
+    struct liveness *liveness = memory_new_zeroed(1, sizeof(*liveness));
+    liveness->front = front;
+    return liveness;
+}
+
+void liveness_free(struct liveness *liveness)
+{
+    loop_timer_cancel(liveness->front->loop, &liveness->due_timer);
+    loop_timer_cancel(liveness->front->loop, &liveness->probe_timer);
+    free(liveness);
+}

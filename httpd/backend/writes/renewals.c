@@ -1,0 +1,352 @@
+#include "httpd/backend/writes/renewals.h"
+
+#include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/daemons/upstreams.h"
+#include "proto/commands/lease.h"
+#include "proto/message.h"
+
+#include <stdlib.h>
+
+#define REPEAT_MS 20u /* the pause before renewals without an answer are sent again */
+
+TAILQ_HEAD(renewal_list, renewal);
+
+/* It is always in a queue or in a batch, and is freed there after its end. */
+struct renewal {
+    struct renewals *renewals;
+    struct renewal_options options;
+    uint64_t number, arrived_ms;
+    bool is_sent, has_ended;
+    TAILQ_ENTRY(renewal) place, by_age;
+};
+
+struct queue {
+    struct renewal_list waiting;
+    bool clears_deadlines;
+    unsigned calls, calls_max;
+    uint64_t pause_end_ms;
+    struct loop_timer timer;
+};
+
+struct batch {
+    struct renewals *renewals;
+    struct queue *queue; /* NULL: it is a LEASE */
+    struct renewal_list list;
+    uint32_t count;
+    LIST_ENTRY(batch) others;
+};
+
+struct renewals {
+    struct front *front;
+    struct queue first, second;
+    LIST_HEAD(, batch) batches;
+    struct renewal_list open; /* those that have not ended, the oldest first */
+    uint64_t number;          /* of the newest one */
+    unsigned open_count;
+    struct loop_timer timeout;
+    struct buffer message;
+
+    struct barrier barrier;  /* the last one, with the answer of this process */
+    uint64_t before_barrier; /* the number of the last renewal that it waits for */
+    bool is_asked;
+};
+
+/* ---- the end ---- */
+
+void renewal_leave(struct renewal *renewal)
+{
+    if (!renewal || !renewal->options.on_end)
+        return;
+    *renewal->options.slot = NULL;
+    renewal->options.on_end = NULL;
+}
+
+static void end(struct renewal *renewal, const struct renewed_record *result)
+{
+    struct renewal_options options = renewal->options;
+    if (renewal->has_ended)
+        return;
+    renewal->has_ended = true;
+    TAILQ_REMOVE(&renewal->renewals->open, renewal, by_age);
+    renewal->renewals->open_count--;
+    renewal_leave(renewal);
+    if (options.on_end)
+        options.on_end(options.context, result);
+}
+
+void renewal_expire(struct renewal *renewal)
+{
+    end(renewal, &(struct renewed_record){.status = renewal->is_sent ? PROTO_STATUS_UNKNOWN
+                                                                     : PROTO_STATUS_BUSY});
+}
+
+static void on_timeout(void *context)
+{
+    struct renewals *renewals = context;
+    struct loop *loop = renewals->front->loop;
+    struct renewal *oldest;
+    while ((oldest = TAILQ_FIRST(&renewals->open)) &&
+           oldest->arrived_ms + LIMIT_WRITE_MS_MAX <= loop_now_ms(loop))
+        renewal_expire(oldest);
+    if (oldest)
+        loop_timer_set(loop, &renewals->timeout, oldest->arrived_ms + LIMIT_WRITE_MS_MAX,
+                       on_timeout, renewals);
+}
+
+/* ---- replies ---- */
+
+static void enqueue(struct queue *queue, struct renewal *renewal, unsigned pause_ms)
+{
+    renewal->is_sent = false;
+    TAILQ_INSERT_TAIL(&queue->waiting, renewal, place);
+    if (pause_ms)
+        queue->pause_end_ms = loop_now_ms(renewal->renewals->front->loop) + pause_ms;
+}
+
+static bool is_repeated(const struct renewal *renewal, unsigned status)
+{
+    const struct front *front = renewal->renewals->front;
+    return (status == PROTO_STATUS_UNAVAILABLE || status == PROTO_STATUS_UNKNOWN) &&
+           renewal->options.is_repeated && !front->pulse.is_lost &&
+           loop_now_ms(front->loop) < renewal->arrived_ms + HTTPD_RECONNECT_MS_MAX;
+}
+
+static void send_alone(struct renewal *renewal);
+
+/* The renewal is in no list. */
+static void take_result(const struct batch *batch, struct renewal *renewal,
+                        const struct renewed_record *result)
+{
+    struct renewals *renewals = batch->renewals;
+    struct queue *queue = batch->queue ? batch->queue : &renewals->first;
+    if (renewal->has_ended) {
+        free(renewal);
+    } else if (result->status == PROTO_STATUS_GAP) {
+        enqueue(&renewals->second, renewal, queue->clears_deadlines ? REPEAT_MS : 0);
+    } else if (result->status == PROTO_STATUS_BUSY) {
+        enqueue(queue, renewal, HTTPD_LEASE_PAUSE_MS);
+    } else if (result->status == PROTO_STATUS_BAD_REQUEST && batch->queue) {
+        send_alone(renewal);
+    } else if (is_repeated(renewal, result->status)) {
+        enqueue(queue, renewal, REPEAT_MS);
+    } else {
+        end(renewal, result);
+        free(renewal);
+    }
+}
+
+/* Renewals without a record in `results` get `result`. */
+static void finish(struct batch *batch, struct message_list results, struct renewed_record result)
+{
+    for (struct renewal *renewal = TAILQ_FIRST(&batch->list), *next; renewal; renewal = next) {
+        next = TAILQ_NEXT(renewal, place);
+        TAILQ_REMOVE(&batch->list, renewal, place);
+        (void)renewed_next(&results, &result);
+        take_result(batch, renewal, &result);
+    }
+    LIST_REMOVE(batch, others);
+    free(batch);
+}
+
+static void on_renewed(void *context, unsigned status, struct wire_reader *body)
+{
+    struct batch *batch = context;
+    struct renewed_head head = {(uint16_t)status};
+    struct message_list results = {.left = 0};
+    if (!status &&
+        (renewed_decode(body, &head, &results) || (!head.status && results.left != batch->count)))
+        head.status = PROTO_STATUS_UNKNOWN;
+    if (head.status)
+        results.left = 0;
+    batch->queue->calls--;
+    finish(batch, results, (struct renewed_record){.status = head.status});
+}
+
+static void on_renewed_alone(void *context, unsigned status, struct wire_reader *body)
+{
+    struct lease_reply reply = {.status = (uint16_t)status};
+    struct message_list keys;
+    if (!status && lease_ok_decode(body, &reply, &keys))
+        reply.status = PROTO_STATUS_UNKNOWN;
+    finish(context, (struct message_list){.left = 0},
+           (struct renewed_record){reply.status, reply.ttl_ms, reply.fence, reply.keys_count});
+}
+
+/* ---- sending ---- */
+
+static struct batch *batch_new(struct renewals *renewals, struct queue *queue)
+{
+    struct batch *batch = memory_new(sizeof(*batch));
+    *batch = (struct batch){.renewals = renewals, .queue = queue};
+    TAILQ_INIT(&batch->list);
+    LIST_INSERT_HEAD(&renewals->batches, batch, others);
+    return batch;
+}
+
+static void batch_add(struct batch *batch, struct renewal *renewal)
+{
+    TAILQ_INSERT_TAIL(&batch->list, renewal, place);
+    renewal->is_sent = true;
+    batch->count++;
+}
+
+static void send_alone(struct renewal *renewal)
+{
+    struct batch *batch = batch_new(renewal->renewals, NULL);
+    struct lease_request request = {.action = LEASE_RENEW,
+                                    .id = renewal->options.record.id,
+                                    .token = renewal->options.record.token};
+    batch_add(batch, renewal);
+    rpc_call(batch->renewals->front, &(struct rpc_options){.type = PROTO_LEASE,
+                                                           .body = lease_message(&request),
+                                                           .on_end = on_renewed_alone,
+                                                           .context = batch});
+}
+
+/* NULL: the queue is empty. */
+static struct renewal *dequeue(struct queue *queue)
+{
+    struct renewal *renewal = TAILQ_FIRST(&queue->waiting), *next;
+    for (; renewal; renewal = next) {
+        next = TAILQ_NEXT(renewal, place);
+        TAILQ_REMOVE(&queue->waiting, renewal, place);
+        if (!renewal->has_ended)
+            break;
+        free(renewal);
+    }
+    return renewal;
+}
+
+static void send_batch(struct renewals *renewals, struct queue *queue, struct renewal *renewal)
+{
+    struct batch *batch = batch_new(renewals, queue);
+    renew_begin(&renewals->message, &(struct renew_head){queue->clears_deadlines});
+    do {
+        renew_add(&renewals->message, &renewal->options.record);
+        batch_add(batch, renewal);
+    } while (batch->count < LIMIT_BATCH_RECORDS_MAX && (renewal = dequeue(queue)));
+    queue->calls++;
+    rpc_call(renewals->front, &(struct rpc_options){.type = PROTO_RENEW,
+                                                    .body = &renewals->message,
+                                                    .on_end = on_renewed,
+                                                    .context = batch});
+}
+
+/* Without raftd, a call fails at once, and so do its renewals. */
+static bool may_send(const struct front *front, const struct queue *queue)
+{
+    return queue->calls < queue->calls_max &&
+           (rpc_is_possible(front, PROTO_RENEW) || !upstream_is_up(front, UPSTREAM_RAFTD));
+}
+
+static void send_waiting(struct renewals *renewals, struct queue *queue)
+{
+    struct front *front = renewals->front;
+    struct renewal *renewal;
+    if (TAILQ_EMPTY(&queue->waiting))
+        return;
+    if (loop_now_ms(front->loop) < queue->pause_end_ms) {
+        loop_again_at(front->loop, &queue->timer, queue->pause_end_ms);
+        return;
+    }
+    while (may_send(front, queue) && (renewal = dequeue(queue))) {
+        if (front->upstreams[UPSTREAM_RAFTD].version_max < RENEW_SINCE)
+            send_alone(renewal);
+        else
+            send_batch(renewals, queue, renewal);
+    }
+}
+
+void renewals_add(struct front *front, const struct renewal_options *options)
+{
+    struct renewals *renewals = front->renewals;
+    struct renewal *renewal = memory_new(sizeof(*renewal));
+    *renewal = (struct renewal){.renewals = renewals,
+                                .options = *options,
+                                .number = ++renewals->number,
+                                .arrived_ms = loop_now_ms(front->loop)};
+    *options->slot = renewal;
+    TAILQ_INSERT_TAIL(&renewals->open, renewal, by_age);
+    renewals->open_count++;
+    enqueue(&renewals->first, renewal, 0);
+    if (!loop_timer_is_set(&renewals->timeout))
+        loop_timer_set(front->loop, &renewals->timeout, renewal->arrived_ms + LIMIT_WRITE_MS_MAX,
+                       on_timeout, renewals);
+}
+
+unsigned renewals_count(const struct renewals *renewals)
+{
+    return renewals->open_count;
+}
+
+/* ---- the barrier ---- */
+
+void renewals_on_barrier(struct renewals *renewals, uint64_t number)
+{
+    if (number != renewals->barrier.number)
+        renewals->barrier = (struct barrier){number, BARRIER_ASKED};
+    renewals->is_asked = true;
+}
+
+/* Renewals that have arrived in the same turn as the barrier count as earlier. */
+static void answer_barrier(struct renewals *renewals)
+{
+    const struct renewal *oldest = TAILQ_FIRST(&renewals->open);
+    if (renewals->barrier.state == BARRIER_ASKED)
+        renewals->before_barrier = renewals->number;
+    bool has_passed = !oldest || oldest->number > renewals->before_barrier;
+    renewals->barrier.state = has_passed ? BARRIER_PASSED : BARRIER_WAITING;
+    if (has_passed || renewals->is_asked)
+        (void)bus_cast(renewals->front->upstreams[UPSTREAM_RAFTD].client, PROTO_BARRIER_PASSED,
+                       barrier_message(&renewals->barrier));
+    renewals->is_asked = false;
+}
+
+void renewals_at_turn_end(struct renewals *renewals)
+{
+    send_waiting(renewals, &renewals->second);
+    send_waiting(renewals, &renewals->first);
+    if (renewals->is_asked || renewals->barrier.state == BARRIER_WAITING)
+        answer_barrier(renewals);
+}
+
+/* ---- life ---- */
+
+struct renewals *renewals_new(struct front *front)
+{
+    struct renewals *renewals = memory_new(sizeof(*renewals));
+    *renewals = (struct renewals){
+        .front = front,
+        .first = {.calls_max = HTTPD_RENEW_CALLS_MAX},
+        .second = {.calls_max = HTTPD_RENEW_CALLS_MAX / 2, .clears_deadlines = true}};
+    TAILQ_INIT(&renewals->first.waiting);
+    TAILQ_INIT(&renewals->second.waiting);
+    TAILQ_INIT(&renewals->open);
+    return renewals;
+}
+
+static void free_list(struct renewal_list *list)
+{
+    for (struct renewal *renewal = TAILQ_FIRST(list), *next; renewal; renewal = next) {
+        next = TAILQ_NEXT(renewal, place);
+        renewal_leave(renewal);
+        free(renewal);
+    }
+}
+
+void renewals_free(struct renewals *renewals)
+{
+    struct loop *loop = renewals->front->loop;
+    for (struct batch *batch = LIST_FIRST(&renewals->batches), *next; batch; batch = next) {
+        next = LIST_NEXT(batch, others);
+        free_list(&batch->list);
+        free(batch);
+    }
+    free_list(&renewals->first.waiting);
+    free_list(&renewals->second.waiting);
+    loop_timer_cancel(loop, &renewals->first.timer);
+    loop_timer_cancel(loop, &renewals->second.timer);
+    loop_timer_cancel(loop, &renewals->timeout);
+    buffer_free(&renewals->message);
+    free(renewals);
+}

@@ -1,0 +1,660 @@
+/* At most HTTPD_PROPOSE_CALLS_MAX messages are in flight. Until one of them is answered, requests
+ * accumulate and are then sent together: the busier raftd is, the larger the batches. There is a queue
+ * for each kind of write that others should not wait for. */
+#include "httpd/backend/writes/writes.h"
+
+#include "common/log_queue.h"
+#include "common/logger.h"
+#include "httpd/backend/auth/access.h"
+#include "httpd/backend/auth/client_name.h"
+#include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/reads/gather.h"
+#include "httpd/backend/status/availability_watch.h"
+#include "httpd/backend/status/slow.h"
+#include "httpd/backend/writes/audit_writes.h"
+#include "httpd/http/share.h"
+#include "proto/commands/author.h"
+#include "proto/commands/key_budget.h"
+#include "proto/commands/once.h"
+#include "proto/commands/work.h"
+#include "proto/message.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+/* The open-ended writes of a message share FIRST_STEPS in their first attempt, which is enough to delete
+ * 4,000 keys. Each further attempt has FACTOR times the limit. */
+#define FIRST_STEPS (1u << 14)
+#define FIRST_STEPS_MIN 64u
+#define FACTOR 16u
+#define LARGE_STEPS 256u  /* a transaction with more operations counts as a large write */
+#define BUSY_PAUSE_MS 10u /* after the leader has refused a write for its work */
+
+_Static_assert(HTTPD_CLIENT_NAME_BYTES_MAX <= AUTHOR_BYTES_MAX, "each name can be an author");
+
+enum queue_kind { SMALL, LARGE, REPEATED, HEAVY, QUEUES_COUNT };
+
+/* All but the first together leave one call free. */
+static const struct {
+    unsigned calls_max;
+    uint32_t steps_soft; /* of a message, which ends with the command that reaches it */
+} queue_limits[QUEUES_COUNT] = {
+    [SMALL] = {HTTPD_PROPOSE_CALLS_MAX, WORK_LIGHT_MAX},
+    [LARGE] = {HTTPD_LARGE_CALLS_MAX, WORK_LIGHT_MAX},
+    [REPEATED] = {1, WORK_LIGHT_MAX},
+    [HEAVY] = {1, 8 * WORK_LIGHT_MAX},
+};
+
+struct queue {
+    struct request_list unsent;
+    unsigned in_flight; /* messages */
+    uint64_t pause_end_ms;
+    uint64_t took_ms; /* from the last message to its result */
+};
+
+struct writes {
+    struct front *front;
+    struct queue queues[QUEUES_COUNT];
+    struct request_list held; /* until the earlier upgrade is finished */
+    struct loop_timer timer;  /* a turn of the event loop, in which a pause ends */
+    unsigned added_count;     /* in this turn, since something was sent */
+    struct buffer message;
+    struct audit_writes audited;       /* of `message` */
+    TAILQ_HEAD(, write_batch) batches; /* the oldest first */
+};
+
+/* A PROPOSE in flight. The slot of a request that was answered in the meantime is NULL. */
+struct write_batch {
+    struct writes *writes;
+    struct queue *queue;
+    uint64_t cluster; /* of the node when it was sent */
+    uint64_t sent_ms;
+    struct audit_writes audited;
+    TAILQ_ENTRY(write_batch) link;
+    unsigned count;
+    struct request *slots[];
+};
+
+/* Neither a work limit nor an author is ever the reason why a downgrade becomes impossible. */
+static struct propose_head head_without_author(const struct write *write)
+{
+    if (write->work_limit && write->since <= COMMAND_WITH_WORK_LIMIT_SINCE)
+        return (struct propose_head){.since = COMMAND_WITH_WORK_LIMIT_SINCE, .is_optional = true};
+    if (write->key_budget && write->since < COMMAND_WITH_KEY_BUDGET_SINCE)
+        return (struct propose_head){.since = COMMAND_WITH_KEY_BUDGET_SINCE};
+    return (struct propose_head){.since = write->since};
+}
+
+static bool is_gated_by_author(const struct write *write)
+{
+    return write->has_author && write->since <= COMMAND_WITH_AUTHOR_SINCE;
+}
+
+static struct propose_head head_of(const struct write *write)
+{
+    if (is_gated_by_author(write))
+        return (struct propose_head){.since = COMMAND_WITH_AUTHOR_SINCE, .is_optional = true};
+    return head_without_author(write);
+}
+
+/* ---- answers ---- */
+
+struct command_result write_result(const struct result_record *record)
+{
+    struct command_result result;
+    if (command_result_decode(record->result, record->result_bytes, &result))
+        result.status = PROTO_STATUS_UNKNOWN;
+    return result;
+}
+
+bool write_is_too_new(const struct request *request, unsigned status)
+{
+    return status == PROTO_STATUS_BAD_REQUEST && request->write &&
+           head_without_author(request->write).since;
+}
+
+static void fail(struct request *request, unsigned status, const struct leader_hint *hint)
+{
+    if (request->write->kind->fail)
+        request->write->kind->fail(request, status);
+    else
+        request->front->answer_status(request, status, hint);
+}
+
+/* A full disk has space for deletes, but not for their results. So the command of a delete is sent
+ * again without storing its result. false: this is not possible. */
+static bool send_unstored(struct request *request)
+{
+    struct write *write = request->write;
+    if (!request->head.idempotency_key || !write->may_use_reserve || write->is_unstored ||
+        (write->kind->on_sent && !write->work_limit)) /* the command cannot be encoded again */
+        return false;
+    write->is_unstored = true;
+    request_move(request, &request->front->writes->queues[SMALL].unsent);
+    return true;
+}
+
+static struct queue *send_again(struct request *request)
+{
+    struct queue *queue =
+        &request->front->writes
+             ->queues[request->write->work_limit > WORK_LIGHT_MAX ? HEAVY : REPEATED];
+    request_move(request, &queue->unsent);
+    return queue;
+}
+
+static void send_after_pause(struct request *request)
+{
+    send_again(request)->pause_end_ms = loop_now_ms(request->front->loop) + BUSY_PAUSE_MS;
+}
+
+static void send_with_higher_limit(struct request *request)
+{
+    struct write *write = request->write;
+    if (write->work_limit == WORK_MAX) {
+        fail(request, PROTO_STATUS_TOO_LARGE, NULL);
+        return;
+    }
+    write->work_limit = MIN(write->work_limit * FACTOR, WORK_MAX);
+    (void)send_again(request);
+}
+
+/* Every result begins with a status. */
+static unsigned status_in(const struct result_record *record)
+{
+    return record->result_bytes < 2 ? PROTO_STATUS_OK : wire_load_u16(record->result);
+}
+
+static void answer_result(struct request *request, const struct result_record *record)
+{
+    unsigned status = status_in(record);
+    request_trace(request, TRACE_READ); /* if the response needs more than the result */
+    if (access_is_refusal(status))
+        fail(request, status, NULL);
+    else
+        request->write->kind->answer(request, record);
+}
+
+static void answer_once(struct request *request, const struct result_record *record)
+{
+    struct once_result once;
+    if (once_result_decode(record->result, record->result_bytes, &once))
+        once.status = PROTO_STATUS_UNKNOWN;
+    request->write->is_repeated = once.index != record->index;
+    if (once.status != PROTO_STATUS_OK)
+        fail(request, once.status, NULL);
+    else
+        answer_result(request, &(struct result_record){.index = once.index,
+                                                       .result = once.result,
+                                                       .result_bytes = once.result_bytes});
+}
+
+static void write_answer(struct request *request, const struct result_record *record,
+                         const struct leader_hint *hint)
+{
+    bool has_limit = request->write->work_limit > 0;
+    if (record->status == PROTO_STATUS_NO_SPACE && send_unstored(request))
+        return;
+    if (record->status == PROTO_STATUS_BUSY && has_limit)
+        send_after_pause(request);
+    else if (record->status == PROTO_STATUS_BAD_REQUEST && is_gated_by_author(request->write))
+        fail(request, PROTO_STATUS_UNAVAILABLE, hint); /* the leader has an older configuration */
+    else if (record->status != PROTO_STATUS_OK)
+        fail(request, record->status, hint);
+    else if (has_limit && status_in(record) == PROTO_STATUS_AGAIN)
+        send_with_higher_limit(request);
+    else if (request->head.idempotency_key)
+        answer_once(request, record);
+    else
+        answer_result(request, record);
+}
+
+static void on_timeout(struct request *request)
+{
+    bool is_held = request->list == &request->front->writes->held;
+    if (request->slot && request->connection && !request->server->is_draining)
+        request_overrun(request, OVERRUN_WRITE_TIME);
+    fail(request,
+         request->slot ? PROTO_STATUS_UNKNOWN
+         : is_held     ? PROTO_STATUS_UNAVAILABLE
+                       : PROTO_STATUS_BUSY,
+         NULL);
+}
+
+/* Returns how many requests of the batch have a result. */
+static unsigned batch_answer(struct write_batch *batch, struct wire_reader *body)
+{
+    static struct result_head head;
+    struct message_list list;
+    struct result_record record;
+    unsigned answered = 0;
+    if (result_decode(body, &head, &list)) {
+        logger_error("message_damaged", "type=RESULT");
+        return 0;
+    }
+    for (; answered < batch->count && result_next(&list, &record); answered++) {
+        if (batch->audited.each.length)
+            audit_writes_take(&batch->audited, &record);
+        if (!batch->slots[answered])
+            continue;
+        if (record.status == PROTO_STATUS_OK &&
+            batch->cluster == batch->writes->front->node_state.cluster)
+            share_raise_mark(SHARE_ACKNOWLEDGED, batch->cluster, record.index);
+        write_answer(batch->slots[answered], &record, &head.leader);
+    }
+    return answered;
+}
+
+/* A request without a result in the reply has an unknown outcome. */
+static void on_result(void *context, unsigned status, struct wire_reader *body)
+{
+    struct write_batch *batch = context;
+    for (unsigned i = body ? batch_answer(batch, body) : 0; i < batch->count; i++)
+        if (batch->slots[i])
+            fail(batch->slots[i], status ? status : PROTO_STATUS_UNKNOWN, NULL);
+    audit_writes_end(&batch->audited, status ? status : PROTO_STATUS_UNKNOWN);
+    TAILQ_REMOVE(&batch->writes->batches, batch, link);
+    batch->queue->in_flight--;
+    batch->queue->took_ms = loop_now_ms(batch->writes->front->loop) - batch->sent_ms;
+    free(batch);
+}
+
+/* ---- sending ---- */
+
+static struct once once_of(const struct request *request)
+{
+    const char *key = request->head.idempotency_key;
+    size_t length = strlen(key);
+    while (length > 0 && (key[length - 1] == ' ' || key[length - 1] == '\t'))
+        length--;
+    return (struct once){.is_stored = !request->write->is_unstored,
+                         .key = (const uint8_t *)key,
+                         .key_bytes = length};
+}
+
+/* Each of them contains the command, which follows. */
+static void encode_wrappers(const struct request *request, bool has_author, struct buffer *into)
+{
+    if (request->write->work_limit)
+        with_work_limit_encode(into,
+                               &(struct with_work_limit){.steps = request->write->work_limit});
+    if (has_author) {
+        struct bytes name = client_name(request);
+        with_author_encode(
+            into, &(struct with_author){.author = name.bytes, .author_bytes = name.length});
+    }
+    if (request->write->key_budget)
+        with_key_budget_encode(into,
+                               &(struct with_key_budget){.budget = request->write->key_budget});
+    if (request->token)
+        with_token_encode(into, &(struct with_token){.number = request->token});
+    if (request->write->since && request->write->kind->encode_wrapper)
+        request->write->kind->encode_wrapper(request, into);
+    if (request->head.idempotency_key) {
+        struct once once = once_of(request);
+        once_encode(into, &once);
+    }
+}
+
+/* Deletes may use the reserve of a full disk, but not to store their results. */
+static bool may_use_reserve(const struct request *request)
+{
+    const struct write *write = request->write;
+    return write->may_use_reserve && (!request->head.idempotency_key || write->is_unstored);
+}
+
+static const struct format *format_of(const struct request *request)
+{
+    return head_of(request->write).since ? &propose_since_format : &propose_format;
+}
+
+static void encode_wrapped(const struct request *request, bool has_author, struct buffer *into)
+{
+    encode_wrappers(request, has_author, into);
+    request->write->kind->encode_command(request, into);
+}
+
+/* Returns where the command begins in the message. One that leaves no space for its author has none. */
+static size_t add_command(const struct request *request, const struct format *format,
+                          struct buffer *message)
+{
+    format_add(message, format,
+               &(struct propose_record){.may_use_reserve = may_use_reserve(request)});
+    size_t start = message->length;
+    encode_wrapped(request, request->write->has_author, message);
+    if (message->length - start > PROPOSE_BLOB_BYTES_MAX) {
+        message->length = start;
+        encode_wrapped(request, false, message);
+    }
+    wire_end_blob(message, start);
+    return start;
+}
+
+/* The front end's own writes have no credentials. */
+static void declare_author(const struct request *request)
+{
+    request->write->has_author =
+        request->credentials && request->front->node_state.version_min >= COMMAND_WITH_AUTHOR_SINCE;
+}
+
+void writes_place_body(struct request *request)
+{
+    declare_author(request);
+    struct propose_head head = head_of(request->write);
+    format_begin(&request->body, format_of(request), &head);
+    request->write->command_start = add_command(request, format_of(request), &request->body);
+    request->body_start = request->body.length;
+}
+
+/* The message that writes_place_body has begun lacks only the length of the body. */
+static void use_placed_body(struct writes *writes, struct request *request)
+{
+    struct buffer message = request->body;
+    wire_end_blob(&message, request->body_start);
+    wire_end_blob(&message, request->write->command_start);
+    request->body = writes->message;
+    writes->message = message;
+}
+
+/* Writes that need different heads are sent in different messages, unless none can be refused. */
+static bool fits_head(const struct writes *writes, const struct write *write,
+                      struct propose_head head)
+{
+    struct propose_head own = head_of(write);
+    if (head.since <= writes->front->node_state.version_min)
+        return own.since <= head.since;
+    return own.since == head.since && own.is_optional == head.is_optional;
+}
+
+/* The steps that each open-ended write gets in its first attempt. */
+static uint32_t first_share(const struct request *first)
+{
+    uint32_t count = 0, seen = 0;
+    for (const struct request *request = first; request && seen < FIRST_STEPS / FIRST_STEPS_MIN;
+         request = TAILQ_NEXT(request, link), seen++)
+        count += request->write->is_open_ended;
+    return FIRST_STEPS / MAX(count, 1);
+}
+
+/* Encodes the oldest unsent requests into one message. Their results must fit into one message,
+ * too. Returns their number; they remain in the queue. */
+static unsigned writes_encode(struct writes *writes, enum queue_kind kind)
+{
+    struct request *request = TAILQ_FIRST(&writes->queues[kind].unsent);
+    struct propose_head head = head_of(request->write);
+    unsigned count = 0;
+    size_t results_bytes = 0;
+    uint32_t steps = 0, share = 0;
+    bool is_audited = writes->front->config->audits_writes;
+    const struct format *format = format_of(request);
+    format_begin(&writes->message, format, &head);
+    TAILQ_FOREACH(request, &writes->queues[kind].unsent, link)
+    {
+        struct write *write = request->write;
+        results_bytes +=
+            (write->result_bytes_max ? write->result_bytes_max : COMMAND_RESULT_BYTES) +
+            ONCE_RESULT_HEAD_BYTES;
+        if (!fits_head(writes, write, head) || count == LIMIT_BATCH_RECORDS_MAX ||
+            writes->message.length >= LIMIT_BATCH_BYTES_SOFT ||
+            steps >= queue_limits[kind].steps_soft ||
+            (count > 0 && results_bytes > HTTPD_RESULTS_BYTES_MAX))
+            break;
+        if (write->work_limit && write->is_open_ended && kind < REPEATED) {
+            share = share ? share : first_share(request);
+            write->work_limit = write->steps + share;
+        }
+        if (is_audited)
+            audit_writes_add(&writes->audited, request);
+        if (count == 0 && request->body_start)
+            use_placed_body(writes, request);
+        else
+            (void)add_command(request, format, &writes->message);
+        steps += write->work_limit;
+        count++;
+    }
+    return count;
+}
+
+static void take_sent(struct request *request, struct request **slot)
+{
+    const struct write_kind *kind = request->write->kind;
+    request_take_slot(request, slot);
+    if (request->write->work_limit)
+        return; /* it may be sent again */
+    if (kind->on_sent)
+        kind->on_sent(request);
+    request_drop_body(request);
+}
+
+/* Of the message with the first write. */
+static uint16_t next_type(const struct queue *queue)
+{
+    return head_of(TAILQ_FIRST(&queue->unsent)->write).since ? PROTO_PROPOSE_SINCE : PROTO_PROPOSE;
+}
+
+/* Connections take turns, so that one client cannot fill a queue for all. */
+static void move_to_end(struct queue *queue, const struct connection *connection)
+{
+    struct request_list moved = TAILQ_HEAD_INITIALIZER(moved);
+    struct request *next = NULL;
+    for (struct request *request = TAILQ_FIRST(&queue->unsent); request; request = next) {
+        next = TAILQ_NEXT(request, link);
+        if (request->connection != connection)
+            continue;
+        TAILQ_REMOVE(&queue->unsent, request, link);
+        TAILQ_INSERT_TAIL(&moved, request, link);
+    }
+    TAILQ_CONCAT(&queue->unsent, &moved, link);
+}
+
+static void writes_send(struct writes *writes, enum queue_kind kind)
+{
+    struct queue *queue = &writes->queues[kind];
+    const struct connection *connection = TAILQ_FIRST(&queue->unsent)->connection;
+    uint16_t type = next_type(queue);
+    unsigned count = writes_encode(writes, kind);
+    struct write_batch *batch = memory_new(sizeof(*batch) + count * sizeof(*batch->slots));
+    batch->writes = writes;
+    batch->queue = queue;
+    batch->cluster = writes->front->node_state.cluster;
+    batch->sent_ms = loop_now_ms(writes->front->loop);
+    batch->count = count;
+    batch->audited = writes->audited;
+    writes->audited = (struct audit_writes){0};
+    TAILQ_INSERT_TAIL(&writes->batches, batch, link);
+    slow_on_writes(writes->front->slow);
+    queue->in_flight++;
+    rpc_call(writes->front,
+             &(struct rpc_options){
+                 .type = type, .body = &writes->message, .on_end = on_result, .context = batch});
+    for (unsigned i = 0; i < count; i++)
+        take_sent(TAILQ_FIRST(&queue->unsent), &batch->slots[i]);
+    move_to_end(queue, connection);
+}
+
+static bool can_send(struct writes *writes, enum queue_kind kind)
+{
+    const struct queue *queues = writes->queues, *queue = &queues[kind];
+    struct loop *loop = writes->front->loop;
+    if (TAILQ_EMPTY(&queue->unsent) || queue->in_flight == queue_limits[kind].calls_max)
+        return false;
+    if (writes->front->config->audits_writes && log_queue_is_behind())
+        return false;
+    if (loop_now_ms(loop) < queue->pause_end_ms) {
+        loop_again_at(loop, &writes->timer, queue->pause_end_ms);
+        return false;
+    }
+    unsigned others =
+        queues[LARGE].in_flight + queues[REPEATED].in_flight + queues[HEAVY].in_flight;
+    return (kind == SMALL || others < HTTPD_LARGE_CALLS_MAX) &&
+           rpc_is_possible(writes->front, next_type(queue));
+}
+
+/* Of the queues that can send, the first with the fewest messages in flight, or QUEUES_COUNT. */
+static enum queue_kind next_queue(struct writes *writes)
+{
+    enum queue_kind best = QUEUES_COUNT;
+    for (enum queue_kind kind = SMALL; kind < QUEUES_COUNT; kind++)
+        if (can_send(writes, kind) && (best == QUEUES_COUNT || writes->queues[kind].in_flight <
+                                                                   writes->queues[best].in_flight))
+            best = kind;
+    return best;
+}
+
+void writes_flush(struct writes *writes)
+{
+    enum queue_kind kind;
+    writes->added_count = 0;
+    while ((kind = next_queue(writes)) != QUEUES_COUNT)
+        writes_send(writes, kind);
+}
+
+/* The oldest write of a long queue would be sent just before its timeout. It would then cost its work,
+ * and its client would not learn the outcome. */
+static void refuse_late(struct writes *writes, struct queue *queue)
+{
+    uint64_t needed_ms = MIN(2 * queue->took_ms, LIMIT_WRITE_MS_MAX / 2);
+    uint64_t end_ms = loop_now_ms(writes->front->loop) + needed_ms;
+    struct request *next = NULL;
+    for (struct request *request = TAILQ_FIRST(&queue->unsent); request; request = next) {
+        next = TAILQ_NEXT(request, link);
+        if (request->timeout.due_ms < end_ms)
+            fail(request, PROTO_STATUS_BUSY, NULL);
+    }
+}
+
+void writes_refuse_unsent(struct writes *writes)
+{
+    while (!TAILQ_EMPTY(&writes->held))
+        fail(TAILQ_FIRST(&writes->held), PROTO_STATUS_UNAVAILABLE, NULL);
+    for (const struct queue *queue = writes->queues; queue < writes->queues + QUEUES_COUNT; queue++)
+        while (!TAILQ_EMPTY(&queue->unsent))
+            fail(TAILQ_FIRST(&queue->unsent), PROTO_STATUS_UNAVAILABLE, NULL);
+}
+
+/* ---- requests ---- */
+
+uint64_t writes_acknowledged(const struct front *front)
+{
+    const struct node_state *node_state = &front->node_state;
+    if (!node_state->cluster || node_state->is_full)
+        return 0;
+    uint64_t index = share_mark(SHARE_ACKNOWLEDGED, node_state->cluster);
+    return index > node_state->acknowledged_index ? index : node_state->acknowledged_index;
+}
+
+bool writes_are_pending(const struct writes *writes)
+{
+    for (const struct queue *queue = writes->queues; queue < writes->queues + QUEUES_COUNT; queue++)
+        if (queue->in_flight || !TAILQ_EMPTY(&queue->unsent))
+            return true;
+    return !TAILQ_EMPTY(&writes->held);
+}
+
+uint64_t writes_oldest_sent_ms(const struct writes *writes)
+{
+    return TAILQ_EMPTY(&writes->batches) ? 0 : TAILQ_FIRST(&writes->batches)->sent_ms;
+}
+
+static bool has_valid_key(const struct request *request)
+{
+    if (!request->head.idempotency_key)
+        return true;
+    struct once once = once_of(request);
+    return once.key_bytes > 0 && once.key_bytes <= ONCE_KEY_BYTES_MAX;
+}
+
+/* storaged checks the rights of a user for each lease that gets a key. */
+static void declare_work(const struct front *front, const struct request *request)
+{
+    struct write *write = request->write;
+    if (write->needs_key_budget && user_is_number(request->token) &&
+        !access_rights(request)->is_root)
+        write->is_open_ended = true;
+    if (front->node_state.version_min >= COMMAND_WITH_WORK_LIMIT_SINCE &&
+        (write->is_open_ended || write->steps > WORK_PLAIN))
+        write->work_limit = write->steps + (write->is_open_ended ? FIRST_STEPS_MIN : 0);
+}
+
+static void enqueue(struct writes *writes, struct request *request)
+{
+    if (request->write->needs_key_budget)
+        request->write->key_budget = writes->front->node_state.key_budget;
+    declare_work(writes->front, request);
+    if (!request->body_start)
+        declare_author(request);
+    bool is_large =
+        request->body.length > HTTPD_LARGE_WRITE_BYTES || request->write->steps > LARGE_STEPS;
+    request_move(request, &writes->queues[is_large ? LARGE : SMALL].unsent);
+}
+
+static bool must_hold(const struct front *front, const struct write *write)
+{
+    return write->since > front->node_state.version_min && !write->finishes_upgrade &&
+           availability_needs_upgrade(front);
+}
+
+void writes_add(struct writes *writes, struct request *request)
+{
+    struct problem problem;
+    request->busy.load.writes |= !request->busy.has_key; /* of a lease, for example */
+    if (!has_valid_key(request)) {
+        problem_set(&problem, HTTP_BAD_REQUEST, "Idempotency-Key must have 1 to %u bytes",
+                    ONCE_KEY_BYTES_MAX);
+        request_answer_problem(request, &problem);
+        return;
+    }
+    if (!upstream_is_up(writes->front, UPSTREAM_RAFTD)) {
+        fail(request, PROTO_STATUS_UNAVAILABLE, NULL);
+        return;
+    }
+    if (request->token == USER_CERTIFIED && !request->write->kind->encode_wrapper &&
+        request->write->since < COMMAND_CHANGE_AUTH_SINCE)
+        request->write->since = COMMAND_CHANGE_AUTH_SINCE;
+    request_trace(request, TRACE_WRITE);
+    gather_stop_expecting(writes->front->gather, request);
+    if (must_hold(writes->front, request->write))
+        request_move(request, &writes->held);
+    else
+        enqueue(writes, request);
+    request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_timeout);
+    if (++writes->added_count == HTTPD_PROPOSE_EARLY_COUNT) {
+        writes_flush(writes);
+        upstream_flush(writes->front, UPSTREAM_RAFTD);
+    }
+}
+
+void writes_at_turn_end(struct writes *writes)
+{
+    while (!TAILQ_EMPTY(&writes->held) && !availability_needs_upgrade(writes->front))
+        enqueue(writes, TAILQ_FIRST(&writes->held));
+    if (!writes_are_pending(writes))
+        return;
+    if (!upstream_is_connected(writes->front, UPSTREAM_RAFTD))
+        writes_refuse_unsent(writes);
+    for (enum queue_kind kind = REPEATED; kind <= HEAVY; kind++)
+        if (can_send(writes, kind))
+            refuse_late(writes, &writes->queues[kind]);
+    writes_flush(writes);
+    buffer_clear(&writes->message, 2 * LIMIT_BATCH_BYTES_SOFT);
+}
+
+struct writes *writes_new(struct front *front)
+{
+    struct writes *writes = memory_new_zeroed(1, sizeof(*writes));
+    writes->front = front;
+    TAILQ_INIT(&writes->held);
+    TAILQ_INIT(&writes->batches);
+    for (unsigned i = 0; i < QUEUES_COUNT; i++)
+        TAILQ_INIT(&writes->queues[i].unsent);
+    return writes;
+}
+
+void writes_free(struct writes *writes)
+{
+    loop_timer_cancel(writes->front->loop, &writes->timer);
+    buffer_free(&writes->message);
+    free(writes);
+}
