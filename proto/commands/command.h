@@ -1,6 +1,6 @@
 /* Commands, which change the replicated state, and their results. Front ends create them, raftd
  * replicates them without reading them, and storaged applies them. The first byte of each command is
- * its operation. This file has those that change one key.
+ * its operation (commands.def). This file has those that change one key.
  *
  * The result depends only on the state, the index and the command, not on the node or the time
  * (invariant 4). Commands with another result begin it with a status, too. If that is FORBIDDEN,
@@ -16,46 +16,22 @@
 #include <stdint.h>
 
 enum command_operation {
-    COMMAND_PUT = 1,
-    COMMAND_DELETE = 2,
-    COMMAND_TXN = 3, /* has another format: txn.h */
-    /* COMMAND_PUT with a lease. Only in the encoded command: `struct command` has COMMAND_PUT. */
-    COMMAND_PUT_WITH_LEASE = 4,
-    COMMAND_GRANT_LEASE = 5, /* these two have other formats: lease.h */
-    COMMAND_REVOKE_LEASE = 6,
-    COMMAND_ONCE = 7, /* contains another command; these two have other formats: once.h */
-    COMMAND_FORGET = 8,
-    COMMAND_ACQUIRE_LOCK = 9, /* these two have other formats: lock.h */
-    COMMAND_RELEASE_LOCK = 10,
-    COMMAND_CREATE_TOKEN = 11, /* these have other formats: token.h */
-    COMMAND_DELETE_TOKEN = 12,
-    COMMAND_WITH_TOKEN = 13,     /* contains another command */
-    COMMAND_COUNT_VERSIONS = 14, /* has no members */
-    COMMAND_GRANT_LEASE_AS = 15, /* has another format: lease.h */
-    COMMAND_COMPACT = 16,
-    COMMAND_WITH_CLIENT = 17,    /* contains another command: lock.h */
-    COMMAND_WITH_KEY_CHECK = 18, /* contains another command: token.h */
-    COMMAND_SAVE_DEADLINES = 19, /* these two have other formats: lease.h */
-    COMMAND_CLEAR_DEADLINE = 20,
-    COMMAND_EVAL = 21,            /* has another format: eval.h */
-    COMMAND_WITH_KEY_BUDGET = 22, /* contains another command: key_budget.h */
-    COMMAND_CHANGE_AUTH = 25,     /* has another format: user.h */
-    COMMAND_WITH_WORK_LIMIT = 30, /* contains another command: work.h */
-    COMMAND_WITH_AUTHOR = 31,     /* contains another command: author.h */
+#define COMMAND(name, number, since, audit) COMMAND_##name = (number),
+#define WRAPPER(name, number, since) COMMAND_##name = (number),
+#include "proto/commands/commands.def"
 };
 
-/* The MESSAGES_VERSION (hello.h) that has added a command, if only PROPOSE_SINCE may contain it
- * (propose.h). */
-#define COMMAND_COUNT_VERSIONS_SINCE 6u
-#define COMMAND_GRANT_LEASE_AS_SINCE 6u
-#define COMMAND_COMPACT_SINCE 6u
-#define COMMAND_WITH_CLIENT_SINCE 6u
-#define COMMAND_WITH_KEY_CHECK_SINCE 7u
-#define COMMAND_CHANGE_AUTH_SINCE 7u
-#define COMMAND_WITH_KEY_BUDGET_SINCE 7u
-#define COMMAND_DEADLINES_SINCE 7u
-#define COMMAND_WITH_WORK_LIMIT_SINCE 8u
-#define COMMAND_WITH_AUTHOR_SINCE 8u
+enum {
+#define COMMAND(name, number, since, audit) COMMAND_##name##_SINCE = (since),
+#define WRAPPER(name, number, since) COMMAND_##name##_SINCE = (since),
+#include "proto/commands/commands.def"
+};
+
+/* 0 if the command is empty. */
+static inline uint8_t command_operation_of(struct bytes command)
+{
+    return command.length ? command.bytes[0] : 0;
+}
 
 enum command_condition {
     COMMAND_ALWAYS = 0,

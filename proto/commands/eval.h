@@ -17,9 +17,6 @@
 #include "proto/commands/command.h"
 #include "proto/reads/scan.h"
 
-/* The MESSAGES_VERSION (hello.h) that has added the command and the call. */
-#define EVAL_SINCE 7u
-
 /* The outermost EVAL_BEGIN, and LIMIT_TXN_OPERATIONS_MAX compares and other items. */
 #define EVAL_ITEMS_MAX (1 + 2 * LIMIT_TXN_OPERATIONS_MAX)
 #define EVAL_BRANCHES_MAX (3 + 2 * LIMIT_TXN_OPERATIONS_MAX)

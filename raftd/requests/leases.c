@@ -84,7 +84,8 @@ static bool propose(struct leases *leases, const struct buffer *message)
 
 static bool may_save(const struct leases *leases)
 {
-    return consensus_membership(leases->options.consensus)->version_min >= COMMAND_DEADLINES_SINCE;
+    return consensus_membership(leases->options.consensus)->version_min >=
+           COMMAND_SAVE_DEADLINES_SINCE;
 }
 
 /* ---- renewing and showing ---- */

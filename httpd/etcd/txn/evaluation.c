@@ -168,7 +168,7 @@ static void propose(struct txn_call *call)
     static const struct write_kind kind = {.encode_command = encode, .answer = on_applied};
     call->call.write =
         (struct write){.kind = &kind,
-                       .since = EVAL_SINCE,
+                       .since = COMMAND_EVAL_SINCE,
                        .needs_key_budget = true,
                        .steps = steps_of_items(call),
                        .is_open_ended = call->size.open_ended > 0,
