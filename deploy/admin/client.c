@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/datadir.h"
+#include "common/json_tree.h"
 #include "deploy/admin/node/admin_limits.h"
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/table.h"
@@ -96,8 +97,8 @@ static int client_ask(const char *data_dir, const char *line, struct buffer *rep
 /* Prints the message of an answer {"ok":...,"message":...} and returns the exit code. */
 static int client_show_message(const cJSON *reply)
 {
-    const char *message = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(reply, "message"));
-    if (!cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(reply, "ok")))
+    const char *message = json_get_text_or(reply, "message", NULL);
+    if (!cJSON_IsTrue(json_get(reply, "ok")))
         return fail(EXIT_CODE_FAILURE, message ? message : "the launcher's answer is invalid");
     printf("%s\n", message ? message : "done");
     return EXIT_CODE_OK;
@@ -107,7 +108,7 @@ static int client_show(const struct buffer *text)
 {
     cJSON *reply = cJSON_ParseWithLength((const char *)text->bytes, text->length);
     int exit_code = EXIT_CODE_OK;
-    if (!reply || !cJSON_GetObjectItemCaseSensitive(reply, "daemons"))
+    if (!reply || !json_get(reply, "daemons"))
         exit_code = client_show_message(reply);
     else if (is_json)
         (void)fwrite(text->bytes, 1, text->length, stdout);

@@ -6,7 +6,6 @@
 #include "deploy/admin/node/staging.h"
 #include "proto/contracts/client_header.h"
 
-#include <cjson/cJSON.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -63,27 +62,21 @@ static enum seed_reply ask(const struct config *config, const char *seed, const 
                            struct error *silence)
 {
     struct fetch_call call = {.url = seed, .path = "/status", .header = header, .is_client = true};
-    struct fetched response;
-    char why[sizeof(response.error)] = "its raftd does not run";
+    struct fetched response = fetch(config, call);
     enum seed_reply reply = REPLY_NONE;
-    fetch_with(&(struct doctor){.config = config}, &call, &response);
-    cJSON *status = response.status == 200 ? cJSON_Parse((const char *)response.body.bytes) : NULL;
-    const char *id = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(status, "cluster_id"));
-    if (!status)
-        fetched_describe(&response, why, sizeof(why));
-    bool is_up = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "raftd_up"));
-    if (is_up && id && id[0])
+    const cJSON *status = response.status == 200 ? response.json : NULL;
+    bool is_up = cJSON_IsTrue(json_get(status, "raftd_up"));
+    if (is_up && json_get_text(status, "cluster_id")[0])
         reply = REPLY_IN_CLUSTER;
-    else if (config->bootstrap_needs_all &&
-             cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "cluster_may_exist")))
+    else if (config->bootstrap_needs_all && cJSON_IsTrue(json_get(status, "cluster_may_exist")))
         (void)error_set(
             silence, 0,
             "%s cannot rule out that a cluster exists: a node that is no seed may have data", seed);
     else if (is_up)
         reply = REPLY_NEW;
     else
-        (void)error_set(silence, 0, "%s: %s", seed, why);
-    cJSON_Delete(status);
+        (void)error_set(silence, 0, "%s: %.255s", seed,
+                        status ? "its raftd does not run" : response.reason);
     fetched_free(&response);
     return reply;
 }

@@ -23,15 +23,13 @@ int ready_run(const struct config *config, int words_count, char **words)
         (void)fprintf(stderr, "conure-launch: ready: name at most one URL\n");
         return EXIT_CODE_USAGE;
     }
-    if (url || !datadir_visit(config->data_dir, &error)) {
-        fetch(&(struct doctor){.config = config}, url, "/readyz", &answer);
-        fetched_describe(&answer, error.text, sizeof(error.text));
-    }
-    bool is_ready = answer.status == 200;
+    if (url || !datadir_visit(config->data_dir, &error))
+        answer = fetch(config, (struct fetch_call){.url = url, .path = "/readyz"});
     fetched_free(&answer);
-    if (is_ready)
-        printf("ready\n");
-    else
-        fprintf(stderr, "conure-launch: %s\n", error.text);
-    return is_ready ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
+    if (answer.status != 200) {
+        fprintf(stderr, "conure-launch: %s\n", error.text[0] ? error.text : answer.reason);
+        return EXIT_CODE_FAILURE;
+    }
+    printf("ready\n");
+    return EXIT_CODE_OK;
 }

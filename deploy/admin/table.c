@@ -1,19 +1,14 @@
 #include "deploy/admin/table.h"
 
+#include "common/json_tree.h"
 #include "common/text.h"
 #include "deploy/admin/node/kinds.h"
 
 #include <string.h>
 
-static const char *text_of(const cJSON *object, const char *name)
-{
-    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
-    return text ? text : "-";
-}
-
 static const cJSON *number_of(const cJSON *object, const char *name)
 {
-    const cJSON *item = cJSON_GetObjectItemCaseSensitive(object, name);
+    const cJSON *item = json_get(object, name);
     return cJSON_IsNumber(item) && item->valuedouble >= 0 ? item : NULL;
 }
 
@@ -29,26 +24,27 @@ static void print_row(FILE *into, const char *name, const cJSON *object)
         snprintf(restarts, sizeof(restarts), "%.0f", number->valuedouble);
     if ((number = number_of(object, "rss_bytes")))
         snprintf(memory, sizeof(memory), "%.1f MiB", number->valuedouble / (1 << 20));
-    fprintf(into, "%-9s %-10s %8s %8s %8s %10s", name, text_of(object, "state"), pid, uptime,
-            restarts, memory);
-    if (strcmp(text_of(object, "last_exit"), "-") != 0)
-        fprintf(into, "  (last: %s)", text_of(object, "last_exit"));
+    fprintf(into, "%-9s %-10s %8s %8s %8s %10s", name, json_get_text_or(object, "state", "-"), pid,
+            uptime, restarts, memory);
+    if (strcmp(json_get_text_or(object, "last_exit", "-"), "-") != 0)
+        fprintf(into, "  (last: %s)", json_get_text_or(object, "last_exit", "-"));
     fputc('\n', into);
 }
 
 void table_print(FILE *into, const cJSON *report)
 {
     const cJSON *each;
-    fprintf(into, "node %s", text_of(report, "node_id"));
+    fprintf(into, "node %s", json_get_text_or(report, "node_id", "-"));
     for (unsigned i = 0; i < KINDS_COUNT; i++) {
         const char *key = kinds[i].address_key; /* "http_addr" */
         if (key && (i == KIND_HTTPD || cJSON_HasObjectItem(report, key)))
-            fprintf(into, ", %.*s %s", (int)strcspn(key, "_"), key, text_of(report, key));
+            fprintf(into, ", %.*s %s", (int)strcspn(key, "_"), key,
+                    json_get_text_or(report, key, "-"));
     }
     fputc('\n', into);
     fprintf(into, "%-9s %-10s %8s %8s %8s %10s\n", "DAEMON", "STATE", "PID", "UPTIME", "RESTARTS",
             "RSS");
-    print_row(into, "launch", cJSON_GetObjectItemCaseSensitive(report, "launch"));
-    cJSON_ArrayForEach(each, cJSON_GetObjectItemCaseSensitive(report, "daemons"))
-        print_row(into, text_of(each, "name"), each);
+    print_row(into, "launch", json_get(report, "launch"));
+    cJSON_ArrayForEach(each, json_get(report, "daemons"))
+        print_row(into, json_get_text_or(each, "name", "-"), each);
 }

@@ -7,13 +7,13 @@
 #include "common/curl_loop.h"
 #include "common/datadir.h"
 #include "common/file.h"
+#include "common/json_tree.h"
 #include "common/logger.h"
 #include "proto/contracts/client_header.h"
 #include "proto/contracts/scheme.h"
 #include "proto/raft/members.h"
 #include "raftd/members/formation.h"
 
-#include <cjson/cJSON.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -205,12 +205,6 @@ static long status_ms_max(const struct seeds *seeds, struct fetch *fetch)
     return now_ms < fetch->slow_until_ms ? SEEDS_SLOW_ANSWER_MS_MAX : SEEDS_ANSWER_MS_MAX;
 }
 
-static const char *text_of(const cJSON *object, const char *name)
-{
-    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
-    return text ? text : "";
-}
-
 static bool has_same_seeds(const struct config *config, const cJSON *seeds)
 {
     if ((uint32_t)cJSON_GetArraySize(seeds) != config->seeds_count)
@@ -227,28 +221,29 @@ static bool has_same_seeds(const struct config *config, const cJSON *seeds)
 static void read_address(const cJSON *status, char into[LIMIT_ADDRESS_BYTES_MAX])
 {
     struct config_address address;
-    if (!config_parse_address(text_of(status, "raft_address"), &address, NULL))
+    if (!config_parse_address(json_get_text(status, "raft_address"), &address, NULL))
         config_address_format(&address, into, LIMIT_ADDRESS_BYTES_MAX);
 }
 
 static struct seed_answer read_answer(const struct seeds *seeds, const cJSON *status)
 {
-    const char *membership = text_of(status, "membership");
+    const char *membership = json_get_text(status, "membership");
     char instance[24];
     struct seed_answer answer = {
         .is_empty = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "cluster_is_empty")),
         .has_doubt = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "cluster_may_exist")),
         .is_excluded = !strcmp(membership, "removed") || !strcmp(membership, "displaced"),
-        .has_leader = text_of(status, "leader_id")[0] != '\0',
+        .has_leader = json_get_text(status, "leader_id")[0] != '\0',
         .has_same_seeds =
             has_same_seeds(&seeds->config, cJSON_GetObjectItemCaseSensitive(status, "seeds")),
     };
     if (!cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "raftd_up")) || answer.is_excluded)
         return answer;
-    snprintf(answer.node_id, sizeof(answer.node_id), "%s", text_of(status, "node_id"));
-    snprintf(answer.cluster_id, sizeof(answer.cluster_id), "%s", text_of(status, "cluster_id"));
+    snprintf(answer.node_id, sizeof(answer.node_id), "%s", json_get_text(status, "node_id"));
+    snprintf(answer.cluster_id, sizeof(answer.cluster_id), "%s",
+             json_get_text(status, "cluster_id"));
     snprintf(instance, sizeof(instance), "%016llx", (unsigned long long)seeds->options.instance);
-    answer.is_self = !strcmp(text_of(status, "instance_id"), instance);
+    answer.is_self = !strcmp(json_get_text(status, "instance_id"), instance);
     answer.state = answer.cluster_id[0] ? SEED_IN_CLUSTER : SEED_NEW;
     read_address(status, answer.raft_address);
     return answer;
@@ -304,13 +299,13 @@ static void on_joined(struct seeds *seeds, CURLcode code)
     cJSON *problem =
         cJSON_ParseWithLength((const char *)seeds->join.body.bytes, seeds->join.body.length);
     bool is_refused = status == 409 && seeds->purpose == JOIN_TO_ENTER &&
-                      !strstr(text_of(problem, "detail"), MEMBERS_NOT_LISTED);
+                      !strstr(json_get_text(problem, "detail"), MEMBERS_NOT_LISTED);
     seeds->refusals = is_refused ? seeds->refusals + 1 : 0;
     if (code && code != CURLE_OPERATION_TIMEDOUT) {
         snprintf(reason, sizeof(reason), "%s: %s", seeds->join_url, curl_easy_strerror(code));
         set_reason(seeds, false, reason);
     } else if (!code && status != 200) {
-        const char *detail = text_of(problem, "detail"),
+        const char *detail = json_get_text(problem, "detail"),
                    *end = strstr(detail, "; nothing was done");
         snprintf(reason, sizeof(reason), "the cluster did not add this node: %.*s",
                  end ? (int)(end - detail) : 300, detail);
@@ -480,7 +475,7 @@ static const char *obstacle_of(const struct fetch *fetch, CURLcode code, const c
     if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
         code == CURLE_SSL_CERTPROBLEM)
         return curl_easy_strerror(code);
-    if (strstr(text_of(answer, "detail"), SCHEME_NEEDS_HTTPS))
+    if (strstr(json_get_text(answer, "detail"), SCHEME_NEEDS_HTTPS))
         return SCHEME_NEEDS_HTTPS;
     return code ? scheme_mistake(fetch->error) : NULL;
 }
@@ -510,7 +505,8 @@ static void on_status(struct seeds *seeds, uint32_t seed, CURLcode code)
     if (http_status == 401 && is_member_without_key(seeds))
         seeds->answers[seed].state = SEED_CLOSED;
     else if (http_status == 401 || http_status == 403)
-        note_refusal(seeds, seed, "refuses this node", explain(seeds, text_of(answer, "detail")));
+        note_refusal(seeds, seed, "refuses this node",
+                     explain(seeds, json_get_text(answer, "detail")));
     const char *obstacle = obstacle_of(fetch, code, answer);
     if (obstacle)
         note_refusal(seeds, seed, "cannot be asked", obstacle);

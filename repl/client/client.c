@@ -40,12 +40,6 @@ cJSON *client_json(const struct exchange_answer *answer)
     return cJSON_ParseWithLength((const char *)answer->body.bytes, answer->body.length);
 }
 
-const char *client_text(const cJSON *object, const char *name)
-{
-    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
-    return text ? text : "";
-}
-
 /* ---- redirects ---- */
 
 /* If the answer redirects, changes `url` to the new location and returns true. *ret_code is -EINVAL
@@ -55,7 +49,7 @@ static bool follow(const struct attempt *attempt, char url[REPL_URL_BYTES_MAX], 
 {
     const struct exchange_answer *answer = &attempt->client->answer;
     cJSON *problem = answer->status == 409 ? client_json(answer) : NULL;
-    const char *leader = client_text(problem, "leader_url");
+    const char *leader = json_get_text(problem, "leader_url");
     struct buffer location = {0};
     if (answer->status == 307 || answer->status == 308)
         buffer_printf(&location, "%s", answer->location);
@@ -84,11 +78,11 @@ static const char *describe_status(long status)
 void client_describe_failure(const struct exchange_answer *answer, struct error *ret_reason)
 {
     cJSON *problem = client_json(answer);
-    const char *detail = client_text(problem, "detail");
+    const char *detail = json_get_text(problem, "detail");
     if (!detail[0])
-        detail = client_text(problem, "title");
+        detail = json_get_text(problem, "title");
     if (!detail[0])
-        detail = client_text(problem, "message"); /* of etcd_addr */
+        detail = json_get_text(problem, "message"); /* of etcd_addr */
     if (!detail[0])
         detail = describe_status(answer->status);
     (void)error_set(ret_reason, 0, "%.400s (HTTP %ld)", detail, answer->status);

@@ -3,9 +3,8 @@
  * Idempotency-Key and are repeated until their outcome is known or the time is over. */
 #pragma once
 
+#include "common/json_tree.h"
 #include "repl/client/exchange.h"
-
-#include <cjson/cJSON.h>
 
 struct client {
     struct exchange *exchange;
@@ -42,7 +41,5 @@ void client_make_key(char header[CLIENT_KEY_BYTES]);
 
 /* The JSON in the answer, which the caller deletes; NULL: it is something else. */
 cJSON *client_json(const struct exchange_answer *answer);
-/* A text in a JSON object; "": there is none. */
-const char *client_text(const cJSON *object, const char *name);
 /* Describes an answer that is not a success: the server's explanation and the status. */
 void client_describe_failure(const struct exchange_answer *answer, struct error *ret_reason);

@@ -6,13 +6,15 @@
 #include "proto/contracts/client_header.h"
 #include "proto/contracts/scheme.h"
 
-#include <cjson/cJSON.h>
+#include <assert.h>
 #include <curl/curl.h>
 #include <stdio.h>
 #include <string.h>
 
 #define ANSWER_MS_MAX 3000L
 #define BODY_BYTES_MAX (1u << 20)
+
+_Static_assert(ERROR_TEXT_BYTES >= CURL_ERROR_SIZE, "libcurl writes its errors to the reason");
 
 static size_t on_body(char *bytes, size_t one, size_t length, void *context)
 {
@@ -53,60 +55,67 @@ static void take_answer(CURL *easy, CURLcode code, struct fetched *ret)
 {
     if (!code)
         (void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &ret->status);
-    else if (!ret->error[0])
-        snprintf(ret->error, sizeof(ret->error), "%s", curl_easy_strerror(code));
-    else if (scheme_mistake(ret->error))
-        snprintf(ret->error, sizeof(ret->error), "%s", scheme_mistake(ret->error));
     (void)curl_easy_getinfo(easy, CURLINFO_TOTAL_TIME, &ret->took_s);
     buffer_append(&ret->body, "", 1);
+    const char *body = (const char *)ret->body.bytes;
+    ret->json = cJSON_Parse(body);
+    const char *detail = json_get_text_or(ret->json, "detail", NULL);
+    int length = (int)strcspn(body, "\r\n");
+    if (ret->status && detail)
+        snprintf(ret->reason, sizeof(ret->reason), "%ld, %s", ret->status, detail);
+    else if (ret->status)
+        snprintf(ret->reason, sizeof(ret->reason), "%ld, %.*s", ret->status,
+                 length < 200 ? length : 200, body);
+    else if (code && !ret->reason[0])
+        snprintf(ret->reason, sizeof(ret->reason), "%s", curl_easy_strerror(code));
+    else if (code && scheme_mistake(ret->reason))
+        snprintf(ret->reason, sizeof(ret->reason), "%s", scheme_mistake(ret->reason));
 }
 
-void fetch_with(const struct doctor *doctor, const struct fetch_call *call, struct fetched *ret)
+struct fetched fetch(const struct config *config, struct fetch_call call)
 {
     char complete[LIMIT_URL_BYTES_MAX + 128];
     struct curl_slist *headers = NULL;
     CURL *easy = curl_easy_init();
-    *ret = (struct fetched){.status = 0};
-    snprintf(complete, sizeof(complete), "%s%s", call->url ? call->url : "http://localhost",
-             call->path);
-    if (!call->is_client)
+    struct fetched answer = {.status = 0};
+    assert(call.path[0] == '/');
+    snprintf(complete, sizeof(complete), "%s%s", call.url ? call.url : "http://localhost",
+             call.path);
+    if (!call.is_client)
         headers = curl_slist_append(headers, CLIENT_HEADER ": conure-doctor");
-    if (call->header)
-        headers = curl_slist_append(headers, call->header);
+    if (call.header)
+        headers = curl_slist_append(headers, call.header);
     (void)curl_easy_setopt(easy, CURLOPT_URL, complete);
-    (void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, call->method);
-    if (call->body)
-        (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDS, call->body);
+    (void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, call.method);
+    if (call.body)
+        (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDS, call.body);
     (void)curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
     (void)curl_easy_setopt(easy, CURLOPT_PROXY, "");
-    (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, call->wait_ms ? call->wait_ms : ANSWER_MS_MAX);
-    (void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, ret->error);
-    (void)curl_easy_setopt(easy, CURLOPT_FAILONERROR, call->into ? 1L : 0L);
-    (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, call->into ? NULL : on_body);
-    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, call->into ? (void *)call->into : ret);
+    (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, call.wait_ms ? call.wait_ms : ANSWER_MS_MAX);
+    (void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, answer.reason);
+    (void)curl_easy_setopt(easy, CURLOPT_FAILONERROR, call.into ? 1L : 0L);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, call.into ? NULL : on_body);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, call.into ? (void *)call.into : &answer);
     (void)curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
-    (void)curl_easy_setopt(easy, CURLOPT_HEADERDATA, ret);
-    if (!call->url)
+    (void)curl_easy_setopt(easy, CURLOPT_HEADERDATA, &answer);
+    if (!call.url)
         (void)curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, DATADIR_ADMIN_PATH);
-    set_tls(easy, doctor->config, call);
+    set_tls(easy, config, &call);
     user_become_node(); /* libcurl opens the files that the configuration names */
     CURLcode code = curl_easy_perform(easy);
     user_return();
-    if (!call->url && code == CURLE_COULDNT_CONNECT) /* libcurl would name port 80 */
-        strcpy(ret->error, "nothing listens on " DATADIR_ADMIN_PATH);
-    take_answer(easy, code, ret);
+    if (!call.url && code == CURLE_COULDNT_CONNECT) /* libcurl would name port 80 */
+        strcpy(answer.reason, "nothing listens on " DATADIR_ADMIN_PATH);
+    take_answer(easy, code, &answer);
     curl_slist_free_all(headers);
     curl_easy_cleanup(easy);
-}
-
-void fetch(const struct doctor *doctor, const char *url, const char *path, struct fetched *ret)
-{
-    fetch_with(doctor, &(struct fetch_call){.url = url, .path = path}, ret);
+    return answer;
 }
 
 void fetched_free(struct fetched *fetched)
 {
     buffer_free(&fetched->body);
+    cJSON_Delete(fetched->json);
 }
 
 bool fetched_is_node(const struct fetched *answer)
@@ -119,19 +128,4 @@ bool fetched_wants_certificate(const struct fetched *answer)
 {
     return answer->status == 403 &&
            strstr((const char *)answer->body.bytes, "a certificate of its authority");
-}
-
-void fetched_describe(const struct fetched *answer, char *into, size_t into_bytes)
-{
-    const char *body = (const char *)answer->body.bytes;
-    cJSON *problem = cJSON_Parse(body);
-    const char *detail = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(problem, "detail"));
-    int length = (int)strcspn(body, "\r\n");
-    if (!answer->status)
-        snprintf(into, into_bytes, "%s", answer->error);
-    else if (detail)
-        snprintf(into, into_bytes, "%ld, %s", answer->status, detail);
-    else
-        snprintf(into, into_bytes, "%ld, %.*s", answer->status, length < 200 ? length : 200, body);
-    cJSON_Delete(problem);
 }

@@ -2,17 +2,19 @@
 #pragma once
 
 #include "common/buffer.h"
-#include "deploy/admin/base/findings.h"
+#include "common/config/config.h"
+#include "common/json_tree.h"
 
 #include <stdio.h>
 #include <time.h>
 
 struct fetched {
-    long status;     /* 0: there was no answer */
-    char error[256]; /* why there was none */
-    struct buffer body;
-    time_t date;   /* the clock of the other machine; 0: unknown */
-    double took_s; /* until the answer */
+    long status;                   /* 0: there was no answer */
+    char reason[ERROR_TEXT_BYTES]; /* why there was none, or the status with the answer's text */
+    struct buffer body;            /* ends with NUL */
+    cJSON *json;                   /* the body, whatever the status is; NULL: it is not JSON */
+    time_t date;                   /* the clock of the other machine; 0: unknown */
+    double took_s;                 /* until the answer */
 };
 
 struct fetch_call {
@@ -27,15 +29,11 @@ struct fetch_call {
     bool is_unchecked; /* accepts every certificate */
 };
 
-void fetch_with(const struct doctor *doctor, const struct fetch_call *call, struct fetched *ret);
-/* The same for a simple GET. */
-void fetch(const struct doctor *doctor, const char *url, const char *path, struct fetched *ret);
+/* `config` has the TLS files. Every result must be freed, after which only its body and JSON are invalid. */
+struct fetched fetch(const struct config *config, struct fetch_call call);
 void fetched_free(struct fetched *fetched);
 
 /* Whether the answer to /livez is one of ConureDB, and not of another program on the same port. */
 bool fetched_is_node(const struct fetched *answer);
 /* Whether the node refuses the certificate of this one. Clients may still have a valid one. */
 bool fetched_wants_certificate(const struct fetched *answer);
-/* Writes the reason for a failure into the buffer: the error, or the status with the text of the
- * answer. */
-void fetched_describe(const struct fetched *answer, char *into, size_t into_bytes);

@@ -46,18 +46,18 @@ static void read_groups(pid_t pid)
     (void)fclose(file);
 }
 
-void user_find(const struct doctor *doctor)
+void user_find(const struct config *config, bool has_directory, bool is_new)
 {
     struct stat status = {.st_uid = geteuid(), .st_gid = getegid()};
     own = (struct identity){.user = geteuid(), .group = getegid()};
     own.groups_count = getgroups(GROUPS_MAX, own.groups);
-    if (doctor->has_directory)
+    if (has_directory)
         (void)stat(".", &status);
-    if (!doctor->is_new && status.st_uid == 0) /* as the top of a volume; the node creates run/ */
+    if (!is_new && status.st_uid == 0) /* as the top of a volume; the node creates run/ */
         (void)stat(DATADIR_RUN_PATH, &status);
-    bool is_unknown = doctor->is_new && status.st_uid == 0;
-    bool is_installed = doctor->config->naming == NAMED_INSTALLED ||
-                        !strcmp(doctor->config->data_dir, INSTALLED_DATA_DIR);
+    bool is_unknown = is_new && status.st_uid == 0;
+    bool is_installed =
+        config->naming == NAMED_INSTALLED || !strcmp(config->data_dir, INSTALLED_DATA_DIR);
     const struct passwd *entry = is_unknown && is_installed
                                      ? getpwnam(INSTALLED_USER)
                                      : getpwuid(is_unknown ? own.user : status.st_uid);
@@ -67,8 +67,9 @@ void user_find(const struct doctor *doctor)
         if (getgrouplist(entry->pw_name, node.group, node.groups, &node.groups_count) < 0)
             node.groups_count = GROUPS_MAX;
     }
-    if (doctor->is_running)
-        read_groups(datadir_lock_owner("launch"));
+    pid_t launcher = is_new ? 0 : datadir_lock_owner("launch");
+    if (launcher)
+        read_groups(launcher);
 }
 
 uid_t user_of_node(void)

@@ -1,16 +1,17 @@
-/* The user of the node. The doctor often runs as root, who can read files that the node cannot. */
+/* The user of the node. Checks often run as root, who can read files that the node cannot. */
 #pragma once
 
-#include "deploy/admin/base/findings.h"
+#include "common/config/config.h"
 
 #include <sys/types.h>
 
-/* Must be called first, in the data directory, or where that will be created. */
-void user_find(const struct doctor *doctor);
+/* Must be called first, in the data directory if that exists. `is_new`: no node was started in it. */
+void user_find(const struct config *config, bool has_directory, bool is_new);
 uid_t user_of_node(void);
 /* The name, or the number if there is none. Valid until the next call. */
 const char *user_name(uid_t user);
 
-/* Between these calls, a doctor that runs as root has the user and the groups of the node. */
+/* Between these calls, a command that runs as root has the user and the groups of the node. Without
+ * user_find, they do nothing. */
 void user_become_node(void);
 void user_return(void);

@@ -2,9 +2,9 @@
  * condition that never holds. So it takes the way of every other write, into the logs of a majority and
  * to storaged, but no key, lease or history changes. */
 #include "deploy/admin/base/fetch.h"
+#include "deploy/admin/doctor/checks.h"
 #include "deploy/admin/doctor/program.h"
 
-#include <cjson/cJSON.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -39,18 +39,14 @@ static bool is_wildcard(const char *host)
 static bool uses_https(const struct doctor *doctor)
 {
     bool is_encrypted = doctor->config->tls_cert[0] != '\0';
-    struct fetched members;
-    fetch(doctor, NULL, "/raft/config", &members);
-    cJSON *answer = cJSON_Parse((const char *)members.body.bytes);
+    struct fetched members = fetch(doctor->config, (struct fetch_call){.path = "/raft/config"});
     const cJSON *server;
-    cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(answer, "servers"))
+    cJSON_ArrayForEach(server, json_get(members.json, "servers"))
     {
-        const char *url =
-            cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(server, "http_url"));
+        const char *url = json_get_text_or(server, "http_url", NULL);
         if (url && !cJSON_HasObjectItem(server, "connected")) /* this node */
             is_encrypted = !strncmp(url, "https:", 6);
     }
-    cJSON_Delete(answer);
     fetched_free(&members);
     return is_encrypted;
 }
@@ -63,9 +59,7 @@ static void find_url(const struct doctor *doctor, const char *key, struct config
     char text[LIMIT_ADDRESS_BYTES_MAX], status[4096];
     (void)program_run("conure-launch --data-dir . status --json", status, sizeof(status));
     cJSON *report = cJSON_Parse(status);
-    const char *used = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(report, key));
-    if (used)
-        (void)config_parse_address(used, &address, NULL);
+    (void)config_parse_address(json_get_text(report, key), &address, NULL);
     cJSON_Delete(report);
     if (is_wildcard(address.host))
         strcpy(address.host, "localhost");
@@ -95,20 +89,23 @@ static const char *section_of(const struct fetched *answer)
 static bool find_leader(const struct fetched *answer, char ret_url[LIMIT_URL_BYTES_MAX])
 {
     bool is_referred = answer->status == 307 || answer->status == 409;
-    cJSON *problem = is_referred ? cJSON_Parse((const char *)answer->body.bytes) : NULL;
-    const char *url = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(problem, "leader_url"));
+    const char *url = is_referred ? json_get_text_or(answer->json, "leader_url", NULL) : NULL;
     if (url)
         snprintf(ret_url, LIMIT_URL_BYTES_MAX, "%s", url);
-    cJSON_Delete(problem);
     return url != NULL;
 }
 
-/* Follows the node to the leader, whose URL is then in ret_leader. */
-static void ask(const struct doctor *doctor, const struct way *way, const struct trial *trial,
-                struct fetched *ret, char ret_leader[LIMIT_URL_BYTES_MAX])
+struct outcome {
+    double took_s;
+    const char *section; /* of a problem; NULL: there is none */
+    char reason[LIMIT_URL_BYTES_MAX + 600];
+};
+
+/* Follows the node to the leader. */
+static void attempt(const struct config *config, const struct way *way, const struct trial *trial,
+                    struct outcome *ret)
 {
-    const struct config *config = doctor->config;
-    char path[128];
+    char path[128], leader[LIMIT_URL_BYTES_MAX] = "";
     snprintf(path, sizeof(path), "%s%.*s", trial->path,
              trial->header ? (int)config->key_bytes_max : 0, KEY);
     struct fetch_call call = {.url = way->needed ? NULL : way->url,
@@ -118,47 +115,30 @@ static void ask(const struct doctor *doctor, const struct way *way, const struct
                               .wait_ms = ANSWER_MS_MAX,
                               .is_client = true,
                               .is_unchecked = true};
-    ret_leader[0] = '\0';
-    fetch_with(doctor, &call, ret);
-    for (unsigned i = 0; i < REDIRECTS_MAX && find_leader(ret, ret_leader); i++) {
-        fetched_free(ret);
-        call.url = ret_leader;
+    struct fetched answer = fetch(config, call);
+    for (unsigned i = 0; i < REDIRECTS_MAX && find_leader(&answer, leader); i++) {
+        fetched_free(&answer);
+        call.url = leader;
         call.is_unchecked = !config->tls_ca[0]; /* clients may know other authorities */
-        fetch_with(doctor, &call, ret);
+        answer = fetch(config, call);
     }
-}
-
-struct outcome {
-    double took_s;
-    const char *section; /* of a problem; NULL: there is none */
-    char reason[LIMIT_URL_BYTES_MAX + 600];
-};
-
-static void attempt(const struct doctor *doctor, const struct way *way, const struct trial *trial,
-                    struct outcome *ret)
-{
-    char leader[LIMIT_URL_BYTES_MAX], reason[512];
-    struct fetched answer;
-    ask(doctor, way, trial, &answer, leader);
     bool is_good = answer.status == trial->status || fetched_wants_certificate(&answer);
-    fetched_describe(&answer, reason, sizeof(reason));
     ret->took_s = answer.took_s;
     ret->section = is_good ? NULL : section_of(&answer);
     snprintf(ret->reason, sizeof(ret->reason), "%s%s: %s",
-             leader[0] ? ". This node sends them to " : "", leader, reason);
+             leader[0] ? ". This node sends them to " : "", leader, answer.reason);
     fetched_free(&answer);
 }
 
 /* Returns whether there is none. */
-static bool report_problems(struct doctor *doctor, const struct outcome *store,
-                            const struct outcome *read)
+static bool report_problems(const struct outcome *store, const struct outcome *read)
 {
     bool is_same = store->section && read->section && !strcmp(store->reason, read->reason);
     if (store->section)
-        finding_problem(doctor, store->section, "clients cannot store%s%s",
-                        is_same ? " or read" : "", store->reason);
+        finding_problem(store->section, "clients cannot store%s%s", is_same ? " or read" : "",
+                        store->reason);
     if (read->section && !is_same)
-        finding_problem(doctor, read->section, "clients cannot read%s", read->reason);
+        finding_problem(read->section, "clients cannot read%s", read->reason);
     return !store->section && !read->section;
 }
 
@@ -168,12 +148,9 @@ static bool report_problems(struct doctor *doctor, const struct outcome *store,
  * a client, because a node forwards all requests while run/admin.sock is used. */
 static bool has_tokens(const struct doctor *doctor)
 {
-    struct fetched answer;
-    fetch(doctor, NULL, "/tokens", &answer);
-    cJSON *list = cJSON_Parse((const char *)answer.body.bytes);
-    bool has_some = cJSON_GetArraySize(cJSON_GetObjectItemCaseSensitive(list, "tokens")) > 0 ||
-                    cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(list, "etcd_auth"));
-    cJSON_Delete(list);
+    struct fetched answer = fetch(doctor->config, (struct fetch_call){.path = "/tokens"});
+    bool has_some = cJSON_GetArraySize(json_get(answer.json, "tokens")) > 0 ||
+                    cJSON_IsTrue(json_get(answer.json, "etcd_auth"));
     fetched_free(&answer);
     return has_some || doctor->config->initial_token_file[0];
 }
@@ -181,27 +158,24 @@ static bool has_tokens(const struct doctor *doctor)
 /* Connects like a client that uses `host`, or the URL itself (NULL). */
 static bool connect_as(struct doctor *doctor, struct way *way, const char *host)
 {
-    char header[LIMIT_HOST_BYTES_MAX + 16], reason[512];
-    struct fetched answer;
+    char header[LIMIT_HOST_BYTES_MAX + 16];
     snprintf(header, sizeof(header), "Host: %s", host ? host : "");
-    fetch_with(doctor,
-               &(struct fetch_call){.url = way->url,
-                                    .path = "/livez",
-                                    .header = host ? header : NULL,
-                                    .is_client = true,
-                                    .is_unchecked = true},
-               &answer);
+    struct fetched answer =
+        fetch(doctor->config, (struct fetch_call){.url = way->url,
+                                                  .path = "/livez",
+                                                  .header = host ? header : NULL,
+                                                  .is_client = true,
+                                                  .is_unchecked = true});
     bool is_good = fetched_is_node(&answer);
     if (fetched_wants_certificate(&answer))
         way->needed = "certificate";
-    fetched_describe(&answer, reason, sizeof(reason));
     if (!is_good && host && answer.status == 421)
-        finding_problem(doctor, "configuration.md",
+        finding_problem("configuration.md",
                         "clients cannot use the name %s of http_hosts: apply the changed "
                         "configuration with conure-launch reload",
                         host);
     else if (!is_good)
-        finding_problem(doctor, section_of(&answer), "clients cannot use %s: %s", way->url, reason);
+        finding_problem(section_of(&answer), "clients cannot use %s: %s", way->url, answer.reason);
     fetched_free(&answer);
     return is_good;
 }
@@ -210,18 +184,16 @@ static bool connect_as(struct doctor *doctor, struct way *way, const char *host)
 static bool check_etcd(struct doctor *doctor)
 {
     const struct config_address *address = &doctor->config->etcd_address;
-    char url[LIMIT_URL_BYTES_MAX], reason[512];
-    struct fetched answer;
+    char url[LIMIT_URL_BYTES_MAX];
     if (!address->port)
         return true;
     find_url(doctor, "etcd_addr", *address, url);
-    fetch_with(doctor, &(struct fetch_call){.url = url, .path = "/version", .is_unchecked = true},
-               &answer);
+    struct fetched answer = fetch(
+        doctor->config, (struct fetch_call){.url = url, .path = "/version", .is_unchecked = true});
     bool is_good = answer.status == 200 || fetched_wants_certificate(&answer);
-    fetched_describe(&answer, reason, sizeof(reason));
     if (!is_good)
-        finding_problem(doctor, "troubleshooting.md#daemon-down",
-                        "programs written for etcd cannot use %s: %s", url, reason);
+        finding_problem("troubleshooting.md#daemon-down",
+                        "programs written for etcd cannot use %s: %s", url, answer.reason);
     fetched_free(&answer);
     return is_good;
 }
@@ -233,7 +205,7 @@ void check_clients(struct doctor *doctor)
     bool is_good = true;
     struct outcome store, read;
     if (!doctor->is_running) {
-        finding_ok(doctor, "none, while the node does not run");
+        finding_ok("none, while the node does not run");
         return;
     }
     find_url(doctor, "http_addr", config->http_address, way.url);
@@ -245,21 +217,20 @@ void check_clients(struct doctor *doctor)
     is_good = check_etcd(doctor) && is_good;
     if (doctor->is_outside) { /* the requests would only repeat the reason */
         if (is_good)
-            finding_ok(doctor, "they can connect, but are not served until the node is ready");
+            finding_ok("they can connect, but are not served until the node is ready");
         return;
     }
     if (needs_token)
         way.needed = "token";
-    attempt(doctor, &way, &trials[0], &store);
-    attempt(doctor, &way, &trials[1], &read);
-    if (!report_problems(doctor, &store, &read) || !is_good)
+    attempt(config, &way, &trials[0], &store);
+    attempt(config, &way, &trials[1], &read);
+    if (!report_problems(&store, &read) || !is_good)
         return;
-    finding_ok(doctor, "it serves clients%s%s: a write took %.0f ms, and a read %.0f ms",
+    finding_ok("it serves clients%s%s: a write took %.0f ms, and a read %.0f ms",
                way.needed ? " that have a " : "", way.needed ? way.needed : "", store.took_s * 1000,
                read.took_s * 1000);
     if (!needs_token && !config->insecure && !config->tls_client_ca[0])
-        finding_ok(doctor,
-                   "those on other machines are refused until a token exists" RUN
+        finding_ok("those on other machines are refused until a token exists" RUN
                    "conure-repl --data-dir %s token create admin --all",
                    finding_word(config->data_dir));
 }

@@ -4,10 +4,10 @@
 
 #include "common/config/members_file.h"
 #include "common/config/value.h"
+#include "deploy/admin/doctor/checks.h"
 #include "proto/contracts/scheme.h"
 
 #include <arpa/inet.h>
-#include <cjson/cJSON.h>
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -19,18 +19,12 @@
 #define CLOCK_S_MAX 2 /* the Date header has whole seconds */
 #define PROBE_S_MAX 2
 
-static const char *text_of(const cJSON *object, const char *name)
-{
-    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
-    return text ? text : "";
-}
-
-static void check_clock(struct doctor *doctor, const char *url, const struct fetched *answer)
+static void check_clock(const char *url, const struct fetched *answer)
 {
     long long ahead_s = (long long)time(NULL) - answer->date;
     if (answer->date && llabs(ahead_s) > CLOCK_S_MAX + (long long)answer->took_s)
         finding_problem(
-            doctor, "troubleshooting.md#clock-skew",
+            "troubleshooting.md#clock-skew",
             "the clock of this machine is %lld s %s that of %s: run timedatectl on both, "
             "and correct the wrong one",
             llabs(ahead_s), ahead_s > 0 ? "ahead of" : "later than", url);
@@ -77,15 +71,14 @@ static bool is_number(const char *text)
 }
 
 /* A node with the name of a member runs, but has no connection to this one. */
-static void report_stranger(struct doctor *doctor, const char *id, const char *url)
+static void report_stranger(const struct config *config, const char *id, const char *url)
 {
-    struct fetched ready;
-    fetch_with(doctor, &(struct fetch_call){.url = url, .path = "/readyz", .is_unchecked = true},
-               &ready);
+    struct fetched ready =
+        fetch(config, (struct fetch_call){.url = url, .path = "/readyz", .is_unchecked = true});
     const char *reason = (const char *)ready.body.bytes;
     if (strstr(reason, "belongs to no cluster") || strstr(reason, "a cluster of its own"))
         finding_problem(
-            doctor, "clustering.md#quorum-loss",
+            "clustering.md#quorum-loss",
             "%s runs, but without its data, so it does not count towards the quorum" THEN
             "With seeds, it joins again once there is a leader: start all members that have their "
             "data." THEN "Only if those are too few: stop all nodes, run conure-launch recover on "
@@ -94,7 +87,7 @@ static void report_stranger(struct doctor *doctor, const char *id, const char *u
             id);
     else
         finding_problem(
-            doctor, "troubleshooting.md#unreachable-member",
+            "troubleshooting.md#unreachable-member",
             "%s runs, but refuses this node: the log says why (member_refuses). Often the "
             "cluster_key_file differs",
             id);
@@ -105,44 +98,43 @@ static void report_stranger(struct doctor *doctor, const char *id, const char *u
 static void check_server(struct doctor *doctor, const cJSON *server)
 {
     static const char section[] = "troubleshooting.md#unreachable-member";
-    const cJSON *connected = cJSON_GetObjectItemCaseSensitive(server, "connected");
-    const char *id = text_of(server, "id"), *address = text_of(server, "address"),
-               *url = text_of(server, "http_url");
-    struct fetched answer;
+    const cJSON *connected = json_get(server, "connected");
+    const char *id = json_get_text(server, "id"), *address = json_get_text(server, "address"),
+               *url = json_get_text(server, "http_url");
     if (!connected) /* this node */
         return;
     if (!url[0]) {
-        finding_problem(doctor, "clustering.md#membership-with-etcdctl",
+        finding_problem("clustering.md#membership-with-etcdctl",
                         "%s was added, but no node has joined at %s: start one with seeds, or "
                         "remove the member",
                         id, address);
         return;
     }
     bool knows_ca = doctor->config->tls_ca[0]; /* otherwise, clients may still know it */
-    fetch_with(doctor,
-               &(struct fetch_call){.url = url, .path = "/livez", .is_unchecked = !knows_ca},
-               &answer);
+    struct fetched answer =
+        fetch(doctor->config,
+              (struct fetch_call){.url = url, .path = "/livez", .is_unchecked = !knows_ca});
     int code = probe(address);
     if (code == ETIMEDOUT)
-        finding_problem(doctor, section,
+        finding_problem(section,
                         "%s: no answer from %s: its machine is off, or a firewall blocks the port "
                         "(iptables -S, nft list ruleset)",
                         id, address);
     else if (code)
-        finding_problem(doctor, section, "%s does not run at %s (%s): start it", id, address,
+        finding_problem(section, "%s does not run at %s (%s): start it", id, address,
                         strerror(code));
     else if (cJSON_IsFalse(connected) && doctor->lacks_names && !is_number(address))
-        finding_problem(doctor, section,
+        finding_problem(section,
                         "%s runs, but this node may not find the address of %s: see names above",
                         id, address);
     else if (cJSON_IsFalse(connected))
-        report_stranger(doctor, id, url);
+        report_stranger(doctor->config, id, url);
     else if (!fetched_is_node(&answer))
-        finding_problem(doctor, section, "%s: clients cannot use %s: %s", id, url,
-                        answer.status ? "another program answers" : answer.error);
+        finding_problem(section, "%s: clients cannot use %s: %s", id, url,
+                        answer.status ? "another program answers" : answer.reason);
     else
-        finding_ok(doctor, "%s answers", id);
-    check_clock(doctor, url, &answer);
+        finding_ok("%s answers", id);
+    check_clock(url, &answer);
     fetched_free(&answer);
 }
 
@@ -159,7 +151,7 @@ static bool is_own_url(const struct config *config, const char *url)
             (!strcmp(address.host, "localhost") && config_is_loopback(own->host)));
 }
 
-static void report_seed(struct doctor *doctor, const char *url, const char *reason)
+static void report_seed(const char *url, const char *reason)
 {
     /* The first row counts whose sign is in the reason; most of them are libcurl's. */
     static const char *const remedies[][2] = {
@@ -178,21 +170,20 @@ static void report_seed(struct doctor *doctor, const char *url, const char *reas
     size_t row = 0;
     while (!strcasestr(reason, remedies[row][0]))
         row++;
-    finding_problem(doctor, "troubleshooting.md#a-new-node-is-not-ready",
-                    "the seed %s: %s" THEN "%s", url, reason, remedies[row][1]);
+    finding_problem("troubleshooting.md#a-new-node-is-not-ready", "the seed %s: %s" THEN "%s", url,
+                    reason, remedies[row][1]);
 }
 
-static void check_seed(struct doctor *doctor, const char *url)
+static void check_seed(const struct config *config, const char *url)
 {
-    struct fetched answer;
-    fetch(doctor, url, "/livez", &answer);
+    struct fetched answer = fetch(config, (struct fetch_call){.url = url, .path = "/livez"});
     if (fetched_is_node(&answer))
-        finding_ok(doctor, "the seed %s answers", url);
+        finding_ok("the seed %s answers", url);
     else if (strstr((const char *)answer.body.bytes, SCHEME_NEEDS_HTTPS))
-        report_seed(doctor, url, SCHEME_NEEDS_HTTPS);
+        report_seed(url, SCHEME_NEEDS_HTTPS);
     else
-        report_seed(doctor, url, answer.status ? "another program responds" : answer.error);
-    check_clock(doctor, url, &answer);
+        report_seed(url, answer.status ? "another program responds" : answer.reason);
+    check_clock(url, &answer);
     fetched_free(&answer);
 }
 
@@ -204,9 +195,9 @@ static bool check_seeds(struct doctor *doctor)
     for (uint32_t i = 0; i < config->seeds_count; i++) {
         const char *url = config->seeds[i];
         if (doctor->is_running || !is_own_url(config, url))
-            check_seed(doctor, url);
+            check_seed(config, url);
         else if (uses_tls != !strncmp(url, "https:", 6))
-            report_seed(doctor, url, uses_tls ? SCHEME_NEEDS_HTTPS : SCHEME_NEEDS_HTTP);
+            report_seed(url, uses_tls ? SCHEME_NEEDS_HTTPS : SCHEME_NEEDS_HTTP);
         else
             continue;
         has_finding = true;
@@ -216,26 +207,27 @@ static bool check_seeds(struct doctor *doctor)
 
 /* ---- all of them ---- */
 
-static void check_listed(struct doctor *doctor, const cJSON *servers)
+static void check_listed(const struct config *config, const cJSON *servers)
 {
     static const char section[] = "clustering.md#scale-with-a-file";
     struct member_list list;
     struct error error = {""};
     const cJSON *server;
     user_become_node();
-    int code = members_file_read(doctor->config->members_file, &list, &error);
+    int code = members_file_read(config->members_file, &list, &error);
     user_return();
     if (code) {
-        finding_problem(doctor, section, "%s", error.text);
+        finding_problem(section, "%s", error.text);
         return;
     }
     cJSON_ArrayForEach(server, servers)
     {
-        if (text_of(server, "http_url")[0] && !member_list_contains(&list, text_of(server, "id")))
-            finding_problem(doctor, section,
+        if (json_get_text(server, "http_url")[0] &&
+            !member_list_contains(&list, json_get_text(server, "id")))
+            finding_problem(section,
                             "%s is a member, but members_file does not list it: give all nodes the "
                             "same file, and start the listed ones",
-                            text_of(server, "id"));
+                            json_get_text(server, "id"));
     }
 }
 
@@ -244,22 +236,20 @@ void check_members(struct doctor *doctor)
     const struct config *config = doctor->config;
     struct fetched members = {.status = 0};
     if (doctor->is_running && !doctor->is_outside) /* its list is empty or out of date */
-        fetch(doctor, NULL, "/raft/config", &members);
-    cJSON *answer = members.status == 200 ? cJSON_Parse((const char *)members.body.bytes) : NULL;
-    const cJSON *servers = cJSON_GetObjectItemCaseSensitive(answer, "servers"), *server;
+        members = fetch(config, (struct fetch_call){.path = "/raft/config"});
+    const cJSON *servers = members.status == 200 ? json_get(members.json, "servers") : NULL,
+                *server;
     cJSON_ArrayForEach(server, servers)
     {
         check_server(doctor, server);
     }
     if (config->members_file[0])
-        check_listed(doctor, servers);
+        check_listed(config, servers);
     if (cJSON_GetArraySize(servers) == 1)
-        finding_ok(doctor, "this node is the only member: if its disk is lost, the data is lost");
+        finding_ok("this node is the only member: if its disk is lost, the data is lost");
     if (!cJSON_GetArraySize(servers) && !check_seeds(doctor))
-        finding_ok(doctor, "not known while the node does not %s",
-                   doctor->is_outside   ? "serve"
-                   : doctor->is_running ? "answer"
-                                        : "run");
-    cJSON_Delete(answer);
+        finding_ok("not known while the node does not %s", doctor->is_outside   ? "serve"
+                                                           : doctor->is_running ? "answer"
+                                                                                : "run");
     fetched_free(&members);
 }

@@ -6,7 +6,8 @@
 #include "common/clock.h"
 #include "common/config/owners.h"
 #include "common/datadir.h"
-#include "common/process/listen.h"
+#include "deploy/admin/doctor/checks.h"
+#include "deploy/admin/node/place.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -31,36 +32,35 @@ void check_directory(struct doctor *doctor)
     struct error error = {""};
     uid_t user = user_of_node();
     if (doctor->is_new) {
-        finding_ok(doctor, "%s: it contains no data yet, and is checked for the user %s", path,
+        finding_ok("%s: it contains no data yet, and is checked for the user %s", path,
                    user_name(user));
         return;
     }
     pid_t pid = datadir_lock_owner("launch");
     if (user != geteuid() && geteuid() != 0)
-        finding_problem(doctor, "install.md",
-                        "%s belongs to %s: run this command as that user or root", path,
-                        user_name(user));
+        finding_problem("install.md", "%s belongs to %s: run this command as that user or root",
+                        path, user_name(user));
     else if (owners_check(doctor->config, ".", user, &error))
-        finding_problem(doctor, "install.md", "%s", error.text);
+        finding_problem("install.md", "%s", error.text);
     else if (access(DATADIR_COPIED_PATH, F_OK) == 0)
         finding_problem(
-            doctor, "clustering.md#replace-a-node",
+            "clustering.md#replace-a-node",
             "%s is a clone of another member: delete it, and give the node its own node_id", path);
     else if (access(DATADIR_TREE_PATH, F_OK) < 0 &&
              access(DATADIR_RAFT_PATH "/hard_state", F_OK) == 0)
-        finding_problem(doctor, "clustering.md#replace-a-node",
+        finding_problem("clustering.md#replace-a-node",
                         "%s has a log but no " DATADIR_TREE_PATH
                         ": files were deleted. If the other members work, move the directory away "
                         "and start the node",
                         path);
     else if (access(DATADIR_RESTORING_PATH, F_OK) == 0 && access(DATADIR_STORE_PATH, F_OK) < 0 &&
              !pid)
-        finding_problem(doctor, "backup-restore.md",
-                        "a restore into %s was interrupted: run it again", path);
+        finding_problem("backup-restore.md", "a restore into %s was interrupted: run it again",
+                        path);
     else if (doctor->is_running)
-        finding_ok(doctor, "%s, used by the running node (pid %d)", path, (int)pid);
+        finding_ok("%s, used by the running node (pid %d)", path, (int)pid);
     else
-        finding_ok(doctor, "%s; the node does not run", path);
+        finding_ok("%s; the node does not run", path);
 }
 
 /* Reads the whole file, unless that takes long or the node uses it. */
@@ -70,21 +70,20 @@ void check_store(struct doctor *doctor)
     char output[256];
     struct stat status = {.st_size = 0};
     if (doctor->is_new || doctor->is_running || stat(DATADIR_TREE_PATH, &status) < 0) {
-        finding_ok(doctor,
-                   doctor->is_running ? "the node checks each page that it reads" : "empty");
+        finding_ok(doctor->is_running ? "the node checks each page that it reads" : "empty");
         return;
     }
     if (status.st_size > STORE_BYTES_MAX) {
-        finding_ok(doctor, "not checked, because it is large; this command does it: %s", command);
+        finding_ok("not checked, because it is large; this command does it: %s", command);
         return;
     }
     if (program_run(command, output, sizeof(output)))
-        finding_problem(doctor, "clustering.md#replace-a-node",
+        finding_problem("clustering.md#replace-a-node",
                         "%s: if the other members work, move the data directory away and start the "
                         "node; otherwise restore a backup",
                         output);
     else
-        finding_ok(doctor, "%s", output);
+        finding_ok("%s", output);
 }
 
 /* The median time of a small durable write, in milliseconds. Negative: errno. */
@@ -115,7 +114,7 @@ void check_disk(struct doctor *doctor)
 {
     struct statvfs disk;
     if (statvfs(".", &disk) < 0) {
-        finding_problem(doctor, "troubleshooting.md#disk-full", "%s", strerror(errno));
+        finding_problem("troubleshooting.md#disk-full", "%s", strerror(errno));
         return;
     }
     double free_gib = (double)disk.f_bavail * (double)disk.f_frsize / (1 << 30),
@@ -123,39 +122,29 @@ void check_disk(struct doctor *doctor)
     int sync_ms = measure_sync();
     if (disk.f_flag & ST_RDONLY)
         finding_problem(
-            doctor, "clustering.md#replace-a-node",
+            "clustering.md#replace-a-node",
             "the file system is read-only, often after an error of the disk: see dmesg");
     else if (sync_ms == -EACCES && doctor->is_new)
-        finding_problem(doctor, "install.md#data-directory",
+        finding_problem("install.md#data-directory",
                         "this user cannot write to data_dir, or cannot create it" RUN_AS_ROOT
                         "install -d -m 700 -o %s %s",
                         user_name(geteuid()), finding_word(doctor->config->data_dir));
     else if (free_gib * (1 << 30) < (double)SPACE_MIN)
-        finding_problem(doctor, "troubleshooting.md#disk-full",
+        finding_problem("troubleshooting.md#disk-full",
                         "only %.0f of %.0f MiB are free: free space", free_gib * 1024,
                         all_gib * 1024);
     else if (sync_ms < 0)
-        finding_problem(doctor, "clustering.md#replace-a-node", "cannot write: %s",
-                        strerror(-sync_ms));
+        finding_problem("clustering.md#replace-a-node", "cannot write: %s", strerror(-sync_ms));
     else if (sync_ms > (int)SYNC_MS_MAX)
         finding_problem(
-            doctor, "monitoring.md#log-events",
+            "monitoring.md#log-events",
             "a durable write takes %d ms, and each PUT waits for one: use a faster disk", sync_ms);
     else
-        finding_ok(doctor, "%.1f of %.0f GiB are free, a durable write takes %d ms", free_gib,
-                   all_gib, sync_ms);
+        finding_ok("%.1f of %.0f GiB are free, a durable write takes %d ms", free_gib, all_gib,
+                   sync_ms);
 }
 
 /* ---- ports ---- */
-
-/* Returns 0 or an errno. */
-static int try_to_listen(const struct config_address *address)
-{
-    int fd, code = listen_open(address, "", &fd, NULL);
-    if (!code)
-        (void)close(fd);
-    return -code;
-}
 
 /* Whether another node of ConureDB has http_addr, so that the user has probably meant that one. */
 static bool is_used_by_node(const struct doctor *doctor)
@@ -164,11 +153,11 @@ static bool is_used_by_node(const struct doctor *doctor)
     bool is_node = false;
     for (unsigned i = 0; i < 2 && !is_node; i++) {
         char url[64];
-        struct fetched answer;
         snprintf(url, sizeof(url), "%s://localhost:%u", schemes[i],
                  doctor->config->http_address.port);
-        fetch_with(doctor, &(struct fetch_call){.url = url, .path = "/livez", .is_unchecked = true},
-                   &answer);
+        struct fetched answer =
+            fetch(doctor->config,
+                  (struct fetch_call){.url = url, .path = "/livez", .is_unchecked = true});
         is_node = fetched_is_node(&answer);
         fetched_free(&answer);
     }
@@ -177,38 +166,28 @@ static bool is_used_by_node(const struct doctor *doctor)
 
 void check_ports(struct doctor *doctor)
 {
-    const struct config *config = doctor->config;
-    const struct {
-        const char *key;
-        const struct config_address *address;
-    } ports[] = {{"http_addr", &config->http_address},
-                 {"raft_addr", &config->raft_address},
-                 {"etcd_addr", &config->etcd_address}};
-    for (size_t i = 0; i < sizeof(ports) / sizeof(*ports) && !doctor->is_running; i++) {
-        char text[LIMIT_ADDRESS_BYTES_MAX];
-        if (!ports[i].address->port)
-            continue;
-        int code = try_to_listen(ports[i].address);
-        config_address_format(ports[i].address, text, sizeof(text));
-        if (code == EADDRINUSE && is_used_by_node(doctor))
-            finding_problem(doctor, "troubleshooting.md#port-in-use",
+    struct place_port ports[PLACE_PORTS_MAX];
+    unsigned count = doctor->is_running ? 0 : place_try_ports(doctor->config, ports);
+    for (const struct place_port *port = ports; port < ports + count; port++) {
+        if (port->code == -EADDRINUSE && is_used_by_node(doctor))
+            finding_problem("troubleshooting.md#port-in-use",
                             "another program uses %s (%s), probably a node with another data "
                             "directory. To check that node, use its --config or --data-dir" THEN
                             "To run both, give this node another port.",
-                            ports[i].key, text);
-        else if (code == EADDRINUSE)
-            finding_problem(doctor, "troubleshooting.md#port-in-use",
+                            port->key, port->text);
+        else if (port->code == -EADDRINUSE)
+            finding_problem("troubleshooting.md#port-in-use",
                             "another program uses %s (%s). This shows which one: ss -ltnp 'sport = "
                             ":%u'" THEN "Stop that program, or give this node another port.",
-                            ports[i].key, text, ports[i].address->port);
-        else if (code)
-            finding_problem(doctor, "configuration.md", "%s: this machine cannot use %s: %s",
-                            ports[i].key, text, strerror(code));
+                            port->key, port->text, port->address->port);
+        else if (port->code)
+            finding_problem("configuration.md", "%s: this machine cannot use %s: %s", port->key,
+                            port->text, strerror(-port->code));
         else
-            finding_ok(doctor, "%s %s is free", ports[i].key, text);
+            finding_ok("%s %s is free", port->key, port->text);
     }
     if (doctor->is_running)
-        finding_ok(doctor, "used by the node");
+        finding_ok("used by the node");
 }
 
 /* ---- memory and limits ---- */
@@ -229,17 +208,18 @@ void check_machine(struct doctor *doctor)
 {
     struct rlimit files = {0, 0};
     unsigned long long kib = available_kib();
+    (void)doctor;
     (void)getrlimit(RLIMIT_NOFILE, &files);
     if (kib < MEMORY_KIB_MIN)
         finding_problem(
-            doctor, "troubleshooting.md#out-of-memory",
+            "troubleshooting.md#out-of-memory",
             "only %llu MiB of memory are available: stop other programs, or use a larger "
             "machine",
             kib >> 10);
     else if (files.rlim_max < FILES_MIN)
-        finding_problem(doctor, "limits.md",
+        finding_problem("limits.md",
                         "a process may open only %llu files: increase LimitNOFILE, or ulimit -n",
                         (unsigned long long)files.rlim_max);
     else
-        finding_ok(doctor, "%.1f GiB of memory are available", (double)kib / (1 << 20));
+        finding_ok("%.1f GiB of memory are available", (double)kib / (1 << 20));
 }

@@ -1,7 +1,7 @@
 /* Checks whether the node can resolve the same names as this command. It often runs as another user, and
  * systemd may hide directories from it, so a process with its rights tries to read the files. */
-#include "deploy/admin/base/findings.h"
 #include "deploy/admin/base/user.h"
+#include "deploy/admin/doctor/checks.h"
 
 #include "common/datadir.h"
 #include "common/process/sandbox.h"
@@ -55,7 +55,7 @@ void check_names(struct doctor *doctor)
     for (const char *const *path = sandbox_network_files; *path; path++) {
         int code = try_to_read(*path) ? 0 : try_as_node(*path);
         if (code)
-            finding_problem(doctor, "troubleshooting.md#unreachable-member",
+            finding_problem("troubleshooting.md#unreachable-member",
                             "the node cannot read %s (%s), so it may not reach machines that this "
                             "command reaches: correct the permissions of the file, or of the one "
                             "to which it is a link",
@@ -63,5 +63,5 @@ void check_names(struct doctor *doctor)
         doctor->lacks_names = doctor->lacks_names || code;
     }
     if (!doctor->lacks_names)
-        finding_ok(doctor, "the node can read the files with the names of other machines");
+        finding_ok("the node can read the files with the names of other machines");
 }

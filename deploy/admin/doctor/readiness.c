@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "deploy/admin/base/fetch.h"
+#include "deploy/admin/doctor/checks.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -100,51 +101,46 @@ static void take_line(struct doctor *doctor, char *line, bool is_first)
     if (found->write)
         found->write(doctor->config, written, sizeof(written));
     if (found->section)
-        finding_problem(doctor, found->section, "%s:%s%s", name, reason,
+        finding_problem(found->section, "%s:%s%s", name, reason,
                         found->write ? written : found->text);
 }
 
 /* A node that has just been started gets a moment to open its sockets and to ask its seeds. */
-static void fetch_readiness(const struct doctor *doctor, struct fetched *ret)
+static struct fetched fetch_readiness(const struct config *config)
 {
-    uint64_t started_ms = datadir_lock_time_ms("launch");
-    fetch(doctor, NULL, "/readyz?verbose", ret);
-    while (ret->status != 200 && clock_wall_ms() - started_ms < START_MS) {
-        fetched_free(ret);
-        (void)usleep(POLL_US);
-        fetch(doctor, NULL, "/readyz?verbose", ret);
+    for (uint64_t started_ms = datadir_lock_time_ms("launch");; (void)usleep(POLL_US)) {
+        struct fetched ready = fetch(config, (struct fetch_call){.path = "/readyz?verbose"});
+        if (ready.status == 200 || clock_wall_ms() - started_ms >= START_MS)
+            return ready;
+        fetched_free(&ready);
     }
 }
 
 void check_node(struct doctor *doctor)
 {
-    struct fetched ready;
-    char reason[512];
-    unsigned before = doctor->problems;
+    unsigned before = findings_problems();
     if (doctor->is_new) {
-        finding_ok(doctor, "it was never started here: start it, once no problem is left");
+        finding_ok("it was never started here: start it, once no problem is left");
         return;
     }
     if (!doctor->is_running) {
         finding_problem(
-            doctor, "troubleshooting.md#daemon-down",
+            "troubleshooting.md#daemon-down",
             "it does not run: start it. If it ends again, its log says why (start_failed)");
         return;
     }
-    fetch_readiness(doctor, &ready);
+    struct fetched ready = fetch_readiness(doctor->config);
     char *rest = (char *)ready.body.bytes;
     if (!ready.status)
-        finding_problem(doctor, LOG,
-                        "httpd does not answer (%s): conure-launch status shows the daemons",
-                        ready.error);
+        finding_problem(LOG, "httpd does not answer (%s): conure-launch status shows the daemons",
+                        ready.reason);
     for (char *line; ready.status && (line = strsep(&rest, "\n"));)
         if (!strncmp(line, "[-] ", 4) || !strncmp(line, "[!] ", 4))
-            take_line(doctor, line, doctor->problems == before);
-    fetched_describe(&ready, reason, sizeof(reason));
-    if (doctor->problems == before && ready.status != 200)
-        finding_problem(doctor, LOG, "httpd refuses the question whether the node is ready: %s",
-                        reason);
-    else if (doctor->problems == before)
-        finding_ok(doctor, "it is ready");
+            take_line(doctor, line, findings_problems() == before);
+    if (findings_problems() == before && ready.status != 200)
+        finding_problem(LOG, "httpd refuses the question whether the node is ready: %s",
+                        ready.reason);
+    else if (findings_problems() == before)
+        finding_ok("it is ready");
     fetched_free(&ready);
 }

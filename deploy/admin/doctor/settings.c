@@ -1,8 +1,8 @@
 /* Decides which configuration is checked: the one that this command was given, or the one with which
  * the node was started. The second is often more complete, because of flags and variables. */
 #include "common/config/value.h"
-#include "deploy/admin/base/findings.h"
 #include "deploy/admin/base/user.h"
+#include "deploy/admin/doctor/checks.h"
 #include "deploy/admin/node/invocation.h"
 
 #include <errno.h>
@@ -59,19 +59,19 @@ void check_settings(struct doctor *doctor)
     if (!code && !difference) {
         memcpy(started.data_dir, given->data_dir, sizeof(started.data_dir));
         doctor->config = &started;
-        finding_ok(doctor, "the file, variables and flags of the node's last start");
+        finding_ok("the file, variables and flags of the node's last start");
     } else if (difference) {
-        finding_ok(doctor, "those of this command; the running node was started with another %s",
+        finding_ok("those of this command; the running node was started with another %s",
                    difference);
     } else if (is_bare && code != -ENOENT) {
-        finding_problem(doctor, "configuration.md",
+        finding_problem("configuration.md",
                         "the node cannot start as it did last time: %s" THEN
                         "Correct this, or give this command the node's new --config.",
                         error.text);
     } else if (is_bare) {
-        finding_ok(doctor, "the defaults; if the node has others, give this command the same "
-                           "--config, flags and variables");
+        finding_ok("the defaults; if the node has others, give this command the same "
+                   "--config, flags and variables");
     } else {
-        finding_ok(doctor, "those of this command");
+        finding_ok("those of this command");
     }
 }

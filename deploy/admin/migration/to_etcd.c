@@ -8,7 +8,6 @@
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/node/offline.h"
 
-#include <cjson/cJSON.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -46,26 +45,16 @@ const struct config_program to_etcd_program = {
     .finds_node = true,
 };
 
-static const char *text_of(const cJSON *object, const char *name)
-{
-    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
-    return text ? text : "";
-}
-
 /* ---- saving ---- */
 
-/* ret_json may be NULL. */
 static int ask(const struct config *config, struct fetch_call call, const char *purpose,
-               cJSON **ret_json, struct error *error)
+               struct error *error)
 {
-    struct fetched answer;
-    char reason[ERROR_TEXT_BYTES];
-    fetch_with(&(struct doctor){.config = config}, &call, &answer);
-    fetched_describe(&answer, reason, sizeof(reason));
-    if (ret_json)
-        *ret_json = cJSON_Parse((const char *)answer.body.bytes);
+    struct fetched answer = fetch(config, call);
     fetched_free(&answer);
-    return answer.status == 200 ? 0 : error_set(error, -EAGAIN, "cannot %s: %s", purpose, reason);
+    return answer.status == 200
+               ? 0
+               : error_set(error, -EAGAIN, "cannot %s: %s", purpose, answer.reason);
 }
 
 static bool is_vouched_for(const char *name)
@@ -91,7 +80,7 @@ static bool refuses(const char *host, int host_length, int port)
  * the node listens on another interface. */
 static bool is_down(const cJSON *server)
 {
-    const char *address = text_of(server, "address"), *colon = strrchr(address, ':');
+    const char *address = json_get_text(server, "address"), *colon = strrchr(address, ':');
     return colon && refuses(address, (int)(colon - address), (int)strtol(colon + 1, NULL, 10));
 }
 
@@ -99,30 +88,28 @@ static bool is_down(const cJSON *server)
  * plain HTTP also if the node has TLS (refuse.h). */
 static int check_member(const struct config *config, const cJSON *server, struct error *error)
 {
-    const cJSON *known = cJSON_GetObjectItemCaseSensitive(server, "etcd_port");
-    const char *name = text_of(server, "id"), *host = strstr(text_of(server, "http_url"), "://");
+    const cJSON *known = json_get(server, "etcd_port");
+    const char *name = json_get_text(server, "id"),
+               *host = strstr(json_get_text(server, "http_url"), "://");
     const char *colon = host ? strrchr(host += strlen("://"), ':') : NULL;
     int port = known ? known->valueint : config->etcd_address.port;
-    char url[LIMIT_URL_BYTES_MAX + 16], reason[ERROR_TEXT_BYTES];
-    struct fetched answer;
+    char url[LIMIT_URL_BYTES_MAX + 16];
     if (!port || is_vouched_for(name))
         return 0;
     if (!colon)
         return error_set(error, -EBUSY, "the address of %s is unknown. " ADVICE, name, name);
     int host_length = (int)(colon - host);
     (void)snprintf(url, sizeof(url), "http://%.*s:%d", host_length, host, port);
-    fetch_with(&(struct doctor){.config = config},
-               &(struct fetch_call){.url = url, .path = "/version", .wait_ms = PROBE_MS_MAX},
-               &answer);
+    struct fetched answer =
+        fetch(config, (struct fetch_call){.url = url, .path = "/version", .wait_ms = PROBE_MS_MAX});
     bool is_stopped = answer.status == 503 && strstr((const char *)answer.body.bytes, STOPPED);
-    fetched_describe(&answer, reason, sizeof(reason));
     fetched_free(&answer);
     if (is_stopped || (refuses(host, host_length, port) && (!known || is_down(server))))
         return 0;
     return error_set(
         error, -EBUSY,
         "%s may still serve etcd clients, whose writes would be lost (%s: %.120s). " ADVICE, name,
-        url + strlen("http://"), reason, name);
+        url + strlen("http://"), answer.reason, name);
 }
 
 static int check_closed(const struct config *config, const cJSON *servers, struct error *error)
@@ -142,9 +129,9 @@ static int save(const struct config *config, const cJSON *servers, FILE *file, s
         .path = "/backup?etcd=true", .wait_ms = SAVE_MS_MAX, .into = file};
     int code = check_closed(config, servers, error);
     if (!code)
-        code = ask(config, read, "catch up with the cluster", NULL, error);
+        code = ask(config, read, "catch up with the cluster", error);
     if (!code)
-        code = ask(config, snapshot, "save the snapshot", NULL, error);
+        code = ask(config, snapshot, "save the snapshot", error);
     if (!code && (fflush(file) || fsync(fileno(file))))
         code = error_set_errno(error, -errno, "cannot write the snapshot");
     return code ? code : check_closed(config, servers, error);
@@ -167,7 +154,7 @@ static void print_word(const char *text, const char *name)
 static void print_peer_url(const cJSON *server)
 {
     printf("%s://", peer_scheme);
-    print_word(text_of(server, "address"), NAME);
+    print_word(json_get_text(server, "address"), NAME);
 }
 
 /* A new token keeps out a member that starts with the data of the former etcd cluster. */
@@ -180,7 +167,7 @@ static void print_commands(const cJSON *servers, const char *path)
            path);
     cJSON_ArrayForEach(server, servers)
     {
-        const char *name = text_of(server, "id");
+        const char *name = json_get_text(server, "id");
         printf("\n# %s\n$(command -v etcdutl || echo etcdctl) snapshot restore ", name);
         print_word(basename(path), NAME);
         printf(" --data-dir ");
@@ -190,7 +177,7 @@ static void print_commands(const cJSON *servers, const char *path)
         cJSON_ArrayForEach(peer, servers)
         {
             printf("%s%s=", peer == servers->child ? " --initial-cluster " : ",",
-                   text_of(peer, "id"));
+                   json_get_text(peer, "id"));
             print_peer_url(peer);
         }
         printf(" --initial-cluster-token conuredb-%llu\n", token);
@@ -199,19 +186,19 @@ static void print_commands(const cJSON *servers, const char *path)
 
 static int move_back(const struct config *config, FILE *file, const char *path, struct error *error)
 {
-    cJSON *json = NULL;
     int code = datadir_visit(config->data_dir, error);
-    if (!code)
-        code = ask(config, (struct fetch_call){.path = "/raft/config"}, "list the members", &json,
-                   error);
-    const cJSON *servers = cJSON_GetObjectItemCaseSensitive(json, "servers");
-    if (!code)
-        code = save(config, servers, file, error);
+    if (code)
+        return code;
+    struct fetched members = fetch(config, (struct fetch_call){.path = "/raft/config"});
+    const cJSON *servers = json_get(members.json, "servers");
+    code = members.status == 200
+               ? save(config, servers, file, error)
+               : error_set(error, -EAGAIN, "cannot list the members: %s", members.reason);
     if (!code)
         print_commands(servers, path);
     if (!code && fflush(stdout))
         code = error_set_errno(error, -errno, "cannot print the commands");
-    cJSON_Delete(json);
+    fetched_free(&members);
     return code;
 }
 

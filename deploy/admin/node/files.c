@@ -1,4 +1,5 @@
-/* Checks of the files that the configuration names, with the rights of the node's user. */
+#include "deploy/admin/node/files.h"
+
 #include "common/clock.h"
 #include "common/config/cluster_key.h"
 #include "common/config/secret.h"
@@ -22,29 +23,29 @@ struct named_file {
     const char *creator; /* the command of conure-launch that creates one; NULL: there is none */
 };
 
-static void report_missing(struct doctor *doctor, const struct named_file *file)
+static void report_missing(const struct named_file *file)
 {
     if (file->creator)
-        finding_problem(doctor, file->section,
+        finding_problem(file->section,
                         "%s %s does not exist" THEN "Copy it from another node. Only for the first "
                         "node of a new cluster, create it." RUN "conure-launch %s %s",
                         file->key, file->path, file->creator, finding_word(file->path));
     else
-        finding_problem(doctor, file->section,
+        finding_problem(file->section,
                         "%s %s does not exist" THEN "Copy it there, or correct the path. For a new "
                         "cluster, conure-launch init creates all certificates.",
                         file->key, file->path);
 }
 
 /* Names the outermost directory that is in the way. Returns false if there is none. */
-static bool report_directory(struct doctor *doctor, const struct named_file *file)
+static bool report_directory(const struct named_file *file)
 {
     char path[LIMIT_PATH_BYTES_MAX];
     for (const char *end = file->path; (end = strchr(end + 1, '/'));) {
         snprintf(path, sizeof(path), "%.*s", (int)(end - file->path), file->path);
         if (access(path, X_OK) == 0)
             continue;
-        finding_problem(doctor, file->section,
+        finding_problem(file->section,
                         "%s %s: the user %s cannot enter %s" THEN
                         "Move the file, or open the directory." RUN_AS_ROOT "chmod a+x %s",
                         file->key, file->path, user_name(geteuid()), path, finding_word(path));
@@ -53,93 +54,90 @@ static bool report_directory(struct doctor *doctor, const struct named_file *fil
     return false;
 }
 
-static void report_rights(struct doctor *doctor, const struct named_file *file, uid_t owner,
-                          const char *flaw)
+static void report_rights(const struct named_file *file, uid_t owner, const char *flaw)
 {
     const char *word = finding_word(file->path), *mode = file->secrecy == PUBLIC ? "644" : "600";
     if (owner == geteuid())
-        finding_problem(doctor, file->section, "%s %s: %s" RUN "chmod %s %s", file->key, file->path,
-                        flaw, mode, word);
+        finding_problem(file->section, "%s %s: %s" RUN "chmod %s %s", file->key, file->path, flaw,
+                        mode, word);
     else
-        finding_problem(doctor, file->section, "%s %s: %s" RUN_AS_ROOT "chown %s %s && chmod %s %s",
+        finding_problem(file->section, "%s %s: %s" RUN_AS_ROOT "chown %s %s && chmod %s %s",
                         file->key, file->path, flaw, user_name(geteuid()), word, mode, word);
 }
 
 /* Returns false after a problem that concerns the file, and not its content. */
-static bool is_accessible(struct doctor *doctor, const struct named_file *file)
+static bool is_accessible(const struct named_file *file)
 {
     struct stat status;
     if (!file->path[0])
         return true;
     int code = stat(file->path, &status) < 0 ? errno : 0;
     if (code == ENOENT)
-        report_missing(doctor, file);
+        report_missing(file);
     else if (code || !S_ISREG(status.st_mode))
-        return code != EACCES || !report_directory(doctor, file);
+        return code != EACCES || !report_directory(file);
     else if (access(file->path, R_OK) < 0)
-        report_rights(doctor, file, status.st_uid, "the user of the node cannot read it");
+        report_rights(file, status.st_uid, "the user of the node cannot read it");
     else if (file->secrecy != PUBLIC &&
              secret_check(file->key, file->path, &status, file->secrecy == GROUP_SECRET, NULL))
-        report_rights(doctor, file, status.st_uid, "other users may access it");
+        report_rights(file, status.st_uid, "other users may access it");
     else
         return true;
     return false;
 }
 
-static void check_cluster_key(struct doctor *doctor)
+static void check_cluster_key(const struct config *config)
 {
-    const struct config *config = doctor->config;
     const struct named_file file = {"cluster_key_file", config->cluster_key_file,
                                     "security.md#peer-encryption", SECRET, "new-key"};
     struct cluster_keys keys;
     struct error error = {""};
-    if (!is_accessible(doctor, &file))
+    if (!is_accessible(&file))
         return;
     if (!file.path[0]) {
-        finding_ok(doctor, config->insecure ? "there is none, and insecure is true"
-                                            : "there is none; only this machine can connect");
+        finding_ok(config->insecure ? "there is none, and insecure is true"
+                                    : "there is none; only this machine can connect");
     } else if (cluster_keys_open(&keys, file.path, &error)) {
-        finding_problem(doctor, file.section, "%s", error.text);
+        finding_problem(file.section, "%s", error.text);
     } else {
-        finding_ok(doctor, "%s has %u key%s", file.path, keys.count, keys.count == 1 ? "" : "s");
+        finding_ok("%s has %u key%s", file.path, keys.count, keys.count == 1 ? "" : "s");
         cluster_keys_close(&keys);
     }
 }
 
-void check_keys(struct doctor *doctor)
+void files_check_keys(const struct config *config)
 {
-    const struct named_file token = {"initial_token_file", doctor->config->initial_token_file,
+    const struct named_file token = {"initial_token_file", config->initial_token_file,
                                      "security.md#initial-token", SECRET, "new-token"};
     struct error error = {""};
     user_become_node();
-    if (is_accessible(doctor, &token) && token_text_check(token.path, &error))
-        finding_problem(doctor, token.section, "%s", error.text);
-    check_cluster_key(doctor);
+    if (is_accessible(&token) && token_text_check(token.path, &error))
+        finding_problem(token.section, "%s", error.text);
+    check_cluster_key(config);
     user_return();
 }
 
-static void check_content(struct doctor *doctor, const char *section)
+static void check_content(const struct config *config, const char *section)
 {
     struct error error = {""};
-    if (!doctor->config->tls_cert[0])
-        finding_ok(doctor, "not used; clients use http");
-    else if (certificate_open(doctor->config, &error))
-        finding_problem(doctor, section, "%s", error.text);
+    if (!config->tls_cert[0])
+        finding_ok("not used; clients use http");
+    else if (certificate_open(config, &error))
+        finding_problem(section, "%s", error.text);
     else if (certificate_expires_s() < (int64_t)(clock_wall_ms() / 1000))
-        finding_problem(doctor, section,
+        finding_problem(section,
                         "%s has expired: replace it, or correct the clock of this machine" RENEW,
                         certificate_expiring());
     else if (certificate_days_left() >= 0)
-        finding_problem(doctor, section, "%s expires in %d days: replace it" RENEW,
-                        certificate_expiring(), certificate_days_left());
+        finding_problem(section, "%s expires in %d days: replace it" RENEW, certificate_expiring(),
+                        certificate_days_left());
     else
-        finding_ok(doctor, "%s is valid", doctor->config->tls_cert);
+        finding_ok("%s is valid", config->tls_cert);
 }
 
-void check_certificate(struct doctor *doctor)
+void files_check_certificate(const struct config *config)
 {
     static const char section[] = "security.md#tls";
-    const struct config *config = doctor->config;
     const struct named_file files[] = {
         {"tls_cert", config->tls_cert, section, PUBLIC},
         {"tls_key", config->tls_key, section, GROUP_SECRET},
@@ -149,8 +147,8 @@ void check_certificate(struct doctor *doctor)
     bool has_all = true;
     user_become_node();
     for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++)
-        has_all = is_accessible(doctor, &files[i]) && has_all;
+        has_all = is_accessible(&files[i]) && has_all;
     if (has_all)
-        check_content(doctor, section);
+        check_content(config, section);
     user_return();
 }

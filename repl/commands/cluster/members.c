@@ -1,5 +1,6 @@
 #include "repl/commands/functions.h"
 
+#include "common/json_tree.h"
 #include "common/text.h"
 #include "repl/client/request.h"
 #include "repl/client/table.h"
@@ -18,12 +19,6 @@ int command_status(const struct invocation *invocation)
 
 /* ---- members ---- */
 
-static const char *text_of(const cJSON *object, const char *name)
-{
-    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
-    return text ? text : "-";
-}
-
 /* False if the object has no such number; `ret_number` is not changed then. */
 static bool read_number(const cJSON *object, const char *name, double *ret_number)
 {
@@ -37,7 +32,7 @@ static bool read_number(const cJSON *object, const char *name, double *ret_numbe
 /* It was added through etcd's API, and no node has joined at its address yet. */
 static bool is_unstarted(const cJSON *server)
 {
-    return !text_of(server, "http_url")[0];
+    return !json_get_text_or(server, "http_url", "-")[0];
 }
 
 /* Describes whether the node that answered can reach this member. The answer contains no connection
@@ -84,17 +79,17 @@ static void append_table(const cJSON *configuration, struct buffer *into)
     cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(configuration, "servers"))
     {
         char state[64], lag[32];
-        const char *leader = text_of(configuration, "leader"),
-                   *address = text_of(server, "address");
+        const char *leader = json_get_text_or(configuration, "leader", "-"),
+                   *address = json_get_text_or(server, "address", "-");
         bool leads = leader[0] && !strcmp(address, leader);
         describe_state(server, state);
         describe_lag(server, configuration, lag);
-        table_add(&table, "%s", text_of(server, "id"));
-        table_add(&table, "%s", leads ? "leader" : text_of(server, "suffrage"));
+        table_add(&table, "%s", json_get_text_or(server, "id", "-"));
+        table_add(&table, "%s", leads ? "leader" : json_get_text_or(server, "suffrage", "-"));
         table_add(&table, "%s", state);
         table_add(&table, "%s", lag);
         table_add(&table, "%s", address);
-        table_add(&table, "%s", text_of(server, "http_url"));
+        table_add(&table, "%s", json_get_text_or(server, "http_url", "-"));
     }
     table_finish(&table, into);
 }
@@ -126,12 +121,12 @@ static cJSON *fetch_configuration(const struct invocation *invocation,
  * known. A node reports "connected" only for the other members. */
 static const char *find_leader(const cJSON *configuration)
 {
-    const char *leader = text_of(configuration, "leader");
+    const char *leader = json_get_text_or(configuration, "leader", "-");
     const cJSON *server;
     cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(configuration, "servers"))
     {
         bool is_other = cJSON_HasObjectItem(server, "connected");
-        if (is_other && leader[0] && !strcmp(text_of(server, "address"), leader))
+        if (is_other && leader[0] && !strcmp(json_get_text_or(server, "address", "-"), leader))
             return cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(server, "http_url"));
     }
     return NULL;
@@ -140,7 +135,7 @@ static const char *find_leader(const cJSON *configuration)
 /* A node that was removed from the cluster, or is isolated, knows only the members of that time. */
 static bool is_outdated(const cJSON *configuration)
 {
-    const char *leader = text_of(configuration, "leader");
+    const char *leader = json_get_text_or(configuration, "leader", "-");
     return !leader[0];
 }
 

@@ -30,7 +30,7 @@ static int print_token(const struct invocation *invocation)
         return print_object(invocation);
     struct buffer text = {0};
     cJSON *object = client_json(&invocation->session->client.answer);
-    buffer_printf(&text, "%s\n", client_text(object, "token"));
+    buffer_printf(&text, "%s\n", json_get_text(object, "token"));
     cJSON_Delete(object);
     return print_result(invocation, &text);
 }
@@ -93,7 +93,7 @@ static int list(const struct invocation *invocation)
     cJSON *object = client_json(&invocation->session->client.answer);
     cJSON_ArrayForEach(token, cJSON_GetObjectItemCaseSensitive(object, "tokens"))
     {
-        const char *id = client_text(token, "id");
+        const char *id = json_get_text(token, "id");
         display_append_escaped(id, strlen(id), false, &text);
         for (unsigned i = 0; i < 4; i++)
             append_rights(token, rights[i], &text);

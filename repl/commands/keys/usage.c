@@ -43,7 +43,7 @@ static bool on_line(void *context, char *line, size_t length)
     }
     cJSON *object = cJSON_ParseWithLength(line, length);
     if (cJSON_HasObjectItem(object, "detail")) {
-        (void)error_set(&usage->error, 0, "%s", client_text(object, "detail"));
+        (void)error_set(&usage->error, 0, "%s", json_get_text(object, "detail"));
     } else if (!cJSON_HasObjectItem(object, "progress")) {
         buffer_append(&usage->lines, line, length + 1);
     } else if (isatty(STDERR_FILENO)) {

@@ -29,7 +29,7 @@ static size_t bytes_of(const cJSON *object, const char *name, const char **ret_b
         *ret_bytes = encoded;
         return length;
     }
-    *ret_bytes = client_text(object, name);
+    *ret_bytes = json_get_text(object, name);
     return strlen(*ret_bytes);
 }
 
@@ -44,7 +44,7 @@ static void add_number(struct table *table, const cJSON *object, const char *nam
 
 static void add_client(struct locks *locks, const char *name, const cJSON *client, bool is_owner)
 {
-    const char *text = client_text(client, "client");
+    const char *text = json_get_text(client, "client");
     table_add(&locks->table, "%s", name);
     table_add(&locks->table, "%s", is_owner ? "owner" : "waits");
     table_add(&locks->table, "%s", text[0] ? text : "-");

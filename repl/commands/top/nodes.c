@@ -88,9 +88,9 @@ static void member_free(struct member *member)
 static struct member *member_new(const struct nodes *nodes, const cJSON *server)
 {
     struct member *member = memory_new_zeroed(1, sizeof(*member));
-    snprintf(member->id, sizeof(member->id), "%s", client_text(server, "id"));
+    snprintf(member->id, sizeof(member->id), "%s", json_get_text(server, "id"));
     member->token = nodes->options->token;
-    (void)url_parse_servers(client_text(server, "http_url"), &member->servers, NULL);
+    (void)url_parse_servers(json_get_text(server, "http_url"), &member->servers, NULL);
     if (client_open(&member->client, &nodes->options->tls))
         memory_fail(0);
     return member;
@@ -120,7 +120,7 @@ static void update_members(struct nodes *nodes)
     unsigned count = 0;
     cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(nodes->configuration, "servers"))
     {
-        struct member *member = take_member(nodes, client_text(server, "id"));
+        struct member *member = take_member(nodes, json_get_text(server, "id"));
         if (!member)
             member = member_new(nodes, server);
         if (count < NODES_MAX)
@@ -195,7 +195,7 @@ static void keep_server(struct nodes *nodes, const char *url)
     cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(nodes->configuration, "servers"))
     {
         for (unsigned i = 0; i < nodes->count && !cJSON_HasObjectItem(server, "connected"); i++)
-            if (!strcmp(nodes->members[i]->id, client_text(server, "id"))) {
+            if (!strcmp(nodes->members[i]->id, json_get_text(server, "id"))) {
                 nodes->members[i]->servers = nodes->options->servers;
                 nodes->members[i]->servers.count = 1;
                 snprintf(nodes->members[i]->servers.urls[0], LIMIT_URL_BYTES_MAX, "%s", url);

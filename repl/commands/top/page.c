@@ -80,7 +80,7 @@ static const cJSON *server_of(const struct nodes *nodes, const char *id)
     const cJSON *server;
     cJSON_ArrayForEach(server, cJSON_GetObjectItemCaseSensitive(nodes->configuration, "servers"))
     {
-        if (!strcmp(client_text(server, "id"), id))
+        if (!strcmp(json_get_text(server, "id"), id))
             return server;
     }
     return NULL;
@@ -88,7 +88,7 @@ static const cJSON *server_of(const struct nodes *nodes, const char *id)
 
 static const char *state_of(const struct member *member)
 {
-    const char *membership = client_text(member->status, "membership");
+    const char *membership = json_get_text(member->status, "membership");
     if (!member->status)
         return "no answer";
     if (!cJSON_IsTrue(cJSON_GetObjectItem(member->status, "raftd_up")))
@@ -129,13 +129,13 @@ static void add_member(struct table *table, const struct nodes *nodes, const str
     struct sample difference = {0};
     const cJSON *server = server_of(nodes, member->id);
     double seconds = seconds_of(member), count = 0;
-    const char *role = client_text(member->status, "state");
+    const char *role = json_get_text(member->status, "state");
     if (seconds > 0)
         sample_add_difference(&difference, &member->before, &member->now);
     for (unsigned i = 0; i < difference.kinds_count; i++)
         count += is_shown(&difference.kinds[i]) ? difference.kinds[i].count : 0;
     table_add(table, "%s", member->id);
-    table_add(table, "%s", role[0] ? role : client_text(server, "suffrage"));
+    table_add(table, "%s", role[0] ? role : json_get_text(server, "suffrage"));
     table_add(table, "%s", state_of(member));
     add_lag(table, nodes, server);
     add_rate(table, seconds > 0 ? count / seconds : 0);
@@ -166,7 +166,7 @@ static void append_problems(const struct nodes *nodes, struct buffer *into)
         const struct member *member = nodes->members[i];
         const char *problem = member->problem[0]
                                   ? member->problem
-                                  : client_text(member->status, "unavailable_reason");
+                                  : json_get_text(member->status, "unavailable_reason");
         if (problem[0])
             append_line(into, "%s: %s", member->id, problem);
     }
@@ -235,7 +235,7 @@ static double work_of(const cJSON *item)
 
 static bool have_same(const cJSON *a, const cJSON *b, const char *const *fields)
 {
-    while (*fields && !strcmp(client_text(a, *fields), client_text(b, *fields)))
+    while (*fields && !strcmp(json_get_text(a, *fields), json_get_text(b, *fields)))
         fields++;
     return !*fields;
 }
@@ -270,10 +270,10 @@ static unsigned collect_busy(const struct nodes *nodes, const char *array,
 /* `encoded` is the field that replaces `name` if the text is not UTF-8. */
 static void add_text(struct table *table, const cJSON *item, const char *name, const char *encoded)
 {
-    const char *text = client_text(item, name);
+    const char *text = json_get_text(item, name);
     uint8_t bytes[ENCODED_BYTES_MAX];
-    size_t length = strnlen(client_text(item, encoded), sizeof(bytes));
-    memcpy(bytes, client_text(item, encoded), length);
+    size_t length = strnlen(json_get_text(item, encoded), sizeof(bytes));
+    memcpy(bytes, json_get_text(item, encoded), length);
     if (length && base64_decode(bytes, length, &length))
         table_add_bytes(table, bytes, length);
     else
@@ -312,7 +312,7 @@ static void append_clients(const struct nodes *nodes, unsigned lines_max, unsign
         if (i != most && i != largest && i + reserved >= lines_max)
             continue;
         add_text(&table, rows[i].item, "client", "client_base64");
-        table_add(&table, "%s", client_text(rows[i].item, "address"));
+        table_add(&table, "%s", json_get_text(rows[i].item, "address"));
         add_load(&table, &rows[i]);
     }
     table_finish(&table, into);
@@ -340,9 +340,9 @@ static const char *leader_of(const struct nodes *nodes, const cJSON **ret_status
     const struct member *leader = nodes_leader(nodes);
     *ret_status = leader ? leader->status : NULL;
     for (unsigned i = 0; i < nodes->count && !*ret_status; i++)
-        if (client_text(nodes->members[i]->status, "leader_id")[0])
+        if (json_get_text(nodes->members[i]->status, "leader_id")[0])
             *ret_status = nodes->members[i]->status;
-    return leader ? leader->id : client_text(*ret_status, "leader_id");
+    return leader ? leader->id : json_get_text(*ret_status, "leader_id");
 }
 
 static void append_head(const struct nodes *nodes, struct buffer *into)

@@ -3,7 +3,6 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/file.h"
-#include "common/process/listen.h"
 #include "common/text.h"
 #include "deploy/admin/base/findings.h"
 #include "deploy/admin/base/user.h"
@@ -11,13 +10,14 @@
 #include "deploy/admin/migration/move/hooks.h"
 #include "deploy/admin/migration/move/members.h"
 #include "deploy/admin/migration/move/replica.h"
+#include "deploy/admin/node/files.h"
+#include "deploy/admin/node/place.h"
 #include "deploy/admin/node/staging.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -29,7 +29,6 @@
 #define SHOWN_KEY_BYTES 60u
 
 struct checks {
-    struct doctor doctor;
     const struct config *config;
     const struct move_options *options;
     struct source *source;
@@ -39,19 +38,7 @@ struct checks {
     struct buffer leased;           /* the lease of each key that has one */
 };
 
-#define PROBLEM(checks, ...) finding_problem(&(checks)->doctor, PAGE, __VA_ARGS__)
-
-/* A finding that does not stop the move. */
-__attribute__((format(printf, 2, 3))) static void warn(const struct checks *checks,
-                                                       const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    printf("[!] %-12s ", checks->doctor.check_name);
-    (void)vprintf(format, arguments);
-    va_end(arguments);
-    printf("\n");
-}
+#define PROBLEM(...) finding_problem(PAGE, __VA_ARGS__)
 
 /* ---- this node ---- */
 
@@ -59,43 +46,24 @@ __attribute__((format(printf, 2, 3))) static void warn(const struct checks *chec
 static int check_data_dir(struct checks *checks)
 {
     const char *data_dir = checks->config->data_dir;
-    char path[LIMIT_PATH_BYTES_MAX];
     struct stat status;
     int code = datadir_visit(data_dir, &checks->error);
-    checks->doctor.has_directory = !code;
-    snprintf(path, sizeof(path), "%s", data_dir);
-    for (char *end; code == -ENOENT && (end = strrchr(path, '/')); *end = '\0') {
-        end[1] = '\0';
-        code = chdir(path) < 0 ? -errno : 0;
-    }
-    user_find(&checks->doctor);
-    if (code && code != -ENOENT)
+    bool exists = !code;
+    user_find(checks->config, exists, true);
+    if (code == -ENOENT)
+        code = place_enter_parent(data_dir, &checks->error);
+    if (code)
         return code;
-    if (checks->doctor.has_directory && staging_has_data())
-        PROBLEM(checks, "%s contains the data of a node" THEN "Move it away, or choose another.",
-                data_dir);
-    else if (checks->doctor.has_directory && !stat(".", &status) && status.st_uid &&
-             status.st_uid != geteuid())
-        PROBLEM(checks,
-                "%s belongs to the user %s" THEN "Run this command as that user. If systemd starts "
+    if (exists && staging_has_data())
+        PROBLEM("%s contains the data of a node" THEN "Move it away, or choose another.", data_dir);
+    else if (exists && !stat(".", &status) && status.st_uid && status.st_uid != geteuid())
+        PROBLEM("%s belongs to the user %s" THEN "Run this command as that user. If systemd starts "
                 "the node, root may instead remove the empty directory.",
                 data_dir, user_name(status.st_uid));
     else if (access(".", W_OK) < 0)
-        PROBLEM(checks, "the user %s cannot write %s", user_name(geteuid()), data_dir);
+        PROBLEM("the user %s cannot write %s", user_name(geteuid()), data_dir);
     else
-        finding_ok(&checks->doctor, "%s has no data", data_dir);
-    return 0;
-}
-
-static int check_key_files(struct checks *checks)
-{
-    check_keys(&checks->doctor);
-    return 0;
-}
-
-static int check_tls_files(struct checks *checks)
-{
-    check_certificate(&checks->doctor);
+        finding_ok("%s has no data", data_dir);
     return 0;
 }
 
@@ -109,8 +77,7 @@ static int check_endpoints(struct checks *checks)
         int64_t revision;
         source_use(source, i);
         if (source_revision(source, &revision, &checks->error)) {
-            PROBLEM(checks,
-                    "%s" THEN
+            PROBLEM("%s" THEN
                     "Name the client URLs of running members, with https if etcd has TLS." THEN
                     "Give etcd's CA with --cacert, and its root's credentials with --cert and "
                     "--key, or --user.",
@@ -122,7 +89,7 @@ static int check_endpoints(struct checks *checks)
     }
     source_use(source, working);
     if (checks->is_connected)
-        finding_ok(&checks->doctor, "%s responds", source->endpoints[working].url);
+        finding_ok("%s responds", source->endpoints[working].url);
     return 0;
 }
 
@@ -157,8 +124,8 @@ static bool is_reachable(struct checks *checks, const struct etcd_member *member
             checks->file_bytes = status.dbSize;
             checks->used_bytes = status.dbSizeInUse;
         }
-        finding_ok(&checks->doctor, "%.*s runs etcd %.*s", (int)member->name.length,
-                   member->name.bytes, (int)status.version.length, status.version.bytes);
+        finding_ok("%.*s runs etcd %.*s", (int)member->name.length, member->name.bytes,
+                   (int)status.version.length, status.version.bytes);
         return true;
     }
     return false;
@@ -175,13 +142,12 @@ static void check_member(struct checks *checks, const struct etcd_member *member
         snprintf(url, sizeof(url), "%.*s", (int)member->peerURLs->length, member->peerURLs->bytes);
     (void)ports_split_url(url, known->host, &port);
     if (!is_reachable(checks, member))
-        PROBLEM(checks,
-                "%s (%" PRIx64 "): %s" THEN "Start or remove this member. This host must reach its "
+        PROBLEM("%s (%" PRIx64 "): %s" THEN "Start or remove this member. This host must reach its "
                 "client and peer ports, to see that it stops.",
                 known->name, member->ID, checks->error.text);
     if (hook_check(checks->options->stop, known, &checks->error) ||
         hook_check(checks->options->start, known, &checks->error))
-        PROBLEM(checks, "%s", checks->error.text);
+        PROBLEM("%s", checks->error.text);
 }
 
 static int check_etcd_members(struct checks *checks)
@@ -209,42 +175,33 @@ static int check_node_settings(struct checks *checks)
 {
     const struct config *config = checks->config;
     if (!config->etcd_address.port)
-        PROBLEM(checks, "etcd_addr is not set, so no etcd client could connect" THEN
-                        "Create each member's configuration with conure-launch from-etcd.");
+        PROBLEM("etcd_addr is not set, so no etcd client could connect" THEN
+                "Create each member's configuration with conure-launch from-etcd.");
     else if (config->bootstrap && checks->source->members_count > 1)
-        warn(checks, "bootstrap is true" THEN "Set it to false on the other nodes. Otherwise one "
-                     "that starts first may create an empty cluster.");
+        finding_warning("bootstrap is true" THEN
+                        "Set it to false on the other nodes. Otherwise one "
+                        "that starts first may create an empty cluster.");
     else
-        finding_ok(&checks->doctor, "%s gets the data, and the other nodes join it",
-                   config->node_id);
+        finding_ok("%s gets the data, and the other nodes join it", config->node_id);
     return 0;
 }
 
 static int check_node_ports(struct checks *checks)
 {
-    const struct config *config = checks->config;
-    const struct {
-        const char *key;
-        const struct config_address *address;
-    } ports[] = {{"http_addr", &config->http_address},
-                 {"raft_addr", &config->raft_address},
-                 {"etcd_addr", &config->etcd_address}};
-    for (size_t i = 0; i < sizeof(ports) / sizeof(*ports) && ports[i].address->port; i++) {
-        char text[LIMIT_ADDRESS_BYTES_MAX];
-        int fd, code = listen_open(ports[i].address, "", &fd, NULL);
-        config_address_format(ports[i].address, text, sizeof(text));
-        if (!code)
-            (void)close(fd);
-        if (code == -EADDRINUSE && ports_include(&checks->source->ports, ports[i].address->port))
-            finding_ok(&checks->doctor, "%s %s is taken over from etcd", ports[i].key, text);
+    struct place_port ports[PLACE_PORTS_MAX];
+    unsigned count = place_try_ports(checks->config, ports);
+    for (const struct place_port *port = ports; port < ports + count; port++) {
+        int code = port->code;
+        if (code == -EADDRINUSE && ports_include(&checks->source->ports, port->address->port))
+            finding_ok("%s %s is taken over from etcd", port->key, port->text);
         else if (code && (code != -EADDRINUSE || checks->is_connected))
-            PROBLEM(checks, "%s %s: %s" THEN "Give this node another address.", ports[i].key, text,
+            PROBLEM("%s %s: %s" THEN "Give this node another address.", port->key, port->text,
                     strerror(-code));
-        else if (!code && ports[i].address == &config->etcd_address)
-            warn(checks, "etcd does not use %s" THEN "Clients must already know this address.",
-                 text);
+        else if (!code && port->address == &checks->config->etcd_address)
+            finding_warning("etcd does not use %s" THEN "Clients must already know this address.",
+                            port->text);
         else if (!code)
-            finding_ok(&checks->doctor, "%s %s is free", ports[i].key, text);
+            finding_ok("%s %s is free", port->key, port->text);
     }
     return 0;
 }
@@ -261,19 +218,17 @@ static int check_alarms(struct checks *checks)
         return code;
     for (size_t i = 0; i < list.alarms_count; i++)
         if (fence_is_of_a_move(&list.alarms[i]))
-            PROBLEM(checks, "etcd has the fence of another move" THEN
-                            "If that was killed, run its command with --undo.");
+            PROBLEM("etcd has the fence of another move" THEN
+                    "If that was killed, run its command with --undo.");
         else
-            PROBLEM(checks,
-                    "etcd has the alarm %s" THEN "Remove the cause." RUN "etcdctl alarm disarm",
+            PROBLEM("etcd has the alarm %s" THEN "Remove the cause." RUN "etcdctl alarm disarm",
                     list.alarms[i].alarm == ETCD_ALARM_NOSPACE ? "NOSPACE" : "CORRUPT");
     if (!list.alarms_count)
-        finding_ok(&checks->doctor, "etcd has none");
+        finding_ok("etcd has none");
     if (!etcd_read_metric(source_client(checks->source), "etcd_server_quota_backend_bytes",
                           &quota_bytes, NULL) &&
         quota_bytes && (uint64_t)checks->file_bytes > quota_bytes / 20 * 19)
-        PROBLEM(checks,
-                "etcd has used over 95%% of its quota, and the alarm NOSPACE would replace the "
+        PROBLEM("etcd has used over 95%% of its quota, and the alarm NOSPACE would replace the "
                 "fence" THEN "Compact and defragment it, or raise --quota-backend-bytes.");
     return 0;
 }
@@ -284,22 +239,19 @@ static int check_users(struct checks *checks)
     struct source_users users;
     const char *lockout;
     if (source_call(checks->source, ETCD_USER_LIST, NULL, &list, &checks->error))
-        PROBLEM(checks, "%s" THEN "Use the credentials of a user with the role root.",
-                checks->error.text);
+        PROBLEM("%s" THEN "Use the credentials of a user with the role root.", checks->error.text);
     else if (source_users(checks->source, &users, &checks->error))
-        PROBLEM(checks,
-                "cannot notice changes of users: %s" THEN
+        PROBLEM("cannot notice changes of users: %s" THEN
                 "Name a client URL, not a peer URL. If this is one, upgrade etcd to 3.5.",
                 checks->error.text);
     else if ((lockout = members_find_lockout(checks->config, users.is_enabled)))
-        PROBLEM(checks, "%s", lockout);
+        PROBLEM("%s", lockout);
     else if (users.is_enabled && checks->source->members_count > 1 &&
              !checks->config->cluster_key_file[0])
-        PROBLEM(checks,
-                "authentication is enabled, so other nodes can join only with a cluster key" THEN
+        PROBLEM("authentication is enabled, so other nodes can join only with a cluster key" THEN
                 "Create one with conure-launch new-key, and set cluster_key_file on all nodes.");
     else
-        finding_ok(&checks->doctor, "%zu; authentication is %s", list.users_count,
+        finding_ok("%zu; authentication is %s", list.users_count,
                    users.is_enabled ? "enabled" : "disabled");
     return 0;
 }
@@ -309,8 +261,7 @@ static void report_key(struct checks *checks, struct bytes key)
     struct buffer shown = {0};
     json_append_bytes(&shown, "key", key.bytes,
                       key.length < SHOWN_KEY_BYTES ? key.length : SHOWN_KEY_BYTES);
-    PROBLEM(checks,
-            "%.*s... has %zu bytes, and key_bytes_max is %" PRIu64 THEN "Delete it in etcd.",
+    PROBLEM("%.*s... has %zu bytes, and key_bytes_max is %" PRIu64 THEN "Delete it in etcd.",
             (int)shown.length, shown.bytes, key.length, checks->config->key_bytes_max);
     buffer_free(&shown);
 }
@@ -346,9 +297,9 @@ static int check_etcd_keys(struct checks *checks)
     }
     buffer_free(&next);
     if (long_count > MOVE_SHOWN_MAX)
-        PROBLEM(checks, "%zu more keys are too long", long_count - MOVE_SHOWN_MAX);
+        PROBLEM("%zu more keys are too long", long_count - MOVE_SHOWN_MAX);
     if (!code && !long_count)
-        finding_ok(&checks->doctor, "%zu, none too long", count);
+        finding_ok("%zu, none too long", count);
     return code;
 }
 
@@ -366,15 +317,15 @@ static void check_keys_of_leases(struct checks *checks)
     for (size_t i = 0; i < count; i++) {
         run = i && ids[i] == ids[i - 1] ? run + 1 : 1;
         if (run == LIMIT_BUDGET_KEYS_MAX + 1)
-            PROBLEM(checks, "%016" PRIx64 " has more than %u keys" THEN "Use several leases.",
-                    ids[i], LIMIT_BUDGET_KEYS_MAX);
+            PROBLEM("%016" PRIx64 " has more than %u keys" THEN "Use several leases.", ids[i],
+                    LIMIT_BUDGET_KEYS_MAX);
     }
 }
 
 static int check_leases(struct checks *checks)
 {
     struct etcd_lease_leases_response list;
-    unsigned problems = checks->doctor.problems;
+    unsigned problems = findings_problems();
     check_keys_of_leases(checks);
     int code = source_call(checks->source, ETCD_LEASE_LEASES, NULL, &list, &checks->error);
     if (code)
@@ -388,14 +339,13 @@ static int check_leases(struct checks *checks)
         int64_t id = ((const struct etcd_lease *)copy.bytes)[i].ID, ttl;
         code = source_lease_ttl(checks->source, id, &ttl, &checks->error);
         if (!code && ttl > (int64_t)(LIMIT_TTL_MS_MAX / 1000))
-            PROBLEM(checks,
-                    "%016" PRIx64 " has a TTL of %" PRId64 " s, and the limit is %llu" THEN
+            PROBLEM("%016" PRIx64 " has a TTL of %" PRId64 " s, and the limit is %llu" THEN
                     "Give its keys another lease or none, and revoke it.",
                     id, ttl, LIMIT_TTL_MS_MAX / 1000);
     }
     buffer_free(&copy);
-    if (!code && problems == checks->doctor.problems)
-        finding_ok(&checks->doctor, "%zu, %s", list.leases_count,
+    if (!code && problems == findings_problems())
+        finding_ok("%zu, %s", list.leases_count,
                    asked == list.leases_count ? "all within the limits"
                                               : "whose TTLs are checked in the snapshot");
     return code;
@@ -411,13 +361,12 @@ static int check_space(struct checks *checks)
         return error_set_errno(&checks->error, code, "cannot find the free space");
     checks->has_space = free_bytes >= needed;
     if (!checks->has_space)
-        PROBLEM(checks,
-                "%" PRIu64 " MiB are free, and the move needs %" PRIu64 THEN
+        PROBLEM("%" PRIu64 " MiB are free, and the move needs %" PRIu64 THEN
                 "Free some, or compact and defragment etcd.",
                 free_bytes / MIB, needed / MIB);
     else
-        finding_ok(&checks->doctor, "%" PRIu64 " MiB are free, and the move needs %" PRIu64,
-                   free_bytes / MIB, needed / MIB);
+        finding_ok("%" PRIu64 " MiB are free, and the move needs %" PRIu64, free_bytes / MIB,
+                   needed / MIB);
     return 0;
 }
 
@@ -436,7 +385,7 @@ static int check_snapshot(struct checks *checks)
     (void)unlink(path);
     (void)rmdir(directory);
     if (!code)
-        finding_ok(&checks->doctor, "that of revision %" PRId64 " can be imported", state.revision);
+        finding_ok("that of revision %" PRId64 " can be imported", state.revision);
     return code;
 }
 
@@ -468,23 +417,24 @@ static int check_pause(struct checks *checks)
     const char *stop = checks->options->stop;
     bool is_tls = !strncmp(etcd_client_url(source_client(checks->source)), "https:", 6);
     if (is_tls != (checks->config->tls_cert[0] != '\0'))
-        warn(checks, "%s" THEN "Clients must connect to ConureDB with %s.",
-             is_tls ? "etcd uses TLS, but tls_cert is not set"
-                    : "tls_cert is set, but etcd is used without TLS",
-             is_tls ? "http" : "https");
+        finding_warning("%s" THEN "Clients must connect to ConureDB with %s.",
+                        is_tls ? "etcd uses TLS, but tls_cert is not set"
+                               : "tls_cert is set, but etcd is used without TLS",
+                        is_tls ? "http" : "https");
     if (stop && !strstr(stop, "KILL") && !strstr(stop, "-9"))
-        warn(checks, "after SIGTERM, etcd waits up to 7 s for open watches" THEN
-                     "Let --stop send SIGKILL, which loses nothing.");
+        finding_warning("after SIGTERM, etcd waits up to 7 s for open watches" THEN
+                        "Let --stop send SIGKILL, which loses nothing.");
     if (checks->source->members_count > 1 && has_lone_api_server())
-        warn(checks, "an API server on this host knows only one member; on another host, it would "
-                     "wait until that node has copied all data" THEN
-                     "First list all members in --etcd-servers of each API server.");
-    warn(checks,
-         "a watch without events resumes only if etcd has told it a revision after the "
-         "snapshot; otherwise its client lists again" THEN
-         "%s the line \"Idle watches have passed the snapshot\". It takes two of etcd's" THEN
-         "--experimental-watch-progress-notify-interval: 5 s with kubeadm, 10 minutes by default.",
-         checks->options->is_confirmed ? "Omit --yes, and wait for" : "Wait for");
+        finding_warning(
+            "an API server on this host knows only one member; on another host, it would "
+            "wait until that node has copied all data" THEN
+            "First list all members in --etcd-servers of each API server.");
+    finding_warning(
+        "a watch without events resumes only if etcd has told it a revision after the "
+        "snapshot; otherwise its client lists again" THEN
+        "%s the line \"Idle watches have passed the snapshot\". It takes two of etcd's" THEN
+        "--experimental-watch-progress-notify-interval: 5 s with kubeadm, 10 minutes by default.",
+        checks->options->is_confirmed ? "Omit --yes, and wait for" : "Wait for");
     return 0;
 }
 
@@ -495,30 +445,37 @@ unsigned checks_run(const struct config *config, const struct move_options *opti
         const char *name;
         int (*run)(struct checks *checks); /* an error is a problem, too */
         bool needs_etcd;
+        void (*shared)(const struct config *config); /* instead of run: the doctor has it, too */
     } table[] = {
-        {"data_dir", check_data_dir},          {"key", check_key_files},
-        {"certificate", check_tls_files},      {"endpoints", check_endpoints},
-        {"members", check_etcd_members, true}, {"settings", check_node_settings},
-        {"ports", check_node_ports},           {"alarms", check_alarms, true},
-        {"users", check_users, true},          {"keys", check_etcd_keys, true},
-        {"leases", check_leases, true},        {"disk", check_space, true},
-        {"snapshot", check_snapshot, true},    {"clients", check_pause, true},
+        {"data_dir", check_data_dir},
+        {"key", .shared = files_check_keys},
+        {"certificate", .shared = files_check_certificate},
+        {"endpoints", check_endpoints},
+        {"members", check_etcd_members, true},
+        {"settings", check_node_settings},
+        {"ports", check_node_ports},
+        {"alarms", check_alarms, true},
+        {"users", check_users, true},
+        {"keys", check_etcd_keys, true},
+        {"leases", check_leases, true},
+        {"disk", check_space, true},
+        {"snapshot", check_snapshot, true},
+        {"clients", check_pause, true},
     };
-    struct checks checks = {.doctor = {.config = config, .is_new = true},
-                            .config = config,
-                            .options = options,
-                            .source = source};
+    struct checks checks = {.config = config, .options = options, .source = source};
     int directory_fd = open(".", O_PATH | O_CLOEXEC);
     for (size_t i = 0; i < sizeof(table) / sizeof(*table) && !etcd_client_interrupted; i++) {
-        checks.doctor.check_name = table[i].name;
+        findings_begin(table[i].name);
         source->call_ms =
             table[i].run == check_etcd_keys ? MOVE_SLOW_CALL_MS_MAX : MOVE_CALL_MS_MAX;
-        if ((checks.is_connected || !table[i].needs_etcd) && table[i].run(&checks))
-            PROBLEM(&checks, "%s", checks.error.text);
+        if (table[i].shared)
+            table[i].shared(config);
+        else if ((checks.is_connected || !table[i].needs_etcd) && table[i].run(&checks))
+            PROBLEM("%s", checks.error.text);
     }
     if (fchdir(directory_fd) < 0)
-        PROBLEM(&checks, "cannot return to the working directory: %s", strerror(errno));
+        PROBLEM("cannot return to the working directory: %s", strerror(errno));
     (void)close(directory_fd);
     buffer_free(&checks.leased);
-    return checks.doctor.problems;
+    return findings_problems();
 }

@@ -4,38 +4,26 @@
 #include "common/config/value.h"
 #include "common/entropy.h"
 #include "deploy/admin/base/fetch.h"
+#include "deploy/admin/base/findings.h"
 #include "deploy/admin/node/admin_limits.h"
 
-#include <cjson/cJSON.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-/* Returns the JSON of a response with the status 200, or NULL with the reason. */
-static cJSON *ask(const struct config *config, const struct fetch_call *call, struct error *reason)
+/* NULL unless the request has succeeded. */
+static const cJSON *json_of(const struct fetched *answer)
 {
-    struct fetched answer;
-    fetch_with(&(struct doctor){.config = config}, call, &answer);
-    cJSON *json = answer.status == 200 ? cJSON_Parse((const char *)answer.body.bytes) : NULL;
-    fetched_describe(&answer, reason->text, sizeof(reason->text));
-    fetched_free(&answer);
-    return json;
-}
-
-static const char *text_of(const cJSON *object, const char *name)
-{
-    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
-    return text ? text : "";
+    return answer->status == 200 ? answer->json : NULL;
 }
 
 /* `url` is NULL for this node. */
 static bool is_ready(const struct config *config, const char *url, struct error *reason)
 {
-    struct fetched answer;
-    fetch(&(struct doctor){.config = config}, url, "/readyz", &answer);
-    fetched_describe(&answer, reason->text, sizeof(reason->text));
+    struct fetched answer = fetch(config, (struct fetch_call){.url = url, .path = "/readyz"});
     fetched_free(&answer);
+    (void)error_set(reason, 0, "%s", answer.reason);
     return answer.status == 200;
 }
 
@@ -59,7 +47,7 @@ static bool is_listed(const cJSON *servers, const char *name)
     const cJSON *server;
     cJSON_ArrayForEach(server, servers)
     {
-        if (!strcmp(text_of(server, "id"), name))
+        if (!strcmp(json_get_text(server, "id"), name))
             return true;
     }
     return false;
@@ -69,16 +57,16 @@ static bool is_listed(const cJSON *servers, const char *name)
 static struct roll call_roll(const struct config *config, const char *const *names, unsigned count)
 {
     struct roll roll = {0};
-    struct error reason;
-    cJSON *json = ask(config, &(struct fetch_call){.path = "/raft/config"}, &reason);
-    const cJSON *servers = cJSON_GetObjectItemCaseSensitive(json, "servers"), *server;
+    struct fetched answer = fetch(config, (struct fetch_call){.path = "/raft/config"});
+    const cJSON *json = json_of(&answer);
+    const cJSON *servers = json_get(json, "servers"), *server;
     cJSON_ArrayForEach(server, servers)
     {
-        bool votes = !strcmp(text_of(server, "suffrage"), "voter");
-        bool is_connected = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(server, "connected"));
+        bool votes = !strcmp(json_get_text(server, "suffrage"), "voter");
+        bool is_connected = cJSON_IsTrue(json_get(server, "connected"));
         roll.voters += votes;
         roll.is_copying |= !votes && is_connected;
-        roll_add(&roll, text_of(server, "id"),
+        roll_add(&roll, json_get_text(server, "id"),
                  votes          ? "votes"
                  : is_connected ? "receives the data"
                                 : "is not connected");
@@ -88,7 +76,7 @@ static struct roll call_roll(const struct config *config, const char *const *nam
             roll_add(&roll, names[i], "has not joined");
     if (!json)
         roll_add(&roll, config->node_id, "does not respond");
-    cJSON_Delete(json);
+    fetched_free(&answer);
     return roll;
 }
 
@@ -176,35 +164,35 @@ const char *members_find_lockout(const struct config *config, bool has_users)
  * one that a client of etcd may have, such as "admin". */
 static int create_token(const struct config *config, struct error *error)
 {
-    struct error reason;
     char body[128];
     (void)snprintf(body, sizeof(body),
                    "{\"id\":\"admin-%08x\",\"read\":[\"\"],\"write\":[\"\"],\"cluster\":true,"
                    "\"tokens\":true}",
                    (unsigned)entropy_number());
     struct fetch_call call = {.path = "/tokens", .body = body, .wait_ms = 2L * LIMIT_WRITE_MS_MAX};
-    cJSON *json = ask(config, &call, &reason);
-    if (!json)
-        return error_set(error, -EIO,
+    struct fetched answer = fetch(config, call);
+    int code = 0;
+    if (json_of(&answer))
+        printf("Token for the shell (CONURE_TOKEN) and the console, shown only once: %s\n",
+               json_get_text(answer.json, "token"));
+    else
+        code = error_set(error, -EIO,
                          "cannot create the administrator's token (%.200s); run: conure-repl "
                          "--data-dir %.200s token create NAME --all",
-                         reason.text, config->data_dir);
-    printf("Token for the shell (CONURE_TOKEN) and the console, shown only once: %s\n",
-           text_of(json, "token"));
-    cJSON_Delete(json);
-    return 0;
+                         answer.reason, config->data_dir);
+    fetched_free(&answer);
+    return code;
 }
 
 /* The first token closes the cluster. That changes nothing for etcd clients only if they all have a user
  * or a trusted certificate. */
 int members_give_token(const struct config *config, struct error *error)
 {
-    struct error reason;
-    cJSON *json = ask(config, &(struct fetch_call){.path = "/tokens"}, &reason);
-    if (!json)
-        return error_set(error, -EIO, "cannot list the tokens: %.400s", reason.text);
-    bool has_users = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(json, "etcd_auth"));
-    cJSON_Delete(json);
+    struct fetched answer = fetch(config, (struct fetch_call){.path = "/tokens"});
+    bool is_known = json_of(&answer), has_users = cJSON_IsTrue(json_get(answer.json, "etcd_auth"));
+    fetched_free(&answer);
+    if (!is_known)
+        return error_set(error, -EIO, "cannot list the tokens: %.400s", answer.reason);
     if (config->initial_token_file[0] && !has_users)
         printf("Token for the shell and the console: the one in %s.\n", config->initial_token_file);
     else if (has_users || config->etcd_trust_client_ca)

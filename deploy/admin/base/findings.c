@@ -1,0 +1,71 @@
+#include "deploy/admin/base/findings.h"
+
+#include "common/buffer.h"
+
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+static const char *check;
+static unsigned problems;
+
+const char *finding_word(const char *text)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-:";
+    static struct buffer word;
+    if (!text[strspn(text, plain)])
+        return text;
+    word.length = 0;
+    buffer_append(&word, "'", 1);
+    for (; *text; text++)
+        buffer_append(&word, *text == '\'' ? "'\\''" : text, *text == '\'' ? 4 : 1);
+    buffer_append(&word, "'", sizeof("'"));
+    return (const char *)word.bytes;
+}
+
+void findings_begin(const char *check_name)
+{
+    check = check_name;
+}
+
+unsigned findings_problems(void)
+{
+    return problems;
+}
+
+static void print(char mark, const char *format, va_list arguments)
+{
+    assert(check);
+    printf("[%c] %-12s ", mark, check);
+    (void)vprintf(format, arguments);
+}
+
+void finding_ok(const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    print('+', format, arguments);
+    va_end(arguments);
+    printf("\n");
+}
+
+void finding_warning(const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    print('!', format, arguments);
+    va_end(arguments);
+    printf("\n");
+}
+
+void finding_problem(const char *section, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    print('-', format, arguments);
+    va_end(arguments);
+    printf(THEN "See deploy/docs/%s in the manual.\n", section);
+    problems++;
+}

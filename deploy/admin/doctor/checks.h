@@ -1,0 +1,28 @@
+/* The checks of the doctor. Each prints at least one finding. */
+#pragma once
+
+#include "common/config/config.h"
+#include "deploy/admin/base/findings.h"
+
+struct doctor {
+    const struct config *config;
+    bool is_new;      /* no node was started in the data directory */
+    bool is_outside;  /* the node runs, but is not a working member of a cluster */
+    bool is_running;  /* the node of this data directory */
+    bool lacks_names; /* the node resolves fewer names than this command */
+};
+
+/* Whether no key except data_dir is set. */
+bool settings_are_defaults(const struct config *config);
+
+/* In the order in which they run. */
+void check_settings(struct doctor *doctor); /* may replace doctor->config */
+void check_directory(struct doctor *doctor);
+void check_store(struct doctor *doctor);
+void check_disk(struct doctor *doctor);
+void check_ports(struct doctor *doctor);
+void check_machine(struct doctor *doctor);
+void check_names(struct doctor *doctor);
+void check_node(struct doctor *doctor);
+void check_clients(struct doctor *doctor);
+void check_members(struct doctor *doctor);
