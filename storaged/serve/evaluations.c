@@ -6,7 +6,6 @@
 #include "proto/reads/evaluate.h"
 #include "storaged/history/range.h"
 #include "storaged/store/eval.h"
-#include "storaged/store/scouts.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -135,7 +134,7 @@ static void scout_call(void *context, struct bus_request request)
     struct evaluations *evaluations = context;
     struct decoded decoded;
     if (!decode(request.body, &decoded) && !decoded.eval.has_writes)
-        (void)scouts_eval(evaluations->store, &decoded.eval);
+        (void)eval_scout(evaluations->store, &decoded.eval);
 }
 
 /* ---- the interface ---- */

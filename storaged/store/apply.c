@@ -8,14 +8,12 @@
 #include "proto/commands/work.h"
 #include "proto/message.h"
 #include "proto/reads/watch.h"
-#include "storaged/store/eval.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
-#include "storaged/store/locks.h"
-#include "storaged/store/once.h"
+#include "storaged/store/scouts.h"
 #include "storaged/store/tokens.h"
-#include "storaged/store/transaction.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <string.h>
 
@@ -145,6 +143,14 @@ int apply_key_command(struct apply *apply, const struct command *command,
     return code;
 }
 
+void scout_key_command(struct store *store, struct bytes key, uint64_t lease)
+{
+    scouts_key(store, key, false);
+    leases_scout_detach(store, key, key, 1);
+    if (lease)
+        leases_scout_attach(store, key, lease);
+}
+
 static int apply_key(struct apply *apply, struct bytes command)
 {
     struct command decoded;
@@ -153,29 +159,30 @@ static int apply_key(struct apply *apply, struct bytes command)
     return apply_key_command(apply, &decoded, &apply->result);
 }
 
+static uint64_t scout_key_of(struct apply *apply, struct bytes command)
+{
+    struct command decoded;
+    if (command_decode(command.bytes, command.length, &decoded))
+        return 0;
+    scout_key_command(apply->store, (struct bytes){decoded.key, decoded.key_bytes},
+                      decoded.lease.id);
+    return 1;
+}
+
+COMMAND_HANDLER(PUT, apply_key, scout_key_of);
+COMMAND_HANDLER(PUT_WITH_LEASE, apply_key, scout_key_of);
+COMMAND_HANDLER(DELETE, apply_key, scout_key_of);
+
 /* ---- commands ---- */
 
-static apply_fn *const handlers[UINT8_MAX + 1] = {
-    [COMMAND_PUT] = apply_key,
-    [COMMAND_PUT_WITH_LEASE] = apply_key,
-    [COMMAND_DELETE] = apply_key,
-    [COMMAND_TXN] = transaction_apply,
-    [COMMAND_EVAL] = eval_apply,
-    [COMMAND_GRANT_LEASE] = leases_apply_grant,
-    [COMMAND_GRANT_LEASE_AS] = leases_apply_grant_as,
-    [COMMAND_REVOKE_LEASE] = leases_apply_revoke,
-    [COMMAND_SAVE_DEADLINES] = leases_save_deadlines,
-    [COMMAND_CLEAR_DEADLINE] = leases_clear_deadline,
-    [COMMAND_ACQUIRE_LOCK] = locks_apply,
-    [COMMAND_RELEASE_LOCK] = locks_apply,
-    [COMMAND_WITH_CLIENT] = locks_apply_with_client,
-    [COMMAND_ONCE] = once_apply,
-    [COMMAND_FORGET] = once_forget,
-    [COMMAND_CREATE_TOKEN] = tokens_create,
-    [COMMAND_DELETE_TOKEN] = tokens_delete,
-    [COMMAND_CHANGE_AUTH] = users_apply,
-    [COMMAND_COUNT_VERSIONS] = lineage_begin,
-    [COMMAND_COMPACT] = lineage_compact,
+#define COMMAND(name, ...) extern const struct handler handler_of_##name;
+#define WRAPPER(...)
+#include "proto/commands/commands.def"
+
+static const struct handler *const handlers[UINT8_MAX + 1] = {
+#define COMMAND(name, ...) [COMMAND_##name] = &handler_of_##name,
+#define WRAPPER(...)
+#include "proto/commands/commands.def"
 };
 
 static uint8_t operation_of(struct bytes command)
@@ -185,8 +192,22 @@ static uint8_t operation_of(struct bytes command)
 
 int apply_dispatch(struct apply *apply, struct bytes command)
 {
-    apply_fn *handler = handlers[operation_of(command)];
-    return handler ? handler(apply, command) : apply_invalid(apply);
+    const struct handler *handler = handlers[operation_of(command)];
+    return handler ? handler->apply(apply, command) : apply_invalid(apply);
+}
+
+uint64_t scout_dispatch(struct apply *apply, struct bytes command)
+{
+    const struct handler *handler = handlers[operation_of(command)];
+    assert(scout_is_running(apply->store->pager));
+    return handler ? handler->scout(apply, command) : 0;
+}
+
+uint64_t scout_nothing(struct apply *apply, struct bytes command)
+{
+    (void)apply;
+    (void)command;
+    return 0;
 }
 
 struct bytes apply_unwrap(struct apply *apply, struct bytes command)
@@ -233,6 +254,12 @@ static int apply_command(struct store *store, const struct apply_entry *entry, u
     *result = (struct command_result){.status = PROTO_STATUS_AGAIN};
     store->txn_result.length = 0;
     return 0;
+}
+
+uint64_t scouts_command(struct store *store, struct bytes command)
+{
+    struct apply apply = {.store = store};
+    return scout_dispatch(&apply, apply_unwrap(&apply, command));
 }
 
 static int apply_entry(struct store *store, const struct apply_entry *entry, uint64_t index,

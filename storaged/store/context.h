@@ -2,7 +2,7 @@
  *
  * store_apply takes the outer wrappers off a command, in this order and each at most once:
  * WITH_WORK_LIMIT, WITH_AUTHOR, WITH_KEY_BUDGET, WITH_TOKEN, WITH_KEY_CHECK. Anywhere else, they are
- * invalid. The first byte of the rest selects its handler in the table of apply.c.
+ * invalid. The first byte of the rest selects its COMMAND_HANDLER.
  *
  * Reads that share code with commands make a context of their own. */
 #pragma once
@@ -51,6 +51,21 @@ struct apply {
  * than its own bytes (store_reserve_leaves). It changes keys only through apply_key_command.
  * Returns 0, also if the result is a refusal, or the error of apply_spend or store_apply. */
 typedef int apply_fn(struct apply *apply, struct bytes command);
+/* Its scout (tree/scout.h) reads the pages that the handler will need, and changes nothing in the
+ * store. Returns how many keys the command may change. */
+typedef uint64_t scout_fn(struct apply *apply, struct bytes command);
+
+struct handler {
+    apply_fn *apply;
+    scout_fn *scout;
+};
+
+/* Each command of proto/commands/commands.def needs one, or storaged does not link. */
+#define COMMAND_HANDLER(name, apply, scout)                                                        \
+    const struct handler handler_of_##name = {&apply, &scout}
+/* In place of a scout: the event loop waits for the pages of this command. */
+#define NO_SCOUT(reason) scout_nothing
+scout_fn scout_nothing;
 
 /* For a command that cannot be decoded. Every node must treat it in the same way (invariant 4), so
  * it is applied without effect. */

@@ -4,6 +4,7 @@
 #include "common/limits.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"
+#include "storaged/store/scouts.h"
 #include "storaged/tree/cursor.h"
 
 /* A borrowed view is valid only until the next write. So the keys are collected first, in groups
@@ -82,4 +83,13 @@ int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end
     store_use_trails(apply->store, false);
     buffer_free(&keys);
     return code < 0 ? code : leases_end_deletes(apply);
+}
+
+/* The changes of one entry share blocks of the history, so its keys count less than single ones. */
+uint64_t delete_range_scout(struct store *store, struct bytes start, struct bytes end)
+{
+    struct scout_range keys = {
+        .from = start, .until = end, .direction = FORWARD, .records = SCOUTS_DELETED_KEYS_MAX};
+    leases_scout_detach(store, start, end, SCOUT_RUNS_MAX / 2);
+    return scouts_keys(store, keys) / SCOUTS_TRIMMED_RECORDS;
 }

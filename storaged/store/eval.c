@@ -7,6 +7,7 @@
 #include "storaged/store/eval_keys.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/private.h"
+#include "storaged/store/scouts.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -306,7 +307,8 @@ static struct result_views *views_for(const struct store *store, const struct ev
                : NULL;
 }
 
-int eval_apply(struct apply *apply, struct bytes command)
+/* Within a ONCE, the result is stored, so it has no records on any node. */
+static int apply_eval(struct apply *apply, struct bytes command)
 {
     const struct eval_readers *readers = apply->store->readers;
     struct eval eval;
@@ -331,3 +333,61 @@ void eval_set_readers(struct store *store, const struct eval_readers *readers)
 {
     store->readers = readers;
 }
+
+/* ---- the scout ---- */
+
+static bool reads_values(const struct eval_item *item)
+{
+    if (item->kind == EVAL_RANGE)
+        return !(item->flags & (EVAL_KEYS_ONLY | EVAL_COUNT_ONLY));
+    return item->kind == EVAL_COMPARE ? item->target == EVAL_VALUE
+                                      : item->flags & (EVAL_PREVIOUS | EVAL_KEEP_VALUE);
+}
+
+/* A range is counted to its end, but only its first values are read. */
+static uint64_t scout_eval_range(struct store *store, const struct eval_item *item,
+                                 uint32_t bytes_max)
+{
+    struct scout_range keys = {.from = eval_key(item),
+                               .until = eval_end(item),
+                               .direction = FORWARD,
+                               .records = LIMIT_SCAN_CHUNK_COUNT_MAX};
+    uint64_t writes = 0;
+    if (item->kind == EVAL_DELETE)
+        writes = delete_range_scout(store, keys.from, keys.until);
+    else
+        scouts_keys(store, keys);
+    keys.bytes = bytes_max;
+    keys.records = item->keys_max ? item->keys_max : keys.records;
+    if (reads_values(item) && !(item->flags & EVAL_REVERSE))
+        scout_range(&store->trees[TREE_KEYS], keys);
+    return writes;
+}
+
+uint64_t eval_scout(struct store *store, const struct eval *eval)
+{
+    struct message_list items = eval->items;
+    struct eval_item item;
+    uint64_t writes = 0;
+    while (eval_next(&items, &item)) {
+        writes += eval_is_write(&item);
+        if (item.kind == EVAL_BEGIN || is_past(&item))
+            continue;
+        if (item.flags & EVAL_HAS_END) {
+            writes += scout_eval_range(store, &item, eval->head.records_bytes_max);
+            continue;
+        }
+        scouts_key(store, eval_key(&item), reads_values(&item));
+        if (eval_is_write(&item))
+            scout_key_command(store, eval_key(&item), item.kind == EVAL_PUT ? item.number : 0);
+    }
+    return writes;
+}
+
+static uint64_t scout_eval(struct apply *apply, struct bytes command)
+{
+    struct eval eval;
+    return eval_decode(command.bytes, command.length, &eval) ? 0 : eval_scout(apply->store, &eval);
+}
+
+COMMAND_HANDLER(EVAL, apply_eval, scout_eval);

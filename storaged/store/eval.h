@@ -22,9 +22,9 @@ struct eval_readers {
 /* `readers` must outlive the store; it may change between two entries. */
 void eval_set_readers(struct store *store, const struct eval_readers *readers);
 
-/* Within a ONCE, the result is stored, so it has no records on any node. */
-apply_fn eval_apply;
 /* Evaluates a command without writes. Returns 0, -EBADMSG, or -E2BIG if it needs more than `steps_max`
  * (proto/commands/work.h; 0: no limit). */
 int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,
               struct buffer *ret_result);
+/* Its scout, which returns the same as a scout_fn. */
+uint64_t eval_scout(struct store *store, const struct eval *eval);

@@ -9,6 +9,7 @@
 #include "storaged/store/lease_verdicts.h"
 #include "storaged/store/locks.h"
 #include "storaged/store/private.h"
+#include "storaged/store/scouts.h"
 #include "storaged/store/system.h"
 #include "storaged/store/tokens.h"
 #include "storaged/tree/position.h"
@@ -196,7 +197,7 @@ int leases_grant(struct apply *apply, const struct lease_grant_as *grant)
     return code ? code : tokens_on_lease_created(apply, lease.info.id);
 }
 
-int leases_apply_grant(struct apply *apply, struct bytes command)
+static int apply_grant(struct apply *apply, struct bytes command)
 {
     struct lease_grant grant;
     if (lease_grant_decode(command.bytes, command.length, &grant))
@@ -204,13 +205,16 @@ int leases_apply_grant(struct apply *apply, struct bytes command)
     return leases_grant(apply, &(struct lease_grant_as){.ttl_ms = grant.ttl_ms});
 }
 
-int leases_apply_grant_as(struct apply *apply, struct bytes command)
+static int apply_grant_as(struct apply *apply, struct bytes command)
 {
     struct lease_grant_as grant;
     if (lease_grant_as_decode(command.bytes, command.length, &grant))
         return apply_invalid(apply);
     return leases_grant(apply, &grant);
 }
+
+COMMAND_HANDLER(GRANT_LEASE, apply_grant, NO_SCOUT("it needs few pages"));
+COMMAND_HANDLER(GRANT_LEASE_AS, apply_grant_as, NO_SCOUT("it needs few pages"));
 
 static int delete_key(struct apply *apply, struct bytes key)
 {
@@ -337,7 +341,7 @@ int leases_revoke(struct apply *apply, const struct lease_revoke *revoke)
     return delete_keys(apply, &lease, count);
 }
 
-int leases_apply_revoke(struct apply *apply, struct bytes command)
+static int apply_revoke(struct apply *apply, struct bytes command)
 {
     struct lease_revoke revoke;
     if (lease_revoke_decode(command.bytes, command.length, &revoke))
@@ -349,6 +353,31 @@ int leases_apply_revoke(struct apply *apply, struct bytes command)
     apply->result.status = leases_revoke_status(code);
     return code < 0 ? code : 0;
 }
+
+static void scout_leased_key(void *context, struct bytes key)
+{
+    scouts_key(context, key, false);
+}
+
+static uint64_t scout_revoke(struct apply *apply, struct bytes command)
+{
+    struct store *store = apply->store;
+    struct lease_revoke revoke;
+    if (lease_revoke_decode(command.bytes, command.length, &revoke))
+        return 0;
+    uint64_t next = revoke.id + 1;
+    struct system_key from = system_key_of('K', &revoke.id, NULL);
+    struct system_key until = system_key_of('K', &next, NULL);
+    scout_range(&store->trees[TREE_SYSTEM],
+                (struct scout_range){.from = system_bytes(&from),
+                                     .until = system_bytes(&until),
+                                     .direction = FORWARD,
+                                     .records = SCOUTS_DELETED_KEYS_MAX});
+    (void)leases_walk_keys(store, revoke.id, SCOUT_RUNS_MAX, scout_leased_key, store);
+    return 1;
+}
+
+COMMAND_HANDLER(REVOKE_LEASE, apply_revoke, scout_revoke);
 
 /* ---- keys ---- */
 
@@ -444,6 +473,14 @@ int leases_attach(struct apply *apply, struct bytes key, const struct key_lease 
                              (struct bytes){value, sizeof(value)});
 }
 
+void leases_scout_attach(struct store *store, struct bytes key, uint64_t id)
+{
+    if (key.length > LIMIT_KEY_BYTES_CAP)
+        return;
+    system_scout(store, 'L', &id, NULL);
+    system_scout(store, 'K', &id, &key);
+}
+
 /* The lease itself may have been removed already, by leases_revoke. */
 static int subtract_keys(struct store *store, uint64_t id, uint32_t count)
 {
@@ -492,6 +529,27 @@ int leases_detach(struct apply *apply, struct bytes key, uint64_t id)
     return apply->deletes.is_on ? 0 : leases_end_deletes(apply);
 }
 
+void leases_scout_detach(struct store *store, struct bytes start, struct bytes end, unsigned keys)
+{
+    if (!store->has_leased_keys)
+        return;
+    struct system_key from = scouts_lease_bound(start, false),
+                      until = scouts_lease_bound(end, true);
+    struct tree_position at = position_in(&store->trees[TREE_SYSTEM]);
+    struct tree_record owner;
+    int code = position_seek(&at, system_bytes(&from), CURSOR_AT_OR_AFTER);
+    for (; !code && keys && !position_load(&at, &owner); keys--) {
+        if (bytes_compare(owner.key, system_bytes(&until)) > 0 ||
+            owner.value.length < sizeof(uint64_t))
+            return;
+        uint64_t lease = wire_load_u64(owner.value.bytes);
+        system_scout(store, 'L', &lease, NULL);
+        system_scout(store, 'K', &lease,
+                     &(struct bytes){owner.key.bytes + 1, owner.key.length - 1});
+        code = position_step(&at, FORWARD);
+    }
+}
+
 /* ---- deadlines ---- */
 
 int leases_clock(struct store *store, struct lease_clock *ret_clock)
@@ -504,6 +562,7 @@ int leases_clock(struct store *store, struct lease_clock *ret_clock)
     return code < 0 ? code : 0;
 }
 
+/* Skips a lease that does not exist. */
 static int set_deadline(struct store *store, uint64_t id, uint64_t deadline_ms,
                         uint64_t created_index_max)
 {
@@ -516,7 +575,7 @@ static int set_deadline(struct store *store, uint64_t id, uint64_t deadline_ms,
     return lease_put(store, &lease);
 }
 
-int leases_save_deadlines(struct apply *apply, struct bytes command)
+static int apply_save_deadlines(struct apply *apply, struct bytes command)
 {
     struct store *store = apply->store;
     struct save_deadlines save;
@@ -535,13 +594,17 @@ int leases_save_deadlines(struct apply *apply, struct bytes command)
     return system_put(store, system_bytes(&key), apply->index, (struct bytes){time, sizeof(time)});
 }
 
-int leases_clear_deadline(struct apply *apply, struct bytes command)
+static int apply_clear_deadline(struct apply *apply, struct bytes command)
 {
     struct clear_deadline clear;
     if (clear_deadline_decode(command.bytes, command.length, &clear))
         return apply_invalid(apply);
     return set_deadline(apply->store, clear.id, 0, 0);
 }
+
+COMMAND_HANDLER(SAVE_DEADLINES, apply_save_deadlines,
+                NO_SCOUT("the leader has just read its leases"));
+COMMAND_HANDLER(CLEAR_DEADLINE, apply_clear_deadline, NO_SCOUT("it needs one leaf"));
 
 int leases_restart(struct store *store, uint64_t id, uint64_t ttl_ms)
 {

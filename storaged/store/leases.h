@@ -36,7 +36,6 @@ int leases_grant(struct apply *apply, const struct lease_grant_as *grant);
  * STORE_FORBIDDEN, STORE_NO_TOKEN: the client may not use it. STORE_OVER_BUDGET: it has too many keys.
  * Also returns the errors of apply_spend and store_reserve_leaves; then nothing has changed. */
 int leases_revoke(struct apply *apply, const struct lease_revoke *revoke);
-apply_fn leases_apply_grant, leases_apply_grant_as, leases_apply_revoke;
 /* The status for a client: OK, NO_LEASE, TOO_LARGE, FORBIDDEN or NO_TOKEN. */
 uint16_t leases_revoke_status(int code);
 /* Whether a client with this token may use the lease. Returns 0, STORE_FORBIDDEN, STORE_NO_TOKEN,
@@ -65,6 +64,9 @@ int leases_attach(struct apply *apply, struct bytes key, const struct key_lease 
                   uint64_t *ret_id);
 /* The key, which had this lease, was deleted or is being written again. */
 int leases_detach(struct apply *apply, struct bytes key, uint64_t id);
+/* Their scouts; the second one for the first `keys` leased keys from `start` up to `end`, inclusive. */
+void leases_scout_attach(struct store *store, struct bytes key, uint64_t id);
+void leases_scout_detach(struct store *store, struct bytes start, struct bytes end, unsigned keys);
 /* Between these two, keys may only be deleted. Those of one lease then share an update of its record. */
 void leases_begin_deletes(struct apply *apply);
 int leases_end_deletes(struct apply *apply);
@@ -85,10 +87,6 @@ struct lease_clock {
     uint64_t index; /* of the last SAVE_DEADLINES; 0: there was none */
 };
 int leases_clock(struct store *store, struct lease_clock *ret_clock);
-/* These two skip leases that do not exist. The first also returns the errors of
- * store_reserve_leaves; then nothing has changed. */
-apply_fn leases_save_deadlines;
-apply_fn leases_clear_deadline;
 /* Gives the lease this time to live, and no deadline. STORE_NOT_FOUND: there is no such lease. */
 int leases_restart(struct store *store, uint64_t id, uint64_t ttl_ms);
 

@@ -84,7 +84,8 @@ int lineage_read(struct lineages *lineages, const struct tree_record *record,
 
 /* ---- counting ---- */
 
-int lineage_begin(struct apply *apply, struct bytes command)
+/* result.existed: storaged counts already. */
+static int apply_count_versions(struct apply *apply, struct bytes command)
 {
     struct store *store = apply->store;
     struct system_key key = system_key_of('C', NULL, NULL);
@@ -97,13 +98,15 @@ int lineage_begin(struct apply *apply, struct bytes command)
                : system_put(store, system_bytes(&key), apply->index, (struct bytes){0});
 }
 
+COMMAND_HANDLER(COUNT_VERSIONS, apply_count_versions, NO_SCOUT("it needs one leaf, once"));
+
 int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index)
 {
     struct system_key key = system_key_of('C', NULL, NULL);
     return bulk_add(bulk, record_of(system_bytes(&key), index, (struct bytes){0}));
 }
 
-int lineage_compact(struct apply *apply, struct bytes command)
+static int apply_compact(struct apply *apply, struct bytes command)
 {
     struct store *store = apply->store;
     struct forget_before compact;
@@ -122,6 +125,8 @@ int lineage_compact(struct apply *apply, struct bytes command)
     return system_put(store, system_bytes(&key), apply->index,
                       (struct bytes){value, sizeof(value)});
 }
+
+COMMAND_HANDLER(COMPACT, apply_compact, NO_SCOUT("it needs one leaf, every few minutes"));
 
 void lineage_open(struct store *store)
 {

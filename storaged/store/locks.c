@@ -168,7 +168,7 @@ static int release(struct apply *apply, const struct lock_command *command)
     return code < 0 ? code : 0;
 }
 
-int locks_apply(struct apply *apply, struct bytes command)
+static int apply_lock(struct apply *apply, struct bytes command)
 {
     struct lock_command lock;
     if (lock_command_decode(command.bytes, command.length, &lock))
@@ -176,7 +176,10 @@ int locks_apply(struct apply *apply, struct bytes command)
     return (lock.operation == COMMAND_ACQUIRE_LOCK ? acquire : release)(apply, &lock);
 }
 
-int locks_apply_with_client(struct apply *apply, struct bytes command)
+COMMAND_HANDLER(ACQUIRE_LOCK, apply_lock, NO_SCOUT("locks have few pages"));
+COMMAND_HANDLER(RELEASE_LOCK, apply_lock, NO_SCOUT("locks have few pages"));
+
+static int apply_with_client(struct apply *apply, struct bytes command)
 {
     struct with_client with;
     if (with_client_decode(command.bytes, command.length, &with))
@@ -184,6 +187,8 @@ int locks_apply_with_client(struct apply *apply, struct bytes command)
     apply->client = (struct bytes){with.client, with.client_bytes};
     return apply_dispatch(apply, (struct bytes){with.command, with.command_bytes});
 }
+
+COMMAND_HANDLER(WITH_CLIENT, apply_with_client, NO_SCOUT("front ends use it only for locks"));
 
 static int promote_next(struct store *store, struct bytes name, uint64_t index)
 {

@@ -21,7 +21,6 @@
 
 /* Functions return 0 or -EBADMSG, unless they say more. */
 
-apply_fn locks_apply, locks_apply_with_client;
 /* The entry `index` has deleted the lease. If it owned a lock, the next one in the queue does
  * now. */
 int locks_on_lease_deleted(struct store *store, uint64_t lease, uint64_t index);

@@ -69,7 +69,8 @@ static void append_answer(const struct tree_record *record, uint64_t hash, struc
     once_result_encode(into, &result);
 }
 
-int once_apply(struct apply *apply, struct bytes command)
+/* Applies the command, or finds the result of the first one. */
+static int apply_once(struct apply *apply, struct bytes command)
 {
     struct once once;
     if (apply->once_depth == ONCE_DEPTH_MAX || once_decode(command.bytes, command.length, &once))
@@ -95,9 +96,21 @@ int once_apply(struct apply *apply, struct bytes command)
     return code;
 }
 
+static uint64_t scout_once(struct apply *apply, struct bytes command)
+{
+    struct once once;
+    if (apply->once_depth++ == ONCE_DEPTH_MAX || once_decode(command.bytes, command.length, &once))
+        return 0;
+    system_scout(apply->store, 'I', NULL, &(struct bytes){once.key, once.key_bytes});
+    return scout_dispatch(apply, (struct bytes){once.command, once.command_bytes});
+}
+
+COMMAND_HANDLER(ONCE, apply_once, scout_once);
+
 /* ---- forgetting ---- */
 
-int once_forget(struct apply *apply, struct bytes command)
+/* Deletes the oldest ONCE_FORGET_MAX results of entries up to the index in the command. */
+static int apply_forget(struct apply *apply, struct bytes command)
 {
     struct forget forget;
     struct system_key result, by_index;
@@ -113,6 +126,8 @@ int once_forget(struct apply *apply, struct bytes command)
     }
     return code == STORE_NOT_FOUND ? 0 : code;
 }
+
+COMMAND_HANDLER(FORGET, apply_forget, NO_SCOUT("results are only minutes old"));
 
 bool once_has_older(struct store *store, uint64_t index)
 {

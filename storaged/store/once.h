@@ -18,9 +18,5 @@
  * others is invalid. No front end of any release puts one within another. */
 #define ONCE_DEPTH_MAX 16u
 
-/* Applies the command, or finds the result of the first one.  */
-apply_fn once_apply;
-/* Deletes the oldest ONCE_FORGET_MAX results of entries up to the index in the command. */
-apply_fn once_forget;
-/* Whether there is a result for once_forget. */
+/* Whether there is a result that FORGET with this index would delete. */
 bool once_has_older(struct store *store, uint64_t index);

@@ -75,11 +75,14 @@ void store_choose_format(struct store *store);
 
 /* Returns the contained command. An invalid or misplaced wrapper remains, and has no handler. */
 struct bytes apply_unwrap(struct apply *apply, struct bytes command);
-/* Calls the handler of the command. */
+/* Call the handler of the command, or its scout. */
 apply_fn apply_dispatch;
+scout_fn scout_dispatch;
 /* Changes one key, with its history, its watches, its lease and the state hash. */
 int apply_key_command(struct apply *apply, const struct command *command,
                       struct command_result *result);
+/* Its scout. `lease` is the id that the key gets, or 0. */
+void scout_key_command(struct store *store, struct bytes key, uint64_t lease);
 /* Reads the record without its value, of which only the length is known. Returns 0, STORE_NOT_FOUND
  * or -EBADMSG. */
 int store_peek(struct store *store, struct bytes key, struct tree_record *ret_record);

@@ -1,18 +1,25 @@
-/* The scouts (tree/scout.h) of the store's operations. Owner: storaged.
- *
- * They cover keys and leases. Locks, tokens and users have few pages, which the loop reads itself. */
+/* What the scouts (tree/scout.h) of commands and reads have in common. The scout of a command is beside
+ * its handler (context.h). Owner: storaged. */
 #pragma once
 
-#include "proto/commands/eval.h"
 #include "storaged/store/store.h"
 #include "storaged/tree/scout.h"
 
+/* A scout can note the leaves of about so many keys. */
+#define SCOUTS_DELETED_KEYS_MAX (16ull * SCOUT_RUNS_MAX)
+/* Of the history, for each changed key: it is trimmed twice as fast as it grows. */
+#define SCOUTS_TRIMMED_RECORDS 4u
+
 /* Reading or changing the key, with its lineage. */
 void scouts_key(struct store *store, struct bytes key, bool with_value);
+/* The same for a range. Returns about how many keys it has. */
+uint64_t scouts_keys(struct store *store, struct scout_range keys);
 /* The lineages of a range of keys. */
 void scouts_lineages(const struct tree *system, struct scout_range keys);
-/* eval_read. Returns how many keys it may change. */
-uint64_t scouts_eval(struct store *store, const struct eval *eval);
+/* The record with the lease of the key at which a range begins or ends; empty: at the edge. */
+struct system_key scouts_lease_bound(struct bytes key, bool is_end);
+/* A command with its wrappers. Returns how many keys it may change. */
+uint64_t scouts_command(struct store *store, struct bytes command);
 /* store_apply for all entries of an APPLY. */
 void scouts_entries(struct store *store, struct message_list entries);
 /* store_compact_step. */

@@ -1,7 +1,7 @@
 #include "storaged/store/system.h"
 
 #include "storaged/store/private.h"
-#include "storaged/tree/position.h"
+#include "storaged/tree/scout.h"
 
 #include <endian.h>
 #include <string.h>
@@ -99,6 +99,12 @@ int system_remove(struct store *store, struct bytes key)
     if (!code)
         tree_end(tree);
     return code;
+}
+
+void system_scout(struct store *store, char kind, const uint64_t *id, const struct bytes *key)
+{
+    struct system_key own = system_key_of(kind, id, key);
+    scout_key(&store->trees[TREE_SYSTEM], system_bytes(&own), true);
 }
 
 /* ---- keys ---- */

@@ -62,6 +62,8 @@ static inline struct system_key system_key_of(char kind, const uint64_t *id,
     return result;
 }
 
+/* The scout (tree/scout.h) for reading or changing this record. */
+void system_scout(struct store *store, char kind, const uint64_t *id, const struct bytes *key);
 struct bytes system_bytes(const struct system_key *key);
 /* The id that follows the letter. */
 uint64_t system_id_in(struct bytes system_key);

@@ -74,7 +74,7 @@ static void on_change(struct store *store, uint64_t index)
     store->has_tokens = system_has(store, 'P');
 }
 
-int tokens_create(struct apply *apply, struct bytes command)
+static int apply_create(struct apply *apply, struct bytes command)
 {
     struct token token;
     uint64_t number;
@@ -94,7 +94,8 @@ int tokens_create(struct apply *apply, struct bytes command)
     return code;
 }
 
-int tokens_delete(struct apply *apply, struct bytes command)
+/* Only an administrator may delete the last token, because afterwards no client needs one. */
+static int apply_delete(struct apply *apply, struct bytes command)
 {
     struct token token;
     uint64_t number;
@@ -114,6 +115,9 @@ int tokens_delete(struct apply *apply, struct bytes command)
     on_change(apply->store, apply->index);
     return code;
 }
+
+COMMAND_HANDLER(CREATE_TOKEN, apply_create, NO_SCOUT("administrators rarely change tokens"));
+COMMAND_HANDLER(DELETE_TOKEN, apply_delete, NO_SCOUT("administrators rarely change tokens"));
 
 /* ---- whether a command may be applied ---- */
 

@@ -20,10 +20,6 @@ bool tokens_are_required(const struct store *store);
  * client has none. Commands of the cluster itself need none. */
 int tokens_admit(struct apply *apply, struct bytes command);
 
-apply_fn tokens_create;
-/* Only an administrator may delete the last token, because afterwards no client needs one. */
-apply_fn tokens_delete;
-
 /* The token with the smallest number that is at least `number`. STORE_NOT_FOUND: there is none. */
 int tokens_next(struct store *store, uint64_t number, struct tree_record *ret_record);
 

@@ -1,7 +1,12 @@
-/* The size of the result must be known before the first change. If a key is written before it is
+/* Transactions: conditions, and two lists of operations. If all conditions hold, the first list is
+ * carried out, otherwise the second, as one entry.
+ *
+ * Everything that can refuse the transaction is checked before the first change. After that, only a
+ * damaged page can stop it. The process then exits without another checkpoint, so the incomplete
+ * change never reaches the disk (store_apply).
+ *
+ * The size of the result must be known before the first change. If a key is written before it is
  * read, the last value written before the read counts. A hash table remembers these writes. */
-#include "storaged/store/transaction.h"
-
 #include "common/buffer.h"
 #include "proto/commands/once.h"
 #include "proto/commands/txn.h"
@@ -10,6 +15,7 @@
 #include "storaged/store/admission.h"
 #include "storaged/store/delete_range.h"
 #include "storaged/store/private.h"
+#include "storaged/store/scouts.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -234,7 +240,8 @@ static int apply_all(struct apply *apply, struct message_list list)
     return code;
 }
 
-int transaction_apply(struct apply *apply, struct bytes command)
+/* The result is in the answer of the context, even if the command is invalid. */
+static int apply_transaction(struct apply *apply, struct bytes command)
 {
     struct txn_result_head head = {.status = PROTO_STATUS_BAD_REQUEST, .index = apply->index};
     struct measure measure;
@@ -261,3 +268,36 @@ int transaction_apply(struct apply *apply, struct bytes command)
         code = admission_reserve(apply, &measure.admission);
     return code ? code : apply_all(apply, list);
 }
+
+/* ---- the scout ---- */
+
+static uint64_t scout_operations(struct store *store, struct message_list list)
+{
+    uint64_t keys = list.left;
+    struct txn_operation operation;
+    while (txn_operation_next(&list, &operation)) {
+        if (operation.kind == TXN_GET)
+            scouts_key(store, key_of(&operation), true);
+        else if (operation.kind == TXN_DELETE_RANGE)
+            keys += delete_range_scout(store, key_of(&operation), end_of(&operation));
+        else
+            scout_key_command(store, key_of(&operation), operation.lease.id);
+    }
+    return keys;
+}
+
+static uint64_t scout_transaction(struct apply *apply, struct bytes command)
+{
+    struct store *store = apply->store;
+    struct txn_compare compare;
+    struct txn txn;
+    if (txn_decode(command.bytes, command.length, &txn))
+        return 0;
+    while (txn_compare_next(&txn.compares, &compare))
+        scouts_key(store, (struct bytes){compare.key, compare.key_bytes},
+                   compare.kind == TXN_VALUE);
+    uint64_t thens = scout_operations(store, txn.thens), elses = scout_operations(store, txn.elses);
+    return MAX(thens, elses);
+}
+
+COMMAND_HANDLER(TXN, apply_transaction, scout_transaction);

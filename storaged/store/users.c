@@ -451,7 +451,7 @@ int users_change(struct apply *apply, const struct auth_change *change)
     return code;
 }
 
-int users_apply(struct apply *apply, struct bytes command)
+static int apply_change(struct apply *apply, struct bytes command)
 {
     struct auth_change change;
     if (auth_change_decode(command.bytes, command.length, &change))
@@ -462,3 +462,5 @@ int users_apply(struct apply *apply, struct bytes command)
                                                 .revision = (uint64_t)code};
     return code < 0 ? code : 0;
 }
+
+COMMAND_HANDLER(CHANGE_AUTH, apply_change, NO_SCOUT("users and roles have few pages"));

@@ -5,7 +5,6 @@
 #include "storaged/store/context.h"
 #include "storaged/store/store.h"
 
-apply_fn users_apply;
 /* Applies a change. Returns 0, an enum auth_refusal (nothing has changed), or an error of
  * store_apply. An import calls it offline, in this order: AUTH_ADD_ROLE, AUTH_GRANT_PERMISSION,
  * AUTH_ADD_USER, AUTH_GRANT_ROLE, AUTH_ENABLE. */
