@@ -2,48 +2,57 @@
 
 #include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/sysinfo.h>
 
-/* This file has the group in version 2 of cgroups, "0::/system.slice/a.service", or in version 1,
- * "4:memory:/system.slice/a.service". In a container, the own group is mounted at the top. */
-static FILE *open_group_limit(void)
+#define GROUP_BYTES 1024u
+
+/* The file may be missing, or say "max". */
+static void lower_to(uint64_t *bytes, const char *top, const char *group, const char *name)
 {
-    char line[1024], path[sizeof(line) + 64], group[sizeof(line)] = "";
-    bool is_version_1 = false;
-    FILE *groups = fopen("/proc/self/cgroup", "re");
-    if (!groups)
-        return NULL;
-    while (!is_version_1 && fgets(line, sizeof(line), groups)) {
-        (void)sscanf(line, "0::%1000[^\n]", group);
-        is_version_1 = sscanf(line, "%*u:memory:%1000[^\n]", group) == 1;
-    }
-    (void)fclose(groups);
-    (void)snprintf(path, sizeof(path),
-                   is_version_1 ? "/sys/fs/cgroup/memory%s/memory.limit_in_bytes"
-                                : "/sys/fs/cgroup%s/memory.max",
-                   group);
+    char path[2 * GROUP_BYTES];
+    unsigned long long limit;
+    (void)snprintf(path, sizeof(path), "%s%s/%s", top, group, name);
     FILE *file = fopen(path, "re");
-    return file ? file : fopen("/sys/fs/cgroup/memory/memory.limit_in_bytes", "re");
+    if (!file)
+        return;
+    if (fscanf(file, "%llu", &limit) == 1 && limit && limit < *bytes)
+        *bytes = limit;
+    (void)fclose(file);
 }
 
-static uint64_t read_limit(void)
+/* A line has the group in version 2 of cgroups, "0::/system.slice/a.service", or in version 1,
+ * "4:memory:/system.slice/a.service". The limits of its parents apply too. In a container, only the top
+ * may exist, which is then the own group. */
+static void lower_to_group(uint64_t *bytes, const char *line)
 {
-    struct sysinfo machine;
-    unsigned long long group_bytes;
-    uint64_t bytes = sysinfo(&machine) ? 0 : (uint64_t)machine.totalram * machine.mem_unit;
-    FILE *file = open_group_limit();
-    if (!file)
-        return bytes;
-    if (fscanf(file, "%llu", &group_bytes) == 1 && group_bytes < bytes)
-        bytes = group_bytes;
-    (void)fclose(file);
-    return bytes;
+    char group[GROUP_BYTES];
+    bool is_version_1 = sscanf(line, "%*u:memory:%1000[^\n]", group) == 1;
+    if (!is_version_1 && sscanf(line, "0::%1000[^\n]", group) != 1)
+        return;
+    for (char *end = strchr(group, '\0'); end; end = strrchr(group, '/')) {
+        *end = '\0';
+        if (is_version_1) {
+            lower_to(bytes, "/sys/fs/cgroup/memory", group, "memory.limit_in_bytes");
+        } else {
+            lower_to(bytes, "/sys/fs/cgroup", group, "memory.max");
+            lower_to(bytes, "/sys/fs/cgroup", group, "memory.high");
+        }
+    }
 }
 
 uint64_t memory_limit_bytes(void)
 {
     static uint64_t bytes;
-    if (!bytes)
-        bytes = read_limit();
+    char line[GROUP_BYTES];
+    struct sysinfo machine;
+    if (bytes || sysinfo(&machine))
+        return bytes;
+    bytes = (uint64_t)machine.totalram * machine.mem_unit;
+    FILE *groups = fopen("/proc/self/cgroup", "re");
+    while (groups && fgets(line, sizeof(line), groups))
+        lower_to_group(&bytes, line);
+    if (groups)
+        (void)fclose(groups);
     return bytes;
 }

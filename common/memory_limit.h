@@ -3,6 +3,6 @@
 
 #include <stdint.h>
 
-/* The memory of the machine, or the limit of the container or service if that is lower. The first
- * call must come before the process enters its sandbox, which hides this limit. */
+/* The memory of the machine, or the lowest limit of its cgroup and of the parents that it can see.
+ * The first call must come before the process enters its sandbox, which hides these limits. */
 uint64_t memory_limit_bytes(void);
