@@ -176,9 +176,11 @@ static int storaged_on_apply(struct storaged *storaged, struct bus_request *requ
 static void scout_apply(void *context, struct bus_request request)
 {
     struct apply_and_answer_head head;
+    struct storaged *storaged = context;
     struct message_list calls, entries;
+    storaged->readers.has_proposer = request.type == PROTO_APPLY_AND_ANSWER;
     if (!decode_apply(&request, &head, &calls, &entries))
-        scouts_entries(((struct storaged *)context)->store, entries);
+        scouts_entries(storaged->store, entries);
 }
 
 static void storaged_send_status(struct storaged *storaged, const struct bus_route *route,

@@ -134,7 +134,7 @@ static void scout_call(void *context, struct bus_request request)
     struct evaluations *evaluations = context;
     struct decoded decoded;
     if (!decode(request.body, &decoded) && !decoded.eval.has_writes)
-        (void)eval_scout(evaluations->store, &decoded.eval);
+        eval_scout_read(evaluations->store, &decoded.eval, decoded.steps_max);
 }
 
 /* ---- the interface ---- */

@@ -99,7 +99,7 @@ static bool read_next_keys(struct reads *reads, bool with_lineage, struct messag
 static void scout_one(void *context)
 {
     struct reads *reads = context;
-    scouts_key(reads->store, reads->scouted, true);
+    scouts_key(reads->store, reads->scouted, true, reads->old_keys.lineages);
 }
 
 /* Reads the keys one by one, so that those in the cache do not wait for the others. */
@@ -155,9 +155,11 @@ static void scout_keys(void *context, struct bus_request request)
     struct read_key key;
     if (read_decode(&request.body, &head, &list))
         return;
-    while (read_next(&list, &key))
+    for (size_t i = 0, bytes = 0;
+         (bytes <= LIMIT_BATCH_BYTES_SOFT || i % MEMTABLE_LOADS_MAX) && read_next(&list, &key); i++)
         if (!key.at)
-            scouts_key(reads->store, (struct bytes){key.key, key.key_bytes}, true);
+            bytes += scouts_key(reads->store, (struct bytes){key.key, key.key_bytes}, true,
+                                head.with_lineage);
 }
 
 int reads_on_request(struct reads *reads, struct bus_request *request)

@@ -143,12 +143,13 @@ int apply_key_command(struct apply *apply, const struct command *command,
     return code;
 }
 
-void scout_key_command(struct store *store, struct bytes key, uint64_t lease)
+uint64_t scout_key_command(struct store *store, struct bytes key, uint64_t lease)
 {
-    scouts_key(store, key, false);
+    scout_key(&store->trees[TREE_KEYS], key, false);
     leases_scout_detach(store, key, key, 1);
     if (lease)
         leases_scout_attach(store, key, lease);
+    return 1;
 }
 
 static int apply_key(struct apply *apply, struct bytes command)
@@ -164,9 +165,8 @@ static uint64_t scout_key_of(struct apply *apply, struct bytes command)
     struct command decoded;
     if (command_decode(command.bytes, command.length, &decoded))
         return 0;
-    scout_key_command(apply->store, (struct bytes){decoded.key, decoded.key_bytes},
-                      decoded.lease.id);
-    return 1;
+    return scout_key_command(apply->store, (struct bytes){decoded.key, decoded.key_bytes},
+                             decoded.lease.id);
 }
 
 COMMAND_HANDLER(PUT, apply_key, scout_key_of);

@@ -2,15 +2,20 @@
 
 #include "common/buffer.h"
 #include "common/limits.h"
+#include "proto/commands/key_budget.h"
+#include "proto/commands/work.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"
 #include "storaged/store/scouts.h"
 #include "storaged/tree/cursor.h"
 
+#include <sys/param.h>
+
 /* A borrowed view is valid only until the next write. So the keys are collected first, in groups
  * that fit little memory. */
 #define GROUP_BYTES_SOFT (256u << 10)
-#define COUNTED_KEYS_SOFT 16u /* in one step */
+#define COUNTED_KEYS_SOFT 16u                    /* in one step */
+#define DETACHED_KEYS_MAX (SCOUT_CHECKS_MAX / 8) /* each needs two searches */
 
 static int seek_first(struct cursor *cursor, struct bytes start)
 {
@@ -86,10 +91,12 @@ int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end
 }
 
 /* The changes of one entry share blocks of the history, so its keys count less than single ones. */
-uint64_t delete_range_scout(struct store *store, struct bytes start, struct bytes end)
+uint64_t delete_range_scout(struct apply *apply, struct bytes start, struct bytes end)
 {
-    struct scout_range keys = {
-        .from = start, .until = end, .direction = FORWARD, .records = SCOUTS_DELETED_KEYS_MAX};
-    leases_scout_detach(store, start, end, SCOUT_RUNS_MAX / 2);
-    return scouts_keys(store, keys) / SCOUTS_TRIMMED_RECORDS;
+    uint64_t count_max = MIN(key_budget_limits(apply->key_budget).deleted,
+                             apply_steps_left(apply) / WORK_OF_DELETED_KEY);
+    uint64_t count = scouts_keys(
+        apply->store, (struct scout_range){start, end, FORWARD, .records = count_max + 1});
+    leases_scout_detach(apply->store, start, end, MIN(count, DETACHED_KEYS_MAX));
+    return 1 + count / SCOUTS_TRIMMED_RECORDS;
 }

@@ -13,4 +13,4 @@ int delete_range_count(struct store *store, enum tree_kind tree, struct bytes st
 int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end,
                        uint64_t *ret_count);
 /* Its scout, which returns the same as a scout_fn. */
-uint64_t delete_range_scout(struct store *store, struct bytes start, struct bytes end);
+uint64_t delete_range_scout(struct apply *apply, struct bytes start, struct bytes end);

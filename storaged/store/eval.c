@@ -24,6 +24,7 @@ struct evaluation {
     const struct eval *eval;
     struct eval_result result;
     struct step *steps, *end;
+    uint64_t compared; /* eval_keys_compare */
     bool deletes_ranges;
     uint32_t changes; /* of keys, so far */
 
@@ -48,6 +49,11 @@ static bool is_past(const struct eval_item *item)
     return item->kind == EVAL_RANGE && item->number;
 }
 
+static bool has_records(const struct eval_item *item)
+{
+    return item->kind == EVAL_RANGE || item->flags & EVAL_PREVIOUS;
+}
+
 /* ---- choose ---- */
 
 static int choose(struct evaluation *evaluation)
@@ -55,7 +61,6 @@ static int choose(struct evaluation *evaluation)
     bool is_taken[EVAL_BRANCHES_MAX] = {true};
     struct message_list items = evaluation->eval->items;
     struct eval_item item;
-    uint64_t compared = 0;
     unsigned begins = 0;
     int code = apply_spend(evaluation->apply, (items.left - 1ull) * WORK_OF_OPERATION);
     while (!code && eval_next(&items, &item)) {
@@ -65,7 +70,7 @@ static int choose(struct evaluation *evaluation)
         if (!is_taken[item.branch])
             continue;
         if (item.kind == EVAL_COMPARE)
-            code = eval_keys_compare(evaluation->apply, &item, &compared, &holds);
+            code = eval_keys_compare(evaluation->apply, &item, &evaluation->compared, &holds);
         else
             *evaluation->end++ = (struct step){.item = item};
         if (holds)
@@ -73,7 +78,7 @@ static int choose(struct evaluation *evaluation)
         is_taken[eval_then(begins - 1)] = false;
         is_taken[eval_else(begins - 1)] = evaluation->end[-1].has_failed = true;
     }
-    evaluation->result.compares_too_much = compared > LIMIT_TXN_COMPARED_KEYS_MAX;
+    evaluation->result.compares_too_much = evaluation->compared > LIMIT_TXN_COMPARED_KEYS_MAX;
     if (evaluation->result.compares_too_much)
         evaluation->result.status = PROTO_STATUS_TOO_LARGE;
     return code;
@@ -243,7 +248,7 @@ static int apply_step(struct evaluation *evaluation, const struct step *step, st
     uint64_t changed = item->kind == EVAL_PUT;
     int code = 0;
     store_note_progress(evaluation->store);
-    if (item->kind == EVAL_RANGE || item->flags & EVAL_PREVIOUS)
+    if (has_records(item))
         code = read_records(evaluation, step, &outcome);
     if (!code && item->kind == EVAL_PUT)
         code = apply_put(evaluation->apply, item);
@@ -264,6 +269,21 @@ static int apply_steps(struct evaluation *evaluation, struct buffer *into)
     return code;
 }
 
+static uint64_t scout_step(struct evaluation *evaluation, const struct eval_item *item)
+{
+    struct store *store = evaluation->store;
+    if (has_records(item) && evaluation->has_reader && !is_past(item))
+        eval_keys_scout_read(store, item, &evaluation->budget);
+    if (item->flags & EVAL_KEEP_VALUE)
+        scouts_key(store, eval_key(item), true, false);
+    if (!eval_is_write(item))
+        return 0;
+    return item->flags & EVAL_HAS_END
+               ? delete_range_scout(evaluation->apply, eval_key(item), eval_end(item))
+               : scout_key_command(store, eval_key(item),
+                                   item->kind == EVAL_PUT ? item->number : 0);
+}
+
 /* ---- all passes ---- */
 
 /* Reads are not counted, because not every node does them. They stop instead, and the front end reads
@@ -274,20 +294,29 @@ static uint64_t read_keys_max(const struct apply *apply)
     return MIN(steps * WORK_READ_KEYS_PER_STEP, LIMIT_SCAN_CHUNK_COUNT_MAX);
 }
 
-static int evaluate(struct apply *apply, const struct eval *eval, bool is_wanted,
-                    struct result_views *views)
+/* Its steps must be freed. Within a ONCE, the result is stored, so it has no records on any node. */
+static struct evaluation evaluation_of(struct apply *apply, const struct eval *eval, bool is_call)
 {
+    const struct eval_readers *readers = apply->once_depth ? NULL : apply->store->readers;
+    bool is_local =
+        readers && eval->head.front && readers->is_connected(readers->context, eval->head.front);
+    struct result_views *views = is_local ? readers->views : NULL;
     struct step *steps = memory_new(eval->items.left * sizeof(*steps));
-    struct evaluation evaluation = {
+    return (struct evaluation){
         .apply = apply,
         .store = apply->store,
         .eval = eval,
         .result.entry = apply->index,
         .steps = steps,
         .end = steps,
-        .has_reader = is_wanted || views,
+        .has_reader = is_call || views || (readers && readers->has_proposer),
         .budget = {.bytes = eval->head.records_bytes_max, .keys = read_keys_max(apply)},
         .views = views};
+}
+
+static int evaluate(struct apply *apply, const struct eval *eval, bool is_call)
+{
+    struct evaluation evaluation = evaluation_of(apply, eval, is_call);
     int code = choose(&evaluation);
     if (!code && !evaluation.result.status)
         code = validate(&evaluation);
@@ -295,29 +324,41 @@ static int evaluate(struct apply *apply, const struct eval *eval, bool is_wanted
     if (!code && !evaluation.result.status)
         code = apply_steps(&evaluation, apply->answer);
     buffer_free(&evaluation.chunk);
-    free(steps);
+    free(evaluation.steps);
     return code;
 }
 
-static struct result_views *views_for(const struct store *store, const struct eval *eval)
+/* The steps are known only when the pages of the compares are cached. */
+static uint64_t scout(struct apply *apply, const struct eval *eval, bool is_call)
 {
-    const struct eval_readers *readers = store->readers;
-    return readers && eval->head.front && readers->is_connected(readers->context, eval->head.front)
-               ? readers->views
-               : NULL;
+    struct evaluation evaluation = evaluation_of(apply, eval, is_call);
+    struct message_list items = eval->items;
+    struct eval_item item;
+    uint64_t keys = 0;
+    int code = choose(&evaluation);
+    while (code == -EBADMSG && eval_next(&items, &item))
+        if (item.kind == EVAL_COMPARE)
+            eval_keys_scout_compare(evaluation.store, &item, evaluation.compared);
+    for (const struct step *step = evaluation.steps; !code && step < evaluation.end; step++)
+        keys += scout_step(&evaluation, &step->item);
+    free(evaluation.steps);
+    return keys;
 }
 
-/* Within a ONCE, the result is stored, so it has no records on any node. */
 static int apply_eval(struct apply *apply, struct bytes command)
 {
-    const struct eval_readers *readers = apply->store->readers;
     struct eval eval;
-    if (eval_decode(command.bytes, command.length, &eval))
-        return apply_invalid(apply);
-    if (apply->once_depth || !readers)
-        return evaluate(apply, &eval, false, NULL);
-    return evaluate(apply, &eval, readers->has_proposer, views_for(apply->store, &eval));
+    return eval_decode(command.bytes, command.length, &eval) ? apply_invalid(apply)
+                                                             : evaluate(apply, &eval, false);
 }
+
+static uint64_t scout_eval(struct apply *apply, struct bytes command)
+{
+    struct eval eval;
+    return eval_decode(command.bytes, command.length, &eval) ? 0 : scout(apply, &eval, false);
+}
+
+COMMAND_HANDLER(EVAL, apply_eval, scout_eval);
 
 int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,
               struct buffer *ret_result)
@@ -326,68 +367,15 @@ int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,
                           .index = store->applied_index + 1,
                           .work.limit = steps_max,
                           .answer = ret_result};
-    return evaluate(&apply, eval, true, views_for(store, eval));
+    return evaluate(&apply, eval, true);
+}
+
+void eval_scout_read(struct store *store, const struct eval *eval, uint32_t steps_max)
+{
+    (void)scout(&(struct apply){.store = store, .work.limit = steps_max}, eval, true);
 }
 
 void eval_set_readers(struct store *store, const struct eval_readers *readers)
 {
     store->readers = readers;
 }
-
-/* ---- the scout ---- */
-
-static bool reads_values(const struct eval_item *item)
-{
-    if (item->kind == EVAL_RANGE)
-        return !(item->flags & (EVAL_KEYS_ONLY | EVAL_COUNT_ONLY));
-    return item->kind == EVAL_COMPARE ? item->target == EVAL_VALUE
-                                      : item->flags & (EVAL_PREVIOUS | EVAL_KEEP_VALUE);
-}
-
-/* A range is counted to its end, but only its first values are read. */
-static uint64_t scout_eval_range(struct store *store, const struct eval_item *item,
-                                 uint32_t bytes_max)
-{
-    struct scout_range keys = {.from = eval_key(item),
-                               .until = eval_end(item),
-                               .direction = FORWARD,
-                               .records = LIMIT_SCAN_CHUNK_COUNT_MAX};
-    uint64_t writes = 0;
-    if (item->kind == EVAL_DELETE)
-        writes = delete_range_scout(store, keys.from, keys.until);
-    else
-        scouts_keys(store, keys);
-    keys.bytes = bytes_max;
-    keys.records = item->keys_max ? item->keys_max : keys.records;
-    if (reads_values(item) && !(item->flags & EVAL_REVERSE))
-        scout_range(&store->trees[TREE_KEYS], keys);
-    return writes;
-}
-
-uint64_t eval_scout(struct store *store, const struct eval *eval)
-{
-    struct message_list items = eval->items;
-    struct eval_item item;
-    uint64_t writes = 0;
-    while (eval_next(&items, &item)) {
-        writes += eval_is_write(&item);
-        if (item.kind == EVAL_BEGIN || is_past(&item))
-            continue;
-        if (item.flags & EVAL_HAS_END) {
-            writes += scout_eval_range(store, &item, eval->head.records_bytes_max);
-            continue;
-        }
-        scouts_key(store, eval_key(&item), reads_values(&item));
-        if (eval_is_write(&item))
-            scout_key_command(store, eval_key(&item), item.kind == EVAL_PUT ? item.number : 0);
-    }
-    return writes;
-}
-
-static uint64_t scout_eval(struct apply *apply, struct bytes command)
-{
-    struct eval eval;
-    return eval_decode(command.bytes, command.length, &eval) ? 0 : eval_scout(apply->store, &eval);
-}
-
-COMMAND_HANDLER(EVAL, apply_eval, scout_eval);

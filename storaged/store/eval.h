@@ -26,5 +26,4 @@ void eval_set_readers(struct store *store, const struct eval_readers *readers);
  * (proto/commands/work.h; 0: no limit). */
 int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,
               struct buffer *ret_result);
-/* Its scout, which returns the same as a scout_fn. */
-uint64_t eval_scout(struct store *store, const struct eval *eval);
+void eval_scout_read(struct store *store, const struct eval *eval, uint32_t steps_max);

@@ -4,11 +4,16 @@
 #include "proto/reads/scan.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/private.h"
+#include "storaged/store/scouts.h"
 #include "storaged/tree/cursor.h"
+
+#include <sys/param.h>
 
 /* A value that is compared counts as one more key for so many bytes. */
 #define COMPARED_BYTES_PER_KEY 1024u
 #define COUNTED_KEYS_SOFT 64u /* in one step */
+/* Any key may end a compare, so its scout gets only so many times as far as the compare has got. */
+#define SCOUTED_FACTOR 16u
 
 static bool contains(const struct eval_item *item, struct bytes key)
 {
@@ -77,6 +82,13 @@ static int walk_load(struct walk *walk)
                       : store_get(walk->store, eval_key(walk->item), &walk->record);
 }
 
+static struct scout_range range_of(const struct eval_item *item, uint64_t records)
+{
+    return item->flags & EVAL_REVERSE
+               ? (struct scout_range){eval_end(item), eval_key(item), BACKWARD, .records = records}
+               : (struct scout_range){eval_key(item), eval_end(item), FORWARD, .records = records};
+}
+
 /* ---- compares ---- */
 
 static bool accepts(const struct eval_item *compare, int order)
@@ -130,6 +142,21 @@ int eval_keys_compare(struct apply *apply, const struct eval_item *compare, uint
     }
     view_close(walk.view);
     return code < 0 ? code : 0;
+}
+
+void eval_keys_scout_compare(struct store *store, const struct eval_item *compare,
+                             uint64_t compared)
+{
+    struct scout_range keys = range_of(compare, SCOUTED_FACTOR * (compared + SCOUTED_FACTOR));
+    bool is_of_value = compare->target == EVAL_VALUE;
+    bool with_lineage = !is_of_value && compare->target != EVAL_MODIFIED;
+    keys.bytes = is_of_value ? keys.records * COMPARED_BYTES_PER_KEY : 0;
+    if (!(compare->flags & EVAL_HAS_END))
+        scouts_key(store, eval_key(compare), is_of_value, with_lineage);
+    else if (with_lineage)
+        scouts_keys(store, keys);
+    else
+        scout_range(&store->trees[TREE_KEYS], keys);
 }
 
 /* ---- reads ---- */
@@ -203,4 +230,24 @@ int eval_keys_read(struct store *store, const struct eval_item *item, struct eva
         chunk->length = 0;
     }
     return code < 0 ? code : 0;
+}
+
+/* Ranges do not spend the budget: the front end reads the records that exceed it next. */
+void eval_keys_scout_read(struct store *store, const struct eval_item *item,
+                          struct eval_budget *budget)
+{
+    bool has_values = !(item->flags & (EVAL_KEYS_ONLY | EVAL_COUNT_ONLY));
+    struct scout_range keys = range_of(item, budget->keys + 1);
+    if (!(item->flags & EVAL_HAS_END)) {
+        size_t bytes = scouts_key(store, eval_key(item), has_values && budget->bytes, true);
+        budget->bytes -= MIN(budget->bytes, bytes);
+        return;
+    }
+    if (item->keys_max || item->flags & EVAL_COUNT_ONLY)
+        scout_range(&store->trees[TREE_KEYS], keys);
+    keys.records = item->keys_max ? MIN(item->keys_max, budget->keys) + (keys.direction == BACKWARD)
+                                  : keys.records;
+    keys.bytes = has_values ? budget->bytes + 1 : 0;
+    if (!(item->flags & EVAL_COUNT_ONLY))
+        scouts_keys(store, keys);
 }

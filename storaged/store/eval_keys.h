@@ -24,6 +24,9 @@ bool eval_keys_intersect(const struct eval_item *a, const struct eval_item *b);
  * returns the error of apply_spend. */
 int eval_keys_compare(struct apply *apply, const struct eval_item *compare, uint64_t *compared,
                       bool *ret_holds);
+/* Its scout (tree/scout.h), after the compares have missed a page at the count `compared`. */
+void eval_keys_scout_compare(struct store *store, const struct eval_item *compare,
+                             uint64_t compared);
 
 /* What the reads of a transaction may still return, and count. */
 struct eval_budget {
@@ -34,3 +37,5 @@ struct eval_budget {
  * nothing is left for further reads. */
 int eval_keys_read(struct store *store, const struct eval_item *item, struct eval_budget *budget,
                    struct buffer *chunk);
+void eval_keys_scout_read(struct store *store, const struct eval_item *item,
+                          struct eval_budget *budget);

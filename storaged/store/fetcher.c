@@ -9,6 +9,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 
 /* One load. Others, and the fsync of the log, may wait for so many bytes at the disk. */
@@ -34,7 +35,9 @@ struct fetcher {
     bool is_started;
     struct fetch_lane lanes[LANES_COUNT];
     struct scout scout;
-    uint64_t checked_ms, cold_until_ms;
+    uint64_t checked_ms, cold_until_ms, paused_until_ms;
+    uint64_t waiting_pages; /* of all fetches in the lanes */
+    unsigned futile_loads;
     long page_faults; /* of the loop's thread that needed the disk, at `checked_ms` */
     uint64_t warm_pages, started_ms;
     fetch_fn *on_progress;
@@ -68,7 +71,8 @@ bool fetcher_is_cold(struct fetcher *fetcher)
     uint64_t now_ms = loop_now_ms(fetcher->loop);
     if (now_ms >= fetcher->checked_ms + CHECK_MS)
         check_cache(fetcher, now_ms);
-    return now_ms < fetcher->cold_until_ms || fetcher->lanes[LANE_WARM_UP].job.is_submitted;
+    return (now_ms < fetcher->cold_until_ms || fetcher->lanes[LANE_WARM_UP].job.is_submitted) &&
+           now_ms >= fetcher->paused_until_ms;
 }
 
 bool fetcher_has_pages(struct fetcher *fetcher, fetch_fn *scout, void *context)
@@ -76,7 +80,8 @@ bool fetcher_has_pages(struct fetcher *fetcher, fetch_fn *scout, void *context)
     if (!fetcher_is_cold(fetcher))
         return true;
     struct pager *pager = store_pager(fetcher->store);
-    scout_begin(&fetcher->scout, pager);
+    uint64_t share = cache_pages() / 4, left = share - MIN(share, fetcher->waiting_pages);
+    scout_begin(&fetcher->scout, pager, MAX(left, FETCH_PAGES_MIN));
     scout(context);
     scout_end(&fetcher->scout, pager);
     if (!fetcher->scout.missing.length)
@@ -114,7 +119,9 @@ static void load_next(struct fetch_lane *lane)
 
 static void enqueue(struct fetch_lane *lane, struct fetch *fetch)
 {
+    assert(!fetch->lane && fetch->runs.length);
     fetch->lane = lane;
+    lane->fetcher->waiting_pages += fetch->pages;
     TAILQ_INSERT_TAIL(&lane->queue, fetch, link);
     load_next(lane);
 }
@@ -122,6 +129,8 @@ static void enqueue(struct fetch_lane *lane, struct fetch *fetch)
 static void dequeue(struct fetch *fetch)
 {
     struct fetch_lane *lane = fetch->lane;
+    assert(lane->fetcher->waiting_pages >= fetch->pages);
+    lane->fetcher->waiting_pages -= fetch->pages;
     if (lane->loading == fetch)
         lane->loading = NULL;
     TAILQ_REMOVE(&lane->queue, fetch, link);
@@ -137,9 +146,20 @@ static bool begin_round(struct fetcher *fetcher, struct fetch *fetch)
         return false;
     }
     buffer_append(&fetch->runs, missing->bytes, missing->length);
+    fetch->pages = fetcher->scout.pages;
     bool is_bulk = fetch->is_bulk && missing->length > FEW_RUNS * sizeof(struct page_run);
     enqueue(&fetcher->lanes[is_bulk ? LANE_BULK : LANE_URGENT], fetch);
     return true;
+}
+
+static void check_effect(struct fetcher *fetcher, const struct page_load *load)
+{
+    bool has_arrived = pager_is_cached(store_pager(fetcher->store), load->runs[0].number, 1);
+    fetcher->futile_loads = has_arrived ? 0 : fetcher->futile_loads + 1;
+    if (fetcher->futile_loads < FETCHER_FUTILE_LOADS_MAX)
+        return;
+    fetcher->futile_loads = 0;
+    fetcher->paused_until_ms = loop_now_ms(fetcher->loop) + FETCHER_PAUSE_MS;
 }
 
 static void on_loaded(void *context, int code)
@@ -148,13 +168,14 @@ static void on_loaded(void *context, int code)
     struct fetcher *fetcher = lane->fetcher;
     struct fetch *fetch = lane->loading;
     (void)code;
+    check_effect(fetcher, &lane->load);
     if (fetch) {
         dequeue(fetch);
         if (!fetch->is_bulk)
             fetcher->on_progress(fetcher->context);
     }
     load_next(lane);
-    if (fetch && fetch->runs.length)
+    if (fetch && fetch->runs.length && loop_now_ms(fetcher->loop) >= fetcher->paused_until_ms)
         enqueue(lane, fetch);
     else if (fetch && !begin_round(fetcher, fetch))
         fetch->on_ready(fetch->context);
@@ -219,12 +240,14 @@ int fetcher_start(struct fetcher *fetcher, fetch_fn *on_progress, void *context)
     fetcher->context = context;
     fetcher->is_started = true;
     fetcher->started_ms = loop_now_ms(fetcher->loop);
-    warm_up(&fetcher->lanes[LANE_WARM_UP], 0);
+    if (pager_pages(store_pager(fetcher->store)) / 2 <= cache_pages())
+        warm_up(&fetcher->lanes[LANE_WARM_UP], 0);
     return 0;
 }
 
 void fetcher_free(struct fetcher *fetcher)
 {
+    assert(!fetcher->waiting_pages);
     fetcher->is_started = false;
     for (unsigned i = 0; i < LANES_COUNT; i++)
         worker_free(fetcher->lanes[i].worker);

@@ -8,7 +8,13 @@
  * cold during the warm-up, for FETCHER_COLD_MS after a page was missing, and always if it does not fit
  * the memory.
  *
- * The warm-up reads the file in sequence after a start, as far as it fits the memory. */
+ * The waiting fetches share a quarter of the cache, so that their pages are still there when the work
+ * runs. Work that needs more reads the rest itself.
+ *
+ * If loads have no effect, as on ZFS, which reads into a cache of its own, nothing is scouted or loaded
+ * for FETCHER_PAUSE_MS.
+ *
+ * The warm-up reads the file in sequence after a start, if most of it fits the cache. */
 #pragma once
 
 #include "common/loop.h"
@@ -18,7 +24,10 @@
 #include <sys/queue.h>
 
 #define FETCHER_COLD_MS 5000u
-#define FETCH_ROUNDS_MAX 12u /* then the work is done anyway */
+#define FETCHER_PAUSE_MS 10000u
+#define FETCHER_FUTILE_LOADS_MAX 16u /* in a row; then the pause begins */
+#define FETCH_PAGES_MIN 512u         /* that a fetch may have, whatever the others have */
+#define FETCH_ROUNDS_MAX 12u         /* then the work is done anyway */
 
 struct fetcher;
 
@@ -34,6 +43,7 @@ struct fetch {
     TAILQ_ENTRY(fetch) link;
     struct fetch_lane *lane; /* NULL: it is not waiting */
     struct buffer runs;      /* of struct page_run: those of this round that were not loaded yet */
+    uint64_t pages;          /* that its scout has found or missed */
     unsigned rounds;
 };
 

@@ -295,6 +295,11 @@ static bool is_over_budget(const struct apply *apply, const struct lease *lease)
     return apply->key_budget && lease->info.keys_count > apply->key_budget;
 }
 
+static uint32_t revoked_keys(const struct apply *apply, const struct lease *lease)
+{
+    return is_over_budget(apply, lease) ? apply->key_budget : lease->info.keys_count;
+}
+
 static int check_revoke(struct apply *apply, const struct lease *lease, bool is_expired)
 {
     int code = 0;
@@ -327,7 +332,7 @@ int leases_revoke(struct apply *apply, const struct lease_revoke *revoke)
     if (code)
         return code;
     bool is_partial = is_over_budget(apply, &lease);
-    uint32_t count = is_partial ? apply->key_budget : lease.info.keys_count;
+    uint32_t count = revoked_keys(apply, &lease);
     code = apply_spend(apply, (uint64_t)count * WORK_OF_DELETED_KEY);
     if (!code)
         code = store_reserve_leaves(store, store_leaves_of_leased(store, count));
@@ -356,25 +361,24 @@ static int apply_revoke(struct apply *apply, struct bytes command)
 
 static void scout_leased_key(void *context, struct bytes key)
 {
-    scouts_key(context, key, false);
+    scouts_key(context, key, false, true);
 }
 
 static uint64_t scout_revoke(struct apply *apply, struct bytes command)
 {
     struct store *store = apply->store;
     struct lease_revoke revoke;
-    if (lease_revoke_decode(command.bytes, command.length, &revoke))
+    struct lease lease;
+    if (lease_revoke_decode(command.bytes, command.length, &revoke) ||
+        lease_get(store, revoke.id, &lease))
         return 0;
-    uint64_t next = revoke.id + 1;
-    struct system_key from = system_key_of('K', &revoke.id, NULL);
-    struct system_key until = system_key_of('K', &next, NULL);
+    system_scout(store, 'W', &revoke.id, NULL); /* its lock */
+    uint32_t count = revoked_keys(apply, &lease);
+    struct system_key first = system_key_of('K', &revoke.id, NULL);
     scout_range(&store->trees[TREE_SYSTEM],
-                (struct scout_range){.from = system_bytes(&from),
-                                     .until = system_bytes(&until),
-                                     .direction = FORWARD,
-                                     .records = SCOUTS_DELETED_KEYS_MAX});
-    (void)leases_walk_keys(store, revoke.id, SCOUT_RUNS_MAX, scout_leased_key, store);
-    return 1;
+                (struct scout_range){system_bytes(&first), .direction = FORWARD, .records = count});
+    (void)leases_walk_keys(store, revoke.id, count, scout_leased_key, store);
+    return 1 + count / SCOUTS_TRIMMED_RECORDS;
 }
 
 COMMAND_HANDLER(REVOKE_LEASE, apply_revoke, scout_revoke);
@@ -529,7 +533,7 @@ int leases_detach(struct apply *apply, struct bytes key, uint64_t id)
     return apply->deletes.is_on ? 0 : leases_end_deletes(apply);
 }
 
-void leases_scout_detach(struct store *store, struct bytes start, struct bytes end, unsigned keys)
+void leases_scout_detach(struct store *store, struct bytes start, struct bytes end, uint64_t keys)
 {
     if (!store->has_leased_keys)
         return;
@@ -602,8 +606,17 @@ static int apply_clear_deadline(struct apply *apply, struct bytes command)
     return set_deadline(apply->store, clear.id, 0, 0);
 }
 
-COMMAND_HANDLER(SAVE_DEADLINES, apply_save_deadlines,
-                NO_SCOUT("the leader has just read its leases"));
+static uint64_t scout_save_deadlines(struct apply *apply, struct bytes command)
+{
+    struct save_deadlines save;
+    if (save_deadlines_decode(command.bytes, command.length, &save))
+        return 0;
+    for (size_t at = 0; at < save.deadlines_bytes; at += LEASE_DEADLINE_BYTES)
+        system_scout(apply->store, 'L', &(uint64_t){wire_load_u64(save.deadlines + at)}, NULL);
+    return 0;
+}
+
+COMMAND_HANDLER(SAVE_DEADLINES, apply_save_deadlines, scout_save_deadlines);
 COMMAND_HANDLER(CLEAR_DEADLINE, apply_clear_deadline, NO_SCOUT("it needs one leaf"));
 
 int leases_restart(struct store *store, uint64_t id, uint64_t ttl_ms)

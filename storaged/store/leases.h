@@ -66,7 +66,7 @@ int leases_attach(struct apply *apply, struct bytes key, const struct key_lease 
 int leases_detach(struct apply *apply, struct bytes key, uint64_t id);
 /* Their scouts; the second one for the first `keys` leased keys from `start` up to `end`, inclusive. */
 void leases_scout_attach(struct store *store, struct bytes key, uint64_t id);
-void leases_scout_detach(struct store *store, struct bytes start, struct bytes end, unsigned keys);
+void leases_scout_detach(struct store *store, struct bytes start, struct bytes end, uint64_t keys);
 /* Between these two, keys may only be deleted. Those of one lease then share an update of its record. */
 void leases_begin_deletes(struct apply *apply);
 int leases_end_deletes(struct apply *apply);

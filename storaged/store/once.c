@@ -3,6 +3,7 @@
 #include "proto/message.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
+#include "storaged/tree/scout.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -101,7 +102,9 @@ static uint64_t scout_once(struct apply *apply, struct bytes command)
     struct once once;
     if (apply->once_depth++ == ONCE_DEPTH_MAX || once_decode(command.bytes, command.length, &once))
         return 0;
-    system_scout(apply->store, 'I', NULL, &(struct bytes){once.key, once.key_bytes});
+    struct system_key key = system_key_of('I', NULL, &(struct bytes){once.key, once.key_bytes});
+    if (!system_get(apply->store, system_bytes(&key), &(struct tree_record){0}))
+        return 0;
     return scout_dispatch(apply, (struct bytes){once.command, once.command_bytes});
 }
 
@@ -127,7 +130,25 @@ static int apply_forget(struct apply *apply, struct bytes command)
     return code == STORE_NOT_FOUND ? 0 : code;
 }
 
-COMMAND_HANDLER(FORGET, apply_forget, NO_SCOUT("results are only minutes old"));
+static uint64_t scout_forgotten(struct apply *apply, struct bytes command)
+{
+    struct tree_position at = position_in(&apply->store->trees[TREE_SYSTEM]);
+    struct tree_record record;
+    struct forget forget;
+    if (forget_decode(command.bytes, command.length, &forget))
+        return 0;
+    struct system_key last = system_key_of('T', &forget.index, NULL);
+    struct scout_range old = {{last.bytes, 1}, system_bytes(&last), FORWARD, ONCE_FORGET_MAX};
+    scout_range(&at.tree, old);
+    for (int code = position_seek(&at, old.from, CURSOR_AFTER);
+         !code && old.records-- && !position_load(&at, &record) &&
+         node_compare(record.key, old.until) <= 0;
+         code = position_step(&at, FORWARD))
+        system_scout(apply->store, 'I', NULL, &record.value);
+    return 0;
+}
+
+COMMAND_HANDLER(FORGET, apply_forget, scout_forgotten);
 
 bool once_has_older(struct store *store, uint64_t index)
 {

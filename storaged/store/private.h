@@ -81,8 +81,8 @@ scout_fn scout_dispatch;
 /* Changes one key, with its history, its watches, its lease and the state hash. */
 int apply_key_command(struct apply *apply, const struct command *command,
                       struct command_result *result);
-/* Its scout. `lease` is the id that the key gets, or 0. */
-void scout_key_command(struct store *store, struct bytes key, uint64_t lease);
+/* Its scout, which returns the same as a scout_fn. `lease` is the id that the key gets, or 0. */
+uint64_t scout_key_command(struct store *store, struct bytes key, uint64_t lease);
 /* Reads the record without its value, of which only the length is known. Returns 0, STORE_NOT_FOUND
  * or -EBADMSG. */
 int store_peek(struct store *store, struct bytes key, struct tree_record *ret_record);

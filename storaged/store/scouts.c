@@ -7,11 +7,11 @@
 
 /* ---- keys ---- */
 
-void scouts_key(struct store *store, struct bytes key, bool with_value)
+size_t scouts_key(struct store *store, struct bytes key, bool with_value, bool with_lineage)
 {
-    scout_key(&store->trees[TREE_KEYS], key, with_value);
-    if (store->has_leased_keys && key.length <= LIMIT_KEY_BYTES_CAP)
+    if (with_lineage && store->has_leased_keys && key.length <= LIMIT_KEY_BYTES_CAP)
         system_scout(store, 'A', NULL, &key);
+    return scout_key(&store->trees[TREE_KEYS], key, with_value);
 }
 
 struct system_key scouts_lease_bound(struct bytes key, bool is_end)
@@ -33,9 +33,10 @@ void scouts_lineages(const struct tree *system, struct scout_range keys)
 
 uint64_t scouts_keys(struct store *store, struct scout_range keys)
 {
+    keys.records = scout_range(&store->trees[TREE_KEYS], keys);
     if (store->has_leased_keys)
         scouts_lineages(&store->trees[TREE_SYSTEM], keys);
-    return scout_range(&store->trees[TREE_KEYS], keys);
+    return keys.records;
 }
 
 /* ---- entries ---- */
@@ -50,7 +51,7 @@ void scouts_entries(struct store *store, struct message_list entries)
     if (!keys)
         return;
     recorder_scout(&store->recorder, (keys + MEMTABLE_MOVED_RECORDS) * SCOUTS_TRIMMED_RECORDS);
-    memtable_scout(&store->memtable, MIN(keys, SCOUT_RUNS_MAX));
+    memtable_scout(&store->memtable, keys);
 }
 
 void scouts_compact_step(struct store *store, unsigned leaves_max)

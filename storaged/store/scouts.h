@@ -5,14 +5,12 @@
 #include "storaged/store/store.h"
 #include "storaged/tree/scout.h"
 
-/* A scout can note the leaves of about so many keys. */
-#define SCOUTS_DELETED_KEYS_MAX (16ull * SCOUT_RUNS_MAX)
 /* Of the history, for each changed key: it is trimmed twice as fast as it grows. */
 #define SCOUTS_TRIMMED_RECORDS 4u
 
-/* Reading or changing the key, with its lineage. */
-void scouts_key(struct store *store, struct bytes key, bool with_value);
-/* The same for a range. Returns about how many keys it has. */
+/* As scout_key, for a key of the store. */
+size_t scouts_key(struct store *store, struct bytes key, bool with_value, bool with_lineage);
+/* A range of keys with their lineages. Returns about how many it has. */
 uint64_t scouts_keys(struct store *store, struct scout_range keys);
 /* The lineages of a range of keys. */
 void scouts_lineages(const struct tree *system, struct scout_range keys);

@@ -271,33 +271,35 @@ static int apply_transaction(struct apply *apply, struct bytes command)
 
 /* ---- the scout ---- */
 
-static uint64_t scout_operations(struct store *store, struct message_list list)
+static uint64_t scout_operations(struct apply *apply, struct message_list list, uint64_t bytes_max)
 {
-    uint64_t keys = list.left;
+    uint64_t keys = 0, bytes = 0;
     struct txn_operation operation;
     while (txn_operation_next(&list, &operation)) {
         if (operation.kind == TXN_GET)
-            scouts_key(store, key_of(&operation), true);
+            bytes += scouts_key(apply->store, key_of(&operation), bytes < bytes_max, false);
         else if (operation.kind == TXN_DELETE_RANGE)
-            keys += delete_range_scout(store, key_of(&operation), end_of(&operation));
+            keys += delete_range_scout(apply, key_of(&operation), end_of(&operation));
         else
-            scout_key_command(store, key_of(&operation), operation.lease.id);
+            keys += scout_key_command(apply->store, key_of(&operation), operation.lease.id);
     }
     return keys;
 }
 
+/* The operations are known only when the pages of the compares are cached. */
 static uint64_t scout_transaction(struct apply *apply, struct bytes command)
 {
-    struct store *store = apply->store;
     struct txn_compare compare;
     struct txn txn;
+    bool hold;
     if (txn_decode(command.bytes, command.length, &txn))
         return 0;
+    if (!compares_hold(apply->store, txn.compares, &hold))
+        return scout_operations(apply, hold ? txn.thens : txn.elses, txn.result_bytes_max);
     while (txn_compare_next(&txn.compares, &compare))
-        scouts_key(store, (struct bytes){compare.key, compare.key_bytes},
-                   compare.kind == TXN_VALUE);
-    uint64_t thens = scout_operations(store, txn.thens), elses = scout_operations(store, txn.elses);
-    return MAX(thens, elses);
+        scouts_key(apply->store, (struct bytes){compare.key, compare.key_bytes},
+                   compare.kind == TXN_VALUE, false);
+    return 0;
 }
 
 COMMAND_HANDLER(TXN, apply_transaction, scout_transaction);

@@ -52,6 +52,8 @@ const uint8_t *pager_read(struct pager *pager, struct page_ref ref, enum page_ty
 /* The same for a plain run with a value of `bytes` bytes. */
 const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t bytes,
                                 uint64_t hash);
+/* Whether these pages of the file can be read without the disk. */
+bool pager_is_cached(const struct pager *pager, uint64_t number, uint64_t pages);
 /* Tells the processor that this page will be read next, so that it loads the beginning in
  * advance. */
 void pager_prefetch(const struct pager *pager, struct page_ref ref);

@@ -130,8 +130,6 @@ void pager_unguard(struct pager *pager);
 int pager_map_file(struct pager *pager);
 void pager_map_numbers(struct pager *pager); /* makes `frames` and `checked` */
 void pager_unmap(struct pager *pager);
-/* Whether these pages of the file can be read without the disk. */
-bool pager_is_cached(const struct pager *pager, uint64_t number, uint64_t pages);
 /* Decides whether the map has huge pages, which a store with so many keys may need. No other thread may use it meanwhile. */
 void pager_choose_map(struct pager *pager, uint64_t keys);
 /* The length of a file that has to contain so many pages. */

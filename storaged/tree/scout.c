@@ -3,6 +3,7 @@
 #include "storaged/tree/pager_private.h"
 #include "storaged/tree/tree_private.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -14,8 +15,11 @@
 
 /* ---- pages ---- */
 
-void scout_begin(struct scout *scout, struct pager *pager)
+void scout_begin(struct scout *scout, struct pager *pager, uint64_t pages_max)
 {
+    assert(!pager->scout && pages_max);
+    scout->pages = 0;
+    scout->pages_max = pages_max;
     scout->missing.length = 0;
     scout->checks = 0;
     pager->scout = scout;
@@ -36,16 +40,18 @@ bool scout_finds(struct pager *pager, uint64_t number, uint64_t pages)
     struct scout *scout = pager->scout;
     uint64_t *cached = &scout->cached[number % SCOUT_CACHED_SLOTS];
     struct page_run run = {number, pages};
-    if (scout->checks++ >= SCOUT_CHECKS_MAX)
+    if (scout->checks++ >= SCOUT_CHECKS_MAX || scout->pages >= scout->pages_max)
         return false;
     if (number >= pager->file_pages || pages > pager->file_pages - number)
         return false; /* the work itself reports the damage */
-    if ((pages == 1 && *cached == number) || pager_is_cached(pager, number, pages)) {
+    if (pages == 1 && *cached == number)
+        return true;
+    scout->pages += pages;
+    if (pager_is_cached(pager, number, pages)) {
         *cached = number;
         return true;
     }
-    if (scout->missing.length < SCOUT_RUNS_MAX * sizeof(run))
-        buffer_append(&scout->missing, &run, sizeof(run));
+    buffer_append(&scout->missing, &run, sizeof(run));
     return false;
 }
 
@@ -59,16 +65,21 @@ void scout_end(struct scout *scout, struct pager *pager)
 {
     struct page_run *runs = (struct page_run *)scout->missing.bytes, *last = runs;
     size_t count = scout->missing.length / sizeof(*runs);
+    assert(pager->scout == scout);
     pager->scout = NULL;
     if (!count)
         return;
     qsort(runs, count, sizeof(*runs), compare_runs);
     for (const struct page_run *run = runs + 1; run < runs + count; run++) {
         uint64_t distance = run->number - last->number;
-        if (distance <= last->pages + JOINED_GAP_PAGES && distance < JOINED_PAGES_MAX)
-            last->pages = MAX(last->pages, distance + run->pages);
-        else
+        uint64_t gap = distance - MIN(distance, last->pages);
+        if (gap > JOINED_GAP_PAGES || distance >= JOINED_PAGES_MAX ||
+            (gap && scout->pages + gap > scout->pages_max)) {
             *++last = *run;
+            continue;
+        }
+        last->pages = MAX(last->pages, distance + run->pages);
+        scout->pages += gap;
     }
     scout->missing.length = (size_t)(last + 1 - runs) * sizeof(*runs);
 }
@@ -148,7 +159,9 @@ static void scout_value(struct pager *pager, const uint8_t *at, struct scout_ran
 static void scout_leaf(struct pager *pager, const uint8_t *leaf, struct scout_range *range)
 {
     unsigned count = node_count(leaf), slot = first_slot(leaf, range);
-    if (!range->bytes && !range->delimiter.length) {
+    unsigned last = range->direction == FORWARD ? count - 1 : 0;
+    if (count && !range->bytes && !range->delimiter.length &&
+        !is_beyond(range, node_key(leaf, last))) {
         spend(range, range->direction == FORWARD ? count - slot : slot + 1, 0);
         return;
     }
@@ -157,7 +170,9 @@ static void scout_leaf(struct pager *pager, const uint8_t *leaf, struct scout_ra
             scout_value(pager, node_record(leaf, slot), range);
 }
 
-static void scout_page(const struct tree *tree, struct page_ref ref, unsigned level,
+/* Returns whether the last leaf was read. The work ends only at a key beyond the range, which may be in
+ * the next leaf. */
+static bool scout_page(const struct tree *tree, struct page_ref ref, unsigned level,
                        struct scout_range *range)
 {
     bool is_leaf = level + 1 == tree->depth;
@@ -169,39 +184,44 @@ static void scout_page(const struct tree *tree, struct page_ref ref, unsigned le
         spend(range,
               leaves * (range->delimiter.length ? MISSING_PAGE_FOLDERS : MISSING_PAGE_RECORDS),
               leaves * PAGE_BYTES / 2);
-        return;
+        return false;
     }
     if (is_leaf) {
         scout_leaf(tree->pager, page, range);
-        return;
+        return true;
     }
     unsigned count = node_count(page);
+    bool was_read = false;
     for (unsigned slot = first_slot(page, range); slot < count && range->records;) {
-        if (range->from.length || !is_inside_folder(page, slot, range))
-            scout_page(tree, branch_child(page, slot), level + 1, range);
+        was_read = (range->from.length || !is_inside_folder(page, slot, range)) &&
+                   scout_page(tree, branch_child(page, slot), level + 1, range);
         range->from.length = 0;
         unsigned next = next_slot(slot, range);
-        if (next < count && is_beyond(range, node_key(page, MAX(slot, next))))
+        if (!was_read && next < count && is_beyond(range, node_key(page, MAX(slot, next))))
             range->records = 0;
         slot = next;
     }
+    return was_read;
 }
 
 uint64_t scout_range(const struct tree *tree, struct scout_range range)
 {
     range.passed = 0;
     if (tree->root.number && tree->depth <= TREE_DEPTH_MAX)
-        scout_page(tree, tree->root, 0, &range);
+        (void)scout_page(tree, tree->root, 0, &range);
     return range.passed;
 }
 
-void scout_key(const struct tree *tree, struct bytes key, bool with_value)
+size_t scout_key(const struct tree *tree, struct bytes key, bool with_value)
 {
     struct tree copy = *tree;
     struct tree_record record;
     struct tree_path path;
-    if (tree->root.number && !tree_search(&copy, key, &path) && path.found && with_value)
-        (void)tree_load(&copy, &path, &record);
+    if (tree_search(&copy, key, &path) || !path.found || !with_value ||
+        tree_peek(&copy, &path, &record))
+        return 0;
+    (void)tree_load(&copy, &path, &record);
+    return record.value.length;
 }
 
 bool scout_range_from(struct tree_position position, enum direction direction,

@@ -12,7 +12,6 @@
 
 #include "storaged/tree/position.h"
 
-#define SCOUT_RUNS_MAX 16384u /* further ones are not noted */
 /* Of pages, which take a microsecond each. Then all others seem to be missing, but are not noted. This
  * bounds the work for a request with many large ranges, which the store itself refuses early. */
 #define SCOUT_CHECKS_MAX 65536u
@@ -26,11 +25,15 @@ struct page_run {
 struct scout {
     struct buffer missing; /* of struct page_run */
     unsigned checks;
+    /* Cached pages count too, or each round would load more pages and evict those of the last one. */
+    uint64_t pages, pages_max;
     uint64_t cached[SCOUT_CACHED_SLOTS]; /* single pages that need not be checked again */
 };
 
-void scout_begin(struct scout *scout, struct pager *pager);
-/* Sorts `missing`, and joins runs that are so near that one read is faster than two. */
+/* After `pages_max` pages, all others seem to be missing, but are not noted. */
+void scout_begin(struct scout *scout, struct pager *pager, uint64_t pages_max);
+/* Sorts `missing`, and joins runs that are so near that one read is faster than two, as
+ * far as `pages_max` allows. */
 void scout_end(struct scout *scout, struct pager *pager);
 /* No page may be changed meanwhile. */
 bool scout_is_running(const struct pager *pager);
@@ -53,7 +56,8 @@ struct scout_range {
 /* Notes all missing leaves and values of the range at once, as far as the branches are cached. Returns
  * about how many records it has. */
 uint64_t scout_range(const struct tree *tree, struct scout_range range);
-void scout_key(const struct tree *tree, struct bytes key, bool with_value);
+/* Returns the size of the value, or 0 if that is not wanted or not known yet. */
+size_t scout_key(const struct tree *tree, struct bytes key, bool with_value);
 /* The range of the records from the position on. Returns false if there are none, or if its own leaf
  * is missing. */
 bool scout_range_from(struct tree_position position, enum direction direction,

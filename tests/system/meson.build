@@ -187,7 +187,7 @@ test('memory_cap', find_program('operation/memory_cap.py'), suite: 'nightly', ti
 cold_work = find_program('operation/cold_store.py')
 test('cold_store', cold_work, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), 'Common'])
 test('cold_store_all', cold_work, suite: 'nightly', timeout: 1200, is_parallel: false, depends: binaries,
-  args: [meson.project_build_root(), 'Reads', 'Writes', 'Copies', 'Disk'])
+  args: [meson.project_build_root(), 'Reads', 'Writes', 'Copies', 'Disk', 'Backlog'])
 test('beyond_memory', find_program('operation/beyond_memory.py'), suite: 'nightly', timeout: 1800, is_parallel: false,
   depends: binaries, args: meson.project_build_root())
 test('large_store', find_program('operation/large_store.py'), suite: 'nightly', timeout: 1200, is_parallel: false,

@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import json
 import mmap
+import pathlib
 import random
 import shutil
 import sys
@@ -129,6 +130,12 @@ class Common(ColdStore):
     def test_range_delete(self):
         with self.cold():
             self.assertEqual(self.client.call("DeleteRange", **prefix(b"small/")).deleted, len(SMALL))
+
+    def test_compare_of_a_range(self):
+        compare = prefix(b"pods/", target="VALUE", result="NOT_EQUAL", value=b"x")
+        with self.cold():
+            response = self.client.call("Txn", compare=[compare], success=[{"request_put": {"key": b"a"}}])
+        self.assertTrue(response.succeeded)
 
 
 class Reads(ColdStore):
@@ -324,6 +331,53 @@ class Disk(ColdStore):
         longest = max(later - earlier for earlier, later in zip([began, *answered], answered))
         self.assertGreater(answered[-1] - began, 1, "the cold get has waited")
         self.assertLess(longest, (answered[-1] - began) / 4)
+
+
+class Backlog(unittest.TestCase):
+    @staticmethod
+    def delete(client, key):
+        """As Kubernetes does it: the value is read only if the compare fails."""
+        return client.call("Txn", compare=[{"key": key, "target": "MOD", "result": "GREATER"}],
+                           success=[{"request_delete_range": {"key": key}}],
+                           failure=[{"request_range": {"key": key}}]).header.revision
+
+    def test_deletes_read_no_values(self):
+        """An earlier store below the same log is what a node has after its storaged was down. It is twice as large
+        as the memory, whose limit is that of a parent cgroup."""
+        limits = Limits("n0")
+        self.addCleanup(limits.close)
+        own = limits.groups["memory"] / "node"
+        own.mkdir()
+        self.addCleanup(wait_for, "the cgroup is removed", lambda: own.rmdir() is None)
+        node = self.enterContext(Node(BUILD, *STABLE_LEADER))
+        store, earlier = node.data / "store", node.folder / "earlier"
+        keys = [b"pods/%05d" % number for number in range(5000)]
+        client = Grpc(node.etcd, timeout=PATIENCE_S)
+        for at in range(0, len(keys), 20):
+            client.call("Txn", success=[{"request_put": {"key": key, "value": b"v" * 40_000}}
+                                        for key in keys[at:at + 20]])
+        node.stop()
+        shutil.copytree(store, earlier)
+        node.start()
+        client = Grpc(node.etcd, timeout=PATIENCE_S)
+        with concurrent.futures.ThreadPoolExecutor(20) as pool:
+            list(pool.map(lambda key: self.delete(client, key), random.Random(1).sample(keys, 3000)))
+        node.stop()
+        shutil.rmtree(store)
+        earlier.rename(store)
+        evict(store / "conure.db")
+        if cached_pages(store / "conure.db"):
+            self.skipTest(f"the file system of {store} cannot evict pages")
+
+        limits.cap_memory(96 << 20)
+        node.prefix = ["sh", "-c", 'echo $$ > "$0" && exec "$@"', own / "cgroup.procs"]
+        node.start()
+        client = Grpc(node.etcd, timeout=PATIENCE_S)
+        self.assertEqual(client.call("Range", **prefix(b"pods/", count_only=True)).count, 2000)
+        lines = pathlib.Path(f"/proc/{node.pid('storaged')}/io").read_text().splitlines()
+        counters = dict(line.split(": ") for line in lines)
+        print(f"{self.id()}: storaged has read {counters['read_bytes']} bytes", flush=True)
+        self.assertLess(int(counters["read_bytes"]), 8 << 20)
 
 
 if __name__ == "__main__":

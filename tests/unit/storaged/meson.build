@@ -114,6 +114,11 @@ read_work = executable('storaged_test_read_work', 'serve/test_read_work.c', depe
 test('test_read_work', read_work, suite: ['unit', 'storaged', 'thorough'], timeout: 300, env: {'CONURE_MEMTABLE': '1'})
 test('test_read_work_nightly', read_work, suite: ['nightly', 'models'], timeout: 2400,
   env: {'CONURE_TRIES': '4000', 'CONURE_PLAIN_RUNS': '1'})
+cache_model_wraps = '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_is_cached,--wrap=scout_begin,' \
+  + '--wrap=page_load_of,--wrap=getrusage,--wrap=memory_limit_bytes'
+test('test_fetcher', executable('storaged_test_fetcher', 'store/test_fetcher.c', dependencies: [storaged_dep, check],
+  link_args: cache_model_wraps + ',--wrap=loop_now_ms,--wrap=page_load_run,--wrap=page_load_of_next_part',
+  implicit_include_directories: false), suite: ['unit', 'storaged', 'threads'], timeout: 120)
 test('test_main', executable('storaged_test_main', 'test_main.c', dependencies: [storaged_dep, check],
   implicit_include_directories: false), args: [meson.project_build_root() / 'conure-storaged'], depends: binaries, suite: ['unit', 'storaged'], timeout: 120)
 

@@ -79,7 +79,7 @@ static void close_undamaged(void)
 static void begin_with_checks(struct scout *scout, unsigned checks)
 {
     *scout = (struct scout){.checks = 0};
-    scout_begin(scout, store_pager(store));
+    scout_begin(scout, store_pager(store), UINT64_MAX);
     scout->checks = SCOUT_CHECKS_MAX - checks;
 }
 
