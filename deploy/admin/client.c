@@ -3,6 +3,7 @@
 #include "common/buffer.h"
 #include "common/datadir.h"
 #include "common/json_tree.h"
+#include "deploy/admin/base/fail.h"
 #include "deploy/admin/node/admin_limits.h"
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/table.h"
@@ -28,12 +29,6 @@ const struct config_program client_program = {
     .has_late_flags = true,
     .finds_node = true,
 };
-
-static int fail(int exit_code, const char *text)
-{
-    fprintf(stderr, "conure-launch: %s\n", text);
-    return exit_code;
-}
 
 static int client_connect(const char *data_dir, int *ret_fd, struct error *error)
 {
@@ -99,7 +94,8 @@ static int client_show_message(const cJSON *reply)
 {
     const char *message = json_get_text_or(reply, "message", NULL);
     if (!cJSON_IsTrue(json_get(reply, "ok")))
-        return fail(EXIT_CODE_FAILURE, message ? message : "the launcher's answer is invalid");
+        return fail(EXIT_CODE_FAILURE, "%s",
+                    message ? message : "the launcher's answer is invalid");
     printf("%s\n", message ? message : "done");
     return EXIT_CODE_OK;
 }
@@ -127,7 +123,7 @@ static int client_send(const struct config *config, const char *line)
     if (is_json && strcmp(line, "status") != 0)
         return fail(EXIT_CODE_USAGE, "--json: only the command status has this flag");
     int exit_code = client_ask(config->data_dir, line, &reply, &error)
-                        ? fail(EXIT_CODE_FAILURE, error.text)
+                        ? fail(EXIT_CODE_FAILURE, "%s", error.text)
                         : client_show(&reply);
     buffer_free(&reply);
     return exit_code;
@@ -137,18 +133,15 @@ int client_run(const struct config *config, int words_count, char **words)
 {
     if (words_count == 1)
         return client_send(config, words[0]);
-    fprintf(stderr, "conure-launch: %s: unexpected argument \"%.40s\"\n", words[0], words[1]);
-    return EXIT_CODE_USAGE;
+    return fail(EXIT_CODE_USAGE, "%s: unexpected argument \"%.40s\"", words[0], words[1]);
 }
 
 int client_run_for_daemon(const struct config *config, int words_count, char **words)
 {
     char line[LAUNCH_REQUEST_BYTES_MAX];
     const char *names[KINDS_COUNT + 1] = {NULL};
-    if (words_count != 2) {
-        fprintf(stderr, "conure-launch: %s: name one daemon: " KINDS_NAMES "\n", words[0]);
-        return EXIT_CODE_USAGE;
-    }
+    if (words_count != 2)
+        return fail(EXIT_CODE_USAGE, "%s: name one daemon: " KINDS_NAMES, words[0]);
     for (unsigned i = 0; i < KINDS_COUNT; i++)
         names[i] = kinds[i].name;
     if (!kinds_find(words[1]))

@@ -3,6 +3,7 @@
 #include "common/config/cluster_key.h"
 #include "common/config/token_text.h"
 #include "common/error.h"
+#include "deploy/admin/base/fail.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,25 +11,19 @@
 #include <string.h>
 #include <unistd.h>
 
-static int fail(int exit_code, const char *what, const char *why)
-{
-    fprintf(stderr, "conure-launch: %s: %s\n", what, why);
-    return exit_code;
-}
-
 static int write_line(const char *line, int words_count, char **words)
 {
     const char *path = words_count > 1 ? words[1] : "standard output";
     if (words_count > 2)
-        return fail(EXIT_CODE_USAGE, words[0], "use at most one file name");
+        return fail(EXIT_CODE_USAGE, "%s: use at most one file name", words[0]);
     int fd =
         words_count > 1 ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : STDOUT_FILENO;
     if (fd < 0)
-        return fail(EXIT_CODE_FAILURE, path, strerror(errno));
+        return fail(EXIT_CODE_FAILURE, "%s: %s", path, strerror(errno));
     ssize_t length = (ssize_t)strlen(line);
     bool is_written = write(fd, line, (size_t)length) == length;
     if (close(fd) < 0 || !is_written)
-        return fail(EXIT_CODE_FAILURE, path, "the secret cannot be written");
+        return fail(EXIT_CODE_FAILURE, "%s: the secret cannot be written", path);
     return EXIT_CODE_OK;
 }
 

@@ -11,6 +11,7 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/text.h"
+#include "deploy/admin/base/fail.h"
 #include "deploy/admin/node/admin_limits.h"
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/node/offline.h"
@@ -48,21 +49,12 @@ struct findings {
 
 /* ---- tasks ---- */
 
-static int run_task(const struct config *config, struct offline_task task,
-                    char ret_output[OFFLINE_OUTPUT_BYTES])
-{
-    task.node_id = config->node_id;
-    task.data_dir = "."; /* the working directory */
-    return offline_run(&task, ret_output);
-}
-
 static int survey(const struct config *config, struct findings *findings)
 {
     char log[OFFLINE_OUTPUT_BYTES], store[OFFLINE_OUTPUT_BYTES];
-    int code = run_task(config, (struct offline_task){.kind = KIND_RAFTD, .flag = "--survey"}, log);
+    int code = offline_run(offline_task(config, KIND_RAFTD, ".", "--survey", NULL), log);
     if (!code)
-        code = run_task(config, (struct offline_task){.kind = KIND_STORAGED, .flag = "--survey"},
-                        store);
+        code = offline_run(offline_task(config, KIND_STORAGED, ".", "--survey", NULL), store);
     if (code)
         return code;
     if (sscanf(log, "first=%llu last=%llu term=%llu time=%llu voters=%u learners=%u members=%2047s",
@@ -71,8 +63,7 @@ static int survey(const struct config *config, struct findings *findings)
         sscanf(store, "index=%llu term=%llu keys=%llu", &findings->stored, &findings->stored_term,
                &findings->keys) == 3)
         return 0;
-    fprintf(stderr, "conure-launch: the daemons belong to another version\n");
-    return EXIT_CODE_FAILURE;
+    return fail(EXIT_CODE_FAILURE, "the daemons belong to another version");
 }
 
 /* ---- the question ---- */
@@ -139,27 +130,19 @@ static bool is_wanted(void)
 static int carry_out(const struct config *config, const struct findings *findings,
                      unsigned long long revision)
 {
-    char after[32], position[64], output[OFFLINE_OUTPUT_BYTES];
+    char after[32], position[64];
     snprintf(after, sizeof(after), "%llu", findings->stored);
     snprintf(position, sizeof(position), "%llu:%llu", revision,
              findings->term ? findings->term : 1);
-    int code = run_task(
-        config,
-        (struct offline_task){
-            .kind = KIND_RAFTD, .flag = "--entries-after", .value = after, .output = ENTRIES_PATH},
-        output);
-    if (!code)
-        code = run_task(
-            config,
-            (struct offline_task){.kind = KIND_RAFTD, .flag = "--begin-cluster", .value = position},
-            output);
-    if (!code)
-        code = run_task(config,
-                        (struct offline_task){.kind = KIND_STORAGED,
-                                              .flag = "--begin-cluster",
-                                              .value = position,
-                                              .input = ENTRIES_PATH},
-                        output);
+    struct program steps[] = {
+        offline_task(config, KIND_RAFTD, ".", "--entries-after", after),
+        offline_task(config, KIND_RAFTD, ".", "--begin-cluster", position),
+        offline_task(config, KIND_STORAGED, ".", "--begin-cluster", position),
+    };
+    int code = 0;
+    steps[0].output = steps[2].input = ENTRIES_PATH;
+    for (size_t i = 0; i < sizeof(steps) / sizeof(*steps) && !code; i++)
+        code = offline_run(steps[i], NULL);
     if (!code)
         printf("Done. The new cluster continues at revision %llu. Start this node, then add the "
                "others.\n",
@@ -206,26 +189,24 @@ int recover_run(const struct config *config, int words_count, char **words)
     static struct findings findings;
     struct error error = {""};
     (void)words;
-    if (words_count > 1) {
-        fprintf(stderr, "conure-launch: recover: no operands are allowed\n");
-        return EXIT_CODE_USAGE;
-    }
+    if (words_count > 1)
+        return fail(EXIT_CODE_USAGE, "recover: no operands are allowed");
     int code = enter(config, &error);
     if (code)
-        return offline_fail(code, &error);
+        return fail_with(code, &error);
     int exit_code = survey(config, &findings);
     if (exit_code)
         return exit_code;
     code = check(&findings, &error);
     if (code)
-        return offline_fail(code, &error);
+        return fail_with(code, &error);
     print_findings(config, &findings);
     print_losses(config, &findings);
     if (!is_wanted())
         return EXIT_CODE_FAILURE;
     code = staging_begin(&error);
     if (code)
-        return offline_fail(code, &error);
+        return fail_with(code, &error);
     exit_code =
         carry_out(config, &findings, revisions_after_restore(findings.last, clock_wall_ms()));
     staging_abandon();

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/moment.h"
+#include "deploy/admin/base/fail.h"
 #include "deploy/admin/founder.h"
 #include "deploy/admin/migration/move/move.h"
 #include "deploy/admin/node/admin_limits.h"
@@ -70,31 +71,19 @@ struct restored {
     char time[32]; /* of the last write; empty: unknown */
 };
 
-/* Runs a task in the directory that is being restored. */
-static int run_task(const struct config *config, unsigned kind, const char *flag, const char *value,
-                    char ret_output[OFFLINE_OUTPUT_BYTES])
-{
-    struct offline_task task = {.kind = kind,
-                                .node_id = config->node_id,
-                                .data_dir = STAGING_PATH,
-                                .flag = flag,
-                                .value = value,
-                                .more_flag = moment && kind == KIND_STORAGED ? "--at" : NULL,
-                                .more_value = moment};
-    return offline_run(&task, ret_output);
-}
-
 static int create_store(const struct config *config, const char *path, struct restored *restored)
 {
     char output[OFFLINE_OUTPUT_BYTES];
-    int code = run_task(config, KIND_STORAGED, "--restore", path, output);
+    struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, "--restore", path);
+    task.words[OFFLINE_WORDS] = moment ? "--at" : NULL;
+    task.words[OFFLINE_WORDS + 1] = moment;
+    int code = offline_run(task, output);
     if (code)
         return code;
     if (sscanf(output, "index=%llu term=%llu keys=%llu time=%31[^\n]", &restored->index,
                &restored->term, &restored->keys, restored->time) >= 3)
         return 0;
-    fprintf(stderr, "conure-launch: conure-storaged belongs to another version\n");
-    return EXIT_CODE_FAILURE;
+    return fail(EXIT_CODE_FAILURE, "conure-storaged belongs to another version");
 }
 
 /* If the file is the conure.db of a data directory, returns true with the path of that directory. */
@@ -117,31 +106,28 @@ static int check_log(const struct config *config, const char *path, unsigned lon
     unsigned long long last = 0;
     if (!find_data_dir(path, data_dir))
         return 0;
-    struct offline_task task = {.kind = KIND_RAFTD,
-                                .node_id = config->node_id,
-                                .data_dir = data_dir,
-                                .flag = "--last-index"};
-    if (!offline_run(&task, output) && sscanf(output, "last=%llu", &last) == 1 && last <= index)
+    struct program task = offline_task(config, KIND_RAFTD, data_dir, "--last-index", NULL);
+    if (!offline_run(task, output) && sscanf(output, "last=%llu", &last) == 1 && last <= index)
         return 0;
-    fprintf(stderr,
-            "conure-launch: %s has the changes until revision %llu. Later ones may be in "
-            "%s/" DATADIR_RAFT_PATH
-            ": to keep them, run conure-launch recover with this data directory. "
-            "To do without them, copy " DATADIR_TREE_NAME " to another directory, and restore the "
-            "copy\n",
-            path, index, data_dir);
-    return EXIT_CODE_FAILURE;
+    return fail(EXIT_CODE_FAILURE,
+                "%s has the changes until revision %llu. Later ones may be in %s/" DATADIR_RAFT_PATH
+                ": to keep them, run conure-launch recover with this data directory. To do without "
+                "them, copy " DATADIR_TREE_NAME " to another directory, and restore the copy",
+                path, index, data_dir);
 }
 
 /* The log of the new cluster begins after the restored state. */
 static int begin_cluster(const struct config *config, const struct restored *restored,
                          unsigned long long revision)
 {
-    char position[64], output[OFFLINE_OUTPUT_BYTES];
+    char position[64];
     snprintf(position, sizeof(position), "%llu:%llu", revision,
              restored->term ? restored->term : 1);
-    int code = run_task(config, KIND_STORAGED, "--begin-cluster", position, output);
-    return code ? code : run_task(config, KIND_RAFTD, "--begin-cluster", position, output);
+    int code = 0;
+    for (unsigned kind = KIND_STORAGED; kind <= KIND_RAFTD && !code; kind++)
+        code = offline_run(offline_task(config, kind, STAGING_PATH, "--begin-cluster", position),
+                           NULL);
+    return code;
 }
 
 static int enter(const struct config *config, struct error *error)
@@ -186,9 +172,9 @@ static int restore(const struct config *config, const char *path)
     print_place(config);
     int code = enter(config, &error);
     if (code)
-        return offline_fail(code, &error);
+        return fail_with(code, &error);
     code = unpack(&path, &error);
-    int exit_code = code ? offline_fail(code, &error) : create_store(config, path, &restored);
+    int exit_code = code ? fail_with(code, &error) : create_store(config, path, &restored);
     if (!exit_code)
         exit_code = check_log(config, path, restored.index);
     unsigned long long revision =
@@ -201,21 +187,16 @@ static int restore(const struct config *config, const char *path)
     }
     code = staging_commit(&error);
     if (code)
-        return offline_fail(code, &error);
+        return fail_with(code, &error);
     print_restored(&restored, revision);
     return EXIT_CODE_OK;
 }
 
 static int list_moments(const struct config *config, const char *path)
 {
-    char none[OFFLINE_OUTPUT_BYTES];
-    struct offline_task task = {.kind = KIND_STORAGED,
-                                .node_id = config->node_id,
-                                .data_dir = config->data_dir,
-                                .flag = "--moments",
-                                .value = path,
-                                .shows_output = true};
-    return offline_run(&task, none);
+    struct program task = offline_task(config, KIND_STORAGED, config->data_dir, "--moments", path);
+    task.shows_output = true;
+    return offline_run(task, NULL);
 }
 
 /* The flags from --follow on belong to a move, and those before it to a file. */
@@ -242,24 +223,20 @@ int restore_run(const struct config *config, int words_count, char **words)
         print_place(config);
         return move_run(config, &move);
     }
-    if (move.endpoints) {
-        fprintf(stderr, "conure-launch: restore: use either a backup file or --follow\n");
-        return EXIT_CODE_USAGE;
-    }
-    if (words_count != 2) {
-        fprintf(stderr, "conure-launch: restore: name one backup file or directory\n");
-        return EXIT_CODE_USAGE;
-    }
+    if (move.endpoints)
+        return fail(EXIT_CODE_USAGE, "restore: use either a backup file or --follow");
+    if (words_count != 2)
+        return fail(EXIT_CODE_USAGE, "restore: name one backup file or directory");
     int code = if_new && !is_list ? founder_check(config, &error) : 0;
     if (code < 0)
-        return offline_fail(code, &error);
+        return fail_with(code, &error);
     if (code == FOUNDER_IS_NOT) {
         printf("Nothing was restored: %s.\n", error.text);
         return EXIT_CODE_OK;
     }
     char *path = unpack_locate(words[1]); /* the working directory will change */
     if (!path)
-        return offline_fail(error_set_errno(&error, -errno, "%s", words[1]), &error);
+        return fail_with(error_set_errno(&error, -errno, "%s", words[1]), &error);
     int exit_code = is_list ? list_moments(config, path) : restore(config, path);
     free(path);
     return exit_code;

@@ -2,6 +2,7 @@
 
 #include "common/datadir.h"
 #include "common/process/sandbox.h"
+#include "deploy/admin/base/fail.h"
 #include "deploy/admin/node/kinds.h"
 
 #include <errno.h>
@@ -268,15 +269,11 @@ int self_test_run(const struct config *config, int words_count, char **words)
     (void)words_count, (void)words;
     char path[PATH_MAX];
     int code = EXIT_CODE_OK;
-    if (!make_directory(config, path)) {
-        fprintf(stderr, "conure-launch: cannot create a directory in TMPDIR, /tmp, /dev/shm or "
-                        "data_dir: set TMPDIR to a writable directory\n");
-        return EXIT_CODE_FAILURE;
-    }
-    if (!make_data(path)) {
-        fprintf(stderr, "conure-launch: cannot create files in %s: %s\n", path, strerror(errno));
-        return EXIT_CODE_FAILURE;
-    }
+    if (!make_directory(config, path))
+        return fail(EXIT_CODE_FAILURE, "cannot create a directory in TMPDIR, /tmp, /dev/shm or "
+                                       "data_dir: set TMPDIR to a writable directory");
+    if (!make_data(path))
+        return fail(EXIT_CODE_FAILURE, "cannot create files in %s: %s", path, strerror(errno));
     for (unsigned i = 0; i < KINDS_COUNT; i++)
         if (test_daemon(kinds[i].name))
             code = EXIT_CODE_FAILURE;

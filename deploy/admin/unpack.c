@@ -2,14 +2,13 @@
 
 #include "common/buffer.h"
 #include "common/file.h"
+#include "deploy/admin/base/program.h"
 #include "deploy/admin/node/staging.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -18,7 +17,6 @@
 #define PIPED_PATH STAGING_PATH "/piped"
 #define UNPACKED_PATH STAGING_PATH "/unpacked"
 #define COPY_BYTES (64u << 10)
-#define EXIT_CODE_NOT_FOUND 127
 #define TAR_MAGIC "ustar"
 #define TAR_MAGIC_AT 257
 #define TAR_BLOCK_BYTES 512
@@ -93,27 +91,16 @@ static const struct format *find_format(int fd)
     return NULL;
 }
 
-static void become(const struct format *format, int from)
+static int decompress(const struct format *format, const char *path, struct error *error)
 {
-    int to = open(UNPACKED_PATH, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (to < 0 || dup2(from, STDIN_FILENO) < 0 || dup2(to, STDOUT_FILENO) < 0 ||
-        prctl(PR_SET_PDEATHSIG, SIGKILL) < 0)
-        _exit(EXIT_CODE_FAILURE);
-    execlp(format->program, format->program, "-dc", (char *)NULL);
-    _exit(EXIT_CODE_NOT_FOUND);
-}
-
-static int decompress(const struct format *format, int from, struct error *error)
-{
-    int status = 0;
-    pid_t pid = fork();
-    if (pid == 0)
-        become(format, from);
-    if (pid < 0 || waitpid(pid, &status, 0) < 0)
-        return error_set_errno(error, -errno, "cannot run %s", format->program);
+    struct program program = {
+        format->program, {format->program, "-dc"}, .input = path, .output = UNPACKED_PATH};
+    int status = program_run(program, NULL, 0, NULL);
+    if (status < 0)
+        return error_set_errno(error, status, "cannot run %s", format->program);
     if (!status)
         return 0;
-    bool is_missing = WIFEXITED(status) && WEXITSTATUS(status) == EXIT_CODE_NOT_FOUND;
+    bool is_missing = WIFEXITED(status) && WEXITSTATUS(status) == PROGRAM_NOT_FOUND;
     return error_set(error, -EBADMSG,
                      "the backup is compressed with %s, and %s %s. To unpack it yourself, run: "
                      "%s | conure-launch restore -",
@@ -152,8 +139,8 @@ int unpack(const char **path, struct error *error)
     if (file_open("unpack.open", *path, O_RDONLY, 0, &fd))
         return 0; /* storaged reports it */
     const struct format *format = find_format(fd);
-    int code = format ? decompress(format, fd, error) : 0;
     file_close(fd);
+    int code = format ? decompress(format, *path, error) : 0;
     if (format && !code) {
         (void)unlink(PIPED_PATH);
         *path = UNPACKED_PATH;

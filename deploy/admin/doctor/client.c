@@ -2,8 +2,8 @@
  * condition that never holds. So it takes the way of every other write, into the logs of a majority and
  * to storaged, but no key, lease or history changes. */
 #include "deploy/admin/base/fetch.h"
+#include "deploy/admin/base/program.h"
 #include "deploy/admin/doctor/checks.h"
-#include "deploy/admin/doctor/program.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -57,7 +57,9 @@ static void find_url(const struct doctor *doctor, const char *key, struct config
                      char into[LIMIT_URL_BYTES_MAX])
 {
     char text[LIMIT_ADDRESS_BYTES_MAX], status[4096];
-    (void)program_run("conure-launch --data-dir . status --json", status, sizeof(status));
+    struct program program = {.words = {"conure-launch", "--data-dir", ".", "status", "--json"},
+                              .joins_errors = true};
+    (void)program_run(program, status, sizeof(status), NULL);
     cJSON *report = cJSON_Parse(status);
     (void)config_parse_address(json_get_text(report, key), &address, NULL);
     cJSON_Delete(report);

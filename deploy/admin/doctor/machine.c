@@ -1,7 +1,7 @@
 /* Checks of this machine: the data directory, its disk, the ports and the memory. */
 #include "deploy/admin/base/fetch.h"
+#include "deploy/admin/base/program.h"
 #include "deploy/admin/base/user.h"
-#include "deploy/admin/doctor/program.h"
 
 #include "common/clock.h"
 #include "common/config/owners.h"
@@ -66,7 +66,8 @@ void check_directory(struct doctor *doctor)
 /* Reads the whole file, unless that takes long or the node uses it. */
 void check_store(struct doctor *doctor)
 {
-    static const char command[] = "conure-storaged --check " DATADIR_TREE_PATH;
+    struct program check = {.words = {"conure-storaged", "--check", DATADIR_TREE_PATH},
+                            .joins_errors = true};
     char output[256];
     struct stat status = {.st_size = 0};
     if (doctor->is_new || doctor->is_running || stat(DATADIR_TREE_PATH, &status) < 0) {
@@ -74,10 +75,13 @@ void check_store(struct doctor *doctor)
         return;
     }
     if (status.st_size > STORE_BYTES_MAX) {
-        finding_ok("not checked, because it is large; this command does it: %s", command);
+        finding_ok("not checked, because it is large; this command does it: %s %s %s",
+                   check.words[0], check.words[1], check.words[2]);
         return;
     }
-    if (program_run(command, output, sizeof(output)))
+    int code = program_run(check, output, sizeof(output), NULL);
+    output[strcspn(output, "\n")] = '\0';
+    if (code)
         finding_problem("clustering.md#replace-a-node",
                         "%s: if the other members work, move the data directory away and start the "
                         "node; otherwise restore a backup",

@@ -3,10 +3,10 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/file.h"
+#include "deploy/admin/base/fail.h"
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/migration/move/ports.h"
 #include "deploy/admin/node/kinds.h"
-#include "deploy/admin/node/offline.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -207,12 +207,9 @@ int to_etcd_run(const struct config *config, int words_count, char **words)
     struct error error = {""};
     if (!peer_scheme)
         peer_scheme = config->tls_cert[0] ? "https" : "http";
-    if (words_count != 2 ||
-        (strcmp(peer_scheme, "https") != 0 && strcmp(peer_scheme, "http") != 0)) {
-        fprintf(stderr, "conure-launch: to-etcd: %s\n",
-                words_count != 2 ? "name one new file" : "--peer-scheme: use http or https");
-        return EXIT_CODE_USAGE;
-    }
+    if (words_count != 2 || (strcmp(peer_scheme, "https") != 0 && strcmp(peer_scheme, "http") != 0))
+        return fail(EXIT_CODE_USAGE, "to-etcd: %s",
+                    words_count != 2 ? "name one new file" : "--peer-scheme: use http or https");
     int directory = open(".", O_PATH | O_CLOEXEC); /* the working directory will change */
     int fd = open(words[1], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
@@ -223,7 +220,5 @@ int to_etcd_run(const struct config *config, int words_count, char **words)
     if (code && file)
         (void)unlinkat(directory, words[1], 0);
     file_close(directory);
-    if (code)
-        (void)offline_fail(code, &error);
-    return code ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
+    return code ? fail(EXIT_CODE_FAILURE, "%s", error.text) : EXIT_CODE_OK;
 }

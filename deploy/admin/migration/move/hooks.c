@@ -1,11 +1,11 @@
 #include "deploy/admin/migration/move/hooks.h"
 
+#include "deploy/admin/base/program.h"
+
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #define HOST "{host}"
 #define NAME "{name}"
@@ -29,9 +29,6 @@ int hook_check(const char *command, const struct source_member *member, struct e
 
 static pid_t spawn(const struct hook *hook, const struct source_member *member)
 {
-    pid_t pid = fork();
-    if (pid)
-        return pid;
     struct buffer line = {0};
     for (const char *at = hook->command; *at;) {
         const char *word = !strncmp(at, HOST, strlen(HOST))   ? member->host
@@ -41,11 +38,15 @@ static pid_t spawn(const struct hook *hook, const struct source_member *member)
         at += word ? (size_t)(strchr(at, '}') + 1 - at) : 1;
     }
     buffer_append(&line, "", 1);
-    int input_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    if (setsid() > 0 && fchdir(hook->directory_fd) == 0 && input_fd >= 0 &&
-        dup2(input_fd, STDIN_FILENO) >= 0)
-        execl("/bin/sh", "sh", "-c", (const char *)line.bytes, NULL);
-    _exit(127);
+    struct program shell = {"/bin/sh",
+                            {"sh", "-c", (const char *)line.bytes},
+                            .input = "/dev/null",
+                            .shows_output = true,
+                            .is_detached = true,
+                            .directory_fd = hook->directory_fd};
+    pid_t pid = program_start(shell, NULL, NULL);
+    buffer_free(&line);
+    return pid;
 }
 
 void hook_begin(struct hook *hook, const struct source *source)
@@ -55,7 +56,8 @@ void hook_begin(struct hook *hook, const struct source *source)
     for (unsigned i = 0; i < hook->count; i++) {
         hook->pids[i] = spawn(hook, &source->members[i]);
         if (hook->pids[i] < 0)
-            fprintf(stderr, "conure-launch: cannot run %s: %s\n", hook->flag, strerror(errno));
+            fprintf(stderr, "conure-launch: cannot run %s: %s\n", hook->flag,
+                    strerror(-hook->pids[i]));
         hook->running += hook->pids[i] > 0;
         hook->failed += hook->pids[i] < 0;
     }

@@ -8,6 +8,7 @@
 
 #include "common/clock.h"
 #include "common/datadir.h"
+#include "deploy/admin/base/fail.h"
 #include "deploy/admin/base/findings.h"
 #include "deploy/admin/migration/move/checks.h"
 #include "deploy/admin/migration/move/fence.h"
@@ -421,7 +422,7 @@ static int leave_fenced(const struct move *move)
     return EXIT_CODE_FENCED;
 }
 
-static int fail(struct move *move)
+static int give_up(struct move *move)
 {
     bool is_whole = true;
     if (etcd_client_interrupted)
@@ -500,11 +501,9 @@ static int undo(struct move *move)
         print_error(move);
         return leave_fenced(move);
     }
-    if (move->lifted.has_other) {
-        fprintf(stderr, "conure-launch: etcd has the fence of a move into another data directory: "
-                        "run --undo with that one\n");
-        return EXIT_CODE_FENCED;
-    }
+    if (move->lifted.has_other)
+        return fail(EXIT_CODE_FENCED, "etcd has the fence of a move into another data directory: "
+                                      "run --undo with that one");
     staging_abandon();
     printf(move->lifted.was_raised ? "The fence is lifted: etcd accepts writes.\n"
                                    : "etcd has no fence of this node.\n");
@@ -537,7 +536,7 @@ static int take_over(struct move *move)
             break;
         printf("Starting again: %s\n", reason.text);
     }
-    return code ? fail(move) : EXIT_CODE_OK;
+    return code ? give_up(move) : EXIT_CODE_OK;
 }
 
 int move_run(const struct config *config, const struct move_options *options)

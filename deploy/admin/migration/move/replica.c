@@ -90,22 +90,12 @@ static int call(struct replica *replica, struct error *error)
 
 /* ---- the snapshot ---- */
 
-static struct offline_task task_of(const struct config *config, unsigned kind, const char *flag,
-                                   const char *value)
-{
-    return (struct offline_task){.kind = kind,
-                                 .node_id = config->node_id,
-                                 .data_dir = STAGING_PATH,
-                                 .flag = flag,
-                                 .value = value};
-}
-
 static int read_snapshot(const struct config *config, const char *flag, const char *snapshot,
                          struct replica_state *ret_state, struct error *error)
 {
     char output[OFFLINE_OUTPUT_BYTES];
-    struct offline_task task = task_of(config, KIND_STORAGED, flag, snapshot);
-    if (offline_run(&task, output))
+    struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, flag, snapshot);
+    if (offline_run(task, output))
         return error_set(error, -EBADMSG, "the snapshot of etcd cannot be imported");
     if (sscanf(output, "index=%" SCNd64 " term=%*u keys=%" SCNd64, &ret_state->revision,
                &ret_state->keys) != 2)
@@ -123,10 +113,10 @@ int replica_open(struct replica **ret_replica, const struct config *config, cons
                  struct replica_state *ret_state, struct error *error)
 {
     struct replica *replica = memory_new_zeroed(1, sizeof(*replica));
-    struct offline_task task = task_of(config, KIND_STORAGED, "--follow", NULL);
+    struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, "--follow", NULL);
     int code = read_snapshot(config, "--restore", snapshot, ret_state, error);
-    if (!code)
-        code = offline_start(&task, &replica->pid, &replica->fd, error);
+    if (!code && (replica->pid = program_start(task, &replica->fd, error)) < 0)
+        code = replica->pid;
     if (code) {
         free(replica);
         return code;
@@ -225,14 +215,15 @@ int replica_sync(struct replica *replica, struct error *error)
 int replica_finish(struct replica *replica, const struct replica_state *expected,
                    struct error *error)
 {
-    char position[64], output[OFFLINE_OUTPUT_BYTES];
+    char position[64];
     snprintf(position, sizeof(position), "%" PRId64 ":%u", expected->revision + 1, FOLLOW_TERM);
-    struct offline_task task = task_of(replica->config, KIND_RAFTD, "--begin-cluster", position);
+    struct program task =
+        offline_task(replica->config, KIND_RAFTD, STAGING_PATH, "--begin-cluster", position);
     add_plain(replica, (struct follow_message){
                            .kind = FOLLOW_FINISH,
                            .end = {(uint64_t)expected->revision, (uint64_t)expected->keys}});
     int code = flush(replica, error);
-    if (!code && offline_run(&task, output))
+    if (!code && offline_run(task, NULL))
         code = error_set(error, -EIO, "conure-raftd cannot create the log of the new cluster");
     return code ? code : receive(replica, error);
 }
@@ -243,7 +234,7 @@ void replica_close(struct replica *replica)
         return;
     (void)shutdown(replica->fd, SHUT_RDWR); /* other children may have a copy of the descriptor */
     (void)close(replica->fd);
-    (void)offline_wait(replica->pid);
+    (void)program_wait(replica->pid);
     buffer_free(&replica->requests);
     buffer_free(&replica->data);
     free(replica);
