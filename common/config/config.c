@@ -341,9 +341,9 @@ static void config_set_defaults(struct config *config)
 }
 
 /* These addresses are valid for listening, but other machines cannot connect to them. */
-static bool is_wildcard(const struct config_address *address)
+bool config_is_wildcard(const char *host)
 {
-    return !address->host[0] || !strcmp(address->host, "0.0.0.0") || !strcmp(address->host, "::");
+    return !host[0] || !strcmp(host, "0.0.0.0") || !strcmp(host, "::");
 }
 
 bool config_is_loopback(const char *host)
@@ -389,11 +389,11 @@ static void config_derive(struct config *config)
         strcpy(config->raft_address.host, loopback_host());
     if (!config->raft_advertise_address.port)
         config->raft_advertise_address = config->raft_address;
-    if (is_wildcard(&config->raft_advertise_address))
+    if (config_is_wildcard(config->raft_advertise_address.host))
         strcpy(config->raft_advertise_address.host, loopback_host());
     if (!config->http_advertise_address.port)
         config->http_advertise_address = config->http_address;
-    if (is_wildcard(&config->http_advertise_address))
+    if (config_is_wildcard(config->http_advertise_address.host))
         strcpy(config->http_advertise_address.host, config->raft_advertise_address.host);
 }
 
@@ -433,7 +433,8 @@ static int check_backup_dir(const struct config *config, struct error *error)
 
 static bool overlap(const struct config_address *a, const struct config_address *b)
 {
-    return a->port == b->port && (is_wildcard(a) || is_wildcard(b) || !strcmp(a->host, b->host));
+    return a->port == b->port && (config_is_wildcard(a->host) || config_is_wildcard(b->host) ||
+                                  !strcmp(a->host, b->host));
 }
 
 /* Clients of etcd read earlier revisions, and watches begin at them. */

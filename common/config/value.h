@@ -48,6 +48,8 @@ void config_list_clear(struct config *config, const struct config_key *key);
 int config_list_add(struct config *config, const struct config_key *key, const char *text,
                     struct error *error);
 
+/* Whether the host means all addresses of this machine. */
+bool config_is_wildcard(const char *host);
 bool config_is_loopback(const char *host);
 
 /* What a YAML file may contain, and who receives it. */

@@ -3,9 +3,11 @@
 #include "common/bus/tls.h"
 #include "common/config/cluster_key.h"
 #include "deploy/admin/base/fetch.h"
+#include "deploy/admin/base/url.h"
 #include "deploy/admin/node/staging.h"
 #include "proto/contracts/client_header.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -33,9 +35,10 @@ static int look_for_data(const struct config *config, bool *ret_has_data, struct
 static bool is_first_seed(const struct config *config)
 {
     char own[LIMIT_ADDRESS_BYTES_MAX];
-    const char *scheme_end = strstr(config->seeds[0], "://");
+    const char *seed = url_after_scheme(config->seeds[0]);
+    assert(seed); /* the configuration accepts only URLs */
     config_address_format(&config->http_advertise_address, own, sizeof(own));
-    return scheme_end && !strcasecmp(scheme_end + strlen("://"), own);
+    return !strcasecmp(seed, own);
 }
 
 /* With the proof of the cluster key, GET /status needs no token. */

@@ -35,37 +35,16 @@ unsigned findings_problems(void)
     return problems;
 }
 
-static void print(char mark, const char *format, va_list arguments)
+void finding_print(char mark, const char *section, const char *format, ...)
 {
-    assert(check);
+    va_list arguments;
+    assert(check && (mark == '-') == (section != NULL));
     printf("[%c] %-12s ", mark, check);
+    va_start(arguments, format);
     (void)vprintf(format, arguments);
-}
-
-void finding_ok(const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    print('+', format, arguments);
     va_end(arguments);
+    if (section)
+        printf(THEN "See deploy/docs/%s in the manual.", section);
     printf("\n");
-}
-
-void finding_warning(const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    print('!', format, arguments);
-    va_end(arguments);
-    printf("\n");
-}
-
-void finding_problem(const char *section, const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    print('-', format, arguments);
-    va_end(arguments);
-    printf(THEN "See deploy/docs/%s in the manual.\n", section);
-    problems++;
+    problems += section != NULL;
 }

@@ -1,6 +1,8 @@
 /* Prints what checks have found on stdout. Each finding is one line, and each problem says what to do. */
 #pragma once
 
+#include <stddef.h>
+
 /* In the text of a problem, these begin a further line: with advice, or with a command for a shell. */
 #define THEN "\n                 "
 #define RUN THEN "Run: "
@@ -14,10 +16,10 @@ void findings_begin(const char *check_name);
 /* The number of problems so far, in all checks. */
 unsigned findings_problems(void);
 
-/* Prints that this is in order. */
-void finding_ok(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Prints something that the operator should know, but that is not a problem. */
-void finding_warning(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Prints a problem. `section` is the page in deploy/docs, with an anchor, that explains it. */
-void finding_problem(const char *section, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+/* Something is in order; the operator should know something; there is a problem. `section` is the page in
+ * deploy/docs, with an anchor, that explains it. */
+#define finding_ok(...) finding_print('+', NULL, __VA_ARGS__)
+#define finding_warning(...) finding_print('!', NULL, __VA_ARGS__)
+#define finding_problem(section, ...) finding_print('-', section, __VA_ARGS__)
+void finding_print(char mark, const char *section, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));

@@ -1,8 +1,10 @@
 /* Uses the running node like a client: connects to http_addr, stores and reads. The write has a
  * condition that never holds. So it takes the way of every other write, into the logs of a majority and
  * to storaged, but no key, lease or history changes. */
+#include "common/config/value.h"
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/base/program.h"
+#include "deploy/admin/base/url.h"
 #include "deploy/admin/doctor/checks.h"
 
 #include <stdio.h>
@@ -31,11 +33,6 @@ struct way {
     const char *needed;
 };
 
-static bool is_wildcard(const char *host)
-{
-    return !host[0] || !strcmp(host, "0.0.0.0") || !strcmp(host, "::");
-}
-
 static bool uses_https(const struct doctor *doctor)
 {
     bool is_encrypted = doctor->config->tls_cert[0] != '\0';
@@ -45,7 +42,7 @@ static bool uses_https(const struct doctor *doctor)
     {
         const char *url = json_get_text_or(server, "http_url", NULL);
         if (url && !cJSON_HasObjectItem(server, "connected")) /* this node */
-            is_encrypted = !strncmp(url, "https:", 6);
+            is_encrypted = url_is_https(url);
     }
     fetched_free(&members);
     return is_encrypted;
@@ -63,7 +60,7 @@ static void find_url(const struct doctor *doctor, const char *key, struct config
     cJSON *report = cJSON_Parse(status);
     (void)config_parse_address(json_get_text(report, key), &address, NULL);
     cJSON_Delete(report);
-    if (is_wildcard(address.host))
+    if (config_is_wildcard(address.host))
         strcpy(address.host, "localhost");
     config_address_format(&address, text, sizeof(text));
     snprintf(into, LIMIT_URL_BYTES_MAX, "%s://%s", uses_https(doctor) ? "https" : "http", text);

@@ -4,20 +4,19 @@
 
 #include "common/config/members_file.h"
 #include "common/config/value.h"
+#include "deploy/admin/base/ports.h"
+#include "deploy/admin/base/url.h"
 #include "deploy/admin/doctor/checks.h"
 #include "proto/contracts/scheme.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #define CLOCK_S_MAX 2 /* the Date header has whole seconds */
-#define PROBE_S_MAX 2
+#define PROBE_MS_MAX 2000
 
 static void check_clock(const char *url, const struct fetched *answer)
 {
@@ -28,36 +27,6 @@ static void check_clock(const char *url, const struct fetched *answer)
             "the clock of this machine is %lld s %s that of %s: run timedatectl on both, "
             "and correct the wrong one",
             llabs(ahead_s), ahead_s > 0 ? "ahead of" : "later than", url);
-}
-
-static int try_to_connect(const struct addrinfo *address)
-{
-    struct timeval limit = {.tv_sec = PROBE_S_MAX};
-    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0), code = 0;
-    (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)); /* also of connect */
-    if (fd < 0 || connect(fd, address->ai_addr, address->ai_addrlen) < 0)
-        code = errno == EINPROGRESS ? ETIMEDOUT : errno;
-    if (fd >= 0)
-        (void)close(fd);
-    return code;
-}
-
-/* Connects to raft_addr of another node. Returns 0 or an errno. Of several addresses, one must work. */
-static int probe(const char *text)
-{
-    struct config_address address;
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
-    char port[8];
-    if (config_parse_address(text, &address, NULL))
-        return EINVAL;
-    snprintf(port, sizeof(port), "%u", address.port);
-    if (getaddrinfo(address.host, port, &hints, &found))
-        return EADDRNOTAVAIL;
-    int code = EADDRNOTAVAIL;
-    for (const struct addrinfo *each = found; each && code; each = each->ai_next)
-        code = try_to_connect(each);
-    freeaddrinfo(found);
-    return code;
 }
 
 /* Whether it has an IP address instead of a name. */
@@ -114,7 +83,8 @@ static void check_server(struct doctor *doctor, const cJSON *server)
     struct fetched answer =
         fetch(doctor->config,
               (struct fetch_call){.url = url, .path = "/livez", .is_unchecked = !knows_ca});
-    int code = probe(address);
+    int last,
+        code = ports_try(address, PROBE_MS_MAX, &last) ? -last : 0; /* one address must work */
     if (code == ETIMEDOUT)
         finding_problem(section,
                         "%s: no answer from %s: its machine is off, or a firewall blocks the port "
@@ -145,8 +115,7 @@ static bool is_own_url(const struct config *config, const char *url)
 {
     const struct config_address *own = &config->http_advertise_address;
     struct config_address address;
-    const char *host = strstr(url, "://");
-    return host && !config_parse_address(host + 3, &address, NULL) && address.port == own->port &&
+    return !url_parse(url, &address, NULL) && address.port == own->port &&
            (!strcmp(address.host, own->host) ||
             (!strcmp(address.host, "localhost") && config_is_loopback(own->host)));
 }
@@ -196,7 +165,7 @@ static bool check_seeds(struct doctor *doctor)
         const char *url = config->seeds[i];
         if (doctor->is_running || !is_own_url(config, url))
             check_seed(config, url);
-        else if (uses_tls != !strncmp(url, "https:", 6))
+        else if (uses_tls != url_is_https(url))
             report_seed(url, uses_tls ? SCHEME_NEEDS_HTTPS : SCHEME_NEEDS_HTTP);
         else
             continue;

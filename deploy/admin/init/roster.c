@@ -47,7 +47,7 @@ static bool parse_host(const char *text, size_t length, char into[LIMIT_HOST_BYT
     if (inet_pton(family_of(into), into, &address) != 1)
         return is_host_name(into);
     (void)inet_ntop(family_of(into), &address, into, LIMIT_HOST_BYTES_MAX);
-    return strcmp(into, "0.0.0.0") != 0 && strcmp(into, "::") != 0;
+    return !config_is_wildcard(into);
 }
 
 static bool parse_place(const char *text, struct roster_entry *node)

@@ -5,15 +5,16 @@
 #include "common/file.h"
 #include "deploy/admin/base/fail.h"
 #include "deploy/admin/base/fetch.h"
-#include "deploy/admin/migration/move/ports.h"
+#include "deploy/admin/base/ports.h"
+#include "deploy/admin/base/url.h"
 #include "deploy/admin/node/kinds.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#define CONNECT_MS_MAX 1500 /* allows for one lost packet */
 #define PROBE_MS_MAX 10000L
 #define READ_MS_MAX 60000L
 #define SAVE_MS_MAX 86400000L /* enough for the largest store on a slow disk */
@@ -65,51 +66,39 @@ static bool is_vouched_for(const char *name)
     return false;
 }
 
-static bool refuses(const char *host, int host_length, int port)
+static bool refuses(const char *address)
 {
-    char url[LIMIT_URL_BYTES_MAX + 16];
-    struct ports ports = {0};
-    struct error unused;
-    (void)snprintf(url, sizeof(url), "tcp://%.*s:%d", host_length, host, port);
-    int code = ports_add(&ports, url, &unused);
-    buffer_free(&ports.list);
-    return code == -ECONNREFUSED;
-}
-
-/* A running node holds its etcd port, so a refusal there alone comes from a firewall, or means that
- * the node listens on another interface. */
-static bool is_down(const cJSON *server)
-{
-    const char *address = json_get_text(server, "address"), *colon = strrchr(address, ':');
-    return colon && refuses(address, (int)(colon - address), (int)strtol(colon + 1, NULL, 10));
+    int last;
+    return ports_try(address, CONNECT_MS_MAX, &last) == -ECONNREFUSED;
 }
 
 /* Only proof counts: the node reports that its etcdd was stopped, or nothing listens. The report needs
- * plain HTTP also if the node has TLS (refuse.h). */
+ * plain HTTP also if the node has TLS (refuse.h). A running node holds its etcd port, so a refusal there
+ * alone comes from a firewall, or means that the node listens on another interface. */
 static int check_member(const struct config *config, const cJSON *server, struct error *error)
 {
     const cJSON *known = json_get(server, "etcd_port");
-    const char *name = json_get_text(server, "id"),
-               *host = strstr(json_get_text(server, "http_url"), "://");
-    const char *colon = host ? strrchr(host += strlen("://"), ':') : NULL;
+    const char *name = json_get_text(server, "id");
     int port = known ? known->valueint : config->etcd_address.port;
-    char url[LIMIT_URL_BYTES_MAX + 16];
+    struct config_address address;
+    char text[LIMIT_ADDRESS_BYTES_MAX], url[LIMIT_URL_BYTES_MAX];
     if (!port || is_vouched_for(name))
         return 0;
-    if (!colon)
+    if (url_parse(json_get_text(server, "http_url"), &address, NULL))
         return error_set(error, -EBUSY, "the address of %s is unknown. " ADVICE, name, name);
-    int host_length = (int)(colon - host);
-    (void)snprintf(url, sizeof(url), "http://%.*s:%d", host_length, host, port);
+    address.port = (uint16_t)port;
+    config_address_format(&address, text, sizeof(text));
+    (void)snprintf(url, sizeof(url), "http://%s", text);
     struct fetched answer =
         fetch(config, (struct fetch_call){.url = url, .path = "/version", .wait_ms = PROBE_MS_MAX});
     bool is_stopped = answer.status == 503 && strstr((const char *)answer.body.bytes, STOPPED);
     fetched_free(&answer);
-    if (is_stopped || (refuses(host, host_length, port) && (!known || is_down(server))))
+    if (is_stopped || (refuses(text) && (!known || refuses(json_get_text(server, "address")))))
         return 0;
     return error_set(
         error, -EBUSY,
         "%s may still serve etcd clients, whose writes would be lost (%s: %.120s). " ADVICE, name,
-        url + strlen("http://"), answer.reason, name);
+        text, answer.reason, name);
 }
 
 static int check_closed(const struct config *config, const cJSON *servers, struct error *error)

@@ -78,7 +78,7 @@ ALLOWED = {
     "deploy/admin/node": ["deploy/admin/base", "deploy/launch", "httpd/http", *COMMON, CONTRACTS],  # httpd's TLS files
     "deploy/admin/doctor": ADMIN,
     "deploy/admin/init": ["common", "common/config"],
-    MIGRATION: [f"{MIGRATION}/move", *ADMIN],
+    MIGRATION: ADMIN,
     f"{MIGRATION}/etcd": ["deploy/admin/base", "common", "httpd/etcd/codec"],
     f"{MIGRATION}/from_etcd": [f"{MIGRATION}/etcd", "httpd/etcd/codec", "deploy/admin/base", *COMMON, CONTRACTS],
     f"{MIGRATION}/move": [f"{MIGRATION}/etcd", "httpd/etcd/codec", *ADMIN],

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/curl_ca.h"
+#include "deploy/admin/base/url.h"
 #include "httpd/etcd/codec/codec.h"
 
 #include <curl/curl.h>
@@ -34,12 +35,8 @@ static const struct method {
                                  &etcd_lease_time_to_live_response_schema},
     [ETCD_MEMBER_LIST] = {"Cluster/MemberList", &etcd_empty_schema, &etcd_members_response_schema},
     [ETCD_RANGE] = {"KV/Range", &etcd_range_request_schema, &etcd_range_response_schema},
-    [ETCD_ROLE_GET] = {"Auth/RoleGet", &etcd_role_request_schema, &etcd_role_response_schema},
-    [ETCD_ROLE_LIST] = {"Auth/RoleList", &etcd_empty_schema, &etcd_roles_response_schema},
     [ETCD_SNAPSHOT] = {"Maintenance/Snapshot", &etcd_empty_schema, &etcd_snapshot_response_schema},
     [ETCD_STATUS] = {"Maintenance/Status", &etcd_empty_schema, &etcd_status_response_schema},
-    [ETCD_TXN] = {"KV/Txn", &etcd_txn_request_schema, &etcd_txn_response_schema},
-    [ETCD_USER_GET] = {"Auth/UserGet", &etcd_user_request_schema, &etcd_roles_response_schema},
     [ETCD_USER_LIST] = {"Auth/UserList", &etcd_empty_schema, &etcd_users_response_schema},
     [ETCD_WATCH] = {"Watch/Watch", &etcd_watch_request_schema, &etcd_watch_response_schema},
 };
@@ -342,7 +339,7 @@ struct etcd_client *etcd_client_new(const char *endpoint,
     const char *scheme = credentials->cacert || credentials->cert ? "https://" : "http://";
     size_t length = strlen(endpoint);
     length -= length && endpoint[length - 1] == '/';
-    buffer_printf(&url, "%s%.*s%c", strstr(endpoint, "://") ? "" : scheme, (int)length, endpoint,
+    buffer_printf(&url, "%s%.*s%c", url_after_scheme(endpoint) ? "" : scheme, (int)length, endpoint,
                   '\0');
     client->url = (char *)url.bytes;
     client->credentials = *credentials;

@@ -2,6 +2,7 @@
 
 #include "common/config/value.h"
 #include "common/text.h"
+#include "deploy/admin/base/url.h"
 #include "deploy/admin/migration/from_etcd/reasons.h"
 
 #include <errno.h>
@@ -106,23 +107,21 @@ static bool has_same_address(const struct url *a, const struct url *b)
 static bool take_url(struct conversion *conversion, const char *name, const char **list,
                      struct url *ret_url)
 {
-    struct error reason = {"expected http://HOST:PORT or https://HOST:PORT"};
+    struct error reason;
     char text[LIMIT_URL_BYTES_MAX];
     *list += strspn(*list, ", \n");
     size_t length = strcspn(*list, ", \n");
     (void)snprintf(text, sizeof(text), "%.*s", (int)length, *list);
     *list += length;
     const char *equals = strchr(text, '='), *url = equals ? equals + 1 : text;
-    *ret_url = (struct url){.has_tls = !strncmp(url, "https://", strlen("https://"))};
+    *ret_url = (struct url){.has_tls = url_is_https(url)};
     memcpy(ret_url->member, text, equals ? (size_t)(equals - text) : 0);
     if (!length || !strncmp(url, "unix", strlen("unix")))
         return length > 0;
-    if ((!ret_url->has_tls && strncmp(url, "http://", strlen("http://")) != 0) ||
-        config_parse_address(url + strlen("http://") + ret_url->has_tls, &ret_url->address,
-                             &reason))
+    if (url_parse(url, &ret_url->address, &reason))
         fail(conversion, name, text, reason.text);
-    /* In Go, both mean all addresses of both families. */
-    if (!strcmp(ret_url->address.host, "0.0.0.0") || !strcmp(ret_url->address.host, "::"))
+    /* In Go, 0.0.0.0 and :: both mean all addresses of both families. */
+    if (config_is_wildcard(ret_url->address.host))
         ret_url->address.host[0] = '\0';
     return true;
 }

@@ -1,6 +1,7 @@
 #include "deploy/admin/migration/from_etcd/membership.h"
 
 #include "common/config/value.h"
+#include "deploy/admin/base/url.h"
 #include "deploy/admin/migration/from_etcd/running.h"
 
 #include <errno.h>
@@ -87,17 +88,17 @@ static int ask(struct conversion *conversion, const char *url,
 /* Appends the URLs of a setting at which this process can reach the member. */
 static void add_endpoints(const char *list, bool shares_network, struct buffer *into)
 {
-    char scheme[8], text[LIMIT_ADDRESS_BYTES_MAX];
+    char url[LIMIT_URL_BYTES_MAX], text[LIMIT_ADDRESS_BYTES_MAX];
     for (; list && *list; list += strcspn(list, ", "), list += strspn(list, ", ")) {
         struct config_address address;
-        if (sscanf(list, "%7[htps]://%263[^, ]", scheme, text) != 2 ||
-            config_parse_address(text, &address, NULL))
+        (void)snprintf(url, sizeof(url), "%.*s", (int)strcspn(list, ", "), list);
+        if (url_parse(url, &address, NULL))
             continue;
-        if (!address.host[0] || !strcmp(address.host, "0.0.0.0") || !strcmp(address.host, "::"))
+        if (config_is_wildcard(address.host))
             (void)snprintf(address.host, sizeof(address.host), "127.0.0.1");
         config_address_format(&address, text, sizeof(text));
         if (shares_network || !config_is_loopback(address.host))
-            buffer_printf(into, "%s://%s,", scheme, text);
+            buffer_printf(into, "%s://%s,", url_is_https(url) ? "https" : "http", text);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "common/file.h"
 #include "common/text.h"
 #include "deploy/admin/base/findings.h"
+#include "deploy/admin/base/url.h"
 #include "deploy/admin/base/user.h"
 #include "deploy/admin/migration/move/fence.h"
 #include "deploy/admin/migration/move/hooks.h"
@@ -135,12 +136,11 @@ static void check_member(struct checks *checks, const struct etcd_member *member
 {
     struct source_member *known = &checks->source->members[checks->source->members_count++];
     char url[LIMIT_URL_BYTES_MAX] = "";
-    const char *port;
     snprintf(known->name, sizeof(known->name), "%.*s", (int)member->name.length,
              member->name.length ? (const char *)member->name.bytes : "");
     if (member->peerURLs_count)
         snprintf(url, sizeof(url), "%.*s", (int)member->peerURLs->length, member->peerURLs->bytes);
-    (void)ports_split_url(url, known->host, &port);
+    (void)url_split(url, known->host);
     if (!is_reachable(checks, member))
         PROBLEM("%s (%" PRIx64 "): %s" THEN "Start or remove this member. This host must reach its "
                 "client and peer ports, to see that it stops.",
@@ -415,7 +415,7 @@ static bool has_lone_api_server(void)
 static int check_pause(struct checks *checks)
 {
     const char *stop = checks->options->stop;
-    bool is_tls = !strncmp(etcd_client_url(source_client(checks->source)), "https:", 6);
+    bool is_tls = url_is_https(etcd_client_url(source_client(checks->source)));
     if (is_tls != (checks->config->tls_cert[0] != '\0'))
         finding_warning("%s" THEN "Clients must connect to ConureDB with %s.",
                         is_tls ? "etcd uses TLS, but tls_cert is not set"

@@ -546,7 +546,9 @@ int move_run(const struct config *config, const struct move_options *options)
     move = (struct move){
         .config = config,
         .options = options,
-        .source = {.credentials = options->credentials, .call_ms = MOVE_CALL_MS_MAX},
+        .source = {.credentials = options->credentials,
+                   .call_ms = MOVE_CALL_MS_MAX,
+                   .ports.wait_ms = MOVE_CONNECT_MS_MAX},
         .follower = {.config = config, .source = &move.source},
         .stop = {.flag = "--stop", .command = options->stop, .directory_fd = directory_fd},
         .start = {.flag = "--start", .command = options->start, .directory_fd = directory_fd},

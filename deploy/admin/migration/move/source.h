@@ -5,9 +5,9 @@
  * Functions return 0, SOURCE_LOST, or a negative errno if another attempt would fail, too. */
 #pragma once
 
+#include "deploy/admin/base/ports.h"
 #include "deploy/admin/migration/etcd/client.h"
 #include "deploy/admin/migration/move/move_limits.h"
-#include "deploy/admin/migration/move/ports.h"
 
 enum source_outcome {
     SOURCE_LOST = 1, /* another member, or a later attempt, may succeed */
@@ -15,7 +15,7 @@ enum source_outcome {
 };
 
 struct source_member {
-    char name[128], host[PORTS_HOST_BYTES]; /* the host of its first peer URL */
+    char name[128], host[LIMIT_HOST_BYTES_MAX]; /* the host of its first peer URL */
 };
 
 struct source {
@@ -34,6 +34,8 @@ struct source {
     struct source_member members[MOVE_MEMBERS_MAX];
     unsigned members_count;
     uint32_t members_checksum;
+    /* etcd is gone once all of these refuse connections. The peer ports count, too: after SIGTERM, etcd
+     * closes its client port at once, but serves open connections for several seconds. */
     struct ports ports;
 };
 

@@ -1,8 +1,5 @@
-/* Proves that etcd is gone: each address that accepted connections while its member ran now refuses
- * them. Silence proves nothing, because the member may serve other clients. The peer ports count, too:
- * after SIGTERM, etcd closes its client port at once, but serves open connections for several seconds.
- *
- * Names are resolved only once, so the proof does not wait for DNS. */
+/* Finds out whether addresses accept TCP connections. Only a refusal proves that nothing listens: a
+ * silent server may still have other clients. Names are resolved only once, so a probe does not wait for DNS. */
 #pragma once
 
 #include "common/buffer.h"
@@ -12,6 +9,8 @@
 
 struct ports {
     struct buffer list;
+    int wait_ms;   /* for each connection */
+    int last_code; /* of the last address that ports_add has tried */
 };
 
 /* Adds the addresses of the URL that accept a connection. Fails if there is none, with
@@ -24,6 +23,5 @@ bool ports_include(const struct ports *ports, unsigned number);
  * with -EISCONN if one accepts. `ret_all_accept` may be NULL, and is set in any case. */
 int ports_probe(const struct ports *ports, bool *ret_all_accept, struct error *error);
 
-/* Returns false if the URL has no host or no port. An IPv6 host loses its brackets. */
-#define PORTS_HOST_BYTES 256u
-bool ports_split_url(const char *url, char ret_host[PORTS_HOST_BYTES], const char **ret_port);
+/* Tries one HOST:PORT, and returns as ports_add. *ret_last is the `last_code` of that attempt. */
+int ports_try(const char *address, int wait_ms, int *ret_last);

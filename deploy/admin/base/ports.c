@@ -1,8 +1,9 @@
-#include "deploy/admin/migration/move/ports.h"
+#include "deploy/admin/base/ports.h"
 
 #include "common/limits.h"
-#include "deploy/admin/migration/move/move_limits.h"
+#include "deploy/admin/base/url.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
@@ -17,19 +18,6 @@ struct port {
     struct sockaddr_storage address;
     socklen_t address_bytes;
 };
-
-bool ports_split_url(const char *url, char ret_host[PORTS_HOST_BYTES], const char **ret_port)
-{
-    const char *host = strstr(url, "://"), *colon = strrchr(url, ':');
-    if (!host || colon <= host + 3)
-        return false;
-    host += 3;
-    int brackets = *host == '[';
-    snprintf(ret_host, PORTS_HOST_BYTES, "%.*s", (int)(colon - host) - 2 * brackets,
-             host + brackets);
-    *ret_port = colon + 1;
-    return true;
-}
 
 /* Returns the socket, or a negative errno. */
 static int begin_connection(const struct port *port)
@@ -46,13 +34,14 @@ static int begin_connection(const struct port *port)
 }
 
 /* Takes the result of begin_connection. Returns 0 if the connection was accepted. */
-static int end_connection(int fd)
+static int end_connection(int fd, int wait_ms)
 {
+    assert(wait_ms > 0);
     if (fd < 0)
         return fd;
     struct pollfd wait = {.fd = fd, .events = POLLOUT};
     int reason = ETIMEDOUT;
-    if (TEMP_FAILURE_RETRY(poll(&wait, 1, MOVE_CONNECT_MS_MAX)) > 0)
+    if (TEMP_FAILURE_RETRY(poll(&wait, 1, wait_ms)) > 0)
         (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &reason, &(socklen_t){sizeof(reason)});
     (void)close(fd);
     return -reason;
@@ -60,10 +49,10 @@ static int end_connection(int fd)
 
 int ports_add(struct ports *ports, const char *url, struct error *error)
 {
-    char host[PORTS_HOST_BYTES];
-    const char *number;
+    char host[LIMIT_HOST_BYTES_MAX];
+    const char *number = url_split(url, host);
     struct addrinfo *found, hints = {.ai_socktype = SOCK_STREAM};
-    if (!ports_split_url(url, host, &number))
+    if (!number)
         return error_set(error, -EINVAL, "%s is not a URL with a host and a port", url);
     int code = getaddrinfo(host, number, &hints, &found);
     if (code)
@@ -74,7 +63,7 @@ int ports_add(struct ports *ports, const char *url, struct error *error)
         struct port port = {.number = (unsigned)atoi(number), .address_bytes = one->ai_addrlen};
         snprintf(port.url, sizeof(port.url), "%s", url);
         memcpy(&port.address, one->ai_addr, one->ai_addrlen);
-        code = end_connection(begin_connection(&port));
+        code = ports->last_code = end_connection(begin_connection(&port), ports->wait_ms);
         if (!code)
             buffer_append(&ports->list, &port, sizeof(port));
         else if (code != -ECONNREFUSED)
@@ -82,6 +71,17 @@ int ports_add(struct ports *ports, const char *url, struct error *error)
     }
     freeaddrinfo(found);
     return ports->list.length > length ? 0 : error_set_errno(error, reason, "%s", url);
+}
+
+int ports_try(const char *address, int wait_ms, int *ret_last)
+{
+    char url[LIMIT_URL_BYTES_MAX];
+    struct ports ports = {.wait_ms = wait_ms, .last_code = -EADDRNOTAVAIL};
+    (void)snprintf(url, sizeof(url), "tcp://%s", address);
+    int code = ports_add(&ports, url, NULL);
+    buffer_free(&ports.list);
+    *ret_last = ports.last_code;
+    return code;
 }
 
 bool ports_include(const struct ports *ports, unsigned number)
@@ -101,7 +101,7 @@ int ports_probe(const struct ports *ports, bool *ret_all_accept, struct error *e
     for (size_t i = 0; i < count; i++)
         fds[i] = begin_connection(&list[i]);
     for (size_t i = 0; i < count; i++) {
-        int code = end_connection(fds[i]);
+        int code = end_connection(fds[i], ports->wait_ms);
         bool is_open = !code || code == -ECONNRESET; /* closed after it has accepted */
         open_count += is_open;
         if (is_open && !result)
