@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -334,4 +335,23 @@ int file_read_whole(const char *point, const char *path, void *into, size_t byte
     if (!code)
         *ret_length = (size_t)bytes;
     return code;
+}
+
+bool file_is_present(const char *path)
+{
+    struct stat status;
+    return lstat(path, &status) == 0;
+}
+
+static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
+{
+    (void)status, (void)kind, (void)place;
+    return remove(path);
+}
+
+int file_remove_tree(const char *path)
+{
+    if (!file_is_present(path))
+        return 0;
+    return nftw(path, remove_one, 8 /* open directories */, FTW_DEPTH | FTW_PHYS) ? -errno : 0;
 }

@@ -86,3 +86,7 @@ int file_replace(const char *point, const char *path, const void *bytes, size_t 
 /* Reads a complete file. -EFBIG if it has more than `bytes_max`. */
 int file_read_whole(const char *point, const char *path, void *into, size_t bytes_max,
                     size_t *ret_length);
+
+/* Neither follows a symbolic link at `path`, nor uses `file_layer`. A missing tree counts as removed. */
+bool file_is_present(const char *path);
+int file_remove_tree(const char *path);

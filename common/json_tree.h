@@ -20,3 +20,10 @@ static inline const char *json_get_text(const cJSON *object, const char *name)
 {
     return json_get_text_or(object, name, "");
 }
+
+/* Returns `fallback` if the member is missing or not a number. */
+static inline double json_get_number(const cJSON *object, const char *name, double fallback)
+{
+    const cJSON *member = json_get(object, name);
+    return cJSON_IsNumber(member) ? member->valuedouble : fallback;
+}

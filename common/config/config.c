@@ -346,6 +346,12 @@ bool config_is_wildcard(const char *host)
     return !host[0] || !strcmp(host, "0.0.0.0") || !strcmp(host, "::");
 }
 
+bool config_is_ip_address(const char *host)
+{
+    struct in6_addr number;
+    return inet_pton(strchr(host, ':') ? AF_INET6 : AF_INET, host, &number) == 1;
+}
+
 bool config_is_loopback(const char *host)
 {
     struct in_addr address;

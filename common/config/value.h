@@ -50,6 +50,7 @@ int config_list_add(struct config *config, const struct config_key *key, const c
 
 /* Whether the host means all addresses of this machine. */
 bool config_is_wildcard(const char *host);
+bool config_is_ip_address(const char *host);
 bool config_is_loopback(const char *host);
 
 /* What a YAML file may contain, and who receives it. */

@@ -1,6 +1,7 @@
 #include "deploy/admin/self_test.h"
 
 #include "common/datadir.h"
+#include "common/file.h"
 #include "common/process/sandbox.h"
 #include "deploy/admin/base/fail.h"
 #include "deploy/admin/node/kinds.h"
@@ -225,12 +226,6 @@ static int test_daemon(const char *name)
 /* ---- a data directory to try it in ---- */
 
 static const char *const directories[] = {DATADIR_STORE_PATH, DATADIR_RAFT_PATH, DATADIR_RUN_PATH};
-static const char *const files[] = {DATADIR_TREE_PATH,
-                                    LOG_FILE,
-                                    DATADIR_STORE_PATH "/planted",
-                                    DATADIR_RAFT_PATH "/planted",
-                                    DATADIR_RUN_PATH "/planted",
-                                    "planted"};
 
 /* In a container with a read-only root, only the last two may be writable. */
 static bool make_directory(const struct config *config, char ret_path[PATH_MAX])
@@ -255,15 +250,6 @@ static bool make_data(const char *path)
     return can_open(DATADIR_TREE_PATH, CREATE) && can_open(LOG_FILE, CREATE);
 }
 
-static void remove_data(const char *path)
-{
-    for (unsigned i = 0; i < sizeof(files) / sizeof(*files); i++)
-        (void)unlink(files[i]);
-    for (unsigned i = 0; i < 3; i++)
-        (void)rmdir(directories[i]);
-    (void)rmdir(path);
-}
-
 int self_test_run(const struct config *config, int words_count, char **words)
 {
     (void)words_count, (void)words;
@@ -277,7 +263,7 @@ int self_test_run(const struct config *config, int words_count, char **words)
     for (unsigned i = 0; i < KINDS_COUNT; i++)
         if (test_daemon(kinds[i].name))
             code = EXIT_CODE_FAILURE;
-    remove_data(path);
+    (void)file_remove_tree(path);
     printf(code ? "The sandboxes do not protect this node completely.\n"
                 : "Everything was refused that a daemon must not do.\n");
     return code;

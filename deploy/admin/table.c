@@ -6,24 +6,18 @@
 
 #include <string.h>
 
-static const cJSON *number_of(const cJSON *object, const char *name)
-{
-    const cJSON *item = json_get(object, name);
-    return cJSON_IsNumber(item) && item->valuedouble >= 0 ? item : NULL;
-}
-
 static void print_row(FILE *into, const char *name, const cJSON *object)
 {
     char pid[24] = "-", uptime[32] = "-", restarts[24] = "-", memory[32] = "-";
-    const cJSON *number;
-    if ((number = number_of(object, "pid")))
-        snprintf(pid, sizeof(pid), "%.0f", number->valuedouble);
-    if ((number = number_of(object, "uptime_ms")))
-        text_format_duration((uint64_t)number->valuedouble, uptime);
-    if ((number = number_of(object, "restarts")))
-        snprintf(restarts, sizeof(restarts), "%.0f", number->valuedouble);
-    if ((number = number_of(object, "rss_bytes")))
-        snprintf(memory, sizeof(memory), "%.1f MiB", number->valuedouble / (1 << 20));
+    double number;
+    if ((number = json_get_number(object, "pid", -1)) >= 0)
+        snprintf(pid, sizeof(pid), "%.0f", number);
+    if ((number = json_get_number(object, "uptime_ms", -1)) >= 0)
+        text_format_duration((uint64_t)number, uptime);
+    if ((number = json_get_number(object, "restarts", -1)) >= 0)
+        snprintf(restarts, sizeof(restarts), "%.0f", number);
+    if ((number = json_get_number(object, "rss_bytes", -1)) >= 0)
+        snprintf(memory, sizeof(memory), "%.1f MiB", number / (1 << 20));
     fprintf(into, "%-9s %-10s %8s %8s %8s %10s", name, json_get_text_or(object, "state", "-"), pid,
             uptime, restarts, memory);
     if (strcmp(json_get_text_or(object, "last_exit", "-"), "-") != 0)

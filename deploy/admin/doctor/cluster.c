@@ -9,7 +9,6 @@
 #include "deploy/admin/doctor/checks.h"
 #include "proto/contracts/scheme.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,10 +32,7 @@ static void check_clock(const char *url, const struct fetched *answer)
 static bool is_number(const char *text)
 {
     struct config_address address;
-    struct in6_addr number;
-    return !config_parse_address(text, &address, NULL) &&
-           (inet_pton(AF_INET, address.host, &number) == 1 ||
-            inet_pton(AF_INET6, address.host, &number) == 1);
+    return !config_parse_address(text, &address, NULL) && config_is_ip_address(address.host);
 }
 
 /* A node with the name of a member runs, but has no connection to this one. */

@@ -14,12 +14,6 @@
 #define WRITING ".writing"
 #define WRITTEN ".written"
 
-static bool exists(const char *path)
-{
-    struct stat status;
-    return lstat(path, &status) == 0;
-}
-
 static int make_parents(char *path)
 {
     int code = 0;
@@ -41,7 +35,7 @@ static int keep(struct batch *batch, const char *path)
     bool is_chosen = batch->old[0];
     for (unsigned number = 1; !is_chosen; number++) {
         snprintf(batch->old, sizeof(batch->old), "old/%u", number);
-        is_chosen = !exists(batch->old);
+        is_chosen = !file_is_present(batch->old);
     }
     snprintf(kept, sizeof(kept), "%s/%s", batch->old, path);
     int code = make_parents(kept);
@@ -53,7 +47,7 @@ static int keep(struct batch *batch, const char *path)
 static int move_file(struct batch *batch, char *from)
 {
     char *to = from + sizeof(WRITTEN);
-    int code = exists(to) ? keep(batch, to) : make_parents(to);
+    int code = file_is_present(to) ? keep(batch, to) : make_parents(to);
     if (!code)
         code = file_rename("init.move", from, to);
     if (!code)
@@ -84,7 +78,7 @@ static int clear(const char *folder, struct batch *batch)
 int batch_repair(struct batch *batch)
 {
     (void)clear(WRITING, NULL);
-    if (!exists(WRITTEN))
+    if (!file_is_present(WRITTEN))
         return 0;
     int code = clear(WRITTEN, batch);
     return code ? code : BATCH_RESUMED;

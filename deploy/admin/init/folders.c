@@ -116,7 +116,7 @@ void folders_format_config(const struct roster *roster, const struct roster_entr
                            struct buffer *into)
 {
     bool is_local = config_is_loopback(node->host);
-    bool is_bound = is_local || roster_is_address(node->host);
+    bool is_bound = is_local || config_is_ip_address(node->host);
     const char *clients_host = is_local ? node->host : "";
     buffer_printf(
         into,

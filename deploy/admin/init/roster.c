@@ -19,12 +19,6 @@ static int family_of(const char *host)
     return strchr(host, ':') ? AF_INET6 : AF_INET;
 }
 
-bool roster_is_address(const char *host)
-{
-    struct in6_addr address;
-    return inet_pton(family_of(host), host, &address) == 1;
-}
-
 /* A name does not end with a number: 10.0.0.256 and 10.0.1 are mistyped addresses. */
 static bool is_host_name(const char *host)
 {
@@ -54,7 +48,7 @@ static bool parse_place(const char *text, struct roster_entry *node)
 {
     size_t length = text[0] == '[' ? strcspn(text, "]") : strcspn(text, ":");
     length += text[length] == ']';
-    if (roster_is_address(text))
+    if (config_is_ip_address(text))
         length = strlen(text);
     if (!parse_host(text, length, node->host))
         return false;

@@ -41,7 +41,6 @@ int roster_check(const struct roster *roster, struct error *error);
 unsigned roster_count_nodes(const struct roster *roster);
 /* The clients have no tokens, so with any of them the nodes need etcd_trust_client_ca. */
 bool roster_has_clients(const struct roster *roster);
-bool roster_is_address(const char *host);
 void roster_append_address(struct buffer *into, const char *host, uint16_t port);
 
 int roster_read(struct roster *roster, struct error *error);

@@ -5,43 +5,22 @@
 #include "proto/contracts/etcd_file.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
 #define COMPLETE_PATH "restored"
-#define TREE_FDS_MAX 8 /* that nftw keeps open */
 
 static const char *const directories[] = {DATADIR_STORE_PATH, DATADIR_RAFT_PATH};
 
-static bool exists(const char *path)
-{
-    struct stat status;
-    return lstat(path, &status) == 0;
-}
-
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-    (void)status, (void)kind, (void)place;
-    return remove(path);
-}
-
-static int remove_tree(const char *path)
-{
-    if (!exists(path))
-        return 0;
-    return nftw(path, remove_one, TREE_FDS_MAX, FTW_DEPTH | FTW_PHYS) ? -errno : 0;
-}
-
 bool staging_has_data(void)
 {
-    return exists(DATADIR_STORE_PATH) || exists(DATADIR_RAFT_PATH) || exists(DATADIR_TREE_NAME) ||
-           exists(COMPLETE_PATH);
+    return file_is_present(DATADIR_STORE_PATH) || file_is_present(DATADIR_RAFT_PATH) ||
+           file_is_present(DATADIR_TREE_NAME) || file_is_present(COMPLETE_PATH);
 }
 
 int staging_begin(struct error *error)
 {
-    int code = remove_tree(STAGING_PATH);
+    int code = file_remove_tree(STAGING_PATH);
     if (!code && mkdir(STAGING_PATH, 0700) < 0)
         code = -errno;
     return code ? error_set_errno(error, code, "cannot create " STAGING_PATH "/") : 0;
@@ -49,7 +28,7 @@ int staging_begin(struct error *error)
 
 void staging_abandon(void)
 {
-    (void)remove_tree(STAGING_PATH);
+    (void)file_remove_tree(STAGING_PATH);
 }
 
 /* May be repeated after a crash. */
@@ -59,12 +38,12 @@ static int move_directories(void)
     for (unsigned i = 0; i < 2 && !code; i++) {
         char from[64];
         snprintf(from, sizeof(from), COMPLETE_PATH "/%s", directories[i]);
-        if (exists(from))
+        if (file_is_present(from))
             code = file_rename("staging.move", from, directories[i]);
     }
     if (!code)
         code = file_sync_directory("staging.move", ".");
-    return code ? code : remove_tree(COMPLETE_PATH);
+    return code ? code : file_remove_tree(COMPLETE_PATH);
 }
 
 int staging_commit(struct error *error)
@@ -81,19 +60,19 @@ int staging_commit(struct error *error)
 
 int staging_repair(struct error *error)
 {
-    if (exists(STAGING_PATH) && !staging_has_data())
+    if (file_is_present(STAGING_PATH) && !staging_has_data())
         return error_set(error, -EBADMSG,
                          "a restore into this data directory was interrupted: run it again, or "
                          "delete " STAGING_PATH "/ in data_dir to begin without data");
-    if (exists(ETCD_FILE_PATH) && !staging_has_data())
+    if (file_is_present(ETCD_FILE_PATH) && !staging_has_data())
         return error_set(
             error, -EBADMSG,
             "data_dir contains the data of etcd. To migrate it: run etcdctl snapshot save etcd.db, "
             "stop etcd, and run conure-launch restore etcd.db with the configuration of one node. "
             "If etcd cannot start, restore its " ETCD_FILE_PATH
             " instead. Give the other nodes an empty data_dir");
-    int code = exists(COMPLETE_PATH) ? move_directories() : 0;
+    int code = file_is_present(COMPLETE_PATH) ? move_directories() : 0;
     if (!code)
-        code = remove_tree(STAGING_PATH);
+        code = file_remove_tree(STAGING_PATH);
     return code ? error_set_errno(error, code, "cannot complete the restored data") : 0;
 }

@@ -23,12 +23,6 @@ struct usage {
     bool has_shown_progress;
 };
 
-static double number_of(const cJSON *object, const char *name)
-{
-    const cJSON *member = cJSON_GetObjectItemCaseSensitive(object, name);
-    return cJSON_IsNumber(member) ? member->valuedouble : 0;
-}
-
 /* ---- the request ---- */
 
 static bool on_line(void *context, char *line, size_t length)
@@ -47,7 +41,7 @@ static bool on_line(void *context, char *line, size_t length)
     } else if (!cJSON_HasObjectItem(object, "progress")) {
         buffer_append(&usage->lines, line, length + 1);
     } else if (isatty(STDERR_FILENO)) {
-        (void)fprintf(stderr, "\r%.0f keys", number_of(object, "progress"));
+        (void)fprintf(stderr, "\r%.0f keys", json_get_number(object, "progress", 0));
         usage->has_shown_progress = true;
     }
     if (cJSON_HasObjectItem(object, "total"))
@@ -130,20 +124,20 @@ static struct size_text size_text(double bytes, bool with_sign)
 static void add_figures(struct table *table, const cJSON *last, const cJSON *row,
                         struct json_text author)
 {
-    double total = number_of(cJSON_GetObjectItem(last, "total"), "bytes");
-    double new_keys = number_of(row, "keys_grown");
+    double total = json_get_number(cJSON_GetObjectItem(last, "total"), "bytes", 0);
+    double new_keys = json_get_number(row, "keys_grown", 0);
     bool is_growth = cJSON_HasObjectItem(last, "since");
     if (is_growth && author.length)
         table_add_bytes(table, author.bytes, author.length);
     else if (is_growth)
         table_add(table, "-");
-    table_add(table, "%.0f", number_of(row, "keys"));
-    table_add(table, "%s", size_text(number_of(row, "bytes"), false).text);
+    table_add(table, "%.0f", json_get_number(row, "keys", 0));
+    table_add(table, "%s", size_text(json_get_number(row, "bytes", 0), false).text);
     if (is_growth) {
         table_add(table, "%s%.0f", new_keys > 0 ? "+" : "", new_keys);
-        table_add(table, "%s", size_text(number_of(row, "bytes_grown"), true).text);
+        table_add(table, "%s", size_text(json_get_number(row, "bytes_grown", 0), true).text);
     } else {
-        table_add(table, "%.0f%%", total > 0 ? 100 * number_of(row, "bytes") / total : 0);
+        table_add(table, "%.0f%%", total > 0 ? 100 * json_get_number(row, "bytes", 0) / total : 0);
     }
 }
 
@@ -187,7 +181,7 @@ static void append_table(struct usage *usage, struct buffer *into)
     for (; (newline = memchr(line, '\n', (size_t)(end - line))); line = newline + 1)
         add_row(&table, usage->last, NULL, line, (size_t)(newline - line));
     const cJSON *other = cJSON_GetObjectItem(usage->last, "other");
-    if (number_of(other, is_growth ? "bytes_grown" : "bytes") != 0)
+    if (json_get_number(other, is_growth ? "bytes_grown" : "bytes", 0) != 0)
         add_sum(&table, usage->last, "other", "(other)");
     add_sum(&table, usage->last, "total", "(total)");
     table_finish(&table, into);
@@ -197,10 +191,10 @@ static void append_file(const cJSON *file, struct buffer *into)
 {
     if (cJSON_IsObject(file))
         buffer_printf(into, "conure.db has %s: %s keys, %s history, %s free\n",
-                      size_text(number_of(file, "bytes"), false).text,
-                      size_text(number_of(file, "keys_bytes"), false).text,
-                      size_text(number_of(file, "history_bytes"), false).text,
-                      size_text(number_of(file, "free_bytes"), false).text);
+                      size_text(json_get_number(file, "bytes", 0), false).text,
+                      size_text(json_get_number(file, "keys_bytes", 0), false).text,
+                      size_text(json_get_number(file, "history_bytes", 0), false).text,
+                      size_text(json_get_number(file, "free_bytes", 0), false).text);
 }
 
 int command_du(const struct invocation *invocation)

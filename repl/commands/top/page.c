@@ -15,12 +15,6 @@
 #define BUSY_MAX (NODES_MAX * 2 * LINES_MAX)
 
 /* 0 if there is no such number. */
-static double number_of(const cJSON *object, const char *name)
-{
-    const cJSON *item = cJSON_GetObjectItemCaseSensitive(object, name);
-    return cJSON_IsNumber(item) ? item->valuedouble : 0;
-}
-
 /* Appends a line with texts from servers, which may be long. */
 static void append_line(struct buffer *into, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -100,8 +94,8 @@ static const char *state_of(const struct member *member)
 
 static void add_lag(struct table *table, const struct nodes *nodes, const cJSON *server)
 {
-    double lag =
-        number_of(nodes->configuration, "last_log_index") - number_of(server, "match_index");
+    double lag = json_get_number(nodes->configuration, "last_log_index", 0) -
+                 json_get_number(server, "match_index", 0);
     if (cJSON_HasObjectItem(server, "match_index"))
         table_add(table, "%.0f", lag > 0 ? lag : 0);
     else
@@ -140,7 +134,7 @@ static void add_member(struct table *table, const struct nodes *nodes, const str
     add_lag(table, nodes, server);
     add_rate(table, seconds > 0 ? count / seconds : 0);
     add_bytes(table, member->now.at_ms ? member->now.memory_bytes : 0);
-    add_bytes(table, number_of(member->status, "file_bytes"));
+    add_bytes(table, json_get_number(member->status, "file_bytes", 0));
     add_disk(table, &member->now);
     if (member->now.at_ms)
         table_add(table, "%.0f", member->now.restarts);
@@ -229,8 +223,9 @@ static int compare_busy(const void *a, const void *b)
 static double work_of(const cJSON *item)
 {
     return cJSON_HasObjectItem(item, "work_per_second")
-               ? number_of(item, "work_per_second")
-               : number_of(item, "reads_per_second") + number_of(item, "writes_per_second");
+               ? json_get_number(item, "work_per_second", 0)
+               : json_get_number(item, "reads_per_second", 0) +
+                     json_get_number(item, "writes_per_second", 0);
 }
 
 static bool have_same(const cJSON *a, const cJSON *b, const char *const *fields)
@@ -257,9 +252,9 @@ static unsigned collect_busy(const struct nodes *nodes, const char *array,
             if (row == rows + count)
                 rows[count++] = (struct busy){item};
             row->item = work_of(item) > work_of(row->item) ? item : row->item;
-            row->reads += number_of(item, "reads_per_second");
-            row->writes += number_of(item, "writes_per_second");
-            row->bytes += number_of(item, "bytes_per_second");
+            row->reads += json_get_number(item, "reads_per_second", 0);
+            row->writes += json_get_number(item, "writes_per_second", 0);
+            row->bytes += json_get_number(item, "bytes_per_second", 0);
             row->work += work_of(item);
         }
     }
@@ -351,7 +346,8 @@ static void append_head(const struct nodes *nodes, struct buffer *into)
     const char *leader = leader_of(nodes, &status);
     if (leader[0])
         append_line(into, "leader %s, term %.0f, keys %.0f, members %u", leader,
-                    number_of(status, "term"), number_of(status, "keys"), nodes->count);
+                    json_get_number(status, "term", 0), json_get_number(status, "keys", 0),
+                    nodes->count);
     else
         append_line(into, "no leader is known, members %u", nodes->count);
     buffer_append(into, "\n", 1);
