@@ -14,6 +14,7 @@ import time
 
 import grpc
 
+from support.lib.cluster import HOSTS
 from support.lib.node import output_of
 from support.lib.process import frozen, send
 from etcd_compat.move.command import ETCD_IS_DOWN, MOVED, NODES_ARE_DOWN, STEPS, UNCHANGED
@@ -125,11 +126,12 @@ CASES["late-lift"] = late_lift, "drain", {"stop": f"until [ -e go ]; do sleep 0.
 
 
 class Case:
-    def __init__(self, build, name, seed):
+    def __init__(self, build, name, seed, hosts):
         self.fault, self.step, self.commands, self.code = CASES[name]
         self.chance, self.password = random.Random(f"{seed} {name}"), "of app"
         has_links = self.fault in NEED_LINKS
-        self.stores = Stores(build, has_links=has_links, keeps_addresses=self.chance.random() < 0.5 and not has_links)
+        self.stores = Stores(build, has_links=has_links, keeps_addresses=self.chance.random() < 0.5 and not has_links,
+                             hosts=hosts)
         self.load = Workload(self.stores, self.chance.random())
         self.command = self.leader = None
 
@@ -182,6 +184,7 @@ class Case:
 def run_apart(options, name):
     """Each process has loopback addresses of its own."""
     words, began = [sys.argv[0], options.build, "--seed", str(options.seed), name], time.monotonic()
+    words += ["--ipv6"] * options.ipv6
     done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     result = f"FAILED: {' '.join(words)}\n{done.stdout}" if done.returncode else done.stdout.splitlines()[-1]
     print(f"{name:22}{time.monotonic() - began:5.0f} s  {result}", flush=True)
@@ -194,6 +197,7 @@ def main():
     parser.add_argument("cases", nargs="*", default=["*"], help="names, or patterns such as '*-fence' (default: all)")
     parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_SEED", random.randrange(10**6)))
     parser.add_argument("--jobs", type=int, default=3, help="cases at a time (default: 3)")
+    parser.add_argument("--ipv6", action="store_true", help="run all members and nodes on ::1")
     options = parser.parse_intermixed_args()
     names = [name for name in CASES if any(fnmatch.fnmatch(name, pattern) for pattern in options.cases)]
     if not names:
@@ -202,7 +206,7 @@ def main():
         install.skip("etcd is not on the PATH; sh deploy/packages.sh etcd installs it")
     print(f"seed {options.seed}, {output_of('etcd', '--version').splitlines()[0]}", flush=True)
     if len(names) == 1:
-        return print(Case(options.build, names[0], options.seed).run())
+        return print(Case(options.build, names[0], options.seed, ["[::1]"] * 3 if options.ipv6 else HOSTS).run())
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         results = list(pool.map(lambda name: run_apart(options, name), names))
     failed = [name for name, has_passed in zip(names, results) if not has_passed]

@@ -23,8 +23,8 @@ def forward(client, address):
         requests.join()
 
 
-near, far = ((host, int(port)) for host, port in (address.split(":") for address in sys.argv[1:]))
-with socket.create_server(near) as listener:
+near, far = ((host.strip("[]"), int(port)) for host, port in (address.rsplit(":", 1) for address in sys.argv[1:]))
+with socket.create_server(near, family=socket.AF_INET6 if ":" in near[0] else socket.AF_INET) as listener:
     print("listening", flush=True)
     while True:
         threading.Thread(target=forward, args=(listener.accept()[0], far)).start()

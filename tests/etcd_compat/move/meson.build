@@ -1,6 +1,8 @@
 # See README.md.
 test('move', find_program('basics.py'), suite: ['integration', 'move'], timeout: 300, depends: binaries,
   args: [meson.project_build_root()])
+test('odd_inputs', find_program('odd_inputs.py'), suite: ['integration', 'move'], timeout: 300, depends: binaries,
+  args: [meson.project_build_root()])
 test('move_faults', find_program('faults.py'), suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
   args: [meson.project_build_root()])
 test('move_patroni', find_program('patroni_move.py'), suite: ['nightly', 'programs'], timeout: 1800, depends: binaries,

@@ -5,9 +5,9 @@ import sys
 
 import grpc
 
-from support.lib.cluster import Cluster, EtcdCluster
+from support.lib.cluster import HOSTS, Cluster, EtcdCluster
 from support.lib.etcd_clients import Grpc
-from support.lib.ports import free_ports
+from support.lib.ports import free_ports, port_of
 from support.lib.process import Process, Service
 from support.lib.timing import wait_for
 from etcd_compat.move.command import ETCD_IS_DOWN, MOVED, NODES_ARE_DOWN, UNCHANGED, Command
@@ -38,7 +38,7 @@ class Link(Process):
     """It has the client address that a member advertises."""
 
     def __init__(self, member, port):
-        self.address = f"{member.etcd.split(':')[0]}:{port}"
+        self.address = f"{member.etcd.rsplit(':', 1)[0]}:{port}"
         super().__init__(f"link-{member.name}", sys.executable, pathlib.Path(__file__).with_name("link.py"),
                          self.address, member.etcd, folder=member.folder)
         member.flags.append(f"--advertise-client-urls=http://{self.address}")
@@ -52,11 +52,14 @@ class Link(Process):
 
 
 class Stores(Service):
-    def __init__(self, build, *etcd_flags, node_flags=(), has_links=False, keeps_addresses=True):
+    def __init__(self, build, *etcd_flags, node_flags=(), has_links=False, keeps_addresses=True, hosts=HOSTS):
         """Only with addresses of its own can ConureDB serve beside an etcd that still runs."""
-        self.etcd = EtcdCluster(build, "--bcrypt-cost=4", *etcd_flags)
-        self.conure = Cluster(build, *node_flags, ports=self.etcd.ports if keeps_addresses else None, source="file",
-                              bootstrap="false", has_key=True)
+        self.etcd = EtcdCluster(build, "--bcrypt-cost=4", *etcd_flags, hosts=hosts)
+        self.conure = Cluster(build, *node_flags, hosts=[], source="file", bootstrap="false", has_key=True)
+        own_ports = free_ports(3) if self.etcd.ports else None  # on a single host, each node has its own
+        for host, member in zip(hosts, self.etcd.nodes):
+            ports = [port_of(each) for each in (member.etcd, member.raft, member.http)]
+            self.conure.add(host=host, ports=ports if keeps_addresses else own_ports)
         self.links = [Link(member, *free_ports(1)) for member in self.etcd.nodes if has_links]
         self.build, self.folder, self.has_users, self.commands = build, self.etcd.folder, False, []
         self.addresses = sorted({*self.etcd.addresses, *self.conure.addresses})

@@ -1,6 +1,7 @@
 """One node of ConureDB or of etcd."""
 import base64
 import json
+import re
 import ssl
 import subprocess
 import sys
@@ -90,7 +91,8 @@ class Node(Member):
     def command(self):
         launch, settings = f"{self.release or self.build}/conure-launch", self.configuration().items()
         if self.source == "file":
-            self.config.write_text("".join(f"{key}: {value}\n" for key, value in settings))
+            text = "".join(f"{key}: {value}\n" for key, value in settings)
+            self.config.write_text(re.sub(r"(?m)(?<=_addr: )\[.*\]:\d+$", r'"\g<0>"', text))  # IPv6 needs quotes
             return [launch, "--config", self.config, *self.flags]
         flags = [f"--{key.replace('_', '-')}={value}" for key, value in settings if self.source == "flags"]
         return [launch, *flags, *self.flags]

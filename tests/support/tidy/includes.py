@@ -101,6 +101,8 @@ SHARED = "the shared front end"
 FRONT_PARTS = [(("httpd/http/", "httpd/feed/", "httpd/backend/"), SHARED), ("httpd/etcd/", "etcdd"), ("httpd/", "httpd")]
 # In these folders, a module may only include those before it. So no handler can call raftd's router.
 LAYERS = {"raftd/requests": ["request", "writes", "reads", "leases", "lease_barrier", "router"]}
+# Of the files that ALLOWED admits, only this one may include the folder. The doctor is a command, not a library.
+SOLE_USERS = {"deploy/admin/doctor": "deploy/admin/main.c"}
 # Files of one folder that include each other in a cycle can only be understood together.
 LARGEST_CYCLE = 5
 
@@ -223,6 +225,8 @@ def main():
                 errors.append(f'{file} includes "{included}": name the folder, as in "common/file.h"')
             elif folder in ALLOWED and other != folder and other not in ALLOWED[folder]:
                 errors.append(f"{file} includes {included}, but {folder}/ may not include {other}/")
+            elif folder in ALLOWED and other != folder and SOLE_USERS.get(other, file) != file:
+                errors.append(f"{file} includes {included}, but only {SOLE_USERS[other]} may include {other}/")
             elif other == folder and included in texts:
                 graph[module(file)].add(module(included))
     errors += [f"ALLOWED has a cycle between folders: {' '.join(group)}" for group in cycles(ALLOWED)]
