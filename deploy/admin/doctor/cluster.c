@@ -10,7 +10,6 @@
 #include "proto/contracts/scheme.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
