@@ -4,8 +4,11 @@
 
 #include <stdlib.h>
 
+TAILQ_HEAD(waiting_list, waiting);
+
 struct waiting {
-    struct waiting *next;
+    TAILQ_ENTRY(waiting) link;
+    struct waiting_list *list; /* NULL: it is in none */
     struct wait_queue *queue;
     struct bus_request request;
     struct wait_options options;
@@ -19,7 +22,7 @@ struct wait_queue {
     struct store *store;
     struct fetcher *fetcher;
     /* For their index, for the disk, and for the disk in order. The oldest is first. */
-    struct waiting *waiting, *fetching, *ordered;
+    struct waiting_list waiting, fetching, ordered;
     unsigned waiting_count;
     uint64_t applied; /* at the last call of wait_queue_on_applied */
 };
@@ -31,11 +34,24 @@ struct wait_queue *wait_queue_new(struct loop *loop, struct store *store, struct
     queue->store = store;
     queue->fetcher = fetcher;
     queue->applied = store_applied_index(store);
+    TAILQ_INIT(&queue->waiting);
+    TAILQ_INIT(&queue->fetching);
+    TAILQ_INIT(&queue->ordered);
     return queue;
+}
+
+static void waiting_move(struct waiting *waiting, struct waiting_list *to)
+{
+    if (waiting->list)
+        TAILQ_REMOVE(waiting->list, waiting, link);
+    if (to)
+        TAILQ_INSERT_TAIL(to, waiting, link);
+    waiting->list = to;
 }
 
 static void waiting_free(struct waiting *waiting)
 {
+    waiting_move(waiting, NULL);
     waiting->queue->waiting_count--;
     loop_timer_cancel(waiting->queue->loop, &waiting->timer);
     fetch_cancel(&waiting->fetch);
@@ -43,12 +59,16 @@ static void waiting_free(struct waiting *waiting)
     free(waiting);
 }
 
-static void list_free(struct waiting **list)
+/* Frees the requests that came over this link, or all with NULL. */
+static void free_requests(struct wait_queue *queue, const uint64_t *link)
 {
-    while (*list) {
-        struct waiting *waiting = *list;
-        *list = waiting->next;
-        waiting_free(waiting);
+    struct waiting_list *lists[] = {&queue->waiting, &queue->fetching, &queue->ordered};
+    for (size_t i = 0; i < sizeof(lists) / sizeof(*lists); i++) {
+        for (struct waiting *each = TAILQ_FIRST(lists[i]), *next; each; each = next) {
+            next = TAILQ_NEXT(each, link);
+            if (!link || each->request.route.link == *link)
+                waiting_free(each);
+        }
     }
 }
 
@@ -56,38 +76,20 @@ void wait_queue_free(struct wait_queue *queue)
 {
     if (!queue)
         return;
-    list_free(&queue->waiting);
-    list_free(&queue->fetching);
-    list_free(&queue->ordered);
+    free_requests(queue, NULL);
     free(queue);
 }
 
-/* The lists are short: each client has at most LIMIT_BUS_CALLS_MAX calls. */
-static struct waiting **list_find(struct waiting **list, const struct waiting *waiting)
-{
-    while (*list != waiting)
-        list = &(*list)->next;
-    return list;
-}
-
-static void list_append(struct waiting **list, struct waiting *waiting)
-{
-    waiting->next = NULL;
-    *list_find(list, NULL) = waiting;
-}
-
-/* The request must not be in a list any more. */
 static void waiting_answer(struct waiting *waiting, bool in_time)
 {
+    waiting_move(waiting, NULL);
     waiting->options.fn(waiting->options.context, &waiting->request, in_time);
     waiting_free(waiting);
 }
 
 static void waiting_on_timeout(void *context)
 {
-    struct waiting *waiting = context;
-    *list_find(&waiting->queue->waiting, waiting) = waiting->next;
-    waiting_answer(waiting, false);
+    waiting_answer(context, false);
 }
 
 /* ---- waiting for the disk ---- */
@@ -95,7 +97,8 @@ static void waiting_on_timeout(void *context)
 /* The first ordered request also loads the pages of those after it, so that their waits overlap. */
 static void waiting_scout(void *context)
 {
-    for (struct waiting *each = context; each; each = each->options.is_ordered ? each->next : NULL)
+    for (struct waiting *each = context; each;
+         each = each->options.is_ordered ? TAILQ_NEXT(each, link) : NULL)
         if (each->options.scout)
             each->options.scout(each->options.context, each->request);
 }
@@ -108,11 +111,9 @@ static bool waiting_must_fetch(struct waiting *waiting)
 static void continue_in_order(struct wait_queue *queue)
 {
     struct waiting *first;
-    while ((first = queue->ordered) && !fetch_is_waiting(&first->fetch) &&
-           !waiting_must_fetch(first)) {
-        queue->ordered = first->next;
+    while ((first = TAILQ_FIRST(&queue->ordered)) && !fetch_is_waiting(&first->fetch) &&
+           !waiting_must_fetch(first))
         waiting_answer(first, true);
-    }
 }
 
 /* The store may have been replaced by one with a smaller index. */
@@ -120,8 +121,6 @@ static void waiting_on_fetched(void *context)
 {
     struct waiting *waiting = context;
     struct wait_queue *queue = waiting->queue;
-    *list_find(waiting->options.is_ordered ? &queue->ordered : &queue->fetching, waiting) =
-        waiting->next;
     waiting_answer(waiting, waiting->options.index_min <= store_applied_index(queue->store));
     continue_in_order(queue);
 }
@@ -130,7 +129,7 @@ static void waiting_on_index(struct waiting *waiting)
 {
     loop_timer_cancel(waiting->queue->loop, &waiting->timer);
     if (waiting_must_fetch(waiting))
-        list_append(&waiting->queue->fetching, waiting);
+        waiting_move(waiting, &waiting->queue->fetching);
     else
         waiting_answer(waiting, true);
 }
@@ -153,12 +152,12 @@ static void waiting_add(struct wait_queue *queue, const struct bus_request *requ
     waiting->request.body = wire_reader_of(waiting->body.bytes, waiting->body.length);
     queue->waiting_count++;
     if (options->is_ordered) {
-        list_append(&queue->ordered, waiting);
+        waiting_move(waiting, &queue->ordered);
         continue_in_order(queue);
     } else if (options->index_min <= store_applied_index(queue->store)) {
         waiting_on_index(waiting);
     } else {
-        list_append(&queue->waiting, waiting);
+        waiting_move(waiting, &queue->waiting);
         loop_timer_set(queue->loop, &waiting->timer, loop_now_ms(queue->loop) + wait_ms,
                        waiting_on_timeout, waiting);
     }
@@ -169,7 +168,7 @@ void wait_queue_add(struct wait_queue *queue, struct bus_request request,
                     const struct wait_options *options)
 {
     bool has_index = options->index_min <= store_applied_index(queue->store);
-    bool may_wait = !has_index || (options->is_ordered && queue->ordered) ||
+    bool may_wait = !has_index || (options->is_ordered && !TAILQ_EMPTY(&queue->ordered)) ||
                     (options->scout && fetcher_is_cold(queue->fetcher));
     if (may_wait && (options->is_ordered || queue->waiting_count < WAIT_QUEUE_REQUESTS_MAX))
         waiting_add(queue, &request, options);
@@ -179,51 +178,22 @@ void wait_queue_add(struct wait_queue *queue, struct bus_request request,
 
 /* ---- events ---- */
 
-static void wait_queue_clear(struct wait_queue *queue)
-{
-    while (queue->waiting) {
-        struct waiting *waiting = queue->waiting;
-        queue->waiting = waiting->next;
-        waiting_answer(waiting, false);
-    }
-}
-
 void wait_queue_on_applied(struct wait_queue *queue)
 {
     uint64_t applied = store_applied_index(queue->store);
     bool is_smaller = applied < queue->applied;
-    struct waiting **link = &queue->waiting;
     queue->applied = applied;
-    while (*link) {
-        struct waiting *waiting = *link;
-        if (waiting->options.index_min > applied) {
-            link = &waiting->next;
-            continue;
-        }
-        *link = waiting->next;
-        waiting_on_index(waiting);
-    }
-    if (is_smaller)
-        wait_queue_clear(queue);
-}
-
-static void list_remove_link(struct waiting **at, uint64_t link)
-{
-    while (*at) {
-        struct waiting *waiting = *at;
-        if (waiting->request.route.link != link) {
-            at = &waiting->next;
-            continue;
-        }
-        *at = waiting->next;
-        waiting_free(waiting);
+    for (struct waiting *each = TAILQ_FIRST(&queue->waiting), *next; each; each = next) {
+        next = TAILQ_NEXT(each, link);
+        if (each->options.index_min <= applied)
+            waiting_on_index(each);
+        else if (is_smaller)
+            waiting_answer(each, false);
     }
 }
 
 void wait_queue_on_gone(struct wait_queue *queue, uint64_t link)
 {
-    list_remove_link(&queue->waiting, link);
-    list_remove_link(&queue->fetching, link);
-    list_remove_link(&queue->ordered, link);
+    free_requests(queue, &link);
     continue_in_order(queue);
 }
