@@ -224,8 +224,7 @@ static int delete_key(struct apply *apply, struct bytes key)
     return apply_key_command(apply, &command, &result);
 }
 
-/* Replaces `key`, which is empty or was deleted, with the next one of the lease. STORE_NOT_FOUND: the
- * lease has no more keys. */
+/* Replaces `key` with the first one of the lease that is not smaller. STORE_NOT_FOUND: there is none. */
 static int next_key(struct store *store, uint64_t id, struct system_key *key)
 {
     struct bytes last = system_bytes(key);
@@ -666,19 +665,10 @@ int leases_walk_keys(struct store *store, uint64_t id, uint32_t count_max, lease
         fn(context, (struct bytes){lease.key, lease.key_bytes});
         return 0;
     }
-    struct system_key at = system_key_of('K', &id, NULL);
-    size_t prefix_bytes = at.length;
-    for (uint32_t i = 0; !code && i < count_max; i++) {
-        struct tree_record record;
-        code = system_find(store, system_bytes(&at), &record);
-        if (code || record.key.length <= prefix_bytes ||
-            memcmp(record.key.bytes, at.bytes, prefix_bytes))
-            break;
-        fn(context,
-           (struct bytes){record.key.bytes + prefix_bytes, record.key.length - prefix_bytes});
-        at.length = 0;
-        system_append(&at, record.key.bytes, record.key.length);
-        system_append(&at, "", 1); /* the smallest key after this one */
+    struct system_key key = {.length = 0};
+    while (!code && count_max-- && !(code = next_key(store, id, &key))) {
+        fn(context, system_bytes(&key));
+        system_append(&key, "", 1); /* the smallest key after this one */
     }
     return code < 0 ? code : 0;
 }

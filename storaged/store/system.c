@@ -6,11 +6,6 @@
 #include <endian.h>
 #include <string.h>
 
-bool system_is_empty(const struct store *store)
-{
-    return store->trees[TREE_SYSTEM].root.number == 0;
-}
-
 int system_get(struct store *store, struct bytes key, struct tree_record *ret_record)
 {
     struct tree *tree = &store->trees[TREE_SYSTEM];

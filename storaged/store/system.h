@@ -10,9 +10,6 @@
 #include <endian.h>
 #include <string.h>
 
-/* A store without system records, which is the normal case, has no system tree: this function tells
- * it without reading a page. */
-bool system_is_empty(const struct store *store);
 /* The record is valid until the next change. */
 int system_get(struct store *store, struct bytes key, struct tree_record *ret_record);
 /* The first record whose key is at least `key`. */

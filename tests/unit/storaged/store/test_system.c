@@ -91,7 +91,7 @@ START_TEST(test_system_records_survive_a_restart)
     struct store *store = open_store();
     (void)put(store, "key", 3, "value", 5);
     store = reopen(store);
-    ck_assert(system_is_empty(store));
+    ck_assert_uint_eq(store_trees(store)[TREE_SYSTEM].root.number, 0);
     ck_assert_uint_eq(page_of_meta(META_SYSTEM_ROOT), 0);
     store_fill_status(store, &without);
     put_records(store, 1);
@@ -108,9 +108,9 @@ START_TEST(test_system_records_survive_a_restart)
     /* Without records, the file and the state hash are as if there had never been any. */
     (void)del(store, "key", 3);
     remove_records(store);
-    ck_assert(system_is_empty(store));
+    ck_assert_uint_eq(store_trees(store)[TREE_SYSTEM].root.number, 0);
     store = reopen(store);
-    ck_assert(system_is_empty(store));
+    ck_assert_uint_eq(store_trees(store)[TREE_SYSTEM].root.number, 0);
     ck_assert_uint_eq(page_of_meta(META_SYSTEM_ROOT), 0);
     store_fill_status(store, &after);
     uint8_t expected[16] = {0};
