@@ -58,7 +58,8 @@ async function problemOf(response) {
   const text = await response.text();
   try {
     const fields = JSON.parse(text);
-    return new Problem(response.status, fields.detail ?? text, fields);
+    const lacksRight = response.headers.get('WWW-Authenticate')?.includes('insufficient_scope'); // RFC 6750
+    return new Problem(response.status, fields.detail ?? text, {...fields, lacksRight});
   } catch {
     return new Problem(response.status, proxyProblems[response.status] ?? `Status ${response.status} ${response.statusText}`);
   }

@@ -186,9 +186,8 @@ export function openTree(place, address) {
       event.preventDefault();
       go('keys', keyOfText(name.value), {at});
     };
-    const isLimited = error.status === 403 && error.message.includes('lacks the right');
     fill(list, h('p', {class: 'problem', role: 'alert'}, error.message),
-      isLimited && h('form', {class: 'bar', onsubmit: open}, name, h('button', {}, 'Open')));
+      error.fields?.lacksRight && h('form', {class: 'bar', onsubmit: open}, name, h('button', {}, 'Open')));
     rows.clear();
   }
 

@@ -6,7 +6,7 @@ import urllib.error
 from urllib.parse import quote
 
 from support.lib.testing import run_tests
-from page_test import PageTest
+from page_test import PageTest, make_cluster
 
 
 class TokensTest(PageTest):
@@ -16,6 +16,17 @@ class TokensTest(PageTest):
             return 200
         except urllib.error.HTTPError as error:
             return error.code
+
+    def test_a_token_that_may_not_list_is_asked_for_a_folder(self):
+        with make_cluster(1) as cluster:
+            node = cluster.nodes[0]
+            node.shell("token", "create", "admin", "--all")
+            token = node.shell("token", "create", "writer", "--write", "app/")
+            self.browser.open(f"{node.url}/console/icon.svg")
+            self.browser.driver.execute_script("sessionStorage.setItem('token', arguments[0])", token)
+            self.open("#/keys", node)
+            self.browser.find("form input[aria-label=Folder]")
+            self.browser.open("about:blank")
 
     def test_tokens_from_the_first_to_the_last(self):
         self.node.put("app/color", "blue")
