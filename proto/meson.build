@@ -16,6 +16,7 @@ proto_sources = files(
   'commands/work.c',
   'contracts/applied_file.c',
   'contracts/backup_file.c',
+  'contracts/reasons.c',
   'convert/convert.c',
   'raft/apply.c',
   'raft/members.c',

@@ -5,8 +5,6 @@
 #include "proto/message.h"
 #include "proto/raft/propose.h"
 
-#include <stdio.h>
-
 static void on_index(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
     struct catch_up *catch_up = context;
@@ -150,19 +148,15 @@ void catch_up_explain(const struct catch_up *catch_up, struct availability_state
         return;
     const struct raft_server *own =
         membership_server(consensus_membership(catch_up->consensus), raft->self);
+    state->is_behind = true;
     if (is_upgrade_unfinished(catch_up) && own && raft->leader != raft->self)
-        snprintf(state->reason, sizeof(state->reason),
-                 AVAILABILITY_BEHIND
-                 "the upgrade to the previous release was never finished; if this "
-                 "lasts, because a member is down, run: conure-repl transfer %s",
-                 own->id);
+        reason_set(&state->reason, BECAUSE(awaits_upgrade), own->id);
     else if (catch_up->target_index)
-        snprintf(state->reason, sizeof(state->reason),
-                 AVAILABILITY_BEHIND "it has applied entry %llu of %llu",
-                 (unsigned long long)feed_applied_index(catch_up->feed),
-                 (unsigned long long)catch_up->target_index);
+        reason_set(&state->reason, BECAUSE(catching_up),
+                   (unsigned long long)feed_applied_index(catch_up->feed),
+                   (unsigned long long)catch_up->target_index);
+    else if (feed_is_up(catch_up->feed))
+        reason_set(&state->reason, BECAUSE(awaits_leader));
     else
-        snprintf(state->reason, sizeof(state->reason), AVAILABILITY_BEHIND "%s",
-                 feed_is_up(catch_up->feed) ? "it is waiting for the leader"
-                                            : "storaged does not answer on this node");
+        reason_set(&state->reason, BECAUSE(awaits_storaged));
 }

@@ -6,6 +6,7 @@
 #include "common/process/inherit.h"
 #include "deploy/admin/node/admin_limits.h"
 #include "deploy/admin/node/kinds.h"
+#include "proto/contracts/reasons.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -33,16 +34,16 @@ static void on_terminate(int signal_number)
 
 static void make_response(const char *name, const char *why)
 {
-    char reason[256], body[LAUNCH_REFUSAL_BYTES_MAX / 2];
+    struct reason reason;
+    char body[LAUNCH_REFUSAL_BYTES_MAX * 3 / 4];
     if (!strcmp(why, PLAN_STOPPED))
-        snprintf(reason, sizeof(reason), KINDS_STOPPED ": use conure-launch start %s", name);
+        reason_set(&reason, BECAUSE(front_end_stopped), name, name);
     else
-        snprintf(reason, sizeof(reason), "cannot run (%s); the log of the node has the reason",
-                 why);
+        reason_set(&reason, BECAUSE(front_end_fails), name, why);
     int length = snprintf(body, sizeof(body),
                           "{\"title\":\"Service Unavailable\",\"status\":503,"
-                          "\"detail\":\"%s of this node %s\"}\n",
-                          name, reason);
+                          "\"detail\":\"%s\",\"code\":\"%s\"}\n",
+                          reason.text, reason.code);
     snprintf(response, sizeof(response),
              "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/problem+json\r\n"
              "Content-Length: %d\r\nCache-Control: no-store\r\nRetry-After: 1\r\n"

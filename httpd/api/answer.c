@@ -120,7 +120,7 @@ static void answer_not_leader(struct request *request, const struct leader_hint 
     char location[LIMIT_URL_BYTES_MAX + LIMIT_HTTP_URI_BYTES_MAX + 1];
     struct problem problem;
     if (!hint || !hint->raft_address[0] || !hint->http_url[0]) {
-        answer_unavailable(request, "there is no leader now; nothing was done");
+        answer_unavailable(request, sentence_cluster_without_leader);
         return;
     }
     problem_set(&problem, mode == FOLLOWER_REDIRECT ? HTTP_TEMPORARY_REDIRECT : HTTP_CONFLICT,

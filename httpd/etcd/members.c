@@ -56,16 +56,16 @@ static void finish(struct change *change, const struct etcd_error *error)
 static struct etcd_error refusal_of(const char *reason)
 {
     static const struct {
-        const char *reason;
+        const char *code;
         const struct etcd_error *error;
     } known[] = {
-        {MEMBERS_UNHEALTHY, &etcd_unhealthy},
-        {MEMBERS_ADDRESS_TAKEN, &etcd_peer_url_exists},
-        {MEMBERS_NOT_LEARNER, &etcd_not_learner},
-        {MEMBERS_LEARNER_LAGS, &etcd_learner_not_ready},
+        {reason_unhealthy, &etcd_unhealthy},
+        {reason_address_taken, &etcd_peer_url_exists},
+        {reason_not_learner, &etcd_not_learner},
+        {reason_learner_lags, &etcd_learner_not_ready},
     };
     for (unsigned i = 0; i < sizeof(known) / sizeof(*known); i++)
-        if (!strncmp(reason, known[i].reason, strlen(known[i].reason)))
+        if (reason_is(known[i].code, "", reason))
             return *known[i].error;
     return (struct etcd_error){ETCD_FAILED_PRECONDITION, reason};
 }

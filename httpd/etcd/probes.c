@@ -28,7 +28,7 @@ static const char *check_quorum(const struct node_status *node)
         return "raftd does not respond";
     if (!node->raft.leader.id[0])
         return etcd_no_leader.text;
-    if (state->kind != AVAILABILITY_MEMBER || availability_is_behind(state))
+    if (state->kind != AVAILABILITY_MEMBER || state->is_behind)
         return "this node has not caught up with its cluster";
     return check_store(node);
 }
@@ -75,7 +75,7 @@ static void respond(struct request *request, const struct node_status *node)
             continue;
         const char *reason = check->run(node);
         if (!reason && check->run == check_quorum && access_awaits_token(request->front))
-            reason = ACCESS_AWAITS_TOKEN;
+            reason = sentence_awaits_token;
         if (reason)
             buffer_printf(&text, "[-]%s failed: %s\n", check->name, reason);
         else

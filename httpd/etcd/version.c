@@ -34,7 +34,7 @@ static void check_store(struct request *request, const struct node_status *node)
 
 static void check_both(struct request *request, const struct node_status *node)
 {
-    if (!node->raftd_up || availability_is_behind(&node->raft.availability))
+    if (!node->raftd_up || node->raft.availability.is_behind)
         answer_health(request, false);
     else
         check_store(request, node);
@@ -43,7 +43,7 @@ static void check_both(struct request *request, const struct node_status *node)
 static bool has_leader(const struct front *front)
 {
     return upstream_is_up(front, UPSTREAM_RAFTD) && availability_allows_local_reads(front) &&
-           !front->availability.state.reason[0];
+           !front->availability.state.reason.text[0];
 }
 
 void version_serve_health(struct request *request)

@@ -1,7 +1,7 @@
 #include "httpd/http/connection.h"
 
 #include "common/clock.h"
-#include "proto/contracts/scheme.h"
+#include "proto/contracts/reasons.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -59,10 +59,11 @@ static void refuse(struct connection *connection, const struct problem *problem)
     connection->state = CONNECTION_SERVING;
 }
 
-static enum step refuse_scheme(struct connection *connection, const char *advice)
+static enum step refuse_scheme(struct connection *connection, const char *code, const char *advice)
 {
     struct problem problem;
     problem_set(&problem, HTTP_BAD_REQUEST, "%s", advice);
+    problem.code = code;
     refuse(connection, &problem);
     return STEP_ON;
 }
@@ -272,7 +273,7 @@ static enum step receive(struct connection *connection)
     if (count == -EAGAIN)
         return STEP_ON;
     if (count == -EPROTONOSUPPORT)
-        return refuse_scheme(connection, SCHEME_NEEDS_HTTP);
+        return refuse_scheme(connection, BECAUSE(needs_http));
     if (count <= 0)
         return STEP_END;
     if (!connection->input.length)
@@ -498,7 +499,7 @@ static enum step greet(struct connection *connection)
     connection->state = CONNECTION_HEAD;
     limit(connection, HTTPD_IDLE_MS_MAX);
     if (code == -EPROTONOSUPPORT)
-        return refuse_scheme(connection, SCHEME_NEEDS_HTTPS);
+        return refuse_scheme(connection, BECAUSE(needs_https));
     return code ? STEP_END : STEP_ON;
 }
 

@@ -2,9 +2,10 @@
 
 #include "common/logger.h"
 #include "httpd/http/limits.h"
-#include "proto/contracts/client_header.h"
 
 #include <gnutls/gnutls.h>
+
+#define FLAW "the client certificate or one of its CAs "
 
 /* The first one that matches is reported. */
 static const struct {
@@ -14,13 +15,12 @@ static const struct {
     [DISTRUST_MISSING] = {0, "missing", "the client has sent no certificate"},
     [DISTRUST_UNKNOWN_CA] = {GNUTLS_CERT_SIGNER_NOT_FOUND | GNUTLS_CERT_SIGNATURE_FAILURE,
                              "unknown_ca", "no CA in tls_client_ca has signed the certificate"},
-    [DISTRUST_EXPIRED] = {GNUTLS_CERT_EXPIRED, "expired", CLIENT_CERTIFICATE_FLAW "has expired"},
+    [DISTRUST_EXPIRED] = {GNUTLS_CERT_EXPIRED, "expired", FLAW "has expired"},
     [DISTRUST_NOT_YET_VALID] = {GNUTLS_CERT_NOT_ACTIVATED, "not_yet_valid",
-                                CLIENT_CERTIFICATE_FLAW "is not valid yet"},
+                                FLAW "is not valid yet"},
     [DISTRUST_WRONG_PURPOSE] = {GNUTLS_CERT_PURPOSE_MISMATCH, "wrong_purpose",
-                                CLIENT_CERTIFICATE_FLAW "lacks the extended key usage clientAuth"},
-    [DISTRUST_INVALID] = {~0u, "invalid",
-                          CLIENT_CERTIFICATE_FLAW "is invalid or uses an insecure algorithm"},
+                                FLAW "lacks the extended key usage clientAuth"},
+    [DISTRUST_INVALID] = {~0u, "invalid", FLAW "is invalid or uses an insecure algorithm"},
 };
 
 enum distrust distrust_of(unsigned status)

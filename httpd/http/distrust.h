@@ -7,7 +7,7 @@ enum distrust {
     DISTRUST_NONE,
     DISTRUST_MISSING,
     DISTRUST_UNKNOWN_CA,
-    DISTRUST_EXPIRED,
+    DISTRUST_EXPIRED, /* from here on, the certificate itself has a flaw */
     DISTRUST_NOT_YET_VALID,
     DISTRUST_WRONG_PURPOSE,
     DISTRUST_INVALID,

@@ -44,6 +44,8 @@ void json_add_number(cJSON *object, const char *name, uint64_t number)
 
 static void problem_add_members(const struct problem *problem, cJSON *object)
 {
+    if (problem->code && problem->code[0])
+        cJSON_AddStringToObject(object, "code", problem->code);
     if (problem->outcome_unknown)
         cJSON_AddStringToObject(object, "outcome", "unknown");
     if (problem->has_revision)

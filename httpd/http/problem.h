@@ -12,6 +12,7 @@
 struct problem {
     unsigned status;
     char detail[HTTPD_DETAIL_BYTES_MAX]; /* printable ASCII */
+    const char *code;                    /* of proto/contracts/reasons.def; NULL: none */
     unsigned retry_after_s;              /* header Retry-After; 0: none */
     const char *allow;                   /* header Allow, with 405 */
     const char *location;                /* header Location, with 307 */

@@ -4,7 +4,7 @@
 #include "common/wire.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/stream.h"
-#include "proto/contracts/client_header.h"
+#include "proto/contracts/reasons.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -357,9 +357,10 @@ static int refuse_client(const struct request *request, enum distrust cause,
     channel_name_client(&request->connection->channel, name, sizeof(name));
     distrust_log(cause, request_address(request, address), name,
                  loop_now_ms(request->server->loop));
-    return problem_set(problem, HTTP_FORBIDDEN,
-                       "this node accepts " CLIENT_NEEDS_CERTIFICATE ": %s",
-                       distrust_reason(cause));
+    problem_set(problem, HTTP_FORBIDDEN, sentence_certificate_refused, distrust_reason(cause));
+    problem->code =
+        cause > DISTRUST_UNKNOWN_CA ? reason_certificate_flawed : reason_certificate_refused;
+    return HTTP_FORBIDDEN;
 }
 
 /* The target is not decoded yet, so only the plain spelling of the path counts. */

@@ -50,9 +50,11 @@ static void status_add_raft(cJSON *object, const struct raft_status *raft)
     cJSON_AddStringToObject(object, "cluster_id", raft->cluster_id);
     json_add_number(object, "members", raft->servers_count);
     cJSON_AddStringToObject(object, "membership", availability_name(raft->availability.kind));
-    if (raft->availability.reason[0])
-        cJSON_AddStringToObject(object, "unavailable_reason", raft->availability.reason);
-    if (availability_has_doubt(&raft->availability))
+    if (raft->availability.reason.text[0]) {
+        cJSON_AddStringToObject(object, "unavailable_reason", raft->availability.reason.text);
+        cJSON_AddStringToObject(object, "unavailable_code", raft->availability.reason.code);
+    }
+    if (raft->availability.has_doubt)
         cJSON_AddTrueToObject(object, "cluster_may_exist");
     cJSON_AddBoolToObject(object, "cluster_is_empty", raft->is_empty);
     json_add_number(object, "term", raft->term);
@@ -309,7 +311,8 @@ int pages_prepare_ready(struct request *request, struct problem *problem)
 
 struct check {
     const char *name;
-    const char *failure; /* NULL: ok */
+    bool fails;
+    const char *code, *failure;
 };
 
 #define CHECKS_COUNT 6u
@@ -317,46 +320,53 @@ struct check {
 static void make_checks(const struct node_status *node, const struct front *front,
                         struct check checks[CHECKS_COUNT])
 {
-    bool has_leader = node->raftd_up && node->raft.leader.raft_address[0];
+    bool lacks_leader = !node->raftd_up || !node->raft.leader.raft_address[0];
     const struct availability_state *state = &node->raft.availability;
+    const struct reason *reason = &state->reason;
     bool is_member = !node->raftd_up || state->kind == AVAILABILITY_MEMBER;
-    const char *reason = is_member && state->reason[0] ? state->reason : "no leader is known";
     bool healthy = node->storaged_up && node->store.health == PROTO_STATUS_OK;
-    const char *health = node->storaged_up ? node->store.health_text : "storaged does not answer";
+    bool has_diverged = node->raftd_up && node->raft.diverged_index;
     /* If the node cannot catch up, a later check has the cause. */
-    bool is_behind =
-        node->raftd_up && healthy && !node->raft.diverged_index && availability_is_behind(state);
-    checks[0] = (struct check){"raftd", node->raftd_up ? NULL : "does not answer"};
-    checks[1] = (struct check){"membership", is_member && !is_behind ? NULL : state->reason};
-    checks[2] = (struct check){"leader", has_leader ? NULL : reason};
-    checks[3] = (struct check){"storaged", healthy ? NULL : health};
-    checks[4] = (struct check){"state_hash", node->raftd_up && node->raft.diverged_index
-                                                 ? "differs from the leader's state (other hash)"
-                                                 : NULL};
-    checks[5] =
-        (struct check){"accepting_requests", front->server.is_draining    ? "shutting down"
-                                             : access_awaits_token(front) ? ACCESS_AWAITS_TOKEN
-                                                                          : NULL};
+    bool is_behind = node->raftd_up && healthy && !has_diverged && state->is_behind;
+    checks[0] = (struct check){"raftd", !node->raftd_up, BECAUSE(raftd_down)};
+    checks[1] = (struct check){"membership", !is_member || is_behind, reason->code, reason->text};
+    checks[2] = is_member && reason->text[0]
+                    ? (struct check){"leader", lacks_leader, reason->code, reason->text}
+                    : (struct check){"leader", lacks_leader, BECAUSE(no_leader)};
+    checks[3] = node->storaged_up ? (struct check){"storaged", !healthy, reason_store_unhealthy,
+                                                   node->store.health_text}
+                                  : (struct check){"storaged", true, BECAUSE(storaged_down)};
+    checks[4] = (struct check){"state_hash", has_diverged, BECAUSE(state_differs)};
+    checks[5] = front->server.is_draining
+                    ? (struct check){"accepting_requests", true, BECAUSE(shutting_down)}
+                    : (struct check){"accepting_requests", access_awaits_token(front),
+                                     BECAUSE(awaits_token)};
 }
 
-static void render_check(struct buffer *into, const char *name, const char *failure)
+static void render_check(struct buffer *into, const char *name, const struct check *check,
+                         bool has_code)
 {
-    if (failure)
-        buffer_printf(into, "[-] %s: %s\n", name, failure);
+    if (check->fails)
+        buffer_printf(into, "[-] %s%s%s: %s\n", name, has_code ? " " : "",
+                      has_code ? check->code : "", check->failure);
     else
         buffer_printf(into, "[+] %s ok\n", name);
 }
 
-static char *render_checks(const struct check checks[CHECKS_COUNT])
+static char *render_checks(const struct check checks[CHECKS_COUNT], bool has_codes)
 {
     struct buffer text = {0};
     for (unsigned i = 0; i < CHECKS_COUNT; i++)
-        render_check(&text, checks[i].name, checks[i].failure);
+        render_check(&text, checks[i].name, &checks[i], has_codes);
     for (unsigned i = 0; i < CHECKS_COUNT; i++)
         if (former_name(checks[i].name))
-            render_check(&text, former_name(checks[i].name), checks[i].failure);
-    if (certificate_days_left() >= 0)
-        buffer_printf(&text, "[!] certificate: it expires in %d days\n", certificate_days_left());
+            render_check(&text, former_name(checks[i].name), &checks[i], has_codes);
+    if (certificate_days_left() >= 0) {
+        struct reason expiry;
+        reason_set(&expiry, BECAUSE(certificate_expires), certificate_days_left());
+        buffer_printf(&text, "[!] certificate%s%s: %s\n", has_codes ? " " : "",
+                      has_codes ? expiry.code : "", expiry.text);
+    }
     buffer_append(&text, "", 1);
     return (char *)text.bytes;
 }
@@ -368,15 +378,17 @@ static void answer_ready(struct request *request, const struct node_status *node
     struct problem problem;
     make_checks(node, request->front, checks);
     for (unsigned i = 0; i < CHECKS_COUNT && !failed; i++)
-        if (checks[i].failure)
+        if (checks[i].fails)
             failed = &checks[i];
     unsigned status = failed ? HTTP_SERVICE_UNAVAILABLE : HTTP_OK;
     if (uri_find(&request->uri, "verbose")) {
-        request_answer(request, status, reply_text(render_checks(checks)));
+        request_answer(request, status,
+                       reply_text(render_checks(checks, uri_find(&request->uri, "codes"))));
     } else if (!failed) {
         request_answer(request, status, reply_ok());
     } else {
         problem_set(&problem, status, "not ready: %s: %s", failed->name, failed->failure);
+        problem.code = failed->code;
         request_answer_problem(request, &problem);
     }
 }

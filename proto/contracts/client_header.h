@@ -11,8 +11,3 @@
 
 #define CLIENT_HEADER "Sec-Conure-Client"
 #define CLIENT_HEADER_PROVES "conure-raftd "
-
-/* Part of the answer 403 of a node with tls_client_ca, by which other nodes recognize the reason. */
-#define CLIENT_NEEDS_CERTIFICATE "only clients with a certificate of its authority"
-/* In the same response, this begins the reason if it is not a missing certificate or an unknown CA. */
-#define CLIENT_CERTIFICATE_FLAW "the client certificate or one of its CAs "

@@ -4,20 +4,13 @@
 #pragma once
 
 #include "common/limits.h"
+#include "proto/contracts/reasons.h"
 #include "proto/raft/propose.h"
 
 #include <stdint.h>
 
 /* One line for the user with its NUL. Longer texts are truncated. */
 #define MEMBERS_REASON_BYTES_MAX 512u
-/* The reason of REFUSED begins with this if the reachable voters would not be a quorum. */
-#define MEMBERS_UNHEALTHY "unhealthy cluster: "
-/* It ends with this if the node may be added later, when the file has reached the leader. */
-#define MEMBERS_NOT_LISTED "the members_file of the leader does not list it"
-/* Further reasons of REFUSED, for which etcd has errors. */
-#define MEMBERS_ADDRESS_TAKEN "the address belongs to another member"
-#define MEMBERS_NOT_LEARNER "the member is not a learner"
-#define MEMBERS_LEARNER_LAGS "the learner has not caught up"
 
 struct join {
     char id[LIMIT_NODE_ID_BYTES_MAX + 1];
@@ -52,6 +45,6 @@ struct members_reply {
      * the reason), UNREACHABLE (the node to be added cannot be reached). */
     uint16_t status;
     struct leader_hint hint;
-    char reason[MEMBERS_REASON_BYTES_MAX]; /* may be empty */
+    char reason[MEMBERS_REASON_BYTES_MAX]; /* may be empty; see the end of contracts/reasons.def */
 };
 MESSAGE_FORMAT(members_ok, members_reply)

@@ -10,14 +10,13 @@
 #include "common/config/members_file.h"
 #include "common/limits.h"
 #include "common/wire.h"
+#include "proto/contracts/reasons.h"
 #include "proto/hello.h"
 #include "proto/raft/apply.h"
 #include "proto/raft/propose.h"
 #include "raftd/core/message.h"
 
 #define PEER_REASON_BYTES_MAX 400u
-/* The refusal of a HELLO begins with this if its sender must never run again (raftd/peers/peers.h). */
-#define PEER_KNOWN_COPY "known copy: "
 
 /* Two members have one connection for each of the channels CONTROL and BULK; a new connection
  * replaces an old one. For an invitation, HELLO and WELCOME contain only `hello` and the channel;

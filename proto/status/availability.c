@@ -2,8 +2,6 @@
 
 #include "proto/format_table.h"
 
-#include <string.h>
-
 const struct format availability_format = {
     sizeof(struct availability_call),
     MEMBERS(MEMBER(availability_call, known_version), MEMBER(availability_call, must_forward))};
@@ -18,7 +16,9 @@ const struct format availability_ok_format = {
     sizeof(struct availability_reply),
     MEMBERS(MEMBER(availability_reply, version),
             MEMBER_UP_TO(availability_reply, state.kind, AVAILABILITY_KIND_MAX),
-            MEMBER(availability_reply, state.reason), COPY(availability_reply, proofs.hashes)),
+            MEMBER(availability_reply, state.reason.text), COPY(availability_reply, proofs.hashes),
+            SINCE(9), MEMBER(availability_reply, state.reason.code),
+            MEMBER(availability_reply, state.has_doubt)),
     .is_valid = reply_is_valid};
 
 const struct format node_state_format = {
@@ -28,16 +28,6 @@ const struct format node_state_format = {
             MEMBER(node_state, version_min), MEMBER(node_state, key_budget),
             MEMBER(node_state, is_behind), MEMBER(node_state, member_id),
             MEMBER(node_state, stays_learner), MEMBER(node_state, acknowledged_index))};
-
-bool availability_is_behind(const struct availability_state *state)
-{
-    return !strncmp(state->reason, AVAILABILITY_BEHIND, strlen(AVAILABILITY_BEHIND));
-}
-
-bool availability_has_doubt(const struct availability_state *state)
-{
-    return !strncmp(state->reason, AVAILABILITY_DOUBT, strlen(AVAILABILITY_DOUBT));
-}
 
 const char *availability_name(unsigned kind)
 {

@@ -5,12 +5,11 @@
 #pragma once
 
 #include "common/config/cluster_key.h"
+#include "proto/contracts/reasons.h"
 #include "proto/format.h"
 
 #include <stdbool.h>
 #include <stdint.h>
-
-#define AVAILABILITY_REASON_BYTES_MAX 480u
 
 enum availability_kind {
     AVAILABILITY_UNKNOWN = 0,   /* raftd has not answered yet */
@@ -23,8 +22,12 @@ enum availability_kind {
 #define AVAILABILITY_KIND_MAX AVAILABILITY_DISPLACED
 
 struct availability_state {
-    uint8_t kind;                               /* enum availability_kind */
-    char reason[AVAILABILITY_REASON_BYTES_MAX]; /* why requests fail; empty if they do not */
+    uint8_t kind;         /* enum availability_kind */
+    struct reason reason; /* why requests fail; empty if they do not */
+    /* A WAITING node does not agree that a cluster is created (raftd/members/formation.h). */
+    bool has_doubt;
+    /* Only in the status of raftd: a MEMBER has not caught up. It serves requests, but is not ready. */
+    bool is_behind;
 };
 
 #define AVAILABILITY_PROOF_BYTES 32u
@@ -66,16 +69,6 @@ struct node_state {
     uint64_t acknowledged_index; /* at least; see applied_file.h */
 };
 MESSAGE_FORMAT(node_state, node_state)
-
-/* Only in the status of raftd: the reason of a MEMBER begins with this until it has caught up. It
- * serves requests meanwhile, but is not ready. */
-#define AVAILABILITY_BEHIND "this node is catching up: "
-bool availability_is_behind(const struct availability_state *state);
-
-/* The reason of a WAITING node begins with this if it does not agree that a cluster is created
- * (raftd/members/formation.h). */
-#define AVAILABILITY_DOUBT "this node belongs to no cluster yet, but one may exist: "
-bool availability_has_doubt(const struct availability_state *state);
 
 /* Returns the name for /status, for example "waiting". */
 const char *availability_name(unsigned kind);

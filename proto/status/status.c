@@ -49,7 +49,7 @@ _Static_assert(sizeof(struct status_member) <= FORMAT_RECORD_BYTES_MAX, "format_
         MEMBER(raft_status, state_differences), MEMBER(raft_status, storaged_up),                  \
         MEMBER(raft_status, instance),                                                             \
         MEMBER_UP_TO(raft_status, availability.kind, AVAILABILITY_KIND_MAX),                       \
-        MEMBER(raft_status, availability.reason), MEMBER(raft_status, is_empty)
+        MEMBER(raft_status, availability.reason.text), MEMBER(raft_status, is_empty)
 #define SUMMARY_MEMBER                                                                             \
     MEMBER(status_member, server.id), MEMBER(status_member, server.raft_address),                  \
         MEMBER(status_member, server.http_url), MEMBER(status_member, server.voter),               \
@@ -72,7 +72,10 @@ const struct format raft_status_format = {
     sizeof(struct raft_status),
     MEMBERS(SUMMARY_HEAD, SINCE(8), MEMBER(raft_status, metrics.leaders),
             HISTOGRAM(raft_status, metrics.syncs), PROCESS(raft_status),
-            MEMBER(raft_status, metrics.synced_index)),
+            MEMBER(raft_status, metrics.synced_index), SINCE(9),
+            MEMBER(raft_status, availability.reason.code),
+            MEMBER(raft_status, availability.has_doubt),
+            MEMBER(raft_status, availability.is_behind)),
     &member_format};
 
 static const struct format summary_member_format = {sizeof(struct status_member),

@@ -299,7 +299,7 @@ static bool refuse_unlisted(struct changes *changes, const struct bus_route *rou
         member_list_contains(changes->options.listed, id) ||
         position_of_id(membership, id) < membership->count)
         return false;
-    snprintf(reason, sizeof(reason), "%s cannot be added: " MEMBERS_NOT_LISTED, id);
+    snprintf(reason, sizeof(reason), sentence_not_listed, id);
     changes_answer(changes, route, PROTO_STATUS_REFUSED, reason);
     return true;
 }
@@ -423,7 +423,7 @@ void changes_edit(struct changes *changes, const struct bus_route *route,
     /* Clients poll with this while the node joins, which it must not interrupt. */
     if (edit->kind == MEMBER_PROMOTE && changes_is_inviting(changes) &&
         edits_is_awaited(membership, edit)) {
-        changes_answer(changes, route, PROTO_STATUS_REFUSED, MEMBERS_LEARNER_LAGS);
+        changes_answer(changes, route, PROTO_STATUS_REFUSED, sentence_learner_lags);
     } else if (changes_begin(changes, route, CHANGE_EDIT, CHANGES_MS_MAX)) {
         changes->edit = *edit;
         changes->server = (struct raft_server){.id = "unstarted"};

@@ -55,7 +55,7 @@ static const char *update(struct membership *membership, uint32_t position,
     char *former = membership->former_addresses[position];
     uint32_t owner = find_address(membership, 0, edit->raft_address);
     if (owner != position && owner < membership_total(membership))
-        return MEMBERS_ADDRESS_TAKEN;
+        return sentence_address_taken;
     if (!former[0])
         memcpy(former, server->raft_address, sizeof(server->raft_address));
     if (!strcmp(former, edit->raft_address))
@@ -82,9 +82,9 @@ static const char *promote(struct membership *membership, uint32_t position, boo
 {
     struct raft_server *server = &membership->servers[position];
     if (position < membership->count ? server->voter : !server->traits.stays_learner)
-        return MEMBERS_NOT_LEARNER;
+        return sentence_not_learner;
     if (!is_in_sync)
-        return MEMBERS_LEARNER_LAGS;
+        return sentence_learner_lags;
     server->voter = true;
     server->traits.stays_learner = false;
     return NULL;
@@ -116,7 +116,7 @@ const char *edits_join_error(const struct membership *membership, uint32_t posit
 {
     for (uint32_t i = 0; i < membership->count; i++)
         if (i != position && !strcmp(membership->servers[i].raft_address, raft_address))
-            return MEMBERS_ADDRESS_TAKEN;
+            return sentence_address_taken;
     bool has_place = position < membership->count ||
                      find_address(membership, membership->count, raft_address) < RAFT_MEMBERS_MAX;
     return has_place ? NULL : FULL;

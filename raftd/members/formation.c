@@ -1,18 +1,7 @@
 #include "raftd/members/formation.h"
 
-#include <stdarg.h>
-#include <stdio.h>
+#include <assert.h>
 #include <string.h>
-
-__attribute__((format(printf, 2, 3))) static void wait_for(struct formation *formation,
-                                                           const char *format, ...)
-{
-    va_list arguments;
-    formation->step = FORMATION_WAIT;
-    va_start(arguments, format);
-    (void)vsnprintf(formation->reason, sizeof(formation->reason), format, arguments);
-    va_end(arguments);
-}
 
 /* ---- existing clusters ---- */
 
@@ -35,15 +24,14 @@ static void join_cluster(const struct formation_own *own, const struct seed_answ
                          uint32_t seed, struct formation *formation)
 {
     uint32_t other = find_other_cluster(own, answers, answers[seed].cluster_id);
-    formation->step = FORMATION_JOIN;
-    formation->seed = seed;
-    if (other == own->config->seeds_count || answers[other].is_empty)
+    if (other == own->config->seeds_count || answers[other].is_empty) {
+        formation->step = FORMATION_JOIN;
+        formation->seed = seed;
         return;
+    }
     formation->is_misconfigured = true;
-    wait_for(formation,
-             "the seeds %s and %s belong to different clusters; remove one of them from "
-             "the list",
-             own->config->seeds[seed], own->config->seeds[other]);
+    reason_set(&formation->reason, BECAUSE(seeds_in_two_clusters), own->config->seeds[seed],
+               own->config->seeds[other]);
 }
 
 /* This node already has a cluster. It leaves it for that of a seed only if it is alone and empty;
@@ -55,19 +43,18 @@ static void compare_clusters(const struct formation_own *own, const struct seed_
     uint32_t other = find_other_cluster(own, answers, own->cluster_id);
     while (self < count && !answers[self].is_self)
         self++;
-    formation->step = FORMATION_DONE;
-    for (uint32_t i = 0; i < count; i++)
-        if (answers[i].state == SEED_SILENT)
-            wait_for(formation, "%s", "");
-    if (other == count)
-        return;
-    if (own->is_empty && (!answers[other].is_empty || other < self)) {
+    if (other == count) {
+        formation->step = FORMATION_DONE;
+        for (uint32_t i = 0; i < count; i++)
+            if (answers[i].state == SEED_SILENT)
+                formation->step = FORMATION_WAIT;
+    } else if (own->is_empty && (!answers[other].is_empty || other < self)) {
         join_cluster(own, answers, other, formation);
-        return;
+    } else {
+        formation->is_misconfigured = !answers[other].is_empty;
+        reason_set(&formation->reason, BECAUSE(seed_in_other_cluster), own->config->seeds[other],
+                   answers[other].cluster_id);
     }
-    formation->is_misconfigured = !answers[other].is_empty;
-    wait_for(formation, "the seed %s belongs to another cluster, %s", own->config->seeds[other],
-             answers[other].cluster_id);
 }
 
 /* ---- creating a cluster ---- */
@@ -82,10 +69,8 @@ static bool is_listed_twice(const struct formation_own *own, const struct seed_a
     for (uint32_t i = 0; i < config->seeds_count; i++) {
         if (answers[i].is_self && first < i) {
             formation->is_misconfigured = true;
-            wait_for(formation,
-                     "the seeds %s and %s are both this node; list each node once, by an address "
-                     "that is correct on all machines",
-                     config->seeds[first], config->seeds[i]);
+            reason_set(&formation->reason, BECAUSE(seed_listed_twice), config->seeds[first],
+                       config->seeds[i]);
             return true;
         }
         if (answers[i].is_self)
@@ -104,17 +89,12 @@ static bool is_misconfigured(const struct formation_own *own, const struct seed_
             continue;
         formation->is_misconfigured = true;
         if (!strcmp(answers[i].node_id, config->node_id)) {
-            wait_for(formation,
-                     "the new node at %s is also called %s; give each node its own "
-                     "node_id",
-                     config->seeds[i], config->node_id);
+            reason_set(&formation->reason, BECAUSE(seed_has_own_id), config->seeds[i],
+                       config->node_id);
             return true;
         }
         if (!answers[i].has_same_seeds) {
-            wait_for(formation,
-                     "the new node at %s has a different list of seeds; new nodes "
-                     "create a cluster only if their lists are equal",
-                     config->seeds[i]);
+            reason_set(&formation->reason, BECAUSE(seeds_differ), config->seeds[i]);
             return true;
         }
     }
@@ -132,27 +112,23 @@ static void count_answers(const struct formation_own *own, const struct seed_ans
         if (answers[i].state == SEED_SILENT && silent == config->seeds_count)
             silent = i;
     }
+    assert(!formation->has_doubt && !own->cluster_id[0]); /* or there would be two clusters */
     if (answering >= config_seeds_needed(config))
         formation->step = FORMATION_CREATE;
     else
-        wait_for(formation,
-                 "%u of %u seeds answer, %u are needed to create the cluster; no answer "
-                 "from %s",
-                 answering, config->seeds_count, config_seeds_needed(config),
-                 config->seeds[silent]);
+        reason_set(&formation->reason, BECAUSE(too_few_seeds), answering, config->seeds_count,
+                   config_seeds_needed(config), config->seeds[silent]);
 }
 
 static void wait_for_first_seed(const struct config *config, const struct seed_answer *answers,
                                 struct formation *formation)
 {
     if (answers[0].is_self)
-        wait_for(formation, "bootstrap is false on this node, the first seed, so it does not "
-                            "create the cluster");
+        reason_set(&formation->reason, BECAUSE(first_seed_without_bootstrap));
     else if (answers[0].state == SEED_SILENT)
-        wait_for(formation, "the first seed, %s, does not answer", config->seeds[0]);
+        reason_set(&formation->reason, BECAUSE(first_seed_silent), config->seeds[0]);
     else
-        wait_for(formation, "the first seed, %s, has not created the cluster yet",
-                 config->seeds[0]);
+        reason_set(&formation->reason, BECAUSE(first_seed_waits), config->seeds[0]);
 }
 
 /* ---- bootstrap_quorum: all ---- */
@@ -171,21 +147,13 @@ static bool has_doubt(const struct formation_own *own, const struct seed_answer 
         is_seed = is_seed || answers[i].is_self;
     }
     if (survivor)
-        wait_for(formation,
-                 "%s has the data of a cluster. Start it and its other members. If most of their "
-                 "disks are lost, run conure-launch recover on a survivor, then conure-repl join "
-                 "there for this node. If all data is lost, restart the seeds",
-                 survivor);
+        reason_set(&formation->reason, BECAUSE(node_has_data), survivor);
     else if (own->has_just_started)
-        wait_for(formation, "it has just started, and members may still contact it");
+        reason_set(&formation->reason, BECAUSE(just_started));
     else if (own->config->members_file[0] && !own->census->listed->ids[0])
-        wait_for(formation, "members_file has not been read");
+        reason_set(&formation->reason, BECAUSE(members_file_unread));
     else if (is_seed && census_count_unknown(own->census, unknown) > silent)
-        wait_for(formation,
-                 "members_file lists %s, which has not confirmed that it is empty. Start it with "
-                 "the same seeds. If it has data and most other disks are lost, run conure-launch "
-                 "recover there, then conure-repl join for this node",
-                 unknown);
+        reason_set(&formation->reason, BECAUSE(listed_node_silent), unknown);
     else
         return false;
     return true;
@@ -198,18 +166,9 @@ static bool lacks_answer(const struct config *config, const struct seed_answer *
         if (answers[i].state != SEED_SILENT)
             continue;
         if (answers[i].is_excluded)
-            wait_for(formation,
-                     "the seed %s has data, but was removed or displaced. Start the members of "
-                     "its cluster. If they are lost, run conure-launch recover on that seed, or "
-                     "empty its data_dir to create a new cluster",
-                     config->seeds[i]);
+            reason_set(&formation->reason, BECAUSE(seed_excluded), config->seeds[i]);
         else
-            wait_for(
-                formation,
-                "no answer from %s, and all seeds must confirm that they are empty. Start that "
-                "node. If it has data and most other disks are lost, run conure-launch recover "
-                "there; if its disk is lost too, start it with an empty data_dir",
-                config->seeds[i]);
+            reason_set(&formation->reason, BECAUSE(seed_silent), config->seeds[i]);
         return true;
     }
     return false;
@@ -223,15 +182,12 @@ static bool lacks_consent(const struct config *config, const struct seed_answer 
         for (uint32_t k = 0; k < i; k++)
             if (!strcmp(answers[k].node_id, answers[i].node_id)) {
                 formation->is_misconfigured = true;
-                wait_for(formation, "the seeds %s and %s are both called %s; list each node once",
-                         config->seeds[k], config->seeds[i], answers[i].node_id);
+                reason_set(&formation->reason, BECAUSE(seeds_have_same_id), config->seeds[k],
+                           config->seeds[i], answers[i].node_id);
                 return true;
             }
         if (answers[i].has_doubt && !answers[i].is_self) {
-            wait_for(formation,
-                     "the seed %s cannot rule out that a cluster exists; its /readyz says why, and "
-                     "what to do",
-                     config->seeds[i]);
+            reason_set(&formation->reason, BECAUSE(seed_has_doubt), config->seeds[i]);
             return true;
         }
     }
@@ -256,10 +212,7 @@ static bool must_wait_for_majority(const struct formation_own *own,
     if (!own->seen_member)
         return is_listed_twice(own, answers, formation) ||
                is_misconfigured(own, answers, formation);
-    wait_for(formation,
-             "%s belongs to a cluster with data, but does not answer now. If that data is lost, "
-             "restart this node to create a new cluster",
-             own->seen_member);
+    reason_set(&formation->reason, BECAUSE(member_silent), own->seen_member);
     return true;
 }
 

@@ -12,6 +12,7 @@
 #pragma once
 
 #include "common/config/config.h"
+#include "proto/contracts/reasons.h"
 #include "raftd/members/census.h"
 
 #include <stdbool.h>
@@ -64,7 +65,7 @@ struct formation {
     uint32_t seed;
     bool is_misconfigured; /* a person must correct the configuration */
     bool has_doubt;        /* this node does not confirm to the first seed that no cluster exists */
-    char reason[420];      /* of FORMATION_WAIT: what the node waits for, or the mistake */
+    struct reason reason;  /* of FORMATION_WAIT: what the node waits for, or the mistake */
 };
 
 /* `answers` has one element for each seed of the configuration. */

@@ -24,12 +24,9 @@ static void explain(struct quorum_check *check, const char *const *missing, uint
     struct buffer names = {0};
     for (uint32_t i = 0; i < count; i++)
         buffer_printf(&names, "%s%s", i ? ", " : "", missing[i]);
-    snprintf(check->reason, sizeof(check->reason),
-             MEMBERS_UNHEALTHY "%.*s %s down or not replicating, so this change would leave %u of "
-                               "%u voters, and a quorum is %u; bring back or remove %s first",
-             (int)names.length, (const char *)names.bytes, count == 1 ? "is" : "are",
-             voters - count, voters, quorum_of(voters),
-             count == 1 ? "that member" : "those members");
+    snprintf(check->reason, sizeof(check->reason), sentence_unhealthy, (int)names.length,
+             (const char *)names.bytes, count == 1 ? "is" : "are", voters - count, voters,
+             quorum_of(voters), count == 1 ? "that member" : "those members");
     buffer_free(&names);
 }
 

@@ -11,7 +11,6 @@
 #include "common/logger.h"
 #include "proto/contracts/client_header.h"
 #include "proto/contracts/scheme.h"
-#include "proto/raft/members.h"
 #include "raftd/members/formation.h"
 
 #include <errno.h>
@@ -45,21 +44,22 @@ struct seeds {
     struct fetch join;
     struct seed_answer answers[LIMIT_SEEDS_MAX];
     struct curl_slist *headers;
-    uint32_t keys_version;                   /* of the keys that `headers` contains a proof for */
-    char refusal[LIMIT_URL_BYTES_MAX + 320]; /* why a seed refused to answer in this round */
-    uint32_t refused_by;                     /* the seed in `refusal` */
-    struct loop_timer timer;                 /* for the next round */
-    uint32_t running;                        /* how many requests of `status` have no answer yet */
-    uint32_t refusals;                       /* of `join`, in a row */
-    uint32_t locked_out_rounds;              /* in a row; see is_locked_out */
-    char seen_member[LIMIT_URL_BYTES_MAX];   /* as in struct formation_own; empty: none */
+    uint32_t keys_version;                 /* of the keys that `headers` contains a proof for */
+    struct reason refusal;                 /* why a seed refused to answer in this round */
+    uint32_t refused_by;                   /* the seed in `refusal` */
+    struct loop_timer timer;               /* for the next round */
+    uint32_t running;                      /* how many requests of `status` have no answer yet */
+    uint32_t refusals;                     /* of `join`, in a row */
+    uint32_t locked_out_rounds;            /* in a row; see is_locked_out */
+    char seen_member[LIMIT_URL_BYTES_MAX]; /* as in struct formation_own; empty: none */
     uint32_t join_next; /* the search for the next member to ask begins at this seed */
     char join_url[LIMIT_URL_BYTES_MAX + 8];
     char join_body[LIMIT_NODE_ID_BYTES_MAX + LIMIT_ADDRESS_BYTES_MAX + 64];
-    char reason[LIMIT_URL_BYTES_MAX + 400];
+    struct reason reason;
     bool is_misconfigured;     /* as it was logged */
     bool has_doubt;            /* as in struct formation */
     enum join_purpose purpose; /* of `join` */
+    bool join_has_leader;      /* the seed that `join` asks */
     uint64_t left_out_ms;      /* since then, only the seeds have a leader; 0: no */
     bool is_done;              /* the node is in the right cluster */
 };
@@ -69,23 +69,22 @@ static void ask_seeds(void *context);
 /* ---- what the node waits for ---- */
 
 /* Logs the reason if it has changed. */
-static void set_reason(struct seeds *seeds, bool is_misconfigured, const char *reason)
+static void set_reason(struct seeds *seeds, bool is_misconfigured, const struct reason *reason)
 {
-    char quoted[sizeof(seeds->reason) + 64];
-    if (!strcmp(seeds->reason, reason) && seeds->is_misconfigured == is_misconfigured)
-        return;
+    char quoted[sizeof(reason->text) + 64];
+    bool is_known =
+        !strcmp(seeds->reason.text, reason->text) && seeds->is_misconfigured == is_misconfigured;
     seeds->is_misconfigured = is_misconfigured;
-    snprintf(seeds->reason, sizeof(seeds->reason), "%s", reason);
-    if (!reason[0])
-        return;
-    logger_event(is_misconfigured ? LOGGER_ERROR : LOGGER_INFO,
-                 is_misconfigured ? "seeds_wrong" : "joining", "reason=%s",
-                 logger_quoted(quoted, sizeof(quoted), reason));
+    seeds->reason = *reason;
+    if (!is_known && reason->code[0])
+        logger_event(is_misconfigured ? LOGGER_ERROR : LOGGER_INFO,
+                     is_misconfigured ? "seeds_wrong" : "joining", "reason=%s",
+                     logger_quoted(quoted, sizeof(quoted), reason->text));
 }
 
-const char *seeds_reason(const struct seeds *seeds)
+const struct reason *seeds_reason(const struct seeds *seeds)
 {
-    return seeds ? seeds->reason : "";
+    return seeds && seeds->reason.code[0] ? &seeds->reason : NULL;
 }
 
 bool seeds_have_doubt(const struct seeds *seeds)
@@ -205,6 +204,11 @@ static long status_ms_max(const struct seeds *seeds, struct fetch *fetch)
     return now_ms < fetch->slow_until_ms ? SEEDS_SLOW_ANSWER_MS_MAX : SEEDS_ANSWER_MS_MAX;
 }
 
+static bool has_reason(const cJSON *problem, const char *code)
+{
+    return reason_is(code, json_get_text(problem, "code"), json_get_text(problem, "detail"));
+}
+
 static bool has_same_seeds(const struct config *config, const cJSON *seeds)
 {
     if ((uint32_t)cJSON_GetArraySize(seeds) != config->seeds_count)
@@ -217,7 +221,6 @@ static bool has_same_seeds(const struct config *config, const cJSON *seeds)
     return true;
 }
 
-/* Leaves it empty if the seed is of an earlier release, which does not report it. */
 static void read_address(const cJSON *status, char into[LIMIT_ADDRESS_BYTES_MAX])
 {
     struct config_address address;
@@ -272,6 +275,7 @@ static void join(struct seeds *seeds, uint32_t chosen, enum join_purpose purpose
         return;
     uint32_t seed = purpose == JOIN_TO_REPORT ? chosen : next_member(seeds, chosen);
     seeds->purpose = purpose;
+    seeds->join_has_leader = seeds->answers[seed].has_leader;
     snprintf(seeds->join_url, sizeof(seeds->join_url), "%s/join", seeds->config.seeds[seed]);
     fetch_start(seeds, &seeds->join, seed, "/join", SEEDS_JOIN_MS_MAX);
 }
@@ -290,26 +294,37 @@ static void report_to_next_seed(struct seeds *seeds)
     }
 }
 
+/* The code for an error response to POST /join. */
+static const char *cause_of(const struct seeds *seeds, long status, const cJSON *problem)
+{
+    if (status == 502)
+        return has_reason(problem, reason_key_rejected) ? reason_key_rejected
+                                                        : reason_node_unreachable;
+    if (status == 503 && !seeds->join_has_leader)
+        return reason_cluster_without_leader;
+    return has_reason(problem, reason_not_listed) ? reason_not_listed : reason_join_refused;
+}
+
 static void on_joined(struct seeds *seeds, CURLcode code)
 {
-    char reason[sizeof(seeds->reason)];
+    struct reason reason;
     if (seeds->purpose == JOIN_TO_REPORT)
         return;
     long status = fetch_status(&seeds->join, code);
     cJSON *problem =
         cJSON_ParseWithLength((const char *)seeds->join.body.bytes, seeds->join.body.length);
-    bool is_refused = status == 409 && seeds->purpose == JOIN_TO_ENTER &&
-                      !strstr(json_get_text(problem, "detail"), MEMBERS_NOT_LISTED);
+    bool is_refused =
+        status == 409 && seeds->purpose == JOIN_TO_ENTER && !has_reason(problem, reason_not_listed);
     seeds->refusals = is_refused ? seeds->refusals + 1 : 0;
     if (code && code != CURLE_OPERATION_TIMEDOUT) {
-        snprintf(reason, sizeof(reason), "%s: %s", seeds->join_url, curl_easy_strerror(code));
-        set_reason(seeds, false, reason);
+        reason_set(&reason, BECAUSE(join_failed), seeds->join_url, curl_easy_strerror(code));
+        set_reason(seeds, false, &reason);
     } else if (!code && status != 200) {
-        const char *detail = json_get_text(problem, "detail"),
-                   *end = strstr(detail, "; nothing was done");
-        snprintf(reason, sizeof(reason), "the cluster did not add this node: %.*s",
-                 end ? (int)(end - detail) : 300, detail);
-        set_reason(seeds, seeds->refusals > SEEDS_REFUSALS_MAX, reason);
+        const char *detail = json_get_text(problem, "detail"), /* only shortened for display */
+            *end = strstr(detail, "; nothing was done");
+        reason_set(&reason, cause_of(seeds, status, problem), sentence_join_refused,
+                   end ? (int)(end - detail) : 300, detail);
+        set_reason(seeds, seeds->refusals > SEEDS_REFUSALS_MAX, &reason);
     }
     cJSON_Delete(problem);
 }
@@ -428,13 +443,12 @@ static void decide(struct seeds *seeds)
     else if (own_seed < seeds->config.seeds_count)
         join(seeds, own_seed, JOIN_TO_RETURN);
     else if (is_locked_out(seeds))
-        set_reason(seeds, true,
-                   "the seeds need a token, so they do not report new addresses: this node has no "
-                   "cluster_key_file; give all nodes the same key");
-    else if (formation.step == FORMATION_WAIT && !formation.is_misconfigured && seeds->refusal[0])
-        set_reason(seeds, true, seeds->refusal);
+        set_reason(seeds, true, reason_set(&formation.reason, BECAUSE(seeds_need_token)));
+    else if (formation.step == FORMATION_WAIT && !formation.is_misconfigured &&
+             seeds->refusal.code[0])
+        set_reason(seeds, true, &seeds->refusal);
     else
-        set_reason(seeds, formation.is_misconfigured, formation.reason);
+        set_reason(seeds, formation.is_misconfigured, &formation.reason);
     if (formation.step == FORMATION_CREATE)
         events_on_create(seeds->options.raftd);
     seeds->is_done = formation.step == FORMATION_DONE;
@@ -444,29 +458,31 @@ static void decide(struct seeds *seeds)
 
 /* Of several seeds that refuse, the first one in the list is named, so that the reason stays the same
  * in each round and is logged once. */
-static void note_refusal(struct seeds *seeds, uint32_t seed, const char *what, const char *why)
+static bool is_first_refusal(struct seeds *seeds, uint32_t seed)
 {
-    if (seeds->refusal[0] && seeds->refused_by < seed)
-        return;
+    if (seeds->refusal.code[0] && seeds->refused_by < seed)
+        return false;
     seeds->refused_by = seed;
-    snprintf(seeds->refusal, sizeof(seeds->refusal), "%s %s: %.280s", seeds->config.seeds[seed],
-             what, why);
+    return true;
 }
 
 /* What the operator of this node can do if a seed answers with 401 or 403. */
-static const char *explain(const struct seeds *seeds, const char *detail)
+static void explain_refusal(struct seeds *seeds, const char *url, const cJSON *problem)
 {
-    const char *flaw = strstr(detail, CLIENT_CERTIFICATE_FLAW);
-    if (flaw)
-        return flaw;
-    if (strstr(detail, CLIENT_NEEDS_CERTIFICATE))
-        return seeds_get_certificate(&seeds->config)
-                   ? "the authorities in its tls_client_ca have not signed the tls_cert of this "
-                     "node"
-                   : "it needs a certificate of this node; set tls_client_ca, tls_cert and tls_key "
-                     "on all nodes";
-    return seeds->options.keys ? detail
-                               : "this node has no cluster_key_file; give all nodes the same key";
+    const char *detail = json_get_text(problem, "detail"), *colon = strrchr(detail, ':');
+    struct reason *reason = &seeds->refusal;
+    if (has_reason(problem, reason_certificate_flawed))
+        reason_set(reason, BECAUSE(certificate_flawed), url,
+                   colon && colon[1] ? colon + 2 : detail);
+    else if (has_reason(problem, reason_certificate_refused) &&
+             seeds_get_certificate(&seeds->config))
+        reason_set(reason, BECAUSE(seed_has_other_ca), url);
+    else if (has_reason(problem, reason_certificate_refused))
+        reason_set(reason, BECAUSE(seed_needs_certificate), url);
+    else if (seeds->options.keys)
+        reason_set(reason, BECAUSE(seed_refuses), url, detail);
+    else
+        reason_set(reason, BECAUSE(seed_needs_key), url);
 }
 
 /* The text for an error of TLS that does not pass by itself; otherwise NULL. */
@@ -475,8 +491,8 @@ static const char *obstacle_of(const struct fetch *fetch, CURLcode code, const c
     if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
         code == CURLE_SSL_CERTPROBLEM)
         return curl_easy_strerror(code);
-    if (strstr(json_get_text(answer, "detail"), SCHEME_NEEDS_HTTPS))
-        return SCHEME_NEEDS_HTTPS;
+    if (has_reason(answer, reason_needs_https))
+        return sentence_needs_https;
     return code ? scheme_mistake(fetch->error) : NULL;
 }
 
@@ -504,12 +520,11 @@ static void on_status(struct seeds *seeds, uint32_t seed, CURLcode code)
         seeds_note_node(seeds, found->node_id, has_data);
     if (http_status == 401 && is_member_without_key(seeds))
         seeds->answers[seed].state = SEED_CLOSED;
-    else if (http_status == 401 || http_status == 403)
-        note_refusal(seeds, seed, "refuses this node",
-                     explain(seeds, json_get_text(answer, "detail")));
+    else if ((http_status == 401 || http_status == 403) && is_first_refusal(seeds, seed))
+        explain_refusal(seeds, seeds->config.seeds[seed], answer);
     const char *obstacle = obstacle_of(fetch, code, answer);
-    if (obstacle)
-        note_refusal(seeds, seed, "cannot be asked", obstacle);
+    if (obstacle && is_first_refusal(seeds, seed))
+        reason_set(&seeds->refusal, BECAUSE(seed_tls_fails), seeds->config.seeds[seed], obstacle);
     cJSON_Delete(answer);
     try_address(seeds, found);
     if (--seeds->running == 0)
@@ -560,7 +575,7 @@ static void ask_seeds(void *context)
     if (keys && keys->version != seeds->keys_version && !seeds->join.is_running)
         (void)set_headers(seeds); /* all requests have ended, so none uses the old ones */
     take_reloaded_seeds(seeds);
-    seeds->refusal[0] = '\0';
+    seeds->refusal.code[0] = '\0';
     for (uint32_t i = 0; i < seeds->config.seeds_count; i++) {
         fetch_start(seeds, &seeds->status[i], i, "/status",
                     status_ms_max(seeds, &seeds->status[i]));

@@ -17,6 +17,7 @@
 #pragma once
 
 #include "common/config/members_file.h"
+#include "proto/contracts/reasons.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/peers/peers.h"
 
@@ -85,5 +86,5 @@ bool seeds_is_returning(const struct seeds *seeds);
 void seeds_note_node(struct seeds *seeds, const char *node_id, bool has_data);
 /* This node belongs to no cluster, but does not confirm that none exists. */
 bool seeds_have_doubt(const struct seeds *seeds);
-/* What the node waits for; "" before the first answers. */
-const char *seeds_reason(const struct seeds *seeds);
+/* What the node waits for; NULL before the first answers. */
+const struct reason *seeds_reason(const struct seeds *seeds);

@@ -66,7 +66,7 @@ static int check_caller(const struct peers *peers, const struct peer_hello *call
     if (!self->number && caller->number && caller->is_listed)
         events_on_claimed(peers->options.raftd, caller);
     if (!self->number || !caller->number)
-        return error_set(error, -EPROTO, "%s" PEERS_IN_NO_CLUSTER,
+        return error_set(error, -EPROTO, sentence_peer_without_cluster,
                          self->number ? caller->hello.node_id : self->node_id);
     if (memcmp(self->cluster_id, caller->cluster_id, sizeof(self->cluster_id))) {
         if (caller->is_listed)
@@ -141,9 +141,8 @@ static int check_copy(const struct peers *peers, const struct caller *caller,
     if (peer && is_second)
         examine_suspect(peer, hello, received_ms);
     if (peer && peer->copy_epoch && peer->copy_epoch == hello->hello.boot_epoch)
-        return error_set(error, -EPROTO,
-                         PEER_KNOWN_COPY "%s is at %s: stop the one at %s, its disk is a copy",
-                         peer->id, peer->address, hello->raft_address);
+        return error_set(error, -EPROTO, sentence_known_copy, peer->id, peer->address,
+                         hello->raft_address);
     if (!is_second)
         return 0;
     return error_set(error, -EPROTO,

@@ -87,12 +87,12 @@ static void on_deadline(void *context)
     const struct invitation *invitation = &peers->invitation;
     struct invited answer = {.status = PROTO_STATUS_UNREACHABLE};
     int code = bus_client_dial_code(invitation->client);
-    if (code == -ENXIO || code == -EAGAIN)
-        snprintf(answer.reason, sizeof(answer.reason), "cannot connect to %s: host not found",
-                 invitation->address);
+    if (code == -EKEYREJECTED)
+        snprintf(answer.reason, sizeof(answer.reason), sentence_key_rejected, invitation->address);
     else if (code)
-        snprintf(answer.reason, sizeof(answer.reason), "cannot connect to %s: %s",
-                 invitation->address, strerror(-code));
+        snprintf(answer.reason, sizeof(answer.reason), sentence_node_unreachable,
+                 invitation->address,
+                 code == -ENXIO || code == -EAGAIN ? "host not found" : strerror(-code));
     else
         snprintf(answer.reason, sizeof(answer.reason), "%s was asked and did not answer in time",
                  invitation->address);

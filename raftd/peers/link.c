@@ -57,7 +57,7 @@ static void on_refused(void *context, const char *text)
     memcpy(peer->refusal, shown, sizeof(shown));
     logger_warning("member_refuses", "node_id=%s address=%s reason=%s", peer->id, peer->address,
                    logger_quoted(reason, sizeof(reason), shown));
-    if (!strncmp(text, PEER_KNOWN_COPY, strlen(PEER_KNOWN_COPY)))
+    if (reason_is(reason_known_copy, "", text))
         events_on_copy(peer->peers->options.raftd);
 }
 

@@ -465,7 +465,8 @@ struct peers_counters peers_counters(const struct peers *peers, uint64_t number)
                             bus_client_is_encrypted(peer->links[CONTROL].client) &&
                             bus_client_is_encrypted(peer->links[BULK].client);
     counters.is_refused = peer->refusal[0] && !peer_is_up(peer, CONTROL);
-    counters.is_empty = counters.is_refused && strstr(peer->refusal, PEERS_IN_NO_CLUSTER);
+    counters.is_empty =
+        counters.is_refused && reason_is(reason_peer_without_cluster, "", peer->refusal);
     for (int i = 0; i < LINKS; i++)
         if (peer->links[i].client)
             counters.bytes_unsent += bus_client_unsent_bytes(peer->links[i].client);

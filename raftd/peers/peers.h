@@ -185,9 +185,6 @@ typedef void peers_invited_fn(void *context, const struct invited *invited);
 int peers_invite(struct peers *peers, const char *address, const struct invite *invite,
                  uint64_t deadline_ms, peers_invited_fn *fn, void *context);
 
-/* Ends the refusal of an empty node, in all releases. */
-#define PEERS_IN_NO_CLUSTER " is in no cluster"
-
 struct peers_counters {
     bool is_connected; /* both connections to the member are open */
     bool is_encrypted; /* and encrypted */

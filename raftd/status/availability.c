@@ -9,7 +9,7 @@
 #include "proto/message.h"
 #include "raftd/core/quorum.h"
 
-#include <stdio.h>
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,7 +26,7 @@ struct availability {
     uint32_t keys_version;             /* of the keys that current.proofs belongs to */
     struct waiting_list fronts;
     struct loop_timer claim_timer; /* set while the node is claimed by another cluster */
-    char claim[AVAILABILITY_REASON_BYTES_MAX];
+    struct reason claim;
     uint64_t minority_since_ms; /* 0: there is a leader, or a majority can be reached */
     bool is_minority_logged;
     bool is_lost;            /* so many voters are empty that the others are no majority */
@@ -57,9 +57,10 @@ static struct voters count_voters(const struct availability *availability)
     return voters;
 }
 
-static void log_majority(struct availability *availability, bool has_majority, const char *reason)
+static void log_majority(struct availability *availability, bool has_majority,
+                         const struct reason *reason)
 {
-    char quoted[AVAILABILITY_REASON_BYTES_MAX + 64];
+    char quoted[sizeof(reason->text) + 64];
     uint64_t now_ms = loop_now_ms(availability->options.loop);
     if (has_majority) {
         if (availability->is_minority_logged)
@@ -71,11 +72,12 @@ static void log_majority(struct availability *availability, bool has_majority, c
     } else if (!availability->is_minority_logged &&
                now_ms - availability->minority_since_ms >= AVAILABILITY_MAJORITY_MS) {
         availability->is_minority_logged = true;
-        logger_warning("majority_lost", "reason=%s", logger_quoted(quoted, sizeof(quoted), reason));
+        logger_warning("majority_lost", "reason=%s",
+                       logger_quoted(quoted, sizeof(quoted), reason->text));
     }
 }
 
-static void explain_no_leader(struct availability *availability, struct availability_state *state)
+static void explain_no_leader(struct availability *availability, struct reason *reason)
 {
     struct voters voters = count_voters(availability);
     uint32_t needed = quorum_of(voters.all);
@@ -84,23 +86,14 @@ static void explain_no_leader(struct availability *availability, struct availabi
         availability->is_minority_logged = false; /* the advice is a different one */
     availability->is_lost = is_lost;
     if (voters.reachable >= needed)
-        snprintf(state->reason, sizeof(state->reason),
-                 "there is no leader yet: an election is under way");
+        reason_set(reason, BECAUSE(election));
     else if (is_lost)
-        snprintf(state->reason, sizeof(state->reason),
-                 "there is no leader: %u of %u members %s without data, so the %u that are needed "
-                 "cannot be reached. Give them their disks back. If these are lost, stop the "
-                 "members that have data, run conure-launch recover on the most recent one, and "
-                 "start it; the latest writes may be lost",
-                 voters.empty, voters.all, voters.empty == 1 ? "runs" : "run", needed);
+        reason_set(reason, BECAUSE(quorum_without_data), voters.empty, voters.all,
+                   voters.empty == 1 ? "runs" : "run", needed);
     else
-        snprintf(
-            state->reason, sizeof(state->reason),
-            "there is no leader: %u of %u members %s reachable, %u are needed; start the others, "
-            "repair the network, or correct the seeds if addresses have changed (conure-launch "
-            "recover loses writes: it is only for disks that are lost forever)",
-            voters.reachable, voters.all, voters.reachable == 1 ? "is" : "are", needed);
-    log_majority(availability, voters.reachable >= needed, state->reason);
+        reason_set(reason, BECAUSE(quorum_unreachable), voters.reachable, voters.all,
+                   voters.reachable == 1 ? "is" : "are", needed);
+    log_majority(availability, voters.reachable >= needed, reason);
 }
 
 /* ---- the decision ---- */
@@ -113,45 +106,32 @@ static bool is_claimed(const struct availability *availability)
            consensus_membership(availability->options.consensus)->count == 1;
 }
 
-static void set(struct availability_state *state, enum availability_kind kind, const char *reason)
+static void explain_waiting(const struct availability *availability,
+                            struct availability_state *state)
 {
-    state->kind = (uint8_t)kind;
-    snprintf(state->reason, sizeof(state->reason), "%s", reason);
+    const struct reason *cause = seeds_reason(*availability->options.seeds);
+    struct reason own;
+    if (consensus_cluster_number(availability->options.consensus)) {
+        reason_set(&state->reason, BECAUSE(added));
+        return;
+    }
+    if (!cause)
+        cause = availability->options.config->seeds_count ? reason_set(&own, BECAUSE(asking_seeds))
+                                                          : reason_set(&own, BECAUSE(no_bootstrap));
+    state->has_doubt = seeds_have_doubt(*availability->options.seeds);
+    reason_set(&state->reason, cause->code,
+               state->has_doubt ? sentence_cluster_may_exist : sentence_no_cluster, cause->text);
 }
 
-static void decide_waiting(const struct availability *availability,
-                           struct availability_state *state)
-{
-    const struct config *config = availability->options.config;
-    const char *reason = seeds_reason(*availability->options.seeds);
-    char cluster_id[33];
-    identity_format_cluster(consensus_identity(availability->options.consensus), cluster_id);
-    state->kind = AVAILABILITY_WAITING;
-    if (cluster_id[0])
-        set(state, AVAILABILITY_WAITING,
-            "this node was added to a cluster and is waiting for its leader");
-    else if (config->seeds_count)
-        snprintf(state->reason, sizeof(state->reason), "%s%.420s",
-                 seeds_have_doubt(*availability->options.seeds)
-                     ? AVAILABILITY_DOUBT
-                     : "this node belongs to no cluster yet: ",
-                 reason[0] ? reason : "it is asking its seeds");
-    else
-        set(state, AVAILABILITY_WAITING,
-            "this node belongs to no cluster yet: bootstrap is false; add it with POST /join at a "
-            "member of the cluster");
-}
-
-static void decide_member(struct availability *availability, struct availability_state *state)
+static void explain_member(struct availability *availability, struct reason *reason)
 {
     const struct raft *raft = consensus_raft(availability->options.consensus);
-    set(state, AVAILABILITY_MEMBER, "");
     if (!consensus_has_leader(availability->options.consensus))
-        explain_no_leader(availability, state);
+        explain_no_leader(availability, reason);
     else
-        log_majority(availability, true, "");
+        log_majority(availability, true, reason);
     if (raft->leader == raft->self && !feed_is_responsive(*availability->options.feed))
-        set(state, AVAILABILITY_MEMBER, "storaged does not answer on this node");
+        reason_set(reason, BECAUSE(leader_without_storaged));
 }
 
 static bool has_role(const struct raft_configuration *configuration, uint64_t number, bool is_voter)
@@ -189,24 +169,27 @@ static void decide(struct availability *availability, struct availability_state 
     const struct consensus *consensus = availability->options.consensus;
     const struct raft_server *own =
         membership_server(consensus_membership(consensus), consensus_identity(consensus)->number);
-    if (consensus_is_removed(consensus) && availability->options.config->members_file[0])
-        set(state, AVAILABILITY_REMOVED,
-            "this node was removed from its cluster, or replaced: its data is out of date; it "
-            "returns through its seeds when its members_file and that of the leader list it");
-    else if (consensus_is_removed(consensus))
-        set(state, AVAILABILITY_REMOVED,
-            "this node was removed from its cluster, or replaced: its data is out of date; to use "
-            "the node again, delete its data directory and add it with POST /join");
-    else if (consensus_membership(consensus)->count == 0)
-        decide_waiting(availability, state);
-    else if (is_claimed(availability))
-        set(state, AVAILABILITY_DISPLACED, availability->claim);
-    else if (!own || (!own->voter && !own->traits.stays_learner) ||
-             !has_applied_join(availability, own->voter))
-        set(state, AVAILABILITY_LEARNING,
-            "this node was added to its cluster and is still catching up");
-    else
-        decide_member(availability, state);
+    if (consensus_is_removed(consensus)) {
+        state->kind = AVAILABILITY_REMOVED;
+        if (availability->options.config->members_file[0])
+            reason_set(&state->reason, BECAUSE(removed_until_listed));
+        else
+            reason_set(&state->reason, BECAUSE(removed));
+    } else if (consensus_membership(consensus)->count == 0) {
+        state->kind = AVAILABILITY_WAITING;
+        explain_waiting(availability, state);
+    } else if (is_claimed(availability)) {
+        state->kind = AVAILABILITY_DISPLACED;
+        state->reason = availability->claim;
+    } else if (!own || (!own->voter && !own->traits.stays_learner) ||
+               !has_applied_join(availability, own->voter)) {
+        state->kind = AVAILABILITY_LEARNING;
+        reason_set(&state->reason, BECAUSE(learning));
+    } else {
+        state->kind = AVAILABILITY_MEMBER;
+        explain_member(availability, &state->reason);
+    }
+    assert(state->kind == AVAILABILITY_MEMBER || state->reason.code[0]);
 }
 
 static void answer(const struct availability *availability, const struct bus_route *route)
@@ -245,18 +228,19 @@ static void answer_if_waiting(const struct availability *availability, struct fr
 
 void availability_flush(struct availability *availability)
 {
-    struct availability_state next;
+    struct availability_state next = {0};
     if (consensus_is_starting(availability->options.consensus))
         return; /* a restarted member has nothing new to say yet */
     decide(availability, &next);
     struct availability_state *current = &availability->current.state;
     bool has_new_proofs = update_proofs(availability);
-    if (!has_new_proofs && next.kind == current->kind && !strcmp(next.reason, current->reason))
+    if (!has_new_proofs && next.kind == current->kind && next.has_doubt == current->has_doubt &&
+        !strcmp(next.reason.code, current->reason.code) &&
+        !strcmp(next.reason.text, current->reason.text))
         return;
     if (next.kind == AVAILABILITY_REMOVED && current->kind != next.kind)
         logger_warning("removed", "reason=\"this node is no longer a member of its cluster\"");
-    current->kind = next.kind;
-    memcpy(current->reason, next.reason, sizeof(next.reason));
+    *current = next;
     availability->current.version++;
     struct waiting *front;
     LIST_FOREACH(front, &availability->fronts, others)
@@ -306,7 +290,7 @@ static void on_claim_end(void *context)
 {
     struct availability *availability = context;
     logger_info("claim_ended", "reason=\"the other cluster no longer contacts this node\"");
-    availability->claim[0] = '\0';
+    availability->claim.code[0] = '\0';
 }
 
 /* The cluster was created by conure-launch restore or recover, while members of the old cluster may
@@ -324,25 +308,22 @@ void availability_on_claimed(struct availability *availability, const struct pee
 {
     struct loop *loop = availability->options.loop;
     const struct consensus *consensus = availability->options.consensus;
-    char quoted[AVAILABILITY_REASON_BYTES_MAX + 64];
+    char quoted[sizeof(availability->claim.text) + 64];
     if (consensus_membership(consensus)->count != 1 || was_restored(consensus))
         return;
     loop_timer_set(loop, &availability->claim_timer, loop_now_ms(loop) + AVAILABILITY_CLAIM_MS,
                    on_claim_end, availability);
-    if (availability->claim[0])
+    if (availability->claim.code[0])
         return;
-    snprintf(
-        availability->claim, sizeof(availability->claim),
-        "this node created a cluster of its own, but its address belongs to the cluster of %s "
-        "at %.120s; %s",
-        claimant->hello.node_id, claimant->raft_address,
+    reason_set(
+        &availability->claim, BECAUSE(displaced), claimant->hello.node_id, claimant->raft_address,
         consensus_is_empty(consensus)
             ? "its own cluster is empty, so it is waiting for that cluster to add it"
             : "to keep this node's data, remove the member from that cluster (POST /remove); to "
               "join that cluster instead, stop the node, delete its data directory and start it "
               "again");
     logger_error("displaced", "reason=%s",
-                 logger_quoted(quoted, sizeof(quoted), availability->claim));
+                 logger_quoted(quoted, sizeof(quoted), availability->claim.text));
 }
 
 /* ---- state ---- */

@@ -227,6 +227,15 @@ endforeach
 test('new_node', new_node, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), some_states])
 test('new_node_nightly', new_node, suite: 'nightly', timeout: 900, depends: binaries, args: meson.project_build_root())
 
+reasons = find_program('operation/reasons.py')
+some_states = []
+foreach state : ['guard_against_a_second_cluster', 'other_list', 'wrong_key', 'http_seeds', 'survivor_beside_empty']
+  some_states += 'Reworded.test_' + state
+endforeach
+test('reworded', reasons, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), some_states])
+test('reasons_nightly', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 1800,
+  depends: binaries, args: [meson.project_build_root(), reasons.full_path(), meson.project_build_root()])
+
 from_etcd = find_program('operation/from_etcd.py')
 test('from_etcd', from_etcd, suite: ['integration', 'quick'], timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'Files'])

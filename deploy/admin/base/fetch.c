@@ -118,6 +118,12 @@ void fetched_free(struct fetched *fetched)
     cJSON_Delete(fetched->json);
 }
 
+bool fetched_has_reason(const struct fetched *answer, const char *code)
+{
+    return reason_is(code, json_get_text(answer->json, "code"),
+                     json_get_text(answer->json, "detail"));
+}
+
 bool fetched_is_node(const struct fetched *answer)
 {
     return fetched_wants_certificate(answer) ||
@@ -126,6 +132,6 @@ bool fetched_is_node(const struct fetched *answer)
 
 bool fetched_wants_certificate(const struct fetched *answer)
 {
-    return answer->status == 403 &&
-           strstr((const char *)answer->body.bytes, "a certificate of its authority");
+    return fetched_has_reason(answer, reason_certificate_refused) ||
+           fetched_has_reason(answer, reason_certificate_flawed);
 }

@@ -33,6 +33,8 @@ struct fetch_call {
 struct fetched fetch(const struct config *config, struct fetch_call call);
 void fetched_free(struct fetched *fetched);
 
+/* Whether the answer is an error with this code of proto/contracts/reasons.def. */
+bool fetched_has_reason(const struct fetched *answer, const char *code);
 /* Whether the answer to /livez is one of ConureDB, and not of another program on the same port. */
 bool fetched_is_node(const struct fetched *answer);
 /* Whether the node refuses the certificate of this one. Clients may still have a valid one. */

@@ -26,3 +26,6 @@ void check_names(struct doctor *doctor);
 void check_node(struct doctor *doctor);
 void check_clients(struct doctor *doctor);
 void check_members(struct doctor *doctor);
+
+/* Whether a node whose /readyz gives this reason has no cluster, or only one of its own. */
+bool readiness_lacks_data(const char *code, const char *text);

@@ -7,7 +7,7 @@
 #include "deploy/admin/base/ports.h"
 #include "deploy/admin/base/url.h"
 #include "deploy/admin/doctor/checks.h"
-#include "proto/contracts/scheme.h"
+#include "proto/contracts/reasons.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -39,8 +39,8 @@ static void report_stranger(const struct config *config, const char *id, const c
 {
     struct fetched ready =
         fetch(config, (struct fetch_call){.url = url, .path = "/readyz", .is_unchecked = true});
-    const char *reason = (const char *)ready.body.bytes;
-    if (strstr(reason, "belongs to no cluster") || strstr(reason, "a cluster of its own"))
+    if (readiness_lacks_data(json_get_text(ready.json, "code"),
+                             json_get_text(ready.json, "detail")))
         finding_problem(
             "clustering.md#quorum-loss",
             "%s runs, but without its data, so it does not count towards the quorum" THEN
@@ -117,9 +117,10 @@ static bool is_own_url(const struct config *config, const char *url)
 
 static void report_seed(const char *url, const char *reason)
 {
-    /* The first row counts whose sign is in the reason; most of them are libcurl's. */
+    /* The first row counts whose sign is in the reason; libcurl has no codes for the others. */
     static const char *const remedies[][2] = {
-        {"instead of http", "Correct seeds on all nodes, and restart them."},
+        {sentence_needs_https, "Correct seeds on all nodes, and restart them."},
+        {sentence_needs_http, "Correct seeds on all nodes, and restart them."},
         {"subject name",
          "Give that node a certificate for this name or address, or use one from "
          "its certificate in seeds." THEN "If init has created it: conure-launch init DIR "
@@ -143,8 +144,8 @@ static void check_seed(const struct config *config, const char *url)
     struct fetched answer = fetch(config, (struct fetch_call){.url = url, .path = "/livez"});
     if (fetched_is_node(&answer))
         finding_ok("the seed %s answers", url);
-    else if (strstr((const char *)answer.body.bytes, SCHEME_NEEDS_HTTPS))
-        report_seed(url, SCHEME_NEEDS_HTTPS);
+    else if (fetched_has_reason(&answer, reason_needs_https))
+        report_seed(url, sentence_needs_https);
     else
         report_seed(url, answer.status ? "another program responds" : answer.reason);
     check_clock(url, &answer);
@@ -161,7 +162,7 @@ static bool check_seeds(struct doctor *doctor)
         if (doctor->is_running || !is_own_url(config, url))
             check_seed(config, url);
         else if (uses_tls != url_is_https(url))
-            report_seed(url, uses_tls ? SCHEME_NEEDS_HTTPS : SCHEME_NEEDS_HTTP);
+            report_seed(url, uses_tls ? sentence_needs_https : sentence_needs_http);
         else
             continue;
         has_finding = true;

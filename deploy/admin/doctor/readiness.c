@@ -4,6 +4,7 @@
 #include "common/datadir.h"
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/doctor/checks.h"
+#include "proto/contracts/reasons.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -13,12 +14,10 @@
 #define POLL_US 100000u
 #define NEW_NODE "troubleshooting.md#a-new-node-is-not-ready"
 #define LOG "monitoring.md#log-events"
-#define SEE_STATUS                                                                                 \
-    THEN "conure-launch status shows why, and the log has details. If it was stopped, start it "   \
-         "with conure-launch start."
-#define COPY_KEY THEN "Copy the cluster_key_file of a member to this node, and restart it."
-#define WAIT THEN "Wait. On a member, conure-repl members shows whether its lag decreases."
-#define SEE_SEEDS THEN "The lines about the seeds, below, say what to do."
+#define QUORUM "clustering.md#quorum-loss"
+#define REPLACE "clustering.md#replace-a-node"
+#define MEMBERS_FILE "clustering.md#scale-with-a-file"
+#define LACKS_DATA .lacks_data = true
 
 static void advise_join(const struct config *config, char *into, size_t bytes_max)
 {
@@ -38,78 +37,91 @@ static void advise_return(const struct config *config, char *into, size_t bytes_
              config->seeds_count ? "" : " with the URL of a member in seeds");
 }
 
-/* The first row counts that has the name of a check of /readyz, and a part of its reason. */
-static const struct advice {
-    const char *name, *sign, *section;
-    const char *text; /* "": the reason says what to do; NULL: `write` does, or it is not shown */
+struct advice {
+    const char *section;
+    const char *text; /* "": the reason says what to do; NULL: `write` does */
+    bool lacks_data;  /* the node has no cluster, or only one of its own */
     void (*write)(const struct config *config, char *into, size_t bytes_max);
-} advice[] = {
-    {"membership", "bootstrap is false on this node", NEW_NODE,
-     THEN "For a new cluster, set bootstrap to true, and restart the node. Otherwise start a seed "
-          "that is a member."},
-    {"membership", "bootstrap is false", NEW_NODE, NULL, advise_join},
-    {"membership", "different list of seeds", NEW_NODE,
-     THEN "Give all new nodes the same seeds, in the same order, and restart the changed ones."},
-    {"membership", "does not list it", "clustering.md#scale-with-a-file",
-     THEN "Add the node_id of this node to members_file on all nodes. None needs a restart."},
-    {"membership", "there is no leader", "clustering.md#quorum-loss",
-     THEN "Run the doctor on a member that has its data. This node joins once there is a leader."},
-    {"membership", "certificate", NEW_NODE, SEE_SEEDS},
-    {"membership", "instead of http", NEW_NODE, SEE_SEEDS},
-    {"membership", "cluster_key_file", NEW_NODE, COPY_KEY},
-    {"membership", "Key was rejected", NEW_NODE, COPY_KEY},
-    {"membership", "cannot connect to", NEW_NODE,
-     THEN "The members must reach this node at that address. Open the port in the firewall, or "
-          "correct raft_addr and raft_advertise_addr and restart the node."},
-    {"membership", "has not created the cluster", NEW_NODE, THEN "Run the doctor on that node."},
-    {"membership", "answer", NEW_NODE, SEE_SEEDS},
-    {"membership", "catching up", NEW_NODE, WAIT},
-    {"membership", "waiting for its leader", NEW_NODE, WAIT},
-    {"membership", "delete its data directory and add it", "clustering.md#replace-a-node", NULL,
-     advise_return},
-    {"membership", "returns through its seeds", "clustering.md#scale-with-a-file", ""},
-    {"membership", "a cluster of its own", "clustering.md#replace-a-node", ""},
-    {"membership", "", NEW_NODE, ""},
-    {"leader", "", "clustering.md#quorum-loss", ""},
-    {"storaged", "does not answer", "troubleshooting.md#daemon-down", SEE_STATUS},
-    {"storaged", "", LOG, THEN "Look at its last lines in the log."},
-    {"state_hash", "", "clustering.md#replace-a-node",
-     THEN "Move the data directory of this node away, and keep it."},
-    {"accepting_requests", "initial_token_file", "security.md#initial-token",
-     THEN "The node creates it as soon as the cluster accepts writes."},
-    {"accepting_requests", "", LOG, THEN "Wait until the node has stopped."},
-    {"certificate", "", "security.md#tls", THEN "Replace the certificate."},
-    /* Former names: they only repeat state_hash and accepting_requests. */
-    {"state", ""},
-    {"accepting", ""},
-    {NULL, "", "troubleshooting.md#daemon-down", SEE_STATUS}, /* raftd */
 };
 
-/* "[-] leader: there is no leader: ..." `is_first`: no check before it has failed. */
+/* clang-format off */
+static const struct advice
+    for_new_node = {NEW_NODE, "", LACKS_DATA},
+    for_join = {NEW_NODE, NULL, LACKS_DATA, advise_join},
+    for_bootstrap = {NEW_NODE, THEN "For a new cluster, set bootstrap to true, and restart the node. "
+        "Otherwise start a seed that is a member.", LACKS_DATA},
+    for_same_seeds = {NEW_NODE, THEN "Give all new nodes the same seeds, in the same order, and restart "
+        "the changed ones.", LACKS_DATA},
+    for_list_it = {MEMBERS_FILE, THEN "Add the node_id of this node to members_file on all nodes. None "
+        "needs a restart.", LACKS_DATA},
+    for_ask_member = {QUORUM, THEN "Run the doctor on a member that has its data. This node joins once "
+        "there is a leader.", LACKS_DATA},
+    for_ask_first_seed = {NEW_NODE, THEN "Run the doctor on that node.", LACKS_DATA},
+    for_see_seeds = {NEW_NODE, THEN "The lines about the seeds, below, say what to do.", LACKS_DATA},
+    for_copy_key = {NEW_NODE, THEN "Copy the cluster_key_file of a member to this node, and restart it.",
+        LACKS_DATA},
+    for_open_port = {NEW_NODE, THEN "The members must reach this node at that address. Open the port in "
+        "the firewall, or correct raft_addr and raft_advertise_addr and restart the node.", LACKS_DATA},
+    for_displaced = {REPLACE, "", LACKS_DATA},
+    for_wait = {NEW_NODE, THEN "Wait. On a member, conure-repl members shows whether its lag decreases."},
+    for_return = {REPLACE, .write = advise_return},
+    for_members_file = {MEMBERS_FILE, ""},
+    for_quorum = {QUORUM, ""},
+    for_see_status = {"troubleshooting.md#daemon-down", THEN "conure-launch status shows why, and the "
+        "log has details. If it was stopped, start it with conure-launch start."},
+    for_see_log = {LOG, THEN "Look at its last lines in the log."},
+    for_keep_data = {REPLACE, THEN "Move the data directory of this node away, and keep it."},
+    for_initial_token = {"security.md#initial-token",
+        THEN "The node creates it as soon as the cluster accepts writes."},
+    for_let_it_stop = {LOG, THEN "Wait until the node has stopped."},
+    for_renew = {"security.md#tls", THEN "Replace the certificate."},
+    for_unknown = {NEW_NODE, ""};
+/* clang-format on */
+
+/* `code` is empty if the node is of release 0.5. */
+static const struct advice *advice_for(const char *code, const char *text)
+{
+    code = code[0] ? code : reason_of_previous(text);
+#define REASON(name, advice, sentence)                                                             \
+    if (!strcmp(code, reason_##name))                                                              \
+        return &for_##advice;
+#include "proto/contracts/reasons.def"
+    return &for_unknown;
+}
+
+bool readiness_lacks_data(const char *code, const char *text)
+{
+    return advice_for(code, text)->lacks_data;
+}
+
+/* "leader election: there is no leader ...". `is_first`: no check before it has failed. */
 static void take_line(struct doctor *doctor, char *line, bool is_first)
 {
-    char *name = line + strlen("[-] "), *reason = strchr(name, ':'), written[1024];
-    const struct advice *found = advice;
-    if (!reason)
+    char name[32], code[32] = "", written[1024];
+    const char *reason = strchr(line, ':');
+    if (!reason || sscanf(line, "%31[^ :] %31[^:]", name, code) < 1)
         return;
-    *reason++ = '\0';
-    while (found->name && (strcmp(name, found->name) != 0 || !strstr(reason, found->sign)))
-        found++;
+    if (!strcmp(name, "state") || !strcmp(name, "accepting"))
+        return; /* former names, which only repeat state_hash and accepting_requests */
     if (!is_first && (!strcmp(name, "leader") || !strcmp(name, "accepting_requests")))
         return; /* a node without a cluster or without raftd has no leader and no token */
+    const struct advice *advice = advice_for(code, line);
     doctor->is_outside = doctor->is_outside || !strcmp(name, "membership");
-    if (found->write)
-        found->write(doctor->config, written, sizeof(written));
-    if (found->section)
-        finding_problem(found->section, "%s:%s%s", name, reason,
-                        found->write ? written : found->text);
+    if (advice->write)
+        advice->write(doctor->config, written, sizeof(written));
+    finding_problem(advice->section, "%s%s%s", name, reason,
+                    advice->write ? written : advice->text);
 }
 
 /* A node that has just been started gets a moment to open its sockets and to ask its seeds. */
 static struct fetched fetch_readiness(const struct config *config)
 {
     for (uint64_t started_ms = datadir_lock_time_ms("launch");; (void)usleep(POLL_US)) {
-        struct fetched ready = fetch(config, (struct fetch_call){.path = "/readyz?verbose"});
+        struct fetched ready = fetch(config, (struct fetch_call){.path = "/readyz?verbose&codes"});
+        if (ready.status == 400) { /* release 0.5 */
+            fetched_free(&ready);
+            ready = fetch(config, (struct fetch_call){.path = "/readyz?verbose"});
+        }
         if (ready.status == 200 || clock_wall_ms() - started_ms >= START_MS)
             return ready;
         fetched_free(&ready);
@@ -136,7 +148,7 @@ void check_node(struct doctor *doctor)
                         ready.reason);
     for (char *line; ready.status && (line = strsep(&rest, "\n"));)
         if (!strncmp(line, "[-] ", 4) || !strncmp(line, "[!] ", 4))
-            take_line(doctor, line, findings_problems() == before);
+            take_line(doctor, line + 4, findings_problems() == before);
     if (findings_problems() == before && ready.status != 200)
         finding_problem(LOG, "httpd refuses the question whether the node is ready: %s",
                         ready.reason);

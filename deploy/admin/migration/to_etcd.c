@@ -7,7 +7,7 @@
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/base/ports.h"
 #include "deploy/admin/base/url.h"
-#include "deploy/admin/node/kinds.h"
+#include "proto/contracts/reasons.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,7 +19,6 @@
 #define READ_MS_MAX 60000L
 #define SAVE_MS_MAX 86400000L /* enough for the largest store on a slow disk */
 #define NAME "{name}"
-#define STOPPED "etcdd of this node " KINDS_STOPPED
 #define ADVICE                                                                                     \
     "Run conure-launch stop etcdd on all nodes. If you have, or if its machine is off, add "       \
     "--assume-stopped %s"
@@ -91,7 +90,7 @@ static int check_member(const struct config *config, const cJSON *server, struct
     (void)snprintf(url, sizeof(url), "http://%s", text);
     struct fetched answer =
         fetch(config, (struct fetch_call){.url = url, .path = "/version", .wait_ms = PROBE_MS_MAX});
-    bool is_stopped = answer.status == 503 && strstr((const char *)answer.body.bytes, STOPPED);
+    bool is_stopped = answer.status == 503 && fetched_has_reason(&answer, reason_front_end_stopped);
     fetched_free(&answer);
     if (is_stopped || (refuses(text) && (!known || refuses(json_get_text(server, "address")))))
         return 0;

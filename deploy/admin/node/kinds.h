@@ -10,9 +10,6 @@
 enum { KIND_STORAGED, KIND_RAFTD, KIND_HTTPD, KIND_ETCDD };
 #define KINDS_COUNT PLAN_KINDS
 #define KINDS_NAMES "storaged, raftd, httpd or etcdd"
-/* In the response for a front end that the operator has stopped (refuse.h). to-etcd relies on it. */
-#define KINDS_STOPPED "was stopped"
-
 struct kind {
     const char *name;          /* "storaged" */
     const char *program;       /* "conure-storaged" */

@@ -430,7 +430,7 @@ static bool is_report(const struct request *request)
 {
     const struct front *front = request->front;
     return request->route->access == ACCESS_JOIN && !front->config->cluster_key_file[0] &&
-           availability_has_doubt(&front->availability.state);
+           front->availability.state.has_doubt;
 }
 
 bool access_is_refusal(unsigned status)
@@ -459,7 +459,7 @@ int access_check_origin(const struct request *request, struct problem *problem)
 static int ask_for_token(const struct request *request, struct problem *problem)
 {
     const struct front *front = request->front;
-    bool has_outage = front->availability.state.reason[0] || !upstreams_are_up(front) ||
+    bool has_outage = front->availability.state.reason.text[0] || !upstreams_are_up(front) ||
                       request->knowledge == KNOWLEDGE_UNOBTAINABLE;
     bool is_certain = front->config->initial_token_file[0] ||
                       (has_outage && request->route->access == ACCESS_TOKEN);
@@ -537,7 +537,8 @@ static int check_secret(const struct request *request, struct problem *problem)
         return status;
     const struct availability_state *state = &request->front->availability.state;
     return problem_set(problem, HTTP_SERVICE_UNAVAILABLE, "%s",
-                       state->kind == AVAILABILITY_WAITING ? state->reason : ACCESS_AWAITS_TOKEN);
+                       state->kind == AVAILABILITY_WAITING ? state->reason.text
+                                                           : sentence_awaits_token);
 }
 
 int access_identify_token(struct request *request, const char *text, struct problem *problem)

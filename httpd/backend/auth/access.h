@@ -40,7 +40,6 @@ const struct accounts *access_accounts(const struct front *front);
 bool access_is_closed(const struct front *front);
 /* Whether only the last of these is true, so that no client is admitted (initial_token.h). */
 bool access_awaits_token(const struct front *front);
-#define ACCESS_AWAITS_TOKEN "the token of initial_token_file has not been created yet"
 
 /* For server.authorize. */
 int access_authorize(struct request *request, struct problem *problem);

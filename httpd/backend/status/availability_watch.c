@@ -99,7 +99,7 @@ const char *availability_reason(const struct front *front)
         return "raftd is not running on this node";
     if (!upstream_is_up(front, UPSTREAM_STORAGED))
         return "storaged is not running on this node";
-    return front->availability.state.reason;
+    return front->availability.state.reason.text;
 }
 
 void availability_explain(const struct front *front, struct problem *problem)

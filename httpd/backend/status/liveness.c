@@ -100,7 +100,7 @@ void liveness_at_turn_end(struct liveness *liveness)
     struct front *front = liveness->front;
     const struct availability_state *state = &front->availability.state;
     bool has_raftd = upstream_is_up(front, UPSTREAM_RAFTD),
-         has_leader = has_raftd && !state->reason[0];
+         has_leader = has_raftd && !state->reason.text[0];
     const bool is_present[LIVENESS_FAULTS_COUNT] = {
         [LIVENESS_REMOVED] = state->kind == AVAILABILITY_REMOVED,
         [LIVENESS_JOINING] = availability_is_joining(front),

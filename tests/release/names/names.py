@@ -13,6 +13,7 @@ their openapi.json, and in the results of commands. released.txt has one name in
   answer METHOD PATH: NAME    a field, header, event or check that was in a real answer; the same for commands
   promise METHOD PATH: NAME   a field, a header or =VALUE that openapi.json describes
   etcd METHOD PATH            a method of etcd's API, in gRPC or JSON (etcd_names.py)
+  reason CODE                 a row of proto/contracts/reasons.def
 """
 import contextlib
 import json
@@ -30,6 +31,7 @@ from support.lib.pki import self_signed
 from support.lib.timing import PATIENCE_S
 
 RELEASED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released.txt")
+REASONS = os.path.join(os.path.dirname(RELEASED), "../../../proto/contracts/reasons.def")
 PROGRAMS = ("conure-launch", "conure-doctor", "conure-storaged", "conure-raftd", "conure-httpd", "conure-etcdd",
             "conure-repl")
 WATCH_SECONDS_MAX = 10
@@ -248,9 +250,14 @@ def names_in_nodes(build, nodes):
             *(f"answer conure-launch status: {name}" for name in names_in_text(status))}
 
 
+def names_of_reasons():
+    with open(REASONS, encoding="utf-8") as file:
+        return [f"reason {code}" for code in re.findall(r"^REASON\((\w+),", file.read(), re.M)]
+
+
 def collect(build, released, seconds):
     """All names of the build. Asks again for those that are missing, until the time is over."""
-    names = {*names_in_help(build)}
+    names = {*names_in_help(build), *names_of_reasons()}
     with tempfile.TemporaryDirectory(prefix="conure-names-") as folder:
         os.mkdir(f"{folder}/backup")
         # `proxy` is the former name of `forward`.

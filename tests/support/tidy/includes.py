@@ -25,10 +25,10 @@ ALLOWED = {
     "common/process": ["common", "common/config"],
     "common/bus": COMMON,
     "proto": [*COMMON, "common/bus"],
-    "proto/raft": ["proto", *COMMON, "common/bus", "raftd/core"],  # the struct of a Raft message
+    "proto/raft": ["proto", *COMMON, "common/bus", CONTRACTS, "raftd/core"],  # the struct of a Raft message
     "proto/commands": ["proto", "proto/raft", "proto/reads", *COMMON],
     "proto/reads": ["proto", "common"],
-    "proto/status": ["proto", "proto/raft", *COMMON],
+    "proto/status": ["proto", "proto/raft", *COMMON, CONTRACTS],
     "proto/convert": ["proto", "common/bus", "proto/commands", "proto/reads", "proto/status"],
     CONTRACTS: ["common"],
     "storaged/tree": ["common"],

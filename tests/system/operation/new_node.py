@@ -29,16 +29,18 @@ PROBLEM = r"\[-\] (?!disk +(only|a durable)|memory)"  # the others depend on the
 class Scene(Cluster):
     """Nodes with a cluster key. The doctor examines `patient`; `report` is what it has said about the state."""
 
-    def __init__(self):
+    def __init__(self, release_of):
         super().__init__(BUILD, hosts=[], has_key=True, has_etcd=False, source="file", http_processes=1,
                          election_timeout="500ms")
         self.patient = self.report = self.socket = None
+        self.release_of = release_of
         self.doctor_flags = None  # None: those of the node
         self.doctor_prefix, self.has_waited = [], threading.Event()
 
     def node(self, **settings):
         """Its seed is the first node, unless the settings say otherwise."""
         self.patient = self.add(**{"seeds": seeds_of(self.nodes[0]) if self.nodes else None} | settings)
+        self.patient.release = self.release_of(len(self.nodes) - 1)
         return self.patient
 
     def founders(self, count, **settings):
@@ -447,23 +449,34 @@ STATES = {
 WRONG = "until the node has stopped|Often the cluster_key_file differs|HTTP/0.9|wrong version number"
 
 
-class NewNode(unittest.TestCase):
-    def check(self, prepare, expected, remedy):
-        scene = Scene()
+class Check(unittest.TestCase):
+    flags = re.S  # for comparing the report
+
+    def release_of(self, index):
+        """The folder with the programs of a node, if they are not those of the build."""
+        return None
+
+    def new_scene(self):
+        scene = Scene(self.release_of)
         self.addCleanup(scene.close)
+        return scene
+
+    def check(self, prepare, expected, remedy):
+        scene = self.new_scene()
         prepare(scene)
         pattern = ".*".join(map(re.escape, expected))
-        scene.report = scene.await_report(lambda report: re.search(pattern, report, re.S))
+        scene.report = scene.await_report(lambda report: re.search(pattern, report, self.flags))
         print(scene.report, flush=True)
         self.assertNotRegex(scene.report, WRONG)
         remedy(scene)
         scene.wait_until_healthy()
         scene.await_report(lambda report: "it serves clients" in report and not re.search(PROBLEM, report))
 
+
+class NewNode(Check):
     def test_planted_start(self):
         """The record of the last start gives no rights of root, and cannot forge a line."""
-        scene = Scene()
-        self.addCleanup(scene.close)
+        scene = self.new_scene()
         node = scene.as_user()
         node.start().stop()
         scene.doctor_flags = ["--data-dir", node.data]

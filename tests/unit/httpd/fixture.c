@@ -237,7 +237,7 @@ static void on_availability(struct fixture *fixture, struct bus_request *request
 void fixture_set_leader(struct fixture *fixture, bool has_leader)
 {
     fixture->availability.version++;
-    strcpy(fixture->availability.state.reason, has_leader ? "" : "there is no leader");
+    strcpy(fixture->availability.state.reason.text, has_leader ? "" : "there is no leader");
     answer_availability(fixture);
 }
 

@@ -11,6 +11,7 @@ struct sample {
     const char *golden; /* the expected bytes in hexadecimal; they never change after a release */
     const char
         *golden_8; /* with the members SINCE(8), which `golden` lacks; NULL: there are none */
+    const char *golden_9; /* the same with those SINCE(9) */
 };
 
 /* The last one has the number 0. */

@@ -59,15 +59,21 @@ START_TEST(test_messages_every_entry_of_the_table_has_golden_bytes)
         const struct sample *sample = sample_of(entry->number);
         ck_assert_msg(sample != NULL, "no sample of %s", entry->name);
         const struct format *format = message_formats[entry->number];
-        struct buffer body = sample_build(sample), first = {0};
-        ck_assert_int_eq(format_convert(wire_reader_of(body.bytes, body.length),
-                                        (struct format_version){format, 8},
-                                        (struct format_version){format, 7}, NULL, &first),
-                         0);
-        assert_bytes(entry->name, &first, sample->golden);
-        assert_bytes(entry->name, &body, sample->golden_8 ? sample->golden_8 : sample->golden);
+        const char *goldens[] = {sample->golden, sample->golden_8, sample->golden_9},
+                   *golden = NULL;
+        struct buffer body = sample_build(sample), converted = {0};
+        for (uint16_t version = 7; version <= 9; version++) {
+            golden = goldens[version - 7] ? goldens[version - 7] : golden;
+            ck_assert_int_eq(format_convert(wire_reader_of(body.bytes, body.length),
+                                            (struct format_version){format, MESSAGES_VERSION},
+                                            (struct format_version){format, version}, NULL,
+                                            &converted),
+                             0);
+            assert_bytes(entry->name, &converted, golden);
+        }
+        assert_bytes(entry->name, &body, golden);
         ck_assert_uint_le(body.length, entry->body_bytes_max);
-        buffer_free(&first);
+        buffer_free(&converted);
         ck_assert_int_eq(decode_exactly(sample, body.bytes, body.length), 0);
         buffer_free(&body);
     }

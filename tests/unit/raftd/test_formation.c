@@ -69,12 +69,14 @@ static void expect(const struct decision *expected)
     ck_assert_msg(formation.step == expected->step &&
                       formation.is_misconfigured == expected->is_misconfigured,
                   "%s of \"%s\": step %d, mistake %d, %s", expected->answers, expected->own_cluster,
-                  (int)formation.step, formation.is_misconfigured, formation.reason);
+                  (int)formation.step, formation.is_misconfigured, formation.reason.text);
     if (formation.step == FORMATION_JOIN)
         ck_assert_uint_eq(formation.seed, expected->seed);
+    if (formation.step == FORMATION_WAIT && !expected->own_cluster[0])
+        ck_assert_str_ne(formation.reason.code, "");
     if (expected->reason)
-        ck_assert_msg(strstr(formation.reason, expected->reason) != NULL, "%s: %s",
-                      expected->answers, formation.reason);
+        ck_assert_msg(strstr(formation.reason.text, expected->reason) != NULL, "%s: %s",
+                      expected->answers, formation.reason.text);
 }
 
 START_TEST(test_formation_only_the_first_seed_creates_and_only_with_a_majority)

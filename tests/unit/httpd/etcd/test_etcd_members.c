@@ -80,13 +80,13 @@ START_TEST(test_etcd_members_update_and_promote_say_what_etcd_would)
     open_fixture();
     expect_for("cluster/member/update", "node1", own, 200, "\"members\":[{");
     fixture.members_status = PROTO_STATUS_REFUSED;
-    fixture.reason = MEMBERS_ADDRESS_TAKEN;
+    fixture.reason = sentence_address_taken;
     expect_for("cluster/member/update", "node3", own, 400, "Peer URLs already exists");
     expect_for("cluster/member/update", "node1", "", 400, "URLs are invalid");
-    fixture.reason = MEMBERS_NOT_LEARNER;
+    fixture.reason = sentence_not_learner;
     expect_for("cluster/member/promote", "node1", "", 400,
                "\"etcdserver: can only promote a learner member\"");
-    fixture.reason = MEMBERS_LEARNER_LAGS;
+    fixture.reason = sentence_learner_lags;
     expect_for("cluster/member/promote", "node3", "", 400, "in sync with leader");
     fixture.members_status = PROTO_STATUS_NOT_FOUND;
     expect_for("cluster/member/update", "node4", own, 404, "etcdserver: member not found");

@@ -83,7 +83,7 @@ START_TEST(test_probes_report_each_fault)
     raft.servers[0].voter = false;
     expect_only_failure("non_learner");
     raft = healthy;
-    strcpy(raft.availability.reason, AVAILABILITY_BEHIND);
+    raft.availability.is_behind = true;
     expect_only_failure("linearizable_read");
     raft.leader.id[0] = '\0';
     expect("GET /readyz/linearizable_read", 503,

@@ -167,9 +167,9 @@ START_TEST(test_etcd_streams_may_require_a_leader)
     http2_call_open(&patient, &client, "/etcdserverpb.Watch/Watch", NULL);
     HTTP2_WAIT_FOR(&client, strict.has_head && patient.has_head);
     fixture_set_leader(&fixture, false);
-    HTTP2_WAIT_FOR(&client, fixture.front.availability.state.reason[0]);
+    HTTP2_WAIT_FOR(&client, fixture.front.availability.state.reason.text[0]);
     fixture_set_leader(&fixture, true);
-    HTTP2_WAIT_FOR(&client, !fixture.front.availability.state.reason[0]);
+    HTTP2_WAIT_FOR(&client, !fixture.front.availability.state.reason.text[0]);
     ck_assert(!strict.has_ended);
     fixture.config.election_timeout_ms = 10;
     fixture_set_leader(&fixture, false);

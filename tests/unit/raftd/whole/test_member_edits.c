@@ -31,18 +31,18 @@ START_TEST(test_learner_waits_for_its_promotion)
 {
     world_start(1);
     EXPECT_OK(edit(MEMBER_ADD, 77, OTHER));
-    expect_refusal(edit(MEMBER_PROMOTE, 77, 0), MEMBERS_LEARNER_LAGS);
+    expect_refusal(edit(MEMBER_PROMOTE, 77, 0), sentence_learner_lags);
     EXPECT_OK(call_join(OTHER));
     world_advance(2 * ELECTION_MS);
     ck_assert(!membership_server(current(), OTHER)->voter);
     members.stored_max = core()->terms.last_index;
     EXPECT_OK(call_propose(100, 1));
-    expect_refusal(edit(MEMBER_PROMOTE, 77, 0), MEMBERS_LEARNER_LAGS);
+    expect_refusal(edit(MEMBER_PROMOTE, 77, 0), sentence_learner_lags);
     members.stored_max = UINT64_MAX;
     world_advance(2 * STEP_MS);
     EXPECT_OK(edit(MEMBER_PROMOTE, 77, 0));
     ck_assert(membership_server(current(), OTHER)->voter);
-    expect_refusal(edit(MEMBER_PROMOTE, 77, 0), MEMBERS_NOT_LEARNER);
+    expect_refusal(edit(MEMBER_PROMOTE, 77, 0), sentence_not_learner);
     world_stop();
 }
 END_TEST
@@ -56,7 +56,7 @@ START_TEST(test_promotion_keeps_the_quorum)
     members.disconnected = OTHER;
     struct call *call = edit(MEMBER_PROMOTE, 77, 0);
     world_advance(QUORUM_CHECK_MS_MAX + STEP_MS);
-    expect_refusal(call, MEMBERS_UNHEALTHY);
+    expect_refusal(call, "unhealthy cluster: ");
     ck_assert(!membership_server(current(), OTHER)->voter);
     world_stop();
 }
@@ -70,7 +70,7 @@ START_TEST(test_unstarted_members_reserve_places)
     EXPECT_OK(call_propose(1, 1));
     expect_refusal(edit(MEMBER_ADD, 99, 30), "maximum number");
     expect_refusal(edit(MEMBER_ADD, 102, 30), "id belongs");
-    expect_refusal(edit(MEMBER_UPDATE, 102, 3), MEMBERS_ADDRESS_TAKEN);
+    expect_refusal(edit(MEMBER_UPDATE, 102, 3), sentence_address_taken);
     expect_refusal(call_join(30), "maximum number");
     EXPECT_OK(edit(MEMBER_REMOVE, 100 + OTHER, 0));
     EXPECT_OK(call_join(OTHER));
