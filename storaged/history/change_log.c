@@ -57,8 +57,9 @@ uint64_t change_log_after_skipped(const struct view *view, uint64_t revision)
 {
     struct change_cursor cursor;
     struct change change;
-    uint64_t oldest = change_log_oldest(view), next = view_state(view)->applied_index + 1;
-    if (revision == oldest) /* the client has the state with which the history begins */
+    uint64_t next = view_state(view)->applied_index + 1;
+    /* With the oldest revision, the client has the state with which the history begins. */
+    if (next < REVISIONS_SKIPPED_MIN || revision == change_log_oldest(view))
         return 0;
     if (!change_cursor_seek(&cursor, view, revision - 1, 0) &&
         !change_cursor_next(&cursor, &change))
@@ -192,19 +193,36 @@ int change_log_load(const struct view *view, uint64_t revision, uint32_t ordinal
     return !code && change.old_value.length && !change.old_value.bytes ? -EBADMSG : code;
 }
 
-/* A block may have only one change, but mostly has more, or values of their own follow it. */
-#define SCOUTED_RECORDS 576u
+/* Only a block tells how many changes it has, so a scout reads the blocks as its step will. If one is
+ * missing, it names so many records at once: a block may have only one change. */
+#define FETCHED_RECORDS 576u
 
-void change_log_scout(const struct view *view, uint64_t revision, uint32_t ordinal)
+static void scout_records(const struct view *view, struct bytes from, enum direction direction)
 {
-    struct change_key key = change_key_of(revision, ordinal);
+    scout_range(
+        &view_state(view)->trees[TREE_HISTORY],
+        (struct scout_range){.from = from, .direction = direction, .records = FETCHED_RECORDS});
+}
+
+unsigned change_log_scout(const struct view *view, uint64_t revision, uint32_t ordinal,
+                          unsigned changes)
+{
     struct change_cursor cursor;
-    (void)change_log_oldest(view);
-    (void)change_cursor_seek(&cursor, view, revision, ordinal);
-    scout_range(&view_state(view)->trees[TREE_HISTORY],
-                (struct scout_range){.from = {key.bytes, CHANGE_KEY_BYTES},
-                                     .direction = FORWARD,
-                                     .records = SCOUTED_RECORDS});
+    struct tree_record block;
+    struct change change;
+    unsigned found = 0;
+    int code = change_cursor_seek(&cursor, view, revision, ordinal);
+    while (!code && found < changes && !(code = cursor_peek(&cursor.block, &block))) {
+        while (!change_read(block.value, &cursor.at, &cursor.last, &change))
+            found++;
+        revision = cursor.last.revision;
+        ordinal = cursor.last.ordinal;
+        code = found < changes ? enter_next_block(&cursor) : 0;
+    }
+    struct change_key key = change_key_of(revision, ordinal);
+    if (code < 0)
+        scout_records(view, (struct bytes){key.bytes, CHANGE_KEY_BYTES}, FORWARD);
+    return found;
 }
 
 /* ---- times ---- */
@@ -265,10 +283,10 @@ int change_search_step(struct change_search *search, const struct view *view)
     return !code ? -EAGAIN : code == CURSOR_END ? -ERANGE : code;
 }
 
-void change_search_scout(const struct change_search *search, const struct view *view)
+void change_search_scout(struct change_search search, const struct view *view)
 {
-    struct bytes before = {search->before.bytes, search->has_begun ? CHANGE_KEY_BYTES : 0};
-    scout_range(
-        &view_state(view)->trees[TREE_HISTORY],
-        (struct scout_range){.from = before, .direction = BACKWARD, .records = SCOUTED_RECORDS});
+    if (change_search_step(&search, view) == -EBADMSG)
+        scout_records(view,
+                      (struct bytes){search.before.bytes, search.has_begun ? CHANGE_KEY_BYTES : 0},
+                      BACKWARD);
 }

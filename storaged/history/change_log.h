@@ -30,8 +30,10 @@ uint64_t change_log_oldest(const struct view *view);
  * change_log_oldest. */
 uint64_t change_log_after_skipped(const struct view *view, uint64_t revision);
 
-/* The scout (tree/scout.h) for reading about 512 changes from this one on, and for change_log_oldest. */
-void change_log_scout(const struct view *view, uint64_t revision, uint32_t ordinal);
+/* The scout (tree/scout.h) for reading so many changes after this one. Returns how many it has found:
+ * fewer if the log ends or a page is missing. */
+unsigned change_log_scout(const struct view *view, uint64_t revision, uint32_t ordinal,
+                          unsigned changes);
 
 /* Searches the last change at or before a time, from the newest block back. */
 struct change_search {
@@ -45,7 +47,7 @@ struct change_search {
  * this must be called again, now or with a later view, -ERANGE if the history does not go back that
  * far, -ESTALE or -EBADMSG. If clocks were wrong, earlier changes may have later times. */
 int change_search_step(struct change_search *search, const struct view *view);
-void change_search_scout(const struct change_search *search, const struct view *view);
+void change_search_scout(struct change_search search, const struct view *view);
 
 /* Positions the cursor before the first change of `revision`, not counting its first `skip`
  * changes, or of a later one. `revision` must be at least change_log_oldest. The functions return 0,

@@ -9,7 +9,6 @@
 /* Changes that one step reads at most. Adding a key takes as long as reading ADD_CHANGES. */
 #define STEP_CHANGES 512u
 #define ADD_CHANGES 8u
-#define SCOUTED_KEYS 512u
 /* Without the key, but with malloc's header and the place in the list. */
 #define ENTRY_BYTES (sizeof(struct overlay_key) + 32)
 
@@ -197,6 +196,7 @@ static int collect(struct overlay *overlay, const struct view *view)
             break;
         overlay->read_revision = change.revision;
         overlay->read_ordinal = change.ordinal;
+        overlay->scouted -= overlay->scouted > 0;
         overlay->owner->changes_read++;
         if (overlay->span.is_growth) {
             cost += add_growth(overlay, &change);
@@ -220,7 +220,7 @@ static struct overlay *find(const struct overlays *overlays, const struct span *
     struct overlay *overlay, *best = NULL;
     TAILQ_FOREACH(overlay, &overlays->list, link)
     {
-        if (overlay->is_shared && covers_beginning(&overlay->span, span) &&
+        if (overlay->is_shared && !span->is_growth && covers_beginning(&overlay->span, span) &&
             is_one_key(&overlay->span) == is_one_key(span) &&
             (!best || span_outlasts(&overlay->span, &best->span)))
             best = overlay;
@@ -232,7 +232,7 @@ static struct overlay *find(const struct overlays *overlays, const struct span *
  * if it needs a long search, which the next call then continues. */
 static struct overlay *hold(struct overlays *overlays, const struct span *span)
 {
-    struct overlay *overlay = span->is_growth ? NULL : find(overlays, span);
+    struct overlay *overlay = find(overlays, span);
     if (overlay) {
         overlays->unused_count -= !overlay->users++;
         return overlay;
@@ -262,50 +262,36 @@ int overlay_prepare(struct overlays *overlays, struct overlay **held, const stru
     return code;
 }
 
-static void scout_one_key(const struct span *span, const struct view *view)
+/* Returns whether find_one_key makes it unnecessary to read the log. */
+static bool scout_one_key(const struct overlay *overlay, const struct span *span,
+                          const struct view *view)
 {
     struct change change;
     struct tree_record record;
     unsigned cost = 0;
-    if (!past_find(view, bound_bytes(&span->start), span->at, &change, &record, &cost))
+    if (overlay && (overlay->keys.entries || overlay->read_ordinal))
+        return overlay->keys.entries;
+    int code = past_find(view, bound_bytes(&span->start), span->at, &change, &record, &cost);
+    if (!code)
         (void)past_load(view, change.revision, change.ordinal, &record);
+    return code != PAST_IS_UNKNOWN;
 }
 
-static void scout_values(const struct overlay *overlay, struct span span, const struct view *view,
-                         uint64_t bytes)
+/* A step that adds keys reads far fewer changes than it may, so one scout serves several steps. */
+bool overlay_scout(const struct overlays *overlays, struct overlay **held, const struct span *span,
+                   const struct view *view)
 {
-    struct tree_record record;
-    for (uint64_t count = 0, sum = 0; count < SCOUTED_KEYS && sum < bytes; count++) {
-        const struct overlay_key *key =
-            (void *)(span.is_reverse
-                         ? key_list_last_before(&overlay->keys, bound_bytes(&span.end))
-                         : key_list_first_from(&overlay->keys, bound_bytes(&span.start)));
-        if (!key || !bound_is_from(key->entry.key, &span.start) ||
-            !bound_is_before(key->entry.key, &span.end))
-            return;
-        if (key->old_revision)
-            (void)past_load(view, key->revision, key->ordinal, &record);
-        sum += key->old_value_bytes;
-        if (span.is_reverse)
-            bound_set(&span.end, key->entry.key);
-        else
-            bound_set_after(&span.start, key->entry.key);
-    }
-}
-
-void overlay_scout(const struct overlays *overlays, const struct overlay *held,
-                   const struct span *span, const struct view *view, uint64_t bytes)
-{
-    const struct overlay *overlay = held || span->is_growth ? held : find(overlays, span);
-    if (!overlay && is_one_key(span)) {
-        (void)change_log_oldest(view);
-        scout_one_key(span, view);
-    } else if (!overlay) {
-        change_log_scout(view, span->at + 1, 0);
-    } else {
-        change_log_scout(view, overlay->read_revision, overlay->read_ordinal);
-        scout_values(overlay, *span, view, bytes);
-    }
+    if (!*held || !covers_beginning(&(*held)->span, span))
+        *held = find(overlays, span);
+    struct overlay *overlay = *held;
+    if (is_one_key(span) && scout_one_key(overlay, span, view))
+        return true;
+    if (!overlay)
+        return change_log_scout(view, span->at + 1, span->at_changes, STEP_CHANGES) < STEP_CHANGES;
+    if (overlay->scouted < STEP_CHANGES)
+        overlay->scouted =
+            change_log_scout(view, overlay->read_revision, overlay->read_ordinal, 2 * STEP_CHANGES);
+    return overlay->scouted < STEP_CHANGES;
 }
 
 void overlay_release(struct overlay **held)

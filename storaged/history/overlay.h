@@ -74,6 +74,7 @@ struct overlay {
     bool is_shared;
     uint64_t read_revision; /* the last change that was read */
     uint32_t read_ordinal;
+    unsigned scouted; /* changes after that one, whose pages a scout has found */
 };
 
 struct overlays {
@@ -93,9 +94,10 @@ void overlays_forget(struct overlays *overlays);
  * must be called again, now or with a later view, -ESTALE or -EBADMSG. */
 int overlay_prepare(struct overlays *overlays, struct overlay **held, const struct span *span,
                     const struct view *view);
-/* The scout (tree/scout.h) of that call, and of loading the first replaced values, up to `bytes`. */
-void overlay_scout(const struct overlays *overlays, const struct overlay *held,
-                   const struct span *span, const struct view *view, uint64_t bytes);
+/* The scout (tree/scout.h) of that call. Returns false if the call will not get to the end of the log.
+ * Otherwise *held is the overlay that it will use, or NULL for a new one; it is not held for the caller. */
+bool overlay_scout(const struct overlays *overlays, struct overlay **held, const struct span *span,
+                   const struct view *view);
 void overlay_release(struct overlay **held);
 
 /* Whether `span` continues after `part`, in its direction. */

@@ -159,16 +159,16 @@ uint64_t range_oldest_instead(const struct view *view, uint64_t revision)
     return restored ? restored - 1 : 0;
 }
 
-static int begin_part(struct range *range, struct range_cache *cache)
+static bool needs_overlay(const struct span *span)
+{
+    return span->at && bound_is_before(bound_bytes(&span->start), &span->end);
+}
+
+static int begin_part(struct range *range, const struct view *view)
 {
     const struct span *span = &range->span;
-    int code = 0;
-    if (span->at && bound_is_before(bound_bytes(&span->start), &span->end))
-        code = overlay_prepare(&cache->overlays, &range->overlay, span, range->cursor.view);
-    else
-        overlay_release(&range->overlay);
-    if (code)
-        return code;
+    range->cursor = cursor_of_tree(view, range->tree);
+    range->skipped = 0;
     range->part =
         range->overlay && span_outlasts(span, &range->overlay->span) ? &range->overlay->span : span;
     find_next_changed(range);
@@ -177,28 +177,14 @@ static int begin_part(struct range *range, struct range_cache *cache)
 
 int range_open(struct range *range, const struct view *view, struct range_cache *cache)
 {
-    range->cursor = cursor_of_tree(view, range->tree);
-    range->skipped = 0;
-    range->oldest = range->span.at ? range_oldest_instead(view, range->span.at) : 0;
-    return range->oldest ? -ERANGE : begin_part(range, cache);
-}
-
-bool range_scout(const struct range *range, const struct view *view,
-                 const struct range_cache *cache, bool is_open, struct scout_range *ahead)
-{
     const struct span *span = &range->span;
-    if (span->at) {
-        (void)range_oldest_instead(view, span->at);
-        overlay_scout(&cache->overlays, range->overlay, span, view, ahead->bytes);
-    }
-    ahead->direction = span->is_reverse ? BACKWARD : FORWARD;
-    ahead->from = bound_bytes(span->is_reverse ? &span->end : &span->start);
-    ahead->until = bound_bytes(span->is_reverse ? &span->start : &span->end);
-    ahead->delimiter_from = range->delimiter_from;
-    if (is_open && !scout_range_from(range->cursor.tree, ahead->direction, ahead))
-        return false;
-    scout_range(&view_state(view)->trees[range->tree], *ahead);
-    return true;
+    range->oldest = span->at ? range_oldest_instead(view, span->at) : 0;
+    int code = range->oldest ? -ERANGE : 0;
+    if (!code && needs_overlay(span))
+        code = overlay_prepare(&cache->overlays, &range->overlay, span, view);
+    else
+        overlay_release(&range->overlay);
+    return code ? code : begin_part(range, view);
 }
 
 /* ---- reading ---- */
@@ -295,6 +281,55 @@ struct lineage range_old_lineage(const struct range *range)
     return range->next_changed->old_lineage;
 }
 
+/* ---- scouts ---- */
+
+/* Only a pass over both the overlay and the tree tells which values are needed. Returns how many records
+ * it has passed, or 0 if a page of the tree is missing or no key of the range was changed. */
+static uint64_t scout_old_values(struct range range, struct overlay *overlay,
+                                 const struct view *view, const struct scout_range *ahead)
+{
+    struct tree_record record;
+    uint64_t records = 0, cost = 0, bytes = 0;
+    range.overlay = overlay;
+    int code = begin_part(&range, view);
+    if (!range.next_changed)
+        return 0;
+    while (!code && records < ahead->records && cost < LIMIT_SCAN_CHUNK_RECORDS_MAX &&
+           bytes < ahead->bytes && !(code = range_peek(&range, &record))) {
+        struct tree_record loaded = record;
+        struct bytes folder = {record.key.bytes, range_folder_bytes(&range, record.key)};
+        bool is_folder = folder.length && ahead->delimiter.length;
+        if (!is_folder)
+            (void)range_load(&range, &loaded);
+        records++;
+        cost += range_cost(&range, is_folder);
+        bytes += record.key.length + (is_folder ? 0 : record.value.length);
+        code = is_folder ? range_skip_folder(&range, folder) : range_next(&range, &record);
+    }
+    return code == -EBADMSG ? 0 : records;
+}
+
+bool range_scout(const struct range *range, const struct view *view,
+                 const struct range_cache *cache, bool is_open, struct scout_range *ahead)
+{
+    const struct span *span = &range->span;
+    struct overlay *overlay = needs_overlay(span) ? range->overlay : NULL;
+    if (span->at)
+        (void)range_oldest_instead(view, span->at);
+    if (needs_overlay(span) && !overlay_scout(&cache->overlays, &overlay, span, view))
+        return false;
+    ahead->direction = span->is_reverse ? BACKWARD : FORWARD;
+    ahead->from = bound_bytes(span->is_reverse ? &span->end : &span->start);
+    ahead->until = bound_bytes(span->is_reverse ? &span->start : &span->end);
+    ahead->delimiter_from = range->delimiter_from;
+    ahead->folder_records = ahead->records * RANGE_FOLDER_COST / LIMIT_SCAN_CHUNK_RECORDS_MAX;
+    if (is_open && !scout_range_from(range->cursor.tree, ahead->direction, ahead))
+        return false;
+    uint64_t records = overlay && ahead->bytes ? scout_old_values(*range, overlay, view, ahead) : 0;
+    ahead->records = records ? records : scout_range(&view_state(view)->trees[range->tree], *ahead);
+    return true;
+}
+
 /* ---- sizes ---- */
 
 /* Takes the nearer one of the current record and the next changed key, or both. */
@@ -364,11 +399,6 @@ int range_count_rest(struct range *range, struct range_cache *cache)
     uint64_t revision = span->at ? span->at : view_state(range->cursor.view)->applied_index;
     range->count = counts_begin(&cache->counts, span, revision, record.key);
     return 0;
-}
-
-int range_begin_count(struct range *range, struct range_cache *cache)
-{
-    return range->count && range->span.at ? begin_part(range, cache) : 0;
 }
 
 uint64_t range_counted(struct range *range, struct range_cache *cache, uint64_t counted)

@@ -42,6 +42,16 @@ struct range_size {
     uint64_t author_id; /* of the change that has enlarged the key most */
 };
 
+/* Reading a record from the change log, and searching the first key after a folder, take as long as
+ * reading so many current records. */
+#define RANGE_OLD_RECORD_COST 4u
+#define RANGE_FOLDER_COST 8u
+
+static inline unsigned range_cost(const struct range *range, bool is_folder)
+{
+    return is_folder ? RANGE_FOLDER_COST : range->is_old ? RANGE_OLD_RECORD_COST : 1;
+}
+
 void range_cache_init(struct range_cache *cache);
 /* Must be called when the store was replaced, and to free the cache. */
 void range_cache_forget(struct range_cache *cache);
@@ -58,8 +68,8 @@ void range_free(struct range *range);
  * -EAGAIN if it must be called again, now or with a later view, or -ERANGE if the revision is no longer
  * available. */
 int range_open(struct range *range, const struct view *view, struct range_cache *cache);
-/* The scout (tree/scout.h) for reading as many `records` and `bytes` as `ahead` says, whose other members
- * are then set to the keys. `is_open`: range_open will not be called. Returns false if they are unknown. */
+/* The scout (tree/scout.h) for reading as many `records` and `bytes` as `ahead` says, which is then set to
+ * these keys. `is_open`: range_open will not be called. Returns false if it has not got to the keys. */
 bool range_scout(const struct range *range, const struct view *view,
                  const struct range_cache *cache, bool is_open, struct scout_range *ahead);
 /* Reads the current record, but of a large or replaced value only the length. Returns 0, CURSOR_END, or
@@ -85,9 +95,8 @@ int range_take_size(struct range *range, struct range_size *ret_size);
 struct lineage range_old_lineage(const struct range *range);
 /* The records from the current one on will only be counted, so the range may return others instead,
  * and range_counted turns their number into the wanted one. `cache` is NULL unless the range shows
- * the keys of a whole revision. May return -EAGAIN as range_peek. */
+ * the keys of a whole revision. May return -EAGAIN as range_peek. At an earlier revision, range_open
+ * must follow. */
 int range_count_rest(struct range *range, struct range_cache *cache);
-/* This or range_open must follow, because the range may continue elsewhere. */
-int range_begin_count(struct range *range, struct range_cache *cache);
 uint64_t range_counted(struct range *range, struct range_cache *cache, uint64_t counted);
 /* All functions can also return -ESTALE or -EBADMSG, as those of a cursor. */

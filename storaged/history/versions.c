@@ -107,5 +107,8 @@ int versions_read(struct versions *versions, const struct view *view, struct byt
 
 void versions_scout(const struct versions *versions, const struct view *view)
 {
-    change_log_scout(view, versions->cursor.last.revision, versions->cursor.last.ordinal);
+    const struct change_place *last = &versions->cursor.last;
+    if (!versions->has_begun)
+        (void)change_log_oldest(view);
+    (void)change_log_scout(view, last->revision, last->ordinal, READ_CHANGES_MAX);
 }

@@ -198,6 +198,11 @@ static bool end_all_if_replaced(struct old_changes *old)
 
 /* ---- steps ---- */
 
+static bool is_at_end(const struct old_watch *watch, const struct view *view)
+{
+    return watch->ahead->read.revision > view_state(view)->applied_index;
+}
+
 /* Whether the change at `index` needs more of the log: to know if it is the last one of its entry, or
  * for its value. Reading ahead finds the values of keys that change often faster than past_find, so
  * both get the same time. */
@@ -231,15 +236,14 @@ static int work(struct old_watch *watch, const struct view *view)
     for (unsigned cost = 0; cost < STEP_COST;) {
         lookahead_hold(&watch->old->lookaheads, &watch->ahead, &watch->watch, watch->next);
         unsigned index = lookahead_find(watch->ahead, watch->next);
-        bool is_at_end = watch->ahead->read.revision > view_state(view)->applied_index;
         watch->next = position_of(watch->ahead, index);
-        if (!is_at_end && must_read(watch, index))
+        if (!is_at_end(watch, view) && must_read(watch, index))
             return cost ? -EAGAIN : read_ahead(watch, view);
         if (index == watch->ahead->count)
             return 0;
         int code = add_to_reply(watch, view, &lineages, index, &cost);
         watch->is_unknown = code == PAST_IS_UNKNOWN;
-        if (code < 0 || (watch->is_unknown && is_at_end))
+        if (code < 0 || (watch->is_unknown && is_at_end(watch, view)))
             return code < 0 ? code : -EBADMSG;
         if (!code && watch->reply.length >= watch->watch.bytes_soft)
             return 0;
@@ -295,7 +299,24 @@ static bool step(void *context)
     return false;
 }
 
-/* A step reads the log, or the values of the next changes that were read. */
+static void scout_values(const struct old_watch *watch, const struct view *view, unsigned index)
+{
+    struct lineages lineages = lineages_of_view(view);
+    size_t bytes = watch->reply.length;
+    for (unsigned cost = 0; cost < STEP_COST && index < watch->ahead->count;
+         cost += PAST_SEEK_COST) {
+        struct lookahead_change found = lookahead_at(watch->ahead, index++);
+        struct tree_record record = {.revision = 0}, old = {.revision = 0};
+        if (load_new(view, &lineages, &found, &record, &cost) == PAST_IS_UNKNOWN)
+            return;
+        if (watch->watch.with_replaced)
+            (void)past_load(view, found.change.revision, found.change.ordinal, &old);
+        bytes += record.value.length + old.value.length;
+        if (bytes >= watch->watch.bytes_soft)
+            return;
+    }
+}
+
 static void scout_step(void *context)
 {
     struct old_watch *watch = context;
@@ -303,18 +324,14 @@ static void scout_step(void *context)
     if (old->store_number != store_replacements(old->store))
         return;
     struct view *view = store_borrow_view(old->store);
-    struct lineages lineages = lineages_of_view(view);
+    (void)first_available(watch, view);
     lookahead_hold(&old->lookaheads, &watch->ahead, &watch->watch, watch->next);
-    change_log_scout(view, watch->ahead->read.revision, watch->ahead->read.ordinal);
+    struct log_position read = watch->ahead->read;
     unsigned index = lookahead_find(watch->ahead, watch->next);
-    for (unsigned cost = 0; cost < STEP_COST && index < watch->ahead->count;
-         cost += PAST_SEEK_COST) {
-        struct lookahead_change found = lookahead_at(watch->ahead, index++);
-        struct tree_record record;
-        (void)load_new(view, &lineages, &found, &record, &cost);
-        if (watch->watch.with_replaced)
-            (void)past_load(view, found.change.revision, found.change.ordinal, &record);
-    }
+    if (!is_at_end(watch, view) && must_read(watch, index))
+        (void)change_log_scout(view, read.revision, read.ordinal, LOOKAHEAD_READ_CHANGES);
+    else
+        scout_values(watch, view, index);
     view_close(view);
 }
 

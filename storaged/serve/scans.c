@@ -20,11 +20,7 @@
 
 /* No leaf has more records. */
 #define LEAF_RECORDS_MAX (PAGE_CONTENT_BYTES / LEAF_RECORD_BYTES)
-/* Reading a record from the change log, and searching the first key after a folder, take as long as
- * reading so many current records. */
-#define OLD_RECORD_COST 4u
-#define FOLDER_COST 8u
-/* The same for so much work of a text search. */
+/* So much work of a text search takes as long as reading a record. */
 #define SEARCH_WORK_PER_RECORD 512u
 
 struct scan {
@@ -243,16 +239,11 @@ static int scan_search(struct scan *scan, struct tree_record *record, bool *ret_
     return code;
 }
 
-static unsigned cost_of(const struct scan *scan, const struct tree_record *taken)
-{
-    return !taken->revision ? FOLDER_COST : scan->range.is_old ? OLD_RECORD_COST : 1;
-}
-
 /* Takes records until the chunk is full (0) or the range ends (CURSOR_END). */
 static int fill_records(struct scan *scan, struct buffer *into)
 {
     struct tree_record record = {.revision = 1};
-    for (size_t cost = 0;; cost += cost_of(scan, &record)) {
+    for (size_t cost = 0;; cost += range_cost(&scan->range, !record.revision)) {
         bool is_found = true, is_full = cost >= LIMIT_SCAN_CHUNK_RECORDS_MAX ||
                                         into->length >= LIMIT_SCAN_CHUNK_BYTES_SOFT;
         int code = range_peek(&scan->range, &record);
@@ -324,7 +315,7 @@ static int scan_count_rest(struct scan *scan, struct buffer *into)
     int code = range_count_rest(&scan->range, is_revision ? &scan->scans->cache : NULL);
     if (code || !steps_has_pages(&scan->work))
         return code;
-    code = range_begin_count(&scan->range, &scan->scans->cache);
+    code = scan->is_open ? 0 : range_open(&scan->range, scan->view, &scan->scans->cache);
     return code ? code : fill_or_count(scan, into);
 }
 
@@ -527,7 +518,7 @@ static void scout_chunk(void *context)
     if (scan->flags & SCAN_VERSIONS)
         versions_scout(&scan->versions, view);
     else if (scan->search.time_ms && !scan->range.span.at)
-        change_search_scout(&scan->search, view);
+        change_search_scout(scan->search, view);
     else if (range_scout(&scan->range, view, &scan->scans->cache, scan->is_open, &reach) &&
              scan->with_lineage && !(scan->flags & SCAN_COUNT_ONLY))
         scouts_lineages(&view_state(view)->trees[TREE_SYSTEM], reach);

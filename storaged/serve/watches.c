@@ -138,7 +138,6 @@ static void scout_replaced(void *context, struct bus_request request)
     struct watches *watches = context;
     const struct history *history = store_history(watches->store);
     const struct history_change *next;
-    struct tree_record old;
     struct watch watch;
     if (watch_decode(&request.body, &watch) || watch.from < history_oldest(history) ||
         watch.from > store_applied_index(watches->store))
@@ -146,12 +145,15 @@ static void scout_replaced(void *context, struct bus_request request)
     struct view *view = store_borrow_view(watches->store);
     uint64_t position = history_find(history, watch.from, watch.skip);
     (void)change_log_oldest(view);
-    for (unsigned i = 0, keys = 0;
-         i < STEP_CHANGES && keys < SCOUTED_VALUES && (next = history_at(history, position + i));
+    for (size_t i = 0, keys = 0, bytes = 0;
+         i < STEP_CHANGES && keys < SCOUTED_VALUES && bytes <= watch.bytes_soft &&
+         (next = history_at(history, position + i));
          i++) {
+        struct tree_record old = {.revision = 0};
         if (!next->change.old_revision || !passes(&watch, &next->change))
             continue;
         (void)past_load(view, next->change.revision, next->change.ordinal, &old);
+        bytes += next->value.length + old.value.length;
         keys++;
     }
     view_close(view);

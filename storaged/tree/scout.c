@@ -148,11 +148,12 @@ static void scout_value(struct pager *pager, const uint8_t *at, struct scout_ran
         range->records = 0;
         return;
     }
+    bool is_folder = folder_bytes(range, record.key);
     bool is_needed = record.is_overflow && record_run(at).number >= range->values_from &&
-                     range->bytes && !folder_bytes(range, record.key);
+                     range->bytes && !is_folder;
     if (is_needed && record_run(at).transaction <= pager->committed)
         (void)scout_finds(pager, record_run(at).number, record_run_pages(&record));
-    spend(range, 1,
+    spend(range, is_folder ? MAX(range->folder_records, 1) : 1,
           record.key.length + (is_needed || !record.is_overflow ? record.value.length : 0));
 }
 
@@ -182,7 +183,9 @@ static bool scout_page(const struct tree *tree, struct page_ref ref, unsigned le
         for (unsigned below = level + 1; below < tree->depth && leaves < UINT32_MAX; below++)
             leaves *= MISSING_PAGE_RECORDS;
         spend(range,
-              leaves * (range->delimiter.length ? MISSING_PAGE_FOLDERS : MISSING_PAGE_RECORDS),
+              leaves * (range->delimiter.length
+                            ? MISSING_PAGE_FOLDERS * MAX(range->folder_records, 1)
+                            : MISSING_PAGE_RECORDS),
               leaves * PAGE_BYTES / 2);
         return false;
     }

@@ -50,7 +50,8 @@ struct scout_range {
     /* Of the keys in a folder, only one is needed. Both members are as in struct scan_open. */
     struct bytes delimiter;
     size_t delimiter_from;
-    uint64_t passed; /* only for scout.c */
+    uint64_t folder_records; /* a folder counts as so many, and at least as one */
+    uint64_t passed;         /* only for scout.c */
 };
 
 /* Notes all missing leaves and values of the range at once, as far as the branches are cached. Returns
