@@ -11,7 +11,7 @@
 #include "proto/reads/lease_list.h"
 #include "proto/reads/scan.h"
 #include "storaged/history/past.h"
-#include "storaged/serve/text_search.h"
+#include "storaged/serve/scan/text_search.h"
 
 #include <sys/param.h>
 

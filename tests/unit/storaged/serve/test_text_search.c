@@ -1,5 +1,5 @@
 /* Compares the search with a simple one. */
-#include "storaged/serve/text_search.h"
+#include "storaged/serve/scan/text_search.h"
 
 #include "tests/unit/unit.h"
 

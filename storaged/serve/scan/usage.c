@@ -1,8 +1,8 @@
-#include "storaged/serve/usage.h"
+#include "storaged/serve/scan/usage.h"
 
 #include "proto/reads/usage.h"
 #include "storaged/history/authors.h"
-#include "storaged/serve/author_tally.h"
+#include "storaged/serve/scan/author_tally.h"
 
 #include <errno.h>
 #include <stdlib.h>

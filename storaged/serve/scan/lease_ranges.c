@@ -1,4 +1,4 @@
-#include "storaged/serve/lease_ranges.h"
+#include "storaged/serve/scan/lease_ranges.h"
 
 #include "storaged/store/leases.h"
 #include "storaged/store/system.h"

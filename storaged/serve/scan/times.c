@@ -1,4 +1,4 @@
-#include "storaged/serve/scan_times.h"
+#include "storaged/serve/scan/times.h"
 
 #include "common/clock.h"
 

@@ -2,7 +2,7 @@
  * of the processor. Only where both are equal, the bytes between them are compared. If that happens too
  * often, as in a long run of one letter, the algorithm of Knuth, Morris and Pratt searches the rest, so
  * that the work is never the product of both lengths. */
-#include "storaged/serve/text_search.h"
+#include "storaged/serve/scan/text_search.h"
 
 #include <string.h>
 

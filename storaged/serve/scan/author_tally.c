@@ -1,4 +1,4 @@
-#include "storaged/serve/author_tally.h"
+#include "storaged/serve/scan/author_tally.h"
 
 #include "storaged/history/authors.h"
 #include "storaged/tree/record.h"

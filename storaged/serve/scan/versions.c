@@ -1,4 +1,4 @@
-#include "storaged/history/versions.h"
+#include "storaged/serve/scan/versions.h"
 
 #include "common/limits.h"
 #include "proto/reads/scan.h"
