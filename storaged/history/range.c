@@ -276,11 +276,6 @@ int range_load(struct range *range, struct tree_record *record)
     return cursor_load(&range->cursor, record);
 }
 
-struct lineage range_old_lineage(const struct range *range)
-{
-    return range->next_changed->old_lineage;
-}
-
 /* ---- scouts ---- */
 
 /* Only a pass over both the overlay and the tree tells which values are needed. Returns how many records

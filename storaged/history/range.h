@@ -91,8 +91,6 @@ size_t range_folder_bytes_from(const struct range *range, struct bytes key, size
 /* Reads the size of the current record and moves on. With span.is_growth, the range has the keys of both
  * states. Returns the same as range_peek. */
 int range_take_size(struct range *range, struct range_size *ret_size);
-/* The lineage of the record, if range->is_old. Zeros: the history does not have it. */
-struct lineage range_old_lineage(const struct range *range);
 /* The records from the current one on will only be counted, so the range may return others instead,
  * and range_counted turns their number into the wanted one. `cache` is NULL unless the range shows
  * the keys of a whole revision. May return -EAGAIN as range_peek. At an earlier revision, range_open

@@ -1,11 +1,10 @@
 /* Answers SCAN_OPEN, SCAN_NEXT and SCAN_CLOSE: ranges of keys, in
  * chunks that the client requests one after the other. Owner: storaged.
  *
- * The size of a chunk is limited, so that the event loop is not blocked for long. All chunks show
- * the state at one moment, because a scan keeps a read view from its first to its last chunk. A
- * scan that takes longer than LIMIT_SCAN_MS_MAX ends with TIMEOUT; if it adds up sizes, each chunk has that
- * time. A scan with a single chunk needs no view, and neither does a scan at an earlier revision
- * (range.h). */
+ * The size of a chunk is limited, so that the event loop is not blocked for long. This module has the
+ * sessions with their chunk numbers and views; the kinds in scan/ make the chunks. All chunks show the
+ * state at one moment, because a scan keeps its view or reads an earlier revision (range.h). If the view
+ * expires, the scan ends with TIMEOUT. */
 #pragma once
 
 #include "common/bus/bus.h"

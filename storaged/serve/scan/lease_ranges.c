@@ -1,4 +1,4 @@
-#include "storaged/serve/scan/lease_ranges.h"
+#include "storaged/serve/scan/scan.h"
 
 #include "storaged/store/leases.h"
 #include "storaged/store/system.h"
@@ -22,21 +22,6 @@ static size_t move_below(struct range *range, const struct system_key *prefix)
     return prefix->length;
 }
 
-static bool contains(const struct range *range, struct bytes key)
-{
-    struct bytes start = {range->span.start.bytes, range->span.start.length};
-    struct bytes end = {range->span.end.bytes, range->span.end.length};
-    return node_compare(key, start) >= 0 && (!end.length || node_compare(key, end) < 0);
-}
-
-static void narrow_to(struct range *range, struct bytes key)
-{
-    range->span.start.length = (uint16_t)key.length;
-    memcpy(range->span.start.bytes, key.bytes, key.length);
-    range->span.end = range->span.start;
-    range->span.end.bytes[range->span.end.length++] = 0;
-}
-
 static size_t init_leases(struct range *range, const struct scan_open *open)
 {
     struct system_key prefix = system_key_of('L', NULL, NULL);
@@ -52,8 +37,10 @@ size_t lease_ranges_init(struct range *range, struct store *store, const struct 
     struct system_key prefix = system_key_of('K', &open->lease, NULL);
     struct bytes own = leases_own_key(store, open->lease);
     range_init(range, open);
-    if (!own.length || !contains(range, own))
+    if (!own.length || !bound_is_from(own, &range->span.start) ||
+        !bound_is_before(own, &range->span.end))
         return move_below(range, &prefix);
-    narrow_to(range, own);
+    bound_set(&range->span.start, own);
+    bound_set_after(&range->span.end, own);
     return 0;
 }

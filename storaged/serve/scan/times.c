@@ -1,4 +1,5 @@
-#include "storaged/serve/scan/times.h"
+/* Finds the revision for a scan that names a time. */
+#include "storaged/serve/scan/scan.h"
 
 #include "common/clock.h"
 
@@ -7,22 +8,18 @@
 /* A time may be so much later than the clock of this node, which may be wrong. */
 #define FUTURE_MS_MAX ((uint64_t)10 * 60 * 1000)
 
-static void resume(struct scan_times *times, struct change_search *search)
+static void resume(struct scan_cache *cache, struct change_search *search)
 {
     for (unsigned i = 0; i < SCAN_TIMES_MAX && !search->has_begun; i++) {
-        if (times->interrupted[i].time_ms != search->time_ms)
+        if (cache->interrupted[i].time_ms != search->time_ms)
             continue;
-        *search = times->interrupted[i];
-        times->interrupted[i].time_ms = 0;
+        *search = cache->interrupted[i];
+        cache->interrupted[i].time_ms = 0;
     }
 }
 
-int scan_times_find(struct scan_times *times, struct change_search *search, struct store *store,
-                    const struct view *view)
+static int find(struct change_search *search, struct store *store, const struct view *view)
 {
-    resume(times, search);
-    if (search->is_found)
-        return 0;
     if (search->time_ms < store_clock_ms(store) || !store_clock_ms(store))
         return change_search_step(search, view);
     if (search->time_ms > clock_wall_ms() + FUTURE_MS_MAX)
@@ -32,8 +29,24 @@ int scan_times_find(struct scan_times *times, struct change_search *search, stru
     return 0;
 }
 
-void scan_times_keep(struct scan_times *times, const struct change_search *search)
+int scan_find_time(struct scan *scan)
 {
-    if (search->has_begun)
-        times->interrupted[times->next++ % SCAN_TIMES_MAX] = *search;
+    resume(scan->cache, &scan->search);
+    int code = scan->search.is_found ? 0 : find(&scan->search, scan->store, scan->view);
+    if (code == -ERANGE)
+        scan->range.oldest = range_oldest(scan->view);
+    if (code == -ERANGE && scan->range.span.is_growth && scan->range.oldest == 1) {
+        scan->search.revision = 1; /* the cluster is younger, so all its keys are new */
+        scan->search.is_found = true;
+        code = 0;
+    }
+    if (!code)
+        scan->range.span.at = scan->search.revision;
+    return code;
+}
+
+void scan_keep_time(const struct scan *scan)
+{
+    if (scan->search.has_begun)
+        scan->cache->interrupted[scan->cache->interrupted_next++ % SCAN_TIMES_MAX] = scan->search;
 }

@@ -1,4 +1,9 @@
-#include "storaged/serve/scan/usage.h"
+/* The kind of scan that adds up its keys by folder, and sends the largest folders in its last chunk.
+ *
+ * The keys arrive in order, so the sum of a folder is final when the first key outside of it arrives.
+ * Only the folders around the current key and the largest finished ones are in memory, and every sum
+ * is exact, however many folders there are. Values are not read: their records have the lengths. */
+#include "storaged/serve/scan/scan.h"
 
 #include "proto/reads/usage.h"
 #include "storaged/history/authors.h"
@@ -32,9 +37,8 @@ struct row {
 
 struct usage {
     struct scan_usage wanted;
-    struct buffer prefixes; /* a copy of those in `wanted` */
-    struct bytes prefix;    /* the one that an earlier key had */
-    uint64_t keys;
+    struct buffer prefixes;                         /* a copy of those in `wanted` */
+    struct bytes prefix;                            /* the one that an earlier key had */
     unsigned cost;                                  /* of this step */
     unsigned depth;                                 /* the index of the innermost level */
     struct level levels[LIMIT_USAGE_DEPTH_MAX + 1]; /* the first is the whole range */
@@ -42,31 +46,23 @@ struct usage {
     uint64_t offered;                               /* rows, also those that were too small */
     struct author_hashes hashes;
     unsigned rows_count;
-    struct row *rows[]; /* the largest first */
+    struct row *rows[LIMIT_USAGE_ROWS_MAX]; /* the largest first */
 };
 
-struct usage *usage_new(const struct scan_open *open)
+static void usage_open(struct scan *scan, const struct scan_open *open)
 {
-    struct usage *usage =
-        memory_new_zeroed(1, sizeof(*usage) + open->usage.rows_max * sizeof(struct row *));
+    struct usage *usage = scan->state;
     usage->wanted = open->usage;
     buffer_append(&usage->prefixes, open->usage.prefixes, open->usage.prefixes_bytes);
     usage->levels[0].length = open->delimiter_from;
-    return usage;
 }
 
-void usage_free(struct usage *usage)
+static void usage_free(struct scan *scan)
 {
-    for (unsigned i = 0; usage && i < usage->rows_count; i++)
+    struct usage *usage = scan->state;
+    for (unsigned i = 0; i < usage->rows_count; i++)
         free(usage->rows[i]);
-    if (usage)
-        buffer_free(&usage->prefixes);
-    free(usage);
-}
-
-uint64_t usage_keys(const struct usage *usage)
-{
-    return usage->keys;
+    buffer_free(&usage->prefixes);
 }
 
 /* ---- the largest rows ---- */
@@ -169,42 +165,44 @@ static int find_author(struct usage *usage, const struct view *view, const struc
     return code;
 }
 
-static int add_key(struct usage *usage, const struct range *range, const struct range_size *size)
+static int add_key(struct scan *scan, const struct range_size *size)
 {
+    struct usage *usage = scan->state;
     struct usage_sum sum = {size->bytes > 0, size->bytes, size->old_bytes > 0, size->old_bytes};
     struct author_count author;
-    int code = find_author(usage, range->cursor.view, size, &author);
+    int code = find_author(usage, scan->view, size, &author);
     if (code)
         return code;
     while (usage->depth && !is_in(size->key, innermost_name(usage)))
         leave_folder(usage);
-    enter_folders(usage, range, size->key);
+    enter_folders(usage, &scan->range, size->key);
     add_sum(&usage->levels[usage->depth].sum, &sum);
     if (author.bytes)
         author_tally_add(&usage->levels[usage->depth].authors, author);
     if (!usage->depth)
         offer(usage, &(struct row){.sum = sum, .author = author, .name = size->key});
-    usage->keys++;
+    scan->keys++;
     return 0;
 }
 
 /* Adds the key if it has a wanted prefix. Otherwise skips to the next prefix, or returns CURSOR_END. */
-static int add_or_skip(struct usage *usage, struct range *range, const struct range_size *size)
+static int add_or_skip(struct scan *scan, const struct range_size *size)
 {
+    struct usage *usage = scan->state;
     struct wire_reader list = wire_reader_of(usage->prefixes.bytes, usage->prefixes.length);
     struct bytes each, next = {0};
     if (!list.left || (usage->prefix.length && is_in(size->key, usage->prefix)))
-        return add_key(usage, range, size);
+        return add_key(scan, size);
     while ((each.bytes = wire_get_blob(&list, LIMIT_KEY_BYTES_CAP, &each.length))) {
         if (is_in(size->key, each)) {
             usage->prefix = each;
-            return add_key(usage, range, size);
+            return add_key(scan, size);
         }
         if (bytes_compare(size->key, each) < 0 && (!next.length || bytes_compare(each, next) < 0))
             next = each;
     }
     usage->cost += ROW_COST;
-    return next.length ? range_skip_to(range, next) : CURSOR_END;
+    return next.length ? range_skip_to(&scan->range, next) : CURSOR_END;
 }
 
 /* ---- the result ---- */
@@ -264,18 +262,18 @@ static void add_record(struct buffer *chunk, struct bytes key, struct buffer *va
     value->length = 0;
 }
 
-static int finish(struct usage *usage, const struct range *range, struct store *store,
-                  struct buffer *chunk)
+static int finish(struct scan *scan, struct buffer *chunk)
 {
-    const struct view *view = range->cursor.view;
+    struct usage *usage = scan->state;
+    const struct view *view = scan->view;
     struct buffer value = {0};
     while (usage->depth)
         leave_folder(usage);
     struct usage_summary summary = {.total.sum = usage->levels[0].sum,
                                     .other = sum_other(usage),
                                     .omitted = usage->offered - usage->rows_count,
-                                    .since = range->span.is_growth ? range->span.at : 0};
-    explain_file(store, view, &summary);
+                                    .since = usage->wanted.is_growth ? scan->range.span.at : 0};
+    explain_file(scan->store, view, &summary);
     int code = name_author(view, author_tally_winner(&usage->levels[0].authors), &summary.total);
     usage_summary_encode(&value, &summary);
     add_record(chunk, (struct bytes){(const uint8_t *)"*", 1}, &value);
@@ -290,16 +288,35 @@ static int finish(struct usage *usage, const struct range *range, struct store *
     return code ? code : CURSOR_END;
 }
 
-int usage_step(struct usage *usage, struct range *range, struct store *store, struct buffer *chunk)
+static unsigned key_cost(const struct scan *scan)
 {
-    for (usage->cost = 0; usage->cost < STEP_COST;) {
-        struct range_size size;
-        int code = range_take_size(range, &size);
-        if (!code)
-            code = add_or_skip(usage, range, &size);
-        if (code)
-            return code == CURSOR_END ? finish(usage, range, store, chunk) : code;
-        usage->cost += range->span.at ? PAST_KEY_COST : 1;
-    }
-    return -EAGAIN;
+    return scan_is_past(scan) ? PAST_KEY_COST : 1;
 }
+
+static int usage_step(struct scan *scan, struct buffer *chunk)
+{
+    struct usage *usage = scan->state;
+    struct range_size size;
+    unsigned cost = key_cost(scan);
+    int code = scan_open_range(scan);
+    for (usage->cost = 0; !code && usage->cost < STEP_COST; usage->cost += cost) {
+        code = range_take_size(&scan->range, &size);
+        if (!code)
+            code = add_or_skip(scan, &size);
+    }
+    return code == CURSOR_END ? finish(scan, chunk) : code ? code : -EAGAIN;
+}
+
+static void usage_scout(const struct scan *scan, const struct view *view)
+{
+    (void)scan_scout_range(scan, view,
+                           &(struct scout_range){.records = STEP_COST / key_cost(scan)});
+}
+
+const struct scan_kind scan_of_usage = {.view = SCAN_VIEW_RENEWED,
+                                        .view_of_past = SCAN_VIEW_RENEWED,
+                                        .state_bytes = sizeof(struct usage),
+                                        .open = usage_open,
+                                        .step = usage_step,
+                                        .scout = usage_scout,
+                                        .free = usage_free};

@@ -1,69 +1,75 @@
-#include "storaged/serve/scan/versions.h"
+/* The kind of scan that sends the versions of one key, the oldest first: the records that the changes of
+ * the key have replaced, the changes that deleted it, and the current record. */
+#include "storaged/serve/scan/scan.h"
 
-#include "common/limits.h"
-#include "proto/reads/scan.h"
 #include "storaged/history/authors.h"
 #include "storaged/history/past.h"
 
+#include <assert.h>
 #include <errno.h>
 
 /* Changes of any key that are read at once, which takes less than 100 microseconds. */
 #define READ_CHANGES_MAX 512u
 
-void versions_free(struct versions *versions)
+struct versions {
+    struct change_cursor cursor;
+    bool has_begun;
+    uint64_t time_ms;    /* of the last change of the key that was read; 0: there was none */
+    uint64_t author_id;  /* of that change */
+    struct buffer chunk; /* it collects the versions of several steps */
+};
+
+static struct bytes key_of(const struct scan *scan)
 {
+    return bound_bytes(&scan->range.span.start);
+}
+
+static void versions_free(struct scan *scan)
+{
+    struct versions *versions = scan->state;
     buffer_free(&versions->chunk);
 }
 
 /* The version was made by the last change that was read. */
-static int add(struct versions *versions, const struct view *view, struct bytes key,
-               struct scan_record record)
+static int add(struct scan *scan, uint64_t revision, struct bytes value, uint8_t deletion)
 {
+    struct versions *versions = scan->state;
     struct bytes author;
-    int code = authors_load(view, versions->author_id, &author);
-    record.time_ms = versions->time_ms;
-    record.author = author.bytes;
-    record.author_bytes = author.length;
-    record.key = key.bytes;
-    record.key_bytes = key.length;
-    scan_chunk_add(&versions->chunk, &record);
-    versions->count++;
+    int code = authors_load(scan->view, versions->author_id, &author);
+    scan_chunk_add(&versions->chunk, &(struct scan_record){.revision = revision,
+                                                           .deletion = deletion,
+                                                           .time_ms = versions->time_ms,
+                                                           .key = key_of(scan).bytes,
+                                                           .key_bytes = key_of(scan).length,
+                                                           .value = value.bytes,
+                                                           .value_bytes = value.length,
+                                                           .author = author.bytes,
+                                                           .author_bytes = author.length});
+    scan->keys++;
     return code;
 }
 
-static int add_value(struct versions *versions, const struct view *view,
-                     const struct tree_record *record)
-{
-    return add(versions, view, record->key,
-               (struct scan_record){.revision = record->revision,
-                                    .value = record->value.bytes,
-                                    .value_bytes = record->value.length});
-}
-
 /* Adds what the change of the key has replaced, and that it deleted the key. */
-static int add_change(struct versions *versions, const struct view *view, struct change *change)
+static int add_change(struct scan *scan, struct change *change)
 {
+    struct versions *versions = scan->state;
     int code = change->old_revision ? change_cursor_load(&versions->cursor, change) : 0;
     if (!code && change->old_revision)
-        code = add_value(versions, view,
-                         &(struct tree_record){.key = change->key,
-                                               .revision = change->old_revision,
-                                               .value = change->old_value});
+        code = add(scan, change->old_revision, change->old_value, 0);
     versions->time_ms = change->time_ms;
     versions->author_id = change->author_id;
     if (code || change->kind == WATCH_PUT)
         return code;
-    return add(versions, view, change->key,
-               (struct scan_record){.revision = change->revision, .deletion = change->kind});
+    return add(scan, change->revision, (struct bytes){0}, change->kind);
 }
 
 /* Returns CURSOR_END or an error. */
-static int add_current(struct versions *versions, const struct view *view, struct bytes key)
+static int add_current(struct scan *scan)
 {
     struct tree_record record;
-    int code = past_load_current(view, key, &record);
+    int code = past_load_current(scan->view, key_of(scan), &record);
     if (!code)
-        code = add_value(versions, view, &record);
+        code = add(scan, record.revision, record.value, 0);
     return code < 0 ? code : CURSOR_END;
 }
 
@@ -73,42 +79,52 @@ static bool is_full(const struct versions *versions)
 }
 
 /* Returns CURSOR_END after the last change. */
-static int read_changes(struct versions *versions, const struct view *view, struct bytes key)
+static int read_changes(struct scan *scan, struct versions *versions)
 {
     struct change change;
     int code = 0;
     if (!versions->has_begun)
-        code = change_cursor_seek(&versions->cursor, view, change_log_oldest(view), 0);
+        code = change_cursor_seek(&versions->cursor, scan->view, change_log_oldest(scan->view), 0);
     versions->has_begun = true;
+    assert(versions->cursor.block.view == scan->view);
     for (unsigned i = 0; !code && i < READ_CHANGES_MAX && !is_full(versions); i++) {
         code = change_cursor_next(&versions->cursor, &change);
-        if (!code && node_compare(change.key, key) == 0)
-            code = add_change(versions, view, &change);
+        if (!code && node_compare(change.key, key_of(scan)) == 0)
+            code = add_change(scan, &change);
     }
     return code;
 }
 
-int versions_read(struct versions *versions, const struct view *view, struct bytes key, bool is_due,
-                  struct buffer *into)
+static int versions_step(struct scan *scan, struct buffer *chunk)
 {
+    struct versions *versions = scan->state;
     if (!versions->chunk.length)
         scan_chunk_begin(&versions->chunk, NULL);
-    int code = read_changes(versions, view, key);
+    int code = read_changes(scan, versions);
     if (code == CURSOR_END)
-        code = add_current(versions, view, key);
-    if (!code && !is_full(versions) && !is_due)
+        code = add_current(scan);
+    if (!code && !is_full(versions) && !scan->is_due)
         return -EAGAIN;
-    struct buffer chunk = versions->chunk;
-    versions->chunk = *into;
+    struct buffer collected = versions->chunk;
+    versions->chunk = *chunk;
     versions->chunk.length = 0;
-    *into = chunk;
+    *chunk = collected;
     return code;
 }
 
-void versions_scout(const struct versions *versions, const struct view *view)
+static void versions_scout(const struct scan *scan, const struct view *view)
 {
+    const struct versions *versions = scan->state;
     const struct change_place *last = &versions->cursor.last;
     if (!versions->has_begun)
         (void)change_log_oldest(view);
-    (void)change_log_scout(view, last->revision, last->ordinal, READ_CHANGES_MAX);
+    if (change_log_scout(view, last->revision, last->ordinal, READ_CHANGES_MAX) < READ_CHANGES_MAX)
+        scout_key(&view_state(view)->trees[TREE_KEYS], key_of(scan), true);
 }
+
+const struct scan_kind scan_of_versions = {.view = SCAN_VIEW_RETAINED,
+                                           .view_of_past = SCAN_VIEW_RETAINED,
+                                           .state_bytes = sizeof(struct versions),
+                                           .step = versions_step,
+                                           .scout = versions_scout,
+                                           .free = versions_free};

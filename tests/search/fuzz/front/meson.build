@@ -3,8 +3,8 @@ small = {'c_args': ['-include', meson.current_source_dir() / 'small_limits.h'], 
 top = '../../../..'
 
 # storaged and the front ends have functions of the same names, so a shared library hides those of storaged.
-small_storaged = static_library('small_storaged', top / 'storaged/serve/scans.c', dependencies: storaged_dep,
-  kwargs: small)
+small_storaged = static_library('small_storaged', top / 'storaged/serve/scans.c', top / 'storaged/serve/scan/walk.c',
+  dependencies: storaged_dep, kwargs: small)
 fuzz_backend = shared_library('fuzz_backend', 'backend.c', 'bus.c', 'world.c', link_whole: small_storaged,
   dependencies: storaged_dep, link_args: '-Wl,--exclude-libs=ALL,--wrap=checkpointer_check',
   override_options: ['b_lundef=false'], kwargs: small)
