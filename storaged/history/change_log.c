@@ -204,22 +204,20 @@ static void scout_records(const struct view *view, struct bytes from, enum direc
         (struct scout_range){.from = from, .direction = direction, .records = FETCHED_RECORDS});
 }
 
-unsigned change_log_scout(const struct view *view, uint64_t revision, uint32_t ordinal,
-                          unsigned changes)
+unsigned change_log_scout(const struct view *view, struct log_position *at, unsigned changes)
 {
     struct change_cursor cursor;
     struct tree_record block;
     struct change change;
     unsigned found = 0;
-    int code = change_cursor_seek(&cursor, view, revision, ordinal);
+    int code = change_cursor_seek(&cursor, view, at->revision, at->ordinal);
     while (!code && found < changes && !(code = cursor_peek(&cursor.block, &block))) {
         while (!change_read(block.value, &cursor.at, &cursor.last, &change))
             found++;
-        revision = cursor.last.revision;
-        ordinal = cursor.last.ordinal;
+        *at = (struct log_position){cursor.last.revision, cursor.last.ordinal};
         code = found < changes ? enter_next_block(&cursor) : 0;
     }
-    struct change_key key = change_key_of(revision, ordinal);
+    struct change_key key = change_key_of(at->revision, at->ordinal);
     if (code < 0)
         scout_records(view, (struct bytes){key.bytes, CHANGE_KEY_BYTES}, FORWARD);
     return found;

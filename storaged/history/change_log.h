@@ -11,6 +11,12 @@
 #include "storaged/history/change_block.h"
 #include "storaged/tree/cursor.h"
 
+/* The place after the first `ordinal` changes of the revision. */
+struct log_position {
+    uint64_t revision;
+    uint32_t ordinal;
+};
+
 /* A position in the history of a read view, which moves forward. It stays valid as long as the view
  * is open, and needs no cleanup. The bytes of a change are valid until the end of the current turn
  * of the event loop. */
@@ -30,10 +36,9 @@ uint64_t change_log_oldest(const struct view *view);
  * change_log_oldest. */
 uint64_t change_log_after_skipped(const struct view *view, uint64_t revision);
 
-/* The scout (tree/scout.h) for reading so many changes after this one. Returns how many it has found:
- * fewer if the log ends or a page is missing. */
-unsigned change_log_scout(const struct view *view, uint64_t revision, uint32_t ordinal,
-                          unsigned changes);
+/* The scout (tree/scout.h) for reading so many changes from *at on. Moves *at past those that it has found,
+ * and returns their number, which is smaller if the log ends or a page is missing. */
+unsigned change_log_scout(const struct view *view, struct log_position *at, unsigned changes);
 
 /* Searches the last change at or before a time, from the newest block back. */
 struct change_search {

@@ -21,12 +21,6 @@
 #define LOOKAHEAD_BUCKETS 1024u
 #define LOOKAHEAD_SIZES 64u
 
-/* The place after the first `ordinal` changes of the revision. */
-struct log_position {
-    uint64_t revision;
-    uint32_t ordinal;
-};
-
 static inline bool log_position_is_before(struct log_position a, struct log_position b)
 {
     return a.revision < b.revision || (a.revision == b.revision && a.ordinal < b.ordinal);

@@ -170,7 +170,7 @@ static int find_one_key(struct overlay *overlay, const struct view *view)
     struct tree_record current;
     if (overlay->keys.entries)
         return 0;
-    if (overlay->read_ordinal)
+    if (overlay->read.ordinal)
         return PAST_IS_UNKNOWN;
     unsigned cost = 0;
     int code = past_find(view, bound_bytes(&overlay->span.start), overlay->span.at, &change,
@@ -189,14 +189,13 @@ static int collect(struct overlay *overlay, const struct view *view)
     int code = is_one ? find_one_key(overlay, view) : PAST_IS_UNKNOWN;
     if (code != PAST_IS_UNKNOWN)
         return code;
-    code = change_cursor_seek(&cursor, view, overlay->read_revision, overlay->read_ordinal);
+    code = change_cursor_seek(&cursor, view, overlay->read.revision, overlay->read.ordinal);
     for (unsigned cost = 0; !code && cost < STEP_CHANGES; cost++) {
         code = change_cursor_next(&cursor, &change);
         if (code)
             break;
-        overlay->read_revision = change.revision;
-        overlay->read_ordinal = change.ordinal;
-        overlay->scouted -= overlay->scouted > 0;
+        overlay->read = (struct log_position){change.revision, change.ordinal};
+        overlay->scouted_changes -= overlay->scouted_changes > 0;
         overlay->owner->changes_read++;
         if (overlay->span.is_growth) {
             cost += add_growth(overlay, &change);
@@ -242,8 +241,7 @@ static struct overlay *hold(struct overlays *overlays, const struct span *span)
                                 .owner = overlays,
                                 .users = 1,
                                 .is_shared = !is_one_key(span) && !span->is_growth,
-                                .read_revision = span->at + 1,
-                                .read_ordinal = span->at_changes};
+                                .read = {span->at + 1, span->at_changes}};
     TAILQ_INSERT_TAIL(&overlays->list, overlay, link);
     return overlay;
 }
@@ -269,7 +267,7 @@ static bool scout_one_key(const struct overlay *overlay, const struct span *span
     struct change change;
     struct tree_record record;
     unsigned cost = 0;
-    if (overlay && (overlay->keys.entries || overlay->read_ordinal))
+    if (overlay && (overlay->keys.entries || overlay->read.ordinal))
         return overlay->keys.entries;
     int code = past_find(view, bound_bytes(&span->start), span->at, &change, &record, &cost);
     if (!code)
@@ -284,14 +282,16 @@ bool overlay_scout(const struct overlays *overlays, struct overlay **held, const
     if (!*held || !covers_beginning(&(*held)->span, span))
         *held = find(overlays, span);
     struct overlay *overlay = *held;
+    struct log_position first = {span->at + 1, span->at_changes};
     if (is_one_key(span) && scout_one_key(overlay, span, view))
         return true;
     if (!overlay)
-        return change_log_scout(view, span->at + 1, span->at_changes, STEP_CHANGES) < STEP_CHANGES;
-    if (overlay->scouted < STEP_CHANGES)
-        overlay->scouted =
-            change_log_scout(view, overlay->read_revision, overlay->read_ordinal, 2 * STEP_CHANGES);
-    return overlay->scouted < STEP_CHANGES;
+        return change_log_scout(view, &first, STEP_CHANGES) < STEP_CHANGES;
+    if (!overlay->scouted_changes)
+        overlay->scouted = overlay->read;
+    if (overlay->scouted_changes < STEP_CHANGES)
+        overlay->scouted_changes += change_log_scout(view, &overlay->scouted, STEP_CHANGES);
+    return overlay->scouted_changes < STEP_CHANGES;
 }
 
 void overlay_release(struct overlay **held)

@@ -72,9 +72,8 @@ struct overlay {
     struct overlays *owner;
     unsigned users;
     bool is_shared;
-    uint64_t read_revision; /* the last change that was read */
-    uint32_t read_ordinal;
-    unsigned scouted; /* changes after that one, whose pages a scout has found */
+    struct log_position read, scouted; /* how far the steps and the scouts have got */
+    unsigned scouted_changes;          /* between both; 0: the scouts are not ahead */
 };
 
 struct overlays {

@@ -115,10 +115,10 @@ static int versions_step(struct scan *scan, struct buffer *chunk)
 static void versions_scout(const struct scan *scan, const struct view *view)
 {
     const struct versions *versions = scan->state;
-    const struct change_place *last = &versions->cursor.last;
+    struct log_position at = {versions->cursor.last.revision, versions->cursor.last.ordinal};
     if (!versions->has_begun)
         (void)change_log_oldest(view);
-    if (change_log_scout(view, last->revision, last->ordinal, READ_CHANGES_MAX) < READ_CHANGES_MAX)
+    if (change_log_scout(view, &at, READ_CHANGES_MAX) < READ_CHANGES_MAX)
         scout_key(&view_state(view)->trees[TREE_KEYS], key_of(scan), true);
 }
 

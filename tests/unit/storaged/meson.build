@@ -119,6 +119,9 @@ cache_model_wraps = '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_
 test('test_fetcher', executable('storaged_test_fetcher', 'store/test_fetcher.c', dependencies: [storaged_dep, check],
   link_args: cache_model_wraps + ',--wrap=loop_now_ms,--wrap=page_load_run,--wrap=page_load_of_next_part',
   implicit_include_directories: false), suite: ['unit', 'storaged', 'threads'], timeout: 120)
+test('test_scout_work', executable('storaged_test_scout_work', 'serve/test_scout_work.c', dependencies: [storaged_dep, check],
+  link_args: '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_is_cached,--wrap=steps_begin',
+  implicit_include_directories: false), suite: ['unit', 'storaged', 'thorough'], timeout: 300)
 test('test_main', executable('storaged_test_main', 'test_main.c', dependencies: [storaged_dep, check],
   implicit_include_directories: false), args: [meson.project_build_root() / 'conure-storaged'], depends: binaries, suite: ['unit', 'storaged'], timeout: 120)
 
