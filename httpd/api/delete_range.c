@@ -64,6 +64,7 @@ int delete_range_prepare(struct request *request, struct problem *problem)
     struct range_write *write = memory_new_zeroed(1, sizeof(*write));
     write->write =
         (struct write){.kind = &range_kind,
+                       .operation = COMMAND_TXN,
                        .may_use_reserve = true,
                        .needs_key_budget = true,
                        .is_open_ended = true,

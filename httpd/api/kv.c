@@ -181,8 +181,8 @@ static int prepare_write(struct request *request, enum command_operation operati
     const struct head *head = &request->head;
     struct key_write *write = memory_new_zeroed(1, sizeof(*write));
     struct command *command = &write->command;
-    write->write =
-        (struct write){.kind = &key_kind, .may_use_reserve = operation == COMMAND_DELETE};
+    write->write = (struct write){
+        .kind = &key_kind, .operation = operation, .may_use_reserve = operation == COMMAND_DELETE};
     command->operation = operation;
     request_set_data(request, write, free);
     request->write = &write->write;

@@ -63,7 +63,6 @@ static void answer_write(struct request *request, const struct result_record *re
 static const struct write_kind grant_kind = {.encode_command = encode_grant,
                                              .answer = answer_write};
 static const struct write_kind revoke_kind = {.encode_command = encode_revoke,
-                                              .encode_wrapper = access_encode_key_check,
                                               .answer = answer_write};
 
 /* ---- renew and show ---- */
@@ -171,12 +170,14 @@ static void free_data(void *context)
 static struct key_lease *set_data(struct request *request, const struct write_kind *kind)
 {
     struct lease_data *data = memory_new_zeroed(1, sizeof(*data));
-    data->write = (struct write){.kind = kind,
-                                 .may_use_reserve = kind == &revoke_kind,
-                                 .needs_key_budget = kind == &revoke_kind,
-                                 .is_open_ended = kind == &revoke_kind};
-    if (request->method == METHOD_DELETE)
-        data->write.since = access_key_check_since(request);
+    bool is_revoke = kind == &revoke_kind;
+    data->write = (struct write){
+        .kind = kind,
+        .operation = is_revoke ? COMMAND_REVOKE_LEASE : COMMAND_GRANT_LEASE,
+        .may_use_reserve = is_revoke,
+        .needs_key_budget = is_revoke,
+        .is_open_ended = is_revoke,
+        .checks_keys = request->method == METHOD_DELETE && access_needs_key_check(request)};
     request_set_data(request, data, free_data);
     request->write = &data->write;
     return &data->lease;

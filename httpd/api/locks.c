@@ -20,8 +20,6 @@
 struct lock_data {
     struct lease_data base;
     uint64_t wait_ms;
-    const uint8_t *client; /* in the target of the request */
-    size_t client_bytes;
 };
 
 static struct lock_data *data_of(const struct request *request)
@@ -42,23 +40,14 @@ static void free_data(void *context)
 static void encode_command(const struct request *request, struct buffer *into)
 {
     const struct lock_data *data = data_of(request);
-    struct lock_command command = {.operation = COMMAND_ACQUIRE_LOCK,
+    struct lock_command command = {.operation = data->base.write.operation,
                                    .is_waiting = data->wait_ms > 0,
                                    .ttl_ms = data->base.lease.ttl_ms,
                                    .name = data->base.lock,
                                    .name_bytes = data->base.lock_bytes};
-    if (request->method == METHOD_DELETE) {
-        command.operation = COMMAND_RELEASE_LOCK;
+    if (command.operation == COMMAND_RELEASE_LOCK)
         command.lease = data->base.lease.id;
-    }
     lock_command_encode(into, &command);
-}
-
-static void encode_client(const struct request *request, struct buffer *into)
-{
-    const struct lock_data *data = data_of(request);
-    with_client_encode(
-        into, &(struct with_client){.client = data->client, .client_bytes = data->client_bytes});
 }
 
 /* If the request is repeated, the result is that of the first one, and the client may have lost the
@@ -109,10 +98,9 @@ static void answer_released(struct request *request, const struct result_record 
         answer_status(request, result.status, NULL);
 }
 
-static const struct write_kind acquire_kind = {
-    .encode_command = encode_command, .encode_wrapper = encode_client, .answer = answer_acquired};
+static const struct write_kind acquire_kind = {.encode_command = encode_command,
+                                               .answer = answer_acquired};
 static const struct write_kind release_kind = {.encode_command = encode_command,
-                                               .encode_wrapper = access_encode_key_check,
                                                .answer = answer_released};
 
 void locks_serve_acquire(struct request *request)
@@ -209,9 +197,7 @@ static int read_client(const struct request *request, struct lock_data *data,
                            "query parameter client: must be a text of at most %u bytes in UTF-8, "
                            "without control characters",
                            LIMIT_LOCK_CLIENT_BYTES_MAX);
-    data->client = client->value;
-    data->client_bytes = client->value_bytes;
-    data->base.write.since = COMMAND_WITH_CLIENT_SINCE;
+    data->base.write.client = (struct bytes){client->value, client->value_bytes};
     return 0;
 }
 
@@ -238,11 +224,13 @@ int locks_prepare(struct request *request, struct problem *problem)
 {
     struct lock_data *data = memory_new_zeroed(1, sizeof(*data));
     bool is_release = request->method == METHOD_DELETE;
-    data->base.write = (struct write){.kind = is_release ? &release_kind : &acquire_kind,
-                                      .needs_key_budget = is_release,
-                                      .is_open_ended = is_release,
-                                      .may_use_reserve = is_release,
-                                      .since = is_release ? access_key_check_since(request) : 0};
+    data->base.write =
+        (struct write){.kind = is_release ? &release_kind : &acquire_kind,
+                       .operation = is_release ? COMMAND_RELEASE_LOCK : COMMAND_ACQUIRE_LOCK,
+                       .needs_key_budget = is_release,
+                       .is_open_ended = is_release,
+                       .may_use_reserve = is_release,
+                       .checks_keys = is_release && access_needs_key_check(request)};
     request_set_data(request, data, free_data);
     request->write = &data->base.write;
     int status = read_name(request, &data->base, problem);

@@ -173,6 +173,7 @@ static void on_finished(struct request *request, const struct result_record *rec
 void members_serve_finish_upgrade(struct request *request)
 {
     static const struct write_kind kind = {.encode_command = confirm_encode, .answer = on_finished};
-    set_data(request, 0)->write = (struct write){.kind = &kind, .since = MESSAGES_VERSION};
+    set_data(request, 0)->write = (struct write){
+        .kind = &kind, .operation = CONFIRM_OPERATION, .upgrades_to = MESSAGES_VERSION};
     writes_add(request->front->writes, request);
 }

@@ -266,8 +266,11 @@ static const struct write_kind kind = {.encode_command = encode_command, .answer
 static struct token_write *set_data(struct request *request)
 {
     struct token_write *write = memory_new_zeroed(1, sizeof(*write));
-    write->write = (struct write){
-        .kind = &kind, .may_use_reserve = !is_create(request), .is_open_ended = true};
+    write->write = (struct write){.kind = &kind,
+                                  .operation = is_create(request) ? COMMAND_CREATE_TOKEN
+                                                                  : COMMAND_DELETE_TOKEN,
+                                  .may_use_reserve = !is_create(request),
+                                  .is_open_ended = true};
     request_set_data(request, write, free);
     request->write = &write->write;
     return write;

@@ -178,6 +178,7 @@ void transaction_serve(struct request *request)
     const struct txn_lists *lists = &write->transaction.lists;
     write->write =
         (struct write){.kind = &transaction_kind,
+                       .operation = COMMAND_TXN,
                        .may_use_reserve = !write->transaction.has_puts,
                        .needs_key_budget = uses_lease(lists->thens, lists->thens_count) ||
                                            uses_lease(lists->elses, lists->elses_count),

@@ -71,7 +71,7 @@ static void try_write(void *context)
     static const struct write_kind kind = {
         .encode_command = confirm_encode, .answer = on_written, .fail = on_refused};
     struct call *call = context;
-    call->write = (struct write){.kind = &kind};
+    call->write = (struct write){.kind = &kind, .operation = CONFIRM_OPERATION};
     call->request->head.idempotency_key = NULL; /* it has no meaning for this request */
     writes_add(call->request->front->writes, call->request);
 }

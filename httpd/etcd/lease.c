@@ -50,15 +50,17 @@ static void answer_grant(struct request *request, const struct result_record *re
     }
 }
 
-static void begin_write(struct call *call, const struct write_kind *kind, bool is_revoke,
-                        uint16_t since)
+static void begin_write(struct call *call, const struct write_kind *kind,
+                        enum command_operation operation)
 {
+    bool is_revoke = operation == COMMAND_REVOKE_LEASE;
     struct problem problem;
     call->write = (struct write){.kind = kind,
+                                 .operation = operation,
                                  .may_use_reserve = is_revoke,
                                  .needs_key_budget = is_revoke,
                                  .is_open_ended = is_revoke,
-                                 .since = since};
+                                 .checks_keys = is_revoke && access_needs_key_check(call->request)};
     if (access_check_any(call->request, TOKEN_WRITE, &problem))
         call_fail(call, &etcd_no_permission);
     else
@@ -75,7 +77,7 @@ void lease_serve_grant(struct request *request)
     if (grant->TTL > (int64_t)(LIMIT_TTL_MS_MAX / 1000))
         call_fail(call, &etcd_lease_ttl_too_large);
     else
-        begin_write(call, &kind, false, grant->ID ? COMMAND_GRANT_LEASE_AS_SINCE : 0);
+        begin_write(call, &kind, grant->ID ? COMMAND_GRANT_LEASE_AS : COMMAND_GRANT_LEASE);
 }
 
 static void encode_revoke(const struct request *request, struct buffer *into)
@@ -102,11 +104,10 @@ static void answer_revoke(struct request *request, const struct result_record *r
 void lease_serve_revoke(struct request *request)
 {
     static const struct write_kind kind = {.encode_command = encode_revoke,
-                                           .encode_wrapper = access_encode_key_check,
                                            .answer = answer_revoke};
     struct call *call = call_begin(request, &etcd_lease_schema, sizeof(*call));
     if (call)
-        begin_write(call, &kind, true, access_key_check_since(request));
+        begin_write(call, &kind, COMMAND_REVOKE_LEASE);
 }
 
 /* ---- using a lease ---- */

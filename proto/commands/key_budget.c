@@ -1,19 +1,10 @@
 #include "proto/commands/key_budget.h"
 
-#include "proto/commands/command.h"
-#include "proto/format_table.h"
-
 #include <sys/param.h>
 
 /* The keys of a range are neighbours, so one without a lease needs only a page in the history. */
 #define UNLEASED_FACTOR 4u
 #define LEASED_KEY_BYTES (LIMIT_DISK_RESERVE_BYTES / KEY_BUDGET_MIN)
-
-const struct format with_key_budget_format = {
-    sizeof(struct with_key_budget),
-    MEMBERS(TAG(COMMAND_WITH_KEY_BUDGET),
-            MEMBER_FROM_TO(with_key_budget, budget, KEY_BUDGET_MIN, KEY_BUDGET_MAX),
-            REST(with_key_budget, command, 0))};
 
 struct key_limits key_budget_limits(uint32_t budget)
 {

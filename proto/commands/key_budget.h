@@ -2,7 +2,7 @@
  *
  * A delete copies pages before it frees any, and cannot fail on only one member. So each raftd derives
  * a budget from the free space of all members, and the proposer puts it into the entry, in a
- * WITH_KEY_BUDGET around the command. It counts leased keys, whose records are scattered.
+ * WITH_KEY_BUDGET (envelope.h). It counts leased keys, whose records are scattered.
  *
  * The budget 0 stands for a command without this wrapper, which has the limits of release 0.3.
  *
@@ -11,19 +11,11 @@
 #pragma once
 
 #include "common/limits.h"
-#include "proto/format.h"
 
 #include <stdint.h>
 
 #define KEY_BUDGET_MIN LIMIT_LEASE_KEYS_MAX /* fits the reserve of a full disk */
 #define KEY_BUDGET_MAX LIMIT_BUDGET_KEYS_MAX
-
-struct with_key_budget {
-    uint32_t budget;
-    const uint8_t *command;
-    size_t command_bytes;
-};
-COMMAND_FORMAT(with_key_budget, with_key_budget)
 
 struct key_limits {
     uint32_t deleted, deleted_leased; /* by the ranges of one transaction */

@@ -1,6 +1,6 @@
 #include "proto/commands/lease.h"
 
-#include "proto/commands/command.h"
+#include "proto/commands/envelope.h"
 #include "proto/format_table.h"
 
 /* ---- commands ---- */
@@ -20,18 +20,17 @@ const struct format lease_revoke_format = {
     sizeof(struct lease_revoke),
     MEMBERS(TAG(COMMAND_REVOKE_LEASE), MEMBER(lease_revoke, id), MEMBER(lease_revoke, is_expired))};
 
-uint64_t lease_named_by(const uint8_t *command, size_t length)
+uint64_t lease_named_by(struct bytes entry)
 {
-    enum { GRANT_BYTES = 17, REVOKE_BYTES = 10 };
-    const uint8_t *end = command + length;
+    struct envelope envelope;
+    struct bytes command = envelope_content(envelope_decode(entry, &envelope));
+    uint8_t operation = command_operation_of(command);
     struct lease_grant_as grant;
     struct lease_revoke revoke;
-    if (length >= GRANT_BYTES && end[-GRANT_BYTES] == COMMAND_GRANT_LEASE_AS &&
-        !lease_grant_as_decode(end - GRANT_BYTES, GRANT_BYTES, &grant))
-        return grant.id;
-    if (length >= REVOKE_BYTES && end[-REVOKE_BYTES] == COMMAND_REVOKE_LEASE &&
-        !lease_revoke_decode(end - REVOKE_BYTES, REVOKE_BYTES, &revoke))
-        return revoke.id;
+    if (operation == COMMAND_GRANT_LEASE_AS)
+        return lease_grant_as_decode(command.bytes, command.length, &grant) ? 0 : grant.id;
+    if (operation == COMMAND_REVOKE_LEASE)
+        return lease_revoke_decode(command.bytes, command.length, &revoke) ? 0 : revoke.id;
     return 0;
 }
 

@@ -42,9 +42,8 @@ struct lease_revoke {
 };
 COMMAND_FORMAT(lease_revoke, lease_revoke)
 
-/* The lease that a command grants with a chosen id, or revokes; 0: none. Commands that contain
- * another one end with it, so only the last bytes are read. They may be those of a value. */
-uint64_t lease_named_by(const uint8_t *command, size_t length);
+/* The lease that an entry grants with a chosen id, or revokes; 0: none. */
+uint64_t lease_named_by(struct bytes entry);
 
 /* Advances the lease clock, and saves when these leases expire on it (storaged/serve/lease_times.h). */
 #define LEASE_DEADLINES_MAX 1024u

@@ -10,8 +10,7 @@
  * the queue. So it increases with every owner.
  *
  * WITH_CLIENT contains an ACQUIRE, perhaps within a ONCE, and a text that names the client for people.
- * It has the result of the other command. If not every node can apply it, httpd sends the other command
- * alone. The text is outside of the ONCE, so both are the same command for an Idempotency-Key.
+ * It has the result of the other command.
  *
  * LOCK_WAIT: httpd asks its storaged which of these leases still wait. storaged answers when one of
  * them owns its lock or does not exist any more, or when httpd sends a new LOCK_WAIT.

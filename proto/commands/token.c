@@ -86,24 +86,6 @@ bool token_is_initial(const uint8_t *bytes, size_t length)
 const struct format token_delete_format = {sizeof(struct token),
                                            MEMBERS(TAG(COMMAND_DELETE_TOKEN), MEMBER(token, id))};
 
-const struct format with_token_format = {
-    sizeof(struct with_token),
-    MEMBERS(TAG(COMMAND_WITH_TOKEN), MEMBER(with_token, number), REST(with_token, command, 0))};
-
-uint64_t with_token_take(const uint8_t **bytes, size_t *length)
-{
-    struct with_token command;
-    if (with_token_decode(*bytes, *length, &command))
-        return 0;
-    *bytes = command.command;
-    *length = command.command_bytes;
-    return command.number;
-}
-
-const struct format with_key_check_format = {
-    sizeof(struct with_key_check),
-    MEMBERS(TAG(COMMAND_WITH_KEY_CHECK), REST(with_key_check, command, 0))};
-
 /* ---- TOKENS ---- */
 
 const struct format tokens_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT64_MAX))};

@@ -5,11 +5,11 @@
  * the index of the entry that created it. A token never changes, so a number always stands for the
  * same rights.
  *
- * WITH_TOKEN contains the command of a client that has sent a token. httpd has already checked the
+ * WITH_TOKEN (envelope.h) precedes the command of a client that has sent a token. httpd has checked the
  * rights. When the command is applied, the token must still exist; otherwise the status is
  * NO_TOKEN, and nothing is changed.
  *
- * WITH_KEY_CHECK directly follows WITH_TOKEN, and contains a command that deletes a lease. The status
+ * WITH_KEY_CHECK follows WITH_TOKEN, and precedes a command that deletes a lease. The status
  * is FORBIDDEN unless the token may write each key of the lease. A front end cannot check this,
  * because another client can attach a key before the command is applied.
  *
@@ -66,22 +66,6 @@ int token_create_decode(const uint8_t *bytes, size_t length, struct token *ret_t
 void token_initial_encode(struct buffer *into, const struct token *token);
 bool token_is_initial(const uint8_t *bytes, size_t length);
 COMMAND_FORMAT(token_delete, token) /* only the id */
-
-struct with_token {
-    uint64_t number; /* of the token, or TOKEN_ADMIN */
-    const uint8_t *command;
-    size_t command_bytes;
-};
-COMMAND_FORMAT(with_token, with_token)
-/* Returns the number, and changes *bytes and *length to those of the contained command. 0: the
- * command has no token. */
-uint64_t with_token_take(const uint8_t **bytes, size_t *length);
-
-struct with_key_check {
-    const uint8_t *command;
-    size_t command_bytes;
-};
-COMMAND_FORMAT(with_key_check, with_key_check)
 
 NUMBER_FORMAT(tokens)
 struct tokens_head {

@@ -1,7 +1,7 @@
 /* The work of a command, in steps (invariant 24). A step is about a microsecond of storaged.
  *
  * Neither a front end nor raftd knows how many keys a range or a lease has. So a command declares its
- * work: WITH_WORK_LIMIT, around everything else, names the steps that it may take. storaged counts them
+ * work: WITH_WORK_LIMIT (envelope.h) names the steps that it may take. storaged counts them
  * before it changes anything. If they do not suffice, the result is a `struct command_result` with the
  * status AGAIN, and the front end proposes the command again with a higher limit
  * (httpd/backend/writes/writes.c). The count depends only on the state and the command (invariant 4).
@@ -12,10 +12,6 @@
  * ends omit it only from commands that cannot take more than WORK_PLAIN steps. The call EVALUATE may
  * contain it, too. */
 #pragma once
-
-#include "proto/format.h"
-
-#include <stdint.h>
 
 /* What storaged counts. These weights decide results, so they never change. */
 #define WORK_OF_OPERATION 8u       /* an operation or compare of a transaction, chosen or not */
@@ -36,14 +32,3 @@
 /* A command with a higher limit is heavy. A front end has one message with such commands in flight,
  * and the leader accepts few. Other messages end before their commands exceed it together. */
 #define WORK_LIGHT_MAX (1u << 16)
-
-struct with_work_limit {
-    uint32_t steps;
-    const uint8_t *command;
-    size_t command_bytes;
-};
-COMMAND_FORMAT(with_work_limit, with_work_limit)
-
-/* Returns the limit, and changes *bytes and *length to those of the contained command. 0: the command
- * has none. */
-uint32_t work_limit_take(const uint8_t **bytes, size_t *length);

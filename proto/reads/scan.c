@@ -1,7 +1,7 @@
 #include "proto/reads/scan.h"
 
 #include "common/limits.h"
-#include "proto/author_limit.h"
+#include "proto/author.h"
 #include "proto/format_table.h"
 #include "proto/message.h"
 

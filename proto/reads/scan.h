@@ -111,7 +111,7 @@ struct scan_record {
     const uint8_t *key, *value;
     size_t key_bytes, value_bytes;
     struct lineage lineage;
-    const uint8_t *author; /* commands/author.h; empty: unknown, or not a version */
+    const uint8_t *author; /* proto/author.h; empty: unknown, or not a version */
     size_t author_bytes;
 };
 LIST_FORMAT(scan_chunk, scan_chunk_head, scan_record)

@@ -3,7 +3,7 @@
  * usage_row, the largest first. Their keys are folders or keys; that of the summary means nothing. */
 #pragma once
 
-#include "proto/author_limit.h"
+#include "proto/author.h"
 #include "proto/format.h"
 
 /* `bytes` are the lengths of keys and values. */

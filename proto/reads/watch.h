@@ -64,7 +64,7 @@ struct watch_change {
     /* Of the new record, which a deletion does not have, and of the replaced one. */
     struct lineage lineage, replaced_lineage;
     const uint8_t
-        *author; /* commands/author.h; empty: it has none, or the call lacks `with_authors` */
+        *author; /* proto/author.h; empty: it has none, or the call lacks `with_authors` */
     size_t author_bytes;
 };
 LIST_FORMAT(watch_ok, watch_head, watch_change)

@@ -1,5 +1,7 @@
 #include "raftd/replication/backlog.h"
 
+#include "proto/commands/envelope.h"
+
 static bool admits_light(const struct backlog *backlog, const struct backlog_batch *batch,
                          uint32_t declared)
 {
@@ -28,7 +30,9 @@ static bool admit_heavy(struct backlog *backlog, const struct backlog_batch *bat
 
 bool backlog_admit(struct backlog *backlog, struct backlog_batch *batch, struct bytes command)
 {
-    uint32_t declared = work_limit_take(&command.bytes, &command.length);
+    struct envelope envelope;
+    command = envelope_decode(command, &envelope);
+    uint32_t declared = envelope.work_limit;
     uint64_t steps = (declared ? declared : WORK_PLAIN) + command.length / WORK_COPIED_BYTES;
     bool is_heavy = declared > WORK_LIGHT_MAX;
     if (is_heavy ? !admit_heavy(backlog, batch, declared) : !admits_light(backlog, batch, declared))

@@ -2,7 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/limits.h"
-#include "proto/commands/command.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/token.h"
 #include "proto/message.h"
@@ -69,6 +69,21 @@ struct leases {
 
 static const struct bus_route nobody;
 
+/* The leader's own commands never make a downgrade impossible: it refuses them instead. */
+static struct propose_head head_of(struct message_list commands)
+{
+    struct propose_head head = {.is_optional = true};
+    struct propose_record record;
+    while (propose_next(&commands, &record)) {
+        struct envelope envelope;
+        struct bytes command =
+            envelope_decode((struct bytes){record.command, record.command_bytes}, &envelope);
+        uint16_t since = envelope_needs(&envelope, command_operation_of(command)).since;
+        head.since = MAX(head.since, since);
+    }
+    return head;
+}
+
 /* Returns whether the commands of this PROPOSE were appended to the log. */
 static bool propose(struct leases *leases, const struct buffer *message)
 {
@@ -76,9 +91,10 @@ static bool propose(struct leases *leases, const struct buffer *message)
     uint64_t last_index = raft->terms.last_index;
     struct wire_reader body = wire_reader_of(message->bytes, message->length);
     struct message_list commands;
-    if (!propose_decode(&body, &commands) && commands.left && leases_admit(leases, commands))
-        writes_propose(leases->options.writes, &nobody, &(struct propose_head){0}, commands,
-                       message->length);
+    if (propose_decode(&body, &commands) || !commands.left || !leases_admit(leases, commands))
+        return false;
+    struct propose_head head = head_of(commands);
+    writes_propose(leases->options.writes, &nobody, &head, commands, message->length);
     return raft->terms.last_index > last_index;
 }
 
@@ -302,7 +318,7 @@ bool leases_admit(struct leases *leases, struct message_list commands)
 {
     struct propose_record record;
     while (propose_next(&commands, &record)) {
-        uint64_t id = lease_named_by(record.command, record.command_bytes);
+        uint64_t id = lease_named_by((struct bytes){record.command, record.command_bytes});
         if (!id)
             continue;
         if (id == leases->doubted_id)
@@ -388,9 +404,7 @@ static void on_polled(void *context, enum bus_end end, uint16_t type, struct wir
         return;
     propose_begin(&certain);
     while (propose_next(&commands, &record)) {
-        /* Only a REVOKE or FORGET may use the reserve; deadlines could look like a REVOKE. */
-        uint64_t id =
-            record.may_use_reserve ? lease_named_by(record.command, record.command_bytes) : 0;
+        uint64_t id = lease_named_by((struct bytes){record.command, record.command_bytes});
         if (!id || !was_named(leases, id)) {
             propose_add(&certain, &record);
         } else if (!doubted_id) {

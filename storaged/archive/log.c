@@ -4,8 +4,7 @@
 #include "common/file.h"
 #include "common/limits.h"
 #include "common/wire.h"
-#include "proto/commands/author.h"
-#include "proto/commands/work.h"
+#include "proto/commands/envelope.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -47,10 +46,12 @@ bool archive_needs_fence(const struct buffer *entries)
     struct apply_head head;
     if (apply_decode(&body, &head, &list))
         return false;
-    while (apply_next(&list, &entry))
-        if (entry.kind == ENTRY_COMMAND && (work_limit_take(&entry.data, &entry.data_bytes) ||
-                                            author_take(&entry.data, &entry.data_bytes).length))
+    while (apply_next(&list, &entry)) {
+        struct envelope envelope;
+        (void)envelope_decode((struct bytes){entry.data, entry.data_bytes}, &envelope);
+        if (entry.kind == ENTRY_COMMAND && (envelope.work_limit || envelope.author_bytes))
             return true;
+    }
     return false;
 }
 

@@ -1,7 +1,7 @@
 #include "storaged/history/authors.h"
 
 #include "common/crc32c.h"
-#include "proto/commands/author.h"
+#include "proto/author.h"
 #include "storaged/tree/cursor.h"
 
 #include <endian.h>

@@ -75,7 +75,7 @@ struct change {
      * count (store/lineage.h). */
     struct lineage old_lineage;
     uint64_t lease; /* of the new record, only while the change is being applied; 0: none */
-    /* Of the entry (proto/commands/author.h). 0 or NULL: there is none. */
+    /* Of the entry (proto/author.h). 0 or NULL: there is none. */
     union {
         uint64_t author_id;    /* in a block (authors.h) */
         const uint8_t *author; /* anywhere else; it has `author_bytes` */

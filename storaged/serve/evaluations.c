@@ -1,6 +1,7 @@
 #include "storaged/serve/evaluations.h"
 
 #include "common/clock.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
 #include "proto/reads/evaluate.h"
@@ -39,8 +40,11 @@ static int decode(struct wire_reader body, struct decoded *ret)
     int code = evaluate_decode(&body, &ret->call);
     if (code)
         return code;
-    ret->steps_max = work_limit_take(&ret->call.command, &ret->call.command_bytes);
-    return eval_decode(ret->call.command, ret->call.command_bytes, &ret->eval);
+    struct envelope envelope;
+    struct bytes command =
+        envelope_decode((struct bytes){ret->call.command, ret->call.command_bytes}, &envelope);
+    ret->steps_max = envelope.work_limit;
+    return eval_decode(command.bytes, command.length, &ret->eval);
 }
 
 /* A revision above all those of the ranges that this node cannot read; 0: it has them all. */

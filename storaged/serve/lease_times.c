@@ -2,7 +2,7 @@
 
 #include "common/clock.h"
 #include "common/logger.h"
-#include "proto/commands/key_budget.h"
+#include "proto/commands/envelope.h"
 #include "storaged/serve/countdowns.h"
 
 #include <stdlib.h>
@@ -285,7 +285,7 @@ static uint32_t add_due(struct lease_times *times, struct countdown due, uint64_
     }
     set(times, due.id, EXPIRED, time_ms + REPORT_AGAIN_MS, 0);
     if (key_budget && lease.keys_count > key_budget)
-        with_key_budget_encode(&command, &(struct with_key_budget){.budget = key_budget});
+        envelope_encode(&command, &(struct envelope){.key_budget = key_budget});
     lease_revoke_encode(&command, &(struct lease_revoke){.id = due.id, .is_expired = true});
     propose_take(into, &command, true);
     return lease.keys_count;

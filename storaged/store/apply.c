@@ -3,9 +3,7 @@
 #include "storaged/store/private.h"
 
 #include "common/limits.h"
-#include "proto/commands/author.h"
-#include "proto/commands/key_budget.h"
-#include "proto/commands/work.h"
+#include "proto/commands/envelope.h"
 #include "proto/message.h"
 #include "proto/reads/watch.h"
 #include "storaged/store/leases.h"
@@ -210,22 +208,16 @@ uint64_t scout_nothing(struct apply *apply, struct bytes command)
     return 0;
 }
 
-struct bytes apply_unwrap(struct apply *apply, struct bytes command)
+struct bytes apply_unwrap(struct apply *apply, struct bytes entry)
 {
-    struct with_key_budget budget;
-    struct with_key_check check;
-    apply->work.limit = work_limit_take(&command.bytes, &command.length);
-    apply->author = author_take(&command.bytes, &command.length);
-    if (operation_of(command) == COMMAND_WITH_KEY_BUDGET &&
-        !with_key_budget_decode(command.bytes, command.length, &budget)) {
-        apply->key_budget = budget.budget;
-        command = (struct bytes){budget.command, budget.command_bytes};
-    }
-    if (operation_of(command) == COMMAND_WITH_TOKEN)
-        apply->token = with_token_take(&command.bytes, &command.length);
-    apply->checks_keys = apply->token && operation_of(command) == COMMAND_WITH_KEY_CHECK &&
-                         !with_key_check_decode(command.bytes, command.length, &check);
-    return apply->checks_keys ? (struct bytes){check.command, check.command_bytes} : command;
+    struct envelope envelope;
+    struct bytes command = envelope_decode(entry, &envelope);
+    apply->work.limit = envelope.work_limit;
+    apply->author = (struct bytes){envelope.author, envelope.author_bytes};
+    apply->key_budget = envelope.key_budget;
+    apply->token = envelope.token;
+    apply->checks_keys = envelope.checks_keys;
+    return command;
 }
 
 /* ---- entries ---- */

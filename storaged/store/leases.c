@@ -1,6 +1,6 @@
 #include "storaged/store/leases.h"
 
-#include "proto/commands/author.h"
+#include "proto/author.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"

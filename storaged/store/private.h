@@ -39,7 +39,7 @@ struct store {
     bool counts_versions;                         /* lineage.h */
     uint64_t compacted;                           /* lineage.h */
     bool may_write_origins, has_separate_origins; /* lineage.h */
-    bool names_expiry;                            /* as an author (proto/commands/author.h) */
+    bool names_expiry;                            /* as an author (proto/author.h) */
     store_lease_fn *on_lease;
     void *on_lease_context;
     users_record_fn *on_user_record;

@@ -102,10 +102,9 @@ int access_check_maintenance(const struct request *request, struct problem *prob
 /* Whether the client has one of `rights` for each key in a LEASE_OK. `problem` names no key. */
 int access_check_lease_keys(const struct request *request, uint8_t rights, struct message_list keys,
                             struct problem *problem);
-/* `since` and `encode_wrapper` (writes.h) of a write that deletes a lease. With them, storaged
- * checks that the client may write each key of the lease. */
-uint16_t access_key_check_since(const struct request *request);
-void access_encode_key_check(const struct request *request, struct buffer *into);
+/* `checks_keys` (writes/write.h) of a write that deletes a lease: whether storaged must check that the
+ * client may write each key of the lease. */
+bool access_needs_key_check(const struct request *request);
 /* Whether the answer may contain any key. This does not refuse the request. False for nodes, which need
  * no keys. */
 bool access_may_read_all(const struct request *request);

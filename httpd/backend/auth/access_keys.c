@@ -1,6 +1,5 @@
 /* The checks of access.h for keys. They are the same for tokens and users. */
 #include "httpd/backend/auth/access.h"
-#include "proto/commands/command.h"
 #include "proto/commands/lease.h"
 
 #include <string.h>
@@ -129,15 +128,7 @@ int access_check_lease_keys(const struct request *request, uint8_t rights, struc
     return 0;
 }
 
-uint16_t access_key_check_since(const struct request *request)
+bool access_needs_key_check(const struct request *request)
 {
-    return is_allowed(request, TOKEN_WRITE, key_span_of_prefix((struct bytes){0}))
-               ? 0
-               : COMMAND_WITH_KEY_CHECK_SINCE;
-}
-
-void access_encode_key_check(const struct request *request, struct buffer *into)
-{
-    (void)request;
-    with_key_check_encode(into, &(struct with_key_check){0});
+    return !is_allowed(request, TOKEN_WRITE, key_span_of_prefix((struct bytes){0}));
 }

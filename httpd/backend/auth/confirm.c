@@ -17,7 +17,8 @@ void confirm_client(struct request *request, const struct write_kind *kind)
         kind->answer(request, NULL);
         return;
     }
-    *request->write = (struct write){.kind = kind, .may_use_reserve = true};
+    *request->write =
+        (struct write){.kind = kind, .operation = CONFIRM_OPERATION, .may_use_reserve = true};
     request->head.idempotency_key = NULL; /* it has no meaning for these requests */
     writes_add(front->writes, request);
 }

@@ -7,6 +7,8 @@
 
 #include "httpd/backend/writes/writes.h"
 
+#define CONFIRM_OPERATION COMMAND_REVOKE_LEASE
+
 /* For write_kind.encode_command: deletes a lease that never exists. */
 void confirm_encode(const struct request *request, struct buffer *into);
 /* Calls kind->answer, perhaps at once and then without a record, if the client may still do this.

@@ -3,7 +3,7 @@
 #include "common/logger.h"
 #include "common/text.h"
 #include "httpd/backend/auth/audit.h"
-#include "httpd/backend/writes/writes.h"
+#include "httpd/backend/writes/write.h"
 #include "httpd/http/route.h"
 #include "proto/commands/eval.h"
 #include "proto/commands/lock.h"
@@ -132,11 +132,15 @@ static void log_eval(struct audited *write)
     }
 }
 
-static void (*const loggers[])(struct audited *write) = {
-    [COMMAND_PUT] = log_key,           [COMMAND_PUT_WITH_LEASE] = log_key,
-    [COMMAND_DELETE] = log_key,        [COMMAND_TXN] = log_txn,
-    [COMMAND_ACQUIRE_LOCK] = log_lock, [COMMAND_RELEASE_LOCK] = log_lock,
-    [COMMAND_EVAL] = log_eval,
+static void log_nothing(struct audited *write)
+{
+    (void)write;
+}
+
+static void (*const loggers[UINT8_MAX + 1])(struct audited *write) = {
+#define COMMAND(name, number, since, audit) [number] = log_##audit,
+#define WRAPPER(name, number, since)
+#include "proto/commands/commands.def"
 };
 
 /* ---- a message ---- */
@@ -172,11 +176,9 @@ void audit_writes_take(struct audit_writes *writes, const struct result_record *
     if (writes->next == writes->each.length)
         return;
     struct audited *write = (struct audited *)(void *)(writes->each.bytes + writes->next);
-    unsigned operation = write->command.length ? write->command.bytes[0] : 0;
     writes->next += sizeof(*write);
-    if (operation < sizeof(loggers) / sizeof(*loggers) && loggers[operation] &&
-        take_result(write, record))
-        loggers[operation](write);
+    if (write->command.length && take_result(write, record))
+        loggers[write->command.bytes[0]](write);
     buffer_free(&write->command);
 }
 

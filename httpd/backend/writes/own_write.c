@@ -1,6 +1,7 @@
 #include "httpd/backend/writes/own_write.h"
 
 #include "httpd/backend/writes/writes.h"
+#include "proto/commands/envelope.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -42,15 +43,17 @@ void own_write_send(struct front *front, struct own_write write)
 {
     static const struct write_kind kind = {
         .encode_command = encode, .answer = on_applied, .fail = end};
+    struct bytes command =
+        envelope_content((struct bytes){write.command.bytes, write.command.length});
     struct own_request *own = memory_new(sizeof(*own));
     *own = (struct own_request){.request = {.front = front,
                                             .server = &front->server,
                                             .token = write.token,
                                             .write = &own->write},
                                 .write = {.kind = &kind,
-                                          .since = write.since,
+                                          .operation = command_operation_of(command),
                                           .may_use_reserve = write.may_use_reserve,
-                                          .finishes_upgrade = write.finishes_upgrade},
+                                          .upgrades_to = write.upgrades_to},
                                 .own = write};
     if (write.credentials) {
         own->credentials = *write.credentials;

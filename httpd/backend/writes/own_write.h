@@ -9,9 +9,8 @@ struct own_write {
     struct buffer command;                         /* is freed */
     uint64_t token;                                /* as in struct request */
     const struct request_credentials *credentials; /* of its author, copied; NULL: it has none */
-    uint16_t since;                                /* these three: as in struct write */
-    bool may_use_reserve;
-    bool finishes_upgrade;
+    bool may_use_reserve;                          /* these two: as in struct write */
+    uint16_t upgrades_to;
     /* Called once, perhaps by own_write_send, with a PROTO_STATUS. OK: the command was applied, with
      * whatever result. May be NULL. */
     void (*on_end)(void *context, unsigned status);

@@ -6,7 +6,6 @@
 #include "common/log_queue.h"
 #include "common/logger.h"
 #include "httpd/backend/auth/access.h"
-#include "httpd/backend/auth/client_name.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/reads/gather.h"
@@ -14,8 +13,6 @@
 #include "httpd/backend/status/slow.h"
 #include "httpd/backend/writes/audit_writes.h"
 #include "httpd/http/share.h"
-#include "proto/commands/author.h"
-#include "proto/commands/key_budget.h"
 #include "proto/commands/once.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
@@ -27,12 +24,9 @@
 /* The open-ended writes of a message share FIRST_STEPS in their first attempt, which is enough to delete
  * 4,000 keys. Each further attempt has FACTOR times the limit. */
 #define FIRST_STEPS (1u << 14)
-#define FIRST_STEPS_MIN 64u
 #define FACTOR 16u
 #define LARGE_STEPS 256u  /* a transaction with more operations counts as a large write */
 #define BUSY_PAUSE_MS 10u /* after the leader has refused a write for its work */
-
-_Static_assert(HTTPD_CLIENT_NAME_BYTES_MAX <= AUTHOR_BYTES_MAX, "each name can be an author");
 
 enum queue_kind { SMALL, LARGE, REPEATED, HEAVY, QUEUES_COUNT };
 
@@ -77,43 +71,7 @@ struct write_batch {
     struct request *slots[];
 };
 
-/* Neither a work limit nor an author is ever the reason why a downgrade becomes impossible. */
-static struct propose_head head_without_author(const struct write *write)
-{
-    if (write->work_limit && write->since <= COMMAND_WITH_WORK_LIMIT_SINCE)
-        return (struct propose_head){.since = COMMAND_WITH_WORK_LIMIT_SINCE, .is_optional = true};
-    if (write->key_budget && write->since < COMMAND_WITH_KEY_BUDGET_SINCE)
-        return (struct propose_head){.since = COMMAND_WITH_KEY_BUDGET_SINCE};
-    return (struct propose_head){.since = write->since};
-}
-
-static bool is_gated_by_author(const struct write *write)
-{
-    return write->has_author && write->since <= COMMAND_WITH_AUTHOR_SINCE;
-}
-
-static struct propose_head head_of(const struct write *write)
-{
-    if (is_gated_by_author(write))
-        return (struct propose_head){.since = COMMAND_WITH_AUTHOR_SINCE, .is_optional = true};
-    return head_without_author(write);
-}
-
 /* ---- answers ---- */
-
-struct command_result write_result(const struct result_record *record)
-{
-    struct command_result result;
-    if (command_result_decode(record->result, record->result_bytes, &result))
-        result.status = PROTO_STATUS_UNKNOWN;
-    return result;
-}
-
-bool write_is_too_new(const struct request *request, unsigned status)
-{
-    return status == PROTO_STATUS_BAD_REQUEST && request->write &&
-           head_without_author(request->write).since;
-}
 
 static void fail(struct request *request, unsigned status, const struct leader_hint *hint)
 {
@@ -199,7 +157,7 @@ static void write_answer(struct request *request, const struct result_record *re
         return;
     if (record->status == PROTO_STATUS_BUSY && has_limit)
         send_after_pause(request);
-    else if (record->status == PROTO_STATUS_BAD_REQUEST && is_gated_by_author(request->write))
+    else if (record->status == PROTO_STATUS_BAD_REQUEST && request->write->head.is_optional)
         fail(request, PROTO_STATUS_UNAVAILABLE, hint); /* the leader has an older configuration */
     else if (record->status != PROTO_STATUS_OK)
         fail(request, record->status, hint);
@@ -263,41 +221,6 @@ static void on_result(void *context, unsigned status, struct wire_reader *body)
 
 /* ---- sending ---- */
 
-static struct once once_of(const struct request *request)
-{
-    const char *key = request->head.idempotency_key;
-    size_t length = strlen(key);
-    while (length > 0 && (key[length - 1] == ' ' || key[length - 1] == '\t'))
-        length--;
-    return (struct once){.is_stored = !request->write->is_unstored,
-                         .key = (const uint8_t *)key,
-                         .key_bytes = length};
-}
-
-/* Each of them contains the command, which follows. */
-static void encode_wrappers(const struct request *request, bool has_author, struct buffer *into)
-{
-    if (request->write->work_limit)
-        with_work_limit_encode(into,
-                               &(struct with_work_limit){.steps = request->write->work_limit});
-    if (has_author) {
-        struct bytes name = client_name(request);
-        with_author_encode(
-            into, &(struct with_author){.author = name.bytes, .author_bytes = name.length});
-    }
-    if (request->write->key_budget)
-        with_key_budget_encode(into,
-                               &(struct with_key_budget){.budget = request->write->key_budget});
-    if (request->token)
-        with_token_encode(into, &(struct with_token){.number = request->token});
-    if (request->write->since && request->write->kind->encode_wrapper)
-        request->write->kind->encode_wrapper(request, into);
-    if (request->head.idempotency_key) {
-        struct once once = once_of(request);
-        once_encode(into, &once);
-    }
-}
-
 /* Deletes may use the reserve of a full disk, but not to store their results. */
 static bool may_use_reserve(const struct request *request)
 {
@@ -305,46 +228,29 @@ static bool may_use_reserve(const struct request *request)
     return write->may_use_reserve && (!request->head.idempotency_key || write->is_unstored);
 }
 
-static const struct format *format_of(const struct request *request)
+static const struct format *format_of(const struct write *write)
 {
-    return head_of(request->write).since ? &propose_since_format : &propose_format;
+    return write->head.since ? &propose_since_format : &propose_format;
 }
 
-static void encode_wrapped(const struct request *request, bool has_author, struct buffer *into)
-{
-    encode_wrappers(request, has_author, into);
-    request->write->kind->encode_command(request, into);
-}
-
-/* Returns where the command begins in the message. One that leaves no space for its author has none. */
+/* Returns where the command begins in the message. */
 static size_t add_command(const struct request *request, const struct format *format,
                           struct buffer *message)
 {
     format_add(message, format,
                &(struct propose_record){.may_use_reserve = may_use_reserve(request)});
     size_t start = message->length;
-    encode_wrapped(request, request->write->has_author, message);
-    if (message->length - start > PROPOSE_BLOB_BYTES_MAX) {
-        message->length = start;
-        encode_wrapped(request, false, message);
-    }
+    write_encode(request, message);
     wire_end_blob(message, start);
     return start;
 }
 
-/* The front end's own writes have no credentials. */
-static void declare_author(const struct request *request)
-{
-    request->write->has_author =
-        request->credentials && request->front->node_state.version_min >= COMMAND_WITH_AUTHOR_SINCE;
-}
-
 void writes_place_body(struct request *request)
 {
-    declare_author(request);
-    struct propose_head head = head_of(request->write);
-    format_begin(&request->body, format_of(request), &head);
-    request->write->command_start = add_command(request, format_of(request), &request->body);
+    struct write *write = request->write;
+    write_declare(request);
+    format_begin(&request->body, format_of(write), &write->head);
+    write->command_start = add_command(request, format_of(write), &request->body);
     request->body_start = request->body.length;
 }
 
@@ -362,7 +268,7 @@ static void use_placed_body(struct writes *writes, struct request *request)
 static bool fits_head(const struct writes *writes, const struct write *write,
                       struct propose_head head)
 {
-    struct propose_head own = head_of(write);
+    struct propose_head own = write->head;
     if (head.since <= writes->front->node_state.version_min)
         return own.since <= head.since;
     return own.since == head.since && own.is_optional == head.is_optional;
@@ -372,7 +278,8 @@ static bool fits_head(const struct writes *writes, const struct write *write,
 static uint32_t first_share(const struct request *first)
 {
     uint32_t count = 0, seen = 0;
-    for (const struct request *request = first; request && seen < FIRST_STEPS / FIRST_STEPS_MIN;
+    for (const struct request *request = first;
+         request && seen < FIRST_STEPS / WRITE_FIRST_STEPS_MIN;
          request = TAILQ_NEXT(request, link), seen++)
         count += request->write->is_open_ended;
     return FIRST_STEPS / MAX(count, 1);
@@ -383,12 +290,12 @@ static uint32_t first_share(const struct request *first)
 static unsigned writes_encode(struct writes *writes, enum queue_kind kind)
 {
     struct request *request = TAILQ_FIRST(&writes->queues[kind].unsent);
-    struct propose_head head = head_of(request->write);
+    struct propose_head head = request->write->head;
     unsigned count = 0;
     size_t results_bytes = 0;
     uint32_t steps = 0, share = 0;
     bool is_audited = writes->front->config->audits_writes;
-    const struct format *format = format_of(request);
+    const struct format *format = format_of(request->write);
     format_begin(&writes->message, format, &head);
     TAILQ_FOREACH(request, &writes->queues[kind].unsent, link)
     {
@@ -431,7 +338,7 @@ static void take_sent(struct request *request, struct request **slot)
 /* Of the message with the first write. */
 static uint16_t next_type(const struct queue *queue)
 {
-    return head_of(TAILQ_FIRST(&queue->unsent)->write).since ? PROTO_PROPOSE_SINCE : PROTO_PROPOSE;
+    return TAILQ_FIRST(&queue->unsent)->write->head.since ? PROTO_PROPOSE_SINCE : PROTO_PROPOSE;
 }
 
 /* Connections take turns, so that one client cannot fill a queue for all. */
@@ -558,49 +465,27 @@ uint64_t writes_oldest_sent_ms(const struct writes *writes)
     return TAILQ_EMPTY(&writes->batches) ? 0 : TAILQ_FIRST(&writes->batches)->sent_ms;
 }
 
-static bool has_valid_key(const struct request *request)
-{
-    if (!request->head.idempotency_key)
-        return true;
-    struct once once = once_of(request);
-    return once.key_bytes > 0 && once.key_bytes <= ONCE_KEY_BYTES_MAX;
-}
-
-/* storaged checks the rights of a user for each lease that gets a key. */
-static void declare_work(const struct front *front, const struct request *request)
-{
-    struct write *write = request->write;
-    if (write->needs_key_budget && user_is_number(request->token) &&
-        !access_rights(request)->is_root)
-        write->is_open_ended = true;
-    if (front->node_state.version_min >= COMMAND_WITH_WORK_LIMIT_SINCE &&
-        (write->is_open_ended || write->steps > WORK_PLAIN))
-        write->work_limit = write->steps + (write->is_open_ended ? FIRST_STEPS_MIN : 0);
-}
-
 static void enqueue(struct writes *writes, struct request *request)
 {
-    if (request->write->needs_key_budget)
-        request->write->key_budget = writes->front->node_state.key_budget;
-    declare_work(writes->front, request);
     if (!request->body_start)
-        declare_author(request);
+        write_declare(request);
     bool is_large =
         request->body.length > HTTPD_LARGE_WRITE_BYTES || request->write->steps > LARGE_STEPS;
     request_move(request, &writes->queues[is_large ? LARGE : SMALL].unsent);
 }
 
-static bool must_hold(const struct front *front, const struct write *write)
+static bool must_hold(const struct request *request)
 {
-    return write->since > front->node_state.version_min && !write->finishes_upgrade &&
-           availability_needs_upgrade(front);
+    return availability_needs_upgrade(request->front) &&
+           request->write->upgrades_to != MESSAGES_VERSION_MIN &&
+           write_needs(request).since > request->front->node_state.version_min;
 }
 
 void writes_add(struct writes *writes, struct request *request)
 {
     struct problem problem;
     request->busy.load.writes |= !request->busy.has_key; /* of a lease, for example */
-    if (!has_valid_key(request)) {
+    if (!write_has_valid_key(request)) {
         problem_set(&problem, HTTP_BAD_REQUEST, "Idempotency-Key must have 1 to %u bytes",
                     ONCE_KEY_BYTES_MAX);
         request_answer_problem(request, &problem);
@@ -610,12 +495,9 @@ void writes_add(struct writes *writes, struct request *request)
         fail(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
-    if (request->token == USER_CERTIFIED && !request->write->kind->encode_wrapper &&
-        request->write->since < COMMAND_CHANGE_AUTH_SINCE)
-        request->write->since = COMMAND_CHANGE_AUTH_SINCE;
     request_trace(request, TRACE_WRITE);
     gather_stop_expecting(writes->front->gather, request);
-    if (must_hold(writes->front, request->write))
+    if (must_hold(request))
         request_move(request, &writes->held);
     else
         enqueue(writes, request);

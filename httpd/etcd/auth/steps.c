@@ -134,7 +134,7 @@ void auth_write(struct auth_call *auth, void (*next)(struct auth_call *auth))
     auth->next = next;
     auth->call.write =
         (struct write){.kind = &kind,
-                       .since = COMMAND_CHANGE_AUTH_SINCE,
+                       .operation = COMMAND_CHANGE_AUTH,
                        .is_open_ended = true,
                        .may_use_reserve = actions[auth->change.action].may_use_reserve};
     request->head.idempotency_key = NULL; /* a salt differs in each attempt */

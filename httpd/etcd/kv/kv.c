@@ -55,7 +55,8 @@ static void begin_put(struct call *call)
 {
     static const struct write_kind kind = {.encode_command = encode_put, .answer = answer_put};
     const struct etcd_put_request *put = call->message;
-    call->write = (struct write){.kind = &kind, .needs_key_budget = put->lease != 0};
+    call->write = (struct write){
+        .kind = &kind, .operation = COMMAND_PUT, .needs_key_budget = put->lease != 0};
     etcd_writes_add(call->request);
 }
 
@@ -90,7 +91,7 @@ void kv_serve_compact(struct request *request)
     if (!call)
         return;
     call->write =
-        (struct write){.kind = &kind, .may_use_reserve = true, .since = COMMAND_COMPACT_SINCE};
+        (struct write){.kind = &kind, .operation = COMMAND_COMPACT, .may_use_reserve = true};
     if (access_check_all(request, TOKEN_WRITE, &problem))
         call_fail(call, &etcd_no_permission);
     else

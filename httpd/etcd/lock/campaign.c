@@ -151,7 +151,7 @@ void campaign_begin(struct campaign *campaign)
     /* The key contains the id of the new lease, so the right for it is checked by its prefix. */
     struct bytes prefix = {campaign->queue.prefix.bytes, campaign->queue.prefix.length};
     struct problem problem;
-    call->write = (struct write){.kind = &kind};
+    call->write = (struct write){.kind = &kind, .operation = COMMAND_GRANT_LEASE};
     if (access_check_prefix(call->request, TOKEN_WRITE, prefix, &problem))
         call_fail(call, &etcd_no_permission);
     else

@@ -46,8 +46,7 @@ static void on_result(void *context, unsigned status)
 static void enable_counting(void *context)
 {
     struct etcd_writes *writes = context;
-    struct own_write write = {
-        .since = COMMAND_COUNT_VERSIONS_SINCE, .on_end = on_result, .context = writes};
+    struct own_write write = {.on_end = on_result, .context = writes};
     count_versions_encode(&write.command);
     own_write_send(writes->front, write);
 }

@@ -5,6 +5,7 @@
 #include "httpd/etcd/rpc/etcd_writes.h"
 #include "httpd/etcd/txn/items.h"
 #include "httpd/etcd/txn/response.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/eval.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
@@ -168,7 +169,7 @@ static void propose(struct txn_call *call)
     static const struct write_kind kind = {.encode_command = encode, .answer = on_applied};
     call->call.write =
         (struct write){.kind = &kind,
-                       .since = COMMAND_EVAL_SINCE,
+                       .operation = COMMAND_EVAL,
                        .needs_key_budget = true,
                        .steps = steps_of_items(call),
                        .is_open_ended = call->size.open_ended > 0,
@@ -212,8 +213,7 @@ static void ask(struct txn_call *call, enum rpc_class class, uint32_t steps_max)
     struct request *request = call->call.request;
     uint64_t wait_ms = request->front->config->barrier_timeout_ms;
     struct buffer command = {0}, message = {0};
-    if (steps_max)
-        with_work_limit_encode(&command, &(struct with_work_limit){.steps = steps_max});
+    envelope_encode(&command, &(struct envelope){.work_limit = steps_max});
     encode(request, &command);
     evaluate_encode(&message, &(struct evaluate){.index_min = call->index,
                                                  .wait_ms = (uint32_t)wait_ms,

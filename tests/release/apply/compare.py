@@ -16,7 +16,7 @@ import subprocess
 import sys
 import tempfile
 
-from entries import Entries, pack
+from entries import SINCE, Entries, pack
 
 ENTRIES_OF_RUN = 2000  # each run begins with an empty store
 VERSION = 8  # of the commands without $CONURE_PREVIOUS
@@ -39,6 +39,14 @@ def build_trace(build, folder):
 
 def messages_version(build):
     return int(re.search(r"#define MESSAGES_VERSION (\d+)", (build / "../source/proto/hello.h").read_text())[1])
+
+
+def check_generator():
+    """A command that is never generated could change unnoticed after its release."""
+    table = (pathlib.Path(__file__).resolve().parents[3] / "proto/commands/commands.def").read_text()
+    for name, number in re.findall(r"^(?:COMMAND|WRAPPER)\((\w+), (\d+)", table, re.M):
+        if int(number) not in SINCE:
+            sys.exit(f"entries.py must generate {name}, and have it in SINCE")
 
 
 def run(programs, seed, version):
@@ -72,6 +80,7 @@ def main():
     parser.add_argument("--version", type=int, help="use the commands of this MESSAGES_VERSION")
     parser.add_argument("--digest", help="that the trace must have")
     options = parser.parse_args()
+    check_generator()
     digest, statuses = hashlib.sha256(), collections.Counter()
     with tempfile.TemporaryDirectory() as folder:
         programs, version = [options.trace.resolve()], VERSION

@@ -51,33 +51,24 @@ static void previous_message(uint16_t number, const uint8_t *bytes, size_t lengt
 
 static void command(const uint8_t *bytes, size_t length)
 {
-    static const struct format *const formats[] = {&once_format,
-                                                   &once_result_format,
-                                                   &forget_format,
-                                                   &lease_grant_format,
-                                                   &lease_grant_as_format,
-                                                   &lease_revoke_format,
-                                                   &lock_command_format,
-                                                   &with_client_format,
-                                                   &with_token_format,
-                                                   &auth_change_format,
-                                                   &user_format,
-                                                   &permission_format,
-                                                   &token_delete_format,
-                                                   &compact_format,
-                                                   &txn_result_format,
-                                                   &command_result_format,
-                                                   &with_key_check_format,
-                                                   &save_deadlines_format,
-                                                   &clear_deadline_format,
-                                                   &with_key_budget_format,
-                                                   &with_work_limit_format,
-                                                   &with_author_format};
+    static const struct format *const formats[] = {
+        &once_format,           &once_result_format,    &forget_format,
+        &lease_grant_format,    &lease_grant_as_format, &lease_revoke_format,
+        &lock_command_format,   &with_client_format,    &auth_change_format,
+        &user_format,           &permission_format,     &token_delete_format,
+        &compact_format,        &txn_result_format,     &command_result_format,
+        &save_deadlines_format, &clear_deadline_format};
     for (unsigned i = 0; i < sizeof(formats) / sizeof(*formats); i++) {
         struct buffer again = {0};
         (void)message_rewrite(formats[i], bytes, length, &again);
         buffer_free(&again);
     }
+    struct envelope envelope;
+    struct bytes content =
+        envelope_content(envelope_decode((struct bytes){bytes, length}, &envelope));
+    touch(envelope.author, envelope.author_bytes);
+    touch(content.bytes, content.length);
+    (void)lease_named_by((struct bytes){bytes, length});
     struct eval eval;
     struct eval_item item;
     if (!eval_decode(bytes, length, &eval))

@@ -6,6 +6,7 @@
 #include "proto/commands/lease.h"
 #include "raftd/raftd.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define CALLS_MAX 64u
@@ -254,10 +255,14 @@ void writes_propose(const struct writes *writes, const struct bus_route *route,
 {
     struct daemons *daemons = (void *)writes->consensus;
     struct propose_record record;
-    (void)route, (void)head, (void)body_bytes;
+    (void)route, (void)body_bytes;
     if (!daemons->cluster->is_healed && chance_is(&daemons->cluster->chance, 50))
         return; /* refused, as on a full disk */
     while (propose_next(&commands, &record)) {
+        /* The leader must refuse its own commands while a member could not apply them. */
+        assert(head->is_optional);
+        assert(record.command[0] != COMMAND_SAVE_DEADLINES ||
+               head->since >= COMMAND_SAVE_DEADLINES_SINCE);
         struct model_entry entry =
             promises_entry(daemons->cluster, record.command, record.command_bytes);
         node_step_with(daemons->cluster, daemons->node,

@@ -1,5 +1,6 @@
 #include "tests/search/work/candidate.h"
 
+#include "proto/commands/envelope.h"
 #include "proto/commands/eval.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/lease.h"
@@ -279,10 +280,10 @@ struct declared candidate_encode(const struct candidate *candidate, const struct
     static struct encoding encoding;
     const uint8_t *chosen = candidate->genes;
     encoding = (struct encoding){.genes = chosen, .into = into};
-    with_key_budget_encode(into, &(struct with_key_budget){.budget = KEY_BUDGET_MAX});
-    with_token_encode(into, &(struct with_token){.number = world->numbers[chosen[CLIENT]]});
+    envelope_encode(into, &(struct envelope){.key_budget = KEY_BUDGET_MAX});
+    envelope_encode(into, &(struct envelope){.token = world->numbers[chosen[CLIENT]]});
     if (encoders[chosen[KIND]] == encode_revoke)
-        with_key_check_encode(into, &(struct with_key_check){0});
+        envelope_encode(into, &(struct envelope){.checks_keys = true});
     if (chosen[WRAPPER])
         once_encode(
             into, &(struct once){.is_stored = true, .key = (const uint8_t *)"id", .key_bytes = 2});

@@ -2,6 +2,7 @@
  * process, so all begin with the same store. */
 #include "common/crc32c.h"
 #include "common/datadir.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/work.h"
 #include "proto/message.h"
 #include "storaged/store/eval.h"
@@ -100,7 +101,7 @@ static unsigned attempt(const struct buffer *command, uint32_t limit, uint64_t f
     struct buffer bytes = {0};
     struct command_result result;
     if (limit)
-        with_work_limit_encode(&bytes, &(struct with_work_limit){.steps = limit});
+        envelope_encode(&bytes, &(struct envelope){.work_limit = limit});
     buffer_append(&bytes, command->bytes, command->length);
     assert(!store_reserve(world.store, bytes.length, 1));
     meter_start(ENTRY_BLOCKS, on_exceeded);

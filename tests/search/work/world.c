@@ -1,6 +1,7 @@
 #include "tests/search/work/world.h"
 
 #include "common/datadir.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/user.h"
@@ -59,8 +60,8 @@ static void apply(struct store *store, uint64_t number, struct buffer *command)
 {
     struct buffer bytes = {0};
     struct command_result result;
-    with_key_budget_encode(&bytes, &(struct with_key_budget){.budget = KEY_BUDGET_MAX});
-    with_token_encode(&bytes, &(struct with_token){.number = number});
+    envelope_encode(&bytes, &(struct envelope){.key_budget = KEY_BUDGET_MAX});
+    envelope_encode(&bytes, &(struct envelope){.token = number});
     buffer_append(&bytes, command->bytes, command->length);
     assert(!store_reserve(store, bytes.length, 1));
     assert(!store_apply(store, &(struct apply_entry){1, ENTRY_COMMAND, bytes.bytes, bytes.length},

@@ -1,8 +1,8 @@
 /* The format of each message (proto/messages.def), for tests that go through all of them. */
 #pragma once
 
-#include "proto/commands/author.h"
 #include "proto/commands/command.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/eval.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/lease.h"

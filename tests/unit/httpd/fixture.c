@@ -8,7 +8,6 @@
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/http/listener.h"
 #include "httpd/lifecycle.h"
-#include "proto/commands/author.h"
 #include "proto/commands/work.h"
 #include "proto/status/availability.h"
 #include "tests/support/lib/timing.h"
@@ -85,13 +84,16 @@ static void keep_command(struct fixture *fixture, const struct propose_record *r
 {
     fixture->last_proposed = *record;
     fixture->last_command.length = 0;
-    struct bytes rest = {record->command, record->command_bytes};
-    if (work_limit_take(&rest.bytes, &rest.length))
-        buffer_append(&fixture->last_command, record->command, record->command_bytes - rest.length);
-    struct bytes author = author_take(&rest.bytes, &rest.length);
-    snprintf(fixture->last_author, sizeof(fixture->last_author), "%.*s", (int)author.length,
-             author.length ? (const char *)author.bytes : "");
-    buffer_append(&fixture->last_command, rest.bytes, rest.length);
+    struct envelope *envelope = &fixture->last_envelope;
+    struct bytes command =
+        envelope_decode((struct bytes){record->command, record->command_bytes}, envelope);
+    snprintf(fixture->last_author, sizeof(fixture->last_author), "%.*s",
+             (int)envelope->author_bytes,
+             envelope->author_bytes ? (const char *)envelope->author : "");
+    envelope->author = NULL;
+    envelope->author_bytes = 0;
+    envelope_encode(&fixture->last_command, envelope);
+    buffer_append(&fixture->last_command, command.bytes, command.length);
 }
 
 static uint16_t answer_propose(struct fixture *fixture, struct bus_request *request)

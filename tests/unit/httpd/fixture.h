@@ -7,6 +7,7 @@
 #include "httpd/api/httpd.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "proto/commands/command.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/token.h"
 #include "proto/message.h"
@@ -78,7 +79,8 @@ struct fixture {
     struct bus_route last_route;
     unsigned last_count;                 /* commands in the last PROPOSE */
     struct propose_record last_proposed; /* its last command */
-    struct buffer last_command; /* a copy of the bytes of this command, without WITH_AUTHOR */
+    struct buffer last_command;    /* a copy of the bytes of this command, without WITH_AUTHOR */
+    struct envelope last_envelope; /* of last_command */
     char last_author[HTTPD_CLIENT_NAME_BYTES_MAX + 1];
     uint64_t saved_lease;   /* its deadline must be cleared */
     bool has_old_leader;    /* which does not know RENEW */

@@ -444,20 +444,12 @@ START_TEST(test_access_writes_carry_the_token)
     ck_assert_int_eq(fixture.last_command.bytes[0], COMMAND_PUT);
     fixture_set_tokens(&fixture, tokens, 1);
     ck_assert_int_eq(ask("all", "PUT /kv/a", "v"), 200);
-    const uint8_t *bytes = fixture.last_command.bytes;
     ck_assert_uint_eq(fixture.last_command.length, length + 9);
-    ck_assert_uint_eq(with_token_take(&bytes, &length), 10);
-    ck_assert_int_eq(bytes[0], COMMAND_PUT);
+    ck_assert_uint_eq(fixture.last_envelope.token, 10);
+    ck_assert_int_eq(fixture.last_command.bytes[9], COMMAND_PUT);
     fixture_close(&fixture);
 }
 END_TEST
-
-static bool has_key_check(void)
-{
-    const uint8_t *bytes = fixture.last_command.bytes;
-    size_t length = fixture.last_command.length;
-    return with_token_take(&bytes, &length) && bytes[0] == COMMAND_WITH_KEY_CHECK;
-}
 
 START_TEST(test_access_key_check_is_never_omitted)
 {
@@ -467,10 +459,10 @@ START_TEST(test_access_key_check_is_never_omitted)
     for (unsigned i = 0; i < 2; i++) {
         fixture.status = PROTO_STATUS_BUSY;
         ck_assert_int_eq(ask("writer", requests[i], NULL), 503);
-        ck_assert(has_key_check());
+        ck_assert(fixture.last_envelope.checks_keys);
         fixture.status = PROTO_STATUS_BAD_REQUEST;
         ck_assert_int_eq(ask("writer", requests[i], NULL), 409);
-        ck_assert(has_key_check());
+        ck_assert(fixture.last_envelope.checks_keys);
     }
     fixture_close(&fixture);
 }

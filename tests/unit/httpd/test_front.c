@@ -76,7 +76,8 @@ struct call {
 static struct call *new_call(struct request *request)
 {
     struct call *call = memory_new_zeroed(1, sizeof(*call));
-    call->write = (struct write){.kind = &put_kind, .result_bytes_max = COMMAND_RESULT_BYTES};
+    call->write = (struct write){
+        .kind = &put_kind, .operation = COMMAND_PUT, .result_bytes_max = COMMAND_RESULT_BYTES};
     request_set_data(request, call, free);
     request->read = &call->read;
     request->write = &call->write;

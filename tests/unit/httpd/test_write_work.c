@@ -22,8 +22,7 @@ static unsigned limits_count;
 
 static uint32_t last_limit(void)
 {
-    struct bytes command = {fixture.last_command.bytes, fixture.last_command.length};
-    return work_limit_take(&command.bytes, &command.length);
+    return fixture.last_envelope.work_limit;
 }
 
 static void note_limit(struct fixture *unused)

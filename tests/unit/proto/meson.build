@@ -8,3 +8,5 @@ test('test_reasons', executable('test_reasons', 'test_reasons.c',
   dependencies: [front_dep, check], implicit_include_directories: false), suite: ['unit', 'proto'], timeout: 120)
 test('test_backup_file', executable('test_backup_file', 'test_backup_file.c',
   dependencies: [proto_dep, check], implicit_include_directories: false), suite: ['unit', 'proto'], timeout: 120)
+test('test_envelope', executable('test_envelope', 'test_envelope.c',
+  dependencies: [proto_dep, check], implicit_include_directories: false), suite: ['unit', 'proto'], timeout: 120)

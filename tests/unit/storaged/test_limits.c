@@ -2,6 +2,7 @@
 #include "tests/unit/storaged/caller.h"
 
 #include "common/file.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/token.h"
 #include "proto/commands/txn.h"
 #include "proto/contracts/backup_file.h"
@@ -137,10 +138,8 @@ START_TEST(test_limits_of_tokens)
         struct command_result result;
         snprintf(token.id, sizeof(token.id), "token%u", i);
         body.length = 0;
-        struct buffer create = {0};
-        token_create_encode(&create, &token);
-        with_token_encode(&body, &(struct with_token){TOKEN_ADMIN, create.bytes, create.length});
-        buffer_free(&create);
+        envelope_encode(&body, &(struct envelope){.token = TOKEN_ADMIN});
+        token_create_encode(&body, &token);
         struct apply_entry entry = {
             .term = 1, .kind = ENTRY_COMMAND, .data = body.bytes, .data_bytes = body.length};
         ck_assert_int_eq(store_apply(caller_store(&caller), &entry, &result), 0);

@@ -1,6 +1,7 @@
 #include "tests/search/fuzz/front/backend.h"
 
 #include "common/datadir.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/token.h"
 #include "proto/message.h"
 #include "proto/raft/propose.h"
@@ -52,7 +53,8 @@ static struct result_record apply(const uint8_t *command, size_t length)
 uint64_t backend_apply(struct buffer *command)
 {
     struct buffer outer = {0};
-    with_token_encode(&outer, &(struct with_token){TOKEN_ADMIN, command->bytes, command->length});
+    envelope_encode(&outer, &(struct envelope){.token = TOKEN_ADMIN});
+    buffer_append(&outer, command->bytes, command->length);
     uint64_t revision = apply(outer.bytes, outer.length).index;
     buffer_free(&outer);
     buffer_free(command);

@@ -8,6 +8,7 @@
 #include "httpd/backend/reads/parts.h"
 #include "httpd/etcd/codec/codec.h"
 #include "httpd/etcd/codec/messages.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/eval.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/txn.h"
@@ -364,13 +365,14 @@ END_TEST
 
 START_TEST(test_etcd_transactions_are_version_gated)
 {
-    struct with_key_budget wrapper;
+    struct envelope envelope;
     const struct buffer *command = &fixture.last_command;
     open_fixture();
     expect("kv/put", PUT_PREV, 200, "\"prev_kv\"");
     ck_assert_uint_eq(fixture.last_type, PROTO_PROPOSE_SINCE);
-    ck_assert_int_eq(with_key_budget_decode(command->bytes, command->length, &wrapper), 0);
-    ck_assert_int_eq(eval_decode(wrapper.command, wrapper.command_bytes, &(struct eval){0}), 0);
+    struct bytes eval = envelope_decode((struct bytes){command->bytes, command->length}, &envelope);
+    ck_assert_uint_gt(envelope.key_budget, 0);
+    ck_assert_int_eq(eval_decode(eval.bytes, eval.length, &(struct eval){0}), 0);
     close_fixture();
 }
 END_TEST

@@ -1,6 +1,7 @@
 /* The leader refuses commands for their work, the most expensive ones first (backlog.h). */
 #include "tests/unit/raftd/whole/world.h"
 
+#include "proto/commands/envelope.h"
 #include "raftd/replication/backlog.h"
 
 #define EXPENSIVE (BACKLOG_CHEAP_STEPS + 1)
@@ -59,7 +60,7 @@ END_TEST
 static bool admits(struct backlog *backlog, uint64_t link, uint64_t now_ms)
 {
     struct buffer command = {0};
-    with_work_limit_encode(&command, &(struct with_work_limit){.steps = WORK_MAX});
+    envelope_encode(&command, &(struct envelope){.work_limit = WORK_MAX});
     struct backlog_batch batch = {.route = &(struct bus_route){.link = link}, .now_ms = now_ms};
     bool is_admitted =
         backlog_admit(backlog, &batch, (struct bytes){command.bytes, command.length});

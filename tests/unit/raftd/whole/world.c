@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/datadir.h"
 #include "common/file.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/work.h"
 #include "tests/unit/raftd/proxy.h"
@@ -217,7 +218,7 @@ struct call *call_propose_work(uint32_t steps)
 {
     struct buffer body = {0}, command = {0};
     propose_begin(&body);
-    with_work_limit_encode(&command, &(struct with_work_limit){.steps = steps});
+    envelope_encode(&command, &(struct envelope){.work_limit = steps});
     propose_take(&body, &command, false);
     return send_call(PROTO_PROPOSE, &body);
 }

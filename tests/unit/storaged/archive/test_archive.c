@@ -1,6 +1,7 @@
 #include "tests/unit/storaged/archive/archive_node.h"
 
-#include "proto/commands/author.h"
+#include "proto/author.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/work.h"
 #include "proto/hello.h"
@@ -258,10 +259,10 @@ static void apply_wrapped(bool has_author)
 {
     struct buffer bytes = {0};
     if (has_author)
-        with_author_encode(
-            &bytes, &(struct with_author){.author = (const uint8_t *)"admin", .author_bytes = 5});
+        envelope_encode(&bytes,
+                        &(struct envelope){.author = (const uint8_t *)"admin", .author_bytes = 5});
     else
-        with_work_limit_encode(&bytes, &(struct with_work_limit){.steps = WORK_MAX});
+        envelope_encode(&bytes, &(struct envelope){.work_limit = WORK_MAX});
     command_encode(&bytes, &(struct command){.operation = COMMAND_PUT,
                                              .key = (const uint8_t *)"limited",
                                              .key_bytes = 7});

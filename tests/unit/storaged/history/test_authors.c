@@ -1,7 +1,8 @@
 /* The authors of changes: what watches and versions return, and what the names cost. */
 #include "tests/unit/storaged/caller.h"
 
-#include "proto/commands/author.h"
+#include "proto/author.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/lease.h"
 #include "proto/reads/scan.h"
 #include "storaged/history/change_log.h"
@@ -16,8 +17,8 @@ static uint64_t apply_as(struct store *store, const char *author, struct buffer 
     struct buffer bytes = {0};
     struct command_result result;
     if (*author)
-        with_author_encode(&bytes, &(struct with_author){.author = (const uint8_t *)author,
-                                                         .author_bytes = strlen(author)});
+        envelope_encode(&bytes, &(struct envelope){.author = (const uint8_t *)author,
+                                                   .author_bytes = strlen(author)});
     buffer_append(&bytes, command->bytes, command->length);
     struct apply_entry entry = {
         .term = 1, .kind = ENTRY_COMMAND, .data = bytes.bytes, .data_bytes = bytes.length};

@@ -2,6 +2,7 @@
 #include "tests/unit/storaged/fixture.h"
 
 #include "common/clock.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/key_budget.h"
 #include "storaged/serve/lease_times.h"
 
@@ -289,7 +290,7 @@ static void attach_keys(uint64_t id, uint32_t count)
     for (uint32_t i = 0; i < count; i++) {
         const uint64_t key[] = {id, i};
         struct buffer bytes = {0};
-        with_key_budget_encode(&bytes, &(struct with_key_budget){.budget = KEY_BUDGET_MAX});
+        envelope_encode(&bytes, &(struct envelope){.key_budget = KEY_BUDGET_MAX});
         command_encode(&bytes, &(struct command){.operation = COMMAND_PUT,
                                                  .key = (const uint8_t *)key,
                                                  .key_bytes = sizeof(key),

@@ -1,6 +1,7 @@
 /* Leases: what happens to their keys, and when they expire. */
 #include "tests/unit/storaged/caller.h"
 
+#include "proto/commands/envelope.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/lock.h"
@@ -18,7 +19,7 @@ static struct command_result apply_bytes(struct store *store, const struct buffe
     struct command_result result;
     struct buffer bytes = {0};
     if (key_budget)
-        with_key_budget_encode(&bytes, &(struct with_key_budget){.budget = key_budget});
+        envelope_encode(&bytes, &(struct envelope){.key_budget = key_budget});
     buffer_append(&bytes, command->bytes, command->length);
     struct apply_entry entry = {
         .term = 1, .kind = ENTRY_COMMAND, .data = bytes.bytes, .data_bytes = bytes.length};

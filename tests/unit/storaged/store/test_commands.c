@@ -3,7 +3,8 @@
  * expected value here for a command that was released. Add a row for each new command. */
 #include "tests/unit/storaged/fixture.h"
 
-#include "proto/commands/author.h"
+#include "proto/author.h"
+#include "proto/commands/envelope.h"
 #include "proto/commands/eval.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/lease.h"
@@ -162,13 +163,13 @@ static void build_delete_with_token(struct buffer *into)
 {
     struct command command = {
         .operation = COMMAND_DELETE, .key = (const uint8_t *)"a", .key_bytes = 1};
-    with_token_encode(into, &(struct with_token){.number = 14});
+    envelope_encode(into, &(struct envelope){.token = 14});
     command_encode(into, &command);
 }
 
 static void build_delete_token(struct buffer *into)
 {
-    with_token_encode(into, &(struct with_token){.number = TOKEN_ADMIN});
+    envelope_encode(into, &(struct envelope){.token = TOKEN_ADMIN});
     token_delete_encode(into, &(struct token){.id = "token"});
 }
 
@@ -191,8 +192,8 @@ static void build_delete_again(struct buffer *into)
 
 static void build_revoke_with_key_check(struct buffer *into)
 {
-    with_token_encode(into, &(struct with_token){.number = TOKEN_ADMIN});
-    with_key_check_encode(into, &(struct with_key_check){0});
+    envelope_encode(into, &(struct envelope){.token = TOKEN_ADMIN});
+    envelope_encode(into, &(struct envelope){.checks_keys = true});
     lease_revoke_encode(into, &(struct lease_revoke){.id = CHOSEN_LEASE});
 }
 
@@ -211,14 +212,14 @@ static void build_clear_deadline(struct buffer *into)
 
 static void build_revoke_with_key_budget(struct buffer *into)
 {
-    with_key_budget_encode(into, &(struct with_key_budget){.budget = 262144});
+    envelope_encode(into, &(struct envelope){.key_budget = 262144});
     build_revoke_with_key_check(into);
 }
 
 /* Its eight compares and operations take 64 steps, although the compares fail. */
 static void build_txn_with_steps(struct buffer *into, uint32_t steps)
 {
-    with_work_limit_encode(into, &(struct with_work_limit){.steps = steps});
+    envelope_encode(into, &(struct envelope){.work_limit = steps});
     build_txn(into);
 }
 
@@ -234,8 +235,8 @@ static void build_txn_within_its_limit(struct buffer *into)
 
 static void build_compact_with_author(struct buffer *into)
 {
-    with_author_encode(
-        into, &(struct with_author){.author = (const uint8_t *)"admin", .author_bytes = 5});
+    envelope_encode(into,
+                    &(struct envelope){.author = (const uint8_t *)"admin", .author_bytes = 5});
     build_compact(into);
 }
 
@@ -403,39 +404,11 @@ START_TEST(test_commands_of_earlier_releases_do_the_same)
 }
 END_TEST
 
-/* The compiler reports a new command that is missing here. */
-static bool is_command(unsigned operation)
-{
-    switch ((enum command_operation)operation) {
-    case COMMAND_PUT:
-    case COMMAND_DELETE:
-    case COMMAND_TXN:
-    case COMMAND_PUT_WITH_LEASE:
-    case COMMAND_GRANT_LEASE:
-    case COMMAND_REVOKE_LEASE:
-    case COMMAND_ONCE:
-    case COMMAND_FORGET:
-    case COMMAND_ACQUIRE_LOCK:
-    case COMMAND_RELEASE_LOCK:
-    case COMMAND_CREATE_TOKEN:
-    case COMMAND_DELETE_TOKEN:
-    case COMMAND_WITH_TOKEN:
-    case COMMAND_COUNT_VERSIONS:
-    case COMMAND_GRANT_LEASE_AS:
-    case COMMAND_COMPACT:
-    case COMMAND_WITH_CLIENT:
-    case COMMAND_WITH_KEY_CHECK:
-    case COMMAND_CHANGE_AUTH:
-    case COMMAND_SAVE_DEADLINES:
-    case COMMAND_CLEAR_DEADLINE:
-    case COMMAND_EVAL:
-    case COMMAND_WITH_KEY_BUDGET:
-    case COMMAND_WITH_WORK_LIMIT:
-    case COMMAND_WITH_AUTHOR:
-        return true;
-    }
-    return false;
-}
+static const bool is_command[UINT8_MAX + 1] = {
+#define COMMAND(name, number, since, audit) [number] = true,
+#define WRAPPER(name, number, since) [number] = true,
+#include "proto/commands/commands.def"
+};
 
 /* The row's command, or the command that is contained in it. */
 static bool has_operation(const struct row *row, const char *operation)
@@ -453,7 +426,7 @@ START_TEST(test_commands_all_have_a_row)
         snprintf(begin, sizeof(begin), "%02x", operation);
         for (unsigned i = 0; i < ROWS; i++)
             found = found || has_operation(&rows[i], begin);
-        ck_assert_msg(found || !is_command(operation), "no row for command %u", operation);
+        ck_assert_msg(found || !is_command[operation], "no row for command %u", operation);
     }
 }
 END_TEST

@@ -1,6 +1,7 @@
 /* Access tokens in the replicated state, and which commands are applied. */
 #include "tests/unit/storaged/caller.h"
 
+#include "proto/commands/envelope.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/once.h"
 #include "proto/commands/token.h"
@@ -16,7 +17,7 @@ static struct command_result apply_with(struct store *store, uint64_t token, str
     struct buffer whole = {0};
     struct command_result result;
     if (token)
-        with_token_encode(&whole, &(struct with_token){.number = token});
+        envelope_encode(&whole, &(struct envelope){.token = token});
     buffer_append(&whole, bytes->bytes, bytes->length);
     buffer_free(bytes);
     struct apply_entry entry = {
@@ -180,7 +181,7 @@ END_TEST
 static uint16_t revoke_checked(struct store *store, uint64_t token, uint64_t id)
 {
     struct buffer bytes = {0};
-    with_key_check_encode(&bytes, &(struct with_key_check){0});
+    envelope_encode(&bytes, &(struct envelope){.checks_keys = true});
     lease_revoke_encode(&bytes, &(struct lease_revoke){.id = id});
     return apply_with(store, token, &bytes).status;
 }

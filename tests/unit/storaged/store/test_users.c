@@ -1,6 +1,7 @@
 /* A write that a front end has authorized is refused if the right ends before it is applied. */
 #include "tests/unit/storaged/fixture.h"
 
+#include "proto/commands/envelope.h"
 #include "proto/commands/rights.h"
 #include "storaged/store/users.h"
 
@@ -17,7 +18,7 @@ static unsigned status_as(uint64_t number, struct buffer *command)
     struct buffer bytes = {0};
     struct command_result result;
     if (number)
-        with_token_encode(&bytes, &(struct with_token){.number = number});
+        envelope_encode(&bytes, &(struct envelope){.token = number});
     buffer_append(&bytes, command->bytes, command->length);
     struct apply_entry entry = {1, ENTRY_COMMAND, bytes.bytes, bytes.length};
     ck_assert_int_eq(store_apply(store, &entry, &result), 0);

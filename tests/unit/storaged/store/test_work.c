@@ -1,6 +1,7 @@
 /* Work limits (proto/commands/work.h), and the shortcuts that keep the work of a command low. */
 #include "tests/unit/storaged/fixture.h"
 
+#include "proto/commands/envelope.h"
 #include "proto/commands/eval.h"
 #include "proto/commands/key_budget.h"
 #include "proto/commands/lease.h"
@@ -31,9 +32,9 @@ static unsigned status_with(uint32_t limit, uint64_t client)
 {
     struct buffer bytes = {0};
     if (limit)
-        with_work_limit_encode(&bytes, &(struct with_work_limit){.steps = limit});
-    with_key_budget_encode(&bytes, &(struct with_key_budget){.budget = KEY_BUDGET_MAX});
-    with_token_encode(&bytes, &(struct with_token){.number = client});
+        envelope_encode(&bytes, &(struct envelope){.work_limit = limit});
+    envelope_encode(&bytes, &(struct envelope){.key_budget = KEY_BUDGET_MAX});
+    envelope_encode(&bytes, &(struct envelope){.token = client});
     buffer_append(&bytes, command.bytes, command.length);
     ck_assert_int_eq(store_apply(store,
                                  &(struct apply_entry){1, ENTRY_COMMAND, bytes.bytes, bytes.length},
