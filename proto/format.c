@@ -298,11 +298,9 @@ static bool convert_members(struct wire_reader *body, struct format_version from
 }
 
 int format_convert(struct wire_reader body, struct format_version from, struct format_version to,
-                   const void *defaults, struct buffer *into)
+                   struct buffer *into)
 {
     void *value = memory_new_zeroed(1, to.format->struct_bytes + FORMAT_RECORD_BYTES_MAX);
-    if (defaults)
-        memcpy(value, defaults, to.format->struct_bytes);
     into->length = 0;
     bool is_valid = convert_members(&body, from, to, value, into);
     from.format = from.format->record;

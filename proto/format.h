@@ -180,7 +180,6 @@ struct format_version {
     uint16_t version;
 };
 /* Replaces the content of `into` by the same message in another format of the same structs. The members
- * that `from` lacks are those of `defaults`, and zeros in records or if it is NULL. Returns 0 or
- * -EPROTO. */
+ * that `from` lacks are zeros. Returns 0 or -EPROTO. */
 int format_convert(struct wire_reader body, struct format_version from, struct format_version to,
-                   const void *defaults, struct buffer *into);
+                   struct buffer *into);

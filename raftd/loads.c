@@ -99,7 +99,7 @@ static void begin_round(struct loads *loads)
         snprintf(asked->id, sizeof(asked->id), "%s", members->servers[i].id);
         if (number == consensus_raft(raftd->consensus)->self)
             keep(&asked->json, own_report(loads));
-        else if (peers_version(raftd->peers, number) >= LOAD_SINCE &&
+        else if (peers_version(raftd->peers, number) &&
                  !peers_call_small(raftd->peers, number, PROTO_MEMBER_LOAD, &(struct buffer){0},
                                    deadline_ms, on_reply, asked))
             loads->calls_in_flight++;

@@ -374,8 +374,6 @@ static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *
         storaged->has_deferred_fronts = true;
         return -EINPROGRESS;
     }
-    if (peer.role == PROTO_ROLE_HTTPD && peer.version_max < TOKENS_CHANGED_SINCE)
-        token_calls_on_old_front(storaged->token_calls);
     *ret_peer = (uint32_t)peer.role;
     bus_server_name_client(storaged->server, peer.boot_epoch);
     bus_server_convert_client(storaged->server, converter_for(&storaged->hello, &peer));

@@ -41,9 +41,7 @@ struct tls; /* common/bus/tls.h */
  * invalid message gets body->failed. */
 struct bus_converter {
     uint16_t (*received)(uint16_t type, struct wire_reader *body, struct buffer *space);
-    /* For a reply, `call` is the type that the peer has sent; otherwise 0. */
-    uint16_t (*to_send)(uint16_t call, uint16_t type, struct wire_reader *body,
-                        struct buffer *space);
+    uint16_t (*to_send)(uint16_t type, struct wire_reader *body, struct buffer *space);
 };
 
 /* ---- caller ---- */
@@ -136,7 +134,6 @@ struct bus_route {
     struct bus_server *server;
     uint64_t link; /* the caller's connection */
     uint64_t correlation;
-    uint16_t type; /* of the call, before a conversion */
 };
 
 struct bus_request {

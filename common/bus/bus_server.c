@@ -63,7 +63,7 @@ void bus_reply(const struct bus_route *route, uint16_t type, struct buffer *body
     struct wire_reader bytes = wire_reader_of(body ? body->bytes : NULL, body ? body->length : 0);
     struct buffer space = {0};
     if (link->converter)
-        type = link->converter->to_send(route->type, type, &bytes, &space);
+        type = link->converter->to_send(type, &bytes, &space);
     struct frame frame = {
         .type = type,
         .correlation = route->correlation,
@@ -201,10 +201,7 @@ static void link_on_frame(void *context, const struct frame *frame)
     struct link *link = context;
     struct bus_server *server = link->server;
     struct bus_request request = {
-        .route = {.server = server,
-                  .link = link->number,
-                  .correlation = frame->correlation,
-                  .type = frame->type},
+        .route = {.server = server, .link = link->number, .correlation = frame->correlation},
         .type = frame->type,
         .peer = link->peer,
         .body = wire_reader_of(frame->body, frame->body_bytes),

@@ -42,7 +42,7 @@ struct scan {
     uint8_t last_key[LIMIT_KEY_BYTES_CAP];
     size_t last_key_bytes;
     /* For GET /usage: */
-    bool is_usage, is_unsupported;
+    bool is_usage;
     uint64_t progress_due_ms;
     struct usage_summary summary;
 };
@@ -126,8 +126,6 @@ static void add_failure(struct scan *scan)
     struct problem problem;
     if (status == PROTO_STATUS_GAP)
         answer_set_gone(&problem, scan->head.oldest);
-    else if (scan->is_unsupported)
-        usage_set_unsupported(&problem);
     else
         answer_set_problem(scan->parts.front, status, NULL, &problem);
     if (status == PROTO_STATUS_TIMEOUT || status == PROTO_STATUS_NOT_FOUND)
@@ -165,9 +163,9 @@ static unsigned read_chunk(struct parts *parts)
     if (!is_damaged && scan->is_usage && !scan->head.status) {
         parts->deadline_ms = loop_now_ms(parts->front->loop) + HTTPD_SCAN_MS_MAX;
         parts->is_empty = parts->view && !scan->head.keys;
-        scan->is_unsupported = !parts->view && !usage_take_summary(&scan->records, &scan->summary);
+        is_damaged = !parts->view && !usage_take_summary(&scan->records, &scan->summary);
     }
-    return is_damaged || scan->is_unsupported ? PROTO_STATUS_UNAVAILABLE : scan->head.status;
+    return is_damaged ? PROTO_STATUS_UNAVAILABLE : scan->head.status;
 }
 
 /* A chunk that only counts keys has no record, or only the last key. */
@@ -302,11 +300,7 @@ static void answer_failure(struct request *request, const struct scan *scan)
 {
     struct scans *scans = httpd_of(request->front)->scans;
     unsigned status = scan->parts.status;
-    struct problem problem;
-    if (scan->is_unsupported) {
-        usage_set_unsupported(&problem);
-        request_answer_problem(request, &problem);
-    } else if (status == PROTO_STATUS_BUSY && scan->parts.is_single) {
+    if (status == PROTO_STATUS_BUSY && scan->parts.is_single) {
         request_move(request, NULL);
         budget_release(&request->claim);
         views_wait(&read_of(request)->view, request, on_view, request);

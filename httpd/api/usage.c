@@ -54,13 +54,6 @@ bool usage_take_summary(struct message_list *records, struct usage_summary *ret_
            !usage_summary_decode(record.value, record.value_bytes, ret_summary);
 }
 
-int usage_set_unsupported(struct problem *problem)
-{
-    return problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
-                       "the storaged of this node is of the previous release, which cannot add up "
-                       "sizes; finish the upgrade of this node, or ask another one");
-}
-
 static void append_sum(struct buffer *into, const struct usage_sum *sum, bool is_growth)
 {
     buffer_printf(into, "\"keys\":%" PRIu64 ",\"bytes\":%" PRIu64, sum->keys, sum->bytes);

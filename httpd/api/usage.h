@@ -12,10 +12,8 @@
 /* Returns 0, or the status in `problem`. */
 int usage_read_query(const struct uri *uri, struct kv_read *read, struct problem *problem);
 
-/* Takes the summary from the records of the last chunk. False if there is none: the storaged of the
- * previous release has ignored the question. */
+/* Takes the summary from the records of the last chunk. False: the chunk is damaged. */
 bool usage_take_summary(struct message_list *records, struct usage_summary *ret_summary);
-int usage_set_unsupported(struct problem *problem);
 
 void usage_append_row(struct buffer *into, const struct usage_summary *summary,
                       const struct scan_record *record);

@@ -19,7 +19,6 @@ struct upstream {
     enum upstream_peer peer;
     struct bus_client *client;
     uint64_t connections;                  /* how often it was connected */
-    uint16_t version_max;                  /* of its last greeting (proto/hello.h) */
     const struct bus_converter *converter; /* NULL, unless it is of the previous release */
 };
 

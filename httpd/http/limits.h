@@ -208,8 +208,8 @@
 #define HTTPD_MEMBERS_CALLS_MAX 2u
 /* Batches of up to LIMIT_BATCH_RECORDS_MAX renewals. Those that clear deadlines get at most half. */
 #define HTTPD_RENEW_CALLS_MAX 4u
-/* Leases that are shown or ended, or renewed by a leader of release 0.4. Further requests wait. If the
- * leader's raftd is busy, httpd repeats the call after a pause. */
+/* Leases that are shown or ended. Further requests wait. If the leader's raftd is busy, httpd
+ * repeats the call after a pause. */
 #define HTTPD_LEASE_CALLS_MAX 8u
 #define HTTPD_LEASE_PAUSE_MS 5u
 /* Locks that are shown, and pages of leases and locks, of which each takes storaged up to 2 ms.

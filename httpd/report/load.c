@@ -16,7 +16,7 @@
 void load_publish(struct front *front)
 {
     const struct upstream *raftd = &front->upstreams[UPSTREAM_RAFTD];
-    if (!raftd->client || raftd->version_max < LOAD_SINCE)
+    if (!raftd->client)
         return;
     const struct busy_period *period = share_busy(loop_now_ms(front->loop));
     struct buffer json = {0};

@@ -31,8 +31,6 @@
 /* Stands for a client that needs no token, because it is root or the user of the node. */
 #define TOKEN_ADMIN UINT64_MAX
 
-#define TOKENS_CHANGED_SINCE 8u /* the MESSAGES_VERSION (hello.h) that has added it */
-
 enum token_right {
     TOKEN_READ = 1,
     TOKEN_WRITE = 2,

@@ -37,7 +37,7 @@ static void convert(uint16_t type, struct wire_reader *body, uint16_t from, uint
     if (!format)
         return;
     int code = format_convert(*body, (struct format_version){format, from},
-                              (struct format_version){format, to}, NULL, space);
+                              (struct format_version){format, to}, space);
     *body =
         code ? (struct wire_reader){.failed = true} : wire_reader_of(space->bytes, space->length);
 }
@@ -75,10 +75,8 @@ static uint16_t from_previous(uint16_t type, struct wire_reader *body, struct bu
     return type;
 }
 
-static uint16_t to_previous(uint16_t call, uint16_t type, struct wire_reader *body,
-                            struct buffer *space)
+static uint16_t to_previous(uint16_t type, struct wire_reader *body, struct buffer *space)
 {
-    (void)call; /* both releases have the same types of messages */
     convert(type, body, MESSAGES_VERSION, MESSAGES_VERSION_MIN, space);
     return type;
 }
@@ -98,7 +96,7 @@ int convert_and_call(const struct bus_converter *converter, struct bus_client *c
     struct buffer space = {0};
     if (converter && body) {
         struct wire_reader bytes = wire_reader_of(body->bytes, body->length);
-        type = converter->to_send(0, type, &bytes, &space);
+        type = converter->to_send(type, &bytes, &space);
         body = bytes.at == body->bytes ? body : &space;
     }
     int code = bus_call(client, type, body, deadline_ms, fn, context);

@@ -2,9 +2,7 @@
  *
  * RENEW takes the way of LEASE (lease.h): the leader confirms its leadership once for the whole
  * batch, and passes it to its storaged in RENEW_USE. RENEWED answers both, with one record for each
- * renewal. If the status in its head is not OK, it has no records:
- *   BAD_REQUEST  the leader is of release 0.4, so each renewal needs a LEASE
- *   BUSY, UNAVAILABLE
+ * renewal. If the status in its head is not OK, it is BUSY or UNAVAILABLE, and has no records.
  *
  * A lease whose time is over expires only after a barrier:
  *
@@ -20,8 +18,6 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-
-#define RENEW_SINCE 8u /* the MESSAGES_VERSION that has added all of these messages */
 
 struct renew_head {
     /* Saved deadlines are cleared, so the reply may have to wait for the log. Otherwise, a lease

@@ -7,7 +7,6 @@
 #include "common/limits.h"
 #include "proto/format.h"
 
-#define LOAD_SINCE 8u /* the MESSAGES_VERSION that has added these messages */
 /* 30 rows fit, even if each byte of their names is escaped. */
 #define LOAD_REPORT_BYTES_MAX 49152u
 

@@ -80,7 +80,7 @@ static bool can_answer(const struct lease_barrier_options *options, uint64_t mem
 {
     const struct progress *progress = raft_progress(consensus_raft(options->consensus), member);
     return progress && progress->silence_ms < (uint64_t)BARRIER_UNANSWERED_MAX * BARRIER_ASK_MS &&
-           peers_version(options->peers, member) >= RENEW_SINCE;
+           peers_version(options->peers, member) != 0;
 }
 
 static void ask(struct lease_barrier *barrier)
@@ -142,7 +142,7 @@ static void advance(struct lease_barrier *barrier)
 void lease_barrier_on_hello(struct lease_barrier *barrier, const struct hello *peer)
 {
     struct party *place = NULL;
-    if (peer->role != PROTO_ROLE_HTTPD || peer->version_max < RENEW_SINCE)
+    if (peer->role != PROTO_ROLE_HTTPD)
         return;
     for (struct party *front = barrier->fronts; front < barrier->fronts + FRONTS_MAX; front++)
         if (!front->name || front->name == peer->boot_epoch ||
@@ -188,7 +188,7 @@ static void on_due(void *context, enum bus_end end, uint16_t type, struct wire_r
         barrier->call_ms = loop_now_ms(options->loop) + BARRIER_ASK_MS;
 }
 
-/* A restart of storaged cancels the barrier: the new process waits for none until it is called. */
+/* A restart of storaged cancels the barrier: the new process asks for one of its own. */
 void lease_barrier_flush(struct lease_barrier *barrier)
 {
     const struct lease_barrier_options *options = &barrier->options;
@@ -200,7 +200,7 @@ void lease_barrier_flush(struct lease_barrier *barrier)
         advance(barrier);
     if (barrier->is_calling || (barrier->is_open && !barrier->leader) ||
         now_ms < barrier->call_ms || !consensus_is_leader(options->consensus) ||
-        storaged->version_max < RENEW_SINCE)
+        !feed_is_up(options->feed))
         return;
     barrier->call_epoch = storaged->boot_epoch;
     barrier->is_calling = !bus_call(feed_storaged(options->feed), PROTO_LEASE_DUE,

@@ -283,18 +283,14 @@ static uint16_t encode_use(struct buffer *into, const struct pending_lease *pend
 static void use(struct pending_lease *pending, uint64_t index_min)
 {
     struct leases *leases = pending->leases;
-    struct feed *feed = leases->options.feed;
     uint64_t now_ms = loop_now_ms(leases->options.loop);
     struct buffer body = {0};
     uint16_t type = encode_use(
         &body, pending, consensus_raft(leases->options.consensus)->hard_state.term, index_min);
-    bool is_unknown = type == PROTO_RENEW_USE && feed_is_up(feed) &&
-                      feed_storaged_hello(feed)->version_max < RENEW_SINCE;
     pending->read = READ_CONFIRMED;
-    if (is_unknown ||
-        bus_call(feed_storaged(feed), type, &body, now_ms + LIMIT_WRITE_MS_MAX, on_used, pending)) {
-        refuse(&pending->route, pending->type,
-               is_unknown ? PROTO_STATUS_BAD_REQUEST : PROTO_STATUS_UNAVAILABLE);
+    if (bus_call(feed_storaged(leases->options.feed), type, &body, now_ms + LIMIT_WRITE_MS_MAX,
+                 on_used, pending)) {
+        refuse(&pending->route, pending->type, PROTO_STATUS_UNAVAILABLE);
         pending->read = 0;
     } else if (!leases->uses++) {
         leases->probe_ms = now_ms + LEASES_PROBE_MS;

@@ -181,11 +181,6 @@ static void forward(struct router *router, struct request *request)
     const struct router_rule *rule = rule_of(router, request);
     struct peers *peers = router->options.peers;
     uint64_t leader = router->raft->leader, term = router->raft->hard_state.term;
-    uint16_t version = peers_version(peers, leader);
-    if (request->type == PROTO_RENEW && version && version < RENEW_SINCE) {
-        refuse(router, request, PROTO_STATUS_BAD_REQUEST);
-        return;
-    }
     if (request->type == PROTO_RENEW && count_forwarded(router, PROTO_RENEW) >= RENEWS_MAX) {
         retry(router, request, PROTO_STATUS_BUSY);
         return;

@@ -48,7 +48,7 @@ struct expiry {
 
     struct bus_route due_route; /* of the last LEASE_DUE */
     bool waits_for_due;         /* it has no reply yet */
-    uint64_t passed_ms;         /* in it */
+    uint64_t passed_ms;         /* in it; before the first one, no lease may expire */
     struct loop_timer barrier_timer;
 };
 
@@ -80,13 +80,6 @@ static void schedule(struct expiry *expiry)
         expiry->report_ms = report_ms;
     }
     request_barrier(expiry);
-}
-
-/* The raftd that polls has barriers if it has sent LEASE_DUE. */
-static void note_barrier(struct expiry *expiry)
-{
-    bool has_barriers = expiry->due_route.server && expiry->due_route.link == expiry->route.link;
-    lease_times_on_barrier(expiry->times, has_barriers ? expiry->passed_ms : UINT64_MAX);
 }
 
 static void report(void *context)
@@ -220,7 +213,7 @@ static void await_report(struct expiry *expiry, const struct bus_route *route,
     expiry->is_polled = true;
     expiry->report_ms = UINT64_MAX;
     lease_times_on_poll(expiry->times, poll->may_save);
-    note_barrier(expiry);
+    lease_times_on_barrier(expiry->times, expiry->passed_ms);
     schedule(expiry);
     if (expiry->has_old_results)
         report(expiry);
@@ -263,7 +256,7 @@ int expiry_on_due(struct expiry *expiry, struct bus_request *request)
         return code;
     expiry->due_route = request->route;
     expiry->waits_for_due = true;
-    note_barrier(expiry);
+    lease_times_on_barrier(expiry->times, expiry->passed_ms);
     schedule(expiry);
     return 0;
 }

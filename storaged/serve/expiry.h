@@ -2,9 +2,9 @@
  * results (once.h) are old. The first call of a leadership loads the times of all leases
  * (lease_times.h).
  *
- * When a lease is due, raftd first passes a barrier (proto/raft/renewal.h), unless it is of release 0.4 and
- * sends no LEASE_DUE. If the lease is still due then, it is reported to raftd, which proposes its
- * REVOKE. From then on it cannot be renewed, even if the REVOKE is still on its way.
+ * When a lease is due, raftd first passes a barrier (proto/raft/renewal.h). If the lease is still due
+ * then, it is reported to raftd, which proposes its REVOKE. From then on it cannot be renewed, even if
+ * the REVOKE is still on its way.
  *
  * Stored results: every minute, the applied index is noted. Results of entries up to the index that
  * was noted EXPIRY_RESULT_MINUTES ago are old, and raftd proposes FORGET until there are none. A

@@ -22,7 +22,6 @@ struct token_calls {
     struct user_feed *users;
     struct waiting_list list;
     uint64_t version_seen; /* no call waits for an older one */
-    bool has_old_front;    /* which does not know TOKENS_CHANGED */
     struct buffer reply;
 };
 
@@ -78,7 +77,7 @@ static void answer(struct token_calls *calls, bool is_for_all)
             code = fill_reply(calls);
         struct buffer copied = {.bytes = calls->reply.bytes, .length = calls->reply.length};
         bool is_asked = each->route.correlation != 0;
-        if (!code && (is_asked || !calls->has_old_front))
+        if (!code)
             bus_reply(&each->route, is_asked ? PROTO_TOKENS_OK : PROTO_TOKENS_CHANGED, &copied);
         else if (
             is_asked) /* the front end asks again, and refuses requests until it knows the tokens */
@@ -121,11 +120,6 @@ int token_calls_on_request(struct token_calls *calls, struct bus_request *reques
     call->known_version = known_version;
     answer(calls, false);
     return 0;
-}
-
-void token_calls_on_old_front(struct token_calls *calls)
-{
-    calls->has_old_front = true;
 }
 
 void token_calls_on_gone(struct token_calls *calls, uint64_t link)

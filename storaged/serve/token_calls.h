@@ -10,8 +10,6 @@ struct token_calls *token_calls_new(struct store *store);
 void token_calls_free(struct token_calls *calls);
 /* Returns 0 or -EPROTO. */
 int token_calls_on_request(struct token_calls *calls, struct bus_request *request);
-/* A front end of an earlier release has connected. */
-void token_calls_on_old_front(struct token_calls *calls);
 /* The client has disconnected. */
 void token_calls_on_gone(struct token_calls *calls, uint64_t link);
 /* Call this after entries were applied, and before their results are sent: a front end then knows

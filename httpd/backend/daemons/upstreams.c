@@ -59,7 +59,6 @@ static int on_welcome(void *context, struct wire_reader *body, uint64_t *ret_epo
         return code;
     }
     *ret_epoch = peer.boot_epoch;
-    upstream->version_max = peer.version_max;
     upstream->converter = converter_for(&upstream->front->hello, &peer);
     return 0;
 }

@@ -120,13 +120,6 @@ static void read_at_index(struct request *request, struct read_queue *queue)
     request_move(request, &queue->requests);
 }
 
-static bool needs_scan(const struct request *request, const struct read_ok_head *head,
-                       const struct read_record *record)
-{
-    return request->read->at && record->status != PROTO_STATUS_TIMEOUT &&
-           (!head->knows_at || record->status == PROTO_STATUS_GAP);
-}
-
 /* Returns how many requests of the batch were answered or are read again. */
 static unsigned batch_answer(struct read_batch *batch, struct wire_reader *body)
 {
@@ -144,7 +137,7 @@ static unsigned batch_answer(struct read_batch *batch, struct wire_reader *body)
             continue;
         else if (!is_valid)
             read_at_index(batch->slots[done], batch->queue);
-        else if (needs_scan(batch->slots[done], &head, &record))
+        else if (batch->slots[done]->read->at && record.status == PROTO_STATUS_GAP)
             batch->slots[done]->read->scan_instead(batch->slots[done], head.applied_index);
         else
             read_answer(batch->slots[done], &record, head.applied_index);

@@ -45,8 +45,6 @@ struct slow {
 static unsigned stalled_stage(const struct slow *slow, const struct raft_status *now)
 {
     bool is_leader = now->state == RAFT_STATE_LEADER;
-    if (!now->metrics.synced_index) /* raftd is of release 0.4 */
-        return TRACE_WRITE;
     if (is_leader && now->applied_index < slow->sample.ready_index)
         return CAUSE_APPLY;
     if (is_leader && now->metrics.synced_index < slow->sample.last_index)

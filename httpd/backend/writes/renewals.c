@@ -2,7 +2,6 @@
 
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
-#include "proto/commands/lease.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -30,7 +29,7 @@ struct queue {
 
 struct batch {
     struct renewals *renewals;
-    struct queue *queue; /* NULL: it is a LEASE */
+    struct queue *queue;
     struct renewal_list list;
     uint32_t count;
     LIST_ENTRY(batch) others;
@@ -111,41 +110,24 @@ static bool is_repeated(const struct renewal *renewal, unsigned status)
            loop_now_ms(front->loop) < renewal->arrived_ms + HTTPD_RECONNECT_MS_MAX;
 }
 
-static void send_alone(struct renewal *renewal);
-
 /* The renewal is in no list. */
 static void take_result(const struct batch *batch, struct renewal *renewal,
                         const struct renewed_record *result)
 {
     struct renewals *renewals = batch->renewals;
-    struct queue *queue = batch->queue ? batch->queue : &renewals->first;
+    struct queue *queue = batch->queue;
     if (renewal->has_ended) {
         free(renewal);
     } else if (result->status == PROTO_STATUS_GAP) {
         enqueue(&renewals->second, renewal, queue->clears_deadlines ? REPEAT_MS : 0);
     } else if (result->status == PROTO_STATUS_BUSY) {
         enqueue(queue, renewal, HTTPD_LEASE_PAUSE_MS);
-    } else if (result->status == PROTO_STATUS_BAD_REQUEST && batch->queue) {
-        send_alone(renewal);
     } else if (is_repeated(renewal, result->status)) {
         enqueue(queue, renewal, REPEAT_MS);
     } else {
         end(renewal, result);
         free(renewal);
     }
-}
-
-/* Renewals without a record in `results` get `result`. */
-static void finish(struct batch *batch, struct message_list results, struct renewed_record result)
-{
-    for (struct renewal *renewal = TAILQ_FIRST(&batch->list), *next; renewal; renewal = next) {
-        next = TAILQ_NEXT(renewal, place);
-        TAILQ_REMOVE(&batch->list, renewal, place);
-        (void)renewed_next(&results, &result);
-        take_result(batch, renewal, &result);
-    }
-    LIST_REMOVE(batch, others);
-    free(batch);
 }
 
 static void on_renewed(void *context, unsigned status, struct wire_reader *body)
@@ -159,49 +141,18 @@ static void on_renewed(void *context, unsigned status, struct wire_reader *body)
     if (head.status)
         results.left = 0;
     batch->queue->calls--;
-    finish(batch, results, (struct renewed_record){.status = head.status});
-}
-
-static void on_renewed_alone(void *context, unsigned status, struct wire_reader *body)
-{
-    struct lease_reply reply = {.status = (uint16_t)status};
-    struct message_list keys;
-    if (!status && lease_ok_decode(body, &reply, &keys))
-        reply.status = PROTO_STATUS_UNKNOWN;
-    finish(context, (struct message_list){.left = 0},
-           (struct renewed_record){reply.status, reply.ttl_ms, reply.fence, reply.keys_count});
+    struct renewed_record result = {.status = head.status}; /* of all, if there are no records */
+    for (struct renewal *renewal = TAILQ_FIRST(&batch->list), *next; renewal; renewal = next) {
+        next = TAILQ_NEXT(renewal, place);
+        TAILQ_REMOVE(&batch->list, renewal, place);
+        (void)renewed_next(&results, &result);
+        take_result(batch, renewal, &result);
+    }
+    LIST_REMOVE(batch, others);
+    free(batch);
 }
 
 /* ---- sending ---- */
-
-static struct batch *batch_new(struct renewals *renewals, struct queue *queue)
-{
-    struct batch *batch = memory_new(sizeof(*batch));
-    *batch = (struct batch){.renewals = renewals, .queue = queue};
-    TAILQ_INIT(&batch->list);
-    LIST_INSERT_HEAD(&renewals->batches, batch, others);
-    return batch;
-}
-
-static void batch_add(struct batch *batch, struct renewal *renewal)
-{
-    TAILQ_INSERT_TAIL(&batch->list, renewal, place);
-    renewal->is_sent = true;
-    batch->count++;
-}
-
-static void send_alone(struct renewal *renewal)
-{
-    struct batch *batch = batch_new(renewal->renewals, NULL);
-    struct lease_request request = {.action = LEASE_RENEW,
-                                    .id = renewal->options.record.id,
-                                    .token = renewal->options.record.token};
-    batch_add(batch, renewal);
-    rpc_call(batch->renewals->front, &(struct rpc_options){.type = PROTO_LEASE,
-                                                           .body = lease_message(&request),
-                                                           .on_end = on_renewed_alone,
-                                                           .context = batch});
-}
 
 /* NULL: the queue is empty. */
 static struct renewal *dequeue(struct queue *queue)
@@ -219,12 +170,16 @@ static struct renewal *dequeue(struct queue *queue)
 
 static void send_batch(struct renewals *renewals, struct queue *queue, struct renewal *renewal)
 {
-    struct batch *batch = batch_new(renewals, queue);
+    struct batch *batch = memory_new(sizeof(*batch));
+    *batch = (struct batch){.renewals = renewals, .queue = queue};
+    TAILQ_INIT(&batch->list);
+    LIST_INSERT_HEAD(&renewals->batches, batch, others);
     renew_begin(&renewals->message, &(struct renew_head){queue->clears_deadlines});
     do {
         renew_add(&renewals->message, &renewal->options.record);
-        batch_add(batch, renewal);
-    } while (batch->count < LIMIT_BATCH_RECORDS_MAX && (renewal = dequeue(queue)));
+        TAILQ_INSERT_TAIL(&batch->list, renewal, place);
+        renewal->is_sent = true;
+    } while (++batch->count < LIMIT_BATCH_RECORDS_MAX && (renewal = dequeue(queue)));
     queue->calls++;
     rpc_call(renewals->front, &(struct rpc_options){.type = PROTO_RENEW,
                                                     .body = &renewals->message,
@@ -249,12 +204,8 @@ static void send_waiting(struct renewals *renewals, struct queue *queue)
         loop_again_at(front->loop, &queue->timer, queue->pause_end_ms);
         return;
     }
-    while (may_send(front, queue) && (renewal = dequeue(queue))) {
-        if (front->upstreams[UPSTREAM_RAFTD].version_max < RENEW_SINCE)
-            send_alone(renewal);
-        else
-            send_batch(renewals, queue, renewal);
-    }
+    while (may_send(front, queue) && (renewal = dequeue(queue)))
+        send_batch(renewals, queue, renewal);
 }
 
 void renewals_add(struct front *front, const struct renewal_options *options)

@@ -2,8 +2,7 @@
  * flight, they accumulate for the next one.
  *
  *   renewals_add --> queue --> RENEW --> on_end
- *                                |--> the deadline is saved --> second queue --> RENEW --> on_end
- *                                `--> the leader is of release 0.4 --> LEASE --> on_end
+ *                                `--> the deadline is saved --> second queue --> RENEW --> on_end
  *
  * The second queue keeps the other renewals from waiting for the log. This module also answers
  * BARRIER, so no lease expires while its renewal is here (invariant 23). */

@@ -3,7 +3,6 @@
  * Everywhere in the console, a key is a text in which each byte is written as %XX, except letters, digits
  * and - _ . ~ and /. It fits into an address as it is, and two keys are equal if their texts are equal. */
 
-const KEY_BYTES_MAX = 1024;
 const plain = /[A-Za-z0-9\-_.~/]/;
 const allPlain = new RegExp(`^${plain.source}*$`);
 const strict = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true});
@@ -26,14 +25,9 @@ export function bytesOfKey(key) {
     part.length === 3 ? parseInt(part.slice(1), 16) : part.charCodeAt(0));
 }
 
-/** The end of a range whose last key is this one; empty for no bound.
- * Release 0.4 accepts no end that is longer than a key. */
+/** The end of a range whose last key is this one. */
 export function endAfter(key) {
-  const bytes = bytesOfKey(key);
-  if (bytes.length < KEY_BYTES_MAX)
-    return key + '%00';
-  const last = bytes.findLastIndex(byte => byte < 0xff);
-  return last < 0 ? '' : keyOfBytes([...bytes.subarray(0, last), bytes[last] + 1]);
+  return key + '%00';
 }
 
 /** The text of the bytes, or null if they are not valid UTF-8. */

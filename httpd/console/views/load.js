@@ -72,7 +72,7 @@ export function openLoad(place) {
     tableOf('Busiest prefixes', prefixes, row => linkOf(row, prefixes)));
     fill(note, clients.length + prefixes.length ? 'In the last 5 seconds. Work counts each request, each key that is passed over, ' +
       'and each KiB.' : 'There were no requests for keys in the last 5 seconds.', missing.length > 0 && [' ',
-      h('strong', {}, `Not included: ${missing.join(', ')}.`), ' A node has no report while it is down, starts or runs release 0.4.']);
+      h('strong', {}, `Not included: ${missing.join(', ')}.`), ' A node has no report while it is down or starts.']);
     [...tables.querySelectorAll('tbody tr')].find(row => row.dataset.id === focused)?.querySelector('a').focus({preventScroll: true});
   };
 }

@@ -6,8 +6,7 @@
  * a moment: then the node either removes it from the queue, or answers that it is the owner, and it
  * releases the lock.
  *
- * Each request has a text that names this client for people. Nodes of earlier releases refuse it, and
- * then get the request without it. */
+ * Each request has a text that names this client for people. */
 #include "repl/commands/functions.h"
 
 #include "common/clock.h"
@@ -33,13 +32,12 @@ struct asking {
     struct held_lock *lock;
     struct client_request request;
     char key[CLIENT_KEY_BYTES];
-    const char *client; /* the end of the path; "": the client has no name */
     bool waits;
     uint64_t until_ms; /* 0: without end */
     struct error error;
 };
 
-static enum client_result ask_once(struct asking *asking, uint64_t wait_ms, uint64_t timeout_ms)
+static enum client_result ask(struct asking *asking, uint64_t wait_ms, uint64_t timeout_ms)
 {
     const struct invocation *invocation = asking->lock->invocation;
     const struct options *options = invocation->options;
@@ -48,7 +46,7 @@ static enum client_result ask_once(struct asking *asking, uint64_t wait_ms, uint
              (unsigned long long)asking->lock->ttl_ms, (unsigned long long)wait_ms);
     asking->request = (struct client_request){.method = "POST",
                                               .path = path,
-                                              .query = asking->client,
+                                              .query = (const char *)asking->lock->client.bytes,
                                               .is_write = true,
                                               .servers = &options->servers,
                                               .token = options->token,
@@ -59,16 +57,6 @@ static enum client_result ask_once(struct asking *asking, uint64_t wait_ms, uint
         client_call(&invocation->session->client, &asking->request, &asking->error);
     asking->request.path = asking->request.query = NULL;
     return result;
-}
-
-static enum client_result ask(struct asking *asking, uint64_t wait_ms, uint64_t timeout_ms)
-{
-    enum client_result result = ask_once(asking, wait_ms, timeout_ms);
-    if (result != CLIENT_ANSWERED || !asking->client[0] ||
-        asking->lock->invocation->session->client.answer.status != 400)
-        return result;
-    asking->client = "";
-    return ask_once(asking, wait_ms, timeout_ms);
 }
 
 static bool read_lock(struct held_lock *lock)
@@ -149,10 +137,7 @@ static int acquire(struct asking *asking)
 /* Waits until `until_ms`; 0: without end. */
 static int acquire_or_leave(struct held_lock *lock, bool waits, uint64_t until_ms)
 {
-    struct asking asking = {.lock = lock,
-                            .client = (const char *)lock->client.bytes,
-                            .waits = waits,
-                            .until_ms = until_ms};
+    struct asking asking = {.lock = lock, .waits = waits, .until_ms = until_ms};
     interrupt_catch();
     int exit_code = acquire(&asking);
     if (interrupt_requested)

@@ -219,13 +219,9 @@ static int compare_busy(const void *a, const void *b)
     return (left < right) - (left > right);
 }
 
-/* Nodes of 0.4 report no work. */
 static double work_of(const cJSON *item)
 {
-    return cJSON_HasObjectItem(item, "work_per_second")
-               ? json_get_number(item, "work_per_second", 0)
-               : json_get_number(item, "reads_per_second", 0) +
-                     json_get_number(item, "writes_per_second", 0);
+    return json_get_number(item, "work_per_second", 0);
 }
 
 static bool have_same(const cJSON *a, const cJSON *b, const char *const *fields)

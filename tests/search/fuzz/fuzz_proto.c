@@ -39,7 +39,7 @@ static void previous_message(uint16_t number, const uint8_t *bytes, size_t lengt
     uint16_t type = converter->received(number, &body, &received);
     if (received.length && !body.failed &&
         !message_rewrite(message_formats[type], body.at, body.left, &sent)) {
-        (void)converter->to_send(0, type, &body, &sent);
+        (void)converter->to_send(type, &body, &sent);
         if (body.failed)
             abort();
     }

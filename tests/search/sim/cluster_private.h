@@ -282,7 +282,7 @@ bool promises_call(struct cluster *cluster, uint32_t client);
 const struct model_entry *promises_command(const struct cluster *cluster, uint32_t operation);
 void promises_lease(const struct cluster *cluster, uint32_t operation, struct buffer *into);
 /* The request has reached a node. Returns the id of the lease if the front end renews it in a batch;
- * otherwise 0, and it is sent in LEASE, as by release 0.4. */
+ * otherwise 0, and it is sent in LEASE. */
 uint64_t promises_on_arrival(struct cluster *cluster, uint32_t operation, const struct node *node);
 void promises_on_status(struct cluster *cluster, uint32_t operation, uint16_t status);
 /* The reply to a LEASE. */

@@ -166,8 +166,7 @@ void front_start(struct daemons *daemons, struct loop *loop)
     daemons->front = front;
     front->daemons = daemons;
     front->front.loop = loop;
-    front->front.upstreams[UPSTREAM_RAFTD] =
-        (struct upstream){.client = (void *)daemons, .version_max = MESSAGES_VERSION};
+    front->front.upstreams[UPSTREAM_RAFTD] = (struct upstream){.client = (void *)daemons};
     front->front.renewals = renewals_new(&front->front);
 }
 

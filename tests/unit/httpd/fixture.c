@@ -150,7 +150,7 @@ static uint16_t answer_lease(struct fixture *fixture, struct bus_request *reques
 static uint16_t answer_renew(struct fixture *fixture, struct bus_request *request)
 {
     const struct lease_reply *lease = &fixture->lease;
-    uint16_t status = fixture->has_old_leader ? PROTO_STATUS_BAD_REQUEST : fixture->status;
+    uint16_t status = fixture->status;
     bool is_refused = status == PROTO_STATUS_BUSY || status == PROTO_STATUS_UNAVAILABLE ||
                       status == PROTO_STATUS_BAD_REQUEST;
     struct renew_head head;

@@ -83,7 +83,6 @@ struct fixture {
     struct envelope last_envelope; /* of last_command */
     char last_author[HTTPD_CLIENT_NAME_BYTES_MAX + 1];
     uint64_t saved_lease;   /* its deadline must be cleared */
-    bool has_old_leader;    /* which does not know RENEW */
     unsigned renewals;      /* in all RENEW */
     struct barrier barrier; /* the last answer to one */
     struct lease_request last_lease;

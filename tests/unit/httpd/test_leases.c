@@ -240,21 +240,6 @@ START_TEST(test_renewal_with_a_saved_deadline_is_sent_again)
 }
 END_TEST
 
-START_TEST(test_renewals_are_sent_alone_to_an_earlier_release)
-{
-    fixture_open(&fixture, FOLLOWER_REDIRECT);
-    fixture.has_old_leader = true;
-    fixture.lease.ttl_ms = 30000;
-    expect("POST /leases/5", 200, "{\"id\":5,\"ttl_s\":30,");
-    ck_assert_uint_eq(fixture.last_type, PROTO_LEASE);
-    ck_assert_int_eq(fixture.last_lease.action, LEASE_RENEW);
-    fixture.front.upstreams[UPSTREAM_RAFTD].version_max = RENEW_SINCE - 1;
-    expect("POST /leases/6", 200, "{\"id\":6,\"ttl_s\":30,");
-    ck_assert_uint_eq(fixture.renewals, 1); /* an older raftd gets no RENEW */
-    fixture_close(&fixture);
-}
-END_TEST
-
 static enum barrier_state ask_barrier(uint64_t number)
 {
     fixture.barrier.number = 0;
@@ -297,5 +282,4 @@ UNIT_MAIN("leases", test_leases_are_created, test_leases_are_deleted,
           test_leases_of_many_clients_wait_for_each_other,
           test_leases_without_an_answer_are_unknown, test_renewals_that_wait_share_a_call,
           test_renewal_with_a_saved_deadline_is_sent_again,
-          test_renewals_are_sent_alone_to_an_earlier_release,
           test_barrier_waits_only_for_earlier_renewals)

@@ -24,7 +24,7 @@ static int convert_grown(const struct buffer *message, uint16_t from, uint16_t t
 {
     return format_convert(wire_reader_of(message->bytes, message->length),
                           (struct format_version){&grown_format, from},
-                          (struct format_version){&grown_format, to}, NULL, into);
+                          (struct format_version){&grown_format, to}, into);
 }
 
 static void check_members_of(uint16_t version)
@@ -135,7 +135,7 @@ static void check_round_trip(uint16_t type)
     struct wire_reader body = wire_reader_of(released.bytes, released.length);
     ck_assert_uint_eq(converter()->received(type, &body, &received), type);
     ck_assert_int_eq(message_rewrite(message_formats[type], body.at, body.left, &sent), 0);
-    ck_assert_uint_eq(converter()->to_send(0, type, &body, &sent), type);
+    ck_assert_uint_eq(converter()->to_send(type, &body, &sent), type);
     ck_assert_uint_eq(body.left, released.length);
     ck_assert_mem_eq(body.at, released.bytes, released.length);
     body = wire_reader_of(released.bytes, released.length - 1);
@@ -172,7 +172,7 @@ static struct availability_state from_previous(uint16_t type, const char *text)
     else
         raft_status_encode(&message, &raft_status_format, &status);
     struct wire_reader body = wire_reader_of(message.bytes, message.length);
-    (void)converter()->to_send(0, type, &body, &sent);
+    (void)converter()->to_send(type, &body, &sent);
     (void)converter()->received(type, &body, &received);
     int code = type == PROTO_AVAILABILITY_OK
                    ? availability_ok_decode(&body, &reply)
@@ -217,8 +217,7 @@ START_TEST(test_refusals_are_not_converted)
 {
     struct buffer space = {0};
     struct wire_reader body = wire_reader_of("no", 2);
-    ck_assert_uint_eq(converter()->to_send(PROTO_READ, PROTO_REFUSED, &body, &space),
-                      PROTO_REFUSED);
+    ck_assert_uint_eq(converter()->to_send(PROTO_REFUSED, &body, &space), PROTO_REFUSED);
     ck_assert_uint_eq(converter()->received(PROTO_REFUSED, &body, &space), PROTO_REFUSED);
     ck_assert(body.left == 2 && !body.failed && !space.bytes);
 }

@@ -66,8 +66,7 @@ START_TEST(test_messages_every_entry_of_the_table_has_golden_bytes)
             golden = goldens[version - 7] ? goldens[version - 7] : golden;
             ck_assert_int_eq(format_convert(wire_reader_of(body.bytes, body.length),
                                             (struct format_version){format, MESSAGES_VERSION},
-                                            (struct format_version){format, version}, NULL,
-                                            &converted),
+                                            (struct format_version){format, version}, &converted),
                              0);
             assert_bytes(entry->name, &converted, golden);
         }

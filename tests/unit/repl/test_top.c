@@ -71,7 +71,8 @@ START_TEST(test_top_shows_nodes_that_do_not_answer)
         "{\"is_leader\":true,\"state\":\"leader\",\"term\":7,\"keys\":12,\"raftd_up\":true,"
         "\"storaged_up\":true,\"membership\":\"member\",\"file_bytes\":8192,"
         "\"unavailable_reason\":\"too few \\u0007 members\",\"busy_prefixes\":["
-        "{\"prefix\":\"a\\u001b/\",\"reads_per_second\":12.5,\"writes_per_second\":3},"
+        "{\"prefix\":\"a\\u001b/\",\"reads_per_second\":12.5,\"writes_per_second\":3,"
+        "\"work_per_second\":15.5},"
         "{\"prefix\":\"\\u0000/\"},{\"prefix_base64\":\"/y8=\"},{\"prefix\":\"\\\\u0000\"}],"
         "\"busy_clients\":[{\"client\":\"cert:\\u001b\",\"address\":\"::1\",\"prefix\":\"\","
         "\"reads_per_second\":1,\"bytes_per_second\":2048,\"work_per_second\":900}]}";

@@ -2,6 +2,7 @@
  * Each program uses some of these functions. */
 #pragma once
 
+#include "proto/raft/renewal.h"
 #include "tests/unit/storaged/harness.h"
 
 struct caller {
@@ -72,6 +73,9 @@ UNUSED static struct message_list caller_await_report(struct caller *caller, uin
     struct message_list commands = {0};
     struct buffer body = {0};
     uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
+    lease_due_encode(&body, UINT64_MAX); /* every barrier has been passed */
+    struct bus_request due = {.body = wire_reader_of(body.bytes, body.length)};
+    ck_assert_int_eq(expiry_on_due(caller->harness.storaged.expiry, &due), 0);
     while (!commands.left) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
         lease_poll_encode(&body, &(struct lease_poll){.leadership = leadership});

@@ -351,7 +351,6 @@ void process_open(void)
     TAILQ_INIT(&front->server.streaming);
     front->config = &config;
     front->needs_lineage = true;
-    front->upstreams[UPSTREAM_STORAGED].version_max = MESSAGES_VERSION;
     front->changes = changes_new(front);
     struct feed_options tiny = {.reply = &watch_ok_format, .context = front->changes};
     tiny.cache_bytes_max = (size_t)256 << below(8);
