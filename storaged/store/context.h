@@ -1,8 +1,7 @@
 /* The context in which a command is applied. Owner: storaged.
  *
- * store_apply takes the outer wrappers off a command, in this order and each at most once:
- * WITH_WORK_LIMIT, WITH_AUTHOR, WITH_KEY_BUDGET, WITH_TOKEN, WITH_KEY_CHECK. Anywhere else, they are
- * invalid. The first byte of the rest selects its COMMAND_HANDLER.
+ * store_apply takes the envelope off a command (proto/commands/envelope.h). The first byte of the rest
+ * selects its COMMAND_HANDLER.
  *
  * Reads that share code with commands make a context of their own. */
 #pragma once
