@@ -183,20 +183,15 @@ static const struct handler *const handlers[UINT8_MAX + 1] = {
 #include "proto/commands/commands.def"
 };
 
-static uint8_t operation_of(struct bytes command)
-{
-    return command.length ? command.bytes[0] : 0;
-}
-
 int apply_dispatch(struct apply *apply, struct bytes command)
 {
-    const struct handler *handler = handlers[operation_of(command)];
+    const struct handler *handler = handlers[command_operation_of(command)];
     return handler ? handler->apply(apply, command) : apply_invalid(apply);
 }
 
 uint64_t scout_dispatch(struct apply *apply, struct bytes command)
 {
-    const struct handler *handler = handlers[operation_of(command)];
+    const struct handler *handler = handlers[command_operation_of(command)];
     assert(scout_is_running(apply->store->pager));
     return handler ? handler->scout(apply, command) : 0;
 }
