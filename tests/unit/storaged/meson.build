@@ -34,6 +34,7 @@ names = [
   'tree/test_pager',
   'history/test_past',
   'history/test_past_pages',
+  'serve/test_random_scans',
   'serve/test_records',
   'serve/test_scans',
   'serve/test_seek',
@@ -63,7 +64,7 @@ wraps = {'test_limits': '-Wl,--wrap=clock_gettime,--wrap=getrusage', 'test_space
   'test_archive_model': '-Wl,--wrap=clock_wall_ms',
   'test_archive_limits': '-Wl,--wrap=clock_wall_ms'}
 # These also run with a store whose pages seem to be missing at random (tests/support/lib/cold_store.c).
-cold_names = ['test_answers', 'test_records', 'test_scans', 'test_snapshots', 'test_versions', 'test_watches']
+cold_names = ['test_answers', 'test_random_scans', 'test_records', 'test_scans', 'test_snapshots', 'test_versions', 'test_watches']
 long_cold_names = ['test_change_log', 'test_dispatch', 'test_eval', 'test_folders', 'test_fronts', 'test_install',
   'test_install_faults', 'test_install_space', 'test_lease_pages', 'test_leases', 'test_locks', 'test_once', 'test_origins',
   'test_past', 'test_seek', 'test_transaction']
@@ -71,7 +72,7 @@ long_cold_names = ['test_change_log', 'test_dispatch', 'test_eval', 'test_folder
 thread_names = ['test_archive', 'test_checkpointer', 'test_install']
 # These take seconds. Like the variants below, they are left out of the quick tests.
 thorough_names = ['test_archive_model', 'test_install_space', 'test_limits', 'test_long_reads', 'test_memory', 'test_past',
-  'test_past_pages', 'test_work']
+  'test_past_pages', 'test_random_scans', 'test_work']
 programs = {}
 foreach path : names
   name = fs.name(path)
