@@ -6,21 +6,20 @@
 
 static const struct format key_format = {
     sizeof(struct read_key),
-    MEMBERS(BLOB(read_key, key, 1, LIMIT_KEY_BYTES_CAP), SINCE(8), MEMBER(read_key, at))};
+    MEMBERS(BLOB(read_key, key, 1, LIMIT_KEY_BYTES_CAP), MEMBER(read_key, at))};
 
 const struct format read_format = {sizeof(struct read_head),
                                    MEMBERS(MEMBER(read_head, index_min), MEMBER(read_head, wait_ms),
-                                           SINCE(8), MEMBER(read_head, with_lineage),
+                                           MEMBER(read_head, with_lineage),
                                            MEMBER(read_head, only_cached)),
                                    .record = &key_format};
 
 static const struct format record_format = {
     sizeof(struct read_record),
     MEMBERS(MEMBER_UP_TO(read_record, status, PROTO_STATUS_NO_SPACE), MEMBER(read_record, revision),
-            BLOB(read_record, value, 0, LIMIT_VALUE_BYTES_CAP), SINCE(8),
-            LINEAGE(read_record, lineage))};
+            BLOB(read_record, value, 0, LIMIT_VALUE_BYTES_CAP), LINEAGE(read_record, lineage))};
 
 const struct format read_ok_format = {
     sizeof(struct read_ok_head),
-    MEMBERS(MEMBER(read_ok_head, applied_index), SINCE(8), MEMBER(read_ok_head, knows_at)),
+    MEMBERS(MEMBER(read_ok_head, applied_index), MEMBER(read_ok_head, knows_at)),
     .record = &record_format};

@@ -32,7 +32,7 @@ const struct format scan_open_format = {
             MEMBER_UP_TO(scan_open, flags, SCAN_FLAGS_MAX), MEMBER(scan_open, keys_max),
             MEMBER(scan_open, at), BLOB(scan_open, start, 0, LIMIT_KEY_BYTES_CAP),
             BLOB(scan_open, end, 0, LIMIT_KEY_BYTES_CAP + 1),
-            BLOB(scan_open, after, 0, LIMIT_KEY_BYTES_CAP), SINCE(8), MEMBER(scan_open, is_time),
+            BLOB(scan_open, after, 0, LIMIT_KEY_BYTES_CAP), MEMBER(scan_open, is_time),
             MEMBER(scan_open, with_lineage),
             MEMBER_UP_TO(scan_open, delimiter_from, LIMIT_KEY_BYTES_CAP),
             BLOB(scan_open, delimiter, 0, LIMIT_KEY_BYTES_CAP),
@@ -46,9 +46,9 @@ const struct format scan_open_format = {
             BLOB(scan_open, usage.prefixes, 0, SCAN_PREFIXES_BYTES_MAX)),
     .is_valid = open_is_valid};
 
-const struct format scan_next_format = {sizeof(struct scan_next),
-                                        MEMBERS(MEMBER(scan_next, scan), MEMBER(scan_next, chunk),
-                                                SINCE(8), MEMBER(scan_next, with_lineage))};
+const struct format scan_next_format = {
+    sizeof(struct scan_next),
+    MEMBERS(MEMBER(scan_next, scan), MEMBER(scan_next, chunk), MEMBER(scan_next, with_lineage))};
 
 const struct format scan_close_format = {sizeof(uint64_t), MEMBERS(NUMBER_UP_TO(UINT64_MAX))};
 
@@ -63,8 +63,8 @@ static const struct format record_format = {
     sizeof(struct scan_record),
     MEMBERS(MEMBER(scan_record, revision), MEMBER(scan_record, deletion),
             MEMBER(scan_record, time_ms), BLOB(scan_record, key, 1, LIMIT_KEY_BYTES_CAP),
-            BLOB(scan_record, value, 0, LIMIT_VALUE_BYTES_CAP), SINCE(8),
-            LINEAGE(scan_record, lineage), BLOB(scan_record, author, 0, AUTHOR_BYTES_MAX)),
+            BLOB(scan_record, value, 0, LIMIT_VALUE_BYTES_CAP), LINEAGE(scan_record, lineage),
+            BLOB(scan_record, author, 0, AUTHOR_BYTES_MAX)),
     .is_valid = record_is_valid};
 
 const struct format scan_chunk_format = {sizeof(struct scan_chunk_head),

@@ -11,9 +11,9 @@ const struct format watch_format = {
     sizeof(struct watch),
     MEMBERS(MEMBER(watch, from), MEMBER(watch, skip), MEMBER_UP_TO(watch, filter, WATCH_RANGE),
             MEMBER(watch, with_replaced), MEMBER(watch, wait_ms), MEMBER(watch, bytes_soft),
-            BLOB(watch, key, 0, LIMIT_KEY_BYTES_CAP), SINCE(8),
-            BLOB(watch, end, 0, LIMIT_KEY_BYTES_CAP + 1), MEMBER(watch, with_lineage),
-            MEMBER(watch, hides_compacted), MEMBER(watch, with_authors))};
+            BLOB(watch, key, 0, LIMIT_KEY_BYTES_CAP), BLOB(watch, end, 0, LIMIT_KEY_BYTES_CAP + 1),
+            MEMBER(watch, with_lineage), MEMBER(watch, hides_compacted),
+            MEMBER(watch, with_authors))};
 
 bool watch_accepts(const struct watch *watch, const uint8_t *key, size_t key_bytes)
 {
@@ -55,7 +55,7 @@ static const struct format change_format = {
             MEMBER(watch_change, time_ms), MEMBER(watch_change, replaced_revision),
             BLOB(watch_change, key, 1, LIMIT_KEY_BYTES_CAP),
             BLOB(watch_change, value, 0, LIMIT_VALUE_BYTES_CAP),
-            BLOB(watch_change, replaced_value, 0, LIMIT_VALUE_BYTES_CAP), SINCE(8),
+            BLOB(watch_change, replaced_value, 0, LIMIT_VALUE_BYTES_CAP),
             LINEAGE(watch_change, lineage), LINEAGE(watch_change, replaced_lineage),
             BLOB(watch_change, author, 0, AUTHOR_BYTES_MAX)),
     .is_valid = change_is_valid};

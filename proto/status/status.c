@@ -13,7 +13,7 @@
 
 const struct format status_request_format = {
     sizeof(struct status_request),
-    MEMBERS(SINCE(8), MEMBER(status_request, wants_metrics), MEMBER(status_request, omits_hash))};
+    MEMBERS(MEMBER(status_request, wants_metrics), MEMBER(status_request, omits_hash))};
 
 const struct format store_status_format = {
     sizeof(struct store_status),
@@ -23,7 +23,7 @@ const struct format store_status_format = {
             MEMBER(store_status, durable_index), MEMBER(store_status, keys),
             MEMBER(store_status, file_bytes), MEMBER(store_status, dirty_bytes),
             MEMBER(store_status, checkpoints), MEMBER(store_status, history_bytes),
-            MEMBER(store_status, oldest_revision), MEMBER(store_status, state_hash), SINCE(8),
+            MEMBER(store_status, oldest_revision), MEMBER(store_status, state_hash),
             MEMBER(store_status, archive.is_healthy), MEMBER(store_status, archive.index),
             MEMBER(store_status, archive.time_ms), MEMBER(store_status, archive.reason),
             MEMBER(store_status, history.compacted_revision),
@@ -61,7 +61,7 @@ _Static_assert(sizeof(struct status_member) <= FORMAT_RECORD_BYTES_MAX, "format_
 
 static const struct format member_format = {
     sizeof(struct status_member),
-    MEMBERS(SUMMARY_MEMBER, SINCE(8), MEMBER(status_member, server.traits.member_id),
+    MEMBERS(SUMMARY_MEMBER, MEMBER(status_member, server.traits.member_id),
             MEMBER(status_member, server.traits.etcd_port),
             MEMBER(status_member, server.traits.stays_learner),
             MEMBER(status_member, server.traits.is_https), MEMBER(status_member, peer.bytes_sent),
@@ -70,12 +70,11 @@ static const struct format member_format = {
 
 const struct format raft_status_format = {
     sizeof(struct raft_status),
-    MEMBERS(SUMMARY_HEAD, SINCE(8), MEMBER(raft_status, metrics.leaders),
-            HISTOGRAM(raft_status, metrics.syncs), PROCESS(raft_status),
-            MEMBER(raft_status, metrics.synced_index), SINCE(9),
-            MEMBER(raft_status, availability.reason.code),
-            MEMBER(raft_status, availability.has_doubt),
-            MEMBER(raft_status, availability.is_behind)),
+    MEMBERS(
+        SUMMARY_HEAD, MEMBER(raft_status, metrics.leaders), HISTOGRAM(raft_status, metrics.syncs),
+        PROCESS(raft_status), MEMBER(raft_status, metrics.synced_index), SINCE(9),
+        MEMBER(raft_status, availability.reason.code), MEMBER(raft_status, availability.has_doubt),
+        MEMBER(raft_status, availability.is_behind)),
     &member_format};
 
 static const struct format summary_member_format = {sizeof(struct status_member),

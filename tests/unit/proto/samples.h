@@ -9,9 +9,8 @@ struct sample {
     const void *records; /* the structs in its list */
     unsigned records_count;
     const char *golden; /* the expected bytes in hexadecimal; they never change after a release */
-    const char
-        *golden_8; /* with the members SINCE(8), which `golden` lacks; NULL: there are none */
-    const char *golden_9; /* the same with those SINCE(9) */
+    /* With the members SINCE(9), which `golden` lacks. NULL: there are none. */
+    const char *golden_9;
 };
 
 /* The last one has the number 0. */

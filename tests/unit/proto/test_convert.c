@@ -123,7 +123,7 @@ static struct buffer released_bytes(uint16_t type)
     struct buffer bytes = {0};
     while (sample->number != type)
         sample++;
-    for (const char *hex = sample->golden_8 ? sample->golden_8 : sample->golden; *hex; hex += 2)
+    for (const char *hex = sample->golden; *hex; hex += 2)
         wire_put_u8(&bytes, (uint8_t)strtoul((char[]){hex[0], hex[1], 0}, NULL, 16));
     return bytes;
 }
