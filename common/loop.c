@@ -9,10 +9,12 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/signalfd.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -268,6 +270,47 @@ int loop_signal(struct loop *loop, int signal_number, loop_signal_fn *fn, void *
     loop->signal_fd = fd;
     struct loop_source *source;
     return loop_watch(loop, fd, EPOLLIN, loop_on_signal, loop, &source);
+}
+
+/* ---- wakeups ---- */
+
+static void loop_on_wakeup(void *context, uint32_t epoll_events)
+{
+    struct loop_wakeup *wakeup = context;
+    uint64_t count;
+    (void)epoll_events;
+    (void)!read(wakeup->event_fd, &count, sizeof(count));
+    wakeup->fn(wakeup->context);
+}
+
+int loop_wakeup_init(struct loop_wakeup *wakeup, struct loop *loop, loop_fn *fn, void *context)
+{
+    *wakeup = (struct loop_wakeup){.loop = loop, .fn = fn, .context = context};
+    wakeup->event_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    if (wakeup->event_fd < 0)
+        return -errno;
+    int code = loop_watch(loop, wakeup->event_fd, EPOLLIN, loop_on_wakeup, wakeup, &wakeup->source);
+    if (code)
+        loop_wakeup_free(wakeup);
+    return code;
+}
+
+void loop_wakeup_free(struct loop_wakeup *wakeup)
+{
+    loop_unwatch(wakeup->loop, wakeup->source);
+    (void)close(wakeup->event_fd);
+}
+
+void loop_wakeup_send(struct loop_wakeup *wakeup)
+{
+    uint64_t one = 1;
+    (void)!write(wakeup->event_fd, &one, sizeof(one));
+}
+
+void loop_wakeup_wait(struct loop_wakeup *wakeup)
+{
+    if (poll(&(struct pollfd){.fd = wakeup->event_fd, .events = POLLIN}, 1, -1) == 1)
+        loop_on_wakeup(wakeup, EPOLLIN);
 }
 
 /* ---- turns ---- */

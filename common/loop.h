@@ -39,6 +39,15 @@ struct loop_task {
     void *context;
 };
 
+/* How other threads wake the loop. The caller owns the memory. */
+struct loop_wakeup {
+    int event_fd;
+    struct loop *loop;
+    struct loop_source *source;
+    loop_fn *fn;
+    void *context;
+};
+
 /* Returns a negative errno if epoll fails. */
 int loop_new(struct loop **ret_loop);
 void loop_free(struct loop *loop);
@@ -69,6 +78,14 @@ static inline bool loop_timer_is_set(const struct loop_timer *timer)
 /* Delivers the signal in the loop, through a signalfd, and blocks it otherwise. Must be called
  * before threads start. */
 int loop_signal(struct loop *loop, int signal_number, loop_signal_fn *fn, void *context);
+
+/* Returns 0 or a negative errno. */
+int loop_wakeup_init(struct loop_wakeup *wakeup, struct loop *loop, loop_fn *fn, void *context);
+void loop_wakeup_free(struct loop_wakeup *wakeup);
+/* May be called on any thread. The loop then calls `fn`, possibly once for several such calls. */
+void loop_wakeup_send(struct loop_wakeup *wakeup);
+/* Blocks until the wakeup is sent, and calls `fn`. A signal may end it earlier. */
+void loop_wakeup_wait(struct loop_wakeup *wakeup);
 
 /* Adds a function that is called at the end of each turn. At most 16 are possible. */
 void loop_at_turn_end(struct loop *loop, loop_fn *fn, void *context);

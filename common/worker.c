@@ -1,25 +1,19 @@
 /* The mutex protects two lists in the order of the jobs: `waiting`, whose first job may be running,
- * and `finished`, which the event loop processes when the eventfd becomes readable. */
+ * and `finished`, which the event loop processes after a wakeup. */
 #include "common/worker.h"
 
 #include "common/buffer.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 struct job_list {
     struct worker_job *first, *last;
 };
 
 struct worker {
-    struct loop *loop;
-    struct loop_source *source;
-    int finished_fd;
+    struct loop_wakeup wakeup;
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -62,8 +56,7 @@ static void *worker_thread(void *context)
         job->code = job->run(job->context);
         (void)pthread_mutex_lock(&worker->mutex);
         list_add(&worker->finished, list_remove_first(&worker->waiting));
-        uint64_t one = 1;
-        (void)!write(worker->finished_fd, &one, sizeof(one));
+        loop_wakeup_send(&worker->wakeup);
         (void)pthread_cond_broadcast(&worker->changed);
     }
     (void)pthread_mutex_unlock(&worker->mutex);
@@ -82,8 +75,9 @@ void worker_submit(struct worker *worker, struct worker_job *job)
     (void)pthread_mutex_unlock(&worker->mutex);
 }
 
-static void worker_finish_jobs(struct worker *worker)
+static void worker_finish_jobs(void *context)
 {
+    struct worker *worker = context;
     (void)pthread_mutex_lock(&worker->mutex);
     struct job_list finished = worker->finished;
     worker->finished = (struct job_list){0};
@@ -93,15 +87,6 @@ static void worker_finish_jobs(struct worker *worker)
         job->is_submitted = false;
         job->done(job->context, job->code);
     }
-}
-
-static void worker_on_finished(void *context, uint32_t epoll_events)
-{
-    struct worker *worker = context;
-    uint64_t count;
-    (void)epoll_events;
-    (void)!read(worker->finished_fd, &count, sizeof(count));
-    worker_finish_jobs(worker);
 }
 
 static bool worker_wait(struct worker *worker)
@@ -125,21 +110,12 @@ void worker_drain(struct worker *worker)
 int worker_new(struct worker **ret_worker, struct loop *loop)
 {
     struct worker *worker = memory_new_zeroed(1, sizeof(*worker));
-    worker->loop = loop;
     (void)pthread_mutex_init(&worker->mutex, NULL);
     (void)pthread_cond_init(&worker->changed, NULL);
-    worker->finished_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    int code = worker->finished_fd < 0 ? -errno : 0;
-    if (!code)
-        code = loop_watch(loop, worker->finished_fd, EPOLLIN, worker_on_finished, worker,
-                          &worker->source);
-    if (!code)
-        code = -pthread_create(&worker->thread, NULL, worker_thread, worker);
+    int code = loop_wakeup_init(&worker->wakeup, loop, worker_finish_jobs, worker);
+    if (!code && (code = -pthread_create(&worker->thread, NULL, worker_thread, worker)))
+        loop_wakeup_free(&worker->wakeup);
     if (code) {
-        if (worker->source)
-            loop_unwatch(loop, worker->source);
-        if (worker->finished_fd >= 0)
-            (void)close(worker->finished_fd);
         free(worker);
         return code;
     }
@@ -157,8 +133,7 @@ void worker_free(struct worker *worker)
     (void)pthread_cond_broadcast(&worker->changed);
     (void)pthread_mutex_unlock(&worker->mutex);
     (void)pthread_join(worker->thread, NULL);
-    loop_unwatch(worker->loop, worker->source);
-    (void)close(worker->finished_fd);
+    loop_wakeup_free(&worker->wakeup);
     (void)pthread_cond_destroy(&worker->changed);
     (void)pthread_mutex_destroy(&worker->mutex);
     free(worker);

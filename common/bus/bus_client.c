@@ -53,7 +53,7 @@ struct call {
 
 struct bus_client {
     struct bus_client_options options;
-    struct bus_wakeup wakeup;
+    struct loop_wakeup wakeup;
     char *url;
     bool is_tcp;
     struct bus_lookup *lookup; /* NULL: the name is not being looked up */
@@ -554,7 +554,7 @@ int bus_client_new(struct bus_client **ret_client, const struct bus_client_optio
     client->options.url = NULL;
     for (unsigned i = 0; i < LIMIT_BUS_CALLS_MAX; i++)
         client->calls[i].client = client;
-    int code = bus_wakeup_init(&client->wakeup, options->loop, client_on_wakeup, client);
+    int code = loop_wakeup_init(&client->wakeup, options->loop, client_on_wakeup, client);
     if (code) {
         buffer_free(&client->hello);
         free(client->url);
@@ -578,7 +578,7 @@ void bus_client_free(struct bus_client *client)
     client_end_attempt(client, true);
     bus_lookup_end(&client->lookup);
     bus_stream_free(client->stream);
-    bus_wakeup_free(&client->wakeup);
+    loop_wakeup_free(&client->wakeup);
     loop_timer_cancel(loop, &client->dial_timer);
     loop_timer_cancel(loop, &client->hello_timer);
     for (unsigned i = 0; i < LIMIT_BUS_CALLS_MAX; i++)

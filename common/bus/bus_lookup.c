@@ -108,7 +108,7 @@ int bus_addresses_find(const char *url, struct bus_addresses *ret_addresses)
 
 struct bus_lookup {
     char *url;
-    struct bus_wakeup *wakeup; /* NULL: nobody waits for the result, so the thread frees it */
+    struct loop_wakeup *wakeup; /* NULL: nobody waits for the result, so the thread frees it */
     bool has_ended;
     int code;
     struct bus_addresses found;
@@ -132,7 +132,7 @@ static void *lookup_run(void *context)
     lookup->has_ended = true;
     bool is_needed = lookup->wakeup;
     if (is_needed)
-        bus_wakeup_send(lookup->wakeup);
+        loop_wakeup_send(lookup->wakeup);
     pthread_mutex_unlock(&mutex);
     if (!is_needed)
         lookup_free(lookup);
@@ -152,7 +152,7 @@ static int lookup_start(struct bus_lookup *lookup)
     return code;
 }
 
-int bus_lookup_begin(struct bus_lookup **ret_lookup, const char *url, struct bus_wakeup *wakeup)
+int bus_lookup_begin(struct bus_lookup **ret_lookup, const char *url, struct loop_wakeup *wakeup)
 {
     struct bus_lookup *lookup = memory_new_zeroed(1, sizeof(*lookup));
     lookup->url = memory_copy_string(url);

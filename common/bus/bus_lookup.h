@@ -25,7 +25,7 @@ struct bus_lookup;
 
 /* Does the same in a thread, which wakes the loop at the end. If the URL contains no name, no thread is
  * needed. Returns -EAGAIN if too many lookups are running. */
-int bus_lookup_begin(struct bus_lookup **ret_lookup, const char *url, struct bus_wakeup *wakeup);
+int bus_lookup_begin(struct bus_lookup **ret_lookup, const char *url, struct loop_wakeup *wakeup);
 bool bus_lookup_has_ended(const struct bus_lookup *lookup);
 /* Returns -EINPROGRESS while the thread runs. Otherwise ends the lookup and returns 0 or its error;
  * after an error, *ret_addresses is unchanged. */

@@ -32,7 +32,7 @@ struct link {
 
 struct bus_server {
     struct bus_server_options options;
-    struct bus_wakeup wakeup;
+    struct loop_wakeup wakeup;
     nng_stream_listener *listener;
     struct bus_transfer accept;
     struct loop_timer accept_timer, silence_timer, keys_timer;
@@ -462,7 +462,7 @@ int bus_server_new(struct bus_server **ret_server, const struct bus_server_optio
 {
     struct bus_server *server = memory_new_zeroed(1, sizeof(*server));
     server->options = *options;
-    int code = bus_wakeup_init(&server->wakeup, options->loop, server_on_wakeup, server);
+    int code = loop_wakeup_init(&server->wakeup, options->loop, server_on_wakeup, server);
     if (code) {
         free(server);
         return error_set_errno(error, code, "cannot set up the server at %s", options->url);
@@ -491,7 +491,7 @@ void bus_server_free(struct bus_server *server)
     for (unsigned i = 0; i < LIMIT_BUS_PEERS_MAX; i++)
         if (server->links[i].number)
             link_close(&server->links[i]);
-    bus_wakeup_free(&server->wakeup);
+    loop_wakeup_free(&server->wakeup);
     free(server);
 }
 

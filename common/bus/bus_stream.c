@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -51,42 +50,6 @@ int bus_errno(int nng_code)
     return nng_code & NNG_ESYSERR ? -(nng_code & ~NNG_ESYSERR) : -EIO;
 }
 
-/* ---- wakeup ---- */
-
-static void wakeup_on_readable(void *context, uint32_t epoll_events)
-{
-    struct bus_wakeup *wakeup = context;
-    uint64_t count;
-    (void)epoll_events;
-    (void)!read(wakeup->event_fd, &count, sizeof(count));
-    wakeup->on_wakeup(wakeup->context);
-}
-
-int bus_wakeup_init(struct bus_wakeup *wakeup, struct loop *loop, loop_fn *on_wakeup, void *context)
-{
-    *wakeup = (struct bus_wakeup){.loop = loop, .on_wakeup = on_wakeup, .context = context};
-    wakeup->event_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    if (wakeup->event_fd < 0)
-        return -errno;
-    int code =
-        loop_watch(loop, wakeup->event_fd, EPOLLIN, wakeup_on_readable, wakeup, &wakeup->source);
-    if (code)
-        bus_wakeup_free(wakeup);
-    return code;
-}
-
-void bus_wakeup_free(struct bus_wakeup *wakeup)
-{
-    loop_unwatch(wakeup->loop, wakeup->source);
-    (void)close(wakeup->event_fd);
-}
-
-void bus_wakeup_send(struct bus_wakeup *wakeup)
-{
-    uint64_t one = 1;
-    (void)!write(wakeup->event_fd, &one, sizeof(one));
-}
-
 /* ---- transfer ---- */
 
 /* IDLE --begin--> BUSY --callback of nng--> DONE --take--> IDLE */
@@ -96,10 +59,10 @@ static void transfer_on_done(void *context)
 {
     struct bus_transfer *transfer = context;
     atomic_store(&transfer->state, DONE);
-    bus_wakeup_send(transfer->wakeup);
+    loop_wakeup_send(transfer->wakeup);
 }
 
-int bus_transfer_init(struct bus_transfer *transfer, struct bus_wakeup *wakeup)
+int bus_transfer_init(struct bus_transfer *transfer, struct loop_wakeup *wakeup)
 {
     transfer->wakeup = wakeup;
     atomic_init(&transfer->state, IDLE);
@@ -414,7 +377,7 @@ static void stream_flush(void *context)
         stream_check_sent(stream);
     }
     if (stream->has_ended || (stream->is_paused && !stream_is_backlogged(stream)))
-        bus_wakeup_send(stream->options.wakeup);
+        loop_wakeup_send(stream->options.wakeup);
 }
 
 static void stream_on_socket(void *context, uint32_t epoll_events);
@@ -603,7 +566,7 @@ uint64_t bus_stream_received_ms(const struct bus_stream *stream)
 void bus_stream_close(struct bus_stream *stream)
 {
     stream->has_ended = true;
-    bus_wakeup_send(stream->options.wakeup);
+    loop_wakeup_send(stream->options.wakeup);
 }
 
 pid_t bus_stream_peer_pid(const struct bus_stream *stream)

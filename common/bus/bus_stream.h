@@ -26,31 +26,15 @@
 /* Converts an error number of nng to a negative errno. */
 int bus_errno(int nng_code);
 
-/* ---- wakeup: how nng's threads wake the loop ---- */
-
-struct bus_wakeup {
-    int event_fd;
-    struct loop *loop;
-    struct loop_source *source;
-    loop_fn *on_wakeup;
-    void *context;
-};
-
-int bus_wakeup_init(struct bus_wakeup *wakeup, struct loop *loop, loop_fn *on_wakeup,
-                    void *context);
-void bus_wakeup_free(struct bus_wakeup *wakeup);
-/* May be called on any thread. */
-void bus_wakeup_send(struct bus_wakeup *wakeup);
-
 /* ---- transfer: one operation of nng at a time ---- */
 
 struct bus_transfer {
     nng_aio *aio;
-    struct bus_wakeup *wakeup;
+    struct loop_wakeup *wakeup;
     atomic_int state;
 };
 
-int bus_transfer_init(struct bus_transfer *transfer, struct bus_wakeup *wakeup);
+int bus_transfer_init(struct bus_transfer *transfer, struct loop_wakeup *wakeup);
 /* Cancels the transfer, waits for its callback and frees it. If `makes_connection`, also closes a
  * connection that was established but not taken. */
 void bus_transfer_end(struct bus_transfer *transfer, bool makes_connection);
@@ -66,7 +50,7 @@ struct bus_stream;
 
 struct bus_stream_options {
     struct loop *loop;
-    struct bus_wakeup *wakeup;
+    struct loop_wakeup *wakeup;
     nng_stream *connection; /* the stream becomes its owner */
     /* NULL: frames are not encrypted. A client encrypts them if its first key is not `none`. A
      * server decides when the first byte arrives. */

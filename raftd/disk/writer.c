@@ -7,14 +7,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 /* The spare. This is not the name of a segment, so a start ignores it. */
 #define SPARE_PATH "raft/next.log"
@@ -23,7 +19,7 @@
 #define FILL_STEPS 8u
 
 struct writer {
-    struct loop *loop;
+    struct loop_wakeup wakeup;
     writer_done_fn *on_done;
     writer_spare_fn *on_spare;
     void *context;
@@ -43,9 +39,6 @@ struct writer {
     /* Used only by the thread. */
     bool is_past_half;     /* more than half of the newest segment is used */
     uint64_t filled_bytes; /* of the spare */
-    /* Wakes the event loop. */
-    int event_fd;
-    struct loop_source *source;
 };
 
 /* ---- the thread ---- */
@@ -132,9 +125,8 @@ static void writer_request_spare(struct writer *writer, const struct writer_job 
 /* Wakes the event loop. Releases the mutex meanwhile, because the loop needs it. */
 static void writer_notify(struct writer *writer)
 {
-    uint64_t one = 1;
     (void)pthread_mutex_unlock(&writer->mutex);
-    (void)!write(writer->event_fd, &one, sizeof(one));
+    loop_wakeup_send(&writer->wakeup);
     (void)pthread_mutex_lock(&writer->mutex);
 }
 
@@ -227,8 +219,9 @@ static void *writer_thread(void *context)
 
 /* ---- the event loop ---- */
 
-static void writer_collect(struct writer *writer)
+static void writer_collect(void *context)
 {
+    struct writer *writer = context;
     (void)pthread_mutex_lock(&writer->mutex);
     bool is_done = writer->is_done, has_tried_spare = writer->has_tried_spare;
     int code = writer->code, fd = writer->job.fd;
@@ -241,15 +234,6 @@ static void writer_collect(struct writer *writer)
         writer->on_done(writer->context, code, fd);
 }
 
-static void writer_on_notified(void *context, uint32_t epoll_events)
-{
-    struct writer *writer = context;
-    uint64_t count;
-    (void)epoll_events;
-    (void)!read(writer->event_fd, &count, sizeof(count));
-    writer_collect(writer);
-}
-
 static bool writer_is_busy(struct writer *writer)
 {
     (void)pthread_mutex_lock(&writer->mutex);
@@ -260,10 +244,8 @@ static bool writer_is_busy(struct writer *writer)
 
 void writer_wait(struct writer *writer)
 {
-    struct pollfd event = {.fd = writer->event_fd, .events = POLLIN};
     while (writer_is_busy(writer))
-        if (poll(&event, 1, -1) == 1)
-            writer_on_notified(writer, 0);
+        loop_wakeup_wait(&writer->wakeup);
     writer_collect(writer);
 }
 
@@ -312,19 +294,14 @@ int writer_new(struct writer **ret_writer, struct loop *loop, writer_done_fn *on
                writer_spare_fn *on_spare, void *context)
 {
     struct writer *writer = memory_new_zeroed(1, sizeof(*writer));
-    writer->loop = loop;
     writer->on_done = on_done;
     writer->on_spare = on_spare;
     writer->context = context;
     (void)pthread_mutex_init(&writer->mutex, NULL);
     (void)sem_init(&writer->work, 0, 0);
-    writer->event_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    int code = writer->event_fd < 0 ? -errno : 0;
-    if (!code)
-        code = loop_watch(loop, writer->event_fd, EPOLLIN, writer_on_notified, writer,
-                          &writer->source);
-    if (!code)
-        code = -pthread_create(&writer->thread, NULL, writer_thread, writer);
+    int code = loop_wakeup_init(&writer->wakeup, loop, writer_collect, writer);
+    if (!code && (code = -pthread_create(&writer->thread, NULL, writer_thread, writer)))
+        loop_wakeup_free(&writer->wakeup);
     if (code) {
         free(writer);
         return code;
@@ -340,8 +317,7 @@ void writer_free(struct writer *writer)
     (void)pthread_mutex_unlock(&writer->mutex);
     (void)sem_post(&writer->work);
     (void)pthread_join(writer->thread, NULL);
-    loop_unwatch(writer->loop, writer->source);
-    (void)close(writer->event_fd);
+    loop_wakeup_free(&writer->wakeup);
     (void)sem_destroy(&writer->work);
     (void)pthread_mutex_destroy(&writer->mutex);
     free(writer);
