@@ -51,7 +51,7 @@ struct loop {
     unsigned signals_count;
     struct loop_callback turn_ends[LOOP_TURN_ENDS_MAX];
     unsigned turn_ends_count;
-    struct loop_task *tasks, **tasks_end;
+    TAILQ_HEAD(, loop_task) tasks;
     struct loop_timer **timers;
     uint32_t timers_count, timers_capacity;
     uint64_t timers_sequence; /* the sequence number of the timer that was set last */
@@ -69,7 +69,7 @@ int loop_new(struct loop **ret_loop)
     struct loop *loop = memory_new_zeroed(1, sizeof(*loop));
     loop->epoll_fd = fd;
     loop->signal_fd = -1;
-    loop->tasks_end = &loop->tasks;
+    TAILQ_INIT(&loop->tasks);
     loop->now_ms = clock_monotonic_ms();
     sigemptyset(&loop->signal_set);
     *ret_loop = loop;
@@ -326,28 +326,22 @@ void loop_before_wait(struct loop *loop, struct loop_task *task, loop_fn *fn, vo
     if (task->is_set)
         return;
     *task = (struct loop_task){.is_set = true, .fn = fn, .context = context};
-    *loop->tasks_end = task;
-    loop->tasks_end = &task->next;
+    TAILQ_INSERT_TAIL(&loop->tasks, task, link);
 }
 
 void loop_task_cancel(struct loop *loop, struct loop_task *task)
 {
     if (!task->is_set)
         return;
-    struct loop_task **link = &loop->tasks;
-    while (*link != task)
-        link = &(*link)->next;
-    *link = task->next;
-    if (!task->next)
-        loop->tasks_end = link;
+    TAILQ_REMOVE(&loop->tasks, task, link);
     task->is_set = false;
 }
 
 /* Tasks that are added by a task run in the same turn. */
 static void loop_run_tasks(struct loop *loop)
 {
-    while (loop->tasks) {
-        struct loop_task *task = loop->tasks;
+    while (!TAILQ_EMPTY(&loop->tasks)) {
+        struct loop_task *task = TAILQ_FIRST(&loop->tasks);
         loop_task_cancel(loop, task);
         task->fn(task->context);
     }

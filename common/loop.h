@@ -12,6 +12,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/queue.h>
 
 struct loop;
 
@@ -33,7 +34,7 @@ struct loop_timer {
 
 /* A function that runs at the end of the turn. The caller owns the memory, as for timers. */
 struct loop_task {
-    struct loop_task *next;
+    TAILQ_ENTRY(loop_task) link;
     bool is_set;
     loop_fn *fn;
     void *context;

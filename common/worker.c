@@ -8,9 +8,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-struct job_list {
-    struct worker_job *first, *last;
-};
+STAILQ_HEAD(job_list, worker_job);
 
 struct worker {
     struct loop_wakeup wakeup;
@@ -21,25 +19,6 @@ struct worker {
     bool is_ending;
 };
 
-static void list_add(struct job_list *list, struct worker_job *job)
-{
-    job->next = NULL;
-    if (list->last)
-        list->last->next = job;
-    else
-        list->first = job;
-    list->last = job;
-}
-
-static struct worker_job *list_remove_first(struct job_list *list)
-{
-    struct worker_job *job = list->first;
-    list->first = job->next;
-    if (!list->first)
-        list->last = NULL;
-    return job;
-}
-
 /* ---- the thread ---- */
 
 static void *worker_thread(void *context)
@@ -47,7 +26,7 @@ static void *worker_thread(void *context)
     struct worker *worker = context;
     (void)pthread_mutex_lock(&worker->mutex);
     while (!worker->is_ending) {
-        struct worker_job *job = worker->waiting.first;
+        struct worker_job *job = STAILQ_FIRST(&worker->waiting);
         if (!job) {
             (void)pthread_cond_wait(&worker->changed, &worker->mutex);
             continue;
@@ -55,7 +34,8 @@ static void *worker_thread(void *context)
         (void)pthread_mutex_unlock(&worker->mutex);
         job->code = job->run(job->context);
         (void)pthread_mutex_lock(&worker->mutex);
-        list_add(&worker->finished, list_remove_first(&worker->waiting));
+        STAILQ_REMOVE_HEAD(&worker->waiting, link);
+        STAILQ_INSERT_TAIL(&worker->finished, job, link);
         loop_wakeup_send(&worker->wakeup);
         (void)pthread_cond_broadcast(&worker->changed);
     }
@@ -70,7 +50,7 @@ void worker_submit(struct worker *worker, struct worker_job *job)
     assert(!job->is_submitted);
     job->is_submitted = true;
     (void)pthread_mutex_lock(&worker->mutex);
-    list_add(&worker->waiting, job);
+    STAILQ_INSERT_TAIL(&worker->waiting, job, link);
     (void)pthread_cond_broadcast(&worker->changed);
     (void)pthread_mutex_unlock(&worker->mutex);
 }
@@ -78,12 +58,13 @@ void worker_submit(struct worker *worker, struct worker_job *job)
 static void worker_finish_jobs(void *context)
 {
     struct worker *worker = context;
+    struct job_list finished = STAILQ_HEAD_INITIALIZER(finished);
     (void)pthread_mutex_lock(&worker->mutex);
-    struct job_list finished = worker->finished;
-    worker->finished = (struct job_list){0};
+    STAILQ_CONCAT(&finished, &worker->finished);
     (void)pthread_mutex_unlock(&worker->mutex);
-    while (finished.first) {
-        struct worker_job *job = list_remove_first(&finished);
+    while (!STAILQ_EMPTY(&finished)) {
+        struct worker_job *job = STAILQ_FIRST(&finished);
+        STAILQ_REMOVE_HEAD(&finished, link);
         job->is_submitted = false;
         job->done(job->context, job->code);
     }
@@ -92,9 +73,9 @@ static void worker_finish_jobs(void *context)
 static bool worker_wait(struct worker *worker)
 {
     (void)pthread_mutex_lock(&worker->mutex);
-    while (worker->waiting.first)
+    while (!STAILQ_EMPTY(&worker->waiting))
         (void)pthread_cond_wait(&worker->changed, &worker->mutex);
-    bool some = worker->finished.first != NULL;
+    bool some = !STAILQ_EMPTY(&worker->finished);
     (void)pthread_mutex_unlock(&worker->mutex);
     return some;
 }
@@ -110,6 +91,8 @@ void worker_drain(struct worker *worker)
 int worker_new(struct worker **ret_worker, struct loop *loop)
 {
     struct worker *worker = memory_new_zeroed(1, sizeof(*worker));
+    STAILQ_INIT(&worker->waiting);
+    STAILQ_INIT(&worker->finished);
     (void)pthread_mutex_init(&worker->mutex, NULL);
     (void)pthread_cond_init(&worker->changed, NULL);
     int code = loop_wakeup_init(&worker->wakeup, loop, worker_finish_jobs, worker);

@@ -8,6 +8,8 @@
 
 #include "common/loop.h"
 
+#include <sys/queue.h>
+
 struct worker;
 
 /* Is part of the caller's data and must exist until `done` is called. */
@@ -17,7 +19,7 @@ struct worker_job {
      * the job. */
     void (*done)(void *context, int code);
     void *context;
-    struct worker_job *next;
+    STAILQ_ENTRY(worker_job) link;
     int code;
     bool is_submitted; /* and `done` has not been called yet */
 };

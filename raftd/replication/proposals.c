@@ -10,12 +10,13 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/queue.h>
 
 /* The results that fit into a frame if the rest of the batch has none. */
 #define RESULTS_BYTES_MAX (LIMIT_FRAME_BODY_BYTES_MAX - 32u * LIMIT_BATCH_RECORDS_MAX)
 
 struct proposal {
-    struct proposal *next;
+    TAILQ_ENTRY(proposal) link;
     struct bus_route route;
     uint64_t first_index, last_index; /* of the accepted commands */
     uint64_t next_index;              /* the first of them without a result */
@@ -30,7 +31,7 @@ struct proposal {
 
 struct proposals {
     struct consensus *consensus;
-    struct proposal *first, *last;
+    TAILQ_HEAD(, proposal) waiting;
     uint64_t bytes;          /* of all waiting batches: at most LIMIT_UNCOMMITTED_BYTES_MAX */
     uint64_t answered_index; /* as storaged reported it last */
     uint16_t store_health;
@@ -41,6 +42,7 @@ struct proposals *proposals_new(struct consensus *consensus)
 {
     struct proposals *proposals = memory_new_zeroed(1, sizeof(*proposals));
     proposals->consensus = consensus;
+    TAILQ_INIT(&proposals->waiting);
     return proposals;
 }
 
@@ -51,26 +53,23 @@ static void proposal_free(struct proposals *proposals, struct proposal *proposal
     free(proposal);
 }
 
-static void proposals_drop_first(struct proposals *proposals)
+static void proposals_drop(struct proposals *proposals, struct proposal *proposal)
 {
-    struct proposal *proposal = proposals->first;
-    proposals->first = proposal->next;
-    if (!proposals->first)
-        proposals->last = NULL;
+    TAILQ_REMOVE(&proposals->waiting, proposal, link);
     proposals->bytes -= proposal->body_bytes;
     proposal_free(proposals, proposal);
 }
 
 void proposals_free(struct proposals *proposals)
 {
-    while (proposals->first)
-        proposals_drop_first(proposals);
+    while (!proposals_is_empty(proposals))
+        proposals_drop(proposals, TAILQ_FIRST(&proposals->waiting));
     free(proposals);
 }
 
 bool proposals_is_empty(const struct proposals *proposals)
 {
-    return proposals->first == NULL;
+    return TAILQ_EMPTY(&proposals->waiting);
 }
 
 void proposals_refuse(const struct bus_route *route, uint32_t count, uint16_t status,
@@ -120,8 +119,8 @@ static uint16_t growth_status(const struct proposals *proposals, size_t body_byt
 static struct backlog_batch batch_of(const struct proposals *proposals,
                                      const struct bus_route *route)
 {
-    uint64_t now_ms = clock_monotonic_ms(),
-             sent_ms = proposals->first ? proposals->first->sent_ms : 0;
+    const struct proposal *first = TAILQ_FIRST(&proposals->waiting);
+    uint64_t now_ms = clock_monotonic_ms(), sent_ms = first ? first->sent_ms : 0;
     return (struct backlog_batch){
         .route = route, .now_ms = now_ms, .behind_ms = sent_ms ? now_ms - sent_ms : 0};
 }
@@ -159,11 +158,7 @@ static void proposals_wait(struct proposals *proposals, struct proposal *proposa
 {
     proposal->first_index = proposal->next_index = first_index;
     proposal->last_index = first_index + count - 1;
-    if (proposals->last)
-        proposals->last->next = proposal;
-    else
-        proposals->first = proposal;
-    proposals->last = proposal;
+    TAILQ_INSERT_TAIL(&proposals->waiting, proposal, link);
     proposals->bytes += proposal->body_bytes;
 }
 
@@ -229,7 +224,7 @@ static void proposal_end_one(struct proposal *proposal, const struct result_reco
 
 static void proposals_add(struct proposals *proposals, const struct result_record *record)
 {
-    struct proposal *proposal = proposals->first;
+    struct proposal *proposal = TAILQ_FIRST(&proposals->waiting);
     if (!proposal || record->index < proposal->next_index)
         return; /* no batch waits for this entry: it is a time or a configuration, it is older
                    than this process, or storaged has applied it again after a restart */
@@ -243,7 +238,7 @@ static void proposals_add(struct proposals *proposals, const struct result_recor
         return;
     if (!is_answered)
         bus_reply(&proposal->route, PROTO_RESULT, &proposal->result);
-    proposals_drop_first(proposals);
+    proposals_drop(proposals, proposal);
 }
 
 static bool has_refused_commands(const struct proposal *proposal)
@@ -256,8 +251,8 @@ void proposals_list_calls(struct proposals *proposals, uint64_t first, uint64_t 
                           struct buffer *calls)
 {
     waiting_calls_begin(calls);
-    for (struct proposal *proposal = proposals->first; proposal && proposal->last_index <= last;
-         proposal = proposal->next) {
+    for (struct proposal *proposal = TAILQ_FIRST(&proposals->waiting);
+         proposal && proposal->last_index <= last; proposal = TAILQ_NEXT(proposal, link)) {
         if (proposal->last_index < first)
             continue;
         if (!proposal->sent_ms)
@@ -288,9 +283,9 @@ void proposals_on_applied(struct proposals *proposals, uint64_t index, const uin
 
 void proposals_on_skipped(struct proposals *proposals, uint64_t index)
 {
-    while (proposals->first && proposals->first->next_index <= index) {
-        struct result_record record = {.status = PROTO_STATUS_UNKNOWN,
-                                       .index = proposals->first->next_index};
+    const struct proposal *first;
+    while ((first = TAILQ_FIRST(&proposals->waiting)) && first->next_index <= index) {
+        struct result_record record = {.status = PROTO_STATUS_UNKNOWN, .index = first->next_index};
         proposals_add(proposals, &record);
     }
 }
@@ -312,17 +307,12 @@ static void proposal_end_unknown(struct proposal *proposal)
 
 void proposals_on_truncated(struct proposals *proposals, uint64_t index)
 {
-    struct proposal *kept = NULL, **link = &proposals->first;
-    for (; *link && (*link)->last_index < index; link = &(*link)->next)
-        kept = *link;
-    struct proposal *proposal = *link;
-    *link = NULL;
-    proposals->last = kept;
-    while (proposal) {
-        struct proposal *next = proposal->next;
+    for (struct proposal *proposal = TAILQ_FIRST(&proposals->waiting), *next; proposal;
+         proposal = next) {
+        next = TAILQ_NEXT(proposal, link);
+        if (proposal->last_index < index)
+            continue;
         proposal_end_unknown(proposal);
-        proposals->bytes -= proposal->body_bytes;
-        proposal_free(proposals, proposal);
-        proposal = next;
+        proposals_drop(proposals, proposal);
     }
 }

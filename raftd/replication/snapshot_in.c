@@ -9,20 +9,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 
 struct snapshot_in {
     struct snapshot_in_options options;
     uint64_t from; /* the member that sends a snapshot; 0: none */
     uint64_t index, term;
-    struct passed *passed; /* calls that storaged has not answered yet */
-    bool must_answer_end;  /* the leader waits for the answer to END */
+    LIST_HEAD(, passed) passed; /* calls that storaged has not answered yet */
+    bool must_answer_end;       /* the leader waits for the answer to END */
     struct bus_route end_route;
     char end_reason[SNAPSHOT_REASON_BYTES_MAX];
 };
 
 /* A call that was passed to storaged. */
 struct passed {
-    struct passed *next;
+    LIST_ENTRY(passed) link;
     struct snapshot_in *in;
     struct bus_route route;
     uint16_t type;
@@ -43,10 +44,7 @@ static int answer(const struct bus_route *route, uint16_t status, const char *re
 
 static void passed_free(struct passed *passed)
 {
-    struct passed **link = &passed->in->passed;
-    while (*link != passed)
-        link = &(*link)->next;
-    *link = passed->next;
+    LIST_REMOVE(passed, link);
     free(passed);
 }
 
@@ -87,8 +85,8 @@ static int pass_on(struct snapshot_in *in, const struct bus_route *route, uint16
 {
     struct bus_client *client = feed_storaged(in->options.feed);
     struct passed *passed = memory_new_zeroed(1, sizeof(*passed));
-    *passed = (struct passed){.next = in->passed, .in = in, .route = *route, .type = type};
-    in->passed = passed;
+    *passed = (struct passed){.in = in, .route = *route, .type = type};
+    LIST_INSERT_HEAD(&in->passed, passed, link);
     if (!bus_call(client, type, body, loop_now_ms(in->options.loop) + ms_max, on_answered, passed))
         return 0;
     passed_free(passed);
@@ -212,7 +210,7 @@ struct snapshot_in *snapshot_in_new(const struct snapshot_in_options *options)
 /* The callbacks of calls in flight are not called: their client has been freed. */
 void snapshot_in_free(struct snapshot_in *in)
 {
-    while (in && in->passed)
-        passed_free(in->passed);
+    while (in && !LIST_EMPTY(&in->passed))
+        passed_free(LIST_FIRST(&in->passed));
     free(in);
 }

@@ -10,11 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/queue.h>
 
 /* One transfer. It is freed when it is over and its last call has ended. */
 struct stream {
     struct snapshot_out *out;
-    struct stream *next; /* in snapshot_out.all */
+    LIST_ENTRY(stream) link; /* in snapshot_out.all */
     uint64_t member;
     bool is_over;
     unsigned calls; /* in flight */
@@ -38,8 +39,8 @@ struct receiver {
 
 struct snapshot_out {
     struct snapshot_out_options options;
-    struct stream *stream; /* NULL: none */
-    struct stream *all;    /* also those that are over and wait for their calls */
+    struct stream *stream;   /* NULL: none */
+    LIST_HEAD(, stream) all; /* also those that are over and wait for their calls */
     struct receiver receivers[RAFT_MEMBERS_MAX];
     uint64_t largest_bytes; /* of all transfers so far */
 };
@@ -55,12 +56,9 @@ static uint64_t stream_now_ms(const struct stream *stream)
 
 static void stream_unref(struct stream *stream)
 {
-    struct stream **link = &stream->out->all;
     if (!stream->is_over || stream->calls > 0)
         return;
-    while (*link != stream)
-        link = &(*link)->next;
-    *link = stream->next;
+    LIST_REMOVE(stream, link);
     free(stream);
 }
 
@@ -356,8 +354,8 @@ void snapshot_out_begin(struct snapshot_out *out, uint64_t member)
     stream->out = out;
     stream->member = member;
     stream->began_ms = loop_now_ms(out->options.loop);
-    stream->next = out->all;
-    out->stream = out->all = stream;
+    LIST_INSERT_HEAD(&out->all, stream, link);
+    out->stream = stream;
     snapshot_open_encode(&body, &(struct snapshot_open){SNAPSHOT_OUT_IDLE_MS_MAX});
     if (stream_ask_storaged(stream, PROTO_SNAPSHOT_OPEN, &body, on_opened)) {
         stream_fail(stream, "storaged is not connected");
@@ -422,9 +420,9 @@ struct snapshot_out *snapshot_out_new(const struct snapshot_out_options *options
 /* The callbacks of calls in flight are not called: their clients have been freed. */
 void snapshot_out_free(struct snapshot_out *out)
 {
-    while (out && out->all) {
-        struct stream *stream = out->all;
-        out->all = stream->next;
+    while (out && !LIST_EMPTY(&out->all)) {
+        struct stream *stream = LIST_FIRST(&out->all);
+        LIST_REMOVE(stream, link);
         free(stream);
     }
     free(out);
