@@ -7,6 +7,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 struct buffer {
     uint8_t *bytes;
@@ -21,6 +22,16 @@ struct bytes {
 };
 /* The order of keys: negative, 0 or positive. */
 int bytes_compare(struct bytes a, struct bytes b);
+
+static inline struct bytes bytes_of_text(const char *text)
+{
+    return (struct bytes){(const uint8_t *)text, strlen(text)};
+}
+
+static inline struct bytes buffer_bytes(const struct buffer *buffer)
+{
+    return (struct bytes){buffer->bytes, buffer->length};
+}
 
 /* Makes space for `more` bytes after the content and returns a pointer to it. */
 uint8_t *buffer_reserve(struct buffer *buffer, size_t more);

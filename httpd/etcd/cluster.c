@@ -28,7 +28,7 @@ static struct bytes client_url_of(struct call *call, const struct raft_server *s
     int host_bytes = port ? (int)(port - server->http_url) : (int)strlen(server->http_url);
     snprintf(text, LIMIT_URL_BYTES_MAX + 8, "%.*s:%u", host_bytes, server->http_url,
              (unsigned)etcd_port);
-    return etcd_text(text);
+    return bytes_of_text(text);
 }
 
 static struct bytes peer_url_of(struct call *call, const struct raft_server *server)
@@ -38,7 +38,7 @@ static struct bytes peer_url_of(struct call *call, const struct raft_server *ser
         return (struct bytes){0};
     snprintf(text, LIMIT_ADDRESS_BYTES_MAX + 8, "%s://%s",
              server->traits.is_https ? "https" : "http", server->raft_address);
-    return etcd_text(text);
+    return bytes_of_text(text);
 }
 
 size_t cluster_members(struct call *call, const struct raft_status *status,
@@ -56,7 +56,7 @@ size_t cluster_members(struct call *call, const struct raft_status *status,
         urls[2 * i] = peer_url_of(call, server);
         urls[2 * i + 1] = client_url_of(call, server, port);
         members[i] = (struct etcd_member){.ID = identity_of_server(server),
-                                          .name = etcd_text(is_started ? server->id : ""),
+                                          .name = bytes_of_text(is_started ? server->id : ""),
                                           .peerURLs = &urls[2 * i],
                                           .peerURLs_count = 1,
                                           .clientURLs = &urls[2 * i + 1],

@@ -21,13 +21,13 @@ static void answer_status(struct request *request, const struct node_status *nod
         return;
     }
     bool has_leader = raft->leader.id[0] != '\0';
-    struct bytes error = etcd_text(etcd_no_leader.text);
+    struct bytes error = bytes_of_text(etcd_no_leader.text);
     uint64_t applied = node->store.applied_index;
     uint64_t acknowledged = writes_acknowledged(request->front);
     struct etcd_status_response response = {
         .header = call_header(call, acknowledged > applied ? acknowledged : applied),
-        .version = etcd_text(VERSION_OF_ETCD),
-        .storageVersion = etcd_text(VERSION_OF_ETCD),
+        .version = bytes_of_text(VERSION_OF_ETCD),
+        .storageVersion = bytes_of_text(VERSION_OF_ETCD),
         .dbSize = (int64_t)node->store.file_bytes,
         .dbSizeInUse = (int64_t)node->store.file_bytes,
         .leader = has_leader ? identity_of_node(raft, raft->leader.id) : 0,

@@ -5,11 +5,6 @@
 
 #include "repl/client/request.h"
 
-static inline struct bytes buffer_bytes(const struct buffer *buffer)
-{
-    return (struct bytes){buffer->bytes, buffer->length};
-}
-
 struct change {
     struct buffer key, value;
     bool is_delete;

@@ -120,7 +120,7 @@ static int read_user(void *context, const struct bolt_entry *entry)
 static int read_setting(void *context, const struct bolt_entry *entry)
 {
     struct import *import = context;
-    if (bytes_compare(entry->key, records_text(AUTH_ENABLED)) != 0)
+    if (bytes_compare(entry->key, bytes_of_text(AUTH_ENABLED)) != 0)
         return 0;
     if (entry->value.length != 1)
         return refuse_damaged(import, entry);
@@ -148,7 +148,7 @@ static void put_message(struct buffer *into, unsigned field,
 {
     struct buffer message = {0};
     records_encode(&message, fields);
-    records_put_bytes(into, field, records_bytes(&message));
+    records_put_bytes(into, field, buffer_bytes(&message));
     buffer_free(&message);
 }
 

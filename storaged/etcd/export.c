@@ -149,7 +149,7 @@ static int add_key(struct exporter *exporter)
     };
     records_encode(&exporter->message, fields);
     bolt_add(&exporter->writer, revision_key(revision, exporter->change, place),
-             records_bytes(&exporter->message));
+             buffer_bytes(&exporter->message));
     return 0;
 }
 
@@ -161,9 +161,9 @@ static int add_meta(struct exporter *exporter)
     uint8_t bytes[REVISION_KEY_BYTES];
     struct bytes revision =
         revision_key(view_state(exporter->view)->applied_index + REVISIONS_SKIPPED_MIN, 0, bytes);
-    bolt_add(&exporter->writer, records_text(META_VOTERS), records_text("{}"));
-    bolt_add(&exporter->writer, records_text(META_COMPACTED), revision);
-    bolt_add(&exporter->writer, records_text(META_COMPACTING), revision);
+    bolt_add(&exporter->writer, bytes_of_text(META_VOTERS), bytes_of_text("{}"));
+    bolt_add(&exporter->writer, bytes_of_text(META_COMPACTED), revision);
+    bolt_add(&exporter->writer, bytes_of_text(META_COMPACTING), revision);
     return CURSOR_END;
 }
 
@@ -177,8 +177,8 @@ static int add_auth(struct exporter *exporter)
         return code;
     uint8_t is_enabled = state.is_enabled, revision[8];
     records_store_number(revision, state.changes + 1);
-    bolt_add(&exporter->writer, records_text(AUTH_ENABLED), (struct bytes){&is_enabled, 1});
-    bolt_add(&exporter->writer, records_text(AUTH_REVISION), (struct bytes){revision, 8});
+    bolt_add(&exporter->writer, bytes_of_text(AUTH_ENABLED), (struct bytes){&is_enabled, 1});
+    bolt_add(&exporter->writer, bytes_of_text(AUTH_REVISION), (struct bytes){revision, 8});
     return CURSOR_END;
 }
 
@@ -249,7 +249,7 @@ static int add_system_record(struct exporter *exporter, const struct bucket *buc
     code = bucket->encode(exporter, &record);
     if (!code)
         bolt_add(&exporter->writer, (struct bytes){record.key.bytes + 1, record.key.length - 1},
-                 records_bytes(&exporter->message));
+                 buffer_bytes(&exporter->message));
     return code;
 }
 

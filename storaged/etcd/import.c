@@ -68,8 +68,8 @@ static int note_revision(struct import *import, struct bytes key, uint64_t offse
 /* A compaction may have removed the last changes, if they were deletes. */
 static int read_meta(void *context, const struct bolt_entry *entry)
 {
-    bool is_revision = !bytes_compare(entry->key, records_text(META_COMPACTED)) ||
-                       !bytes_compare(entry->key, records_text(META_COMPACTING));
+    bool is_revision = !bytes_compare(entry->key, bytes_of_text(META_COMPACTED)) ||
+                       !bytes_compare(entry->key, bytes_of_text(META_COMPACTING));
     return is_revision ? note_revision(context, entry->value, entry->offset) : 0;
 }
 
@@ -183,7 +183,7 @@ static int write_key(struct import *import, struct bytes key, struct place place
     int code = bolt_read(import->reader, place.offset, place.length, &import->message);
     if (code)
         return code;
-    if (!records_decode(records_bytes(&import->message), fields) ||
+    if (!records_decode(buffer_bytes(&import->message), fields) ||
         bytes_compare(key, fields[KV_KEY].bytes) != 0)
         return bolt_damaged(import->reader, place.offset, "it has changed while it was read");
     if (!fits(import, key, fields[KV_VALUE].bytes))
@@ -207,7 +207,7 @@ static int write_if_newest(void *context, const struct sorter_item *change)
     if (++import->changes_done % PROGRESS_RECORDS == 0 ||
         import->changes_done == import->changes_count)
         import->reader->progress("changes restored", import->changes_done, import->changes_count);
-    if (!bytes_compare(change->key, records_bytes(&import->key)))
+    if (!bytes_compare(change->key, buffer_bytes(&import->key)))
         return 0;
     import->key.length = 0;
     buffer_append(&import->key, change->key.bytes, change->key.length);

@@ -37,16 +37,6 @@ struct field_value {
     struct bytes bytes;
 };
 
-static inline struct bytes records_text(const char *text)
-{
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
-}
-
-static inline struct bytes records_bytes(const struct buffer *buffer)
-{
-    return (struct bytes){buffer->bytes, buffer->length};
-}
-
 /* Big-endian. */
 uint64_t records_load_number(const uint8_t *at);
 void records_store_number(uint8_t *at, uint64_t number);

@@ -9,11 +9,6 @@ _Static_assert(sizeof("user:") - 1 + USER_NAME_BYTES_MAX <= HTTPD_CLIENT_NAME_BY
                        HTTPD_CLIENT_NAME_BYTES_MAX,
                "no name is cut");
 
-static struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
-}
-
 static void set_name(const struct request *request, const char *kind, struct bytes name)
 {
     struct request_credentials *cached = request->credentials;
@@ -35,10 +30,10 @@ void client_name_update(const struct request *request)
     if (token == TOKEN_ADMIN)
         set_name(request, "admin", (struct bytes){0});
     else if (!token || token == USER_CERTIFIED)
-        set_name(request, *certificate ? "cert:" : "anonymous", text_bytes(certificate));
+        set_name(request, *certificate ? "cert:" : "anonymous", bytes_of_text(certificate));
     else if (user_is_number(token))
         set_name(request, "user:", accounts_name(access_accounts(request->front), token));
     else
         set_name(request, "token:",
-                 text_bytes(access_is_still_valid(request) ? access_client_name(request) : ""));
+                 bytes_of_text(access_is_still_valid(request) ? access_client_name(request) : ""));
 }

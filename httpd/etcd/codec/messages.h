@@ -8,12 +8,6 @@
 
 #include <string.h>
 
-/* A text for a member of an answer. */
-static inline struct bytes etcd_text(const char *text)
-{
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
-}
-
 /* ---- for several services ---- */
 
 /* Messages without fields, and those of which no field is used. The struct does not exist: pass NULL to

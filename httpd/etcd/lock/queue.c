@@ -4,11 +4,6 @@
 #include "httpd/etcd/rpc/keys.h"
 #include "proto/message.h"
 
-static struct bytes bytes_of(const struct buffer *buffer)
-{
-    return (struct bytes){buffer->bytes, buffer->length};
-}
-
 /* ---- reading ---- */
 
 static void on_fetched(void *context, unsigned status)
@@ -46,8 +41,8 @@ const struct etcd_error *queue_open(struct queue *queue, struct request *request
     buffer_append(&queue->prefix, "/", 1);
     buffer_append(&queue->end, name.bytes, name.length);
     buffer_append(&queue->end, "0", 1); /* follows '/' */
-    queue->range = (struct etcd_range_request){.key = bytes_of(&queue->prefix),
-                                               .range_end = bytes_of(&queue->end),
+    queue->range = (struct etcd_range_request){.key = buffer_bytes(&queue->prefix),
+                                               .range_end = buffer_bytes(&queue->end),
                                                .limit = !queue->needs_all,
                                                .keys_only = queue->needs_all,
                                                .sort_target = ETCD_SORT_CREATE};
@@ -77,7 +72,7 @@ static void on_news(void *context)
 
 void queue_wait(struct queue *queue, struct bytes key)
 {
-    struct bytes watched = key.length ? key : bytes_of(&queue->prefix);
+    struct bytes watched = key.length ? key : buffer_bytes(&queue->prefix);
     buffer_clear(&queue->watched, SIZE_MAX);
     buffer_append(&queue->watched, watched.bytes, watched.length);
     queue->watcher = (struct watcher){.watch = {.from = queue->index + 1,

@@ -77,7 +77,7 @@ static void refuse(struct watch_stream *stream, const char *reason)
                       (struct etcd_watch_response){.watch_id = WATCH_NO_ID,
                                                    .created = true,
                                                    .canceled = true,
-                                                   .cancel_reason = etcd_text(reason)});
+                                                   .cancel_reason = bytes_of_text(reason)});
 }
 
 static void refuse_at(struct watch_stream *stream, enum overrun limit, const char *reason)

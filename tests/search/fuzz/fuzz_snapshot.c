@@ -32,7 +32,7 @@ static void add_keys(struct bolt_writer *writer)
         records_store_number(place, i);
         records_encode(&message, fields);
         bolt_add(writer, (struct bytes){place, REVISION_KEY_BYTES + (i % 5 == 0)},
-                 records_bytes(&message));
+                 buffer_bytes(&message));
     }
     bolt_end_bucket(writer, BUCKET_KEYS);
     buffer_free(&message);
@@ -56,8 +56,8 @@ static void make_original(void)
         add_bucket(&writer, BUCKET_ROLES, BYTES("r"), BYTES("\n\1r\22\10\10\2\22\1a\32\1b"));
         add_bucket(&writer, BUCKET_USERS, BYTES("root"),
                    BYTES("\n\4root\22\1h\32\1r\32\4root\42\2\10\0"));
-        add_bucket(&writer, BUCKET_LEASE_OWNERS, BYTES(LEASE_ID), records_bytes(&token));
-        add_bucket(&writer, BUCKET_TOKENS, BYTES(LEASE_ID), records_bytes(&token));
+        add_bucket(&writer, BUCKET_LEASE_OWNERS, BYTES(LEASE_ID), buffer_bytes(&token));
+        add_bucket(&writer, BUCKET_TOKENS, BYTES(LEASE_ID), buffer_bytes(&token));
         add_keys(&writer);
         add_bucket(&writer, BUCKET_LEASES, BYTES(LEASE_ID), BYTES("\10\7\20\74\170\11"));
         add_bucket(&writer, BUCKET_META, BYTES(META_COMPACTED), BYTES(LEASE_ID "_" LEASE_ID));

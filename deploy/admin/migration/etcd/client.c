@@ -320,7 +320,7 @@ static int log_in(struct etcd_client *client, struct error *error)
     if (!password)
         password = user + name_length + (user[name_length] == ':');
     struct etcd_authenticate_request request = {.name = {(const uint8_t *)user, name_length},
-                                                .password = etcd_text(password)};
+                                                .password = bytes_of_text(password)};
     struct etcd_authenticate_response response = {0};
     client->token.length = 0;
     int code = exchange(client, ETCD_AUTHENTICATE, &request, &response, error);

@@ -33,7 +33,7 @@ static int check_members(const struct etcd_members_response *response, const cha
     for (size_t i = 0; i < response->members_count; i++) {
         const struct etcd_member *member = &response->members[i];
         if (member->ID == response->header->member_id)
-            is_own = !bytes_compare(member->name, etcd_text(name));
+            is_own = !bytes_compare(member->name, bytes_of_text(name));
         for (size_t j = 0; member->name.length && j < i; j++)
             if (!bytes_compare(member->name, response->members[j].name))
                 return error_set(error, -EINVAL,

@@ -140,8 +140,8 @@ static int read_word(struct move *move)
             buffer_append(&move->input, &byte, byte != '\r' && move->input.length <= strlen(WORD));
             continue;
         }
-        move->has_word =
-            !bytes_compare((struct bytes){move->input.bytes, move->input.length}, etcd_text(WORD));
+        move->has_word = !bytes_compare((struct bytes){move->input.bytes, move->input.length},
+                                        bytes_of_text(WORD));
         move->input.length = 0;
         if (!move->has_word && has_ended)
             return error_set(&move->error, -ECANCELED,

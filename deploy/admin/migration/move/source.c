@@ -12,7 +12,7 @@ static const struct bytes zero = {(const uint8_t *)"", 1}; /* the first key, and
 unsigned source_add_endpoint(struct source *source, struct bytes url)
 {
     for (unsigned i = 0; i < source->endpoints_count; i++)
-        if (!bytes_compare(url, etcd_text(source->endpoints[i].url)))
+        if (!bytes_compare(url, bytes_of_text(source->endpoints[i].url)))
             return i;
     source->endpoints_count -= source->endpoints_count == MOVE_ENDPOINTS_MAX;
     struct source_endpoint *endpoint = &source->endpoints[source->endpoints_count];

@@ -28,13 +28,13 @@ static void encode(struct fuzz_call *call, const char *grpc_path, const char *js
 
 static struct etcd_range_request random_range(struct fuzz_call *call)
 {
-    struct etcd_range_request range = {.key = etcd_text(call->key),
+    struct etcd_range_request range = {.key = bytes_of_text(call->key),
                                        .serializable = world_one_in(3)};
     if (world_one_in(4)) {
         call_expect(call, 1, false);
         return range;
     }
-    range.range_end = etcd_text(call->end_key);
+    range.range_end = bytes_of_text(call->end_key);
     range.limit = world_one_in(3) ? world_below(MODEL_KEYS) : 0;
     range.sort_order = world_one_in(3) ? ETCD_SORT_DESCEND : ETCD_SORT_ASCEND;
     if (world_one_in(5))
@@ -45,8 +45,8 @@ static struct etcd_range_request random_range(struct fuzz_call *call)
 
 static struct etcd_put_request random_put(struct fuzz_call *call)
 {
-    struct bytes value = etcd_text(call_write_value(call));
-    return (struct etcd_put_request){etcd_text(call_write_key(call)), value,
+    struct bytes value = bytes_of_text(call_write_value(call));
+    return (struct etcd_put_request){bytes_of_text(call_write_key(call)), value,
                                      .prev_kv = world_one_in(2)};
 }
 
@@ -88,7 +88,8 @@ static void make_txn(struct fuzz_call *call)
 
 static void make_watch(struct fuzz_call *call)
 {
-    struct etcd_watch_create_request create = {etcd_text(call->key), etcd_text(call->end_key),
+    struct etcd_watch_create_request create = {bytes_of_text(call->key),
+                                               bytes_of_text(call->end_key),
                                                .start_revision = (int64_t)call_go_back(call)};
     call->kind = CALL_WATCH;
     encode(call, "/etcdserverpb.Watch/Watch", "/v3/watch", SCHEMAS(watch),
@@ -97,7 +98,7 @@ static void make_watch(struct fuzz_call *call)
 
 static void make_election(struct fuzz_call *call)
 {
-    struct etcd_leader_request leader = {etcd_text(call->is_forbidden ? FORBIDDEN : "a")};
+    struct etcd_leader_request leader = {bytes_of_text(call->is_forbidden ? FORBIDDEN : "a")};
     call->first = 0;
     call->end = 1;
     if (world_one_in(2)) {

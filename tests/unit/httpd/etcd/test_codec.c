@@ -252,7 +252,8 @@ END_TEST
 START_TEST(test_codec_records_can_be_written_one_by_one)
 {
     struct etcd_response_header header = {.revision = 7};
-    struct etcd_key_value kvs[] = {{.key = etcd_text("a"), .lease = -1}, {.key = etcd_text("b")}};
+    struct etcd_key_value kvs[] = {{.key = bytes_of_text("a"), .lease = -1},
+                                   {.key = bytes_of_text("b")}};
     struct etcd_range_response answer = {.header = &header, .more = true, .count = 9};
     for (enum encoding encoding = ENCODING_PROTOBUF; encoding <= ENCODING_JSON; encoding++)
         for (size_t count = 0; count <= 2; count++) {
