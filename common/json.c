@@ -36,17 +36,14 @@ bool json_text_is(const struct json_text *text, const char *expected)
 
 static bool read_hex4(struct json_reader *reader, uint32_t *ret_value)
 {
-    static const char digits[] = "0123456789abcdef";
     uint32_t value = 0;
     if (reader->end - reader->at < 4)
         return false;
     for (unsigned i = 0; i < 4; i++) {
-        uint8_t byte = *reader->at++;
-        const char *digit =
-            byte ? strchr(digits, byte >= 'A' && byte <= 'F' ? byte + 32 : byte) : NULL;
-        if (!digit)
+        int digit = text_hex_digit(*reader->at++);
+        if (digit < 0)
             return false;
-        value = value << 4 | (uint32_t)(digit - digits);
+        value = value << 4 | (uint32_t)digit;
     }
     *ret_value = value;
     return true;

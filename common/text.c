@@ -16,6 +16,17 @@ bool text_read_number(const void *bytes, size_t length, uint64_t *ret_number)
     return length > 0;
 }
 
+int text_hex_digit(uint8_t byte)
+{
+    if (byte >= '0' && byte <= '9')
+        return byte - '0';
+    if (byte >= 'a' && byte <= 'f')
+        return byte - 'a' + 10;
+    if (byte >= 'A' && byte <= 'F')
+        return byte - 'A' + 10;
+    return -1;
+}
+
 char *text_write_number(char *into, uint64_t number)
 {
     char digits[TEXT_NUMBER_BYTES], *end = digits + sizeof(digits), *at = end;

@@ -7,6 +7,8 @@
 
 /* Parses an integer from 0 to 2^64 - 1, which consists only of decimal digits. */
 bool text_read_number(const void *bytes, size_t length, uint64_t *ret_number);
+/* The value of a hexadecimal digit in either case, or -1. */
+int text_hex_digit(uint8_t byte);
 /* Writes the decimal digits and a NUL, several times faster than printf. Returns the place of the NUL. */
 #define TEXT_NUMBER_BYTES 21u
 char *text_write_number(char *into, uint64_t number);

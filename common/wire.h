@@ -98,5 +98,12 @@ static inline void wire_store_u64(uint8_t *at, uint64_t value)
     memcpy(at, &value, sizeof(value));
 }
 
+/* For qsort and bsearch. The numbers need not be aligned. */
+static inline int wire_compare_u64(const void *a, const void *b)
+{
+    uint64_t first = wire_load_u64(a), second = wire_load_u64(b);
+    return (first > second) - (first < second);
+}
+
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
                "integers are copied without conversion, so the machine must be little-endian");

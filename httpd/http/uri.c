@@ -2,19 +2,10 @@
  * enough for all parameters, followed by the path. */
 #include "httpd/http/uri.h"
 
+#include "common/text.h"
+
 #include <errno.h>
 #include <string.h>
-
-static int hex_digit(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9')
-        return byte - '0';
-    if (byte >= 'a' && byte <= 'f')
-        return byte - 'a' + 10;
-    if (byte >= 'A' && byte <= 'F')
-        return byte - 'A' + 10;
-    return -1;
-}
 
 int uri_decode(const uint8_t *text, size_t length, bool is_query, uint8_t *into, size_t *ret_length)
 {
@@ -26,7 +17,7 @@ int uri_decode(const uint8_t *text, size_t length, bool is_query, uint8_t *into,
         } else if (byte == '%') {
             if (length - i < 3)
                 return -EINVAL;
-            int high = hex_digit(text[i + 1]), low = hex_digit(text[i + 2]);
+            int high = text_hex_digit(text[i + 1]), low = text_hex_digit(text[i + 2]);
             if (high < 0 || low < 0)
                 return -EINVAL;
             byte = (uint8_t)(high << 4 | low);

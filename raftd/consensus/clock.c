@@ -11,6 +11,7 @@
 #include "raftd/consensus/private.h"
 
 #include "common/clock.h"
+#include "common/wire.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -18,12 +19,6 @@
 /* The clocks of machines that are synchronized differ less, even if a message was on its way for a
  * while. So the leader usually writes its own time, which is exact. */
 #define CLOCK_DIFFERENCE_MS_MAX 1000u
-
-static int compare_times(const void *a, const void *b)
-{
-    const uint64_t *first = a, *second = b;
-    return *first < *second ? -1 : *first > *second;
-}
 
 static struct member_clock *clock_slot(struct consensus *consensus, uint64_t member)
 {
@@ -64,7 +59,7 @@ static uint64_t time_of_majority(const struct consensus *consensus, uint64_t own
     for (unsigned i = 0; i < RAFT_MEMBERS_MAX; i++)
         if (membership_server(&consensus->membership, consensus->clocks[i].member))
             times[count++] = (now_us + consensus->clocks[i].ahead_us) / 1000;
-    qsort(times, count, sizeof(*times), compare_times);
+    qsort(times, count, sizeof(*times), wire_compare_u64);
     uint64_t low_ms = times[(count - 1) / 2], high_ms = times[count / 2];
     if (own_ms + CLOCK_DIFFERENCE_MS_MAX < low_ms)
         return low_ms;

@@ -3,6 +3,7 @@
 
 #include "common/entropy.h"
 #include "common/file.h"
+#include "common/wire.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,12 +13,6 @@
 #include <string.h>
 
 #define INSTALLED_PATH "raft/installed.log" /* not the name of a segment, so a start ignores it */
-
-static int compare_index(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
 
 int log_list_files(uint64_t **ret_firsts, size_t *ret_count, struct error *error)
 {
@@ -37,7 +32,7 @@ int log_list_files(uint64_t **ret_firsts, size_t *ret_count, struct error *error
     }
     (void)closedir(directory);
     if (count)
-        qsort(firsts, count, sizeof(*firsts), compare_index);
+        qsort(firsts, count, sizeof(*firsts), wire_compare_u64);
     *ret_firsts = firsts;
     *ret_count = count;
     return 0;

@@ -1,5 +1,6 @@
 #include "repl/client/word.h"
 
+#include "common/text.h"
 #include "repl/client/display.h"
 
 #include <cjson/cJSON.h>
@@ -16,17 +17,6 @@ struct splitter {
     struct error *error;
 };
 
-static int hex_digit(char digit)
-{
-    if (digit >= '0' && digit <= '9')
-        return digit - '0';
-    if (digit >= 'a' && digit <= 'f')
-        return digit - 'a' + 10;
-    if (digit >= 'A' && digit <= 'F')
-        return digit - 'A' + 10;
-    return -1;
-}
-
 /* Reads the escape at `bytes`, without its backslash. Returns its length, or 0 if it is invalid. */
 static size_t escape_read(const char *bytes, size_t length, char *ret_byte)
 {
@@ -34,8 +24,8 @@ static size_t escape_read(const char *bytes, size_t length, char *ret_byte)
     if (length == 0)
         return 0;
     if (bytes[0] == 'x') {
-        int high = length >= 3 ? hex_digit(bytes[1]) : -1;
-        int low = length >= 3 ? hex_digit(bytes[2]) : -1;
+        int high = length >= 3 ? text_hex_digit((uint8_t)bytes[1]) : -1;
+        int low = length >= 3 ? text_hex_digit((uint8_t)bytes[2]) : -1;
         if (high < 0 || low < 0)
             return 0;
         *ret_byte = (char)(unsigned char)(high << 4 | low);

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/config/config.h"
+#include "common/wire.h"
 #include "proto/contracts/follow_pipe.h"
 #include "proto/message.h"
 #include "storaged/etcd/refusals.h"
@@ -91,17 +92,12 @@ static int forget_deadline(struct follow *follow, const struct lease_info *lease
     return lease->deadline_ms ? set_lease(follow, lease->id, lease->ttl_ms) : 0;
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-    uint64_t first = wire_load_u64(a), second = wire_load_u64(b);
-    return (first > second) - (first < second);
-}
-
 /* If it still has keys, the list is older than its grant, or newer than its deletes. */
 static int drop_unless_listed(struct follow *follow, const struct lease_info *lease)
 {
     size_t count = follow->data.length / sizeof(lease->id);
-    if (count && bsearch(&lease->id, follow->data.bytes, count, sizeof(lease->id), compare_ids))
+    if (count &&
+        bsearch(&lease->id, follow->data.bytes, count, sizeof(lease->id), wire_compare_u64))
         return 0;
     return lease->keys_count ? set_lease(follow, lease->id, UNKNOWN_TTL_MS)
                              : mirror_remove_lease(follow->store, lease->id);

@@ -173,12 +173,6 @@ int64_t replica_revision(const struct replica *replica)
 
 /* ---- leases ---- */
 
-static int compare_ids(const void *a, const void *b)
-{
-    uint64_t first = wire_load_u64(a), second = wire_load_u64(b);
-    return (first > second) - (first < second);
-}
-
 int replica_set_leases(struct replica *replica, const struct etcd_lease_leases_response *list,
                        replica_ttl_fn *ask, void *context, struct error *error)
 {
@@ -186,7 +180,7 @@ int replica_set_leases(struct replica *replica, const struct etcd_lease_leases_r
     for (size_t i = 0; i < list->leases_count; i++)
         wire_put_u64(&ids, (uint64_t)list->leases[i].ID);
     if (ids.length)
-        qsort(ids.bytes, list->leases_count, sizeof(uint64_t), compare_ids);
+        qsort(ids.bytes, list->leases_count, sizeof(uint64_t), wire_compare_u64);
     add(replica, (struct follow_message){.kind = FOLLOW_LEASES}, (struct bytes){0},
         (struct bytes){ids.bytes, ids.length});
     buffer_free(&ids);
