@@ -55,7 +55,7 @@ static int system_sync(int fd)
 static int system_flush(int fd, uint64_t offset, uint64_t bytes, unsigned flags)
 {
     int code = errno_or(sync_file_range(fd, (off_t)offset, (off_t)bytes, flags));
-    return code == -EIO || code == -ENOSPC || code == -EDQUOT ? code : 0;
+    return code == -EIO || file_lacks_space(code) ? code : 0;
 }
 
 static int system_sync_full(int fd)

@@ -7,6 +7,7 @@
  * After a failed sync or EIO the caller must end the process and never retry (invariant 7). */
 #pragma once
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -44,6 +45,12 @@ int file_sync(const char *point, int fd);
 /* What a failed sync means for a caller that writes again when a full disk has space: -EIO, even if
  * the disk was full. Nobody knows what is on the disk then, so it must not try again. */
 int file_code_of_sync(int code);
+
+/* Whether the error says that the disk is full, or the quota is used up. */
+static inline bool file_lacks_space(int code)
+{
+    return code == -ENOSPC || code == -EDQUOT;
+}
 /* Writes data to the disk early, so that the next sync of this file is short, and a sync of another
  * file on the same disk (the log) does not wait for a lot of data. Must be called after each write,
  * with ascending offsets and a struct that is zero-initialised. Whenever FILE_WRITEBACK_BYTES have

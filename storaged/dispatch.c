@@ -50,11 +50,6 @@ static void storaged_add_result(struct storaged *storaged, const struct apply_en
                &(struct applied_result){into.bytes, into.length});
 }
 
-static bool is_no_space(int code)
-{
-    return code == -ENOSPC || code == -EDQUOT || code == -EBUSY;
-}
-
 void storaged_on_progress(void *context)
 {
     struct storaged *storaged = context;
@@ -81,7 +76,7 @@ static int storaged_apply_list(struct storaged *storaged, uint64_t first_index,
            apply_next(list, &entry)) {
         struct command_result result;
         int code = store_apply(storaged->store, &entry, &result);
-        if (is_no_space(code) && store_applied_index(storaged->store) >= first_index)
+        if (pager_lacks_space(code) && store_applied_index(storaged->store) >= first_index)
             return 0; /* raftd sends the remaining entries again */
         if (code)
             return code;
@@ -98,7 +93,7 @@ static int storaged_apply_list(struct storaged *storaged, uint64_t first_index,
 static bool storaged_reserve(struct storaged *storaged, uint64_t bytes, uint64_t entries)
 {
     int code = store_reserve(storaged->store, bytes, entries);
-    if (code && !is_no_space(code)) {
+    if (code && !pager_lacks_space(code)) {
         logger_error("file_growth_failed", "reason=\"%s\"", strerror(-code));
         storaged->damaged = true;
         loop_stop(storaged->loop, EXIT_CODE_FAILURE);
@@ -147,7 +142,7 @@ static int storaged_on_apply(struct storaged *storaged, struct bus_request *requ
     } else if (storaged->damaged || store_is_full(storaged->store) ||
                !storaged_reserve(storaged, bytes, list.left)) {
         head->status = PROTO_STATUS_BUSY;
-    } else if (is_no_space(code = storaged_apply_list(storaged, apply.first_index, &list))) {
+    } else if (pager_lacks_space(code = storaged_apply_list(storaged, apply.first_index, &list))) {
         head->status = PROTO_STATUS_BUSY;
     } else if (code) {
         storaged_stop_at_entry(storaged, code);

@@ -47,7 +47,7 @@ static int save(const struct buffer *body)
 {
     static bool has_reserve;
     int code = state_file_save("hard_state.save", HARD_STATE_PATH, HARD_STATE_MAGIC, body);
-    if (code == -ENOSPC || code == -EDQUOT) {
+    if (file_lacks_space(code)) {
         has_reserve = false;
         (void)file_unlink("hard_state.reserve", RESERVE_PATH);
         code = state_file_save("hard_state.save", HARD_STATE_PATH, HARD_STATE_MAGIC, body);

@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/clock.h"
+#include "common/file.h"
 #include "common/logger.h"
 #include "proto/contracts/revisions.h"
 #include "proto/message.h"
@@ -120,7 +121,7 @@ static int run_step(void *context)
         code = run_entries(archive);
     if (!code)
         code = run_base(archive);
-    bool is_full = code == -ENOSPC || code == -EDQUOT;
+    bool is_full = file_lacks_space(code);
     step->has_made_space = is_full && archive_disk_make_space(&archive->disk);
     if (code)
         (void)error_set_errno(&step->error, code, "cannot write to %s", archive->disk.folder);

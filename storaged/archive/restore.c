@@ -266,11 +266,6 @@ static int write_checkpoint(struct store *store)
     return 0;
 }
 
-static bool is_no_space(int code)
-{
-    return code == -ENOSPC || code == -EDQUOT || code == -EBUSY;
-}
-
 /* A checkpoint frees pages, but only two checkpoints later. */
 static int apply_entry(struct store *store, const struct apply_entry *entry)
 {
@@ -285,7 +280,7 @@ static int apply_entry(struct store *store, const struct apply_entry *entry)
             code = store_reserve(store, entry->data_bytes, 1);
         if (!code)
             code = store_apply(store, entry, &ignored);
-        if (!is_no_space(code))
+        if (!pager_lacks_space(code))
             return code;
         code = 0;
     }

@@ -70,15 +70,11 @@ static int step_refuse(struct step *step, uint16_t status, const char *reason)
     return 0;
 }
 
-static bool is_full(int code)
-{
-    return code == -ENOSPC || code == -EDQUOT;
-}
-
 /* A system call for the disk failed. */
 static int step_fail(struct step *step, int code, const char *reason)
 {
-    (void)step_refuse(step, is_full(code) ? PROTO_STATUS_NO_SPACE : PROTO_STATUS_REFUSED, reason);
+    (void)step_refuse(step, file_lacks_space(code) ? PROTO_STATUS_NO_SPACE : PROTO_STATUS_REFUSED,
+                      reason);
     return code == -EIO ? code : 0;
 }
 
@@ -108,7 +104,7 @@ static int step_refuse_chunk(struct step *step, int code)
  * remains, which gives copies of this file their format version (bulk_add). Returns `code` if that does not help. */
 static int incoming_cut_history(struct incoming *incoming, int code)
 {
-    if (!is_full(code) || bulk_tree(incoming->bulk) != TREE_HISTORY)
+    if (!file_lacks_space(code) || bulk_tree(incoming->bulk) != TREE_HISTORY)
         return code;
     incoming->has_cut_history = incoming->skips_values = true;
     code = bulk_drop_history(incoming->bulk);

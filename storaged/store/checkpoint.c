@@ -25,12 +25,6 @@ static uint64_t pages_of_commit(const struct store *store)
     return freemap_bytes(pager_pages(store->pager)) / PAGE_BYTES + 64;
 }
 
-/* pager_reserve has found no space. */
-static bool must_wait(int code)
-{
-    return code == -ENOSPC || code == -EDQUOT || code == -EBUSY;
-}
-
 /* Free space in the file and on the disk. After the disk has refused to grow the file, the free
  * space that it reports is ignored, because quotas and other users reduce it. Free pages count only
  * if they are contiguous: a large value that fits none of them would make the file grow, and on a
@@ -165,7 +159,7 @@ static bool will_have_more_space(const struct store *store)
 static int reserve(struct store *store, uint64_t pages)
 {
     int code = pager_reserve(store->pager, pages, false);
-    if (must_wait(code) && !will_have_more_space(store))
+    if (pager_lacks_space(code) && !will_have_more_space(store))
         return 0;
     store->needs_space = code != 0;
     return code;

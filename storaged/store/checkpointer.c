@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/clock.h"
+#include "common/file.h"
 #include "common/logger.h"
 #include "storaged/store/scouts.h"
 
@@ -156,7 +157,7 @@ static void checkpointer_on_written(void *context, int code)
         checkpointer->is_written = code == 0;
     } else if (!code) {
         checkpointer_on_success(checkpointer);
-    } else if (code == -ENOSPC || code == -EDQUOT) {
+    } else if (file_lacks_space(code)) {
         store_set_no_space(checkpointer->store, true);
         logger_debug("checkpoint_postponed", "retry_ms=%u reason=\"the disk is full\"",
                      CHECKPOINT_RETRY_MS); /* raftd reports the full disk (disk_space.h) */
@@ -220,7 +221,7 @@ struct checkpointer *checkpointer_new(const struct checkpointer_options *options
 static int checkpointer_write_last(struct checkpointer *checkpointer)
 {
     int code = checkpointer->code;
-    if (code && code != -ENOSPC && code != -EDQUOT)
+    if (code && !file_lacks_space(code))
         return code;
     code = 0;
     if (store_checkpoint_is_open(checkpointer->store) && !checkpointer->is_written)

@@ -20,6 +20,7 @@
 #pragma once
 
 #include "common/error.h"
+#include "common/file.h"
 #include "storaged/tree/freemap.h"
 #include "storaged/tree/meta.h"
 #include "storaged/tree/node.h"
@@ -146,6 +147,11 @@ bool pager_may_shrink(const struct pager *pager);
  * `retry_reserve`. Returns 0, -ENOSPC, -EBUSY (a commit is changing the length of the file: try
  * again later), or another negative errno, after which the process must exit. */
 int pager_reserve(struct pager *pager, uint64_t pages, bool retry_reserve);
+/* Whether this error of pager_reserve only means that there is no space now. */
+static inline bool pager_lacks_space(int code)
+{
+    return file_lacks_space(code) || code == -EBUSY;
+}
 /* The disk had no space for the reserve. */
 bool pager_is_short_of_space(const struct pager *pager);
 /* Pages that can be created without growing the file. */

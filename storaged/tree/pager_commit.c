@@ -42,11 +42,6 @@ static struct page_ref pager_make_freemap(struct pager *pager)
     return ref;
 }
 
-static bool is_no_space(int code)
-{
-    return code == -ENOSPC || code == -EDQUOT;
-}
-
 _Static_assert(FREEMAP_CLUSTER_PAGES *PAGE_BYTES == FILE_WRITEBACK_BYTES,
                "sent to the disk at once");
 
@@ -213,10 +208,10 @@ int pager_reserve(struct pager *pager, uint64_t pages, bool retry_reserve)
         return 0;
     int code = grow_file(pager, &pager->file_pages, pager_file_length(needed + growth));
     pager->freemap.may_grow = !code;
-    pager->is_short_of_space = is_no_space(code);
+    pager->is_short_of_space = file_lacks_space(code);
     if (pager->is_short_of_space && !has_space)
         code = grow_file(pager, &pager->file_pages, needed);
-    return is_no_space(code) && has_space ? 0 : code;
+    return file_lacks_space(code) && has_space ? 0 : code;
 }
 
 void pager_set_tight(struct pager *pager, bool is_tight)
