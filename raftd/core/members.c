@@ -10,10 +10,7 @@
 
 struct progress *members_progress(struct raft *raft, uint64_t member)
 {
-    for (uint32_t i = 0; i < raft->configuration.members_count; i++)
-        if (raft->configuration.members[i].number == member)
-            return &raft->progress[i];
-    return NULL;
+    return (struct progress *)(uintptr_t)raft_progress(raft, member);
 }
 
 const struct progress *raft_progress(const struct raft *raft, uint64_t member)

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define STATUS_AGE_MS_MAX 1000u
 
@@ -85,11 +86,6 @@ static void refresh(struct front *front)
     collector_ask(front, COLLECT_RAFT, on_refreshed, front);
 }
 
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 void identity_on_applied(struct front *front, uint64_t revision)
 {
     share_raise_mark(SHARE_APPLIED, front->node_state.cluster, revision);
@@ -98,8 +94,10 @@ void identity_on_applied(struct front *front, uint64_t revision)
 /* An empty etcd has the revision 1, too. */
 static uint64_t current_revision(struct front *front)
 {
-    identity_on_applied(front, higher(front->node_state.applied_index, 1));
-    return higher(share_mark(SHARE_APPLIED, front->node_state.cluster), writes_acknowledged(front));
+    identity_on_applied(front, MAX(front->node_state.applied_index, 1));
+    uint64_t applied = share_mark(SHARE_APPLIED, front->node_state.cluster);
+    uint64_t acknowledged = writes_acknowledged(front);
+    return MAX(applied, acknowledged);
 }
 
 /* The status advances the revision while no client reads, and has the ids if raftd sends no NODE_STATE. */
