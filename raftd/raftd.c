@@ -99,10 +99,8 @@ static void open_replication(struct raftd *raftd)
                                        .feed = raftd->feed,
                                        .peers = raftd->peers,
                                        .consensus = raftd->consensus};
-    struct snapshot_in_options in = {.loop = raftd->loop,
-                                     .feed = raftd->feed,
-                                     .peers = raftd->peers,
-                                     .consensus = raftd->consensus};
+    struct snapshot_in_options in = {
+        .loop = raftd->loop, .feed = raftd->feed, .consensus = raftd->consensus};
     struct replicate_options replicate = {
         .loop = raftd->loop, .consensus = raftd->consensus, .peers = raftd->peers};
     raftd->changes = changes_new(&changes);

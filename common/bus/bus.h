@@ -173,7 +173,6 @@ struct bus_server_options {
 };
 
 struct bus_server_counters {
-    uint64_t requests;
     uint64_t refused; /* damaged frames, and those with another version or epoch or before HELLO */
 };
 

@@ -217,7 +217,6 @@ static void link_on_frame(void *context, const struct frame *frame)
         struct buffer space = {0};
         if (link->converter)
             request.type = link->converter->received(request.type, &request.body, &space);
-        server->counters.requests++;
         server->options.on_request(server->options.context, &request);
         free(space.bytes);
     }

@@ -53,9 +53,9 @@ static struct reply reply_for(const char *caches, const char *type, size_t more_
     return reply;
 }
 
-static struct reply reply_new(const char *type, size_t more_bytes)
+static struct reply reply_new(const char *type)
 {
-    return reply_for(CACHE_NOTHING, type, more_bytes);
+    return reply_for(CACHE_NOTHING, type, 0);
 }
 
 void reply_format_etag(uint64_t revision, char into[REPLY_ETAG_BYTES])
@@ -131,12 +131,12 @@ struct reply reply_not_modified(uint64_t revision)
 
 struct reply reply_ok(void)
 {
-    return with_copy(reply_new(TYPE_TEXT, 0), "OK\n", 3);
+    return with_copy(reply_new(TYPE_TEXT), "OK\n", 3);
 }
 
 struct reply reply_written(uint64_t revision, bool has_etag)
 {
-    struct reply reply = reply_new(TYPE_TEXT, 0);
+    struct reply reply = reply_new(TYPE_TEXT);
     if (has_etag)
         add_etag(&reply, revision);
     add_number(&reply, HEADER_REVISION, revision);
@@ -150,12 +150,12 @@ struct reply reply_text(char *text)
 
 struct reply reply_typed(char *text, const char *type)
 {
-    return with_body(reply_new(type, 0), text, strlen(text));
+    return with_body(reply_new(type), text, strlen(text));
 }
 
 struct reply reply_static(const char *text, const char *type)
 {
-    struct reply reply = with_body(reply_new(type, 0), (void *)(uintptr_t)text, strlen(text));
+    struct reply reply = with_body(reply_new(type), (void *)(uintptr_t)text, strlen(text));
     reply.is_body_static = true;
     return reply;
 }
@@ -191,12 +191,12 @@ struct reply reply_file(const struct reply_file *file, bool is_known)
 
 struct reply reply_json(struct buffer *json)
 {
-    return with_body(reply_new(TYPE_JSON, 0), json->bytes, json->length);
+    return with_body(reply_new(TYPE_JSON), json->bytes, json->length);
 }
 
 struct reply reply_transaction(struct buffer *json, uint64_t revision)
 {
-    struct reply reply = reply_new(TYPE_JSON, 0);
+    struct reply reply = reply_new(TYPE_JSON);
     add_number(&reply, HEADER_REVISION, revision);
     return with_body(reply, json->bytes, json->length);
 }
@@ -210,12 +210,12 @@ static struct reply with_stream(struct reply reply, struct stream *stream)
 
 struct reply reply_stream(struct stream *stream, const char *type)
 {
-    return with_stream(reply_new(type, 0), stream);
+    return with_stream(reply_new(type), stream);
 }
 
 struct reply reply_stream_of(struct stream *stream, const char *type, uint64_t applied_index)
 {
-    struct reply reply = reply_new(type, 0);
+    struct reply reply = reply_new(type);
     add_number(&reply, HEADER_APPLIED_INDEX, applied_index);
     return with_stream(reply, stream);
 }
@@ -233,7 +233,7 @@ struct reply reply_events(struct stream *stream, uint64_t applied_index)
 struct reply reply_problem(const struct problem *problem)
 {
     char *text = problem_render(problem), challenge[PROBLEM_CHALLENGE_BYTES];
-    struct reply reply = reply_new(TYPE_PROBLEM, 0);
+    struct reply reply = reply_new(TYPE_PROBLEM);
     if (problem->retry_after_s)
         add_number(&reply, "Retry-After", problem->retry_after_s);
     if (problem->status == HTTP_UNAUTHORIZED || problem->token_error) {

@@ -79,21 +79,20 @@ bool progress_on_match(struct progress *progress, uint64_t index)
     return is_new;
 }
 
-bool progress_on_reject(struct progress *progress, uint64_t rejected, uint64_t index)
+void progress_on_reject(struct progress *progress, uint64_t rejected, uint64_t index)
 {
     if (rejected <= progress->match)
-        return false;
+        return;
     if (progress->state == PROGRESS_REPLICATE) {
         progress_probe(progress);
-        return true;
+        return;
     }
     if (rejected != progress->next - 1)
-        return false;
+        return;
     uint64_t next = (index < rejected ? index : rejected - 1) + 1;
     progress->next = next > progress->match ? next : progress->match + 1;
     progress->arrived = progress->next - 1; /* entries that were not durable may be lost */
     progress->probe_is_pending = false;
-    return true;
 }
 
 void progress_on_tick(struct progress *progress, uint64_t elapsed_ms, uint64_t stall_ms_max,

@@ -45,9 +45,9 @@ bool progress_may_send(const struct progress *progress);
 void progress_on_sent(struct progress *progress, uint64_t last_index, uint32_t count);
 /* The entries up to `index` are durable on the member. Returns true if this was not known. */
 bool progress_on_match(struct progress *progress, uint64_t index);
-/* The member rejected an APPEND after `rejected`; the logs may match up to `index`. Returns false
- * if the reply is old. */
-bool progress_on_reject(struct progress *progress, uint64_t rejected, uint64_t index);
+/* The member rejected an APPEND after `rejected`; the logs may match up to `index`. An old reply
+ * is ignored. */
+void progress_on_reject(struct progress *progress, uint64_t rejected, uint64_t index);
 /* The member now has the entries up to `index`, which may not be durable yet. */
 void progress_on_verified(struct progress *progress, uint64_t index);
 /* `last_index` is that of the leader's log. */

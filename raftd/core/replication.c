@@ -52,8 +52,8 @@ void raft_on_append_reply(struct raft *raft, const struct raft_event *event,
     if (progress->has_lost_entries)
         return; /* the member sent this before it lost them */
     if (!message->ok) {
-        (void)progress_on_reject(progress, message->rejected,
-                                 terms_last_match(&raft->terms, message->index, message->log_term));
+        progress_on_reject(progress, message->rejected,
+                           terms_last_match(&raft->terms, message->index, message->log_term));
         return;
     }
     if (!progress_on_match(progress, message->index))

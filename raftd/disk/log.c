@@ -47,7 +47,6 @@ int log_open(struct log **ret_log, const struct log_options *options, uint64_t *
     struct log *log = memory_new_zeroed(1, sizeof(*log));
     log->options = *options;
     log->previous_index = options->previous_index;
-    log->previous_term = options->previous_term;
     log->last_term = options->previous_term;
     terms_reset(&log->terms_found, options->previous_index, options->previous_term);
     int code = log_load(log, ret_torn_bytes, error);

@@ -28,7 +28,7 @@ struct log {
     struct batch *collecting; /* the last of them, to which log_append adds; or NULL */
     uint64_t last_index, last_term;
     uint64_t durable_index;
-    uint64_t previous_index, previous_term;
+    uint64_t previous_index;
     uint64_t syncs, entries_written;
     struct histogram sync_times;
     uint64_t write_began_us; /* of the batch that is being written */

@@ -12,7 +12,6 @@
  * accordingly. */
 #pragma once
 
-#include "raftd/peers/peers.h"
 #include "raftd/replication/feed.h"
 
 #define SNAPSHOT_IN_MS_MAX 15000u      /* the time that storaged has for one chunk */
@@ -23,7 +22,6 @@ struct snapshot_in;
 struct snapshot_in_options {
     struct loop *loop;
     struct feed *feed;
-    struct peers *peers;
     struct consensus *consensus;
 };
 

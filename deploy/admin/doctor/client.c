@@ -15,15 +15,14 @@
 #define KEY "conure-doctor"
 
 static const struct trial {
-    const char *what, *method, *path, *header;
+    const char *method, *path, *header;
     long status; /* if it succeeds */
 } trials[] = {
-    {.what = "store",
-     .method = "PUT",
+    {.method = "PUT",
      .path = "/kv?value=x&key=",
      .header = "If-Match: \"0\"", /* no key has revision 0 */
      .status = 412},
-    {.what = "read", .method = "GET", .path = "/kv?keys_only=true&limit=1&prefix=", .status = 200},
+    {.method = "GET", .path = "/kv?keys_only=true&limit=1&prefix=", .status = 200},
 };
 
 /* How the node is reached. */

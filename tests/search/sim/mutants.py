@@ -238,9 +238,9 @@ MUTANTS = [
     ]),
     ("a refusal counts as an acknowledgement", "log matching", [
         ("    if (!message->ok) {\n"
-         "        (void)progress_on_reject(",
+         "        progress_on_reject(",
          "    if (0) {\n"
-         "        (void)progress_on_reject("),
+         "        progress_on_reject("),
     ]),
     ("sent entries count as received", "log matching", [
         ("        progress->next = last_index + 1;\n",
