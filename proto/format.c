@@ -152,17 +152,17 @@ static bool is_end(const struct format_member *member, uint16_t version)
     return !member->size || (member->kind == FORMAT_SINCE && member->min > version);
 }
 
-static void members_put(struct buffer *into, struct format_version to, const void *value)
+static void members_put(struct buffer *into, const struct format *format, uint16_t version,
+                        const void *value)
 {
-    for (const struct format_member *member = to.format->members; !is_end(member, to.version);
-         member++)
+    for (const struct format_member *member = format->members; !is_end(member, version); member++)
         member_put(into, member, value);
 }
 
-static bool members_get(struct wire_reader *reader, struct format_version from, void *value)
+static bool members_get(struct wire_reader *reader, const struct format *format, uint16_t version,
+                        void *value)
 {
-    for (const struct format_member *member = from.format->members; !is_end(member, from.version);
-         member++)
+    for (const struct format_member *member = format->members; !is_end(member, version); member++)
         if (!member_get(reader, member, value))
             return false;
     return true;
@@ -170,14 +170,14 @@ static bool members_get(struct wire_reader *reader, struct format_version from, 
 
 void format_put(struct buffer *into, const struct format *format, const void *value)
 {
-    members_put(into, (struct format_version){format, UINT16_MAX}, value);
+    members_put(into, format, UINT16_MAX, value);
 }
 
 bool format_get(struct wire_reader *reader, const struct format *format, void *ret_value)
 {
     if (format->struct_bytes)
         memset(ret_value, 0, format->struct_bytes);
-    bool is_valid = members_get(reader, (struct format_version){format, UINT16_MAX}, ret_value) &&
+    bool is_valid = members_get(reader, format, UINT16_MAX, ret_value) &&
                     (!format->is_valid || format->is_valid(ret_value));
     reader->failed = reader->failed || !is_valid;
     return is_valid;
@@ -288,29 +288,27 @@ bool format_next(struct message_list *list, const struct format *record, void *r
 
 /* ---- other versions ---- */
 
-static bool convert_members(struct wire_reader *body, struct format_version from,
-                            struct format_version to, void *value, struct buffer *into)
+static bool convert_members(struct wire_reader *body, const struct format *format, uint16_t from,
+                            uint16_t to, void *value, struct buffer *into)
 {
-    bool is_valid = members_get(body, from, value);
+    bool is_valid = members_get(body, format, from, value);
     if (is_valid)
-        members_put(into, to, value);
+        members_put(into, format, to, value);
     return is_valid;
 }
 
-int format_convert(struct wire_reader body, struct format_version from, struct format_version to,
+int format_convert(struct wire_reader body, const struct format *format, uint16_t from, uint16_t to,
                    struct buffer *into)
 {
-    void *value = memory_new_zeroed(1, to.format->struct_bytes + FORMAT_RECORD_BYTES_MAX);
+    void *value = memory_new_zeroed(1, format->struct_bytes + FORMAT_RECORD_BYTES_MAX);
     into->length = 0;
-    bool is_valid = convert_members(&body, from, to, value, into);
-    from.format = from.format->record;
-    to.format = to.format->record;
-    if (to.format) {
+    bool is_valid = convert_members(&body, format, from, to, value, into);
+    if (format->record) {
         uint32_t count = wire_get_u32(&body);
         wire_put_u32(into, count);
         for (; is_valid && count; count--)
-            is_valid =
-                convert_members(&body, from, to, memset(value, 0, to.format->struct_bytes), into);
+            is_valid = convert_members(&body, format->record, from, to,
+                                       memset(value, 0, format->record->struct_bytes), into);
     }
     free(value);
     return is_valid && wire_finished(&body) ? 0 : -EPROTO;

@@ -174,12 +174,7 @@ int format_decode_list(struct wire_reader *body, const struct format *format, vo
                        struct message_list *ret_list);
 bool format_next(struct message_list *list, const struct format *record, void *ret_record);
 
-/* A format without the members that were added after this version. */
-struct format_version {
-    const struct format *format;
-    uint16_t version;
-};
-/* Replaces the content of `into` by the same message in another format of the same structs. The members
- * that `from` lacks are zeros. Returns 0 or -EPROTO. */
-int format_convert(struct wire_reader body, struct format_version from, struct format_version to,
+/* Replaces the content of `into` by the same message of another MESSAGES_VERSION. The members that the
+ * version `from` lacks are zeros. Returns 0 or -EPROTO. */
+int format_convert(struct wire_reader body, const struct format *format, uint16_t from, uint16_t to,
                    struct buffer *into);

@@ -36,8 +36,7 @@ static void convert(uint16_t type, struct wire_reader *body, uint16_t from, uint
     const struct format *format = extensible_format(type);
     if (!format)
         return;
-    int code = format_convert(*body, (struct format_version){format, from},
-                              (struct format_version){format, to}, space);
+    int code = format_convert(*body, format, from, to, space);
     *body =
         code ? (struct wire_reader){.failed = true} : wire_reader_of(space->bytes, space->length);
 }

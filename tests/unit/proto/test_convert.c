@@ -22,9 +22,8 @@ static const struct format grown_format = {
 static int convert_grown(const struct buffer *message, uint16_t from, uint16_t to,
                          struct buffer *into)
 {
-    return format_convert(wire_reader_of(message->bytes, message->length),
-                          (struct format_version){&grown_format, from},
-                          (struct format_version){&grown_format, to}, into);
+    return format_convert(wire_reader_of(message->bytes, message->length), &grown_format, from, to,
+                          into);
 }
 
 static void check_members_of(uint16_t version)

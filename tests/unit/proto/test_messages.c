@@ -63,9 +63,8 @@ START_TEST(test_messages_every_entry_of_the_table_has_golden_bytes)
         struct buffer body = sample_build(sample), converted = {0};
         for (uint16_t version = 8; version <= 9; version++) {
             golden = goldens[version - 8] ? goldens[version - 8] : golden;
-            ck_assert_int_eq(format_convert(wire_reader_of(body.bytes, body.length),
-                                            (struct format_version){format, MESSAGES_VERSION},
-                                            (struct format_version){format, version}, &converted),
+            ck_assert_int_eq(format_convert(wire_reader_of(body.bytes, body.length), format,
+                                            MESSAGES_VERSION, version, &converted),
                              0);
             assert_bytes(entry->name, &converted, golden);
         }
