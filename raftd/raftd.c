@@ -1,7 +1,6 @@
 /* Creates the modules of raftd, and calls them at the end of each turn of the event loop. */
 #include "raftd/raftd.h"
 
-#include "common/datadir.h"
 #include "common/entropy.h"
 #include "common/logger.h"
 #include "proto/commands/command.h"

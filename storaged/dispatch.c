@@ -5,7 +5,6 @@
 #include "common/limits.h"
 #include "common/logger.h"
 #include "common/process/watchdog.h"
-#include "proto/commands/token.h"
 #include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"

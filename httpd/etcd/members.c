@@ -7,7 +7,6 @@
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/etcd/cluster.h"
 #include "httpd/etcd/rpc/identity.h"
-#include "httpd/http/status.h"
 #include "proto/message.h"
 #include "proto/raft/members.h"
 
@@ -91,7 +90,6 @@ static void on_confirmed(struct request *request, const struct result_record *re
     struct member_name name;
     memcpy(name.id, change->edit.id, sizeof(name.id));
     struct buffer *message = change->type == PROTO_MEMBER_EDIT ? member_edit_message(&change->edit)
-                             : change->type == PROTO_REMOVE    ? remove_message(&name)
                                                                : transfer_message(&name);
     (void)record;
     rpc_call_for(request,
@@ -207,8 +205,6 @@ void members_serve_remove(struct request *request)
     struct change *change = begin_edit(request, &etcd_member_id_schema, MEMBER_REMOVE);
     if (!change)
         return;
-    if (!identity_has_traits(request->front)) /* the leader may be older */
-        change->type = PROTO_REMOVE;
     change->id = ((const struct etcd_member_id *)change->call.message)->ID;
     change->on_done = on_removed;
     identity_ask(&change->call, send_change);

@@ -1,6 +1,5 @@
 #include "httpd/http/connection.h"
 
-#include "common/clock.h"
 #include "proto/contracts/reasons.h"
 
 #include <errno.h>

@@ -2,7 +2,6 @@
 
 #include "common/clock.h"
 #include "proto/commands/envelope.h"
-#include "proto/commands/work.h"
 #include "proto/message.h"
 #include "proto/reads/evaluate.h"
 #include "storaged/history/range.h"

@@ -2,7 +2,6 @@
  * checkpoint is due, and what it contains. */
 #include "storaged/store/private.h"
 
-#include "common/file.h"
 #include "common/limits.h"
 #include "proto/message.h"
 #include "storaged/history/range.h"

@@ -1,6 +1,5 @@
 #include "httpd/backend/status/availability_watch.h"
 
-#include "common/buffer.h"
 #include "common/logger.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/daemons/rpc.h"

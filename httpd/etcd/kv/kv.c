@@ -2,7 +2,6 @@
 
 #include "httpd/backend/auth/access.h"
 #include "httpd/etcd/kv/check.h"
-#include "httpd/etcd/kv/range.h"
 #include "httpd/etcd/kv/txn.h"
 #include "httpd/etcd/rpc/etcd_writes.h"
 #include "httpd/etcd/rpc/splice.h"

@@ -44,11 +44,6 @@ uint64_t identity_of_node(const struct raft_status *status, const char *node_id)
                                      : identity_of_member(node_id);
 }
 
-bool identity_has_traits(const struct front *front)
-{
-    return front->node_state.version_min >= MEMBER_TRAITS_SINCE;
-}
-
 /* The first 16 of 32 hex digits. */
 static uint64_t cluster_id_of(const char *text)
 {

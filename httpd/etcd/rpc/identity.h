@@ -26,8 +26,6 @@ void identity_on_applied(struct front *front, uint64_t revision);
 uint64_t identity_of_member(const char *node_id);
 uint64_t identity_of_server(const struct raft_server *server);
 uint64_t identity_of_node(const struct raft_status *status, const char *node_id);
-/* Whether the cluster stores the traits of its members. */
-bool identity_has_traits(const struct front *front);
 /* Asks raftd for its status. If it does not answer, the call fails. */
 void identity_ask(struct call *call,
                   void (*on_status)(struct call *call, const struct raft_status *status));

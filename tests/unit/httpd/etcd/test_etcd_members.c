@@ -130,17 +130,6 @@ START_TEST(test_etcd_members_remove)
 }
 END_TEST
 
-START_TEST(test_etcd_members_remove_with_an_older_leader)
-{
-    open_fixture();
-    fixture_require_version(&fixture, MEMBER_TRAITS_SINCE - 1);
-    expect_for("cluster/member/remove", "node4", "", 404, "member not found");
-    ck_assert_uint_ne(fixture.last_type, PROTO_REMOVE);
-    check_remove(PROTO_REMOVE, fixture.last_name.id);
-    fixture_close(&fixture);
-}
-END_TEST
-
 /* etcdctl pads shorter ones with spaces. */
 START_TEST(test_etcd_ids_have_16_hex_digits)
 {
@@ -174,5 +163,4 @@ END_TEST
 
 UNIT_MAIN("etcd_members", test_etcd_members_add_checks_the_urls,
           test_etcd_members_update_and_promote_say_what_etcd_would, test_etcd_members_remove,
-          test_etcd_members_remove_with_an_older_leader, test_etcd_ids_have_16_hex_digits,
-          test_etcd_members_only_the_leader_moves)
+          test_etcd_ids_have_16_hex_digits, test_etcd_members_only_the_leader_moves)
