@@ -8,7 +8,6 @@
 #include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
-#include "storaged/store/scouts.h"
 #include "storaged/store/shown_hash.h"
 
 #include <errno.h>
@@ -174,7 +173,7 @@ static void scout_apply(void *context, struct bus_request request)
     struct message_list calls, entries;
     storaged->readers.has_proposer = request.type == PROTO_APPLY_AND_ANSWER;
     if (!decode_apply(&request, &head, &calls, &entries))
-        scouts_entries(storaged->store, entries);
+        store_scout_entries(storaged->store, entries);
 }
 
 static void storaged_send_status(struct storaged *storaged, const struct bus_route *route,

@@ -203,7 +203,8 @@ uint64_t scout_nothing(struct apply *apply, struct bytes command)
     return 0;
 }
 
-struct bytes apply_unwrap(struct apply *apply, struct bytes entry)
+/* Returns the contained command. An invalid or misplaced wrapper remains, and has no handler. */
+static struct bytes apply_unwrap(struct apply *apply, struct bytes entry)
 {
     struct envelope envelope;
     struct bytes command = envelope_decode(entry, &envelope);
@@ -241,12 +242,6 @@ static int apply_command(struct store *store, const struct apply_entry *entry, u
     *result = (struct command_result){.status = PROTO_STATUS_AGAIN};
     store->txn_result.length = 0;
     return 0;
-}
-
-uint64_t scouts_command(struct store *store, struct bytes command)
-{
-    struct apply apply = {.store = store};
-    return scout_dispatch(&apply, apply_unwrap(&apply, command));
 }
 
 static int apply_entry(struct store *store, const struct apply_entry *entry, uint64_t index,
@@ -288,4 +283,20 @@ int store_apply(struct store *store, const struct apply_entry *entry,
     }
     *ret_result = result;
     return 0;
+}
+
+void store_scout_entries(struct store *store, struct message_list entries)
+{
+    struct apply_entry entry;
+    uint64_t keys = 0;
+    while (apply_next(&entries, &entry)) {
+        struct apply apply = {.store = store};
+        if (entry.kind == ENTRY_COMMAND)
+            keys += scout_dispatch(
+                &apply, apply_unwrap(&apply, (struct bytes){entry.data, entry.data_bytes}));
+    }
+    if (!keys)
+        return;
+    recorder_scout(&store->recorder, (keys + MEMTABLE_MOVED_RECORDS) * SCOUTS_TRIMMED_RECORDS);
+    memtable_scout(&store->memtable, keys);
 }

@@ -6,6 +6,7 @@
 #include "proto/message.h"
 #include "storaged/history/range.h"
 #include "storaged/store/lineage.h"
+#include "storaged/store/scouts.h"
 
 #include <errno.h>
 #include <string.h>
@@ -323,6 +324,13 @@ bool store_compact_step(struct store *store, unsigned leaves_max)
     /* A round must also continue through leaves that can stay where they are. */
     store->moved = store->moved || code == 0 || pager_dirty_bytes(store->pager) != before;
     return code == 0;
+}
+
+void store_scout_compact_step(struct store *store, unsigned leaves_max)
+{
+    recorder_scout(&store->recorder, leaves_max * SCOUTS_TRIMMED_RECORDS);
+    memtable_scout(&store->memtable, leaves_max);
+    compact_scout(&store->compact, store->trees, leaves_max);
 }
 
 /* A long history is no reason for a memtable, because it does not spread the keys over more leaves. */

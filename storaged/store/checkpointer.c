@@ -4,7 +4,6 @@
 #include "common/clock.h"
 #include "common/file.h"
 #include "common/logger.h"
-#include "storaged/store/scouts.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -99,7 +98,7 @@ static void checkpointer_compact(void *context);
 
 static void checkpointer_scout(void *context)
 {
-    scouts_compact_step(((struct checkpointer *)context)->store, STEP_LEAVES);
+    store_scout_compact_step(((struct checkpointer *)context)->store, STEP_LEAVES);
 }
 
 static void checkpointer_compact_now(void *context)

@@ -73,8 +73,6 @@ struct store {
  * member can return to it (proto/README.md). */
 void store_choose_format(struct store *store);
 
-/* Returns the contained command. An invalid or misplaced wrapper remains, and has no handler. */
-struct bytes apply_unwrap(struct apply *apply, struct bytes command);
 /* Call the handler of the command, or its scout. */
 apply_fn apply_dispatch;
 scout_fn scout_dispatch;

@@ -5,8 +5,6 @@
 
 #include <sys/param.h>
 
-/* ---- keys ---- */
-
 size_t scouts_key(struct store *store, struct bytes key, bool with_value, bool with_lineage)
 {
     if (with_lineage && store->has_leased_keys && key.length <= LIMIT_KEY_BYTES_CAP)
@@ -37,26 +35,4 @@ uint64_t scouts_keys(struct store *store, struct scout_range keys)
     if (store->has_leased_keys)
         scouts_lineages(&store->trees[TREE_SYSTEM], keys);
     return keys.records;
-}
-
-/* ---- entries ---- */
-
-void scouts_entries(struct store *store, struct message_list entries)
-{
-    struct apply_entry entry;
-    uint64_t keys = 0;
-    while (apply_next(&entries, &entry))
-        if (entry.kind == ENTRY_COMMAND)
-            keys += scouts_command(store, (struct bytes){entry.data, entry.data_bytes});
-    if (!keys)
-        return;
-    recorder_scout(&store->recorder, (keys + MEMTABLE_MOVED_RECORDS) * SCOUTS_TRIMMED_RECORDS);
-    memtable_scout(&store->memtable, keys);
-}
-
-void scouts_compact_step(struct store *store, unsigned leaves_max)
-{
-    recorder_scout(&store->recorder, leaves_max * SCOUTS_TRIMMED_RECORDS);
-    memtable_scout(&store->memtable, leaves_max);
-    compact_scout(&store->compact, store->trees, leaves_max);
 }

@@ -16,9 +16,3 @@ uint64_t scouts_keys(struct store *store, struct scout_range keys);
 void scouts_lineages(const struct tree *system, struct scout_range keys);
 /* The record with the lease of the key at which a range begins or ends; empty: at the edge. */
 struct system_key scouts_lease_bound(struct bytes key, bool is_end);
-/* A command with its wrappers. Returns how many keys it may change. */
-uint64_t scouts_command(struct store *store, struct bytes command);
-/* store_apply for all entries of an APPLY. */
-void scouts_entries(struct store *store, struct message_list entries);
-/* store_compact_step. */
-void scouts_compact_step(struct store *store, unsigned leaves_max);

@@ -77,6 +77,8 @@ uint64_t store_clock_ms(const struct store *store);
  * configuration is longer than LIMIT_CONFIGURATION_BYTES_MAX; nothing has changed. */
 int store_apply(struct store *store, const struct apply_entry *entry,
                 struct command_result *ret_result);
+/* Its scout (tree/scout.h), for all entries of an APPLY. */
+void store_scout_entries(struct store *store, struct message_list entries);
 /* The state becomes that of this index and term, which begins the log of a new cluster. The members of
  * the old cluster are forgotten. */
 void store_begin_cluster(struct store *store, uint64_t index, uint64_t term);
@@ -169,6 +171,7 @@ bool store_is_as_found(const struct store *store);
 /* Deletes old changes, migrates origins (lineage.h), and moves pages to make the file shorter
  * (compact.h). Returns false if there is nothing to do before the next checkpoint. */
 bool store_compact_step(struct store *store, unsigned leaves_max);
+void store_scout_compact_step(struct store *store, unsigned leaves_max);
 
 /* The steps of a checkpoint: store_checkpoint_begin returns false if a checkpoint is open or there
  * is nothing to do. store_checkpoint_write may run in any thread, and again after -ENOSPC. After it

@@ -4,7 +4,6 @@
 
 #include "proto/commands/lease.h"
 #include "proto/commands/txn.h"
-#include "storaged/store/scouts.h"
 #include "storaged/tree/cursor.h"
 #include "storaged/tree/scout.h"
 
@@ -130,7 +129,7 @@ static void scout_with_ever_more_checks(struct buffer *command)
     unsigned checks = 0;
     do {
         begin_with_checks(&scout, checks++);
-        scouts_entries(store, entries);
+        store_scout_entries(store, entries);
     } while (!end(&scout));
     ck_assert_uint_gt(checks, 1);
     buffer_free(&body);
