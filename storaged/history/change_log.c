@@ -204,22 +204,30 @@ static void scout_records(const struct view *view, struct bytes from, enum direc
         (struct scout_range){.from = from, .direction = direction, .records = FETCHED_RECORDS});
 }
 
-unsigned change_log_scout(const struct view *view, struct log_position *at, unsigned changes)
+unsigned change_log_scout(const struct view *view, struct log_position *at, unsigned changes,
+                          struct bytes key)
 {
     struct change_cursor cursor;
     struct tree_record block;
     struct change change;
     unsigned found = 0;
+    size_t bytes = 0;
     int code = change_cursor_seek(&cursor, view, at->revision, at->ordinal);
     while (!code && found < changes && !(code = cursor_peek(&cursor.block, &block))) {
-        while (!change_read(block.value, &cursor.at, &cursor.last, &change))
+        while (!change_read(block.value, &cursor.at, &cursor.last, &change)) {
             found++;
+            if (change.key.length != key.length || bytes >= LIMIT_SCAN_CHUNK_BYTES_SOFT ||
+                node_compare(change.key, key))
+                continue;
+            bytes += change.old_value.length;
+            (void)change_cursor_load(&cursor, &change);
+        }
         *at = (struct log_position){cursor.last.revision, cursor.last.ordinal};
         code = found < changes ? enter_next_block(&cursor) : 0;
     }
-    struct change_key key = change_key_of(at->revision, at->ordinal);
+    struct change_key last = change_key_of(at->revision, at->ordinal);
     if (code < 0)
-        scout_records(view, (struct bytes){key.bytes, CHANGE_KEY_BYTES}, FORWARD);
+        scout_records(view, (struct bytes){last.bytes, CHANGE_KEY_BYTES}, FORWARD);
     return found;
 }
 

@@ -37,8 +37,10 @@ uint64_t change_log_oldest(const struct view *view);
 uint64_t change_log_after_skipped(const struct view *view, uint64_t revision);
 
 /* The scout (tree/scout.h) for reading so many changes from *at on. Moves *at past those that it has found,
- * and returns their number, which is smaller if the log ends or a page is missing. */
-unsigned change_log_scout(const struct view *view, struct log_position *at, unsigned changes);
+ * and returns their number, which is smaller if the log ends or a page is missing. Of `key`, which may be
+ * empty, the replaced values are needed too, up to the size of a chunk. */
+unsigned change_log_scout(const struct view *view, struct log_position *at, unsigned changes,
+                          struct bytes key);
 
 /* Searches the last change at or before a time, from the newest block back. */
 struct change_search {

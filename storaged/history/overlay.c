@@ -286,11 +286,12 @@ bool overlay_scout(const struct overlays *overlays, struct overlay **held, const
     if (is_one_key(span) && scout_one_key(overlay, span, view))
         return true;
     if (!overlay)
-        return change_log_scout(view, &first, STEP_CHANGES) < STEP_CHANGES;
+        return change_log_scout(view, &first, STEP_CHANGES, (struct bytes){0}) < STEP_CHANGES;
     if (!overlay->scouted_changes)
         overlay->scouted = overlay->read;
     if (overlay->scouted_changes < STEP_CHANGES)
-        overlay->scouted_changes += change_log_scout(view, &overlay->scouted, STEP_CHANGES);
+        overlay->scouted_changes +=
+            change_log_scout(view, &overlay->scouted, STEP_CHANGES, (struct bytes){0});
     return overlay->scouted_changes < STEP_CHANGES;
 }
 

@@ -329,7 +329,7 @@ static void scout_step(void *context)
     struct log_position read = watch->ahead->read;
     unsigned index = lookahead_find(watch->ahead, watch->next);
     if (!is_at_end(watch, view) && must_read(watch, index))
-        (void)change_log_scout(view, &read, LOOKAHEAD_READ_CHANGES);
+        (void)change_log_scout(view, &read, LOOKAHEAD_READ_CHANGES, (struct bytes){0});
     else
         scout_values(watch, view, index);
     view_close(view);

@@ -6,7 +6,6 @@
 #include "proto/reads/read.h"
 #include "storaged/serve/old_keys.h"
 #include "storaged/store/lineage.h"
-#include "storaged/store/scouts.h"
 
 #include <stdlib.h>
 
@@ -96,10 +95,21 @@ static bool read_next_keys(struct reads *reads, bool with_lineage, struct messag
     return list->left > 0;
 }
 
+/* Returns the size of the value, if that is known. */
+static size_t scout_get(struct store *store, struct bytes key, bool with_lineage)
+{
+    struct memtable_load load = {.key = key};
+    struct lineages lineages = lineages_now(store);
+    store_get_many(store, &load, 1);
+    if (load.record.revision && with_lineage)
+        (void)lineage_read(&lineages, &load.record, &(struct lineage){0});
+    return load.record.value.length;
+}
+
 static void scout_one(void *context)
 {
     struct reads *reads = context;
-    scouts_key(reads->store, reads->scouted, true, reads->old_keys.lineages);
+    (void)scout_get(reads->store, reads->scouted, reads->old_keys.lineages);
 }
 
 /* Reads the keys one by one, so that those in the cache do not wait for the others. */
@@ -158,8 +168,8 @@ static void scout_keys(void *context, struct bus_request request)
     for (size_t i = 0, bytes = 0;
          (bytes <= LIMIT_BATCH_BYTES_SOFT || i % MEMTABLE_LOADS_MAX) && read_next(&list, &key); i++)
         if (!key.at)
-            bytes += scouts_key(reads->store, (struct bytes){key.key, key.key_bytes}, true,
-                                head.with_lineage);
+            bytes +=
+                scout_get(reads->store, (struct bytes){key.key, key.key_bytes}, head.with_lineage);
 }
 
 int reads_on_request(struct reads *reads, struct bus_request *request)

@@ -218,12 +218,21 @@ static void answer_status(struct scans *scans, const struct bus_request *request
     bus_reply(&request->route, PROTO_SCAN_CHUNK, &scans->reply);
 }
 
+/* Only its revision tells which pages the range needs. */
+static int find_time(struct session *session)
+{
+    int code = scan_find_time(&session->scan);
+    return code || !session->scan.range.span.at || steps_has_pages(&session->work) ? code : -EAGAIN;
+}
+
 static int fill_chunk(struct session *session, struct buffer *chunk)
 {
     struct scan *scan = &session->scan;
     if (view_is_expired(scan->view))
         return -ESTALE;
-    int code = scan->kind->step(scan, chunk);
+    int code = scan_needs_time(scan) ? find_time(session) : 0;
+    if (!code)
+        code = scan->kind->step(scan, chunk);
     if (code != CURSOR_END || !scan->has_more || !scan->counts_rest)
         return code;
     code = scan_count_rest(scan);

@@ -97,6 +97,6 @@ uint64_t delete_range_scout(struct apply *apply, struct bytes start, struct byte
                              apply_steps_left(apply) / WORK_OF_DELETED_KEY);
     uint64_t count = scouts_keys(
         apply->store, (struct scout_range){start, end, FORWARD, .records = count_max + 1});
-    leases_scout_detach(apply->store, start, end, MIN(count, DETACHED_KEYS_MAX));
+    leases_scout_detach(apply->store, start, end, MIN(count_max, DETACHED_KEYS_MAX));
     return 1 + count / SCOUTS_TRIMMED_RECORDS;
 }

@@ -245,8 +245,7 @@ void eval_keys_scout_read(struct store *store, const struct eval_item *item,
     }
     if (item->keys_max || item->flags & EVAL_COUNT_ONLY)
         scout_range(&store->trees[TREE_KEYS], keys);
-    keys.records = item->keys_max ? MIN(item->keys_max, budget->keys) + (keys.direction == BACKWARD)
-                                  : keys.records;
+    keys.records = item->keys_max ? MIN(item->keys_max, budget->keys) : keys.records;
     keys.bytes = has_values ? budget->bytes + 1 : 0;
     if (!(item->flags & EVAL_COUNT_ONLY))
         scouts_keys(store, keys);

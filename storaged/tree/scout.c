@@ -102,14 +102,13 @@ static bool is_beyond(const struct scout_range *range, struct bytes key)
 
 static unsigned first_slot(const uint8_t *page, const struct scout_range *range)
 {
-    unsigned last = node_count(page) - 1u;
     bool is_found;
     if (!range->from.length)
-        return range->direction == FORWARD ? 0 : last;
+        return range->direction == FORWARD ? 0 : node_count(page) - 1u;
     if (page_type(page) == PAGE_BRANCH)
         return branch_search(page, range->from);
     unsigned slot = leaf_search(page, range->from, &is_found);
-    return range->direction == FORWARD ? slot : MIN(slot, last);
+    return range->direction == FORWARD ? slot : slot - !(is_found && range->is_on_from);
 }
 
 static unsigned next_slot(unsigned slot, const struct scout_range *range)
@@ -234,6 +233,7 @@ bool scout_range_from(struct tree_position position, enum direction direction,
     if (position_peek(&position, &record))
         return false;
     range->from = record.key;
+    range->is_on_from = true;
     range->direction = direction;
     return true;
 }

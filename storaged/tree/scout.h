@@ -51,6 +51,7 @@ struct scout_range {
     struct bytes delimiter;
     size_t delimiter_from;
     uint64_t folder_records; /* a folder counts as so many, and at least as one */
+    bool is_on_from;         /* a BACKWARD range includes `from`, as the other ones always do */
     uint64_t passed;         /* only for scout.c */
 };
 

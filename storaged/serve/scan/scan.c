@@ -43,7 +43,7 @@ void scan_begin(struct scan *scan, const struct scan_open *open)
         range_init(&scan->range, open);
     if (open->is_time) {
         scan->range.span.at = 0;
-        scan->search.time_ms = open->at;
+        scan->search.time_ms = open->flags & SCAN_VERSIONS ? 0 : open->at;
     }
     text_search_init(&scan->text, (struct bytes){open->search, open->search_bytes});
     set_kind(scan, open);
@@ -58,6 +58,11 @@ void scan_free(struct scan *scan)
 bool scan_is_past(const struct scan *scan)
 {
     return scan->range.span.at || scan->search.time_ms;
+}
+
+bool scan_needs_time(const struct scan *scan)
+{
+    return scan->search.time_ms && !scan->range.span.at;
 }
 
 int scan_count_rest(struct scan *scan)
@@ -81,13 +86,12 @@ int scan_open_range(struct scan *scan)
         return -ERANGE;
     }
     scan->is_open = !scan_is_past(scan);
-    int code = scan->search.time_ms ? scan_find_time(scan) : 0;
-    return code ? code : range_open(range, scan->view, &scan->cache->ranges);
+    return range_open(range, scan->view, &scan->cache->ranges);
 }
 
 bool scan_scout_range(const struct scan *scan, const struct view *view, struct scout_range *reach)
 {
-    if (!scan->search.time_ms || scan->range.span.at)
+    if (!scan_needs_time(scan))
         return range_scout(&scan->range, view, &scan->cache->ranges, scan->is_open, reach);
     change_search_scout(scan->search, view);
     return false;

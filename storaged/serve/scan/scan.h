@@ -69,9 +69,11 @@ extern const struct scan_kind scan_of_records, scan_of_counts, scan_of_versions,
 void scan_begin(struct scan *scan, const struct scan_open *open);
 void scan_free(struct scan *scan);
 bool scan_is_past(const struct scan *scan);
+/* Whether scan_find_time must precede its steps. */
+bool scan_needs_time(const struct scan *scan);
 /* After the last record, turns the scan into a count of the rest. Returns 0 or as range_count_rest. */
 int scan_count_rest(struct scan *scan);
-/* Precedes reading the range in each step. Returns the same as range_open and scan_find_time. */
+/* Precedes reading the range in each step. Returns the same as range_open. */
 int scan_open_range(struct scan *scan);
 /* The scout of that call and of reading the range, as range_scout. */
 bool scan_scout_range(const struct scan *scan, const struct view *view, struct scout_range *reach);

@@ -118,7 +118,7 @@ static void versions_scout(const struct scan *scan, const struct view *view)
     struct log_position at = {versions->cursor.last.revision, versions->cursor.last.ordinal};
     if (!versions->has_begun)
         (void)change_log_oldest(view);
-    if (change_log_scout(view, &at, READ_CHANGES_MAX) < READ_CHANGES_MAX)
+    if (change_log_scout(view, &at, READ_CHANGES_MAX, key_of(scan)) < READ_CHANGES_MAX)
         scout_key(&view_state(view)->trees[TREE_KEYS], key_of(scan), true);
 }
 

@@ -123,6 +123,11 @@ test('test_fetcher', executable('storaged_test_fetcher', 'store/test_fetcher.c',
 test('test_scout_work', executable('storaged_test_scout_work', 'serve/test_scout_work.c', dependencies: [storaged_dep, check],
   link_args: '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_is_cached,--wrap=steps_begin',
   implicit_include_directories: false), suite: ['unit', 'storaged', 'thorough'], timeout: 300)
+scouted_pages = executable('storaged_test_scouted_pages', 'test_scouted_pages.c', dependencies: [storaged_dep, check],
+  link_args: cache_model_wraps + ',--wrap=tree_make_space,--wrap=tree_merge_path,--wrap=recorder_scout,' +
+    '--wrap=memtable_scout,--wrap=store_settle_entry,--wrap=fdatasync',
+  implicit_include_directories: false)
+test('test_scouted_pages', scouted_pages, suite: ['unit', 'storaged', 'thorough'], timeout: 300)
 test('test_main', executable('storaged_test_main', 'test_main.c', dependencies: [storaged_dep, check],
   implicit_include_directories: false), args: [meson.project_build_root() / 'conure-storaged'], depends: binaries, suite: ['unit', 'storaged'], timeout: 120)
 
