@@ -65,19 +65,7 @@ const struct format command_result_format = {
     MEMBERS(MEMBER_UP_TO(command_result, status, PROTO_STATUS_MAX),
             MEMBER(command_result, revision), MEMBER(command_result, existed))};
 
-static const struct format count_versions_format = {0, MEMBERS(TAG(COMMAND_COUNT_VERSIONS))};
-
-void count_versions_encode(struct buffer *into)
-{
-    format_put(into, &count_versions_format, "");
-}
-
-int count_versions_decode(const uint8_t *bytes, size_t length)
-{
-    struct wire_reader reader = wire_reader_of(bytes, length);
-    char nothing;
-    return format_decode(&reader, &count_versions_format, &nothing);
-}
+const struct format count_versions_format = {0, MEMBERS(TAG(COMMAND_COUNT_VERSIONS))};
 
 const struct format compact_format = {
     sizeof(struct forget_before), MEMBERS(TAG(COMMAND_COMPACT), MEMBER(forget_before, revision))};

@@ -81,9 +81,9 @@ COMMAND_FORMAT(command_result, command_result)
 /* From now on, storaged counts the writes of each key (storaged/store/lineage.h). A front end sends
  * this before the first write that needs it, not when it starts: a new node that has stored a
  * command cannot join a cluster any more. result.existed: storaged has counted already. */
-void count_versions_encode(struct buffer *into);
-/* Returns 0 or -EPROTO. */
-int count_versions_decode(const uint8_t *bytes, size_t length);
+struct count_versions {
+};
+COMMAND_FORMAT(count_versions, count_versions)
 
 /* Scans and new watches with lineage no longer return earlier revisions. The result is GAP if these were
  * compacted before, and REFUSED if the revision is in the future. */

@@ -150,26 +150,20 @@ uint64_t scout_key_command(struct store *store, struct bytes key, uint64_t lease
     return 1;
 }
 
-static int apply_key(struct apply *apply, struct bytes command)
+static int apply_key(struct apply *apply, const struct command *command)
 {
-    struct command decoded;
-    if (command_decode(command.bytes, command.length, &decoded))
-        return apply_invalid(apply);
-    return apply_key_command(apply, &decoded, &apply->result);
+    return apply_key_command(apply, command, &apply->result);
 }
 
-static uint64_t scout_key_of(struct apply *apply, struct bytes command)
+static uint64_t scout_key_of(struct apply *apply, const struct command *command)
 {
-    struct command decoded;
-    if (command_decode(command.bytes, command.length, &decoded))
-        return 0;
-    return scout_key_command(apply->store, (struct bytes){decoded.key, decoded.key_bytes},
-                             decoded.lease.id);
+    return scout_key_command(apply->store, (struct bytes){command->key, command->key_bytes},
+                             command->lease.id);
 }
 
-COMMAND_HANDLER(PUT, apply_key, scout_key_of);
-COMMAND_HANDLER(PUT_WITH_LEASE, apply_key, scout_key_of);
-COMMAND_HANDLER(DELETE, apply_key, scout_key_of);
+COMMAND_HANDLER(PUT, command, command_decode, apply_key, scout_key_of);
+COMMAND_HANDLER(PUT_WITH_LEASE, command, command_decode, apply_key, scout_key_of);
+COMMAND_HANDLER(DELETE, command, command_decode, apply_key, scout_key_of);
 
 /* ---- commands ---- */
 
@@ -196,7 +190,7 @@ uint64_t scout_dispatch(struct apply *apply, struct bytes command)
     return handler ? handler->scout(apply, command) : 0;
 }
 
-uint64_t scout_nothing(struct apply *apply, struct bytes command)
+uint64_t scout_nothing(struct apply *apply, const void *command)
 {
     (void)apply;
     (void)command;

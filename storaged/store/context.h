@@ -45,26 +45,38 @@ struct apply {
     struct buffer *answer;
 };
 
-/* A handler decodes a command and applies it. There is no rollback, so before its first change it
- * counts the work that depends on the data (apply_spend), and reserves the space if it writes more
- * than its own bytes (store_reserve_leaves). It changes keys only through apply_key_command.
- * Returns 0, also if the result is a refusal, or the error of apply_spend or store_apply. */
+/* A handler applies a command. There is no rollback, so before its first change it counts the work
+ * that depends on the data (apply_spend), and reserves the space if it writes more than its own bytes
+ * (store_reserve_leaves). It changes keys only through apply_key_command. Returns 0, also if the
+ * result is a refusal, or the error of apply_spend or store_apply. */
 typedef int apply_fn(struct apply *apply, struct bytes command);
 /* Its scout (tree/scout.h) reads the pages that the handler will need, and changes nothing in the
  * store. Returns how many keys the command may change. */
 typedef uint64_t scout_fn(struct apply *apply, struct bytes command);
 
+/* Each command of proto/commands/commands.def needs a handler_of_NAME, or storaged does not link. */
 struct handler {
     apply_fn *apply;
     scout_fn *scout;
 };
 
-/* Each command of proto/commands/commands.def needs one, or storaged does not link. */
-#define COMMAND_HANDLER(name, apply, scout)                                                        \
-    const struct handler handler_of_##name = {&apply, &scout}
+/* Defines it from two functions that get the command as a valid struct TYPE. */
+#define COMMAND_HANDLER(name, type, decode, apply_it, scout_it)                                    \
+    static int apply_##name(struct apply *apply, struct bytes bytes)                               \
+    {                                                                                              \
+        struct type command;                                                                       \
+        return decode(bytes.bytes, bytes.length, &command) ? apply_invalid(apply)                  \
+                                                           : apply_it(apply, &command);            \
+    }                                                                                              \
+    static uint64_t scout_##name(struct apply *apply, struct bytes bytes)                          \
+    {                                                                                              \
+        struct type command;                                                                       \
+        return decode(bytes.bytes, bytes.length, &command) ? 0 : scout_it(apply, &command);        \
+    }                                                                                              \
+    const struct handler handler_of_##name = {apply_##name, scout_##name}
 /* In place of a scout: the event loop waits for the pages of this command. */
 #define NO_SCOUT(reason) scout_nothing
-scout_fn scout_nothing;
+uint64_t scout_nothing(struct apply *apply, const void *command);
 
 /* For a command that cannot be decoded. Every node must treat it in the same way (invariant 4), so
  * it is applied without effect. */

@@ -345,20 +345,17 @@ static uint64_t scout(struct apply *apply, const struct eval *eval, bool is_call
     return keys;
 }
 
-static int apply_eval(struct apply *apply, struct bytes command)
+static int apply_eval(struct apply *apply, const struct eval *eval)
 {
-    struct eval eval;
-    return eval_decode(command.bytes, command.length, &eval) ? apply_invalid(apply)
-                                                             : evaluate(apply, &eval, false);
+    return evaluate(apply, eval, false);
 }
 
-static uint64_t scout_eval(struct apply *apply, struct bytes command)
+static uint64_t scout_eval(struct apply *apply, const struct eval *eval)
 {
-    struct eval eval;
-    return eval_decode(command.bytes, command.length, &eval) ? 0 : scout(apply, &eval, false);
+    return scout(apply, eval, false);
 }
 
-COMMAND_HANDLER(EVAL, apply_eval, scout_eval);
+COMMAND_HANDLER(EVAL, eval, eval_decode, apply_eval, scout_eval);
 
 int eval_read(struct store *store, const struct eval *eval, uint32_t steps_max,
               struct buffer *ret_result)

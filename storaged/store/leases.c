@@ -197,24 +197,15 @@ int leases_grant(struct apply *apply, const struct lease_grant_as *grant)
     return code ? code : tokens_on_lease_created(apply, lease.info.id);
 }
 
-static int apply_grant(struct apply *apply, struct bytes command)
+static int apply_grant(struct apply *apply, const struct lease_grant *grant)
 {
-    struct lease_grant grant;
-    if (lease_grant_decode(command.bytes, command.length, &grant))
-        return apply_invalid(apply);
-    return leases_grant(apply, &(struct lease_grant_as){.ttl_ms = grant.ttl_ms});
+    return leases_grant(apply, &(struct lease_grant_as){.ttl_ms = grant->ttl_ms});
 }
 
-static int apply_grant_as(struct apply *apply, struct bytes command)
-{
-    struct lease_grant_as grant;
-    if (lease_grant_as_decode(command.bytes, command.length, &grant))
-        return apply_invalid(apply);
-    return leases_grant(apply, &grant);
-}
-
-COMMAND_HANDLER(GRANT_LEASE, apply_grant, NO_SCOUT("it needs few pages"));
-COMMAND_HANDLER(GRANT_LEASE_AS, apply_grant_as, NO_SCOUT("it needs few pages"));
+COMMAND_HANDLER(GRANT_LEASE, lease_grant, lease_grant_decode, apply_grant,
+                NO_SCOUT("it needs few pages"));
+COMMAND_HANDLER(GRANT_LEASE_AS, lease_grant_as, lease_grant_as_decode, leases_grant,
+                NO_SCOUT("it needs few pages"));
 
 static int delete_key(struct apply *apply, struct bytes key)
 {
@@ -345,14 +336,11 @@ int leases_revoke(struct apply *apply, const struct lease_revoke *revoke)
     return delete_keys(apply, &lease, count);
 }
 
-static int apply_revoke(struct apply *apply, struct bytes command)
+static int apply_revoke(struct apply *apply, const struct lease_revoke *revoke)
 {
-    struct lease_revoke revoke;
-    if (lease_revoke_decode(command.bytes, command.length, &revoke))
-        return apply_invalid(apply);
-    if (revoke.is_expired && apply->store->names_expiry)
+    if (revoke->is_expired && apply->store->names_expiry)
         apply->author = (struct bytes){(const uint8_t *)AUTHOR_EXPIRY, sizeof(AUTHOR_EXPIRY) - 1};
-    int code = leases_revoke(apply, &revoke);
+    int code = leases_revoke(apply, revoke);
     apply->result.existed = code != STORE_NOT_FOUND;
     apply->result.status = leases_revoke_status(code);
     return code < 0 ? code : 0;
@@ -363,24 +351,22 @@ static void scout_leased_key(void *context, struct bytes key)
     scouts_key(context, key, false, true);
 }
 
-static uint64_t scout_revoke(struct apply *apply, struct bytes command)
+static uint64_t scout_revoke(struct apply *apply, const struct lease_revoke *revoke)
 {
     struct store *store = apply->store;
-    struct lease_revoke revoke;
     struct lease lease;
-    if (lease_revoke_decode(command.bytes, command.length, &revoke) ||
-        lease_get(store, revoke.id, &lease))
+    if (lease_get(store, revoke->id, &lease))
         return 0;
-    system_scout(store, 'W', &revoke.id, NULL); /* its lock */
+    system_scout(store, 'W', &revoke->id, NULL); /* its lock */
     uint32_t count = revoked_keys(apply, &lease);
-    struct system_key first = system_key_of('K', &revoke.id, NULL);
+    struct system_key first = system_key_of('K', &revoke->id, NULL);
     scout_range(&store->trees[TREE_SYSTEM],
                 (struct scout_range){system_bytes(&first), .direction = FORWARD, .records = count});
-    (void)leases_walk_keys(store, revoke.id, count, scout_leased_key, store);
+    (void)leases_walk_keys(store, revoke->id, count, scout_leased_key, store);
     return 1 + count / SCOUTS_TRIMMED_RECORDS;
 }
 
-COMMAND_HANDLER(REVOKE_LEASE, apply_revoke, scout_revoke);
+COMMAND_HANDLER(REVOKE_LEASE, lease_revoke, lease_revoke_decode, apply_revoke, scout_revoke);
 
 /* ---- keys ---- */
 
@@ -578,45 +564,38 @@ static int set_deadline(struct store *store, uint64_t id, uint64_t deadline_ms,
     return lease_put(store, &lease);
 }
 
-static int apply_save_deadlines(struct apply *apply, struct bytes command)
+static int apply_save_deadlines(struct apply *apply, const struct save_deadlines *save)
 {
     struct store *store = apply->store;
-    struct save_deadlines save;
     struct system_key key = system_key_of('E', NULL, NULL);
     uint8_t time[8];
-    if (save_deadlines_decode(command.bytes, command.length, &save))
-        return apply_invalid(apply);
-    int code = store_reserve_leaves(store, 1 + save.deadlines_bytes / LEASE_DEADLINE_BYTES);
-    for (size_t at = 0; !code && at < save.deadlines_bytes; at += LEASE_DEADLINE_BYTES)
-        code = set_deadline(store, wire_load_u64(save.deadlines + at),
-                            wire_load_u64(save.deadlines + at + 8), save.applied_index);
+    int code = store_reserve_leaves(store, 1 + save->deadlines_bytes / LEASE_DEADLINE_BYTES);
+    for (size_t at = 0; !code && at < save->deadlines_bytes; at += LEASE_DEADLINE_BYTES)
+        code = set_deadline(store, wire_load_u64(save->deadlines + at),
+                            wire_load_u64(save->deadlines + at + 8), save->applied_index);
     if (code)
         return code;
     store->has_lease_clock = true;
-    wire_store_u64(time, save.clock_ms);
+    wire_store_u64(time, save->clock_ms);
     return system_put(store, system_bytes(&key), apply->index, (struct bytes){time, sizeof(time)});
 }
 
-static int apply_clear_deadline(struct apply *apply, struct bytes command)
+static int apply_clear_deadline(struct apply *apply, const struct clear_deadline *clear)
 {
-    struct clear_deadline clear;
-    if (clear_deadline_decode(command.bytes, command.length, &clear))
-        return apply_invalid(apply);
-    return set_deadline(apply->store, clear.id, 0, 0);
+    return set_deadline(apply->store, clear->id, 0, 0);
 }
 
-static uint64_t scout_save_deadlines(struct apply *apply, struct bytes command)
+static uint64_t scout_save_deadlines(struct apply *apply, const struct save_deadlines *save)
 {
-    struct save_deadlines save;
-    if (save_deadlines_decode(command.bytes, command.length, &save))
-        return 0;
-    for (size_t at = 0; at < save.deadlines_bytes; at += LEASE_DEADLINE_BYTES)
-        system_scout(apply->store, 'L', &(uint64_t){wire_load_u64(save.deadlines + at)}, NULL);
+    for (size_t at = 0; at < save->deadlines_bytes; at += LEASE_DEADLINE_BYTES)
+        system_scout(apply->store, 'L', &(uint64_t){wire_load_u64(save->deadlines + at)}, NULL);
     return 0;
 }
 
-COMMAND_HANDLER(SAVE_DEADLINES, apply_save_deadlines, scout_save_deadlines);
-COMMAND_HANDLER(CLEAR_DEADLINE, apply_clear_deadline, NO_SCOUT("it needs one leaf"));
+COMMAND_HANDLER(SAVE_DEADLINES, save_deadlines, save_deadlines_decode, apply_save_deadlines,
+                scout_save_deadlines);
+COMMAND_HANDLER(CLEAR_DEADLINE, clear_deadline, clear_deadline_decode, apply_clear_deadline,
+                NO_SCOUT("it needs one leaf"));
 
 int leases_restart(struct store *store, uint64_t id, uint64_t ttl_ms)
 {

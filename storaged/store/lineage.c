@@ -85,12 +85,11 @@ int lineage_read(struct lineages *lineages, const struct tree_record *record,
 /* ---- counting ---- */
 
 /* result.existed: storaged counts already. */
-static int apply_count_versions(struct apply *apply, struct bytes command)
+static int apply_count_versions(struct apply *apply, const struct count_versions *command)
 {
     struct store *store = apply->store;
     struct system_key key = system_key_of('C', NULL, NULL);
-    if (count_versions_decode(command.bytes, command.length))
-        return apply_invalid(apply);
+    (void)command;
     apply->result.existed = store->counts_versions;
     store->counts_versions = true;
     return apply->result.existed
@@ -98,7 +97,8 @@ static int apply_count_versions(struct apply *apply, struct bytes command)
                : system_put(store, system_bytes(&key), apply->index, (struct bytes){0});
 }
 
-COMMAND_HANDLER(COUNT_VERSIONS, apply_count_versions, NO_SCOUT("it needs one leaf, once"));
+COMMAND_HANDLER(COUNT_VERSIONS, count_versions, count_versions_decode, apply_count_versions,
+                NO_SCOUT("it needs one leaf, once"));
 
 int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index)
 {
@@ -106,27 +106,25 @@ int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index)
     return bulk_add(bulk, record_of(system_bytes(&key), index, (struct bytes){0}));
 }
 
-static int apply_compact(struct apply *apply, struct bytes command)
+static int apply_compact(struct apply *apply, const struct forget_before *compact)
 {
     struct store *store = apply->store;
-    struct forget_before compact;
     struct system_key key = system_key_of('C', NULL, NULL);
     uint8_t value[8];
-    if (compact_decode(command.bytes, command.length, &compact))
-        return apply_invalid(apply);
-    apply->result.status = compact.revision <= store->compacted ? PROTO_STATUS_GAP
-                           : compact.revision >= apply->index   ? PROTO_STATUS_REFUSED
-                                                                : PROTO_STATUS_OK;
+    apply->result.status = compact->revision <= store->compacted ? PROTO_STATUS_GAP
+                           : compact->revision >= apply->index   ? PROTO_STATUS_REFUSED
+                                                                 : PROTO_STATUS_OK;
     if (apply->result.status)
         return 0;
     store->counts_versions = true;
-    store->compacted = compact.revision;
-    wire_store_u64(value, compact.revision);
+    store->compacted = compact->revision;
+    wire_store_u64(value, compact->revision);
     return system_put(store, system_bytes(&key), apply->index,
                       (struct bytes){value, sizeof(value)});
 }
 
-COMMAND_HANDLER(COMPACT, apply_compact, NO_SCOUT("it needs one leaf, every few minutes"));
+COMMAND_HANDLER(COMPACT, forget_before, compact_decode, apply_compact,
+                NO_SCOUT("it needs one leaf, every few minutes"));
 
 void lineage_open(struct store *store)
 {

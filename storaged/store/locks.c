@@ -168,27 +168,19 @@ static int release(struct apply *apply, const struct lock_command *command)
     return code < 0 ? code : 0;
 }
 
-static int apply_lock(struct apply *apply, struct bytes command)
+COMMAND_HANDLER(ACQUIRE_LOCK, lock_command, lock_command_decode, acquire,
+                NO_SCOUT("locks have few pages"));
+COMMAND_HANDLER(RELEASE_LOCK, lock_command, lock_command_decode, release,
+                NO_SCOUT("locks have few pages"));
+
+static int apply_with_client(struct apply *apply, const struct with_client *with)
 {
-    struct lock_command lock;
-    if (lock_command_decode(command.bytes, command.length, &lock))
-        return apply_invalid(apply);
-    return (lock.operation == COMMAND_ACQUIRE_LOCK ? acquire : release)(apply, &lock);
+    apply->client = (struct bytes){with->client, with->client_bytes};
+    return apply_dispatch(apply, (struct bytes){with->command, with->command_bytes});
 }
 
-COMMAND_HANDLER(ACQUIRE_LOCK, apply_lock, NO_SCOUT("locks have few pages"));
-COMMAND_HANDLER(RELEASE_LOCK, apply_lock, NO_SCOUT("locks have few pages"));
-
-static int apply_with_client(struct apply *apply, struct bytes command)
-{
-    struct with_client with;
-    if (with_client_decode(command.bytes, command.length, &with))
-        return apply_invalid(apply);
-    apply->client = (struct bytes){with.client, with.client_bytes};
-    return apply_dispatch(apply, (struct bytes){with.command, with.command_bytes});
-}
-
-COMMAND_HANDLER(WITH_CLIENT, apply_with_client, NO_SCOUT("front ends use it only for locks"));
+COMMAND_HANDLER(WITH_CLIENT, with_client, with_client_decode, apply_with_client,
+                NO_SCOUT("front ends use it only for locks"));
 
 static int promote_next(struct store *store, struct bytes name, uint64_t index)
 {

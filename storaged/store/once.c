@@ -71,24 +71,23 @@ static void append_answer(const struct tree_record *record, uint64_t hash, struc
 }
 
 /* Applies the command, or finds the result of the first one. */
-static int apply_once(struct apply *apply, struct bytes command)
+static int apply_once(struct apply *apply, const struct once *once)
 {
-    struct once once;
-    if (apply->once_depth == ONCE_DEPTH_MAX || once_decode(command.bytes, command.length, &once))
+    if (apply->once_depth == ONCE_DEPTH_MAX)
         return apply_invalid(apply);
-    struct bytes name = {once.key, once.key_bytes};
+    struct bytes name = {once->key, once->key_bytes};
     struct system_key key = system_key_of('I', NULL, &name);
-    uint64_t hash = XXH3_64bits(once.command, once.command_bytes);
+    uint64_t hash = XXH3_64bits(once->command, once->command_bytes);
     struct buffer value = {0};
     struct tree_record record;
     int code = system_get(apply->store, system_bytes(&key), &record);
     if (code == STORE_NOT_FOUND) {
         wire_put_u64(&value, hash);
-        code = apply_contained(apply, &once, &value);
+        code = apply_contained(apply, once, &value);
         record = (struct tree_record){.key = system_bytes(&key),
                                       .revision = apply->index,
                                       .value = {value.bytes, value.length}};
-        if (!code && once.is_stored)
+        if (!code && once->is_stored)
             code = store_result(apply->store, &key, &record);
     }
     if (!code)
@@ -97,31 +96,27 @@ static int apply_once(struct apply *apply, struct bytes command)
     return code;
 }
 
-static uint64_t scout_once(struct apply *apply, struct bytes command)
+static uint64_t scout_once(struct apply *apply, const struct once *once)
 {
-    struct once once;
-    if (apply->once_depth++ == ONCE_DEPTH_MAX || once_decode(command.bytes, command.length, &once))
+    if (apply->once_depth++ == ONCE_DEPTH_MAX)
         return 0;
-    struct system_key key = system_key_of('I', NULL, &(struct bytes){once.key, once.key_bytes});
+    struct system_key key = system_key_of('I', NULL, &(struct bytes){once->key, once->key_bytes});
     if (!system_get(apply->store, system_bytes(&key), &(struct tree_record){0}))
         return 0;
-    return scout_dispatch(apply, (struct bytes){once.command, once.command_bytes});
+    return scout_dispatch(apply, (struct bytes){once->command, once->command_bytes});
 }
 
-COMMAND_HANDLER(ONCE, apply_once, scout_once);
+COMMAND_HANDLER(ONCE, once, once_decode, apply_once, scout_once);
 
 /* ---- forgetting ---- */
 
 /* Deletes the oldest ONCE_FORGET_MAX results of entries up to the index in the command. */
-static int apply_forget(struct apply *apply, struct bytes command)
+static int apply_forget(struct apply *apply, const struct forget *forget)
 {
-    struct forget forget;
     struct system_key result, by_index;
-    if (forget_decode(command.bytes, command.length, &forget))
-        return apply_invalid(apply);
     int code = 0;
     for (unsigned i = 0; !code && i < ONCE_FORGET_MAX; i++) {
-        code = find_oldest(apply->store, forget.index, &result, &by_index);
+        code = find_oldest(apply->store, forget->index, &result, &by_index);
         if (!code)
             code = system_remove(apply->store, system_bytes(&result));
         if (!code)
@@ -130,14 +125,11 @@ static int apply_forget(struct apply *apply, struct bytes command)
     return code == STORE_NOT_FOUND ? 0 : code;
 }
 
-static uint64_t scout_forgotten(struct apply *apply, struct bytes command)
+static uint64_t scout_forgotten(struct apply *apply, const struct forget *forget)
 {
     struct tree_position at = position_in(&apply->store->trees[TREE_SYSTEM]);
     struct tree_record record;
-    struct forget forget;
-    if (forget_decode(command.bytes, command.length, &forget))
-        return 0;
-    struct system_key last = system_key_of('T', &forget.index, NULL);
+    struct system_key last = system_key_of('T', &forget->index, NULL);
     struct scout_range old = {{last.bytes, 1}, system_bytes(&last), FORWARD, ONCE_FORGET_MAX};
     scout_range(&at.tree, old);
     for (int code = position_seek(&at, old.from, CURSOR_AFTER);
@@ -148,7 +140,7 @@ static uint64_t scout_forgotten(struct apply *apply, struct bytes command)
     return 0;
 }
 
-COMMAND_HANDLER(FORGET, apply_forget, scout_forgotten);
+COMMAND_HANDLER(FORGET, forget, forget_decode, apply_forget, scout_forgotten);
 
 bool once_has_older(struct store *store, uint64_t index)
 {

@@ -74,14 +74,11 @@ static void on_change(struct store *store, uint64_t index)
     store->has_tokens = system_has(store, 'P');
 }
 
-static int apply_create(struct apply *apply, struct bytes command)
+static int apply_create(struct apply *apply, const struct token *token)
 {
-    struct token token;
     uint64_t number;
     unsigned count;
-    if (token_create_decode(command.bytes, command.length, &token))
-        return apply_invalid(apply);
-    int code = find_id(apply, token.id, &number, &count);
+    int code = find_id(apply, token->id, &number, &count);
     apply->result.existed = number != 0;
     if (apply->result.existed)
         apply->result.status = PROTO_STATUS_CONDITION_FAILED;
@@ -89,20 +86,17 @@ static int apply_create(struct apply *apply, struct bytes command)
         apply->result.status = PROTO_STATUS_TOO_LARGE;
     if (code || apply->result.status != PROTO_STATUS_OK)
         return code;
-    code = token_put(apply->store, 'P', apply->index, &token);
+    code = token_put(apply->store, 'P', apply->index, token);
     on_change(apply->store, apply->index);
     return code;
 }
 
 /* Only an administrator may delete the last token, because afterwards no client needs one. */
-static int apply_delete(struct apply *apply, struct bytes command)
+static int apply_delete(struct apply *apply, const struct token *token)
 {
-    struct token token;
     uint64_t number;
     unsigned count;
-    if (token_delete_decode(command.bytes, command.length, &token))
-        return apply_invalid(apply);
-    int code = find_id(apply, token.id, &number, &count);
+    int code = find_id(apply, token->id, &number, &count);
     apply->result.existed = number != 0;
     if (!apply->result.existed)
         apply->result.status = PROTO_STATUS_NOT_FOUND;
@@ -116,8 +110,10 @@ static int apply_delete(struct apply *apply, struct bytes command)
     return code;
 }
 
-COMMAND_HANDLER(CREATE_TOKEN, apply_create, NO_SCOUT("administrators rarely change tokens"));
-COMMAND_HANDLER(DELETE_TOKEN, apply_delete, NO_SCOUT("administrators rarely change tokens"));
+COMMAND_HANDLER(CREATE_TOKEN, token, token_create_decode, apply_create,
+                NO_SCOUT("administrators rarely change tokens"));
+COMMAND_HANDLER(DELETE_TOKEN, token, token_delete_decode, apply_delete,
+                NO_SCOUT("administrators rarely change tokens"));
 
 /* ---- whether a command may be applied ---- */
 
@@ -136,7 +132,7 @@ static bool is_by_cluster(struct bytes command)
            !clear_deadline_decode(command.bytes, command.length, &clear) ||
            (!auth_change_decode(command.bytes, command.length, &auth) &&
             auth.action == AUTH_LOG_IN) ||
-           !count_versions_decode(command.bytes, command.length);
+           !count_versions_decode(command.bytes, command.length, &(struct count_versions){});
 }
 
 static int check_number(struct store *store, uint64_t number, uint16_t *ret_status)

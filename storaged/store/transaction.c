@@ -302,4 +302,5 @@ static uint64_t scout_transaction(struct apply *apply, struct bytes command)
     return 0;
 }
 
-COMMAND_HANDLER(TXN, apply_transaction, scout_transaction);
+/* It decodes for itself, because even an invalid transaction has the result of a transaction. */
+const struct handler handler_of_TXN = {apply_transaction, scout_transaction};

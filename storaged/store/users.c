@@ -451,16 +451,14 @@ int users_change(struct apply *apply, const struct auth_change *change)
     return code;
 }
 
-static int apply_change(struct apply *apply, struct bytes command)
+static int apply_change(struct apply *apply, const struct auth_change *change)
 {
-    struct auth_change change;
-    if (auth_change_decode(command.bytes, command.length, &change))
-        return apply_invalid(apply);
-    int code = users_change(apply, &change);
+    int code = users_change(apply, change);
     if (code > 0)
         apply->result = (struct command_result){.status = PROTO_STATUS_CONDITION_FAILED,
                                                 .revision = (uint64_t)code};
     return code < 0 ? code : 0;
 }
 
-COMMAND_HANDLER(CHANGE_AUTH, apply_change, NO_SCOUT("users and roles have few pages"));
+COMMAND_HANDLER(CHANGE_AUTH, auth_change, auth_change_decode, apply_change,
+                NO_SCOUT("users and roles have few pages"));

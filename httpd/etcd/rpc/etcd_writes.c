@@ -47,7 +47,7 @@ static void enable_counting(void *context)
 {
     struct etcd_writes *writes = context;
     struct own_write write = {.on_end = on_result, .context = writes};
-    count_versions_encode(&write.command);
+    count_versions_encode(&write.command, &(struct count_versions){});
     own_write_send(writes->front, write);
 }
 

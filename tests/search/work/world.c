@@ -253,7 +253,7 @@ void world_create(struct world *world, bool has_memtable, uint32_t long_keys)
     assert(!store_open(&world->store, DATADIR_TREE_PATH, &error));
     if (has_memtable)
         store_use_memtable(world->store);
-    count_versions_encode(&command);
+    count_versions_encode(&command, &(struct count_versions){});
     apply(world->store, TOKEN_ADMIN, &command);
     world->numbers[CLIENT_ADMIN] = TOKEN_ADMIN;
     world->numbers[CLIENT_TOKEN] = create_tokens(world->store);

@@ -45,7 +45,7 @@ static void put(unsigned key)
 void model_open(void)
 {
     struct buffer command = {0};
-    count_versions_encode(&command);
+    count_versions_encode(&command, &(struct count_versions){});
     (void)backend_apply(&command);
     large_one_in = 1u << world_below(4);
     for (unsigned key = 0; key < MODEL_KEYS; key++)

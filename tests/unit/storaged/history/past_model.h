@@ -142,7 +142,7 @@ static struct command_result apply_bytes(struct buffer *bytes)
 static void count_versions(void)
 {
     struct buffer bytes = {0};
-    count_versions_encode(&bytes);
+    count_versions_encode(&bytes, &(struct count_versions){});
     ck_assert_uint_eq(apply_bytes(&bytes).status, PROTO_STATUS_OK);
 }
 

@@ -36,7 +36,7 @@ static void begin(void)
     readers =
         (struct eval_readers){true, caller.harness.storaged.readers.views, is_connected, NULL};
     eval_set_readers(store, &readers);
-    count_versions_encode(&command);
+    count_versions_encode(&command, &(struct count_versions){});
     caller_apply(&caller, &command);
     random_state = 1;
     fill_value(value, sizeof(value), 1);

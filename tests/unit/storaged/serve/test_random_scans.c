@@ -235,7 +235,7 @@ START_TEST(test_each_valid_scan_message_gets_a_reply)
     store_limit_history(store, ONE_OF(0, 1 << 20, 64 << 20, 64 << 20), 0);
     if (chance_is(&chance, 500))
         caller_shrink_overlays(&caller);
-    count_versions_encode(&data);
+    count_versions_encode(&data, &(struct count_versions){});
     apply_entry(ENTRY_COMMAND, &data);
     for (uint64_t lease = 1; lease <= LEASES; lease++) {
         lease_grant_as_encode(&data, &(struct lease_grant_as){5000, lease});

@@ -317,7 +317,7 @@ static void open_world(size_t key_bytes, unsigned keys)
     world.letters = memset(memory_new(LIMIT_VALUE_BYTES_CAP), 'a', LIMIT_VALUE_BYTES_CAP);
     caller_open(&caller);
     store_limit_history(caller_store(&caller), LIMIT_HISTORY_BYTES_CAP, 0);
-    count_versions_encode(&command);
+    count_versions_encode(&command, &(struct count_versions){});
     (void)caller_apply(&caller, &command);
     add_locks();
     lease_grant_encode(&command, &(struct lease_grant){LIMIT_TTL_MS_MAX});

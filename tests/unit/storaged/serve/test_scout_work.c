@@ -133,7 +133,7 @@ static void open_store_with_history(void)
     struct buffer command = {0};
     caller_open(&caller);
     store_limit_history(caller_store(&caller), LIMIT_HISTORY_BYTES_CAP, 0);
-    count_versions_encode(&command);
+    count_versions_encode(&command, &(struct count_versions){});
     (void)caller_apply(&caller, &command);
     put_keys('c', 3, 1, 10);
     mark(FIRST);

@@ -102,6 +102,11 @@ static void build_acquire(struct buffer *into)
                                                      .name_bytes = 4});
 }
 
+static void build_count_versions(struct buffer *into)
+{
+    count_versions_encode(into, &(struct count_versions){});
+}
+
 static void build_acquire_with_client(struct buffer *into)
 {
     with_client_encode(into,
@@ -294,8 +299,8 @@ static const struct row {
      "2032add4c0668d19587f0f1f2b8fd707"},
     {build_grant, "05581b000000000000", "0000014c00000000000000",
      "756add9f3c459613df696aab858966e1"},
-    {count_versions_encode, "0e", "0000000000000000000000", "3458b077c616b4701e8d452d40af1aaf"},
-    {count_versions_encode, "0e", "0000000000000000000001", "3458b077c616b4701e8d452d40af1aaf"},
+    {build_count_versions, "0e", "0000000000000000000000", "3458b077c616b4701e8d452d40af1aaf"},
+    {build_count_versions, "0e", "0000000000000000000001", "3458b077c616b4701e8d452d40af1aaf"},
     {build_put_again, "0100000000000000000001000000640500000076616c7565", "0000160000000000000001",
      "f226637a0325788201146c52d4422093"},
     {build_put_again, "0100000000000000000001000000640500000076616c7565", "0000170000000000000001",

@@ -199,7 +199,7 @@ static void apply_some(void)
 static void count_versions(void)
 {
     struct buffer bytes = {0};
-    count_versions_encode(&bytes);
+    count_versions_encode(&bytes, &(struct count_versions){});
     apply_command(&bytes);
     counted_from = store_applied_index(store);
 }
