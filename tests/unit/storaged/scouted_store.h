@@ -218,7 +218,7 @@ static void prepare_results(unsigned count)
     while (count--) {
         struct buffer *command = begin_command();
         encode_once(command, random_next());
-        count_versions_encode(command);
+        count_versions_encode(command, &(struct count_versions){});
         (void)prepare(command);
     }
 }

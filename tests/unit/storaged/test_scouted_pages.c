@@ -246,7 +246,7 @@ static void try_one_record(void)
     struct buffer command = {0};
     uint64_t choice = below(3);
     if (choice == 0)
-        count_versions_encode(&command);
+        count_versions_encode(&command, &(struct count_versions){});
     else if (choice == 1)
         compact_encode(&command, &(struct forget_before){model.store->compacted + 1});
     else
