@@ -60,6 +60,17 @@ void envelope_encode(struct buffer *into, const struct envelope *envelope)
             format_put(into, wrapper->format, (const uint8_t *)envelope + wrapper->value);
 }
 
+uint32_t envelope_work_limit(struct bytes entry)
+{
+    struct wire_reader reader = wire_reader_of(entry.bytes, entry.length);
+    struct envelope envelope;
+    assert(wrappers->operation == COMMAND_WITH_WORK_LIMIT);
+    return command_operation_of(entry) == wrappers->operation &&
+                   format_get(&reader, wrappers->format, &envelope)
+               ? envelope.work_limit
+               : 0;
+}
+
 struct bytes envelope_decode(struct bytes entry, struct envelope *ret_envelope)
 {
     *ret_envelope = (struct envelope){0};

@@ -30,7 +30,9 @@ void envelope_encode(struct buffer *into, const struct envelope *envelope);
  * `once` remain empty. It never fails: a wrapper that is damaged or out of order begins the returned
  * command, and has no handler. */
 struct bytes envelope_decode(struct bytes entry, struct envelope *ret_envelope);
-/* What such a command contains within all WITH_CLIENT and ONCE, or else the command itself. */
+/* Decodes only this member, which is faster. */
+uint32_t envelope_work_limit(struct bytes entry);
+/* What a command contains within all WITH_CLIENT and ONCE, or else the command itself. */
 struct bytes envelope_content(struct bytes command);
 
 /* The release that all members need to apply this operation in this envelope. */

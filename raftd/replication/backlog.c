@@ -30,9 +30,7 @@ static bool admit_heavy(struct backlog *backlog, const struct backlog_batch *bat
 
 bool backlog_admit(struct backlog *backlog, struct backlog_batch *batch, struct bytes command)
 {
-    struct envelope envelope;
-    command = envelope_decode(command, &envelope);
-    uint32_t declared = envelope.work_limit;
+    uint32_t declared = envelope_work_limit(command);
     uint64_t steps = (declared ? declared : WORK_PLAIN) + command.length / WORK_COPIED_BYTES;
     bool is_heavy = declared > WORK_LIGHT_MAX;
     if (is_heavy ? !admit_heavy(backlog, batch, declared) : !admits_light(backlog, batch, declared))

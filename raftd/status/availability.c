@@ -228,7 +228,9 @@ static void answer_if_waiting(const struct availability *availability, struct fr
 
 void availability_flush(struct availability *availability)
 {
-    struct availability_state next = {0};
+    struct availability_state next; /* it is large, and this runs in every turn of the event loop */
+    next.reason.code[0] = next.reason.text[0] = '\0';
+    next.has_doubt = next.is_behind = false;
     if (consensus_is_starting(availability->options.consensus))
         return; /* a restarted member has nothing new to say yet */
     decide(availability, &next);

@@ -89,6 +89,7 @@ START_TEST(test_envelope_round_trip)
         lock_command_encode(&entry, &(struct lock_command){.operation = COMMAND_ACQUIRE_LOCK});
         struct bytes command = envelope_decode(bytes_in(&entry), &received);
         ck_assert_uint_eq(received.work_limit, sent.work_limit);
+        ck_assert_uint_eq(envelope_work_limit(bytes_in(&entry)), sent.work_limit);
         ck_assert_uint_eq(received.author_bytes, sent.author_bytes);
         ck_assert_uint_eq(received.key_budget, sent.key_budget);
         ck_assert_uint_eq(received.token, sent.token);
