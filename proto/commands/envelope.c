@@ -42,7 +42,10 @@ static const struct wrapper wrappers[] = {
     {CONTAINER(WITH_CLIENT, with_client_format, client), IF_SET(client.client_bytes)},
     {CONTAINER(ONCE, once_format, once), IF_SET(once.key_bytes)},
 };
-#define WRAPPERS_END (wrappers + sizeof(wrappers) / sizeof(*wrappers))
+/* Every write takes these loops. Unrolled, they become a few tests of constants. */
+#define FOR_EACH_WRAPPER(each)                                                                     \
+    _Pragma("GCC unroll 16") for (const struct wrapper *each = wrappers;                           \
+                                  each < wrappers + sizeof(wrappers) / sizeof(*wrappers); each++)
 
 static bool has(const struct envelope *envelope, const struct wrapper *wrapper)
 {
@@ -55,9 +58,11 @@ static bool has(const struct envelope *envelope, const struct wrapper *wrapper)
 void envelope_encode(struct buffer *into, const struct envelope *envelope)
 {
     assert(!envelope->client.command_bytes && !envelope->once.command_bytes);
-    for (const struct wrapper *wrapper = wrappers; wrapper < WRAPPERS_END; wrapper++)
+    FOR_EACH_WRAPPER(wrapper)
+    {
         if (has(envelope, wrapper))
             format_put(into, wrapper->format, (const uint8_t *)envelope + wrapper->value);
+    }
 }
 
 uint32_t envelope_work_limit(struct bytes entry)
@@ -74,8 +79,9 @@ uint32_t envelope_work_limit(struct bytes entry)
 struct bytes envelope_decode(struct bytes entry, struct envelope *ret_envelope)
 {
     *ret_envelope = (struct envelope){0};
-    for (const struct wrapper *wrapper = wrappers; !wrapper->value; wrapper++) {
-        if (command_operation_of(entry) != wrapper->operation)
+    FOR_EACH_WRAPPER(wrapper)
+    {
+        if (wrapper->value || command_operation_of(entry) != wrapper->operation)
             continue;
         struct wire_reader reader = wire_reader_of(entry.bytes, entry.length);
         bool is_key_check = wrapper->operation == COMMAND_WITH_KEY_CHECK;
@@ -114,7 +120,8 @@ struct propose_head envelope_needs(const struct envelope *envelope, uint8_t oper
     uint16_t required = since[operation], incidental = 0;
     if (envelope->token == USER_CERTIFIED)
         required = MAX(required, since[COMMAND_CHANGE_AUTH]);
-    for (const struct wrapper *wrapper = wrappers; wrapper < WRAPPERS_END; wrapper++) {
+    FOR_EACH_WRAPPER(wrapper)
+    {
         uint16_t *version = wrapper->is_incidental ? &incidental : &required;
         if (has(envelope, wrapper))
             *version = MAX(*version, since[wrapper->operation]);

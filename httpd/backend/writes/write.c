@@ -15,7 +15,9 @@ _Static_assert(HTTPD_CLIENT_NAME_BYTES_MAX <= AUTHOR_BYTES_MAX, "each name can b
 static struct once once_of(const struct request *request)
 {
     const char *key = request->head.idempotency_key;
-    size_t length = key ? strlen(key) : 0;
+    if (!key)
+        return (struct once){0};
+    size_t length = strlen(key);
     while (length > 0 && (key[length - 1] == ' ' || key[length - 1] == '\t'))
         length--;
     return (struct once){.is_stored = !request->write->is_unstored,
