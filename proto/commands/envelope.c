@@ -15,7 +15,7 @@ struct wrapper {
     bool is_incidental;
     size_t marker, marker_bytes; /* the member that is not zero if the envelope has this wrapper */
     const struct format *format;
-    size_t value; /* where the struct of the format begins in the envelope */
+    size_t value; /* where the struct of a CONTAINER begins in the envelope; otherwise 0 */
 };
 
 #define IF_SET(name)                                                                               \
@@ -88,7 +88,7 @@ struct bytes envelope_decode(struct bytes entry, struct envelope *ret_envelope)
         if ((is_key_check && !ret_envelope->token) ||
             !format_get(&reader, wrapper->format, ret_envelope))
             break;
-        ret_envelope->checks_keys = is_key_check;
+        ret_envelope->checks_keys |= is_key_check;
         entry = (struct bytes){reader.at, reader.left};
     }
     return entry;
