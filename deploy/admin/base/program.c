@@ -71,7 +71,7 @@ pid_t program_start(struct program program, int *ret_fd, struct error *error)
 
 int program_wait(pid_t pid)
 {
-    int status = 0;
+    int status = W_EXITCODE(EXIT_CODE_FAILURE, 0); /* an unknown outcome is no success */
     assert(pid > 0); /* otherwise it would take the status of any child */
     (void)TEMP_FAILURE_RETRY(waitpid(pid, &status, 0));
     return status;
