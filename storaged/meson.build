@@ -9,6 +9,7 @@ storaged_sources = files(
   'archive/restore.c',
   'archive/timeline.c',
   'archive/tool.c',
+  'backup/check.c',
   'etcd/auth.c',
   'etcd/bolt_reader.c',
   'etcd/bolt_writer.c',

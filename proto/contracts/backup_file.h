@@ -15,7 +15,7 @@
  * 8      4    kind (enum backup_kind)
  * 12     -    body
  *
- * A complete backup has one BEGIN, any number of RECORDS, and one END (storaged/offline/restore.h). If the history
+ * A complete backup has one BEGIN, any number of RECORDS, and one END (storaged/backup/check.h). If the history
  * may have authors, an empty FENCE follows BEGIN, so that release 0.4 refuses to restore it. With a new format
  * version, its shell could not even download it.
  *

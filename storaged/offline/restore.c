@@ -4,15 +4,14 @@
 #include "common/text.h"
 #include "proto/contracts/backup_file.h"
 #include "proto/contracts/etcd_file.h"
-#include "proto/raft/snapshot.h"
+#include "storaged/backup/check.h"
 #include "storaged/etcd/auth.h"
 #include "storaged/etcd/import.h"
-#include "storaged/store/view_chunks.h"
 #include "storaged/tree/bulk.h"
 #include "storaged/tree/cursor.h"
 #include "storaged/tree/reader.h"
-#include "storaged/tree/state_hash.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <libgen.h>
 #include <stdlib.h>
@@ -29,11 +28,9 @@ struct restore {
     struct bulk *bulk; /* NULL: the file is only checked */
     enum tree_kind tree;
     uint64_t records, keys;
-    uint8_t state_hash[16];
-    uint8_t last_key[LIMIT_STORED_KEY_BYTES_MAX];
-    size_t last_key_bytes;
-    struct restored restored; /* what the source says about its state */
-    struct bolt_reader bolt;  /* of a snapshot of etcd */
+    struct backup_check check; /* of a backup */
+    struct restored restored;  /* what the source says about its state */
+    struct bolt_reader bolt;   /* of a snapshot of etcd */
     struct imported imported;
     struct refusals refusals;
     bool is_trial; /* restore_try */
@@ -55,26 +52,22 @@ static int fail_to_write(struct restore *restore, int code)
 static int add_record(void *context, const struct tree_record *record)
 {
     struct restore *restore = context;
-    struct bytes last = {restore->last_key, restore->last_key_bytes};
-    if (last.length && node_compare(last, record->key) >= 0)
-        return fail(restore, "the backup is invalid: its records are out of order");
-    memcpy(restore->last_key, record->key.bytes, record->key.length);
-    restore->last_key_bytes = record->key.length;
     restore->keys += restore->tree == TREE_KEYS;
-    if (restore->tree != TREE_HISTORY)
-        state_hash_add(restore->state_hash, record);
     if (++restore->records % PROGRESS_RECORDS == 0)
         tools_show_progress(restore->bulk ? "keys restored" : "keys checked", restore->keys,
-                            restore->restored.keys);
+                            restore->check.has_begun ? restore->check.keys
+                                                     : restore->restored.keys);
     int code = restore->bulk ? bulk_add(restore->bulk, *record) : 0;
+    if (code == BULK_OUT_OF_ORDER)
+        return fail(restore, "the backup is invalid: its records are out of order");
     return code ? fail_to_write(restore, code) : 0;
 }
 
-static int begin_next_tree(struct restore *restore)
+static int begin_next_tree(void *context)
 {
-    if (++restore->tree == TREES_COUNT)
-        return fail(restore, "the backup is invalid: it contains too many trees");
-    restore->last_key_bytes = 0;
+    struct restore *restore = context;
+    restore->tree++;
+    assert(restore->tree < TREES_COUNT);
     int code = restore->bulk ? bulk_next_tree(restore->bulk) : 0;
     return code ? fail_to_write(restore, code) : 0;
 }
@@ -108,65 +101,13 @@ int restore_commit(struct store *store, struct error *error)
 
 /* ---- a backup ---- */
 
-static int read_begin(struct restore *restore, struct wire_reader *body)
-{
-    struct restored *restored = &restore->restored;
-    restored->index = wire_get_u64_max(body, LIMIT_RAFT_NUMBER_MAX);
-    restored->term = wire_get_u64_max(body, LIMIT_RAFT_NUMBER_MAX);
-    restored->keys = wire_get_u64(body);
-    restored->time_ms = wire_get_u64(body);
-    return wire_finished(body) ? 0
-                               : fail(restore, "the backup is invalid: its beginning is missing");
-}
-
-static int read_records(struct restore *restore, struct wire_reader *body)
-{
-    struct install_records records;
-    struct tree_record record;
-    int code = 0;
-    if (install_records_decode(body->at, body->left, &records))
-        return fail(restore, "the backup is invalid: a chunk cannot be decoded");
-    if (!records.list.left)
-        return begin_next_tree(restore);
-    while (!code && view_chunks_next_record(&records, &record))
-        code = add_record(restore, &record);
-    return code;
-}
-
-static int read_end(struct restore *restore, struct wire_reader *body)
-{
-    struct install_end end;
-    if (install_end_decode(body, &end) || end.index != restore->restored.index ||
-        end.term != restore->restored.term || end.keys != restore->keys ||
-        memcmp(end.state_hash, restore->state_hash, sizeof(end.state_hash)))
-        return fail(restore, "the backup is invalid: its records do not match its checksum");
-    return 0;
-}
-
 static int read_backup(struct restore *restore)
 {
-    struct backup_reader reader = {.in = restore->in};
-    struct backup_record record = {0};
-    int code = backup_read_header(&reader, restore->error);
-    for (bool is_first = true; !code && record.kind != BACKUP_END; is_first = false) {
-        code = backup_read_record(&reader, &record, restore->error);
-        struct wire_reader body = wire_reader_of(record.body, record.body_bytes);
-        if (code == BACKUP_FILE_END)
-            code = fail(restore, "the backup is incomplete: its end is missing");
-        else if (code)
-            break;
-        else if (is_first != (record.kind == BACKUP_BEGIN))
-            code = fail(restore, "the backup is invalid: its records are out of order");
-        else if (record.kind == BACKUP_BEGIN)
-            code = read_begin(restore, &body);
-        else if (record.kind == BACKUP_RECORDS)
-            code = read_records(restore, &body);
-        else if (record.kind == BACKUP_END)
-            code = read_end(restore, &body);
-        else if (record.kind != BACKUP_FENCE)
-            code = fail(restore, "the backup has an unknown record: a later release wrote it");
-    }
-    buffer_free(&reader.bytes);
+    struct backup_check *check = &restore->check;
+    *check = (struct backup_check){
+        .on_record = add_record, .on_next_tree = begin_next_tree, .context = restore};
+    int code = backup_check_file(check, restore->in, restore->error);
+    restore->restored = (struct restored){check->index, check->term, check->keys, check->time_ms};
     return code == -EBADMSG || code == -EPROTO ? TOOLS_FAILED : code;
 }
 

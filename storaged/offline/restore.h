@@ -1,13 +1,5 @@
-/* Creates conure.db from a backup, from the output of --dump, a snapshot of etcd, or another conure.db. Owner:
- * storaged.
- *
- * A backup (proto/contracts/backup_file.h) contains the same as a snapshot for another node
- * (proto/raft/snapshot.h):
- *
- *   BEGIN    index and term of the state (8 bytes each), number of keys (8), and when the last
- *            command was written, in ms since 1970 (8; 0: unknown)
- *   RECORDS  a chunk of records; an empty chunk separates two trees
- *   END      as in INSTALL_END */
+/* Creates conure.db from a backup (storaged/backup/check.h), from the output of --dump, a snapshot of
+ * etcd, or another conure.db. Owner: storaged. */
 #pragma once
 
 #include "storaged/offline/tools.h"
