@@ -6,6 +6,7 @@
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/audit.h"
 #include "httpd/backend/reads/parts.h"
+#include "httpd/backend/reads/reads.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
@@ -15,6 +16,7 @@
 struct backup {
     struct parts parts; /* first */
     struct backup_part part;
+    bool is_stale;
 };
 
 static struct buffer *next_message(uint64_t view, uint32_t number)
@@ -50,7 +52,10 @@ static void begin(struct parts *parts)
         answer_status(request, parts->status, NULL);
         return;
     }
-    parts_answer(parts, reply_stream(&parts->out, "application/octet-stream"));
+    struct reply reply = reply_stream(&parts->out, "application/octet-stream");
+    if (((struct backup *)parts)->is_stale)
+        reply_insert_field(&reply, "X-Conure-Stale", "true");
+    parts_answer(parts, reply);
     audit_change(request, "backup", request->front->config->node_id, HTTP_OK);
 }
 
@@ -101,7 +106,7 @@ static void on_timeout(struct request *request)
 }
 
 /* The call for part 0 of no view opens one. */
-void backups_serve(struct request *request)
+static void open_backup(struct request *request, bool is_stale)
 {
     struct problem none; /* backups_prepare has checked the parameter */
     bool is_etcd = false;
@@ -115,7 +120,31 @@ void backups_serve(struct request *request)
     } else {
         struct backup *backup = memory_new_zeroed(1, sizeof(*backup));
         backup->parts.kind = kind;
+        backup->is_stale = is_stale;
         request_set_timeout(request, HTTPD_BACKUP_PART_MS_MAX, on_timeout);
         parts_open(&backup->parts, request, kind->next, next_message(0, 0), PARTS_OPEN_MS_MAX);
     }
+}
+
+static void on_caught_up(struct request *request, const struct read_record *record,
+                         uint64_t applied_index)
+{
+    (void)record, (void)applied_index;
+    open_backup(request, false);
+}
+
+static void on_unconfirmed(struct request *request)
+{
+    open_backup(request, true);
+}
+
+/* After a linearizable read of any key, storaged has applied every acknowledged write. */
+void backups_serve(struct request *request)
+{
+    static struct read barrier = {.key = (const uint8_t *)"",
+                                  .key_bytes = 1,
+                                  .answer = on_caught_up,
+                                  .on_failure = on_unconfirmed};
+    request->read = &barrier;
+    reads_add(request->front->reads, request);
 }

@@ -69,16 +69,23 @@ struct read_batch {
 
 /* ---- answers ---- */
 
-static void answer_all(struct reads *reads, struct request_list *list, unsigned status,
-                       const struct leader_hint *hint)
+static void fail(struct request *request, unsigned status, const struct leader_hint *hint)
+{
+    if (request->read->on_failure)
+        request->read->on_failure(request);
+    else
+        request->front->answer_status(request, status, hint);
+}
+
+static void answer_all(struct request_list *list, unsigned status, const struct leader_hint *hint)
 {
     while (!TAILQ_EMPTY(list))
-        reads->front->answer_status(TAILQ_FIRST(list), status, hint);
+        fail(TAILQ_FIRST(list), status, hint);
 }
 
 static void on_timeout(struct request *request)
 {
-    request->front->answer_status(request, PROTO_STATUS_TIMEOUT, NULL);
+    fail(request, PROTO_STATUS_TIMEOUT, NULL);
 }
 
 static void read_again(struct request *request)
@@ -107,7 +114,7 @@ static void read_answer(struct request *request, const struct read_record *recor
     if (request->route->access != ACCESS_EVERYONE && !access_is_still_valid(request))
         request->front->answer_status(request, PROTO_STATUS_NO_TOKEN, NULL);
     else if (record->status != PROTO_STATUS_OK && record->status != PROTO_STATUS_NOT_FOUND)
-        request->front->answer_status(request, record->status, NULL);
+        fail(request, record->status, NULL);
     else
         request->read->answer(request, record, applied_index);
 }
@@ -243,7 +250,7 @@ static void on_read_index(void *context, unsigned status, struct wire_reader *bo
     reads->last_index = 0;
     reads->may_read_ahead = false;
     round_take_back(round);
-    answer_all(reads, &round->requests, reply.status, &reply.hint);
+    answer_all(&round->requests, reply.status, &reply.hint);
     free(round);
 }
 
@@ -357,7 +364,7 @@ static void leave_lost_upstreams(struct reads *reads)
             while (!TAILQ_EMPTY(lists[i]))
                 reconnect_await(TAILQ_FIRST(lists[i]));
     else if (!upstream_is_connected(reads->front, UPSTREAM_RAFTD))
-        answer_all(reads, &reads->new, PROTO_STATUS_UNAVAILABLE, NULL);
+        answer_all(&reads->new, PROTO_STATUS_UNAVAILABLE, NULL);
 }
 
 void reads_at_turn_end(struct reads *reads)
@@ -389,7 +396,7 @@ void reads_add(struct reads *reads, struct request *request)
         return;
     }
     if (!may_ask) {
-        front->answer_status(request, PROTO_STATUS_UNAVAILABLE, NULL);
+        fail(request, PROTO_STATUS_UNAVAILABLE, NULL);
         return;
     }
     if (read->is_local && read->on_index) {
@@ -401,8 +408,10 @@ void reads_add(struct reads *reads, struct request *request)
     else
         gather_on_arrival(front->gather, request);
     request_move(request, read->is_local ? &reads->local.requests : &reads->new);
-    request_set_timeout(request, read->is_local ? reads->local.wait_ms : reads->confirmed.wait_ms,
-                        on_timeout);
+    uint64_t wait_ms = read->is_local ? reads->local.wait_ms : reads->confirmed.wait_ms;
+    if (read->on_failure && wait_ms > HTTPD_OPTIONAL_QUORUM_MS_MAX)
+        wait_ms = HTTPD_OPTIONAL_QUORUM_MS_MAX;
+    request_set_timeout(request, wait_ms, on_timeout);
 }
 
 void reads_ask_index(struct reads *reads, reads_index_fn *on_index)

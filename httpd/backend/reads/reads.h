@@ -28,6 +28,9 @@ struct read {
     void (*on_index)(struct request *request, uint64_t index);
     /* With `at`: only a scan can read the key. The rules are those of `on_index`. */
     void (*scan_instead)(struct request *request, uint64_t index);
+    /* If it is not NULL, a linearizable read that fails calls it instead of answering, after at most
+     * HTTPD_OPTIONAL_QUORUM_MS_MAX. The rules are those of `on_index`. */
+    void (*on_failure)(struct request *request);
 };
 
 struct reads;

@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "proto/reads/backup.h"
+#include "proto/reads/read.h"
 #include "tests/unit/injected_clock.h"
 
 #include <string.h>
@@ -19,13 +20,31 @@ static struct {
     bool is_late; /* nor the first one, whose route is kept */
     struct bus_route route;
     unsigned parts, closes;
+    uint64_t applied;     /* the highest index for which a READ has waited */
+    uint64_t opened_at;   /* `applied` when the view was opened */
+    uint16_t read_status; /* OK: the key is missing */
 } store;
+
+static void answer_read(struct bus_request *request)
+{
+    struct read_head head;
+    struct message_list keys;
+    ck_assert_int_eq(read_decode(&request->body, &head, &keys), 0);
+    if (store.applied < head.index_min)
+        store.applied = head.index_min;
+    read_ok_begin(&fixture.reply, &(struct read_ok_head){.applied_index = store.applied});
+    read_ok_add(&fixture.reply,
+                &(struct read_record){.status = store.read_status ?: PROTO_STATUS_NOT_FOUND});
+    bus_reply(&request->route, PROTO_READ_OK, &fixture.reply);
+}
 
 static void play_storaged(struct fixture *which, struct bus_request *request)
 {
     static const char *const texts[] = {"one,", "two,", "three"};
     struct backup_request wanted;
     (void)which;
+    if (request->type == PROTO_READ)
+        answer_read(request);
     if (request->type == PROTO_BACKUP_CLOSE) {
         store.closes++;
         bus_reply(&request->route, PROTO_BACKUP_CLOSED, NULL);
@@ -35,6 +54,8 @@ static void play_storaged(struct fixture *which, struct bus_request *request)
     ck_assert_int_eq(backup_decode(&request->body, &wanted), 0);
     ck_assert_uint_eq(wanted.view, wanted.part ? 77 : 0);
     ck_assert_uint_eq(wanted.part, store.parts++);
+    if (!wanted.part)
+        store.opened_at = store.applied;
     backup_part_encode(&fixture.reply,
                        &(struct backup_part){.status = PROTO_STATUS_OK,
                                              .is_last = wanted.part == 2,
@@ -71,6 +92,45 @@ START_TEST(test_backups_consist_of_all_parts)
                   "%s", answer.body);
     fixture_answer_free(&answer);
     ck_assert_uint_eq(store.closes, 0); /* it was read to its end */
+    fixture_close(&fixture);
+}
+END_TEST
+
+static void expect_backup(bool is_stale)
+{
+    store.parts = 0;
+    struct fixture_answer answer = fixture_do(&fixture, "GET /backup", NULL, NULL);
+    ck_assert_int_eq(answer.status, 200);
+    ck_assert_int_eq(fixture_has_line(&answer, "X-Conure-Stale: true"), is_stale);
+    fixture_answer_free(&answer);
+}
+
+START_TEST(test_backups_catch_up_or_say_that_they_are_stale)
+{
+    open_fixture(false);
+    fixture.index = 4711;
+    expect_backup(false);
+    ck_assert_uint_eq(store.opened_at, 4711);
+    store.read_status = PROTO_STATUS_TIMEOUT;
+    expect_backup(true);
+    store.read_status = PROTO_STATUS_OK;
+    fixture_follow(&fixture, "http://127.0.0.1:1");
+    expect_backup(true);
+    fixture.status = PROTO_STATUS_UNAVAILABLE;
+    expect_backup(true);
+    fixture_close(&fixture);
+}
+END_TEST
+
+START_TEST(test_backups_wait_while_raftd_is_silent)
+{
+    open_fixture(false);
+    fixture.silent = true;
+    int fd = fixture_send(&fixture, "GET /backup HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    ck_assert_uint_eq(store.parts, 0);
+    clock_advance_us((uint64_t)HTTPD_OPTIONAL_QUORUM_MS_MAX * 1000);
+    wait_until(&store.parts, 3);
+    close(fd);
     fixture_close(&fixture);
 }
 END_TEST
@@ -129,6 +189,7 @@ START_TEST(test_backups_close_a_view_that_was_opened_too_late)
 END_TEST
 
 UNIT_MAIN("backups", test_backups_close_a_view_that_was_opened_too_late,
-          test_backups_consist_of_all_parts,
+          test_backups_consist_of_all_parts, test_backups_catch_up_or_say_that_they_are_stale,
+          test_backups_wait_while_raftd_is_silent,
           test_backups_close_the_view_when_the_client_has_its_answer,
           test_backups_end_when_the_client_may_not_read_any_more)
