@@ -1,3 +1,4 @@
+# Of storaged, the shell uses only backup/check.c and the state hash.
 repl_lib = static_library('repl',
   'client/batch.c',
   'client/child.c',
@@ -21,6 +22,7 @@ repl_lib = static_library('repl',
   'commands/help.c',
   'commands/misuse.c',
   'commands/cluster/backup.c',
+  'commands/cluster/backup_sources.c',
   'commands/cluster/members.c',
   'commands/cluster/token.c',
   'commands/files/env.c',
@@ -63,5 +65,5 @@ repl_lib = static_library('repl',
   'shell/history.c',
   'shell/prompt.c',
   'shell/script.c',
-  dependencies: [proto_dep, cjson, curl, edit, rt, threads], implicit_include_directories: false)
-repl_dep = declare_dependency(link_with: repl_lib, dependencies: [proto_dep, cjson, curl, edit, rt, threads])
+  dependencies: [storaged_dep, cjson, curl, edit, rt, threads], implicit_include_directories: false)
+repl_dep = declare_dependency(link_with: repl_lib, dependencies: [storaged_dep, cjson, curl, edit, rt, threads])

@@ -28,6 +28,10 @@
  * hung if there is another one to try. A node answers a write sooner. */
 #define REPL_ANSWER_S_MAX 6u
 
+/* backup waits so long for an election, and then saves a node without a quorum. It waits as long for
+ * a server that lags behind, and then tries the next one. */
+#define REPL_BACKUP_WAIT_MS 5000u
+
 /* The command members shows a member as silent that is connected but has not answered the leader
  * for this long. The leader sends ten heartbeats a second unless heartbeat_interval is changed. */
 #define REPL_SILENT_MEMBER_MS 5000u

@@ -254,6 +254,11 @@ test('joining', find_program('clients/joining.py'), suite: 'integration', timeou
 test('takeover', find_program('clients/takeover.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+test('saving', find_program('operation/saving.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Quorum', 'Failures'])
+test('saving_waits', find_program('operation/saving.py'), suite: 'nightly', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Waits'])
+
 test('denials', find_program('clients/denials.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

@@ -1,15 +1,22 @@
-/* The backup is written to FILE.partial, which gets its name when it is complete, checked and on the
- * disk. So FILE is never an incomplete backup, and an earlier one remains until then. If the
- * connection breaks, another server begins from the start; on the standard output, this is an error. */
+/* The backup is written to FILE.partial, which gets its name when it is complete, on the disk, and
+ * was read back. So FILE is never a backup that `restore` refuses, and an earlier one remains until
+ * then. If a server fails, the next one begins from the start.
+ *
+ * Each record is also checked before it is written. That tells a damaged server from a damaged disk,
+ * and it keeps the last record of an invalid backup from the standard output, which can neither be
+ * read back nor begin again. */
 #include "repl/commands/functions.h"
 
 #include "common/clock.h"
 #include "common/file.h"
 #include "common/text.h"
 #include "common/wire.h"
-#include "proto/contracts/backup_file.h"
+#include "repl/client/interrupt.h"
 #include "repl/client/request.h"
+#include "repl/commands/cluster/backup_sources.h"
+#include "storaged/backup/check.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -26,11 +33,13 @@ struct backup {
     char path[LIMIT_PATH_BYTES_MAX];
     int fd; /* of the standard output if is_stream */
     bool is_stream;
-    struct buffer text; /* received, but not checked yet */
-    uint64_t bytes;     /* checked and written */
-    bool has_header, has_trees, is_complete;
-    uint64_t revision, keys, time_ms, keys_done;
-    struct error error; /* what is wrong with the answer or the disk */
+    struct backup_sources sources;
+    struct url_servers server; /* the current one */
+    struct buffer text;        /* received, but not written yet */
+    uint64_t bytes;            /* checked and written */
+    struct backup_check check;
+    struct error error; /* what is wrong with the answer */
+    int write_code;
     bool shows_progress;
     uint64_t progress_ms; /* when it was printed last */
 };
@@ -43,55 +52,44 @@ static void show_progress(struct backup *backup, const char *end)
     if (!backup->shows_progress || (!end[0] && now_ms < backup->progress_ms + PROGRESS_MS))
         return;
     backup->progress_ms = now_ms;
-    fprintf(stderr, "\r%llu of %llu keys, %.1f MB %s", (unsigned long long)backup->keys_done,
-            (unsigned long long)backup->keys, (double)backup->bytes / 1e6, end);
+    fprintf(stderr, "\r%llu of %llu keys, %.1f MB %s", (unsigned long long)backup->check.keys_read,
+            (unsigned long long)backup->check.keys, (double)backup->bytes / 1e6, end);
 }
 
 /* ---- the answer ---- */
 
-static void read_begin(struct backup *backup, const struct backup_record *record)
+static const char *server_name(const struct backup *backup)
 {
-    struct wire_reader body = wire_reader_of(record->body, record->body_bytes);
-    backup->revision = wire_get_u64(&body);
-    (void)wire_get_u64(&body); /* the term */
-    backup->keys = wire_get_u64(&body);
-    backup->time_ms = wire_get_u64(&body);
+    return backup->server.socket[0] ? backup->server.socket : backup->server.urls[0];
 }
 
-/* An empty chunk separates the keys from other records (storaged/offline/restore.h). */
-static void count_keys(struct backup *backup, const struct backup_record *record)
+static bool is_behind(const struct backup *backup)
 {
-    uint32_t count = record->body_bytes >= 8 ? wire_load_u32(record->body + 4) : 0;
-    backup->has_trees = backup->has_trees || count == 0;
-    backup->keys_done += backup->has_trees ? 0 : count;
+    return backup->check.has_begun && backup->check.index < backup->sources.revision_min;
 }
 
-/* Returns 0, BACKUP_SHORT or an error. *ret_used is the length of the header or record. */
+/* Returns 0, BACKUP_SHORT or an error. *ret_used is the length of the record. The header counts as a
+ * part of the first one, so that nothing is written from a server that is behind. */
 static int check_next(struct backup *backup, const uint8_t *at, size_t left, size_t *ret_used)
 {
     struct backup_record record;
-    if (!backup->has_header) {
-        int code = backup_check_header(at, left);
-        backup->has_header = code == 0;
-        *ret_used = BACKUP_FILE_HEADER_BYTES;
-        return code;
-    }
-    int code = backup_decode_record(at, left, &record, ret_used);
+    size_t header = backup->check.has_begun ? 0 : BACKUP_FILE_HEADER_BYTES;
+    int code = header ? backup_check_header(at, left) : 0;
+    if (!code)
+        code = backup_decode_record(at + header, left - header, &record, ret_used);
+    if (code < 0)
+        return error_set(&backup->error, code, "%s",
+                         code == -EPROTO ? "the server has another version"
+                                         : "the backup was damaged on its way");
     if (code)
         return code;
-    if (record.kind == BACKUP_BEGIN)
-        read_begin(backup, &record);
-    else if (record.kind == BACKUP_RECORDS)
-        count_keys(backup, &record);
-    backup->is_complete = record.kind == BACKUP_END;
-    return 0;
-}
-
-static void fail_answer(struct backup *backup, int code)
-{
-    (void)error_set(&backup->error, code, "%s",
-                    code == -EPROTO ? "the server has another version"
-                                    : "the backup was damaged on its way");
+    *ret_used += header;
+    code = backup_check_record(&backup->check, &record, &backup->error);
+    if (!code && is_behind(backup))
+        return error_set(&backup->error, -EAGAIN, "it has only reached revision %llu of %llu",
+                         (unsigned long long)backup->check.index,
+                         (unsigned long long)backup->sources.revision_min);
+    return code;
 }
 
 static int write_bytes(struct backup *backup, const uint8_t *bytes, size_t length)
@@ -116,36 +114,23 @@ static bool write_records(struct backup *backup)
     int code = 0;
     while (!(code = check_next(backup, text->bytes + checked, text->length - checked, &used)))
         checked += used;
-    if (code != BACKUP_SHORT) {
-        fail_answer(backup, code);
+    if (code != BACKUP_SHORT)
         return false;
-    }
-    code = checked ? write_bytes(backup, text->bytes, checked) : 0;
-    if (code)
-        (void)error_set_errno(&backup->error, code, "cannot write %s", backup->path);
+    backup->write_code = checked ? write_bytes(backup, text->bytes, checked) : 0;
     backup->bytes += checked;
     memmove(text->bytes, text->bytes + checked, text->length - checked);
     text->length -= checked;
-    return !code;
+    return !backup->write_code;
 }
 
 static bool on_data(void *context, const char *bytes, size_t length)
 {
     struct backup *backup = context;
-    if (length == 0 && backup->is_stream && backup->bytes)
-        (void)error_set(&backup->error, -EPIPE,
-                        "the connection broke, so the output is incomplete");
-    if (backup->error.text[0])
-        return false;
-    if (length == 0) { /* a new answer */
-        backup->text.length = 0;
-        backup->bytes = backup->keys_done = 0;
-        backup->has_header = backup->has_trees = backup->is_complete = false;
+    if (length == 0)
         return true;
-    }
     buffer_append(&backup->text, bytes, length);
     /* Each record is decoded only once, when it is probably complete. */
-    size_t needed = backup->has_header && backup->text.length >= BACKUP_RECORD_HEADER_BYTES
+    size_t needed = backup->check.has_begun && backup->text.length >= BACKUP_RECORD_HEADER_BYTES
                         ? BACKUP_RECORD_HEADER_BYTES + wire_load_u32(backup->text.bytes)
                         : 0;
     if (backup->text.length < needed && needed < BACKUP_BODY_BYTES_MAX)
@@ -198,11 +183,34 @@ static int open_file(struct backup *backup, const char *path)
                 backup->path);
 }
 
+static int fail_to_write(const struct backup *backup, int code)
+{
+    return FAIL(backup->invocation, EXIT_CODE_FAILURE, "cannot write %s: %s", backup->path,
+                strerror(-code));
+}
+
+/* The file was synced, so the kernel can drop its pages, and they come from the disk. */
+static int read_back(const struct backup *backup)
+{
+    struct backup_check check = {.skips_unknown = true};
+    struct error error;
+    (void)posix_fadvise(backup->fd, 0, 0, POSIX_FADV_DONTNEED);
+    FILE *in = fopen(backup->path, "re");
+    int code =
+        in ? backup_check_file(&check, in, &error) : error_set_errno(&error, -errno, "cannot open");
+    if (in)
+        (void)fclose(in);
+    return code ? FAIL(backup->invocation, EXIT_CODE_FAILURE,
+                       "%s does not read back as it was written, so check its disk: %s",
+                       backup->path, error.text)
+                : EXIT_CODE_OK;
+}
+
 static int finish_file(struct backup *backup, const char *path)
 {
-    int code = file_resize("backup.finish", backup->fd, backup->bytes);
-    if (!code)
-        code = file_sync("backup.finish", backup->fd);
+    int code = file_sync("backup.finish", backup->fd);
+    if (!code && read_back(backup))
+        return EXIT_CODE_FAILURE;
     if (!code)
         code = file_rename("backup.finish", backup->path, path);
     if (!code)
@@ -212,38 +220,97 @@ static int finish_file(struct backup *backup, const char *path)
                 : EXIT_CODE_OK;
 }
 
-/* ---- the command ---- */
+/* ---- the servers ---- */
 
-static int receive(struct backup *backup)
+static enum client_result download(struct backup *backup, struct client_request *request,
+                                   struct error *error)
 {
+    assert(!backup->is_stream || !backup->bytes);
+    backup->text.length = 0;
+    backup->bytes = 0;
+    backup->error.text[0] = '\0';
+    backup->check = (struct backup_check){.skips_unknown = true};
+    backup->write_code = backup->is_stream ? 0 : file_resize("backup.write", backup->fd, 0);
+    return backup->write_code ? CLIENT_FAILED : request_send(backup->invocation, request, error);
+}
+
+/* Prints why the current server has not provided a backup, and returns the exit code. */
+static int receive_from_server(struct backup *backup)
+{
+    const struct invocation *invocation = backup->invocation;
+    const struct exchange_answer *answer = &invocation->session->client.answer;
     struct error error = {""};
-    struct client_request request = {
-        .method = "GET", .path = "/backup", .on_data = on_data, .on_data_context = backup};
-    enum client_result result = request_send(backup->invocation, &request, &error);
-    if (backup->error.text[0])
-        return FAIL(backup->invocation, EXIT_CODE_FAILURE, "%s", backup->error.text);
-    int exit_code = request_check(backup->invocation, &request, result, &error);
-    if (!exit_code && (!backup->is_complete || backup->text.length))
-        exit_code =
-            FAIL(backup->invocation, EXIT_CODE_FAILURE, "the server's answer is incomplete");
-    if (!exit_code)
+    struct client_request request = {.method = "GET",
+                                     .path = "/backup",
+                                     .servers = &backup->server,
+                                     .on_data = on_data,
+                                     .on_data_context = backup};
+    uint64_t until_ms = clock_monotonic_ms() + REPL_BACKUP_WAIT_MS;
+    enum client_result result;
+    do
+        result = download(backup, &request, &error);
+    while (is_behind(backup) && clock_monotonic_ms() < until_ms && request_pause());
+    if (backup->bytes)
         show_progress(backup, "\n");
+    if (backup->write_code)
+        return fail_to_write(backup, backup->write_code);
+    if (backup->error.text[0])
+        return FAIL(invocation, is_behind(backup) ? EXIT_UNAVAILABLE : EXIT_CODE_FAILURE, "%s: %s",
+                    server_name(backup), backup->error.text);
+    if (result == CLIENT_ANSWERED && answer->status >= 403) {
+        client_describe_failure(answer, &error);
+        return FAIL(invocation, outcome_exit_code(answer->status), "%s: %s", server_name(backup),
+                    error.text);
+    }
+    int exit_code = request_check(invocation, &request, result, &error);
+    if (!exit_code && (!backup->check.is_complete || backup->text.length))
+        return FAIL(invocation, EXIT_CODE_FAILURE, "%s: the server's answer is incomplete",
+                    server_name(backup));
     return exit_code;
 }
+
+/* The exit code is EXIT_UNAVAILABLE only if that is the reason for each server. */
+static int receive(struct backup *backup)
+{
+    int exit_code = EXIT_UNAVAILABLE;
+    backup->sources = backup_sources_find(backup->invocation);
+    while (backup_sources_next(backup->invocation, &backup->sources, &backup->server)) {
+        int result = receive_from_server(backup);
+        if (!result || backup->write_code || interrupt_requested)
+            return result;
+        if (exit_code == EXIT_UNAVAILABLE)
+            exit_code = result;
+        if (backup->is_stream && backup->bytes)
+            return FAIL(backup->invocation,
+                        backup->invocation->options->servers.count > 1 ? EXIT_CODE_FAILURE : result,
+                        "the output is incomplete");
+    }
+    return exit_code;
+}
+
+/* ---- the command ---- */
 
 static int print_summary(const struct backup *backup, const char *path)
 {
     struct buffer text = {0};
     char time[32];
-    text_format_time(backup->time_ms, time);
+    bool is_stale = !backup->sources.revision_min;
+    if (is_stale)
+        (void)FAIL(backup->invocation, EXIT_CODE_OK,
+                   "warning: no listed server has a quorum, so this is only the copy of %s, which "
+                   "may lack acknowledged writes",
+                   server_name(backup));
+    text_format_time(backup->check.time_ms, time);
     if (backup->invocation->options->json)
-        buffer_printf(&text, "{\"revision\":%llu,\"keys\":%llu,\"bytes\":%llu}\n",
-                      (unsigned long long)backup->revision, (unsigned long long)backup->keys,
-                      (unsigned long long)backup->bytes);
+        buffer_printf(&text, "{\"revision\":%llu,\"keys\":%llu,\"bytes\":%llu,\"stale\":%s}\n",
+                      (unsigned long long)backup->check.index,
+                      (unsigned long long)backup->check.keys, (unsigned long long)backup->bytes,
+                      is_stale ? "true" : "false");
     else
         buffer_printf(&text, "%s: %llu keys as of revision %llu%s%s\n", path,
-                      (unsigned long long)backup->keys, (unsigned long long)backup->revision,
-                      backup->time_ms ? ", " : "", backup->time_ms ? time : "");
+                      (unsigned long long)backup->check.keys,
+                      (unsigned long long)backup->check.index, backup->check.time_ms ? ", " : "",
+                      backup->check.time_ms ? time : "");
     if (!backup->is_stream)
         return print_result(backup->invocation, &text);
     (void)!fwrite(text.bytes, 1, text.length, stderr);
@@ -261,6 +328,9 @@ static int write_stream(struct backup *backup)
     backup->is_stream = true;
     int exit_code = receive(backup);
     buffer_free(&backup->text);
+    int code = exit_code ? 0 : file_sync("backup.finish", backup->fd);
+    if (code && code != -EINVAL && code != -EROFS) /* a pipe or a socket cannot be synced */
+        return fail_to_write(backup, code);
     return exit_code ? exit_code : print_summary(backup, backup->path);
 }
 

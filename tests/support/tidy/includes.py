@@ -88,7 +88,7 @@ ALLOWED = {
     f"{MIGRATION}/move": [f"{MIGRATION}/etcd", "httpd/etcd/codec", *ADMIN],
     "repl/client": ["common", "common/config", CONTRACTS],
     "repl/commands": ["repl/client", "common", "common/config"],
-    "repl/commands/cluster": SHELL,
+    "repl/commands/cluster": ["storaged/backup", *SHELL],
     "repl/commands/files": ["repl/commands/keys", "repl/commands/history", *SHELL],
     "repl/commands/history": SHELL,
     "repl/commands/import": SHELL,
