@@ -328,6 +328,7 @@ static void storaged_handle(void *context, struct bus_request *request, bool in_
 {
     struct storaged *storaged = context;
     (void)in_time;
+    pager_trim_verified(store_pager(storaged->store), 0);
     if (handlers[request->type](storaged, request))
         storaged_refuse(request);
     buffer_clear(&storaged->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
@@ -404,6 +405,7 @@ static void storaged_at_turn_end(void *context)
         bus_server_greet_deferred(storaged->server);
     }
     views_expire(store_pager(storaged->store), loop_now_ms(storaged->loop));
+    pager_expire_verified(store_pager(storaged->store), loop_now_ms(storaged->loop));
     if (storaged->damaged)
         return; /* an entry may be half applied and must not get into a checkpoint (invariant 5) */
     if (storaged->has_applied) {

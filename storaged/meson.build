@@ -108,6 +108,7 @@ storaged_sources = files(
   'tree/pager_commit.c',
   'tree/pager_map.c',
   'tree/pager_open.c',
+  'tree/pager_verify.c',
   'tree/position.c',
   'tree/reader.c',
   'tree/record.c',

@@ -224,6 +224,8 @@ static void read_chunk(struct archive *archive)
     logger_warning("backup_copy_failed", "index=%llu reason=\"%s\"",
                    (unsigned long long)view_state(archive->view)->applied_index,
                    code == -ESTALE ? "too much was written meanwhile" : "a page is damaged");
+    if (code == -EBADMSG)
+        store_log_damage(archive->options.store);
     step->chunk.length = 0;
     abandon_base(archive, ARCHIVE_BASE_RETRY_MS);
 }

@@ -11,6 +11,7 @@
 #include "storaged/store/sha256.h"
 #include "storaged/store/system.h"
 #include "storaged/tree/cursor.h"
+#include "storaged/tree/state_hash.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@
 
 #define STEP_END (CURSOR_END + 1)
 
-enum phase { SORTING, COUNTING, WRITING, HASHING };
+enum phase { SORTING, VERIFYING, COUNTING, WRITING, HASHING };
 
 /* What is sorted with a key: enough to know the size of its record. */
 struct summary {
@@ -37,9 +38,10 @@ struct exporter {
     size_t bucket;
     uint64_t position; /* records that were read in this phase or bucket */
     struct cursor cursor;
-    struct lineages lineages; /* valid during a step */
-    struct sorter *keys;      /* revision, key -> struct summary */
-    struct buffer ahead;      /* the next items of `keys`, which the scout needs */
+    uint8_t state_hash[STATE_HASH_BYTES]; /* of the records so far */
+    struct lineages lineages;             /* valid during a step */
+    struct sorter *keys;                  /* revision, key -> struct summary */
+    struct buffer ahead;                  /* the next items of `keys`, which the scout needs */
     size_t ahead_at;
     uint64_t revision, change; /* of the last key */
     struct buffer message;
@@ -74,6 +76,7 @@ static int sort_key(struct exporter *exporter)
         code = lineage_read(&exporter->lineages, &record, &summary.lineage);
     if (code)
         return code;
+    state_hash_add(exporter->state_hash, &record);
     summary.value_bytes = record.value.length;
     summary.lineage.created = MAX(summary.lineage.created, 1);
     records_store_number(key, MAX(record.revision, 1));
@@ -169,6 +172,21 @@ static int add_meta(struct exporter *exporter)
 
 /* ---- system records ---- */
 
+/* The state hash also covers the records that are not exported. */
+static int verify_record(struct exporter *exporter)
+{
+    struct cursor *cursor = &exporter->cursor;
+    struct tree_record record;
+    int code = exporter->position ? cursor_next(cursor) : cursor_first(cursor);
+    if (!code)
+        code = cursor_peek(cursor, &record);
+    if (!code)
+        state_hash_add(exporter->state_hash, &record);
+    if (code == CURSOR_END && !view_confirm_hash(exporter->view, exporter->state_hash))
+        return -EBADMSG;
+    return code;
+}
+
 static int add_auth(struct exporter *exporter)
 {
     struct auth_state state;
@@ -260,6 +278,8 @@ static int next_record(struct exporter *exporter)
     const struct bucket *bucket = &buckets[exporter->bucket];
     if (exporter->phase == SORTING)
         return sort_key(exporter);
+    if (exporter->phase == VERIFYING)
+        return verify_record(exporter);
     if (bucket->kind)
         return add_system_record(exporter, bucket);
     return bucket->add ? bucket->add(exporter) : CURSOR_END;
@@ -270,7 +290,7 @@ static void next_bucket(struct exporter *exporter, struct buffer *into)
     struct bolt_writer *writer = &exporter->writer;
     exporter->position = 0;
     exporter->cursor = cursor_of_tree(exporter->view, TREE_SYSTEM);
-    if (exporter->phase != SORTING) {
+    if (exporter->phase >= COUNTING) {
         bolt_end_bucket(writer, buckets[exporter->bucket++].name);
         if (exporter->bucket < sizeof(buckets) / sizeof(*buckets))
             return;
@@ -278,7 +298,7 @@ static void next_bucket(struct exporter *exporter, struct buffer *into)
     }
     exporter->bucket = 0;
     exporter->pages = writer->pages;
-    if (++exporter->phase != HASHING)
+    if (++exporter->phase == COUNTING || exporter->phase == WRITING)
         bolt_begin(writer, exporter->phase == WRITING ? into : NULL);
 }
 
@@ -329,6 +349,8 @@ void export_scout(const struct exporter *exporter)
         scout_range(&trees[TREE_KEYS], keys);
         scouts_lineages(&trees[TREE_SYSTEM], keys);
     }
+    if (exporter->phase == VERIFYING && scout_range_from(exporter->cursor.tree, FORWARD, &keys))
+        scout_range(&trees[TREE_SYSTEM], keys);
     for (size_t at = exporter->ahead_at;
          exporter->phase == WRITING && at < exporter->ahead.length;) {
         struct bytes item = take_item(&exporter->ahead, &at, &summary);

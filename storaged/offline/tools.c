@@ -67,6 +67,7 @@ static long check_changes(const struct view *view, const struct meta *meta,
     int code = change_cursor_seek(&cursor, view, 0, 0);
     while (!code) {
         last = change;
+        pager_trim_verified(view_pager(view), 0);
         code = change_cursor_next(&cursor, &change);
         if (!code)
             code = change_cursor_load(&cursor, &change);
@@ -257,7 +258,9 @@ static int count_page(struct tree *tree, struct page_ref ref, unsigned level, st
     counts->branches += !is_leaf;
     counts->leaves += is_leaf;
     counts->leaf_used_bytes += is_leaf ? node_used_bytes(page) : 0;
+    uint64_t kept = pager_verified_pages(tree->pager);
     for (unsigned slot = 0; slot < node_count(page) && !code; slot++) {
+        pager_trim_verified(tree->pager, kept);
         if (!is_leaf) {
             code = count_page(tree, branch_child(page, slot), level + 1, counts);
             continue;
@@ -289,6 +292,7 @@ static int count_bytes(const struct view *view, struct counts *counts)
     for (; !code && !(code = cursor_peek(&cursor, &record)); code = cursor_next(&cursor)) {
         counts->key_bytes += record.key.length;
         counts->value_bytes += record.value.length;
+        pager_trim_verified(view_pager(view), 0);
     }
     return code == CURSOR_END ? 0 : code;
 }

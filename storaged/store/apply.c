@@ -260,6 +260,7 @@ int store_apply(struct store *store, const struct apply_entry *entry,
     uint64_t index = store->applied_index + 1;
     struct command_result result = {0};
     buffer_clear(&store->txn_result, TXN_RESULT_KEEP_BYTES_MAX);
+    pager_trim_verified(store->pager, 0);
     uint64_t changes = store->memtable.changes;
     int code = apply_entry(store, entry, index, &result);
     store->is_half_applied = store->is_half_applied || code == -EBADMSG;

@@ -27,9 +27,11 @@ int delete_range_count(struct store *store, enum tree_kind tree, struct bytes st
 {
     struct view *view = store_borrow_view(store);
     struct cursor cursor = cursor_of_tree(view, tree);
+    uint64_t kept = pager_verified_pages(store->pager);
     int code = seek_first(&cursor, start);
     while (!code && *count <= count_max) {
         code = cursor_count(&cursor, end, COUNTED_KEYS_SOFT, count);
+        pager_trim_verified(store->pager, kept);
         store_note_progress(store);
     }
     view_close(view);
@@ -73,6 +75,7 @@ int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end
                        uint64_t *ret_count)
 {
     struct buffer keys = {0};
+    uint64_t kept = pager_verified_pages(apply->store->pager);
     int code = 0;
     *ret_count = 0;
     leases_begin_deletes(apply);
@@ -84,6 +87,7 @@ int delete_range_apply(struct apply *apply, struct bytes start, struct bytes end
         view_close(view);
         int failure = code < 0 ? 0 : delete_keys(apply, &keys, ret_count);
         code = failure ? failure : code;
+        pager_trim_verified(apply->store->pager, kept);
     }
     store_use_trails(apply->store, false);
     buffer_free(&keys);

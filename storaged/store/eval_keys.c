@@ -188,8 +188,11 @@ static int count_keys(struct walk *walk, uint64_t keys_max, uint64_t *ret_keys)
     *ret_keys = !walk->view;
     int code = walk->view ? cursor_seek(&walk->cursor, eval_key(walk->item), CURSOR_AT_OR_AFTER)
                           : CURSOR_END;
-    for (; !code && *ret_keys <= keys_max; store_note_progress(walk->store))
+    uint64_t kept = pager_verified_pages(walk->store->pager);
+    for (; !code && *ret_keys <= keys_max; store_note_progress(walk->store)) {
         code = cursor_count(&walk->cursor, eval_end(walk->item), COUNTED_KEYS_SOFT, ret_keys);
+        pager_trim_verified(walk->store->pager, kept);
+    }
     return code;
 }
 

@@ -30,6 +30,8 @@ static int fill_chunk(struct view_chunks *chunks, size_t bytes_max, unsigned rec
                                        .created = record.origin.created,
                                        .version = record.origin.version};
         snapshot_chunk_add(into, &added);
+        if (chunks->tree != TREE_HISTORY)
+            state_hash_add(chunks->state_hash, &record);
         if (chunks->has_origins && chunks->tree == TREE_KEYS)
             snapshot_origins_add(&origins, &added);
         has_origin = has_origin || added.version;
@@ -73,6 +75,8 @@ int view_chunks_read(struct view_chunks *chunks, size_t bytes_max, unsigned reco
         code = fill_chunk(chunks, bytes_max, records_max, into);
     if (code == CURSOR_END)
         code = end_tree(chunks, into->length == empty_bytes);
+    if (code == CURSOR_END && !view_confirm_hash(chunks->cursor.view, chunks->state_hash))
+        return -EBADMSG;
     return code;
 }
 

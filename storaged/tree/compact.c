@@ -105,7 +105,8 @@ static int leaf_move(struct tree *tree, struct bytes from, uint64_t below, uint6
     uint64_t misplaced = path_misplaced(tree, &path, below) + runs;
     if (misplaced) {
         uint8_t *own = tree_own_path(tree, &path);
-        assert(own); /* tree_search has read every page of the path */
+        if (!own)
+            return -EBADMSG;
         if (runs)
             runs_move(tree, own, below);
         *moved += misplaced;

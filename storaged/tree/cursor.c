@@ -174,9 +174,12 @@ int cursor_walk(const struct view *view, enum tree_kind kind, cursor_visit_fn *f
 {
     struct cursor cursor = cursor_of_tree(view, kind);
     struct tree_record record;
+    uint64_t kept = pager_verified_pages(view_pager(view));
     int code = cursor_first(&cursor);
-    while (!code && !(code = cursor_load(&cursor, &record)) && !(code = fn(context, &record)))
+    while (!code && !(code = cursor_load(&cursor, &record)) && !(code = fn(context, &record))) {
+        pager_trim_verified(view_pager(view), kept);
         code = cursor_next(&cursor);
+    }
     return code == CURSOR_END ? 0 : code;
 }
 

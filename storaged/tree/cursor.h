@@ -35,7 +35,7 @@ int cursor_seek(struct cursor *cursor, struct bytes key, enum cursor_position po
 int cursor_next(struct cursor *cursor);
 int cursor_previous(struct cursor *cursor);
 
-/* Read the current record. Its bytes are valid until the end of the current turn of the event loop.
+/* Read the current record. Its bytes are valid as long as its page (pager_read).
  * cursor_peek does not read overflow values (value.bytes is NULL). */
 int cursor_load(struct cursor *cursor, struct tree_record *ret_record);
 int cursor_peek(struct cursor *cursor, struct tree_record *ret_record);

@@ -414,7 +414,8 @@ bool memtable_is_settled(const struct memtable *memtable)
 /* Where the round of moving records is at some place in the log. */
 struct progress {
     uint64_t rounds;
-    struct bytes moved;
+    uint8_t moved[LIMIT_STORED_KEY_BYTES_MAX];
+    size_t moved_bytes;
 };
 
 struct replay {
@@ -424,12 +425,24 @@ struct replay {
     bool has_begun;
 };
 
+static struct bytes moved_of(const struct progress *progress)
+{
+    return (struct bytes){progress->moved, progress->moved_bytes};
+}
+
+static void set_moved(struct progress *progress, struct bytes key)
+{
+    progress->moved_bytes = key.length;
+    if (key.length)
+        memcpy(progress->moved, key.bytes, key.length);
+}
+
 /* A record is moved later if the round comes to its key again. */
 static bool is_moved_later(const struct replay *replay, struct bytes key)
 {
-    uint64_t round = replay->now.rounds + (node_compare(key, replay->now.moved) <= 0);
+    uint64_t round = replay->now.rounds + (node_compare(key, moved_of(&replay->now)) <= 0);
     return round < replay->end.rounds ||
-           (round == replay->end.rounds && node_compare(key, replay->end.moved) <= 0);
+           (round == replay->end.rounds && node_compare(key, moved_of(&replay->end)) <= 0);
 }
 
 static struct bytes get_key(struct wire_reader *reader)
@@ -483,9 +496,9 @@ static int replay_move(struct replay *replay, struct wire_reader *reader, struct
 {
     struct bytes until = get_key(reader);
     if (!replay->has_begun)
-        replay->begin.moved = after;
+        set_moved(&replay->begin, after);
     replay->has_begun = true;
-    replay->now.moved = until;
+    set_moved(&replay->now, until);
     if (until.length || reader->failed)
         return 0;
     replay->now.rounds++;
@@ -520,6 +533,7 @@ static int replay_all(struct replay *replay)
     struct log_key first = log_key_of(0);
     struct tree_record record;
     bool is_first = true;
+    uint64_t kept = pager_verified_pages(memtable->log->pager);
     int code =
         position_seek(&position, (struct bytes){first.bytes, sizeof(first)}, CURSOR_AT_OR_AFTER);
     for (; !code; is_first = false) {
@@ -536,6 +550,7 @@ static int replay_all(struct replay *replay)
         memtable->next_block = block;
         code = replay_block(replay, record.value);
         memtable->next_block++;
+        pager_trim_verified(memtable->log->pager, kept);
         if (!code)
             code = position_step(&position, FORWARD);
     }
@@ -560,9 +575,8 @@ int memtable_open(struct memtable *memtable, struct tree *keys, struct tree *log
         return error_set(error, code, "%s is damaged: %s", pager_path(keys->pager),
                          damage[0] ? damage : "the log of its latest changes is not valid");
     }
-    memtable->moved_bytes = replay.end.moved.length;
-    if (memtable->moved_bytes)
-        memcpy(memtable->moved, replay.end.moved.bytes, memtable->moved_bytes);
+    memtable->moved_bytes = replay.end.moved_bytes;
+    memcpy(memtable->moved, replay.end.moved, memtable->moved_bytes);
     return 0;
 }
 

@@ -4,7 +4,6 @@
 #include "storaged/tree/pager_private.h"
 
 #include "common/buffer.h"
-#include "storaged/tree/record.h"
 
 #include <assert.h>
 #include <signal.h>
@@ -17,30 +16,12 @@
 
 /* ---- frames ---- */
 
-size_t pager_checked_bytes(uint64_t pages)
-{
-    return (size_t)(pages + 3) / 4;
-}
-
-void pager_set_checked(struct pager *pager, uint64_t number, enum checked checked)
-{
-    unsigned shift = number % 4 * 2;
-    uint8_t *bits = &pager->checked[number / 4];
-    *bits = (uint8_t)((*bits & ~(3u << shift)) | (unsigned)checked << shift);
-}
-
-static bool is_checked(const struct pager *pager, uint64_t number, enum checked as)
-{
-    unsigned bits = pager->checked[number / 4];
-    return (bits >> number % 4 * 2 & 3u) == (unsigned)as;
-}
-
 struct frame *frame_of(uint8_t *bytes)
 {
     return (struct frame *)(bytes - offsetof(struct frame, bytes));
 }
 
-static void frames_add(struct frame_list *list, struct frame *frame)
+void frames_add(struct frame_list *list, struct frame *frame)
 {
     if (list->count == list->capacity) {
         list->capacity = list->capacity ? list->capacity * 2 : 1024;
@@ -64,6 +45,11 @@ void pager_forget_frame(struct pager *pager, uint64_t number)
 
 /* ---- reading ---- */
 
+void pager_report_damage(struct pager *pager, const char *what)
+{
+    snprintf(pager->damage, sizeof(pager->damage), "%s: %s", pager->path, what);
+}
+
 const uint8_t *pager_set_damage(struct pager *pager, uint64_t number, const char *what)
 {
     if (pager->scout) /* the work itself reports it, if it needs the page */
@@ -73,7 +59,7 @@ const uint8_t *pager_set_damage(struct pager *pager, uint64_t number, const char
     return NULL;
 }
 
-static bool is_within_file(struct pager *pager, uint64_t number, uint32_t run)
+bool pager_contains(struct pager *pager, uint64_t number, uint32_t run)
 {
     uint64_t end =
         pager->freemap.pages < pager->file_pages ? pager->freemap.pages : pager->file_pages;
@@ -81,23 +67,6 @@ static bool is_within_file(struct pager *pager, uint64_t number, uint32_t run)
         return true;
     (void)pager_set_damage(pager, number, "its run goes past the end of the file");
     return false;
-}
-
-static const uint8_t *pager_check_mapped(struct pager *pager, uint64_t number)
-{
-    const uint8_t *page = pager->map + number * PAGE_BYTES;
-    uint32_t run = page_run(page);
-    if (!is_within_file(pager, number, run))
-        return NULL;
-    if (!page_is_sealed(page, run))
-        return pager_set_damage(pager, number, "its checksum does not match");
-    if (page_number(page) != number)
-        return pager_set_damage(pager, number, "it contains the number of another page");
-    enum page_type type = page_type(page);
-    if ((type == PAGE_BRANCH || type == PAGE_LEAF) && !node_is_sound(page))
-        return pager_set_damage(pager, number, "its records are not valid");
-    pager_set_checked(pager, number, CHECKED_PAGE);
-    return page;
 }
 
 /* Committed pages are read from the file, and only newer ones from frames. While the frames of a
@@ -130,8 +99,8 @@ const uint8_t *pager_read(struct pager *pager, struct page_ref ref, enum page_ty
     const uint8_t *page = pager_find(pager, ref, &is_mapped);
     if (pager->scout && is_mapped && !scout_finds_run(pager, ref.number))
         return NULL;
-    if (is_mapped && !is_checked(pager, ref.number, CHECKED_PAGE))
-        page = pager_check_mapped(pager, ref.number);
+    if (is_mapped && !(page = pager_find_verified(pager, ref)))
+        page = pager_verify(pager, ref);
     if (!page)
         return NULL;
     if (page_transaction(page) != ref.transaction)
@@ -146,7 +115,8 @@ const uint8_t *pager_read(struct pager *pager, struct page_ref ref, enum page_ty
 static bool value_exists(struct pager *pager, struct page_ref ref, uint32_t pages)
 {
     if (ref.transaction <= pager->committed)
-        return ref.number >= PAGE_METAS && pages && is_within_file(pager, ref.number, pages);
+        return ref.number >= PAGE_METAS && ref.transaction && pages &&
+               pager_contains(pager, ref.number, pages);
     uint8_t *bytes = ref.number < pager->freemap.pages ? pager->frames[ref.number] : NULL;
     return bytes && frame_of(bytes)->plain_transaction == ref.transaction &&
            frame_of(bytes)->pages == pages;
@@ -162,14 +132,7 @@ const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t
         return pager->frames[ref.number];
     if (pager->scout && !scout_finds(pager, ref.number, page_plain_run_of_bytes(bytes)))
         return NULL;
-    const uint8_t *value = pager->map + ref.number * PAGE_BYTES;
-    if (is_checked(pager, ref.number, CHECKED_VALUE))
-        return value;
-    if (record_value_hash((struct bytes){value, bytes}) != hash)
-        return pager_set_damage(pager, ref.number,
-                                "its value does not match the hash in the reference to it");
-    pager_set_checked(pager, ref.number, CHECKED_VALUE);
-    return value;
+    return pager_verify_value(pager, ref, bytes, hash);
 }
 
 void pager_prefetch(const struct pager *pager, struct page_ref ref)
@@ -285,7 +248,7 @@ static struct frame *make_frame(struct pager *pager, uint32_t pages, struct page
     frame->plain_transaction = 0;
     pager->frames[number] = frame->bytes;
     for (uint32_t i = 0; i < pages; i++)
-        pager_set_checked(pager, number + i, UNCHECKED);
+        pager_set_sound(pager, number + i, false);
     frames_add(&pager->made, frame);
     pager->has_new_pages = true;
     pager->dirty_bytes += (uint64_t)pages * PAGE_BYTES;
@@ -420,13 +383,16 @@ bool pager_may_drop_value(struct pager *pager, struct page_ref ref, uint32_t pag
     return false;
 }
 
-/* Of a run, only the first page is read, because it may be long. */
+/* Of a run, only the header is read, because it may be long. It is only compared, so it need not be
+ * verified. */
 bool pager_may_drop(struct pager *pager, struct page_ref ref, uint32_t pages)
 {
     bool is_mapped;
     const uint8_t *page = pager_find(pager, ref, &is_mapped);
     if (!page)
         return false;
+    if (is_mapped && pager_find_verified(pager, ref))
+        page = pager_find_verified(pager, ref);
     if (page_number(page) == ref.number && page_transaction(page) == ref.transaction &&
         page_run(page) == pages && pages <= pager->freemap.pages - ref.number)
         return is_in_use(pager, ref.number, pages);

@@ -1,5 +1,5 @@
-/* The pages of conure.db in memory: unchanged pages are read through a map of the file, changed
- * pages are in frames. Owner: storaged.
+/* The pages of conure.db in memory: unchanged pages are copied from a map of the file when
+ * they are read, changed pages stay in frames until they are written. Owner: storaged.
  *
  * One transaction is being built, and at most one older transaction is being written to disk; it is
  * frozen. The life of a transaction:
@@ -14,9 +14,10 @@
  * read view is opened, the transaction gets another number, so that the pages of the view do not
  * change. The meta page contains the last number.
  *
- * A page is checked when it is read from the file for the first time: checksum, page number,
- * transaction, type, and the layout of branches and leaves; a plain run is compared with the hash in
- * the reference to it. A page that fails is never returned. */
+ * Whenever a page is copied from the file, the copy is verified: checksum, page number, transaction,
+ * type, and the layout of branches and leaves; a plain run is compared with the hash in the reference
+ * to it. A page that fails is never returned, and one that was returned does not change if the file
+ * does. */
 #pragma once
 
 #include "common/error.h"
@@ -27,6 +28,8 @@
 #include "storaged/tree/page.h"
 
 #define PAGER_FILE_BYTES_MAX (1ull << 40) /* address space, not memory; a longer file is damaged */
+#define PAGER_VERIFIED_PAGES_SOFT 2048u
+#define PAGER_VERIFIED_MS 1000u
 
 struct pager;
 
@@ -47,12 +50,21 @@ struct pager *pager_memory(struct pager *pager);
  * last. */
 void pager_guard_maps(void (*on_lost)(const char *line));
 
-/* Returns the page or run. It is valid until it is dropped, or until pager_thaw. NULL: it is
- * damaged; pager_damage says what is wrong. For a scout (scout.h), also if it is not cached. */
+/* Returns the page or run. It is valid until it is dropped or released (see below), or until
+ * pager_thaw. NULL: it is damaged; pager_damage says what is wrong. For a scout (scout.h), also if it
+ * is not cached. */
 const uint8_t *pager_read(struct pager *pager, struct page_ref ref, enum page_type type);
 /* The same for a plain run with a value of `bytes` bytes. */
 const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t bytes,
                                 uint64_t hash);
+/* Pages that were read take memory until they are released. So a loop that may read any number of them
+ * gets pager_verified_pages before it begins, and passes that to pager_trim_verified in each round.
+ * This releases the pages that were read since, if they are more than PAGER_VERIFIED_PAGES_SOFT. */
+uint64_t pager_verified_pages(const struct pager *pager);
+void pager_trim_verified(struct pager *pager, uint64_t kept_pages);
+/* For the event loop, when no page is in use. Also releases all of them every PAGER_VERIFIED_MS, so
+ * that the damage of a page is noticed even if it is read all the time. */
+void pager_expire_verified(struct pager *pager, uint64_t now_ms);
 /* Whether these pages of the file can be read without the disk. */
 bool pager_is_cached(const struct pager *pager, uint64_t number, uint64_t pages);
 /* Tells the processor that this page will be read next, so that it loads the beginning in
@@ -61,6 +73,8 @@ void pager_prefetch(const struct pager *pager, struct page_ref ref);
 void pager_prefetch_value(const struct pager *pager, struct page_ref ref, size_t bytes);
 /* "page 17 of conure.db: ...", or "" if all pages were correct so far. */
 const char *pager_damage(const struct pager *pager);
+/* For damage that no single page shows, such as a wrong state hash. */
+void pager_report_damage(struct pager *pager, const char *what);
 /* Whether the current transaction made the page, and may change it. */
 static inline bool pager_is_own(uint64_t transaction, struct page_ref ref)
 {

@@ -295,8 +295,7 @@ static bool thaw_frames(struct pager *pager, size_t *pages)
         struct frame *frame = made->frames[--made->count];
         *pages -= frame->pages < *pages ? frame->pages : *pages;
         pager->frames[frame->number] = NULL;
-        pager_set_checked(pager, frame->number,
-                          frame->plain_transaction ? CHECKED_VALUE : CHECKED_PAGE);
+        pager_set_sound(pager, frame->number, !frame->plain_transaction);
         frame_release(pager, frame);
     }
     return made->count == 0;

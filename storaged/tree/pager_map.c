@@ -1,4 +1,4 @@
-/* The map of conure.db, through which unchanged pages are read.
+/* The map of conure.db, from which unchanged pages are copied (pager_verify.c).
  *
  * Each request for a random key of a large store reads other pages. For each of them, the processor
  * must find out where in memory that part of the map is; after a start, it must even ask the kernel.
@@ -74,7 +74,7 @@ void pager_map_numbers(struct pager *pager)
 {
     pager->numbers_count = file_bytes_within(address_bytes()) / PAGE_BYTES;
     pager->frames = map_numbers(pager->numbers_count * sizeof(*pager->frames));
-    pager->checked = map_numbers(pager_checked_bytes(pager->numbers_count));
+    pager->sound = map_numbers(freemap_bytes(pager->numbers_count));
 }
 
 int pager_map_file(struct pager *pager)
@@ -97,7 +97,7 @@ void pager_unmap(struct pager *pager)
     if (!pager->frames)
         return;
     (void)munmap(pager->frames, pager->numbers_count * sizeof(*pager->frames));
-    (void)munmap(pager->checked, pager_checked_bytes(pager->numbers_count));
+    (void)munmap(pager->sound, freemap_bytes(pager->numbers_count));
 }
 
 /* The kernel's pages may be larger than ours. */

@@ -213,7 +213,7 @@ static int pager_start(struct pager *pager, struct meta *ret_meta, struct error 
     if (code == -EBADMSG && previous.transaction) {
         newest = previous;
         /* The file of this commit may be shorter. */
-        memset(pager->checked, 0, pager_checked_bytes(pager->file_pages));
+        pager_release_verified(pager, 0);
         code = pager_use_meta(pager, &newest, &(struct meta){0}, error);
     }
     if (!code)
@@ -305,6 +305,7 @@ void pager_close(struct pager *pager)
     pager_close(pager->memory);
     pager->memory = NULL;
     views_free(pager);
+    frames_free(pager, &pager->verified.stack);
     frames_free(pager, &pager->made);
     frames_free(pager, &pager->frozen.made);
     (void)pager_release_memory(pager, SIZE_MAX);

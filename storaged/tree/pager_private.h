@@ -1,8 +1,8 @@
 /* The data of the pager, for pager.c (pages), frames.c (memory), pager_map.c (the map of the file),
- * pager_commit.c (writing), pager_open.c (opening), view.c, scout.c and page_loader.c. Owner: storaged; no other file
- * includes this header.
+ * pager_verify.c (reading), pager_commit.c (writing), pager_open.c (opening), view.c, scout.c and
+ * page_loader.c. Owner: storaged; no other file includes this header.
  *
- * A frame contains a changed page or run. `frames` finds it by page number. It is an array for all
+ * A frame contains a page or run. `frames` finds a changed one by page number. It is an array for all
  * page numbers that a file can have, of which only the used parts take memory. `made` lists the
  * frames of the transaction that is being built. Each frame knows its position in the list, so that
  * a dropped page can be removed at once and costs nothing in the commit. */
@@ -13,26 +13,27 @@
 
 #define PAGER_HUGE_PAGES 512u /* our pages in a huge page of the kernel */
 
-/* What the page in the file is known to be. */
-enum checked {
-    UNCHECKED = 0,
-    CHECKED_PAGE = 1,  /* a correct page, or the first one of a run */
-    CHECKED_VALUE = 2, /* the first page of a correct plain run */
-};
-
 struct frame {
     uint64_t number;
     size_t position; /* in its list */
     uint32_t pages;
     uint64_t plain_transaction; /* that made this plain run; 0: the page or run has a header */
     struct slab *slab;          /* only for single pages */
-    struct frame *next;         /* in the slab's list of released frames */
+    struct frame *next;         /* in the slab's list of released frames, or in its bucket */
     uint8_t bytes[];
 };
 
 struct frame_list {
     struct frame **frames;
     size_t count, capacity;
+};
+
+/* Unchanged pages that were read lately (pager_verify.c). */
+struct verified {
+    struct frame_list stack;
+    uint64_t pages;
+    uint64_t expires_ms;
+    struct frame *buckets[PAGER_VERIFIED_PAGES_SOFT];
 };
 
 /* A page or run that was dropped while a view could still reach it. */
@@ -70,7 +71,7 @@ struct pager {
     char path[256];
     const uint8_t *map;
     uint64_t map_bytes;     /* the file cannot be longer */
-    uint64_t numbers_count; /* in `frames` and `checked` */
+    uint64_t numbers_count; /* in `frames` and `sound` */
     bool has_huge_pages;    /* the map */
     uint64_t disk_reads;    /* of this process, before the file was large enough for huge pages */
     uint64_t transaction;
@@ -91,7 +92,7 @@ struct pager {
     bool free_map_lost;
     struct freemap freemap;
     uint8_t **frames; /* by page number: the bytes of the frame */
-    uint8_t *checked; /* two bits for each page: enum checked */
+    uint8_t *sound;   /* a bit for each page: if its checksum matches, it passes node_is_sound */
     struct frame_list made;
     bool has_new_pages;      /* since the transaction number changed */
     struct slab *slabs;      /* those with free frames */
@@ -107,6 +108,7 @@ struct pager {
     char damage[512];
     struct scout *scout;  /* between scout_begin and scout_end; otherwise NULL */
     struct pager *memory; /* pager_memory */
+    struct verified verified;
 };
 
 /* Whether it is the result of pager_memory. */
@@ -117,18 +119,27 @@ static inline bool pager_is_in_memory(const struct pager *pager)
 
 /* pager.c */
 const uint8_t *pager_set_damage(struct pager *pager, uint64_t number, const char *what);
-void pager_set_checked(struct pager *pager, uint64_t number, enum checked checked);
-/* The size of `checked` for so many pages. */
-size_t pager_checked_bytes(uint64_t pages);
+/* Whether the run is within the file. If not, this is damage. */
+bool pager_contains(struct pager *pager, uint64_t number, uint32_t run);
+void frames_add(struct frame_list *list, struct frame *frame);
 struct frame *frame_of(uint8_t *bytes);
 /* Releases the frame of a page that no view and no meta page reaches. */
 void pager_forget_frame(struct pager *pager, uint64_t number);
 void pager_guard(struct pager *pager);
 void pager_unguard(struct pager *pager);
 
+/* pager_verify.c: the first page is within the file, and so is a plain run. NULL: it is damaged. */
+const uint8_t *pager_verify(struct pager *pager, struct page_ref ref);
+const uint8_t *pager_verify_value(struct pager *pager, struct page_ref ref, size_t bytes,
+                                  uint64_t hash);
+/* An earlier result of pager_verify. NULL: there is none, or it was released. */
+const uint8_t *pager_find_verified(struct pager *pager, struct page_ref ref);
+void pager_release_verified(struct pager *pager, uint64_t kept_pages);
+void pager_set_sound(struct pager *pager, uint64_t number, bool is_sound);
+
 /* pager_map.c */
 int pager_map_file(struct pager *pager);
-void pager_map_numbers(struct pager *pager); /* makes `frames` and `checked` */
+void pager_map_numbers(struct pager *pager); /* makes `frames` and `sound` */
 void pager_unmap(struct pager *pager);
 /* Decides whether the map has huge pages, which a store with so many keys may need. No other thread may use it meanwhile. */
 void pager_choose_map(struct pager *pager, uint64_t keys);

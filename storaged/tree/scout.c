@@ -193,10 +193,12 @@ static bool scout_page(const struct tree *tree, struct page_ref ref, unsigned le
         return true;
     }
     unsigned count = node_count(page);
+    uint64_t kept = pager_verified_pages(tree->pager);
     bool was_read = false;
     for (unsigned slot = first_slot(page, range); slot < count && range->records;) {
         was_read = (range->from.length || !is_inside_folder(page, slot, range)) &&
                    scout_page(tree, branch_child(page, slot), level + 1, range);
+        pager_trim_verified(tree->pager, kept);
         range->from.length = 0;
         unsigned next = next_slot(slot, range);
         if (!was_read && next < count && is_beyond(range, node_key(page, MAX(slot, next))))

@@ -240,8 +240,10 @@ static int tree_mark_page(struct tree *tree, struct page_ref ref, unsigned level
     if (!page)
         return -EBADMSG;
     mark_run(bits, ref.number, 1);
+    uint64_t kept = pager_verified_pages(tree->pager);
     int code = 0;
     for (unsigned slot = 0; slot < node_count(page) && !code; slot++) {
+        pager_trim_verified(tree->pager, kept);
         if (level + 1 < tree->depth) {
             code = tree_mark_page(tree, branch_child(page, slot), level + 1, bits);
             continue;

@@ -89,9 +89,11 @@ static void check_page(struct check *check, struct page_ref ref, unsigned level)
         return;
     }
     check_reach(check, ref.number, 1);
-    for (unsigned slot = 0; slot < node_count(page); slot++)
-        if (!leaf)
-            check_page(check, branch_child(page, slot), level + 1);
+    uint64_t kept = pager_verified_pages(check->tree->pager);
+    for (unsigned slot = 0; slot < node_count(page) && !leaf; slot++) {
+        check_page(check, branch_child(page, slot), level + 1);
+        pager_trim_verified(check->tree->pager, kept);
+    }
     if (!leaf)
         return;
     struct tree_path path = {.found = true};
@@ -99,6 +101,7 @@ static void check_page(struct check *check, struct page_ref ref, unsigned level)
     for (unsigned slot = 0; slot < node_count(page); slot++) {
         struct tree_record record;
         path.slots[level] = slot;
+        pager_trim_verified(check->tree->pager, kept);
         if (tree_load(check->tree, &path, &record)) {
             check_find(check, "%s", pager_damage(check->tree->pager));
             continue;
@@ -149,6 +152,7 @@ static int check_recent(struct check *check, struct tree *keys, const struct tre
 {
     struct tree_record old;
     struct tree_path path;
+    pager_trim_verified(keys->pager, 0);
     int code = tree_search(keys, record->key, &path);
     if (!code && path.found)
         code = tree_peek(keys, &path, &old);

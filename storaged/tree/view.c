@@ -276,6 +276,14 @@ struct pager *view_pager(const struct view *view)
     return view->pager;
 }
 
+bool view_confirm_hash(const struct view *view, const uint8_t *state_hash)
+{
+    if (!memcmp(state_hash, view->state.state_hash, sizeof(view->state.state_hash)))
+        return true;
+    pager_report_damage(view->pager, "the state hash does not match the keys and values");
+    return false;
+}
+
 unsigned views_open(const struct pager *pager)
 {
     return pager->views_count;

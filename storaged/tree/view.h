@@ -43,6 +43,9 @@ void view_close(struct view *view);
 bool view_is_expired(const struct view *view);
 const struct view_state *view_state(const struct view *view);
 struct pager *view_pager(const struct view *view);
+/* For a reader that has hashed all keys and system records. If the view has another state hash, returns
+ * false and sets pager_damage. */
+bool view_confirm_hash(const struct view *view, const uint8_t *state_hash);
 
 /* Expires the views whose deadline is earlier than `now_ms`. */
 void views_expire(struct pager *pager, uint64_t now_ms);

@@ -36,6 +36,7 @@ names = [
   'history/test_past_pages',
   'serve/test_random_scans',
   'serve/test_records',
+  'tree/test_rot',
   'serve/test_scans',
   'serve/test_seek',
   'serve/test_slow_clients',
@@ -90,7 +91,7 @@ foreach path : names
   endif
 endforeach
 # The same with plain runs (storaged/tree/page.h).
-foreach name : ['test_compact', 'test_pager', 'test_space', 'test_store', 'test_tree', 'test_versions', 'test_view']
+foreach name : ['test_compact', 'test_pager', 'test_rot', 'test_space', 'test_store', 'test_tree', 'test_versions', 'test_view']
   test(name + '_plain_runs', programs[name], suite: ['unit', 'storaged', 'thorough'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_PLAIN_RUNS': '1'})
 endforeach
@@ -98,7 +99,7 @@ endforeach
 # those that choose the format themselves.
 foreach name : programs.keys()
   if name in ['test_archive_model', 'test_countdowns', 'test_freemap', 'test_history', 'test_key_filter', 'test_long_reads', 'test_memtable', 'test_node',
-              'test_memory', 'test_pager', 'test_slow_clients', 'test_text_search', 'test_tree']
+              'test_memory', 'test_pager', 'test_rot', 'test_slow_clients', 'test_text_search', 'test_tree']
     continue
   endif
   is_long = name in ['test_archive_faults', 'test_folders', 'test_install', 'test_install_faults',
