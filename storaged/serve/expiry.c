@@ -261,19 +261,25 @@ int expiry_on_due(struct expiry *expiry, struct bus_request *request)
     return 0;
 }
 
+static uint64_t failed_reads(const struct expiry *expiry)
+{
+    return pager_failed_reads(store_pager(expiry->store));
+}
+
 static void add_key(void *context, struct bytes key)
 {
     lease_ok_add(context, &(struct lease_key){key.bytes, key.length});
 }
 
 /* Carries out the action, and fills in the times of an existing lease and its fence number. Returns
- * false if it has expired. */
+ * false if it has expired or cannot be read. */
 static bool use_lease(struct expiry *expiry, const struct lease_info *lease,
                       enum lease_action action, struct lease_reply *reply)
 {
     bool is_expired =
         lease->ttl_ms == LEASE_ENDING_TTL_MS || lease_times_is_expired(expiry->times, lease->id);
-    (void)locks_fence(expiry->store, lease->id, &reply->fence);
+    if (locks_fence(expiry->store, lease->id, &reply->fence) < 0)
+        return false;
     bool ends = action == LEASE_END || (action == LEASE_LEAVE && !reply->fence);
     if (!is_expired && ends)
         lease_times_begin(expiry->times, lease->id, 0);
@@ -296,9 +302,12 @@ static struct lease_reply use_as(struct expiry *expiry, uint64_t token, uint64_t
     struct lease_info lease;
     if (reply.status != PROTO_STATUS_OK)
         return reply; /* the client may not use the lease */
+    uint64_t before = failed_reads(expiry);
     if (leases_find(expiry->store, id, &lease) || lease.id != id ||
         !use_lease(expiry, &lease, action, &reply))
-        return (struct lease_reply){.status = PROTO_STATUS_NOT_FOUND};
+        return (struct lease_reply){.status = failed_reads(expiry) == before
+                                                  ? PROTO_STATUS_NOT_FOUND
+                                                  : PROTO_STATUS_UNAVAILABLE};
     reply.keys_count = lease.keys_count;
     return reply;
 }
@@ -338,12 +347,13 @@ static void answer_use(void *context, struct bus_request *request, bool in_time)
     struct lease_use use;
     if (lease_use_decode(&request->body, &use))
         return; /* it was checked when it arrived */
-    if (in_time) {
+    if (in_time)
         set_leadership(expiry, use.leadership);
+    uint64_t before = failed_reads(expiry);
+    if (in_time)
         (use.request.lock_bytes ? fill_lock : fill_lease)(expiry, &use.request);
-    } else {
+    if (!in_time || failed_reads(expiry) != before)
         lease_ok_begin(&expiry->reply, &(struct lease_reply){.status = PROTO_STATUS_UNAVAILABLE});
-    }
     bus_reply(&request->route, PROTO_LEASE_USED, &expiry->reply);
     buffer_clear(&expiry->reply, LIMIT_BATCH_BYTES_SOFT);
 }

@@ -54,6 +54,7 @@ const uint8_t *pager_set_damage(struct pager *pager, uint64_t number, const char
 {
     if (pager->scout) /* the work itself reports it, if it needs the page */
         return NULL;
+    pager->failed_reads++;
     snprintf(pager->damage, sizeof(pager->damage), "page %llu of %s: %s",
              (unsigned long long)number, pager->path, what);
     return NULL;
@@ -155,6 +156,11 @@ void pager_prefetch_value(const struct pager *pager, struct page_ref ref, size_t
 const char *pager_damage(const struct pager *pager)
 {
     return pager->damage;
+}
+
+uint64_t pager_failed_reads(const struct pager *pager)
+{
+    return pager->failed_reads;
 }
 
 const char *pager_path(const struct pager *pager)

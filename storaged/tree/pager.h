@@ -73,6 +73,9 @@ void pager_prefetch(const struct pager *pager, struct page_ref ref);
 void pager_prefetch_value(const struct pager *pager, struct page_ref ref, size_t bytes);
 /* "page 17 of conure.db: ...", or "" if all pages were correct so far. */
 const char *pager_damage(const struct pager *pager);
+/* Some readers cannot tell a damaged page from a missing record. If this count has changed during some
+ * work, its result must not be used. */
+uint64_t pager_failed_reads(const struct pager *pager);
 /* For damage that no single page shows, such as a wrong state hash. */
 void pager_report_damage(struct pager *pager, const char *what);
 /* Whether the current transaction made the page, and may change it. */

@@ -41,6 +41,7 @@ struct scan {
     struct range range;
     bool is_open;                /* the range has its position in the view */
     bool is_of_leases;           /* or of the keys of one */
+    bool lacks_range;            /* the record that determines it is damaged */
     size_t prefix_bytes;         /* of each key, which are not sent */
     struct change_search search; /* for the revision of a time; time_ms 0: none was given */
     struct text_search text;     /* that the records must contain */

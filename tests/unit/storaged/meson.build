@@ -10,6 +10,7 @@ names = [
   'store/test_commands',
   'tree/test_compact',
   'serve/test_countdowns',
+  'serve/test_damaged_pages',
   'test_dispatch',
   'tree/test_freemap',
   'history/test_history',

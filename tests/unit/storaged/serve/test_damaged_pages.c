@@ -1,0 +1,153 @@
+/* Whichever page goes bad while storaged runs, a reply is the same as before, or a refusal. */
+#include "tests/unit/storaged/caller.h"
+
+#include "proto/commands/lock.h"
+#include "storaged/store/leases.h"
+
+#define LEASES 120u
+#define REFUSED UINT32_MAX
+
+static struct caller caller;
+static struct bus_client *httpd, *raftd;
+static uint64_t key_leases[LEASES], lock_leases[LEASES];
+
+/* ---- requests: each returns a checksum of the reply, or REFUSED ---- */
+
+static uint32_t scan(struct scan_open open)
+{
+    struct buffer body = {0};
+    struct scan_chunk_head head;
+    struct message_list records;
+    scan_open_encode(&body, &open);
+    caller.client = httpd;
+    struct wire_reader reply = caller_call(&caller, PROTO_SCAN_OPEN, &body, PROTO_SCAN_CHUNK);
+    uint32_t checksum = crc32c(0, reply.at, reply.left);
+    ck_assert_int_eq(scan_chunk_decode(&reply, &head, &records), 0);
+    ck_assert_uint_eq(head.scan, 0);
+    buffer_free(&body);
+    return head.status == PROTO_STATUS_DAMAGED ? REFUSED : checksum;
+}
+
+static uint32_t show(struct lease_request request)
+{
+    struct buffer body = {0};
+    struct lease_reply shown;
+    struct message_list keys;
+    request.action = LEASE_SHOW;
+    caller.client = raftd;
+    lease_use_encode(&body, &(struct lease_use){1, 0, request});
+    struct wire_reader reply = caller_call(&caller, PROTO_LEASE_USE, &body, PROTO_LEASE_USED);
+    ck_assert_int_eq(lease_ok_decode(&reply, &shown, &keys), 0);
+    uint64_t facts[] = {shown.status, shown.ttl_ms, shown.fence, keys.left};
+    buffer_free(&body);
+    return shown.status == PROTO_STATUS_UNAVAILABLE ? REFUSED : crc32c(0, facts, sizeof(facts));
+}
+
+static uint32_t list_keys(void)
+{
+    return scan((struct scan_open){.flags = 0});
+}
+
+static uint32_t list_old_keys(void)
+{
+    return scan((struct scan_open){.at = LEASES});
+}
+
+static uint32_t list_versions(void)
+{
+    const uint8_t *key = (const uint8_t *)"changing";
+    return scan((struct scan_open){
+        .flags = SCAN_VERSIONS, .start = key, .start_bytes = 8, .end = key, .end_bytes = 9});
+}
+
+static uint32_t list_keys_of_lease(void)
+{
+    return scan((struct scan_open){.lease = key_leases[LEASES / 2], .with_lineage = true});
+}
+
+static uint32_t show_lease(void)
+{
+    return show((struct lease_request){.id = key_leases[LEASES / 2]});
+}
+
+static uint32_t show_owner(void)
+{
+    return show((struct lease_request){.id = lock_leases[0]});
+}
+
+static uint32_t show_lock(void)
+{
+    return show((struct lease_request){.lock = "job", .lock_bytes = 3});
+}
+
+static uint32_t (*const requests[])(void) = {
+    list_keys, list_old_keys, list_versions, list_keys_of_lease, show_lease, show_owner, show_lock};
+enum { REQUESTS = sizeof(requests) / sizeof(*requests) };
+
+/* ---- the test ---- */
+
+static void fill(struct store *store)
+{
+    for (unsigned i = 0; i < LEASES; i++) {
+        struct buffer bytes = {0};
+        struct command command = {.operation = COMMAND_PUT,
+                                  .key = (const uint8_t *)&i,
+                                  .key_bytes = sizeof(i),
+                                  .lease.ttl_ms = 600000};
+        (void)apply(store, &command);
+        struct lease_info lease;
+        ck_assert_int_eq(leases_find(store, i ? lock_leases[i - 1] + 1 : 0, &lease), 0);
+        key_leases[i] = lease.id;
+        lock_command_encode(&bytes, &(struct lock_command){.operation = COMMAND_ACQUIRE_LOCK,
+                                                           .is_waiting = true,
+                                                           .ttl_ms = 600000,
+                                                           .name = (const uint8_t *)"job",
+                                                           .name_bytes = 3});
+        lock_leases[i] = caller_apply(&caller, &bytes);
+        (void)put(store, "changing", 8, value, 200 + i);
+    }
+    checkpoint(store);
+}
+
+static void flip_bit(uint64_t page)
+{
+    static uint64_t now_ms = UINT64_MAX / 2;
+    int fd = open(TREE_FILE, O_RDWR);
+    off_t offset = (off_t)(page * PAGE_BYTES + 100);
+    uint8_t byte;
+    ck_assert_int_eq(pread(fd, &byte, 1, offset), 1);
+    byte ^= 1;
+    ck_assert_int_eq(pwrite(fd, &byte, 1, offset), 1);
+    close(fd);
+    pager_expire_verified(store_pager(caller_store(&caller)), now_ms += PAGER_VERIFIED_MS);
+}
+
+START_TEST(test_damaged_page_changes_no_reply)
+{
+    uint32_t expected[REQUESTS];
+    unsigned refusals[REQUESTS] = {0};
+    caller_open(&caller);
+    httpd = caller.client;
+    raftd = harness_dial(&caller.harness, PROTO_ROLE_RAFTD);
+    fill(caller_store(&caller));
+    for (unsigned i = 0; i < REQUESTS; i++)
+        ck_assert_uint_ne(expected[i] = requests[i](), REFUSED);
+    for (uint64_t page = 0; page < pager_pages(store_pager(caller_store(&caller))); page++) {
+        flip_bit(page);
+        for (unsigned i = 0; i < REQUESTS; i++) {
+            uint32_t reply = requests[i]();
+            ck_assert_msg(reply == expected[i] || reply == REFUSED, "request %u, page %u", i,
+                          (unsigned)page);
+            refusals[i] += reply == REFUSED;
+        }
+        flip_bit(page);
+    }
+    for (unsigned i = 0; i < REQUESTS; i++)
+        ck_assert_msg(refusals[i] > 0, "request %u", i);
+    bus_client_free(raftd);
+    caller.client = httpd;
+    caller_close(&caller);
+}
+END_TEST
+
+UNIT_MAIN("damaged_pages", test_damaged_page_changes_no_reply)
