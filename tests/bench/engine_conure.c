@@ -130,6 +130,7 @@ static size_t conure_get(const uint8_t (*keys)[BENCH_KEY_BYTES], size_t count)
     size_t found = 0;
     for (size_t i = 0; i < count; i++) {
         struct tree_record record;
+        pager_trim_verified(store_pager(store), 0);
         int code = store_get(store, (struct bytes){keys[i], BENCH_KEY_BYTES}, &record);
         if (code == STORE_NOT_FOUND)
             continue;
@@ -154,6 +155,7 @@ static size_t conure_scan(void)
         if ((code = cursor_load(&cursor, &record)))
             break;
         bench_read(record.value.bytes, record.value.length);
+        pager_trim_verified(store_pager(store), 0);
         count++;
     }
     if (code != CURSOR_END)
