@@ -9,6 +9,7 @@
 #include <ftw.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -141,6 +142,40 @@ int file_read_at(const char *point, int fd, void *bytes, size_t length, uint64_t
         length -= (size_t)part;
     }
     return 0;
+}
+
+/* Many file systems refuse the flag; some accept it, and refuse the read. */
+int file_open_direct(const char *point, const char *path, int *ret_fd)
+{
+    int code = file_open(point, path, O_RDONLY, 0, ret_fd);
+    if (!code)
+        (void)fcntl(*ret_fd, F_SETFL, O_DIRECT);
+    return code;
+}
+
+/* Memory, offset and length must be aligned. A piece is short, so that a sync does not wait long. */
+#define DIRECT_BLOCK_BYTES 4096u
+#define DIRECT_PIECE_BYTES (64u << 10)
+
+int file_read_direct(const char *point, int fd, void *bytes, size_t length, uint64_t offset)
+{
+    _Alignas(DIRECT_BLOCK_BYTES) uint8_t piece[DIRECT_PIECE_BYTES];
+    int code = fault_check(point);
+    for (size_t done = 0; !code && done < length;) {
+        size_t skip = (offset + done) % DIRECT_BLOCK_BYTES;
+        size_t wanted = MIN(roundup(skip + length - done, DIRECT_BLOCK_BYTES), sizeof(piece));
+        long got = file_layer->read_at(fd, piece, wanted, offset + done - skip);
+        if (got == -EINVAL && fcntl(fd, F_SETFL, 0) == 0)
+            got = file_layer->read_at(fd, piece, wanted, offset + done - skip);
+        if (got == -EINTR)
+            continue;
+        if (got <= (long)skip)
+            return got < 0 ? (int)got : -ENODATA;
+        size_t part = MIN((size_t)got - skip, length - done);
+        memcpy((uint8_t *)bytes + done, piece + skip, part);
+        done += part;
+    }
+    return code;
 }
 
 int file_write_at(const char *point, int fd, const void *bytes, size_t length, uint64_t offset)

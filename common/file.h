@@ -37,6 +37,15 @@ int file_open(const char *point, const char *path, int flags, unsigned mode, int
 void file_close(int fd);
 /* Reads exactly `length` bytes. -ENODATA if the file ends before that. */
 int file_read_at(const char *point, int fd, void *bytes, size_t length, uint64_t offset);
+/* The same two functions for reading from the disk, without using or changing the page cache. Where
+ * the file system does not allow this, they read as usual. */
+int file_open_direct(const char *point, const char *path, int *ret_fd);
+int file_read_direct(const char *point, int fd, void *bytes, size_t length, uint64_t offset);
+/* Whether this error of opening, reading or checking a file says that its content is lost. */
+static inline bool file_is_damaged(int code)
+{
+    return code < 0 && code != -EMFILE && code != -ENFILE && code != -ENOMEM && code != -EACCES;
+}
 int file_write_at(const char *point, int fd, const void *bytes, size_t length, uint64_t offset);
 /* Writes at most 1024 parts. May change `parts`. */
 int file_write_parts_at(const char *point, int fd, struct iovec *parts, int parts_count,
