@@ -7,6 +7,7 @@
 #include "httpd/api/locks.h"
 #include "httpd/api/members.h"
 #include "httpd/api/openapi.h"
+#include "httpd/api/scrub.h"
 #include "httpd/api/tokens.h"
 #include "httpd/api/transaction.h"
 #include "httpd/api/watches.h"
@@ -76,6 +77,8 @@ const struct route routes[] = {
     {"/watch",        ROUTE_EXACT, READ_METHODS,  ACCESS_KEYS,     watch_parameters,  0,                    watches_prepare,     watches_serve},
 
     {"/backup",       ROUTE_EXACT, READ_METHODS,  ACCESS_CLUSTER,  backup_parameters, 0,                    backups_prepare,     backups_serve},
+    {"/scrub",        ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     0,                    NULL,                scrub_serve_start},
+    {"/scrub",        ROUTE_EXACT, READ_METHODS,  ACCESS_CLUSTER,  no_parameters,     0,                    NULL,                scrub_serve_show},
     {"/join",         ROUTE_EXACT, METHOD_POST,   ACCESS_JOIN,     no_parameters,     HTTPD_JSON_BYTES_MAX, NULL,                members_serve_join},
     {"/remove",       ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     HTTPD_JSON_BYTES_MAX, NULL,                members_serve_remove},
     {"/transfer",     ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     HTTPD_JSON_BYTES_MAX, NULL,                members_serve_transfer},

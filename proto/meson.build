@@ -34,6 +34,7 @@ proto_sources = files(
   'status/load.c',
   'status/nodes.c',
   'status/process.c',
+  'status/scrub.c',
   'status/status.c',
 )
 proto_lib = static_library('proto', proto_sources,

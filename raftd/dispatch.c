@@ -7,6 +7,7 @@
 #include "proto/message.h"
 #include "proto/raft/members.h"
 #include "proto/status/nodes.h"
+#include "proto/status/scrub.h"
 #include "proto/status/status.h"
 
 #include <errno.h>
@@ -92,6 +93,15 @@ static int raftd_on_loads(struct raftd *raftd, struct request *request)
     return 0;
 }
 
+static int raftd_on_scrub(struct raftd *raftd, struct request *request)
+{
+    uint64_t starts;
+    int code = scrub_decode(&request->body, &starts);
+    if (!code)
+        scrub_answer(raftd->scrub, &request->route, starts);
+    return code;
+}
+
 /* ---- members ---- */
 
 static void refuse_change(const struct request *request, uint16_t status)
@@ -165,6 +175,7 @@ const struct router_rule raftd_rules[PROTO_NUMBERS_END] = {
     [PROTO_NODES]          = {raftd_on_nodes,        .server = ANY_NODE},
     [PROTO_LOAD]           = {raftd_on_load,         .server = ANY_NODE},
     [PROTO_LOADS]          = {raftd_on_loads,        .server = ANY_NODE},
+    [PROTO_SCRUB]          = {raftd_on_scrub,        .server = ANY_NODE},
 };
 /* clang-format on */
 

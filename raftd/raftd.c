@@ -176,6 +176,7 @@ int raftd_open(struct raftd *raftd, struct error *error)
     open_replication(raftd);
     open_scaling(raftd);
     open_requests(raftd);
+    raftd->scrub = scrub_new(raftd->loop, raftd->config, raftd->consensus, raftd->feed);
     raftd->catch_up = (struct catch_up){.loop = raftd->loop,
                                         .consensus = raftd->consensus,
                                         .peers = raftd->peers,
@@ -277,6 +278,7 @@ void raftd_begin_drain(struct raftd *raftd)
 void raftd_close(struct raftd *raftd)
 {
     bus_server_free(raftd->server);
+    scrub_free(raftd->scrub);
     replicate_free(raftd->replicate);
     snapshot_in_free(raftd->snapshot_in);
     snapshot_out_free(raftd->snapshot_out);

@@ -17,6 +17,7 @@
  *   lease_barrier  keeps leases alive while renewals wait       (lease_barrier.h)
  *   router         holds, forwards and retries requests         (router.h)
  *   nodes          how all nodes are doing                      (nodes.h)
+ *   scrub          checks the files of this node on the disk    (scrub.h)
  *   dispatch       receives the messages of httpd               (dispatch.c)
  *
  * The path of a command: router -> writes -> proposals -> consensus, which appends it to the log.
@@ -47,6 +48,7 @@
 #include "raftd/requests/leases.h"
 #include "raftd/requests/reads.h"
 #include "raftd/requests/router.h"
+#include "raftd/scrub.h"
 #include "raftd/status/availability.h"
 #include "raftd/status/node_state.h"
 
@@ -70,6 +72,7 @@ struct raftd {
     struct lease_barrier *lease_barrier;
     struct nodes *nodes;
     struct loads *loads;
+    struct scrub *scrub;
     struct peers *peers;
     struct changes *changes;
     struct state_check *state_check;

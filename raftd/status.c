@@ -67,6 +67,7 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
     status->state_differences = state_check_differences(raftd->state_check);
     status->configuration_index = membership->index;
     status->metrics.leaders = raftd->leaders;
+    status->scrubbed_ms = scrub_ended_ms(raftd->scrub);
     status->instance = raftd->instance;
     status->availability = *availability_state(raftd->availability);
     catch_up_explain(&raftd->catch_up, &status->availability);

@@ -234,6 +234,11 @@ void storaged_on_install_ended(void *context, bool is_installed)
     buffer_clear(&storaged->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
 
+static int storaged_on_scrub_step(struct storaged *storaged, struct bus_request *request)
+{
+    return scrub_steps_on_request(&storaged->scrub_steps, request);
+}
+
 /* ---- the table of handlers ---- */
 
 /* These handlers only pass the message to a module. */
@@ -291,6 +296,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_BACKUP_CLOSE] = pass_to_backups_on_close,
     [PROTO_EXPORT] = pass_to_exports_on_request,
     [PROTO_EXPORT_CLOSE] = pass_to_exports_on_close,
+    [PROTO_SCRUB_STEP] = storaged_on_scrub_step,
 };
 
 bool storaged_handles(uint16_t type)
@@ -443,6 +449,7 @@ int storaged_listen(struct storaged *storaged, struct error *error)
 
 void storaged_stop_listening(struct storaged *storaged)
 {
+    storaged->scrub_steps.route = (struct bus_route){0};
     bus_server_free(storaged->server);
     storaged->server = NULL;
 }

@@ -16,6 +16,7 @@
 #include "storaged/serve/lock_waits.h"
 #include "storaged/serve/reads.h"
 #include "storaged/serve/scans.h"
+#include "storaged/serve/scrub_steps.h"
 #include "storaged/serve/snapshots.h"
 #include "storaged/serve/token_calls.h"
 #include "storaged/serve/wait_queue.h"
@@ -45,6 +46,7 @@ struct storaged {
     struct expiry *expiry;
     struct lock_waits *lock_waits;
     struct token_calls *token_calls;
+    struct scrub_steps scrub_steps;
     struct archive *archive; /* NULL: backup_dir is not set */
     struct catch_up catch_up;
     bool has_deferred_fronts;  /* they wait for WELCOME until it has caught up */

@@ -31,6 +31,8 @@ int storaged_create_parts(struct storaged *storaged,
     storaged->snapshots = snapshots_new(storaged->loop, storaged->store);
     storaged->backups = backups_new(storaged->loop, storaged->store);
     storaged->exports = exports_new(storaged->loop, storaged->store);
+    storaged->scrub_steps =
+        (struct scrub_steps){.worker = storaged->worker, .store = storaged->store};
     storaged->install =
         install_new(&(struct install_options){.loop = storaged->loop,
                                               .worker = storaged->worker,

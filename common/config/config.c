@@ -92,6 +92,8 @@ const struct config_key config_keys[] = {
      "directory of the continuous backup for point-in-time recovery"},
     {"backup_size", SCOPE_STORAGED, KIND_SIZE, AT(backup_bytes_max), "10GiB", 1 << 20,
      LIMIT_BACKUP_BYTES_CAP, "space for the continuous backup; the oldest files are deleted first"},
+    {"scrub_interval", SCOPE_RAFTD, KIND_DURATION, AT(scrub_interval_ms), "1d", 0,
+     LIMIT_SCRUB_INTERVAL_MS_CAP, "how often the node checks its files on the disk; 0: never"},
     {NULL},
 };
 

@@ -57,6 +57,7 @@ struct config {
     uint64_t history_age_ms_max;           /* 0: unlimited */
     char backup_dir[LIMIT_PATH_BYTES_MAX]; /* empty: no continuous backup */
     uint64_t backup_bytes_max;
+    uint64_t scrub_interval_ms; /* 0: only an operator starts a scrub */
     enum config_follower_mode follower_mode;
     char seeds[LIMIT_SEEDS_MAX][LIMIT_URL_BYTES_MAX];
     uint32_t seeds_count;

@@ -160,7 +160,7 @@ static int set_bounded(uint64_t *into, const struct config_key *key, const char 
     int code = 0;
     if (key->kind == KIND_COUNT)
         (void)text_read_number(text, strlen(text), &value);
-    else
+    else if (key->min || strcmp(text, "0") != 0) /* where 0 is allowed, it needs no unit */
         code = (key->kind == KIND_SIZE ? config_parse_size : config_parse_duration_ms)(text, &value,
                                                                                        error);
     if (code)

@@ -57,6 +57,8 @@ static const struct figure raft_figures[] = {
     {"conure_raft_state_hash_mismatches_total",
      "How often this node, as leader, found different data on another node.",
      AT(raft_status, state_differences)},
+    {"conure_scrub_timestamp_seconds", "When the last scrub of this node ended; 0: never.",
+     AT(raft_status, scrubbed_ms), 1000},
 };
 
 static const struct figure peer_figures[] = {

@@ -60,6 +60,10 @@ static void status_add_raft(cJSON *object, const struct raft_status *raft)
     json_add_number(object, "term", raft->term);
     json_add_number(object, "last_log_index", raft->last_log_index);
     json_add_number(object, "commit_index", raft->commit_index);
+    char time[32];
+    text_format_time(raft->scrubbed_ms, time);
+    if (raft->scrubbed_ms)
+        cJSON_AddStringToObject(object, "scrub_time", time);
 }
 
 static void status_add_store(cJSON *object, const struct store_status *store, bool shows_hash)

@@ -99,7 +99,8 @@ struct raft_status {
     uint64_t
         instance; /* a random number for each start, which distinguishes nodes with the same name */
     struct availability_state availability;
-    bool is_empty; /* the only member of its cluster, in which no command was ever stored */
+    bool is_empty;        /* the only member of its cluster, in which no command was ever stored */
+    uint64_t scrubbed_ms; /* when the last scrub ended, since 1970; 0: never */
     struct raft_metrics metrics;
     struct process process;
     uint32_t servers_count;

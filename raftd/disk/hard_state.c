@@ -160,3 +160,8 @@ int hard_state_load(struct hard_state *ret_state, const char *node_id, struct er
         *ret_state = state;
     return code;
 }
+
+int hard_state_verify(struct error *error)
+{
+    return state_file_verify("hard_state.scrub", HARD_STATE_PATH, HARD_STATE_MAGIC, error);
+}

@@ -57,3 +57,19 @@ int state_file_load(const char *point, const char *path, const char *magic, stru
     free(bytes);
     return code;
 }
+
+int state_file_verify(const char *point, const char *path, const char *magic, struct error *error)
+{
+    uint8_t bytes[STATE_FILE_BYTES_MAX];
+    uint64_t length = 0;
+    int fd;
+    int code = file_open_direct(point, path, &fd);
+    if (!code) {
+        code = file_size(fd, &length);
+        if (!code)
+            code = length > sizeof(bytes) ? -EFBIG : file_read_direct(point, fd, bytes, length, 0);
+        file_close(fd);
+    }
+    return code ? error_set_errno(error, code, "cannot read %s", path)
+                : state_file_check(path, magic, bytes, length, error);
+}

@@ -21,3 +21,5 @@ int state_file_save(const char *point, const char *path, const char *magic,
  * another negative errno with one. */
 int state_file_load(const char *point, const char *path, const char *magic, struct buffer *into,
                     struct error *error);
+/* Checks the file on the disk, past the page cache. All errors come with a text. */
+int state_file_verify(const char *point, const char *path, const char *magic, struct error *error);

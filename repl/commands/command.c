@@ -70,6 +70,8 @@ static const struct command table[] = {
      "create list delete"},
     {"backup", "FILE", "save a snapshot of the cluster to a file (-: standard output)", "--json", 1,
      1, command_backup, false},
+    {"scrub", "", "check the files of each server on its disk, and wait for the result", "--json",
+     0, 0, command_scrub, false},
     {"status", "", "show the status of a node", "--json", 0, 0, command_status, false},
     {"members", "", "list the members of the cluster and how far each one lags", "--json", 0, 0,
      command_members, false},

@@ -249,7 +249,7 @@ static int pager_write_found_meta(struct pager *pager)
     uint64_t number = pager->committed % PAGE_METAS;
     if (pager->committed_build)
         return 0;
-    int code = file_write_at("tree.found.write", pager->fd, pager->found_metas[number], PAGE_BYTES,
+    int code = file_write_at("tree.found.write", pager->fd, pager->metas[number], PAGE_BYTES,
                              number * PAGE_BYTES);
     return code ? code : file_code_of_sync(file_sync("tree.found.sync", pager->fd));
 }
@@ -271,9 +271,11 @@ int pager_write(struct pager *pager)
                              pager->frozen.transaction % PAGE_METAS * PAGE_BYTES);
     if (!code)
         code = file_code_of_sync(file_sync("tree.meta.sync", pager->fd));
-    if (!code)
-        code = pager_truncate(pager);
-    return code;
+    if (code)
+        return code;
+    pager->last_meta = frozen->transaction % PAGE_METAS;
+    memcpy(pager->metas[pager->last_meta], frozen->meta_page, PAGE_BYTES);
+    return pager_truncate(pager);
 }
 
 static void pager_on_written(struct pager *pager)

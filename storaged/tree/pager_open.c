@@ -37,9 +37,9 @@ static int pager_choose_meta(struct pager *pager, struct meta *newest, struct me
 {
     struct meta metas[PAGE_METAS] = {0};
     uint32_t version = 0;
-    memcpy(pager->found_metas, pager->map, sizeof(pager->found_metas));
+    memcpy(pager->metas, pager->map, sizeof(pager->metas));
     for (uint64_t i = 0; i < PAGE_METAS; i++) {
-        int code = meta_decode(pager->found_metas[i], i, pager->file_pages, &metas[i], &version);
+        int code = meta_decode(pager->metas[i], i, pager->file_pages, &metas[i], &version);
         if (code == META_OTHER_VERSION)
             return error_set(error, -EPROTO,
                              "%s has format version %u, but this program supports only 1 to %u",
@@ -222,6 +222,7 @@ static int pager_start(struct pager *pager, struct meta *ret_meta, struct error 
         return code;
     pager->version = newest.version;
     pager->committed = newest.transaction;
+    pager->last_meta = newest.transaction % PAGE_METAS;
     pager->committed_pages = newest.pages > previous.pages ? newest.pages : previous.pages;
     pager->build_first = pager->transaction;
     pager->build = 1;

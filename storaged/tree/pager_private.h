@@ -1,6 +1,6 @@
 /* The data of the pager, for pager.c (pages), frames.c (memory), pager_map.c (the map of the file),
- * pager_verify.c (reading), pager_commit.c (writing), pager_open.c (opening), view.c, scout.c and
- * page_loader.c. Owner: storaged; no other file includes this header.
+ * pager_verify.c (reading), pager_commit.c (writing), pager_open.c (opening), view.c, scout.c,
+ * scrub.c and page_loader.c. Owner: storaged; no other file includes this header.
  *
  * A frame contains a page or run. `frames` finds a changed one by page number. It is an array for all
  * page numbers that a file can have, of which only the used parts take memory. `made` lists the
@@ -75,7 +75,10 @@ struct pager {
     bool has_huge_pages;    /* the map */
     uint64_t disk_reads;    /* of this process, before the file was large enough for huge pages */
     uint64_t transaction;
-    uint8_t found_metas[PAGE_METAS][PAGE_BYTES]; /* the meta pages when the file was opened */
+    /* The meta pages as they were found or written, and which has the last commit. After pager_open,
+     * only the thread of pager_write uses them. */
+    uint8_t metas[PAGE_METAS][PAGE_BYTES];
+    unsigned last_meta;
     uint64_t build_first; /* first transaction number of the commit that is being built */
     uint64_t build;       /* number of the commit that is being built */
     uint64_t committed_build;

@@ -272,6 +272,9 @@ test('expensive_floods', expensive, suite: 'nightly', timeout: 1800, is_parallel
 test('busiest', find_program('operation/busiest.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+test('scrub', find_program('operation/scrub.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 test('limited_clients', find_program('clients/limited_clients.py'), suite: 'integration', timeout: 300,
   depends: binaries, args: meson.project_build_root())
 

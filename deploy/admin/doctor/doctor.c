@@ -80,6 +80,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
         {"certificate", .shared = files_check_certificate},
         {"names", check_names},
         {"node", check_node},
+        {"scrub", check_scrub},
         {"clients", check_clients},
         {"members", check_members},
     };

@@ -42,6 +42,7 @@ static const struct rpc_row rows[] = {
     {RAFTD(LEASE_LIST, LEASE_LISTED),                   HTTPD_LEASE_LISTS_MAX,      LIMIT_WRITE_MS_MAX,       READS, .busy_ms = HTTPD_LEASE_PAUSE_MS},
     {RAFTD(NODES, NODES_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {RAFTD(LOADS, LOADS_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
+    {RAFTD(SCRUB, SCRUB_OK),                            1,                          HTTPD_NODE_STATUS_MS_MAX, READS},
     {STORAGED(READ, READ_OK),                           2 * HTTPD_READ_CALLS_MAX,   GIVEN,                    READS},
     {STORAGED(EVALUATE, EVALUATED),                     2,                          GIVEN,                    READS},
     {STORAGED(EVALUATE, EVALUATED),                     1,                          GIVEN,                    READS, .class = RPC_LONG},

@@ -31,6 +31,7 @@
 #include "proto/status/load.h"
 #include "proto/status/nodes.h"
 #include "proto/status/process.h"
+#include "proto/status/scrub.h"
 #include "proto/status/status.h"
 
 #include <errno.h>

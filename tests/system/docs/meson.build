@@ -11,6 +11,7 @@ foreach name, document : {
   'concepts': 'deploy/docs/concepts.md',
   'config_files': 'deploy/docs/config-files.md',
   'configuration': 'deploy/docs/configuration.md',
+  'damage': 'deploy/docs/damage.md',
   'etcd': 'deploy/docs/etcd.md',
   'etcd_monitoring': 'deploy/docs/etcd-monitoring.md',
   'install': 'deploy/docs/install.md',

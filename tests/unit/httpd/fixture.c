@@ -261,7 +261,7 @@ static void raftd_request(void *context, struct bus_request *request)
         return;
     }
     if (request->type == PROTO_RAFT_STATUS || request->type == PROTO_NODES ||
-        request->type == PROTO_LOADS) {
+        request->type == PROTO_LOADS || request->type == PROTO_SCRUB) {
         /* no other test needs an answer */
         bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "no");
         return;

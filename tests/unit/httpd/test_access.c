@@ -133,6 +133,8 @@ static const struct row {
     {"POST /remove", "{\"ID\":\"n\"}", "ac"},
     {"POST /transfer", "", "ac"},
     {"POST /finish-upgrade", "", "ac"},
+    {"POST /scrub", "", "ac"},
+    {"GET /scrub", NULL, "ac"},
     {"GET /backup", NULL, "a"}, /* needs the rights for the cluster and for all keys */
     {"GET /tokens", NULL, "at"},
     {"POST /tokens", "{\"id\":\"x\"}", "at"},

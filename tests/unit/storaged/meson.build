@@ -39,6 +39,7 @@ names = [
   'serve/test_records',
   'tree/test_rot',
   'serve/test_scans',
+  'serve/test_scrub',
   'serve/test_seek',
   'serve/test_slow_clients',
   'serve/test_snapshots',
@@ -71,7 +72,7 @@ long_cold_names = ['test_change_log', 'test_dispatch', 'test_eval', 'test_folder
   'test_install_faults', 'test_install_space', 'test_lease_pages', 'test_leases', 'test_locks', 'test_once', 'test_origins',
   'test_past', 'test_seek', 'test_transaction']
 # These use the worker threads. The cold variants also use those of the fetcher.
-thread_names = ['test_archive', 'test_checkpointer', 'test_install']
+thread_names = ['test_archive', 'test_checkpointer', 'test_install', 'test_scrub']
 # These take seconds. Like the variants below, they are left out of the quick tests.
 thorough_names = ['test_archive_model', 'test_install_space', 'test_limits', 'test_long_reads', 'test_memory', 'test_past',
   'test_past_pages', 'test_random_scans', 'test_work']
@@ -92,7 +93,7 @@ foreach path : names
   endif
 endforeach
 # The same with plain runs (storaged/tree/page.h).
-foreach name : ['test_compact', 'test_pager', 'test_rot', 'test_space', 'test_store', 'test_tree', 'test_versions', 'test_view']
+foreach name : ['test_compact', 'test_pager', 'test_rot', 'test_scrub', 'test_space', 'test_store', 'test_tree', 'test_versions', 'test_view']
   test(name + '_plain_runs', programs[name], suite: ['unit', 'storaged', 'thorough'], timeout: 120,
     env: {'CONURE_FILES': meson.current_source_dir() / 'files', 'CONURE_PLAIN_RUNS': '1'})
 endforeach
