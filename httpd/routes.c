@@ -83,6 +83,7 @@ const struct route routes[] = {
     {"/remove",       ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     HTTPD_JSON_BYTES_MAX, NULL,                members_serve_remove},
     {"/transfer",     ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     HTTPD_JSON_BYTES_MAX, NULL,                members_serve_transfer},
     {"/finish-upgrade", ROUTE_EXACT, METHOD_POST, ACCESS_CLUSTER,  no_parameters,     0,                    NULL,                members_serve_finish_upgrade},
+    {"/reset-clock",  ROUTE_EXACT, METHOD_POST,   ACCESS_CLUSTER,  no_parameters,     0,                    NULL,                members_serve_reset_clock},
 
     {"/tokens",       ROUTE_EXACT, READ_METHODS,  ACCESS_TOKENS,   no_parameters,     0,                    NULL,                tokens_serve_list, PAGE},
     {"/tokens",       ROUTE_EXACT, METHOD_POST,   ACCESS_TOKENS,   no_parameters,     HTTPD_TOKEN_BYTES_MAX, NULL,               tokens_serve_create},

@@ -150,6 +150,12 @@ static int raftd_on_edit(struct raftd *raftd, struct request *request)
     return code;
 }
 
+static int raftd_on_reset(struct raftd *raftd, struct request *request)
+{
+    changes_reset_clock(raftd->changes, &request->route);
+    return 0;
+}
+
 /* ---- the table ---- */
 
 #define WRITE_MS LIMIT_WRITE_MS_MAX
@@ -168,6 +174,7 @@ const struct router_rule raftd_rules[PROTO_NUMBERS_END] = {
     [PROTO_REMOVE]         = {raftd_on_remove,     LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
     [PROTO_MEMBER_EDIT]    = {raftd_on_edit,       LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
     [PROTO_TRANSFER]       = {raftd_on_transfer,   LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
+    [PROTO_RESET_CLOCK]    = {raftd_on_reset,      LEADER, BY_MODE, IF_REFUSED, SMALL, CHANGE_MS, refuse_change},
     [PROTO_BARRIER_PASSED] = {raftd_on_barrier,      .server = ANY_NODE},
     [PROTO_AVAILABILITY]   = {raftd_on_availability, .server = ANY_NODE},
     [PROTO_RAFT_STATUS]    = {raftd_on_status,       .server = ANY_NODE},

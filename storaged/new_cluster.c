@@ -1,5 +1,6 @@
 #include "storaged/new_cluster.h"
 
+#include "common/clock.h"
 #include "common/datadir.h"
 #include "common/moment.h"
 #include "storaged/archive/tool.h"
@@ -16,6 +17,9 @@
 #include <unistd.h>
 
 #define LINE_BYTES 160u
+/* A new cluster keeps a time that is so far ahead: the clock of a new machine may be in the wrong time
+ * zone, and the error ends by itself. */
+#define AHEAD_MS_MAX ((uint64_t)24 * 3600 * 1000)
 
 static int fail(const char *what, int code, const struct error *error)
 {
@@ -141,6 +145,27 @@ int new_cluster_survey(const struct config *config)
 
 /* ---- beginning the cluster ---- */
 
+/* Either clock may be the wrong one, so the operator is told what was assumed. */
+static int choose_clock(struct store *store, struct error *error)
+{
+    uint64_t now_ms = clock_wall_ms(), last_ms = store_clock_ms(store);
+    char now[MOMENT_BYTES], last[MOMENT_BYTES];
+    if (last_ms <= now_ms + CLOCK_SKEW_MS_MAX)
+        return 0;
+    bool keeps = last_ms <= now_ms + AHEAD_MS_MAX || now_ms < CLOCK_WALL_MS_MIN;
+    moment_format(now_ms, now);
+    moment_format(last_ms, last);
+    fprintf(stderr,
+            "Warning: the last change is dated %s, but this machine's clock shows %s.\n%s\n", last,
+            now,
+            keeps ? "New changes get the later time. Correct the clock, or if it is right, run "
+                    "conure-repl reset-clock after the start."
+                  : "New changes follow this clock. If it is wrong, correct it before you start "
+                    "the node.");
+    int code = keeps ? 0 : store_forget_clock(store);
+    return code ? error_set(error, code, "%s", store_damage(store)) : 0;
+}
+
 int new_cluster_begin(const struct config *config, const char *position)
 {
     struct error error = {""};
@@ -164,8 +189,10 @@ int new_cluster_begin(const struct config *config, const char *position)
                       (unsigned long long)store_applied_index(store));
     if (!code) {
         store_begin_cluster(store, index, term);
-        code = restore_commit(store, &error);
+        code = choose_clock(store, &error);
     }
+    if (!code)
+        code = restore_commit(store, &error);
     if (!code)
         printf("keys=%llu\n", (unsigned long long)store_keys(store));
     store_close(store);

@@ -70,9 +70,10 @@ static void on_confirmed(struct request *request, const struct result_record *re
     struct member_name name;
     (void)record;
     snprintf(name.id, sizeof(name.id), "%s", change->node.id);
-    struct buffer *message = change->type == PROTO_JOIN     ? join_message(&change->node)
-                             : change->type == PROTO_REMOVE ? remove_message(&name)
-                                                            : transfer_message(&name);
+    struct buffer *message = change->type == PROTO_JOIN       ? join_message(&change->node)
+                             : change->type == PROTO_REMOVE   ? remove_message(&name)
+                             : change->type == PROTO_TRANSFER ? transfer_message(&name)
+                                                              : NULL;
     rpc_call_for(request,
                  (struct rpc_options){.type = change->type, .body = message, .on_end = on_reply});
 }
@@ -159,6 +160,18 @@ void members_serve_transfer(struct request *request)
                           .is_optional = true};
     if (!request->body.length || read_body(request, &field, 1))
         confirm_and_send(request);
+}
+
+/* A leader of an earlier release would return to the greatest time in its log. */
+void members_serve_reset_clock(struct request *request)
+{
+    (void)set_data(request, PROTO_RESET_CLOCK);
+    if (request->front->node_state.version_min >= RESET_CLOCK_SINCE)
+        confirm_and_send(request);
+    else
+        answer_with_reason(request, PROTO_STATUS_REFUSED,
+                           "the clock cannot be reset until the upgrade is finished (conure-repl "
+                           "finish-upgrade); nothing was changed");
 }
 
 static void on_finished(struct request *request, const struct result_record *record)

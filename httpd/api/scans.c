@@ -289,6 +289,16 @@ static void answer_future(struct request *request)
     request_answer_problem(request, &problem);
 }
 
+static void answer_undated(struct request *request, uint64_t revision)
+{
+    struct problem problem;
+    problem_set(&problem, HTTP_CONFLICT,
+                "the history does not tell what was stored at this time, because a clock was or is "
+                "wrong: revision %llu may be older than its time says. Use a revision instead",
+                (unsigned long long)revision);
+    request_answer_problem(request, &problem);
+}
+
 static void on_view(void *context)
 {
     struct request *request = context;
@@ -313,6 +323,8 @@ static void answer_failure(struct request *request, const struct scan *scan)
         answer_gone(request, scan->head.oldest);
     } else if (status == PROTO_STATUS_BAD_REQUEST && read_of(request)->at_ms) {
         answer_future(request);
+    } else if (status == PROTO_STATUS_REFUSED && read_of(request)->at_ms) {
+        answer_undated(request, scan->head.oldest);
     } else { /* NOT_FOUND means the scan, not the key */
         answer_status(request, status == PROTO_STATUS_NOT_FOUND ? PROTO_STATUS_TIMEOUT : status,
                       NULL);

@@ -16,7 +16,8 @@
 enum entry_kind {
     ENTRY_COMMAND = 1, /* proto/commands/command.h */
     /* The time of the leader, in ms since 1970 (8 bytes). Each term begins with this entry. Further
-     * ones precede commands (consensus_propose). Old logs contain it without data. */
+     * ones precede commands (consensus_propose). It decreases only after RESET_CLOCK. Old logs
+     * contain it without data. */
     ENTRY_CLOCK = 2,
     ENTRY_CONFIGURATION = 3, /* the members of the cluster; storaged only stores the newest one */
 };

@@ -24,6 +24,10 @@ struct member_name {
 MESSAGE_FORMAT(remove, member_name)
 MESSAGE_FORMAT(transfer, member_name)
 
+/* The empty RESET_CLOCK sets the time of the log back (raftd/consensus/clock.c), and is answered with
+ * MEMBERS_OK, too. It may be sent only if the cluster requires this version. */
+#define RESET_CLOCK_SINCE 9u
+
 enum member_edit_kind { MEMBER_ADD = 1, MEMBER_UPDATE, MEMBER_PROMOTE, MEMBER_REMOVE };
 
 /* Except for REMOVE, version-gated like PROPOSE_SINCE: the status is BAD_REQUEST if a member may be

@@ -96,11 +96,12 @@ NUMBER_FORMAT(scan_close)
 struct scan_chunk_head {
     /* OK, TIMEOUT (the index was not reached in time, or the view has expired), NOT_FOUND (the scan
      * has ended), BUSY (too many scans), GAP (the state at this revision can no longer be read),
-     * BAD_REQUEST (the time is in the future) or DAMAGED */
+     * BAD_REQUEST (the time is in the future), REFUSED (a wrong clock hides the state at the time) or
+     * DAMAGED */
     uint16_t status;
     uint64_t scan;   /* 0: this is the last chunk, which ends a scan that is not pinned */
     uint64_t index;  /* revision whose state the records show */
-    uint64_t oldest; /* GAP: the oldest revision that can be read; otherwise 0 */
+    uint64_t oldest; /* GAP: the oldest readable revision; REFUSED: the misdated one; otherwise 0 */
     uint64_t keys;   /* counted so far */
     bool more;       /* in the last chunk: there are more keys than the limit allows */
 };

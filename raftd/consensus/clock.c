@@ -5,14 +5,20 @@
  * from that of the majority, the leader uses the median of all clocks. With two members, there is no
  * majority, so the leader uses its own clock.
  *
- * The time in the log never decreases. So after a time that was wrong for a majority, too, the
- * following entries have the same time until it is over. An idle leader, too, writes an entry at the
- * beginning and the end of this, from which a restore learns of it (storaged/archive/timeline.h). */
+ * The time in the log never decreases by itself, because the leader cannot tell whether the clocks
+ * were fast then or are slow now. So after a time that was wrong for a majority, too, the following
+ * entries have the same time until it is over, or until an operator declares the clocks right
+ * (consensus_reset_clock). An idle leader, too, writes an entry at the beginning and the end of
+ * this, from which a restore learns of it (storaged/archive/timeline.h). */
 #include "raftd/consensus/private.h"
 
 #include "common/clock.h"
+#include "common/logger.h"
+#include "common/text.h"
 #include "common/wire.h"
+#include "proto/message.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -66,9 +72,11 @@ static uint64_t time_of_majority(const struct consensus *consensus, uint64_t own
     return own_ms > high_ms + CLOCK_DIFFERENCE_MS_MAX ? high_ms : own_ms;
 }
 
+/* The store's time counts only while the log has none, because it may be from before a reset. */
 static uint64_t time_of_log(const struct consensus *consensus)
 {
-    return MAX(consensus->store_clock_ms, consensus->log ? log_clock_ms(consensus->log) : 0);
+    uint64_t time_ms = consensus->log ? log_clock_ms(consensus->log) : 0;
+    return time_ms ? time_ms : consensus->store_clock_ms;
 }
 
 uint64_t consensus_time_ms(const struct consensus *consensus)
@@ -87,4 +95,23 @@ bool consensus_is_own_clock_fast(const struct consensus *consensus)
 {
     uint64_t own_ms = clock_wall_ms();
     return time_of_majority(consensus, own_ms) < own_ms;
+}
+
+uint16_t consensus_reset_clock(struct consensus *consensus, struct error *error)
+{
+    uint64_t time_ms = time_of_majority(consensus, clock_wall_ms());
+    char now[32];
+    text_format_time(time_ms, now);
+    bool is_set = time_ms >= CLOCK_WALL_MS_MIN;
+    if (!is_set || time_of_log(consensus) <= time_ms + CLOCK_DIFFERENCE_MS_MAX) {
+        (void)error_set(error, -EINVAL, "the nodes' clocks show %s, so %s; nothing was changed",
+                        now, is_set ? "the log is not ahead of them" : "they are not set");
+        return PROTO_STATUS_REFUSED;
+    }
+    if (log_is_disk_full(consensus->log))
+        return PROTO_STATUS_NO_SPACE;
+    if (!consensus_propose_clock(consensus, time_ms))
+        return PROTO_STATUS_UNAVAILABLE;
+    logger_warning("clock_reset", "to=%s", now);
+    return PROTO_STATUS_OK;
 }

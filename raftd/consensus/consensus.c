@@ -89,10 +89,9 @@ static void consensus_truncate(struct consensus *consensus, uint64_t index)
     events_on_truncated(consensus->options.raftd, index);
 }
 
-static void consensus_append_clock(struct consensus *consensus)
+static void consensus_append_clock(struct consensus *consensus, uint64_t time_ms)
 {
     uint8_t data[8];
-    uint64_t time_ms = consensus_time_ms(consensus);
     consensus->repeats_clock =
         time_ms == consensus->clock_ms && consensus_is_time_behind(consensus);
     consensus->clock_ms = time_ms;
@@ -171,7 +170,7 @@ static void consensus_begin_step(struct consensus *consensus, struct raft_event 
         consensus_truncate(consensus, update->truncate_from);
     /* The callers of this function append all other entries, because only they have the data. */
     if (update->append.count && update->append.kind == RAFT_NOOP)
-        consensus_append_clock(consensus);
+        consensus_append_clock(consensus, consensus_time_ms(consensus));
 }
 
 void consensus_step(struct consensus *consensus, struct raft_event event)
@@ -228,17 +227,24 @@ void consensus_start_timer(struct consensus *consensus)
 
 /* ---- proposals and reads ---- */
 
-void consensus_check_clock(struct consensus *consensus)
+bool consensus_propose_clock(struct consensus *consensus, uint64_t time_ms)
 {
     struct raft_event event = {.type = RAFT_ON_PROPOSE, .count = 1};
+    consensus_begin_step(consensus, &event);
+    bool is_done = consensus->update.outcome == RAFT_DONE;
+    if (is_done)
+        consensus_append_clock(consensus, time_ms);
+    consensus_end_step(consensus);
+    return is_done;
+}
+
+void consensus_check_clock(struct consensus *consensus)
+{
     if (consensus->phase != PHASE_RUNNING || consensus->raft.role != RAFT_LEADER ||
         consensus_is_time_behind(consensus) == consensus->repeats_clock ||
         !consensus_is_clock_old(consensus) || log_is_disk_full(consensus->log))
         return;
-    consensus_begin_step(consensus, &event);
-    if (consensus->update.outcome == RAFT_DONE)
-        consensus_append_clock(consensus);
-    consensus_end_step(consensus);
+    (void)consensus_propose_clock(consensus, consensus_time_ms(consensus));
 }
 
 enum raft_outcome consensus_propose(struct consensus *consensus, const struct bytes *commands,
@@ -252,7 +258,7 @@ enum raft_outcome consensus_propose(struct consensus *consensus, const struct by
     enum raft_outcome outcome = consensus->update.outcome;
     if (outcome == RAFT_DONE) {
         if (has_clock)
-            consensus_append_clock(consensus);
+            consensus_append_clock(consensus, consensus_time_ms(consensus));
         *ret_first_index = log_last_index(consensus->log) + 1;
         for (uint32_t i = 0; i < count; i++)
             log_append(consensus->log, consensus->raft.hard_state.term, ENTRY_COMMAND,

@@ -142,6 +142,9 @@ struct log *consensus_log(const struct consensus *consensus);
 void consensus_check_clock(struct consensus *consensus);
 /* Whether most members have an earlier time than this node. */
 bool consensus_is_own_clock_fast(const struct consensus *consensus);
+/* The leader appends an ENTRY_CLOCK that sets the time of the log back to that of most members.
+ * Returns a PROTO_STATUS; with REFUSED, `error` has the reason. */
+uint16_t consensus_reset_clock(struct consensus *consensus, struct error *error);
 
 /* Appends the commands to the log, as consecutive entries from *ret_first_index on. If the last
  * ENTRY_CLOCK is at least CONSENSUS_CLOCK_MS old, a new one precedes them. So an idle cluster writes

@@ -51,6 +51,8 @@ void consensus_step(struct consensus *consensus, struct raft_event event);
 uint64_t consensus_time_ms(const struct consensus *consensus);
 /* Whether the clocks were set back, and have not reached the time in the log again. */
 bool consensus_is_time_behind(const struct consensus *consensus);
+/* Appends an ENTRY_CLOCK with this time. Returns false if the core accepts no entry now. */
+bool consensus_propose_clock(struct consensus *consensus, uint64_t time_ms);
 uint64_t consensus_random(struct consensus *consensus);
 /* Starts the timer for RAFT_ON_TICK if this node needs it. */
 void consensus_start_timer(struct consensus *consensus);

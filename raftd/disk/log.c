@@ -37,7 +37,7 @@ void log_note_entry(struct log *log, enum entry_kind kind, const uint8_t *data, 
 {
     log->has_commands =
         log->has_commands || (kind == ENTRY_COMMAND && !token_is_initial(data, data_bytes));
-    if (kind == ENTRY_CLOCK && data_bytes == 8 && wire_load_u64(data) > log->clock_ms)
+    if (kind == ENTRY_CLOCK && data_bytes == 8)
         log->clock_ms = wire_load_u64(data);
 }
 

@@ -59,8 +59,7 @@ uint64_t log_configuration_before_index(const struct log *log);
 /* Whether the log contains, or contained since it was opened, a command other than the one for
  * initial_token_file. */
 bool log_has_commands(const struct log *log);
-/* The latest time in an ENTRY_CLOCK that the log contains, or contained since it was opened, in ms
- * since 1970; 0: none. */
+/* The time in the ENTRY_CLOCK that was appended or loaded last, in ms since 1970; 0: none. */
 uint64_t log_clock_ms(const struct log *log);
 uint64_t log_bytes(const struct log *log);
 uint64_t log_syncs(const struct log *log); /* since it was opened */

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum change_kind { CHANGE_JOIN, CHANGE_EDIT, CHANGE_TRANSFER };
+enum change_kind { CHANGE_JOIN, CHANGE_EDIT, CHANGE_TRANSFER, CHANGE_CLOCK };
 enum change_stage { STAGE_IDLE, STAGE_INVITING, STAGE_WANTED, STAGE_PROPOSED };
 
 struct changes {
@@ -25,7 +25,8 @@ struct changes {
     uint64_t number; /* of the member that is added, removed or made the leader */
     struct raft_server server;
     struct member_edit edit;
-    uint64_t term; /* in which the edit was proposed */
+    uint64_t term;  /* in which the edit or the reset was proposed */
+    uint64_t index; /* of the reset */
     struct loop_timer deadline;
     struct addresses addresses;
     struct quorum_check request_check, promotion_check, address_check;
@@ -503,6 +504,28 @@ static void check_transfer(struct changes *changes)
         changes_end(changes, PROTO_STATUS_UNKNOWN, "another node became the leader");
 }
 
+/* ---- resetting the clock ---- */
+
+void changes_reset_clock(struct changes *changes, const struct bus_route *route)
+{
+    const struct raft *raft = consensus_raft(changes->options.consensus);
+    struct error error = {""};
+    if (!changes_begin(changes, route, CHANGE_CLOCK, CHANGES_MS_MAX))
+        return;
+    changes->stage = STAGE_PROPOSED;
+    changes->term = raft->hard_state.term;
+    changes->index = raft->terms.last_index + 1;
+    uint16_t status = consensus_reset_clock(changes->options.consensus, &error);
+    if (status)
+        changes_end(changes, status, "%s", error.text);
+}
+
+static bool is_reset(const struct changes *changes)
+{
+    const struct raft *raft = consensus_raft(changes->options.consensus);
+    return raft->hard_state.term == changes->term && raft->commit_index >= changes->index;
+}
+
 /* ---- releases ---- */
 
 static bool all_have(const struct changes *changes, uint16_t version)
@@ -650,9 +673,11 @@ static void propose_wanted(struct changes *changes)
  * itself is not the leader any more. */
 static void check_proposed(struct changes *changes)
 {
+    static bool (*const is_done[])(const struct changes *changes) = {
+        [CHANGE_JOIN] = is_joined, [CHANGE_EDIT] = is_edited, [CHANGE_CLOCK] = is_reset};
     if (changes->kind == CHANGE_TRANSFER)
         check_transfer(changes);
-    else if (changes->kind == CHANGE_JOIN ? is_joined(changes) : is_edited(changes))
+    else if (is_done[changes->kind](changes))
         changes_end(changes, PROTO_STATUS_OK, "%s", "");
     else if (!consensus_is_leader(changes->options.consensus))
         changes_end(changes, PROTO_STATUS_UNKNOWN, "this node lost leadership in the meantime");

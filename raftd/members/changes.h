@@ -9,6 +9,7 @@
  *                                               or a learner that must stay one
  *   REMOVE, MEMBER_EDIT   WANTED -> PROPOSED; answered when the change is committed
  *   TRANSFER                        PROPOSED; answered when the other node is the leader
+ *   RESET_CLOCK                     PROPOSED; answered when the new time is committed
  *
  * If the reachable voters would not be a quorum afterwards (quorum_check.h), a request is refused,
  * and a promotion or a new address waits.
@@ -60,6 +61,7 @@ void changes_remove(struct changes *changes, const struct bus_route *route, cons
 void changes_edit(struct changes *changes, const struct bus_route *route,
                   const struct member_edit *edit);
 /* An empty id: the most advanced follower. */
+void changes_reset_clock(struct changes *changes, const struct bus_route *route);
 void changes_transfer(struct changes *changes, const struct bus_route *route, const char *id);
 
 /* This node is inviting another one. Meanwhile it must not accept an invitation itself: if two

@@ -82,6 +82,8 @@ static const struct command table[] = {
     {"remove", "ID", "remove a node from the cluster", "--json", 1, 1, command_change, false, true},
     {"transfer", "[ID]", "transfer leadership to another node", "--json", 0, 1, command_change,
      false, true},
+    {"reset-clock", "", "date changes by the nodes' clocks again, after these were ahead", "--json",
+     0, 0, command_change, false, true},
     {"finish-upgrade", "", "enable all features of this release; rules out a downgrade", "--json",
      0, 0, command_change, false, true},
     {"help", "[COMMAND]", "show the commands, or the options of one", "", 0, 1, command_help,

@@ -6,7 +6,7 @@
  * lies between the last entry that was certainly written by then and the first that certainly was
  * not. If a command is between them, only a person can choose.
  *
- * Since 0.2, the time in the log does not decrease. After the clocks were set back, leaders repeat
+ * Since 0.2, the time in the log decreases only by RESET_CLOCK. After the clocks were set back, leaders repeat
  * the last time until it is over. The clock of the node that wrote the backup then gives an upper
  * limit for the time of the entries. Otherwise it is not used, because it may be the only wrong one.
  *

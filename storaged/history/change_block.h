@@ -82,6 +82,19 @@ struct change {
     };
 };
 
+/* All changes before this revision were written by this time, even those that a fast clock has dated
+ * later. Zeros: nothing is known. */
+struct time_bound {
+    uint64_t revision, time_ms;
+};
+
+/* 0: unknown. */
+static inline uint64_t change_written_by(const struct change *change, struct time_bound bound)
+{
+    bool is_later = change->revision < bound.revision && change->time_ms > bound.time_ms;
+    return is_later ? bound.time_ms : change->time_ms;
+}
+
 static inline void change_set_author(struct change *change, struct bytes name)
 {
     change->author = name.bytes;

@@ -1,5 +1,6 @@
 #include "storaged/history/change_log.h"
 
+#include "common/clock.h"
 #include "proto/contracts/revisions.h"
 #include "storaged/tree/scout.h"
 
@@ -236,27 +237,40 @@ unsigned change_log_scout(const struct view *view, struct log_position *at, unsi
 /* The size of the blocks that one step reads. A block counts as at least a quarter full. */
 #define SEARCH_STEP_BYTES (16u << 10)
 
-/* Finds the last change of the block at or before the time, and determines the revision before the next
- * change. Returns 0, -EAGAIN if there is none, or -EBADMSG. */
+static uint64_t earlier_of(uint64_t one_ms, uint64_t other_ms)
+{
+    return one_ms && other_ms ? MIN(one_ms, other_ms) : one_ms + other_ms;
+}
+
+/* Finds the last change of the block at or before the time, and passes those after it. Returns 0,
+ * -EAGAIN if there is none, or -EBADMSG. */
 static int search_block(struct change_search *search, const struct tree_record *block)
 {
     struct change_place place = change_place_of(block->key.bytes);
     struct change change;
     size_t at = CHANGE_BLOCK_HEADER_BYTES;
-    uint64_t first = 0, next = 0, last = 0;
+    uint64_t next = 0, next_ms = 0, until_ms = 0;
+    bool is_found = false;
     int code;
     while (!(code = change_read(block->value, &at, &place, &change))) {
-        first = first ? first : change.revision;
-        if (change.time_ms && change.time_ms <= search->time_ms)
-            last = change.revision, next = 0;
-        else if (last && !next)
-            next = change.revision;
+        uint64_t time_ms = change_written_by(&change, search->bound);
+        until_ms = earlier_of(until_ms, time_ms);
+        if (time_ms && time_ms <= search->time_ms)
+            is_found = true, next = until_ms = 0;
+        else if (!next)
+            next = change.revision, next_ms = change.time_ms;
     }
-    next = next ? next : search->later;
-    if (last && next)
-        search->revision = next - 1;
-    search->later = first ? first : search->later;
-    return code < 0 ? code : last ? 0 : -EAGAIN;
+    search->until_ms = earlier_of(search->until_ms, until_ms);
+    if (next)
+        search->later = next, search->later_ms = next_ms;
+    if (is_found && search->later)
+        search->revision = search->later - 1;
+    return code < 0 ? code : is_found ? 0 : -EAGAIN;
+}
+
+static bool is_misdated(const struct change_search *search)
+{
+    return search->until_ms && search->later_ms > search->until_ms + CLOCK_SKEW_MS_MAX;
 }
 
 int change_search_step(struct change_search *search, const struct view *view)
@@ -280,13 +294,17 @@ int change_search_step(struct change_search *search, const struct view *view)
         memcpy(search->before.bytes, block.key.bytes, CHANGE_KEY_BYTES);
         search->has_begun = true;
         code = search_block(search, &block);
+        if (!code && is_misdated(search))
+            return -EDOM;
         search->is_found = !code;
         if (code != -EAGAIN)
             return code;
         bytes += MAX(block.value.length, CHANGE_BLOCK_BYTES_MAX / 4);
         code = cursor_previous(&cursor);
     }
-    return !code ? -EAGAIN : code == CURSOR_END ? -ERANGE : code;
+    if (code == CURSOR_END)
+        return is_misdated(search) ? -EDOM : -ERANGE;
+    return code ? code : -EAGAIN;
 }
 
 void change_search_scout(struct change_search search, const struct view *view)

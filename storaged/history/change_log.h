@@ -42,17 +42,22 @@ uint64_t change_log_after_skipped(const struct view *view, uint64_t revision);
 unsigned change_log_scout(const struct view *view, struct log_position *at, unsigned changes,
                           struct bytes key);
 
-/* Searches the last change at or before a time, from the newest block back. */
+/* Searches the last change at or before a time, from the newest block back.
+ *
+ * The result is right only if the next change was written after that time. If a later change or the
+ * present has an earlier time than that change, a fast clock has dated it, which proves nothing. */
 struct change_search {
-    uint64_t time_ms;  /* since 1970 */
+    uint64_t time_ms; /* since 1970 */
+    struct time_bound bound;
+    uint64_t until_ms; /* the present, then the lowest time that was passed; 0: unknown */
     uint64_t revision; /* the result */
     bool has_begun, is_found;
     struct change_key before; /* the block that was read last */
-    uint64_t later;           /* the revision of the first change that was read; 0: none */
+    uint64_t later, later_ms; /* revision and time of the oldest change that was passed; 0: none */
 };
 /* Reads some blocks. Returns 0 with the revision whose state was the current one at this time, -EAGAIN if
  * this must be called again, now or with a later view, -ERANGE if the history does not go back that
- * far, -ESTALE or -EBADMSG. If clocks were wrong, earlier changes may have later times. */
+ * far, -EDOM if the change `later` is misdated, -ESTALE or -EBADMSG. */
 int change_search_step(struct change_search *search, const struct view *view);
 void change_search_scout(struct change_search search, const struct view *view);
 

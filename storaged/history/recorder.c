@@ -172,24 +172,36 @@ int recorder_begin_entry(struct recorder *recorder, uint64_t index, bool has_spa
     return 0;
 }
 
+int recorder_set_back(struct recorder *recorder, uint64_t index)
+{
+    int code = recorder_flush(recorder);
+    begin_block(recorder, index, 1);
+    recorder->is_changed = true;
+    return code;
+}
+
 /* ---- deleting ---- */
 
-/* Finds the block after the one at `position`. */
+/* Finds the next block with changes after the one at `position`. */
 static bool peek_next_block(struct tree_position position, struct tree_record *ret_block)
 {
     while (!position_step(&position, FORWARD) && !position_peek(&position, ret_block))
-        if (ret_block->key.length == CHANGE_KEY_BYTES)
+        if (ret_block->key.length == CHANGE_KEY_BYTES &&
+            ret_block->value.length > CHANGE_BLOCK_HEADER_BYTES)
             return true;
     return false;
 }
 
 /* Returns 0 if the time is unknown, or the block is empty. */
-static uint64_t time_of_first_change(const struct tree_record *block)
+static uint64_t time_of_first_change(const struct recorder *recorder,
+                                     const struct tree_record *block)
 {
     struct change_place place = change_place_of(block->key.bytes);
     struct change first;
     size_t at = CHANGE_BLOCK_HEADER_BYTES;
-    return change_read(block->value, &at, &place, &first) ? 0 : first.time_ms;
+    return change_read(block->value, &at, &place, &first)
+               ? 0
+               : change_written_by(&first, recorder->bound);
 }
 
 /* Whether the history still reaches back by age_ms_max without the block at `at`. The age of its own
@@ -199,10 +211,11 @@ static bool is_too_old(const struct recorder *recorder, const struct tree_positi
                        const struct tree_record *block, uint64_t now_ms)
 {
     struct tree_record next;
-    if (!recorder->age_ms_max || time_of_first_change(block) + recorder->age_ms_max >= now_ms ||
+    if (!recorder->age_ms_max ||
+        time_of_first_change(recorder, block) + recorder->age_ms_max >= now_ms ||
         !peek_next_block(*at, &next))
         return false;
-    uint64_t end_ms = time_of_first_change(&next);
+    uint64_t end_ms = time_of_first_change(recorder, &next);
     return end_ms && end_ms + recorder->age_ms_max < now_ms;
 }
 
@@ -391,6 +404,7 @@ int recorder_open(struct recorder *recorder, struct tree *tree, uint64_t applied
     recorder->tree = tree;
     recorder->is_on = false;
     recorder->written_bytes = recorder->deleted_bytes = recorder->opened_ms = 0;
+    recorder->bound = (struct time_bound){0};
     author_cache_clear(&recorder->authors);
     int code = tree->root.number ? read_ends(recorder) : 0;
     begin_block(recorder, applied + 1, 1);

@@ -48,6 +48,7 @@ struct recorder {
     struct change_place last;
     struct author_cache authors;
     uint64_t opened_ms; /* the time of the last change when the history was opened; 0: unknown */
+    struct time_bound bound; /* from the first time since then, or from the last that decreased */
 };
 
 /* All functions return 0, or -EBADMSG if a page is damaged. recorder_trim has another result. */
@@ -62,6 +63,9 @@ int recorder_begin_entry(struct recorder *recorder, uint64_t index, bool has_spa
  * belongs to the history. `value_bytes` is the length of the new value. */
 int recorder_add(struct recorder *recorder, const struct change *change,
                  const struct tree_record *old, size_t value_bytes);
+/* The changes before entry `index` may be dated later than those that follow. Begins a block and leaves
+ * it in the tree even without changes, so that opened_ms will not be such a time. */
+int recorder_set_back(struct recorder *recorder, uint64_t index);
 /* Gives up the history, which recorder_trim then deletes. */
 int recorder_stop(struct recorder *recorder);
 int recorder_flush(struct recorder *recorder);

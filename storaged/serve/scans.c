@@ -180,6 +180,7 @@ static uint16_t status_of(struct scans *scans, int code)
     } statuses[] = {{-ESTALE, PROTO_STATUS_TIMEOUT},
                     {-EBUSY, PROTO_STATUS_BUSY},
                     {-ERANGE, PROTO_STATUS_GAP},
+                    {-EDOM, PROTO_STATUS_REFUSED},
                     {-EINVAL, PROTO_STATUS_BAD_REQUEST}};
     if (code >= 0)
         return PROTO_STATUS_OK;
@@ -201,7 +202,9 @@ static void answer(struct session *session, int code)
                                    .scan = code ? 0 : session->number,
                                    .index = span->at && !span->is_growth ? span->at
                                                                          : state->applied_index,
-                                   .oldest = code == -ERANGE ? scan->range.oldest : 0,
+                                   .oldest = code == -ERANGE ? scan->range.oldest
+                                             : code == -EDOM ? scan->search.later
+                                                             : 0,
                                    .keys = scan->keys,
                                    .more = scan->has_more};
     scan_chunk_finish(&scans->reply, &head);

@@ -238,6 +238,15 @@ static int apply_command(struct store *store, const struct apply_entry *entry, u
     return 0;
 }
 
+static int apply_clock(struct store *store, uint64_t time_ms, uint64_t index)
+{
+    bool is_set_back = time_ms < store->clock_ms;
+    store->clock_ms = time_ms;
+    if (is_set_back || !store->recorder.bound.revision)
+        store->recorder.bound = (struct time_bound){index, time_ms};
+    return is_set_back ? recorder_set_back(&store->recorder, index) : 0;
+}
+
 static int apply_entry(struct store *store, const struct apply_entry *entry, uint64_t index,
                        struct command_result *result)
 {
@@ -246,7 +255,7 @@ static int apply_entry(struct store *store, const struct apply_entry *entry, uin
     if (code)
         return code;
     if (entry->kind == ENTRY_CLOCK && entry->data_bytes == sizeof(store->clock_ms))
-        store->clock_ms = wire_load_u64(entry->data);
+        code = apply_clock(store, wire_load_u64(entry->data), index);
     else if (entry->kind == ENTRY_CONFIGURATION)
         code = apply_configuration(store, entry);
     else if (entry->kind == ENTRY_COMMAND)

@@ -367,6 +367,17 @@ uint64_t store_durable_index(const struct store *store)
     return store->durable_index;
 }
 
+struct time_bound store_time_bound(const struct store *store)
+{
+    return store->recorder.bound;
+}
+
+int store_forget_clock(struct store *store)
+{
+    store->clock_ms = 0;
+    return recorder_set_back(&store->recorder, store->applied_index);
+}
+
 uint64_t store_clock_ms(const struct store *store)
 {
     return store->clock_ms;

@@ -68,6 +68,10 @@ uint64_t store_durable_index(const struct store *store);
  * was applied since the file was opened, the time of the last change in the history. Only information:
  * it may go backwards in entries of an earlier release. 0: unknown. */
 uint64_t store_clock_ms(const struct store *store);
+struct time_bound store_time_bound(const struct store *store);
+/* After store_begin_cluster: the new cluster does not continue from store_clock_ms, and all changes keep
+ * their times. Returns 0 or -EBADMSG. */
+int store_forget_clock(struct store *store);
 
 /* Applies the entry with the index after store_applied_index. *ret_result is filled in for a
  * command and is zero otherwise. -ENOSPC or -EBUSY: the disk is full and the entry changes many

@@ -242,6 +242,12 @@ test('from_etcd', from_etcd, suite: ['integration', 'quick'], timeout: 300, depe
 test('from_real_etcd', from_etcd, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'Compared', 'Running'])
 
+test('wrong_clocks', find_program('operation/wrong_clocks.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Lone', 'Several'])
+test('wrong_clocks_nightly', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 1800,
+  depends: binaries,
+  args: [meson.project_build_root(), files('operation/wrong_clocks.py'), meson.project_build_root(), 'Upgraded'])
+
 test('reload', find_program('operation/reload.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

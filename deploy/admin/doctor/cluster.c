@@ -1,9 +1,12 @@
-/* Checks of the other members, or of the seeds while the node knows no members. */
+/* Checks of the other members, or of the seeds while the node knows no members, and of the
+ * cluster's time. */
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/base/user.h"
 
+#include "common/clock.h"
 #include "common/config/members_file.h"
 #include "common/config/value.h"
+#include "common/moment.h"
 #include "deploy/admin/base/ports.h"
 #include "deploy/admin/base/url.h"
 #include "deploy/admin/doctor/checks.h"
@@ -217,4 +220,27 @@ void check_members(struct doctor *doctor)
                                                            : doctor->is_running ? "answer"
                                                                                 : "run");
     fetched_free(&members);
+}
+
+/* ---- the time in the log ---- */
+
+void check_time(struct doctor *doctor)
+{
+    struct fetched status = {.status = 0};
+    struct moment last = {.value = 0};
+    char now[MOMENT_BYTES], dated[MOMENT_BYTES];
+    if (doctor->is_running)
+        status = fetch(doctor->config, (struct fetch_call){.path = "/status"});
+    bool is_known = moment_parse(json_get_text(status.json, "applied_time"), &last);
+    uint64_t now_ms = clock_wall_ms();
+    moment_format(now_ms, now);
+    moment_format(last.value, dated);
+    if (is_known && last.value > now_ms + CLOCK_SKEW_MS_MAX)
+        finding_problem("troubleshooting.md#changes-are-dated-in-the-future",
+                        "changes are dated %s, but the clock of this machine shows %s" THEN
+                        "Correct the clocks. If all of them are right: conure-repl reset-clock",
+                        dated, now);
+    else
+        finding_ok("it is %s%s", now, is_known ? ", and the log is not ahead" : "");
+    fetched_free(&status);
 }

@@ -83,6 +83,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
         {"scrub", check_scrub},
         {"clients", check_clients},
         {"members", check_members},
+        {"time", check_time},
     };
     struct doctor doctor = {.config = config};
     struct error error = {""};

@@ -36,6 +36,7 @@ static const struct rpc_row rows[] = {
     {RAFTD(REMOVE, MEMBERS_OK),                         HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
     {RAFTD(TRANSFER, MEMBERS_OK),                       HTTPD_MEMBERS_CALLS_MAX,    MEMBERS_MS,               CHANGES},
     {RAFTD(MEMBER_EDIT, MEMBERS_OK),                    1,                          MEMBERS_MS,               CHANGES},
+    {RAFTD(RESET_CLOCK, MEMBERS_OK),                    1,                          MEMBERS_MS,               CHANGES},
     {RAFTD(AVAILABILITY, AVAILABILITY_OK),              2,                          HTTPD_AVAILABILITY_MS,    READS},
     {RAFTD(LEASE, LEASE_OK),                            HTTPD_LEASE_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES, .busy_ms = HTTPD_LEASE_PAUSE_MS},
     {RAFTD(RENEW, RENEWED),                             HTTPD_RENEW_CALLS_MAX,      LIMIT_WRITE_MS_MAX,       CHANGES},

@@ -20,9 +20,14 @@ static void resume(struct scan_cache *cache, struct change_search *search)
 
 static int find(struct change_search *search, struct store *store, const struct view *view)
 {
+    uint64_t now_ms = clock_wall_ms();
+    if (!search->has_begun) {
+        search->bound = store_time_bound(store);
+        search->until_ms = now_ms < CLOCK_WALL_MS_MIN ? 0 : now_ms;
+    }
     if (search->time_ms < store_clock_ms(store) || !store_clock_ms(store))
         return change_search_step(search, view);
-    if (search->time_ms > clock_wall_ms() + FUTURE_MS_MAX)
+    if (search->time_ms > now_ms + FUTURE_MS_MAX)
         return -EINVAL;
     *search = (struct change_search){
         .time_ms = search->time_ms, .revision = store_applied_index(store), .is_found = true};

@@ -1,6 +1,7 @@
 /* A library for LD_PRELOAD, which changes the wall clock of a process by hours while it runs, but
  * not CLOCK_MONOTONIC (wall_clock.h). The clock of each process is wrong by another number of
- * hours, or those of a node by the same number of seconds.
+ * hours, or those of a node by the same number of seconds. $WALL_CLOCK_ERROR_S is for
+ * processes without a node's configuration.
  *
  * Only the functions that read the clock are replaced. A program that waits until a time of the
  * wall clock waits for hours, as after a real change. */
@@ -56,7 +57,8 @@ static time_t error_of_node_s(void)
     for (unsigned i = 0; shared && config && i < WALL_CLOCK_NODES_MAX; i++)
         if (shared->nodes[i].config == config)
             return shared->nodes[i].error_s;
-    return 0;
+    const char *fixed = getenv("WALL_CLOCK_ERROR_S");
+    return fixed ? strtoll(fixed, NULL, 10) : 0;
 }
 
 /* At least one hour, forward or back. */

@@ -135,6 +135,7 @@ static const struct row {
     {"POST /finish-upgrade", "", "ac"},
     {"POST /scrub", "", "ac"},
     {"GET /scrub", NULL, "ac"},
+    {"POST /reset-clock", "", "ac"},
     {"GET /backup", NULL, "a"}, /* needs the rights for the cluster and for all keys */
     {"GET /tokens", NULL, "at"},
     {"POST /tokens", "{\"id\":\"x\"}", "at"},

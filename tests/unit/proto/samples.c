@@ -181,6 +181,7 @@ const struct sample samples[] = {
      "020000006e3203000000683a32"},
     {PROTO_REMOVE, HEAD(member_name, {"n2"}), NULL, 0, "020000006e32"},
     {PROTO_TRANSFER, HEAD(member_name, {""}), NULL, 0, "00000000"},
+    {PROTO_RESET_CLOCK, NULL, NULL, 0, ""},
     {PROTO_MEMBERS_OK,
      HEAD(members_reply, {.status = PROTO_STATUS_UNREACHABLE,
                           .hint = {.id = "n1", .raft_address = "h:1", .http_url = "u"},

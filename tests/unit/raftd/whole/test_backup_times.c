@@ -2,6 +2,7 @@
 #include "tests/unit/raftd/whole/world.h"
 
 #include "common/clock.h"
+#include "raftd/disk/log_private.h"
 
 #include <string.h>
 
@@ -23,19 +24,26 @@ static bool add_stamp(void *context, const struct record *record)
     return true;
 }
 
-/* storaged has seen a later time, as if the clocks had been set back since. With one member and
+static void note_time(uint64_t time_ms)
+{
+    uint8_t data[8];
+    wire_store_u64(data, time_ms);
+    log_note_entry(consensus_log(raftd.consensus), ENTRY_CLOCK, data, sizeof(data));
+}
+
+/* The log has seen a later time, as if the clocks had been set back since. With one member and
  * with three. */
 static void check_idle_leader(unsigned count)
 {
     uint64_t stamps[3], *next = stamps;
     start_with_backup(count);
     uint64_t last = core()->terms.last_index, fast_ms = clock_wall_ms() + FAST_MS;
-    consensus_on_store_clock(raftd.consensus, clock_wall_ms() + 500);
+    note_time(clock_wall_ms() + 500);
     world_advance(2 * IDLE_MS);
     ck_assert_uint_eq(core()->terms.last_index, last);
     fast_ms += 2 * IDLE_MS;
     for (unsigned i = 0; i < FAST_MS + 4 * IDLE_MS; i += STEP_MS) {
-        consensus_on_store_clock(raftd.consensus, fast_ms);
+        note_time(fast_ms);
         world_advance(STEP_MS);
     }
     ck_assert_uint_eq(core()->commit_index, last + 3);

@@ -156,6 +156,17 @@ static void stop_node(bool has_checkpoint)
     world.is_up = false;
 }
 
+static int64_t time_of_last_change(void)
+{
+    int64_t stamp_ms = 1, change_ms = 1;
+    for (uint64_t index = 1; index <= world.last; index++)
+        if (world.log[index].stamp_ms)
+            stamp_ms = world.log[index].stamp_ms;
+        else
+            change_ms = stamp_ms;
+    return change_ms;
+}
+
 static void start_node(bool gets_snapshot)
 {
     ck_assert_int_eq(loop_new(&node.loop), 0);
@@ -170,7 +181,7 @@ static void start_node(bool gets_snapshot)
         (void)add_period(&world.covered, gets_snapshot ? world.now_ms : world.log[1].true_ms, 0);
     /* Earlier releases gave a base copy the time of its last change. */
     if (gets_snapshot && world.release != RELEASE_CURRENT)
-        wall_ms = 1;
+        wall_ms = (uint64_t)time_of_last_change();
     open_archive();
     pass(0);
     world.is_up = true;

@@ -1,6 +1,7 @@
 /* The durable history: what it contains is compared with a list of all changes, and its limits. */
 #include "tests/unit/storaged/harness.h"
 
+#include "common/clock.h"
 #include "proto/commands/txn.h"
 #include "proto/reads/watch.h"
 #include "storaged/history/change_log.h"
@@ -385,6 +386,64 @@ START_TEST(test_change_log_deletes_by_age_although_no_block_fills)
 }
 END_TEST
 
+/* The revision of the state at this time, or the error. */
+static int64_t found_at(struct store *store, uint64_t time_ms, uint64_t now_ms)
+{
+    struct change_search search = {
+        .time_ms = time_ms, .bound = store_time_bound(store), .until_ms = now_ms};
+    struct view *view = store_borrow_view(store);
+    int code = -EAGAIN;
+    while (code == -EAGAIN)
+        code = change_search_step(&search, view);
+    view_close(view);
+    return code ? code : (int64_t)search.revision;
+}
+
+#define FAST_MS 1000000000u
+
+/* The misdated changes fill many blocks. An entry with the time precedes each change. */
+START_TEST(test_change_log_refuses_times_that_a_fast_clock_hides)
+{
+    struct store *store = begin();
+    put_at(store, 1000, 10);
+    put_at(store, 2000, 10);
+    for (unsigned i = 0; i < 300; i++)
+        put_at(store, FAST_MS, 300);
+    ck_assert_int_eq(found_at(store, 1500, 9000), 3);
+    ck_assert_int_eq(found_at(store, 2500, FAST_MS - CLOCK_SKEW_MS_MAX), 5);
+    ck_assert_int_eq(found_at(store, 2500, FAST_MS - CLOCK_SKEW_MS_MAX - 1), -EDOM);
+    set_clock(store, 9000);
+    put_at(store, 10000, 10);
+    ck_assert_int_eq(found_at(store, 1500, 0), 3);
+    ck_assert_int_eq(found_at(store, 8999, 0), -EDOM);
+    ck_assert_int_eq(found_at(store, 9000, 0), (int64_t)revisions - 1);
+    ck_assert_int_eq(found_at(store, 10000, 0), (int64_t)revisions);
+    check_history(store);
+    end(store);
+}
+END_TEST
+
+START_TEST(test_change_log_counts_the_age_of_misdated_changes_from_the_reset)
+{
+    struct store *store = begin();
+    store_limit_history(store, UINT64_MAX, AGE_MS);
+    for (unsigned i = 0; i < 300; i++)
+        put_at(store, FAST_MS, 300);
+    set_clock(store, 1000);
+    settle(store);
+    set_clock(store, 999); /* leaves an empty block behind */
+    for (uint64_t now_ms = 1000; now_ms <= 30000; now_ms += 500) {
+        put_at(store, now_ms, 1);
+        settle(store);
+        ck_assert(now_ms >= 1000 + AGE_MS || oldest(store) == 1);
+    }
+    ck_assert_uint_ge(time_of(store, oldest(store)), 18500);
+    ck_assert_uint_le(time_of(store, oldest(store)), 20000);
+    check_history(store);
+    end(store);
+}
+END_TEST
+
 static int apply_bytes(struct store *store, const struct buffer *bytes)
 {
     struct command_result ignored;
@@ -666,6 +725,8 @@ END_TEST
 UNIT_MAIN("change_log", test_change_log_matches_the_model,
           test_change_log_without_history_leaves_nothing, test_change_log_deletes_changes_by_age,
           test_change_log_keeps_every_state_within_the_age,
+          test_change_log_refuses_times_that_a_fast_clock_hides,
+          test_change_log_counts_the_age_of_misdated_changes_from_the_reset,
           test_change_log_deletes_by_age_although_no_block_fills,
           test_change_log_numbers_the_changes_of_a_transaction, test_change_log_is_in_snapshots,
           test_change_log_follows_compaction, test_change_log_reports_progress_while_it_is_trimmed,
