@@ -86,7 +86,9 @@ class LocksTest(PageTest):
         self.browser.wait(lambda: self.node.get("session/b#") is None, "the keys are deleted")
 
     def test_many_leases_are_shown_in_pages(self):
-        leases = [json.loads(self.node.ask("POST", "/leases?ttl=10m"))["id"] for _ in range(101)]
+        for lease in self.node.ask("GET", "/leases").splitlines()[:-1]:  # their ids would be among the new ones
+            self.node.ask("DELETE", f"/leases/{json.loads(lease)['id']}")
+        leases = sorted(json.loads(self.node.ask("POST", "/leases?ttl=10m"))["id"] for _ in range(101))
         self.open(f"#/leases/{leases[0]}")
         self.row(str(leases[0]))
         self.assertEqual(len(self.browser.all("main tbody tr")), 100)
