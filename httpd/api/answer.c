@@ -23,7 +23,8 @@ static const struct {
     {PROTO_STATUS_LEASES_FULL, HTTP_INSUFFICIENT_STORAGE,
      "there are already 10000000 leases, which is the limit; nothing was changed", OVERRUN_LEASES},
     {PROTO_STATUS_KEY_REUSED, HTTP_UNPROCESSABLE_CONTENT,
-     "this Idempotency-Key was already used for a different request; nothing was changed"},
+     "this Idempotency-Key was already used for a different request, or by another client; "
+     "nothing was changed"},
     {PROTO_STATUS_BAD_REQUEST, HTTP_BAD_REQUEST, "invalid request; nothing was changed"},
     {PROTO_STATUS_NO_TOKEN, HTTP_UNAUTHORIZED, "the token was deleted; nothing was changed"},
     {PROTO_STATUS_REFUSED, HTTP_CONFLICT, "refused; nothing was changed"},

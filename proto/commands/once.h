@@ -2,11 +2,17 @@
  *
  * ONCE contains another command. If a command with the same key was applied before, the result is
  * that of the first one, and nothing is changed. FORGET deletes the oldest stored results, at most
- * ONCE_FORGET_MAX of them (command.h has its result). */
+ * ONCE_FORGET_MAX of them (command.h has its result).
+ *
+ * Another client is refused. If each client had its own keys, a retry with a new token would be applied
+ * a second time. */
 #pragma once
 
 #include "proto/format.h"
 
+/* Clients are told apart once the cluster requires this MESSAGES_VERSION. A wrapper would miss the
+ * commands of a front end that is still of the previous release. */
+#define ONCE_CLIENTS_SINCE 9u
 #define ONCE_KEY_BYTES_MAX 255u
 /* A transaction whose result is larger fails with TOO_LARGE, because its result must be stored. The
  * result of 1,024 operations without values fits. */
@@ -24,7 +30,7 @@ COMMAND_FORMAT(once, once)
 
 #define ONCE_RESULT_HEAD_BYTES 10u
 struct once_result {
-    uint16_t status; /* OK, KEY_REUSED if the key belongs to another command, or BAD_REQUEST */
+    uint16_t status; /* OK, KEY_REUSED for another command or client, or BAD_REQUEST */
     uint64_t index;  /* of the entry that applied the command */
     const uint8_t *result;
     size_t result_bytes;

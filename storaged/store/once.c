@@ -1,5 +1,6 @@
 #include "storaged/store/once.h"
 
+#include "proto/commands/user.h"
 #include "proto/message.h"
 #include "storaged/store/private.h"
 #include "storaged/store/system.h"
@@ -59,10 +60,23 @@ static int store_result(struct store *store, const struct system_key *key,
                              (struct bytes){key->bytes + 1, key->length - 1});
 }
 
-static void append_answer(const struct tree_record *record, uint64_t hash, struct buffer *into)
+/* Includes the client: its token or user, or else the name in its certificate. */
+static uint64_t hash_of(const struct apply *apply, const struct once *once)
+{
+    bool is_named = !apply->token || apply->token == USER_CERTIFIED;
+    uint64_t client = XXH3_64bits_withSeed(apply->author.bytes, is_named ? apply->author.length : 0,
+                                           apply->token);
+    return XXH3_64bits_withSeed(once->command, once->command_bytes,
+                                apply->store->version_min >= ONCE_CLIENTS_SINCE ? client : 0);
+}
+
+/* A result from before the upgrade has no client, and its retry must still find it. */
+static void append_answer(const struct tree_record *record, const struct once *once, uint64_t hash,
+                          struct buffer *into)
 {
     struct once_result result = {.status = PROTO_STATUS_KEY_REUSED};
-    if (wire_load_u64(record->value.bytes) == hash)
+    uint64_t stored = wire_load_u64(record->value.bytes);
+    if (stored == hash || stored == XXH3_64bits(once->command, once->command_bytes))
         result = (struct once_result){.status = PROTO_STATUS_OK,
                                       .index = record->revision,
                                       .result = record->value.bytes + HASH_BYTES,
@@ -77,7 +91,7 @@ static int apply_once(struct apply *apply, const struct once *once)
         return apply_invalid(apply);
     struct bytes name = {once->key, once->key_bytes};
     struct system_key key = system_key_of('I', NULL, &name);
-    uint64_t hash = XXH3_64bits(once->command, once->command_bytes);
+    uint64_t hash = hash_of(apply, once);
     struct buffer value = {0};
     struct tree_record record;
     int code = system_get(apply->store, system_bytes(&key), &record);
@@ -91,7 +105,7 @@ static int apply_once(struct apply *apply, const struct once *once)
             code = store_result(apply->store, &key, &record);
     }
     if (!code)
-        append_answer(&record, hash, apply->answer);
+        append_answer(&record, once, hash, apply->answer);
     buffer_free(&value);
     return code;
 }

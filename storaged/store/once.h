@@ -3,7 +3,7 @@
  *
  * System records (the index is big-endian, so that the oldest result is the first one):
  *
- *   'I' key    -> u64 hash of the command, result of the command   revision: index of its entry
+ *   'I' key    -> u64 hash of command and client, result           revision: index of its entry
  *   'T' index  -> key                                              finds old results
  *
  * The result is stored even if the command was refused, for example because its condition did not

@@ -40,6 +40,7 @@ struct store {
     uint64_t compacted;                           /* lineage.h */
     bool may_write_origins, has_separate_origins; /* lineage.h */
     bool names_expiry;                            /* as an author (proto/author.h) */
+    uint16_t version_min; /* that the cluster requires as of the applied entry */
     store_lease_fn *on_lease;
     void *on_lease_context;
     users_record_fn *on_user_record;

@@ -75,6 +75,7 @@ static void store_open_history(struct store *store)
 
 void store_assume_version(struct store *store, uint16_t version_min)
 {
+    store->version_min = version_min;
     store->names_expiry = version_min >= COMMAND_WITH_AUTHOR_SINCE;
 }
 

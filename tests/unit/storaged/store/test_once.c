@@ -1,13 +1,18 @@
 /* Commands with an idempotency key: they are applied once, and when their results are deleted. */
 #include "tests/unit/storaged/caller.h"
 
+#include "proto/commands/envelope.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/lock.h"
 #include "proto/commands/once.h"
 #include "proto/commands/txn.h"
+#include "proto/commands/user.h"
 #include "storaged/store/once.h"
 
 #define TEXT(text) (const uint8_t *)(text), strlen(text)
+#define TEXT_OF(literal) (const uint8_t *)(literal), sizeof(literal) - 1
+
+static struct envelope sender;
 
 /* What the last command with a key returned. */
 static struct once_result last;
@@ -26,6 +31,7 @@ static void send_once(struct store *store, const char *key, bool is_stored,
                       const struct buffer *command)
 {
     struct buffer bytes = {0};
+    envelope_encode(&bytes, &sender);
     once_encode(&bytes, &(struct once){.is_stored = is_stored,
                                        .key = (const uint8_t *)key,
                                        .key_bytes = strlen(key)});
@@ -80,6 +86,40 @@ static void expect_first(struct store *store, const char *once_key, uint64_t ind
 }
 
 /* ---- applying ---- */
+
+START_TEST(test_once_results_belong_to_their_client)
+{
+    static const struct envelope clients[] = {
+        {.author = TEXT_OF("anonymous")},
+        {.author = TEXT_OF("cert:a")},
+        {.author = TEXT_OF("cert:b")},
+        {.author = TEXT_OF("cert:a"), .token = USER_CERTIFIED},
+        {.author = TEXT_OF("cert:b"), .token = USER_CERTIFIED},
+        {.author = TEXT_OF("admin"), .token = TOKEN_ADMIN}};
+    const unsigned count = sizeof(clients) / sizeof(*clients);
+    enter_folder();
+    struct store *store = open_store();
+    (void)create(store, "before", "key", "value");
+    require_version(store, ONCE_CLIENTS_SINCE);
+    for (unsigned first = 0; first < count; first++) {
+        char key[] = {(char)('a' + first), 0};
+        sender = clients[first];
+        expect_first(store, "before", 1);
+        (void)del(store, "key", 3);
+        uint64_t index = create(store, key, "key", "value").revision;
+        for (unsigned other = 0; other < count; other++) {
+            sender = clients[other];
+            (void)create(store, key, "key", "value");
+            ck_assert_uint_eq(last.status,
+                              other == first ? PROTO_STATUS_OK : PROTO_STATUS_KEY_REUSED);
+            ck_assert_uint_eq(last.index, other == first ? index : 0);
+        }
+    }
+    sender = (struct envelope){0};
+    store_close(store);
+    leave_folder();
+}
+END_TEST
 
 START_TEST(test_once_results_survive_checkpoints_restarts_and_snapshots)
 {
@@ -338,7 +378,8 @@ START_TEST(test_once_nesting_cannot_overflow_the_stack)
 }
 END_TEST
 
-UNIT_MAIN("once", test_once_nesting_cannot_overflow_the_stack,
+UNIT_MAIN("once", test_once_results_belong_to_their_client,
+          test_once_nesting_cannot_overflow_the_stack,
           test_once_results_survive_checkpoints_restarts_and_snapshots,
           test_once_refusals_are_results, test_once_transactions_must_have_small_results,
           test_once_commands_inside_are_checked, test_once_results_are_deleted_in_steps,
