@@ -6,3 +6,6 @@
 
 /* Returns 64 random bits, never 0, for boot epochs, hash keys and seeds. */
 uint64_t entropy_number(void);
+/* The same, but it also differs after a virtual machine was rolled back with its memory, when the
+ * kernel may repeat its numbers. */
+uint64_t entropy_unrepeatable_number(void);

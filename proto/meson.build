@@ -26,6 +26,7 @@ proto_sources = files(
   'reads/backup.c',
   'reads/evaluate.c',
   'reads/lease_list.c',
+  'reads/lock_wait.c',
   'reads/read.c',
   'reads/scan.c',
   'reads/usage.c',

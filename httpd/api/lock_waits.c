@@ -11,8 +11,8 @@
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
 #include "proto/commands/lease.h"
-#include "proto/commands/lock.h"
 #include "proto/message.h"
+#include "proto/reads/lock_wait.h"
 
 #include <stdlib.h>
 #include <sys/queue.h>
@@ -20,7 +20,7 @@
 struct lock_wait {
     struct lock_waits *waits;
     struct request *request; /* NULL: LEAVING */
-    uint64_t lease, ttl_ms;
+    uint64_t lease, index, ttl_ms;
     uint64_t token;           /* of the client */
     enum lease_action action; /* of the next LEASE */
     struct rpc *rpc;          /* the LEASE that was asked, or NULL */
@@ -247,7 +247,7 @@ static bool encode_wait(struct lock_waits *waits)
     {
         if (!wait->request || wait->is_told)
             continue;
-        lock_wait_add(&waits->message, &(struct lock_lease){wait->lease});
+        lock_wait_add(&waits->message, &(struct lock_lease){wait->lease, wait->index});
         has_some = true;
     }
     return has_some;
@@ -281,6 +281,7 @@ void lock_waits_add(struct request *request, const struct lock_wait_options *opt
     *wait = (struct lock_wait){.waits = waits,
                                .request = request,
                                .lease = options->lease,
+                               .index = options->index,
                                .ttl_ms = options->ttl_ms,
                                .token = request->token,
                                .action = LEASE_RENEW,

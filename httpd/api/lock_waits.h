@@ -29,6 +29,7 @@ void lock_waits_drain(struct lock_waits *waits);
 
 struct lock_wait_options {
     uint64_t lease, ttl_ms;
+    uint64_t index; /* of the entry that has created the lease */
     uint64_t
         wait_ms; /* 0: the lease was the owner, and the leader only confirms that it still is */
     bool is_repeated; /* the request was sent before, so the lease may be the owner by now */

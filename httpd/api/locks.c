@@ -51,15 +51,17 @@ static void encode_command(const struct request *request, struct buffer *into)
 }
 
 /* If the request is repeated, the result is that of the first one, and the client may have lost the
- * lock since then. */
+ * lock since then. A client that would wait and has left loses the lock as if it had waited. */
 static void answer_lease(struct request *request, uint64_t lease, bool is_owner, uint64_t index)
 {
     struct lock_data *data = data_of(request);
-    if (is_owner && !data->base.write.is_repeated)
+    if (is_owner && !data->base.write.is_repeated &&
+        !(data->wait_ms && request_is_disconnected(request)))
         lock_answer_owner(request, lease, index);
     else
         lock_waits_add(request,
                        &(struct lock_wait_options){.lease = lease,
+                                                   .index = index,
                                                    .ttl_ms = data->base.lease.ttl_ms,
                                                    .wait_ms = data->wait_ms,
                                                    .is_repeated = data->base.write.is_repeated});

@@ -39,6 +39,8 @@ static const struct wrapper wrappers[] = {
      IF_SET(key_budget)},
     {OUTER(WITH_TOKEN, MEMBER(envelope, token)), IF_SET(token)},
     {OUTER(WITH_KEY_CHECK), IF_SET(checks_keys)},
+    {OUTER(WITH_LEASE_SEED, MEMBER_NOT_EMPTY(envelope, lease_seed)), IF_SET(lease_seed),
+     .is_incidental = true},
     {CONTAINER(WITH_CLIENT, with_client_format, client), IF_SET(client.client_bytes)},
     {CONTAINER(ONCE, once_format, once), IF_SET(once.key_bytes)},
 };

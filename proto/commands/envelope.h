@@ -17,6 +17,7 @@ struct envelope {
     uint32_t key_budget; /* key_budget.h */
     uint64_t token;      /* token.h: the number of a token or user, or TOKEN_ADMIN */
     bool checks_keys;    /* token.h; without a token, the entry is invalid */
+    uint64_t lease_seed; /* lease.h */
 
     /* These two are also commands, which contain another one. Their `command` is empty here. */
     struct with_client client;

@@ -4,6 +4,10 @@
  * GRANT contains the id of the new lease instead of a revision. REVOKE also deletes the keys of the
  * lease.
  *
+ * WITH_LEASE_SEED (envelope.h) precedes GRANT and ACQUIRE (lock.h) with a random number, from which
+ * the id is derived. Without it, the id depends only on the index of the entry. A cluster that has lost
+ * entries would then give the id of an old client to a new one, and both would renew the lease.
+ *
  * Renewing a lease is not in the log. Only the storaged of the leader knows when a lease expires.
  * LEASE goes from httpd to the leader's raftd, which confirms that it is still the leader and sends
  * LEASE_USE to its storaged. LEASE_OK and LEASE_USED have the same format.
@@ -24,6 +28,9 @@
 #include <stdint.h>
 
 #define LEASE_KEYS_SHOWN_MAX LIMIT_LEASE_KEYS_MAX
+/* Ids that come from a seed have at most 15 digits, so they survive in a double, also if it is
+ * printed with %.15g. The upper half is left for the queues of locks (storaged/store/locks.h). */
+#define LEASE_SEEDED_ID_MAX UINT64_C(999999999999999)
 
 struct lease_grant {
     uint64_t ttl_ms;

@@ -28,8 +28,3 @@ const struct format with_client_format = {
     MEMBERS(TAG(COMMAND_WITH_CLIENT), BLOB(with_client, client, 1, LIMIT_LOCK_CLIENT_BYTES_MAX),
             REST(with_client, command, 1)),
     .is_valid = with_client_is_valid};
-
-static const struct format lease_format = {sizeof(struct lock_lease),
-                                           MEMBERS(MEMBER(lock_lease, id))};
-
-const struct format lock_wait_format = {0, NO_MEMBERS, .record = &lease_format};

@@ -10,13 +10,7 @@
  * the queue. So it increases with every owner.
  *
  * WITH_CLIENT contains an ACQUIRE, perhaps within a ONCE, and a text that names the client for people.
- * It has the result of the other command.
- *
- * LOCK_WAIT: httpd asks its storaged which of these leases still wait. storaged answers when one of
- * them owns its lock or does not exist any more, or when httpd sends a new LOCK_WAIT.
- *
- * LOCK_WAIT_OK: only the leases that do not wait any more. This may be outdated, because this node
- * may not be the leader, so httpd then asks the leader with LEASE (lease.h). */
+ * It has the result of the other command. */
 #pragma once
 
 #include "proto/commands/command.h"
@@ -44,8 +38,3 @@ struct with_client {
     size_t command_bytes;
 };
 COMMAND_FORMAT(with_client, with_client)
-
-struct lock_lease {
-    uint64_t id;
-};
-RECORDS_FORMAT(lock_wait, lock_lease) /* LOCK_WAIT and LOCK_WAIT_OK */

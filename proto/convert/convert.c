@@ -1,6 +1,7 @@
 #include "proto/convert/convert.h"
 
 #include "proto/reads/evaluate.h"
+#include "proto/reads/lock_wait.h"
 #include "proto/reads/read.h"
 #include "proto/reads/scan.h"
 #include "proto/reads/watch.h"
@@ -18,6 +19,8 @@ static const struct format *const extensible[PROTO_NUMBERS_END] = {
     [PROTO_WATCH] = &watch_format,
     [PROTO_WATCH_OK] = &watch_ok_format,
     [PROTO_EVALUATE] = &evaluate_format,
+    [PROTO_LOCK_WAIT] = &lock_wait_format,
+    [PROTO_LOCK_WAIT_OK] = &lock_wait_format,
     [PROTO_AVAILABILITY_OK] = &availability_ok_format,
     [PROTO_RAFT_STATUS] = &status_request_format,
     [PROTO_RAFT_STATUS_OK] = &raft_status_format,

@@ -3,8 +3,8 @@
 #include "common/buffer.h"
 #include "common/bus/waiting.h"
 #include "common/limits.h"
-#include "proto/commands/lock.h"
 #include "proto/message.h"
+#include "proto/reads/lock_wait.h"
 #include "storaged/store/locks.h"
 
 #include <stdlib.h>
@@ -28,11 +28,11 @@ static void call_end(struct lock_call *call)
     free(call);
 }
 
-/* This store may be that of a follower, which does not know the newest leases yet. The id of a lease
- * contains the index of the entry that created it (leases.c). */
-static bool is_known(const struct lock_waits *waits, uint64_t lease)
+/* This store may be that of a follower, which does not know the newest leases yet. */
+static bool is_known(const struct lock_waits *waits, const struct lock_lease *lease)
 {
-    return lease / LIMIT_TXN_OPERATIONS_MAX <= store_applied_index(waits->store);
+    uint64_t index = lease->index ? lease->index : lease->id / LIMIT_TXN_OPERATIONS_MAX;
+    return index <= store_applied_index(waits->store);
 }
 
 /* Answers the call if a lease does not wait any more. */
@@ -46,8 +46,8 @@ static void check(struct lock_waits *waits, struct lock_call *call)
     (void)lock_wait_decode(&body, &leases); /* it was checked when it arrived */
     while (lock_wait_next(&leases, &lease)) {
         uint64_t fence = 0;
-        int code = is_known(waits, lease.id) ? locks_fence(waits->store, lease.id, &fence) : 0;
-        if (!fence && code != STORE_NOT_FOUND)
+        int code = locks_fence(waits->store, lease.id, &fence);
+        if (!fence && (code != STORE_NOT_FOUND || !is_known(waits, &lease)))
             continue;
         lock_wait_add(&waits->reply, &lease);
         count++;

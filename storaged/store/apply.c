@@ -207,6 +207,7 @@ static struct bytes apply_unwrap(struct apply *apply, struct bytes entry)
     apply->key_budget = envelope.key_budget;
     apply->token = envelope.token;
     apply->checks_keys = envelope.checks_keys;
+    apply->lease_seed = envelope.lease_seed;
     return command;
 }
 

@@ -28,6 +28,7 @@ struct apply {
     uint32_t key_budget;
     uint64_t token;
     bool checks_keys;
+    uint64_t lease_seed;
     struct bytes client;
     unsigned once_depth; /* the number of ONCE around the command, which store its result */
 

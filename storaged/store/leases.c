@@ -150,47 +150,46 @@ static int count_ids(struct store *store, uint64_t first, uint64_t ids, uint64_t
     return code < 0 ? code : 0;
 }
 
-/* The id begins with the index of the entry, which can create several leases. Ids that clients have
- * chosen before are skipped, in strides, because there may be millions without a gap.
- * repl/commands/keys/copy.c recognises a key's own lease by this form. */
-static int choose_id(struct apply *apply, uint64_t *ret_id)
+/* Skips the ids that are in use, in strides, because clients may have chosen millions without a gap. */
+static int skip_used_ids(struct store *store, uint64_t *id)
 {
-    uint64_t base = apply->index * LIMIT_TXN_OPERATIONS_MAX, id = base + apply->new_leases, count;
     bool has_found_gap = false;
-    for (uint64_t stride = 1; stride && id <= apply->store->lease_id_max;) {
-        int code = count_ids(apply->store, id, stride, &count);
+    for (uint64_t stride = 1, count; stride && *id <= store->lease_id_max;) {
+        int code = count_ids(store, *id, stride, &count);
         if (code)
             return code;
         has_found_gap = has_found_gap || count < stride;
-        id += count < stride ? 0 : stride;
+        *id += count < stride ? 0 : stride;
         stride = has_found_gap ? stride / 2 : stride * 2;
     }
-    apply->new_leases = (uint32_t)(id - base) + 1;
-    *ret_id = id;
     return 0;
 }
 
-static int check_id(struct apply *apply, uint64_t id)
+/* The id begins with the index of the entry, which can create several leases.
+ * repl/commands/keys/copy.c recognises a key's own lease by this form. */
+static int choose_id(struct apply *apply, uint64_t *ret_id)
 {
-    int code = find_lease(apply->store, id);
-    if (!code)
-        apply->result =
-            (struct command_result){.status = PROTO_STATUS_CONDITION_FAILED, .existed = true};
-    return code < 0 ? code : 0;
+    uint64_t base = apply->index * LIMIT_TXN_OPERATIONS_MAX;
+    *ret_id = base + apply->new_leases;
+    int code = skip_used_ids(apply->store, ret_id);
+    apply->new_leases = (uint32_t)(*ret_id - base) + 1;
+    return code;
 }
 
-int leases_grant(struct apply *apply, const struct lease_grant_as *grant)
+uint64_t leases_seeded_id(const struct apply *apply)
 {
-    struct lease lease = {.info = {.id = grant->id, .ttl_ms = grant->ttl_ms}};
+    return apply->lease_seed ? 1 + apply->lease_seed % (LEASE_SEEDED_ID_MAX / 2) : 0;
+}
+
+int leases_grant(struct apply *apply, uint64_t ttl_ms, uint64_t id_min)
+{
+    struct lease lease = {.info = {.id = id_min, .ttl_ms = ttl_ms}};
     struct lease_check check;
     int code = leases_check(apply, (struct bytes){0}, &(struct key_lease){0}, 0, &check);
     apply->result.status = check.status;
-    if (!code && grant->id)
-        code = check_id(apply, grant->id);
     if (code || apply->result.status != PROTO_STATUS_OK)
         return code;
-    if (!grant->id)
-        code = choose_id(apply, &lease.info.id);
+    code = id_min ? skip_used_ids(apply->store, &lease.info.id) : choose_id(apply, &lease.info.id);
     apply->result.revision = lease.info.id;
     if (!code)
         code = lease_create(apply->store, &lease);
@@ -199,12 +198,21 @@ int leases_grant(struct apply *apply, const struct lease_grant_as *grant)
 
 static int apply_grant(struct apply *apply, const struct lease_grant *grant)
 {
-    return leases_grant(apply, &(struct lease_grant_as){.ttl_ms = grant->ttl_ms});
+    return leases_grant(apply, grant->ttl_ms, leases_seeded_id(apply));
+}
+
+static int apply_grant_as(struct apply *apply, const struct lease_grant_as *grant)
+{
+    int code = find_lease(apply->store, grant->id);
+    if (!code)
+        apply->result =
+            (struct command_result){.status = PROTO_STATUS_CONDITION_FAILED, .existed = true};
+    return code == STORE_NOT_FOUND ? leases_grant(apply, grant->ttl_ms, grant->id) : code;
 }
 
 COMMAND_HANDLER(GRANT_LEASE, lease_grant, lease_grant_decode, apply_grant,
                 NO_SCOUT("it needs few pages"));
-COMMAND_HANDLER(GRANT_LEASE_AS, lease_grant_as, lease_grant_as_decode, leases_grant,
+COMMAND_HANDLER(GRANT_LEASE_AS, lease_grant_as, lease_grant_as_decode, apply_grant_as,
                 NO_SCOUT("it needs few pages"));
 
 static int delete_key(struct apply *apply, struct bytes key)

@@ -29,9 +29,11 @@ _Static_assert(LEASE_ENDING_TTL_MS < LIMIT_TTL_MS_MIN, "no client can choose it"
 
 /* Functions return 0 or -EBADMSG, unless they say more. */
 
-/* The result contains the id of the new lease instead of a revision, or the status LEASES_FULL, or
- * CONDITION_FAILED if there is a lease with this id. With the id 0, storaged chooses one. */
-int leases_grant(struct apply *apply, const struct lease_grant_as *grant);
+/* The result contains the id of the new lease instead of a revision, or the status LEASES_FULL. That is
+ * the first free id from `id_min` on; with 0, it is derived from the index of the entry. */
+int leases_grant(struct apply *apply, uint64_t ttl_ms, uint64_t id_min);
+/* The random id that the seed of the command stands for; 0: it has no seed. */
+uint64_t leases_seeded_id(const struct apply *apply);
 /* Deletes the lease and its keys, and releases its lock. STORE_NOT_FOUND: there is no such lease.
  * STORE_FORBIDDEN, STORE_NO_TOKEN: the client may not use it. STORE_OVER_BUDGET: it has too many keys.
  * Also returns the errors of apply_spend and store_reserve_leaves; then nothing has changed. */

@@ -1,5 +1,6 @@
 #include "storaged/store/locks.h"
 
+#include "proto/commands/lease.h"
 #include "proto/message.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"
@@ -124,29 +125,59 @@ int locks_fence(struct store *store, uint64_t lease, uint64_t *ret_fence)
 
 /* ---- changes ---- */
 
-static int enqueue(struct apply *apply, const struct lock_command *command)
+/* A cluster of release 0.5 has records 'J' if it was restored from a backup of this release. While it
+ * is upgraded, all members must ignore them. */
+static bool uses_seeds(const struct store *store)
 {
-    struct bytes name = {command->name, command->name_bytes};
-    int code = leases_grant(apply, &(struct lease_grant_as){.ttl_ms = command->ttl_ms});
+    return store->version_min >= COMMAND_WITH_LEASE_SEED_SINCE;
+}
+
+/* The smallest id for a new lease in the queue, as leases_grant takes it. */
+static int next_id(const struct apply *apply, struct bytes name, uint64_t *ret_id)
+{
+    struct system_key key = system_key_of('J', NULL, &name);
+    struct tree_record newest;
+    uint64_t behind;
+    *ret_id = leases_seeded_id(apply);
+    if (!apply->result.existed || !uses_seeds(apply->store))
+        return 0;
+    int code = system_get(apply->store, system_bytes(&key), &newest);
+    if (!code)
+        *ret_id = newest.revision + 1 + apply->lease_seed % LOCK_ID_STEP_MAX;
+    if (code >= 0)
+        code = locks_next(apply->store, name, *ret_id, &behind);
+    if (!code) /* that id was derived from an index, so this one must be, too */
+        *ret_id = 0;
+    return code < 0 ? code : 0;
+}
+
+static int enqueue(struct apply *apply, struct bytes name, uint64_t ttl_ms, uint64_t id_min)
+{
+    int code = leases_grant(apply, ttl_ms, id_min);
     if (code || apply->result.status != PROTO_STATUS_OK)
         return code;
-    struct system_key key = queue_key(name, apply->result.revision);
+    uint64_t lease = apply->result.revision;
+    struct system_key key = queue_key(name, lease), newest = system_key_of('J', NULL, &name);
     code = system_put(apply->store, system_bytes(&key), apply->index, apply->client);
+    if (!code && id_min)
+        code = system_put(apply->store, system_bytes(&newest), lease, (struct bytes){0});
     return code ? code
-                : membership_put(apply->store, apply->result.revision, name,
+                : membership_put(apply->store, lease, name,
                                  apply->result.existed ? 0 : apply->index, apply->index);
 }
 
 static int acquire(struct apply *apply, const struct lock_command *command)
 {
-    uint64_t owner;
-    int code =
-        locks_next(apply->store, (struct bytes){command->name, command->name_bytes}, 0, &owner);
+    struct bytes name = {command->name, command->name_bytes};
+    uint64_t owner, id_min;
+    int code = locks_next(apply->store, name, 0, &owner);
     apply->result.existed = code == 0;
-    if (code < 0)
+    if (code >= 0)
+        code = next_id(apply, name, &id_min);
+    if (code)
         return code;
-    if (!apply->result.existed || command->is_waiting)
-        return enqueue(apply, command);
+    if (!apply->result.existed || (command->is_waiting && id_min <= LEASE_SEEDED_ID_MAX))
+        return enqueue(apply, name, command->ttl_ms, id_min);
     apply->result.status = PROTO_STATUS_CONDITION_FAILED;
     return locks_fence(apply->store, owner, &apply->result.revision);
 }
@@ -186,7 +217,10 @@ static int promote_next(struct store *store, struct bytes name, uint64_t index)
 {
     struct lease_info lease;
     uint64_t next;
+    struct system_key newest = system_key_of('J', NULL, &name);
     int code = locks_next(store, name, 0, &next);
+    if (code == STORE_NOT_FOUND && uses_seeds(store))
+        return system_remove(store, system_bytes(&newest));
     if (code)
         return code;
     code = membership_put(store, next, name, index, index);

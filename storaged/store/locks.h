@@ -5,9 +5,12 @@
  *
  *   'Q' u8 length of the name, name, id -> client           a lease in the queue of a lock
  *   'W' id                              -> u64 fence, name  the lock of a lease; fence 0: it waits
+ *   'J' name                            -> nothing          revision: the id that has joined last
  *
- * The client is the text that names it, or nothing. Ids increase, so the order of the records 'Q'
- * is the order in which the clients have asked. */
+ * The client is the text that names it, or nothing. Ids increase within a queue, so the order of the
+ * records 'Q' is the order in which the clients have asked. The first id is random, and each further one
+ * is a random step above that in 'J', so the id of a client that has left is not used again. Ids that
+ * are derived from indexes (proto/commands/lease.h) increase by themselves, and need no 'J'. */
 #pragma once
 
 #include "proto/commands/lock.h"
@@ -18,6 +21,10 @@
  * answers the client. If nobody does so in this time, the client has left or its node has failed, and
  * the next one gets the lock. */
 #define LOCK_CLAIM_MS_MAX 2000u
+/* Larger steps would make it less likely that a queue repeats an id after a rollback, but reach
+ * LEASE_SEEDED_ID_MAX sooner. That takes over 200 million clients during which the lock is never free.
+ * Nobody can then wait for it until the queue is empty. */
+#define LOCK_ID_STEP_MAX (1u << 22)
 
 /* Functions return 0 or -EBADMSG, unless they say more. */
 

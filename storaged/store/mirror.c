@@ -68,7 +68,7 @@ int mirror_set_lease(struct store *store, uint64_t id, uint64_t ttl_ms)
         code = leases_restart(store, id, ttl_ms);
     if (code != STORE_NOT_FOUND)
         return code;
-    code = leases_grant(&apply, &(struct lease_grant_as){.id = id, .ttl_ms = ttl_ms});
+    code = leases_grant(&apply, ttl_ms, id);
     return code || apply.result.status == PROTO_STATUS_OK ? code : STORE_OVER_BUDGET;
 }
 

@@ -1,5 +1,6 @@
 #include "httpd/backend/writes/write.h"
 
+#include "common/entropy.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/client_name.h"
 #include "proto/author.h"
@@ -43,8 +44,14 @@ static struct envelope envelope_of(const struct request *request)
         .key_budget = write->key_budget,
         .token = request->token,
         .checks_keys = write->checks_keys,
+        .lease_seed = write->lease_seed,
         .client = {.client = write->client.bytes, .client_bytes = write->client.length},
         .once = once_of(request)};
+}
+
+bool write_needs_seed(const struct write *write)
+{
+    return write->operation == COMMAND_GRANT_LEASE || write->operation == COMMAND_ACQUIRE_LOCK;
 }
 
 struct propose_head write_needs(const struct request *request)
@@ -70,6 +77,8 @@ void write_declare(const struct request *request)
         write->work_limit = write->steps + (write->is_open_ended ? WRITE_FIRST_STEPS_MIN : 0);
     /* The front end's own writes have no credentials. */
     write->has_author = request->credentials && node->version_min >= COMMAND_WITH_AUTHOR_SINCE;
+    if (node->version_min >= COMMAND_WITH_LEASE_SEED_SINCE && write_needs_seed(write))
+        write->lease_seed = entropy_unrepeatable_number();
     write->head = write_needs(request);
 }
 

@@ -42,15 +42,19 @@ struct write {
     uint32_t key_budget; /* proto/commands/key_budget.h */
     uint32_t work_limit; /* of the latest attempt; 0: it has none */
     bool has_author;
+    uint64_t lease_seed; /* proto/commands/lease.h */
 
     /* Set by writes.c. */
     bool is_unstored; /* the disk is too full to store the result for an Idempotency-Key */
     bool is_repeated; /* the result is that of an earlier request with the same Idempotency-Key */
+    bool is_in_doubt; /* it was sent, and may be applied although there is no result */
     size_t command_start; /* in the message that writes_place_body has begun */
 };
 
 /* Whether the request has no Idempotency-Key, or one that a ONCE can hold. */
 bool write_has_valid_key(const struct request *request);
+/* Whether storaged chooses the id of a lease for it. */
+bool write_needs_seed(const struct write *write);
 /* The release that the write needs, with what has been declared so far. */
 struct propose_head write_needs(const struct request *request);
 /* Chooses the wrappers that depend on the state of the cluster, and then the head. */

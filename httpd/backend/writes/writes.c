@@ -75,6 +75,7 @@ struct write_batch {
 
 static void fail(struct request *request, unsigned status, const struct leader_hint *hint)
 {
+    request->write->is_in_doubt &= status == PROTO_STATUS_UNKNOWN;
     if (request->write->kind->fail)
         request->write->kind->fail(request, status);
     else
@@ -128,6 +129,7 @@ static unsigned status_in(const struct result_record *record)
 static void answer_result(struct request *request, const struct result_record *record)
 {
     unsigned status = status_in(record);
+    request->write->is_in_doubt = false;
     request_trace(request, TRACE_READ); /* if the response needs more than the result */
     if (access_is_refusal(status))
         fail(request, status, NULL);
@@ -328,6 +330,7 @@ static void take_sent(struct request *request, struct request **slot)
 {
     const struct write_kind *kind = request->write->kind;
     request_take_slot(request, slot);
+    request->write->is_in_doubt = true;
     if (request->write->work_limit)
         return; /* it may be sent again */
     if (kind->on_sent)
@@ -474,11 +477,15 @@ static void enqueue(struct writes *writes, struct request *request)
     request_move(request, &writes->queues[is_large ? LARGE : SMALL].unsent);
 }
 
+/* A new cluster has no version at first. Its first leases need seeds, too, and its first stored results
+ * their clients (proto/commands/once.h). */
 static bool must_hold(const struct request *request)
 {
+    uint16_t version = request->front->node_state.version_min;
     return availability_needs_upgrade(request->front) &&
            request->write->upgrades_to != MESSAGES_VERSION_MIN &&
-           write_needs(request).since > request->front->node_state.version_min;
+           (write_needs(request).since > version ||
+            (!version && (write_needs_seed(request->write) || request->head.idempotency_key)));
 }
 
 void writes_add(struct writes *writes, struct request *request)

@@ -21,8 +21,8 @@ struct copy {
     bool has_source;
 };
 
-/* A lease's id begins with the revision that has created it (choose_id in storaged/store/leases.c).
- * Only the lease of a key with a TTL is created by the write of the key. No other key can use it. */
+/* Only the lease of a key with a TTL is created by the write of the key, and its id begins with that
+ * revision (choose_id in storaged/store/leases.c). No other key can use it. */
 static bool has_own_lease(const struct record *source)
 {
     return source->lease / LIMIT_TXN_OPERATIONS_MAX == source->revision;

@@ -13,7 +13,7 @@ KEYS = [b"a", b"a/1", b"a/2", b"a/3", b"b", b"b/1", b"b/2", b"c", b"c/1", b"\xff
 PREFIXES = [b"", b"a", b"a/", b"b", b"c/"]
 NAMES = [b"root", b"root", b"ann", b"bob", b""]
 # The MESSAGES_VERSION that has added an operation. Earlier releases must not get it.
-SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8}
+SINCE = {**{operation: 7 for operation in [*range(1, 23), 25]}, 30: 8, 31: 8, 33: 9}
 
 
 def pack(layout, *numbers):
@@ -205,6 +205,9 @@ class Entries:
     def with_key_check(self):
         return b"\x12"
 
+    def with_lease_seed(self):
+        return pack("BQ", 33, self.pick(0, 1, 1024 * self.index, self.below(2**52), ADMIN))
+
     def with_client(self):
         return b"\x11" + blob(self.pick(b"ann", b"bob") if self.chance(0.97) else b"")
 
@@ -219,6 +222,8 @@ class Entries:
                     (self.with_client, 0.5 if operation == 9 else 0.02), (self.once, 0.2)]
         if self.version >= 8:
             in_order.insert(1, (self.with_author, 0.5))
+        if self.version >= 9:
+            in_order.insert(-2, (self.with_lease_seed, 0.7 if operation in (5, 9) else 0.02))
         chosen = [make for make, probability in in_order if self.chance(probability)]
         if self.chance(0.03):  # only these two can repeat; at most ONCE_DEPTH_MAX times
             chosen += [self.with_client, self.once] * self.pick(1, 2, 13)
@@ -259,5 +264,5 @@ class Entries:
         if self.chance(0.01):
             return CLOCK, self.pick(b"", pack("Q", 1000 * self.index))
         if self.chance(0.002):
-            return CONFIGURATION, pack("IH", 0, self.pick(0, 6, 7))
+            return CONFIGURATION, pack("IH", 0, self.pick(0, 6, 7) if self.version < 9 else self.pick(8, 9, 9))
         return COMMAND, self.command()

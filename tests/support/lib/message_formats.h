@@ -24,6 +24,7 @@
 #include "proto/reads/backup.h"
 #include "proto/reads/evaluate.h"
 #include "proto/reads/lease_list.h"
+#include "proto/reads/lock_wait.h"
 #include "proto/reads/read.h"
 #include "proto/reads/scan.h"
 #include "proto/reads/watch.h"

@@ -4,6 +4,7 @@
 #include "httpd/backend/front.h"
 #include "proto/commands/lock.h"
 #include "proto/commands/once.h"
+#include "proto/reads/lock_wait.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>

@@ -11,7 +11,7 @@
 
 #define LEASE 0x1122334455667788u
 
-enum { WORK, AUTHOR, BUDGET, TOKEN, CHECK, CLIENT, ONCE, WRAPPERS_COUNT };
+enum { WORK, AUTHOR, BUDGET, TOKEN, CHECK, SEED, CLIENT, ONCE, WRAPPERS_COUNT };
 #define HAS(set, wrapper) ((set) >> (wrapper)&1u)
 
 static struct envelope envelope_with(unsigned set)
@@ -23,6 +23,7 @@ static struct envelope envelope_with(unsigned set)
                              .key_budget = HAS(set, BUDGET) * KEY_BUDGET_MAX,
                              .token = HAS(set, TOKEN) ? USER_NUMBER_MIN : 0,
                              .checks_keys = HAS(set, TOKEN) && HAS(set, CHECK),
+                             .lease_seed = HAS(set, SEED) ? LEASE : 0,
                              .client = {.client = name, .client_bytes = HAS(set, CLIENT) ? 3 : 0},
                              .once = {.key = name, .key_bytes = HAS(set, ONCE) ? 3 : 0}};
 }
@@ -65,8 +66,9 @@ START_TEST(test_envelope_needs_its_newest_wrapper)
 {
     for (unsigned set = 0; set < 1u << WRAPPERS_COUNT; set++) {
         struct envelope envelope = envelope_with(set);
-        bool is_incidental = envelope.work_limit || envelope.author_bytes;
-        unsigned since = is_incidental                                 ? 8
+        bool is_incidental = envelope.work_limit || envelope.author_bytes || envelope.lease_seed;
+        unsigned since = envelope.lease_seed                           ? 9
+                         : is_incidental                               ? 8
                          : envelope.key_budget || envelope.checks_keys ? 7
                          : envelope.client.client_bytes                ? 6
                                                                        : 0;
@@ -93,6 +95,7 @@ START_TEST(test_envelope_round_trip)
         ck_assert_uint_eq(received.author_bytes, sent.author_bytes);
         ck_assert_uint_eq(received.key_budget, sent.key_budget);
         ck_assert_uint_eq(received.token, sent.token);
+        ck_assert_uint_eq(received.lease_seed, sent.lease_seed);
         ck_assert(received.checks_keys == sent.checks_keys);
         ck_assert_uint_eq(command.bytes[0], HAS(set, CLIENT) ? COMMAND_WITH_CLIENT
                                             : HAS(set, ONCE) ? COMMAND_ONCE

@@ -5,6 +5,7 @@
 #include "proto/commands/lock.h"
 #include "proto/commands/token.h"
 #include "proto/reads/backup.h"
+#include "proto/reads/lock_wait.h"
 #include "proto/reads/scan.h"
 #include "tests/unit/storaged/harness.h"
 

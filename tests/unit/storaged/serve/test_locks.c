@@ -1,10 +1,13 @@
 /* Locks: who owns them, and when waiting clients hear about it. */
 #include "tests/unit/storaged/caller.h"
 
+#include "proto/commands/envelope.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/lock.h"
+#include "proto/reads/lock_wait.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/locks.h"
+#include "storaged/store/system.h"
 #include "tests/unit/injected_clock.h"
 
 static struct command_result apply_bytes(struct store *store, struct buffer *bytes)
@@ -17,15 +20,22 @@ static struct command_result apply_bytes(struct store *store, struct buffer *byt
     return result;
 }
 
-static struct command_result acquire(struct store *store, const char *name, bool is_waiting)
+static struct command_result acquire_with(struct store *store, const char *name, bool is_waiting,
+                                          uint64_t seed)
 {
     struct buffer bytes = {0};
+    envelope_encode(&bytes, &(struct envelope){.lease_seed = seed});
     lock_command_encode(&bytes, &(struct lock_command){.operation = COMMAND_ACQUIRE_LOCK,
                                                        .is_waiting = is_waiting,
                                                        .ttl_ms = 5000,
                                                        .name = (const uint8_t *)name,
                                                        .name_bytes = strlen(name)});
     return apply_bytes(store, &bytes);
+}
+
+static struct command_result acquire(struct store *store, const char *name, bool is_waiting)
+{
+    return acquire_with(store, name, is_waiting, 0);
 }
 
 static uint16_t release(struct store *store, const char *name, uint64_t lease)
@@ -116,6 +126,94 @@ START_TEST(test_locks_skip_clients_that_have_stopped_waiting)
 }
 END_TEST
 
+/* ---- ids from seeds ---- */
+
+static struct store *open_with_seeds(void)
+{
+    enter_folder();
+    struct store *store = open_store();
+    require_version(store, COMMAND_WITH_LEASE_SEED_SINCE);
+    return store;
+}
+
+static uint64_t join(struct store *store, uint64_t seed)
+{
+    struct command_result result = acquire_with(store, "job", true, seed);
+    ck_assert_uint_eq(result.status, PROTO_STATUS_OK);
+    return result.revision;
+}
+
+/* The seed 0 stands for a front end of the previous release. */
+START_TEST(test_locks_keep_the_order_with_any_seeds)
+{
+    static const uint64_t seeds[] = {0, 1, 1u << 30, UINT64_MAX};
+    struct store *store = open_with_seeds();
+    for (unsigned choice = 0; choice < 4 * 4 * 4 * 4; choice++) {
+        uint64_t leases[4];
+        for (unsigned i = 0; i < 4; i++)
+            leases[i] = join(store, seeds[choice >> 2 * i & 3]);
+        for (unsigned i = 0; i < 4; i++) {
+            ck_assert(fence_of(store, leases[i]) && leases[i] <= LEASE_SEEDED_ID_MAX);
+            ck_assert(!i || leases[i] > leases[i - 1]);
+            ck_assert_uint_eq(release(store, "job", leases[i]), PROTO_STATUS_OK);
+        }
+        ck_assert(!system_has(store, 'J'));
+    }
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+START_TEST(test_locks_do_not_repeat_an_id)
+{
+    struct store *store = open_with_seeds();
+    uint64_t owner = join(store, 500), left = join(store, 7);
+    ck_assert_uint_eq(owner, 501);
+    ck_assert_uint_eq(release(store, "job", left), PROTO_STATUS_OK);
+    ck_assert_uint_gt(join(store, 7), left);
+    ck_assert_uint_eq(acquire_with(store, "other", false, 500).revision, owner + 1);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+START_TEST(test_locks_whose_ids_are_used_up_must_become_free)
+{
+    struct store *store = open_with_seeds();
+    struct system_key newest = system_key_of('J', NULL, &(struct bytes){(const uint8_t *)"job", 3});
+    uint64_t owner = join(store, 500);
+    ck_assert_int_eq(
+        system_put(store, system_bytes(&newest), LEASE_SEEDED_ID_MAX - 2, (struct bytes){0}), 0);
+    ck_assert_uint_eq(join(store, 1), LEASE_SEEDED_ID_MAX);
+    ck_assert_uint_eq(acquire(store, "job", true).status, PROTO_STATUS_CONDITION_FAILED);
+    ck_assert_uint_eq(release(store, "job", owner), PROTO_STATUS_OK);
+    ck_assert_uint_eq(release(store, "job", LEASE_SEEDED_ID_MAX), PROTO_STATUS_OK);
+    ck_assert_uint_eq(join(store, 600), 601);
+    ck_assert_uint_eq(join(store, 1), 603);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
+/* The previous release has restored a backup of this one, and is upgraded again. */
+START_TEST(test_locks_apply_like_the_previous_release_until_the_upgrade_is_finished)
+{
+    struct store *store = open_with_seeds();
+    uint64_t owner = join(store, 500);
+    require_version(store, COMMAND_WITH_LEASE_SEED_SINCE - 1);
+    uint64_t next = join(store, 0);
+    ck_assert_uint_eq(next, store_applied_index(store) * LIMIT_TXN_OPERATIONS_MAX);
+    ck_assert_uint_eq(release(store, "job", owner), PROTO_STATUS_OK);
+    ck_assert_uint_eq(release(store, "job", next), PROTO_STATUS_OK);
+    ck_assert(system_has(store, 'J'));
+    owner = join(store, 0);
+    require_version(store, COMMAND_WITH_LEASE_SEED_SINCE);
+    ck_assert_uint_gt(join(store, 1), owner);
+    store_close(store);
+    leave_folder();
+}
+END_TEST
+
 /* ---- messages ---- */
 
 static struct caller caller;
@@ -170,6 +268,24 @@ START_TEST(test_locks_tell_clients_that_wait)
     expect_reply(waiting[0]);
     send_wait(waiting, 1); /* a call that comes too late is answered at once */
     expect_reply(waiting[0]);
+    caller_close(&caller);
+}
+END_TEST
+
+/* A random id does not tell whether this node should know the lease already. */
+START_TEST(test_locks_tell_that_a_lease_is_gone_only_after_its_entry)
+{
+    struct buffer body = {0};
+    caller_open(&caller);
+    struct store *store = caller_store(&caller);
+    uint64_t gone = LEASE_SEEDED_ID_MAX, index = store_applied_index(store);
+    lock_wait_begin(&body);
+    lock_wait_add(&body, &(struct lock_lease){1, index + 2});
+    lock_wait_add(&body, &(struct lock_lease){gone, index + 1});
+    (void)join(store, 500);
+    caller_send(&caller, PROTO_LOCK_WAIT, &body);
+    expect_reply(gone);
+    buffer_free(&body);
     caller_close(&caller);
 }
 END_TEST
@@ -251,7 +367,11 @@ START_TEST(test_locks_end_at_once_but_not_for_an_owner_who_may_return)
 }
 END_TEST
 
-UNIT_MAIN("locks", test_locks_end_at_once_but_not_for_an_owner_who_may_return,
+UNIT_MAIN("locks", test_locks_keep_the_order_with_any_seeds, test_locks_do_not_repeat_an_id,
+          test_locks_whose_ids_are_used_up_must_become_free,
+          test_locks_apply_like_the_previous_release_until_the_upgrade_is_finished,
+          test_locks_tell_that_a_lease_is_gone_only_after_its_entry,
+          test_locks_end_at_once_but_not_for_an_owner_who_may_return,
           test_locks_are_owned_in_the_order_of_the_requests,
           test_locks_skip_clients_that_have_stopped_waiting, test_locks_tell_clients_that_wait,
           test_locks_show_their_queue_and_must_be_claimed)

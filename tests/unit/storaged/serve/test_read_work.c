@@ -9,6 +9,7 @@
 #include "proto/commands/txn.h"
 #include "proto/reads/backup.h"
 #include "proto/reads/lease_list.h"
+#include "proto/reads/lock_wait.h"
 #include "proto/reads/scan.h"
 #include "storaged/history/past.h"
 #include "storaged/serve/scan/text_search.h"
@@ -539,8 +540,9 @@ static void try_lock_wait(void)
 {
     struct buffer body = {0};
     lock_wait_begin(&body);
-    for (unsigned i = 0;
-         body.length + 2 * sizeof(uint64_t) <= proto_entry_of(PROTO_LOCK_WAIT)->body_bytes_max; i++)
+    for (unsigned i = 0; body.length + 2 * sizeof(struct lock_lease) <=
+                         proto_entry_of(PROTO_LOCK_WAIT)->body_bytes_max;
+         i++)
         lock_wait_add(&body, &(struct lock_lease){world.waiting[i % LIMIT_LEASE_KEYS_MAX]});
     lock_wait_add(&body, &(struct lock_lease){1});
     (void)call(LOCK_WAITS, PROTO_LOCK_WAIT, &body, PROTO_LOCK_WAIT_OK);

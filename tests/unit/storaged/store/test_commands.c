@@ -245,6 +245,12 @@ static void build_compact_with_author(struct buffer *into)
     build_compact(into);
 }
 
+static void build_grant_with_seed(struct buffer *into)
+{
+    envelope_encode(into, &(struct envelope){.lease_seed = LEASE_SEEDED_ID_MAX / 2 + 0x1233});
+    build_grant(into);
+}
+
 /* All in hexadecimal: the bytes of the command, its result in APPLIED, and the state hash after
  * it. */
 static const struct row {
@@ -349,6 +355,8 @@ static const struct row {
      "000024000000000000000000000000", "fe98289e00026407c8abc1f950607293"},
     {build_compact_with_author, "1f0500000061646d696e100a00000000000000", "0c00000000000000000000",
      "fe98289e00026407c8abc1f950607293"},
+    {build_grant_with_seed, "2132526352bfc6010005581b000000000000", "0000341200000000000000",
+     "6ea68d31428c67bbd430d9c35fdd7a04"},
 };
 #define ROWS (sizeof(rows) / sizeof(*rows))
 
