@@ -8,6 +8,7 @@
 #include "httpd/etcd/auth/bcrypt.h"
 #include "httpd/etcd/grpc_series.h"
 #include "httpd/etcd/health.h"
+#include "httpd/etcd/lock/withdrawal.h"
 #include "httpd/etcd/routes.h"
 #include "httpd/etcd/rpc/call.h"
 #include "httpd/etcd/rpc/duplex.h"
@@ -62,6 +63,7 @@ int etcd_start(struct front *front, int listen_fd, int admin_fd, struct error *e
 void etcd_end(struct front *front)
 {
     front_close(front);
+    withdrawals_free(front);
     bcrypt_free(etcd_of(front)->bcrypt);
     etcd_writes_free(etcd_of(front)->writes);
     identity_free(etcd_of(front)->identity);

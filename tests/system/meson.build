@@ -290,6 +290,12 @@ test('authors', authors, suite: 'integration', timeout: 300, depends: binaries,
 test('authors_upgrade', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
   args: [meson.project_build_root(), authors.full_path(), meson.project_build_root(), 'Upgrade'])
 
+one_holder = find_program('clients/one_holder.py')
+test('one_holder', one_holder, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'LeaseIds', 'IdempotencyKeys', 'Cancelled'])
+test('one_holder_faults', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+  args: [meson.project_build_root(), one_holder.full_path(), meson.project_build_root(), 'Upgrade', 'Outages'])
+
 test('long_bounds', find_program('clients/long_bounds.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

@@ -34,7 +34,9 @@ static void end(struct request *request, unsigned status)
 
 static void on_applied(struct request *request, const struct result_record *record)
 {
-    (void)record;
+    struct buffer *result = ((struct own_request *)request)->own.result;
+    if (result)
+        buffer_append(result, record->result, record->result_bytes);
     end(request, PROTO_STATUS_OK);
 }
 
@@ -48,6 +50,7 @@ void own_write_send(struct front *front, struct own_write write)
     struct own_request *own = memory_new(sizeof(*own));
     *own = (struct own_request){.request = {.front = front,
                                             .server = &front->server,
+                                            .head.idempotency_key = write.idempotency_key,
                                             .token = write.token,
                                             .write = &own->write},
                                 .write = {.kind = &kind,

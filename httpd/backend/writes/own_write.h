@@ -11,6 +11,8 @@ struct own_write {
     const struct request_credentials *credentials; /* of its author, copied; NULL: it has none */
     bool may_use_reserve;                          /* these two: as in struct write */
     uint16_t upgrades_to;
+    const char *idempotency_key; /* these two may be NULL, and must last until the end */
+    struct buffer *result;       /* gets that of the command */
     /* Called once, perhaps by own_write_send, with a PROTO_STATUS. OK: the command was applied, with
      * whatever result. May be NULL. */
     void (*on_end)(void *context, unsigned status);

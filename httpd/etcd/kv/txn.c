@@ -10,6 +10,8 @@ void txn_free(struct call *base)
 {
     struct txn_call *call = (struct txn_call *)base;
     free(call->steps);
+    call->steps = NULL;
+    call->steps_count = 0;
     arena_free(&call->answer_arena);
 }
 

@@ -6,7 +6,8 @@
 
 void txn_serve(struct request *request);
 
-/* Checks and carries out `txn`. A method with a `free` of its own must call txn_free there. */
+/* Checks and carries out `txn`. A method with a `free` of its own must call txn_free there, and before
+ * a further transaction. */
 void txn_run(struct txn_call *call, const struct etcd_txn_request *txn);
 void txn_free(struct call *call);
 

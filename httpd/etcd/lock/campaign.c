@@ -1,7 +1,9 @@
 #include "httpd/etcd/lock/campaign.h"
 
+#include "common/clock.h"
+#include "common/entropy.h"
 #include "httpd/backend/auth/access.h"
-#include "httpd/backend/writes/own_write.h"
+#include "httpd/etcd/lock/withdrawal.h"
 #include "httpd/etcd/rpc/etcd_writes.h"
 #include "proto/commands/command.h"
 #include "proto/commands/lease.h"
@@ -16,26 +18,14 @@
 
 /* ---- the end ---- */
 
-/* Nobody waits for the result. Without raftd, for example when this process ends, the key stays until
- * the lease ends. */
-static void delete_key(const struct campaign *campaign)
-{
-    const struct request *request = campaign->txn.call.request;
-    struct own_write write = {
-        .token = request->token, .credentials = request->credentials, .may_use_reserve = true};
-    command_encode(&write.command, &(struct command){.operation = COMMAND_DELETE,
-                                                     .key = campaign->key.bytes,
-                                                     .key_bytes = campaign->key.length});
-    own_write_send(request->front, write);
-}
-
 static void free_campaign(struct call *call)
 {
     struct campaign *campaign = (struct campaign *)call;
-    if (campaign->has_key)
-        delete_key(campaign);
+    if (campaign->may_withdraw && (campaign->written || call->write.is_in_doubt))
+        withdrawal_begin(call->request, campaign->key, campaign->written);
     queue_end(&campaign->queue);
     buffer_free(&campaign->key_text);
+    buffer_free(&campaign->key_before);
     txn_free(call);
 }
 
@@ -50,6 +40,9 @@ static size_t find_own(const struct campaign *campaign, const struct etcd_key_va
     return i;
 }
 
+static void write_key(struct campaign *campaign, int64_t created,
+                      const struct etcd_key_value *before);
+
 static void on_read(struct queue *queue, unsigned status, const struct etcd_key_value *keys,
                     size_t count)
 {
@@ -60,13 +53,20 @@ static void on_read(struct queue *queue, unsigned status, const struct etcd_key_
         status = PROTO_STATUS_NO_TOKEN;
     if (status) {
         call_fail_status(&campaign->txn.call, status);
-    } else if (own == count) { /* the lease has expired */
-        campaign->has_key = false;
+    } else if (own == count && campaign->written) { /* the lease has expired */
+        campaign->may_withdraw = false;
         call_fail(&campaign->txn.call, &etcd_no_lease);
-    } else if (own) {
+    } else if (own == count) {
+        write_key(campaign, 0, NULL);
+    } else if (own && campaign->written) {
         queue_wait(queue, keys[own - 1].key);
+    } else if (own) {
+        write_key(campaign, keys[own].create_revision, &keys[own - 1]);
+    } else if (!campaign->written ||
+               (campaign->may_withdraw && (uint64_t)keys->mod_revision != campaign->written)) {
+        write_key(campaign, keys->create_revision, NULL);
     } else {
-        campaign->has_key = false;
+        campaign->may_withdraw = false;
         campaign->created = keys[own].create_revision;
         campaign->on_first(campaign);
     }
@@ -82,7 +82,8 @@ static void on_stored(struct txn_call *txn, const struct etcd_txn_response *resp
 {
     struct campaign *campaign = (struct campaign *)txn;
     struct request *request = txn->call.request;
-    campaign->has_key = true;
+    if (response->succeeded)
+        campaign->written = txn->revision;
     request_stop_waiting(request);
     request_set_timeout(request, WAIT_MS_MAX, on_timeout);
     queue_read(&campaign->queue, (uint64_t)response->header->revision);
@@ -90,24 +91,49 @@ static void on_stored(struct txn_call *txn, const struct etcd_txn_response *resp
 
 /* ---- the key ---- */
 
-/* If the lease already has the key with this value, it keeps its place, and nothing is written. */
+static struct etcd_compare is_created_at(struct bytes key, int64_t revision)
+{
+    return (struct etcd_compare){
+        .target = ETCD_COMPARE_CREATE, .key = key, .create_revision = revision};
+}
+
+/* Writes the key if it still has this create revision (0: it is missing), and if the key that is before it
+ * in the queue still exists. */
+static void write_key(struct campaign *campaign, int64_t created,
+                      const struct etcd_key_value *before)
+{
+    campaign->written = 0;
+    campaign->may_withdraw = !created || before;
+    campaign->compares[0] = is_created_at(campaign->key, created);
+    if (before) {
+        campaign->key_before.length = 0;
+        buffer_append(&campaign->key_before, before->key.bytes, before->key.length);
+        campaign->compares[1] =
+            is_created_at(buffer_bytes(&campaign->key_before), before->create_revision);
+    }
+    campaign->request = (struct etcd_txn_request){.compare = campaign->compares,
+                                                  .compare_count = before ? 2 : 1,
+                                                  .success = &campaign->op,
+                                                  .success_count = 1};
+    /* The time keeps the stored results next to each other. */
+    (void)snprintf(campaign->idempotency_key, sizeof(campaign->idempotency_key),
+                   "%016" PRIx64 "%016" PRIx64, clock_wall_ms(), entropy_unrepeatable_number());
+    campaign->txn.call.request->head.idempotency_key = campaign->idempotency_key;
+    txn_free(&campaign->txn.call);
+    txn_run(&campaign->txn, &campaign->request);
+}
+
 static void store_key(struct campaign *campaign)
 {
     struct buffer *key = &campaign->key_text;
     buffer_append(key, campaign->name.bytes, campaign->name.length);
     buffer_printf(key, "/%" PRIx64, (uint64_t)campaign->lease);
     campaign->key = (struct bytes){key->bytes, key->length};
-    campaign->compare = (struct etcd_compare){
-        .target = ETCD_COMPARE_VALUE, .key = campaign->key, .value = campaign->value};
     campaign->put = (struct etcd_put_request){
         .key = campaign->key, .value = campaign->value, .lease = campaign->lease};
     campaign->op.request_put = &campaign->put;
-    campaign->request = (struct etcd_txn_request){.compare = &campaign->compare,
-                                                  .compare_count = 1,
-                                                  .failure = &campaign->op,
-                                                  .failure_count = 1};
     campaign->txn.answer = on_stored;
-    txn_run(&campaign->txn, &campaign->request);
+    write_key(campaign, 0, NULL);
 }
 
 /* ---- the lease ---- */
@@ -136,6 +162,8 @@ void campaign_begin(struct campaign *campaign)
     static const struct write_kind kind = {.encode_command = encode_grant, .answer = on_granted};
     struct call *call = &campaign->txn.call;
     call->free = free_campaign;
+    call->write = (struct write){0}; /* the call may begin for the second time */
+    call->request->head.idempotency_key = NULL;
     call->request->waits_long = true;
     campaign->queue.on_read = on_read;
     campaign->queue.needs_all = true;

@@ -4,8 +4,15 @@
  *   campaign_begin --+--> a lease is granted --+--> the key is stored --> waits --> on_first
  *                    +-------------------------+
  *
- * If the client leaves while it waits, its key is deleted, so that it does not block the others. If it
- * leaves before the result of the write has arrived, the key stays until the lease ends, as in etcd. */
+ * If the call ends otherwise, its key is withdrawn (withdrawal.h), so that it does not block the others.
+ *
+ * Calls with the same lease share the key, and may use different nodes. Two rules keep the withdrawal of
+ * one from taking the lock from another:
+ *
+ *   - A call succeeds only if it has written the key last, or has written it when it was first already.
+ *     So if the key exists, the call writes it again, which keeps its place and voids earlier withdrawals.
+ *   - A write is withdrawn only if the key was missing or not first at that moment, which its compares
+ *     ensure. Otherwise an earlier call may have succeeded. */
 #pragma once
 
 #include "httpd/etcd/kv/txn.h"
@@ -24,11 +31,13 @@ struct campaign {
 
     /* For campaign.c. */
     struct etcd_txn_request request;
-    struct etcd_compare compare;
+    struct etcd_compare compares[2];
     struct etcd_request_op op;
     struct etcd_put_request put;
-    struct buffer key_text;
-    bool has_key; /* and is not the first yet */
+    struct buffer key_text, key_before;
+    char idempotency_key[2 * 16 + 1]; /* of the latest write */
+    uint64_t written;                 /* the revision of its last successful write; 0: none */
+    bool may_withdraw;                /* the latest write */
 };
 
 /* That of etcd. */

@@ -4,14 +4,15 @@
 #include "httpd/backend/front_state.h"
 
 struct etcd {
-    struct front front;           /* must be first */
-    struct identity *identity;    /* identity.h */
-    struct bcrypt *bcrypt;        /* auth/bcrypt.h */
-    struct etcd_writes *writes;   /* etcd_writes.h */
-    TAILQ_HEAD(, call) calls;     /* call.h */
-    TAILQ_HEAD(, duplex) streams; /* duplex.h */
-    uint64_t tickets;             /* given to transactions (proto/commands/eval.h) */
-    bool is_serving;              /* health.h: at the end of the last turn */
+    struct front front;                         /* must be first */
+    struct identity *identity;                  /* identity.h */
+    struct bcrypt *bcrypt;                      /* auth/bcrypt.h */
+    struct etcd_writes *writes;                 /* etcd_writes.h */
+    TAILQ_HEAD(, call) calls;                   /* call.h */
+    TAILQ_HEAD(, duplex) streams;               /* duplex.h */
+    LIST_HEAD(, withdrawal) paused_withdrawals; /* lock/withdrawal.h */
+    uint64_t tickets;                           /* given to transactions (proto/commands/eval.h) */
+    bool is_serving;                            /* health.h: at the end of the last turn */
 };
 
 /* `front` must be that of etcdd. */

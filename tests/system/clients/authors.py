@@ -34,7 +34,7 @@ from support.lib.testing import run_tests
 from support.lib.timing import wait_for
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
-FLAGS = *STABLE_LEADER, "--follower-mode=forward", "--etcd-processes=1"
+FLAGS = *STABLE_LEADER, "--follower-mode=forward"
 COMMON_NAME = "kube-apiserver-etcd-client"  # of the client in a Pki
 PROBE = "probe"  # a key that the model does not have
 FILES_OF_0_4 = os.path.join(os.path.dirname(__file__), "../../release/names/files/0.4.0-06e1927a.tar.xz")
@@ -158,8 +158,7 @@ class Etcd(Client):
         key, body = f"lock/{lease:x}", {"name": base64.b64encode(b"lock").decode(), "lease": lease}
         with contextlib.closing(connect(self.node.etcd, self.node.context)) as connection:
             connection.request("POST", "/v3/lock/lock", json.dumps(body), self.headers)
-            wait_for("the key is stored", lambda: exists(self.node, key))
-            self.grant()  # results arrive in order, so after this one, etcdd knows that the key is stored
+            wait_for("the client waits", lambda: exists(self.node, key))
         wait_for("the client has left the queue", lambda: not exists(self.node, key))
         self.did("put", key)
         self.did("delete", key)

@@ -5,6 +5,7 @@
 #include "httpd/etcd/rpc/errors.h"
 #include "httpd/http/share.h"
 #include "proto/commands/eval.h"
+#include "proto/commands/once.h"
 #include "proto/reads/scan.h"
 #include "tests/unit/injected_clock.h"
 
@@ -58,9 +59,14 @@ static void begin(void)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.on_storaged = play_storaged;
     fixture.lease.ttl_ms = 5000;
-    eval_result_begin(&txn_result, &(struct eval_result){.entry = 77});
-    eval_result_add(&txn_result, &(struct eval_outcome){0}); /* the lease has no key yet */
-    eval_result_add(&txn_result, &(struct eval_outcome){.count = 1});
+    struct buffer result = {0};
+    eval_result_begin(&result, &(struct eval_result){.entry = 77});
+    eval_result_add(&result, &(struct eval_outcome){.count = 1}); /* the lease has no key yet */
+    eval_result_add(&result, &(struct eval_outcome){.count = 1});
+    once_result_encode(
+        &txn_result,
+        &(struct once_result){.index = 77, .result = result.bytes, .result_bytes = result.length});
+    buffer_free(&result);
     fixture.txn_result = &txn_result;
     is_watching = false;
     http2_client_open(&client, &fixture, 0);

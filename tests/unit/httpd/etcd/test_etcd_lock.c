@@ -2,9 +2,13 @@
 #include "tests/unit/httpd/fixture.h"
 
 #include "common/clock.h"
+#include "httpd/backend/writes/writes.h"
+#include "httpd/etcd/rpc/etcd.h"
 #include "proto/commands/eval.h"
+#include "proto/commands/once.h"
 #include "proto/reads/scan.h"
 #include "proto/reads/watch.h"
+#include "tests/unit/injected_clock.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
@@ -80,9 +84,14 @@ static void open_fixture(void)
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.on_storaged = play_storaged;
     applied = 77; /* the index of what raftd proposes */
-    eval_result_begin(&txn_result, &(struct eval_result){.entry = 77});
-    eval_result_add(&txn_result, &(struct eval_outcome){0}); /* the lease has no key yet */
-    eval_result_add(&txn_result, &(struct eval_outcome){.count = 1});
+    struct buffer result = {0};
+    eval_result_begin(&result, &(struct eval_result){.entry = 77});
+    eval_result_add(&result, &(struct eval_outcome){.count = 1}); /* the lease has no key yet */
+    eval_result_add(&result, &(struct eval_outcome){.count = 1});
+    once_result_encode(
+        &txn_result,
+        &(struct once_result){.index = 77, .result = result.bytes, .result_bytes = result.length});
+    buffer_free(&result);
     fixture.txn_result = &txn_result;
     reads = 0;
     watch_from = 0;
@@ -157,10 +166,36 @@ START_TEST(test_etcd_lock_deletes_the_key_of_a_client_that_leaves)
     ck_assert_int_eq(
         command_decode(fixture.last_command.bytes, fixture.last_command.length, &command), 0);
     ck_assert_uint_eq(command.operation, COMMAND_DELETE);
+    ck_assert(command.condition == COMMAND_IF_REVISION && command.revision == 77);
     ck_assert_uint_eq(command.key_bytes, 4);
     ck_assert_mem_eq(command.key, "n/1a", 4);
     ck_assert_str_eq(fixture.last_author, "anonymous");
     ck_assert(fixture.last_proposed.may_use_reserve);
+    close_fixture();
+}
+END_TEST
+
+START_TEST(test_etcd_lock_is_withdrawn_after_an_unknown_outcome_but_not_for_ever)
+{
+    struct buffer first = {0};
+    open_fixture();
+    fixture.status = PROTO_STATUS_UNKNOWN;
+    int fd = begin_lock();
+    WAIT_FOR(command_operation_of(envelope_content(buffer_bytes(&fixture.last_command))) ==
+             COMMAND_EVAL);
+    struct bytes once = envelope_decode(buffer_bytes(&fixture.last_command), &(struct envelope){0});
+    buffer_append(&first, once.bytes, once.length);
+    unsigned calls = fixture.calls;
+    WAIT_FOR(fixture.calls > calls + 1);
+    once = envelope_decode(buffer_bytes(&fixture.last_command), &(struct envelope){0});
+    ck_assert(once.bytes[0] == COMMAND_ONCE && !bytes_compare(once, buffer_bytes(&first)));
+    WAIT_FOR(!LIST_EMPTY(&etcd_of(&fixture.front)->paused_withdrawals));
+    clock_advance_us(5ull * 60 * 1000 * 1000);
+    fixture_turn(&fixture, 1);
+    WAIT_FOR(LIST_EMPTY(&etcd_of(&fixture.front)->paused_withdrawals) &&
+             !writes_are_pending(fixture.front.writes));
+    buffer_free(&first);
+    close(fd);
     close_fixture();
 }
 END_TEST
@@ -224,7 +259,8 @@ START_TEST(test_etcd_election_campaign_answers_the_create_revision)
 }
 END_TEST
 
-UNIT_MAIN("etcd_lock", test_etcd_lock_is_free, test_etcd_lock_waits_for_older_keys,
+UNIT_MAIN("etcd_lock", test_etcd_lock_is_withdrawn_after_an_unknown_outcome_but_not_for_ever,
+          test_etcd_lock_is_free, test_etcd_lock_waits_for_older_keys,
           test_etcd_lock_deletes_the_key_of_a_client_that_leaves,
           test_etcd_lock_ends_when_the_node_ends, test_etcd_lock_of_an_expired_lease,
           test_etcd_election_names_the_leader,
