@@ -3,9 +3,10 @@
 
 usage: read_cost.py BUILD [BUILD ...]
 
-One client sends one request at a time. The instructions are those of handling the requests, without the event loop and
-the sockets. They come from a run under valgrind, from which a run without requests is subtracted. The CPU time is that of
-the whole loop with the kernel, and comes from a run without valgrind. Later builds are compared with the first.
+One client sends one request at a time. The instructions are those of handling the requests, without the event loop
+and the sockets. They come from a run under valgrind, from which a run without requests is subtracted. The CPU time is
+that of the whole loop with the kernel, and comes from a run without valgrind. Later builds are compared with the
+first.
 """
 import base64
 import json
