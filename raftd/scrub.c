@@ -20,6 +20,7 @@
 #define WAIT_SHARE 144u
 #define SPREAD_SHARE 24u
 #define PAUSE_FACTOR 4u
+#define PAUSE_MS_MAX 1000u  /* a step that took longer has probably waited for a checkpoint */
 #define STEP_MS_MAX 600000u /* for storaged, which may write a checkpoint first; then it fails */
 
 enum phase { PHASE_HARD_STATE, PHASE_LOG, PHASE_STORE, PHASE_IDLE };
@@ -74,7 +75,7 @@ static void continue_with(struct scrub *scrub, enum phase phase)
     uint64_t now_ms = loop_now_ms(scrub->loop), took_ms = now_ms - scrub->step_began_ms + 1;
     uint64_t pause_ms = scrub->requested.state == SCRUB_RUNNING ? 0 : PAUSE_FACTOR * took_ms;
     scrub->phase = phase;
-    loop_timer_set(scrub->loop, &scrub->timer, now_ms + pause_ms, step, scrub);
+    loop_timer_set(scrub->loop, &scrub->timer, now_ms + MIN(pause_ms, PAUSE_MS_MAX), step, scrub);
 }
 
 /* The first damage is reported, or else the first failure. */

@@ -144,8 +144,9 @@ int scrub_step(const struct pager *pager, bool is_durable, struct scrub_position
     struct walk walk = {.position = position};
     int code = file_open_direct("tree.scrub.open", pager->path, &walk.fd);
     if (code)
-        return code;
-    code = is_same_file(walk.fd, pager->fd) ? check_commit(&walk, pager, is_durable) : -ESTALE;
+        return file_is_damaged(code) ? fail(&walk, 0, "the file is missing or unreadable") : code;
+    code = is_same_file(walk.fd, pager->fd) ? check_commit(&walk, pager, is_durable)
+                                            : fail(&walk, 0, "another file has taken the name");
     file_close(walk.fd);
     buffer_free(&walk.run);
     return code;

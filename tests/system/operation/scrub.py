@@ -6,6 +6,7 @@ usage: scrub.py BUILD [CASE]
 import concurrent.futures
 import json
 import os
+import pathlib
 import signal
 import struct
 import subprocess
@@ -168,13 +169,18 @@ class Scrub(unittest.TestCase):
             last = node.put(f"key{number}", os.urandom(100000))
         wait_for("a checkpoint", lambda: node.status()["durable_index"] >= last)
         files = [node.data / "store/conure.db", *node.data.glob("raft/0*.log")]
-        for is_evicted in False, True:
-            for path in files if is_evicted else []:
-                evict(path)
+
+        def is_unchanged(prepare):
+            for path in files:
+                prepare(path)
             before = [cached_pages(path) for path in files]
-            self.assertEqual([count < 1000 for count in before], [is_evicted] * len(files))
             self.assertEqual(scrub(node)[0], 0)
-            self.assertEqual([cached_pages(path) for path in files], before)
+            return (all((count < 1000) == (prepare is evict) for count in before) and
+                    [cached_pages(path) for path in files] == before)
+
+        # A checkpoint or the kernel may change the cache, too, but not each time.
+        wait_for("no page is loaded", lambda: is_unchanged(evict))
+        wait_for("no page is evicted", lambda: is_unchanged(pathlib.Path.read_bytes))
 
 
 if __name__ == "__main__":

@@ -144,6 +144,19 @@ START_TEST(test_scrub_finds_lost_writes)
         exchange_page(at, page);
     }
     ck_assert_uint_gt(lost, PAGE_METAS);
+    uint64_t root = store_trees(store)[TREE_KEYS].root.number;
+    uint8_t *page = file + root * PAGE_BYTES; /* even if only its transaction shows it */
+    wire_store_u64(page + 16, page_transaction(page) - 1);
+    page_seal(page, 1);
+    exchange_page(root, page);
+    ck_assert_int_eq(scrub_all(store), -EBADMSG);
+    exchange_page(root, page);
+    ck_assert_int_eq(unlink(TREE_FILE), 0); /* all further writes are lost */
+    ck_assert_int_eq(scrub_all(store), -EBADMSG);
+    int fd = open(TREE_FILE, O_WRONLY | O_CREAT, 0600);
+    ck_assert_int_eq(write(fd, file, bytes), (ssize_t)bytes);
+    ck_assert_int_eq(close(fd), 0);
+    ck_assert_int_eq(scrub_all(store), -EBADMSG);
     free(old);
     free(file);
     store_close(store);
