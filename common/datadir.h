@@ -13,7 +13,13 @@
 #define DATADIR_STORE_PATH "store"
 #define DATADIR_TREE_NAME "conure.db"
 #define DATADIR_TREE_PATH DATADIR_STORE_PATH "/" DATADIR_TREE_NAME
+#define DATADIR_UNUSABLE_PATH "store/unusable"                 /* storaged/serve/damage.h */
+#define DATADIR_DAMAGED_TREE_PATH DATADIR_TREE_PATH ".damaged" /* the same */
 #define DATADIR_RAFT_PATH "raft"
+/* These three: raftd/replication/repair.h */
+#define DATADIR_REPLICATED_PATH "raft/replicated"
+#define DATADIR_REPAIRS_PATH "raft/repairs"
+#define DATADIR_DAMAGED_LOG_PATH "raft/damaged.log"
 #define DATADIR_COPIED_PATH "raft/copied" /* raftd/members/copy_mark.h */
 #define DATADIR_SEEDS_PATH "raft/seeds"   /* raftd/members/seeds.h */
 #define DATADIR_RUN_PATH "run"

@@ -149,12 +149,23 @@ void events_on_entries(struct raftd *raftd, const struct raft_message *message,
                        (unsigned long long)message->index);
 }
 
+static int on_snapshot_wanted(struct raftd *raftd, uint64_t from, struct bus_request *request)
+{
+    bool is_due = false;
+    int code = repair_answer(&raftd->repair, request, &is_due);
+    if (is_due)
+        snapshot_out_begin_wanted(raftd->snapshot_out, from);
+    return code;
+}
+
 int events_on_call(struct raftd *raftd, uint64_t from, struct bus_request *request)
 {
     if (request->type == PROTO_MEMBER_LIST) {
         scaling_answer(&raftd->listed, &request->route);
         return 0;
     }
+    if (request->type == PROTO_SNAPSHOT_WANTED)
+        return on_snapshot_wanted(raftd, from, request);
     if (request->type == PROTO_MEMBER_LOAD) {
         loads_answer_member(raftd->loads, &request->route);
         return 0;

@@ -31,6 +31,7 @@ static void open_availability(struct raftd *raftd)
         .feed = &raftd->feed,
         .peers = &raftd->peers,
         .seeds = &raftd->seeds,
+        .repair = &raftd->repair,
         .keys = raftd->keys,
     };
     raftd->instance = entropy_number();
@@ -98,10 +99,13 @@ static void open_replication(struct raftd *raftd)
                                        .feed = raftd->feed,
                                        .peers = raftd->peers,
                                        .consensus = raftd->consensus};
-    struct snapshot_in_options in = {
-        .loop = raftd->loop, .feed = raftd->feed, .consensus = raftd->consensus};
+    struct snapshot_in_options in = {.loop = raftd->loop,
+                                     .feed = raftd->feed,
+                                     .consensus = raftd->consensus,
+                                     .repair = &raftd->repair};
     struct replicate_options replicate = {
         .loop = raftd->loop, .consensus = raftd->consensus, .peers = raftd->peers};
+    raftd->repair = (struct repair){raftd->loop, raftd->consensus, raftd->peers, raftd->feed};
     raftd->changes = changes_new(&changes);
     raftd->snapshot_out = replicate.snapshots = snapshot_out_new(&out);
     raftd->snapshot_in = snapshot_in_new(&in);
@@ -212,8 +216,9 @@ static void transfer_if_unable(struct raftd *raftd, uint16_t health)
         return;
     raftd->next_transfer_ms = now_ms + RAFTD_TRANSFER_PAUSE_MS;
     logger_warning("leadership_transferred", "reason=\"%s\"",
-                   is_silent || is_late ? "storaged does not answer"
-                                        : "this node cannot store keys");
+                   health == PROTO_STATUS_DAMAGED ? "this node is damaged"
+                   : is_silent || is_late         ? "storaged does not answer"
+                                                  : "this node cannot store keys");
 }
 
 /* If the log needs space itself, it keeps its files. */
@@ -238,9 +243,10 @@ void raftd_flush(struct raftd *raftd)
     if (health == PROTO_STATUS_NO_SPACE)
         give_back_space(raftd);
     disk_space_update(&raftd->disk_space, raftd->loop, health == PROTO_STATUS_NO_SPACE);
+    uint16_t fitness = repair_flush(&raftd->repair) ? PROTO_STATUS_DAMAGED : health;
     state_check_flush(raftd->state_check,
-                      is_storaged_late(raftd) ? PROTO_STATUS_UNAVAILABLE : health);
-    transfer_if_unable(raftd, health);
+                      is_storaged_late(raftd) ? PROTO_STATUS_UNAVAILABLE : fitness);
+    transfer_if_unable(raftd, fitness);
     changes_flush(raftd->changes);
     raftd->key_budget = key_budget_of(raftd, health);
     lease_barrier_flush(raftd->lease_barrier);
@@ -287,6 +293,7 @@ void raftd_close(struct raftd *raftd)
     seeds_free(raftd->seeds);
     availability_free(raftd->availability);
     loop_timer_cancel(raftd->loop, &raftd->disk_space.timer);
+    loop_timer_cancel(raftd->loop, &raftd->repair.timer);
     feed_free(raftd->feed);
     peers_free(raftd->peers);
     state_check_free(raftd->state_check);

@@ -5,8 +5,9 @@
  *   proposals      commands of httpd until they are answered    (proposals.h)
  *   peers          the connections to other nodes               (peers/peers.h)
  *   feed           sends committed entries to storaged          (feed.h)
+ *   repair         has damaged files replaced                   (repair.h)
  *   state_check    checks that all members have the same state  (state_check.h)
- *   snapshot_out, snapshot_in   for followers that are too far behind
+ *   snapshot_out, snapshot_in   for followers that are too far behind, or damaged
  *   replicate      sends entries to followers                   (replicate.h)
  *   changes        adds and removes members                     (changes.h)
  *   seeds          finds the cluster of a new node, and members that have moved (seeds.h)
@@ -41,6 +42,7 @@
 #include "raftd/peers/peers.h"
 #include "raftd/replication/feed.h"
 #include "raftd/replication/proposals.h"
+#include "raftd/replication/repair.h"
 #include "raftd/replication/replicate.h"
 #include "raftd/replication/snapshot_in.h"
 #include "raftd/replication/snapshot_out.h"
@@ -82,6 +84,7 @@ struct raftd {
     struct node_state_sender node_state;
     struct availability *availability;
     struct catch_up catch_up;
+    struct repair repair;
     struct disk_space disk_space;
     struct snapshot_out *snapshot_out;
     struct snapshot_in *snapshot_in;

@@ -65,6 +65,7 @@ void raftd_fill_status(const struct raftd *raftd, struct raft_status *status)
     status->last_contact_ms = raft->role == RAFT_LEADER ? 0 : raft->silence_ms;
     status->diverged_index = state_check_diverged_index(raftd->state_check);
     status->state_differences = state_check_differences(raftd->state_check);
+    status->repairs = repair_count();
     status->configuration_index = membership->index;
     status->metrics.leaders = raftd->leaders;
     status->scrubbed_ms = scrub_ended_ms(raftd->scrub);

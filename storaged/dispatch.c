@@ -18,19 +18,23 @@ typedef int storaged_handler(struct storaged *storaged, struct bus_request *requ
 /* ---- handlers: return 0, or -EPROTO if the body cannot be decoded ---- */
 
 /* An entry cannot be applied. Skipping it would be wrong (invariant 4), and trying again would not
- * help, so the process exits. */
+ * help. The entry may be half applied, so the process exits, also if the store can be repaired. */
 static void storaged_stop_at_entry(struct storaged *storaged, int code)
 {
     char reason[600];
     unsigned long long index = store_applied_index(storaged->store) + 1;
+    bool is_repairable = code == -EBADMSG && damage_can_be_repaired();
     if (code == -EMSGSIZE)
         logger_error("configuration_too_large", "index=%llu bytes_max=%u", index,
                      LIMIT_CONFIGURATION_BYTES_MAX);
     else
-        logger_error("entry_not_applied", "index=%llu reason=%s", index,
-                     logger_quoted(reason, sizeof(reason), store_damage(storaged->store)));
+        logger_error("entry_not_applied", "index=%llu reason=%s%s", index,
+                     logger_quoted(reason, sizeof(reason), store_damage(storaged->store)),
+                     is_repairable ? "" : " remedy=\"" DAMAGE_REMEDY_ALONE "\"");
+    if (is_repairable)
+        damage_leave_unusable(store_damage(storaged->store));
     storaged->damaged = true;
-    loop_stop(storaged->loop, EXIT_CODE_PERMANENT);
+    loop_stop(storaged->loop, is_repairable ? EXIT_CODE_FAILURE : EXIT_CODE_PERMANENT);
 }
 
 static void storaged_add_result(struct storaged *storaged, const struct apply_entry *entry,
@@ -181,6 +185,7 @@ static void storaged_send_status(struct storaged *storaged, const struct bus_rou
 {
     struct store_status status;
     store_fill_status(storaged->store, &status);
+    damage_fill_status(&storaged->damage, &status);
     if (wanted.omits_hash)
         memset(status.state_hash, 0, sizeof(status.state_hash));
     else
@@ -213,13 +218,29 @@ static int storaged_on_store_status(struct storaged *storaged, struct bus_reques
     return 0;
 }
 
+int storaged_start_archive(struct storaged *storaged)
+{
+    const char *backup_dir = storaged->archive_options.backup_dir;
+    bool is_wanted = backup_dir && backup_dir[0] && !storaged->damage.is_unusable;
+    return is_wanted ? archive_new(&storaged->archive, &storaged->archive_options) : 0;
+}
+
+static int storaged_on_install_begin(struct storaged *storaged, struct bus_request *request)
+{
+    damage_on_install_begun(&storaged->damage);
+    return install_on_request(storaged->install, request);
+}
+
 void storaged_on_install_ended(void *context, bool is_installed)
 {
     struct storaged *storaged = context;
     storaged->has_applied = storaged->has_applied || is_installed;
-    if (is_installed && storaged->archive)
-        archive_on_installed(storaged->archive);
     if (is_installed) {
+        damage_on_installed(&storaged->damage);
+        if (storaged->archive)
+            archive_on_installed(storaged->archive);
+        else if (storaged_start_archive(storaged))
+            loop_stop(storaged->loop, EXIT_CODE_FAILURE); /* the next start reports the reason */
         catch_up_on_installed(&storaged->catch_up);
         expiry_reset(storaged->expiry);
         token_calls_on_installed(storaged->token_calls);
@@ -278,7 +299,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_SNAPSHOT_OPEN] = pass_to_snapshots_on_open,
     [PROTO_SNAPSHOT_READ] = pass_to_snapshots_on_read,
     [PROTO_SNAPSHOT_CLOSE] = pass_to_snapshots_on_close,
-    [PROTO_INSTALL_BEGIN] = pass_to_install_on_request,
+    [PROTO_INSTALL_BEGIN] = storaged_on_install_begin,
     [PROTO_INSTALL_CHUNK] = pass_to_install_on_request,
     [PROTO_INSTALL_END] = pass_to_install_on_request,
     [PROTO_SCAN_OPEN] = pass_to_scans_on_open,
@@ -340,6 +361,13 @@ static void storaged_handle(void *context, struct bus_request *request, bool in_
     buffer_clear(&storaged->reply, 2 * LIMIT_BATCH_BYTES_SOFT);
 }
 
+/* The stand-in for an unusable store is empty, so all other responses would be wrong. */
+static bool works_without_store(uint16_t type)
+{
+    return type == PROTO_STORE_STATUS || type == PROTO_INSTALL_BEGIN ||
+           type == PROTO_INSTALL_CHUNK || type == PROTO_INSTALL_END;
+}
+
 /* raftd relies on the order of its calls, except for those that read a snapshot. */
 static void storaged_on_request(void *context, struct bus_request *request)
 {
@@ -351,11 +379,20 @@ static void storaged_on_request(void *context, struct bus_request *request)
         storaged_refuse(request);
         return;
     }
+    if (storaged->damage.is_unusable && !works_without_store(request->type)) {
+        bus_refuse(&request->route, PROTO_STATUS_DAMAGED, storaged->damage.found.text);
+        return;
+    }
     struct wait_options options = waits[request->type];
     options.fn = storaged_handle;
     options.context = storaged;
     options.is_ordered = request->peer == PROTO_ROLE_RAFTD && !options.is_bulk;
     wait_queue_add(storaged->wait_queue, *request, &options);
+}
+
+static bool must_defer_fronts(const struct storaged *storaged)
+{
+    return storaged->damage.is_unusable || catch_up_is_pending(&storaged->catch_up);
 }
 
 static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *ret_peer,
@@ -370,7 +407,7 @@ static int storaged_on_hello(void *context, struct wire_reader *body, uint32_t *
         code = hello_check_process(&peer, bus_server_greeting_pid(storaged->server), error);
     if (code)
         return code;
-    if (peer.role == PROTO_ROLE_HTTPD && catch_up_is_pending(&storaged->catch_up)) {
+    if (peer.role == PROTO_ROLE_HTTPD && must_defer_fronts(storaged)) {
         storaged->has_deferred_fronts = true;
         return -EINPROGRESS;
     }
@@ -406,7 +443,10 @@ static void storaged_on_disconnected(void *context, uint32_t peer, uint64_t link
 static void storaged_at_turn_end(void *context)
 {
     struct storaged *storaged = context;
-    if (storaged->has_deferred_fronts && !catch_up_is_pending(&storaged->catch_up)) {
+    if (damage_is_new(&storaged->damage, storaged->store) && storaged->server)
+        (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_STORE_DAMAGED,
+                              store_damaged_message(&storaged->damage.found));
+    if (storaged->has_deferred_fronts && !must_defer_fronts(storaged)) {
         storaged->has_deferred_fronts = false;
         bus_server_greet_deferred(storaged->server);
     }

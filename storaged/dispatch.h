@@ -9,6 +9,7 @@
 #include "storaged/serve/answers.h"
 #include "storaged/serve/backups.h"
 #include "storaged/serve/catch_up.h"
+#include "storaged/serve/damage.h"
 #include "storaged/serve/evaluations.h"
 #include "storaged/serve/expiry.h"
 #include "storaged/serve/exports.h"
@@ -47,7 +48,9 @@ struct storaged {
     struct lock_waits *lock_waits;
     struct token_calls *token_calls;
     struct scrub_steps scrub_steps;
-    struct archive *archive; /* NULL: backup_dir is not set */
+    struct archive_options archive_options;
+    struct archive *archive; /* NULL: backup_dir is not set, or the store is unusable */
+    struct damage damage;
     struct catch_up catch_up;
     bool has_deferred_fronts;  /* they wait for WELCOME until it has caught up */
     struct bus_server *server; /* NULL: it does not listen */
@@ -66,6 +69,8 @@ struct storaged {
 /* Listens on DATADIR_STORAGED_URL. All other members of `storaged` must be set. Errors as in
  * bus_server_new. */
 int storaged_listen(struct storaged *storaged, struct error *error);
+/* Starts the continuous backup, if one is wanted and can begin. Returns 0 or a negative errno. */
+int storaged_start_archive(struct storaged *storaged);
 /* Closes all connections. The store may still work afterwards, to finish a checkpoint. */
 void storaged_stop_listening(struct storaged *storaged);
 /* The callback for install_options.on_ended: answers the requests that waited for the end. */

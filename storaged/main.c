@@ -169,11 +169,11 @@ static void on_install_failed(void *context, int code, const char *reason)
     loop_stop(storaged->loop, EXIT_CODE_FAILURE);
 }
 
-/* The next start checks the file. */
 static void on_map_lost(const char *line)
 {
     char reason[600];
     logger_error("page_damaged", "reason=%s", logger_quoted(reason, sizeof(reason), line));
+    damage_leave_unusable(line);
     _exit(EXIT_CODE_FAILURE);
 }
 
@@ -214,7 +214,7 @@ static int prepare(struct storaged *storaged, const struct config *config, struc
         logger_info("small_address_space", "store_bytes_max=%llu",
                     (unsigned long long)pager_file_bytes_max());
     if (!code)
-        code = store_open(&storaged->store, DATADIR_TREE_PATH, error);
+        code = damage_open_store(&storaged->damage, &storaged->store, error);
     if (!code)
         store_configure_history(storaged->store, config);
     return code;
@@ -222,13 +222,13 @@ static int prepare(struct storaged *storaged, const struct config *config, struc
 
 static int start_archive(struct storaged *storaged, const struct config *config)
 {
-    struct archive_options options = {.loop = storaged->loop,
-                                      .store = storaged->store,
-                                      .fetcher = storaged->fetcher,
-                                      .backup_dir = config->backup_dir,
-                                      .node_id = config->node_id,
-                                      .bytes_max = config->backup_bytes_max};
-    return config->backup_dir[0] ? archive_new(&storaged->archive, &options) : 0;
+    storaged->archive_options = (struct archive_options){.loop = storaged->loop,
+                                                         .store = storaged->store,
+                                                         .fetcher = storaged->fetcher,
+                                                         .backup_dir = config->backup_dir,
+                                                         .node_id = config->node_id,
+                                                         .bytes_max = config->backup_bytes_max};
+    return storaged_start_archive(storaged);
 }
 
 static int start(struct storaged *storaged, const struct config *config, struct error *error)

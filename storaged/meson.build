@@ -38,6 +38,7 @@ storaged_sources = files(
   'serve/backups.c',
   'serve/catch_up.c',
   'serve/countdowns.c',
+  'serve/damage.c',
   'serve/evaluations.c',
   'serve/expiry.c',
   'serve/exports.c',

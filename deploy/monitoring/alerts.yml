@@ -121,6 +121,14 @@ groups:
           section: Replace a machine or a disk
           runbook: deploy/docs/clustering.md#replace-a-node
 
+      - alert: ConureRepaired
+        expr: conure_repairs > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has found damaged files, and begun {{ $value }} repairs: check its disk'
+          section: Damaged files
+          runbook: deploy/docs/damage.md#repair
+
       - alert: ConureBackupIncomplete
         expr: conure_backup_healthy == 0 or time() - conure_backup_timestamp_seconds > 300
         for: 10m

@@ -59,6 +59,9 @@ static const struct figure raft_figures[] = {
      AT(raft_status, state_differences)},
     {"conure_scrub_timestamp_seconds", "When the last scrub of this node ended; 0: never.",
      AT(raft_status, scrubbed_ms), 1000},
+    {"conure_repairs",
+     "Repairs of damaged files that this node has begun since raft/repairs was deleted.",
+     AT(raft_status, repairs)},
 };
 
 static const struct figure peer_figures[] = {

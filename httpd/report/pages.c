@@ -64,6 +64,7 @@ static void status_add_raft(cJSON *object, const struct raft_status *raft)
     text_format_time(raft->scrubbed_ms, time);
     if (raft->scrubbed_ms)
         cJSON_AddStringToObject(object, "scrub_time", time);
+    json_add_number(object, "repairs", raft->repairs);
 }
 
 static void status_add_store(cJSON *object, const struct store_status *store, bool shows_hash)

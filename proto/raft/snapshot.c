@@ -104,6 +104,12 @@ const struct format snapshot_begin_format = {
             MEMBER_UP_TO(snapshot_begin, leader_term, LIMIT_RAFT_NUMBER_MAX)),
     .is_valid = begin_is_valid};
 
+const struct format store_damaged_format = {sizeof(struct store_damaged),
+                                            MEMBERS(MEMBER(store_damaged, text))};
+
+const struct format snapshot_wanted_format = {sizeof(uint64_t),
+                                              MEMBERS(NUMBER_UP_TO(LIMIT_RAFT_NUMBER_MAX))};
+
 const struct format install_begin_format = {
     sizeof(struct install_begin),
     MEMBERS(MEMBER_UP_TO(install_begin, index, LIMIT_RAFT_NUMBER_MAX),

@@ -92,6 +92,17 @@ int install_records_decode(const uint8_t *chunk, size_t chunk_bytes,
                            struct install_records *ret_records);
 bool install_records_next(struct install_records *records, struct install_record *ret_record);
 
+/* ---- for a damaged node (raftd/replication/repair.h) ---- */
+
+struct store_damaged {
+    char text[256];
+};
+MESSAGE_FORMAT(store_damaged, store_damaged)
+
+/* SNAPSHOT_WANTED asks the leader for a snapshot with at least this index; 0: for none yet. The reply
+ * has the last index of the leader's log. */
+NUMBER_FORMAT(snapshot_wanted)
+
 /* ---- to the other storaged ---- */
 
 struct snapshot_begin {

@@ -74,7 +74,8 @@ const struct format raft_status_format = {
         SUMMARY_HEAD, MEMBER(raft_status, metrics.leaders), HISTOGRAM(raft_status, metrics.syncs),
         PROCESS(raft_status), MEMBER(raft_status, metrics.synced_index), SINCE(9),
         MEMBER(raft_status, availability.reason.code), MEMBER(raft_status, availability.has_doubt),
-        MEMBER(raft_status, availability.is_behind), MEMBER(raft_status, scrubbed_ms)),
+        MEMBER(raft_status, availability.is_behind), MEMBER(raft_status, scrubbed_ms),
+        MEMBER(raft_status, repairs)),
     &member_format};
 
 static const struct format summary_member_format = {sizeof(struct status_member),

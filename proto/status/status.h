@@ -95,6 +95,7 @@ struct raft_status {
     uint64_t entries_written;   /* since this start */
     uint64_t diverged_index;    /* where this node's state was found to differ; 0: it was not */
     uint64_t state_differences; /* only on the leader: differences found on other nodes */
+    uint64_t repairs;           /* that this node has begun, according to raft/repairs */
     bool storaged_up;
     uint64_t
         instance; /* a random number for each start, which distinguishes nodes with the same name */

@@ -152,7 +152,7 @@ static void consensus_end_step(struct consensus *consensus)
                                 update->contradiction.own_term, update->contradiction.leader_term);
     for (uint32_t i = 0; i < update->reads_count; i++)
         events_on_read(options->raftd, update->reads[i], update->read_index);
-    assert(log_last_index(consensus->log) == consensus->raft.terms.last_index);
+    assert(!consensus->log || log_last_index(consensus->log) == consensus->raft.terms.last_index);
     consensus->is_stepping = false;
 }
 
@@ -339,9 +339,16 @@ static void consensus_log_loss(const struct consensus *consensus, uint64_t membe
 void consensus_message(struct consensus *consensus, const struct raft_message *message)
 {
     bool is_accepted = consensus->phase == PHASE_RUNNING ||
-                       (consensus->phase == PHASE_INSTALLING && message->type == RAFT_HEARTBEAT);
+                       (consensus->phase > PHASE_WAITING && message->type == RAFT_HEARTBEAT);
     if (!is_accepted || message->type == RAFT_APPEND || !is_term_possible(consensus, message->term))
         return;
+    /* Without its log, the node must not report the acknowledged entry as lost: it gets that one back. */
+    struct raft_message heartbeat;
+    if (consensus->damaged_path[0]) {
+        heartbeat = *message;
+        heartbeat.index = heartbeat.log_term = 0;
+        message = &heartbeat;
+    }
     bool was_known = lost_index_of(consensus, message->from) != 0;
     consensus_step(consensus, (struct raft_event){.type = RAFT_ON_MESSAGE, .message = message});
     if (!was_known && lost_index_of(consensus, message->from))
@@ -488,12 +495,18 @@ void consensus_snapshot_sent(struct consensus *consensus, uint64_t member, uint6
 
 /* ---- receiving a snapshot ---- */
 
+bool consensus_takes_snapshots(const struct consensus *consensus)
+{
+    return consensus->phase == PHASE_RUNNING || consensus->phase == PHASE_WITHOUT_LOG;
+}
+
 int consensus_install_begin(struct consensus *consensus, uint64_t index, uint64_t term,
                             const uint8_t *configuration, size_t configuration_bytes)
 {
     struct install install = {.is_pending = true, .index = index, .term = term};
     struct wire_reader body = wire_reader_of(configuration, configuration_bytes);
-    if (consensus->phase != PHASE_RUNNING || !raft_needs_snapshot(&consensus->raft, index, term))
+    if (!consensus_takes_snapshots(consensus) ||
+        !raft_needs_snapshot(&consensus->raft, index, term))
         return -ESTALE;
     if (index == 0 || membership_decode(&body, &install.membership))
         return -EPROTO;
@@ -508,6 +521,19 @@ int consensus_install_begin(struct consensus *consensus, uint64_t index, uint64_
         consensus_fail(code, "hard state");
     consensus->phase = PHASE_INSTALLING;
     return 0;
+}
+
+int consensus_install_store(struct consensus *consensus, uint64_t index, uint64_t term)
+{
+    if (consensus->phase != PHASE_RUNNING || !index ||
+        !terms_knows(&consensus->raft.terms, index) ||
+        terms_at(&consensus->raft.terms, index) != term)
+        return -ESTALE;
+    log_wait_durable(consensus->log);
+    consensus_on_committed(consensus, index, term);
+    bool is_ready =
+        consensus_apply_index(consensus) >= index && events_on_install(consensus->options.raftd);
+    return is_ready ? 0 : -EAGAIN;
 }
 
 /* ---- state ---- */
@@ -526,6 +552,7 @@ void consensus_flush(struct consensus *consensus)
     if (!consensus->members_changed)
         return;
     consensus->members_changed = false;
+    consensus_note_replicated(consensus);
     events_on_members(consensus->options.raftd);
 }
 

@@ -3,13 +3,16 @@
  * what became durable.
  *
  *   NO_CLUSTER ------> WAITING ------> RUNNING <------> INSTALLING
+ *                         '----------> WITHOUT_LOG <--------'
  *
  *   NO_CLUSTER  the node belongs to no cluster, until it creates one or accepts an invitation
  *   WAITING     for the status of storaged; a node with state on disk starts here
  *   RUNNING     takes part in its cluster
  *   INSTALLING  a snapshot is replacing store and log
+ *   WITHOUT_LOG the log was damaged at the start, and waits to be replaced. The node no longer knows
+ *               which entries it has acknowledged, so it neither votes nor takes entries
  *
- * The core runs only in RUNNING. While INSTALLING, it still answers heartbeats. */
+ * The core runs only in RUNNING. In the last two, it only answers heartbeats. */
 #pragma once
 
 #include "common/config/config.h"
@@ -128,8 +131,10 @@ const struct membership *consensus_membership(const struct consensus *consensus)
 /* Empty if there is no leader, or it is not a member. */
 void consensus_fill_hint(const struct consensus *consensus, struct leader_hint *ret_hint);
 const struct hard_state *consensus_hard_state(const struct consensus *consensus);
-/* NULL in NO_CLUSTER, and for a short time in INSTALLING. */
+/* NULL in NO_CLUSTER and WITHOUT_LOG, and for a short time in INSTALLING. */
 struct log *consensus_log(const struct consensus *consensus);
+/* What is wrong with the log, whether it is open or not; NULL: nothing. */
+const char *consensus_log_damage(const struct consensus *consensus);
 
 /* ---- proposals and reads ---- */
 
@@ -192,6 +197,8 @@ void consensus_invited(struct consensus *consensus, const struct invite *invite,
 
 /* ---- receiving a snapshot ---- */
 
+/* Whether the node follows a leader, and may take a snapshot from it. */
+bool consensus_takes_snapshots(const struct consensus *consensus);
 /* Makes durable that the store is about to be replaced by this snapshot. From now on the core
  * answers only heartbeats, until storaged reports its status (consensus_on_store_status). This
  * status shows whether the store was replaced. Errors: -EPROTO: the configuration is invalid;
@@ -199,8 +206,15 @@ void consensus_invited(struct consensus *consensus, const struct invite *invite,
 int consensus_install_begin(struct consensus *consensus, uint64_t index, uint64_t term,
                             const uint8_t *configuration, size_t configuration_bytes);
 
+/* Prepares for a snapshot that replaces only the store, because the log contains its last entry. The
+ * later entries stay, since they may have been acknowledged. The old and the new store both fit this log,
+ * so a crash needs no further step. Errors as above. */
+int consensus_install_store(struct consensus *consensus, uint64_t index, uint64_t term);
+
 /* ---- compacting the log ---- */
 
+/* Removes what storaged has stored, if no follower needs it or if it is damaged. */
+void consensus_compact(struct consensus *consensus);
 /* storaged has stored the entries up to `durable_index` durably. Compacts the log, but keeps some
  * entries for followers that are behind. */
 void consensus_on_store_durable(struct consensus *consensus, uint64_t durable_index);

@@ -157,8 +157,9 @@ static int answer_own_cluster(struct consensus *consensus, const struct invite *
     const struct install *install = &consensus->hard_state.install;
     /* Its log still belongs to the old cluster. */
     bool is_entering = install->is_pending && !install->index;
-    bool has_log = !is_entering && (consensus->hard_state.compacted_index > 0 ||
-                                    (consensus->log && log_last_index(consensus->log) > 0));
+    bool has_log =
+        !is_entering && (consensus->hard_state.compacted_index > 0 || consensus->damaged_path[0] ||
+                         (consensus->log && log_last_index(consensus->log) > 0));
     if (invite->number != consensus->hard_state.identity.number && has_log)
         return refuse(invited, PROTO_STATUS_REFUSED,
                       "its data directory belongs to a member that was removed or replaced; delete "

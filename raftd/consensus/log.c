@@ -2,11 +2,13 @@
  * has stored them. */
 #include "raftd/consensus/private.h"
 
+#include "common/datadir.h"
 #include "common/file.h"
 #include "common/limits.h"
 #include "common/logger.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -46,11 +48,20 @@ int consensus_open_log(struct consensus *consensus, struct error *error)
         .on_disk_full = on_log_full,
         .on_failed = on_log_failed,
         .context = consensus,
+        .damaged_path = file_is_present(DATADIR_REPLICATED_PATH) ? &consensus->damaged_path : NULL,
     };
     uint64_t cut_bytes = 0;
+    consensus->damaged_path[0] = '\0';
     memcpy(options.cluster_id, consensus->hard_state.identity.cluster_id,
            sizeof(options.cluster_id));
     int code = log_open(&consensus->log, &options, &cut_bytes, error);
+    if (consensus->damaged_path[0]) {
+        char quoted[ERROR_TEXT_BYTES + 8];
+        logger_error("log_damaged", "reason=%s",
+                     logger_quoted(quoted, sizeof(quoted), error->text));
+        consensus->damage = *error;
+        return 0;
+    }
     if (!code && cut_bytes)
         logger_warning("log_tail_removed", "last_index=%llu bytes=%llu",
                        (unsigned long long)log_last_index(consensus->log),
@@ -61,6 +72,33 @@ int consensus_open_log(struct consensus *consensus, struct error *error)
                          (unsigned long long)consensus->hard_state.raft.term,
                          (unsigned long long)log_last_term(consensus->log));
     return code;
+}
+
+/* ---- damage ---- */
+
+/* Damaged files do not tell whether the node has other members, so this is noted beforehand. */
+void consensus_note_replicated(const struct consensus *consensus)
+{
+    const struct membership *membership = &consensus->membership;
+    bool has_other_voter = false;
+    int fd;
+    for (uint32_t i = 0; i < membership->count; i++)
+        has_other_voter = has_other_voter || (membership->servers[i].voter &&
+                                              membership->numbers[i] != consensus->raft.self);
+    if (consensus->phase != PHASE_RUNNING ||
+        has_other_voter == file_is_present(DATADIR_REPLICATED_PATH))
+        return;
+    if (!has_other_voter)
+        (void)file_unlink("raft.replicated", DATADIR_REPLICATED_PATH);
+    else if (!file_open("raft.replicated", DATADIR_REPLICATED_PATH, O_WRONLY | O_CREAT, 0600, &fd))
+        file_close(fd);
+}
+
+const char *consensus_log_damage(const struct consensus *consensus)
+{
+    if (consensus->damaged_path[0])
+        return consensus->damage.text;
+    return consensus->log ? log_damage(consensus->log) : NULL;
 }
 
 /* ---- compacting ---- */
@@ -111,8 +149,12 @@ void consensus_compact(struct consensus *consensus)
         return;
     if (durable_index > consensus_apply_index(consensus))
         durable_index = consensus_apply_index(consensus); /* storaged never received later ones */
-    uint64_t index =
-        log_compactable_index(consensus->log, index_to_compact(consensus, durable_index), &term);
+    uint64_t index = index_to_compact(consensus, durable_index);
+    if (log_damage(consensus->log) && consensus->phase == PHASE_RUNNING) {
+        uint64_t last_damaged = log_close_damaged(consensus->log, consensus->membership.index);
+        index = MAX(index, MIN(last_damaged, durable_index));
+    }
+    index = log_compactable_index(consensus->log, index, &term);
     /* While the newest configuration is a later entry, its predecessor may still be in force at
      * `index`, and only the log contains it. */
     if (index == 0 || consensus->membership.index > index || consensus->phase != PHASE_RUNNING)

@@ -28,7 +28,7 @@ static int load_members(struct consensus *consensus, uint64_t index, struct memb
     return 0;
 }
 
-/* Initializes the core from the hard state and the log. */
+/* Initializes the core from the hard state and the log. Without a log, it has no entries or members. */
 static int start_core(struct consensus *consensus, struct error *error)
 {
     static struct raft_start start; /* large */
@@ -41,10 +41,14 @@ static int start_core(struct consensus *consensus, struct error *error)
                    .heartbeat_ms = config->heartbeat_interval_ms,
                    .disk_ms = 4 * config->election_timeout_ms},
         .hard_state = consensus->hard_state.raft,
-        .terms = *log_terms_found(consensus->log),
-        .commit_index = consensus->hard_state.compacted_index,
         .random = consensus_random(consensus),
     };
+    if (!consensus->log) {
+        raft_init(&consensus->raft, &start);
+        return 0;
+    }
+    start.terms = *log_terms_found(consensus->log);
+    start.commit_index = consensus->hard_state.compacted_index;
     int code =
         load_members(consensus, log_configuration_before_index(consensus->log), &before, error);
     if (!code)
@@ -116,6 +120,8 @@ static int finish_install(struct consensus *consensus, struct error *error)
     state.membership.index = is_other_cluster ? 0 : install->index;
     log_close(consensus->log);
     consensus->log = NULL;
+    if (consensus->damaged_path[0])
+        (void)file_rename("log.remove", consensus->damaged_path, DATADIR_DAMAGED_LOG_PATH);
     int code = log_remove_files();
     if (!code && install->index)
         code = log_create_file(state.identity.cluster_id, install->index, install->term);
@@ -164,7 +170,9 @@ static int end_install(struct consensus *consensus, uint64_t stored_index, uint6
     int code = is_done ? finish_install(consensus, error) : cancel_install(consensus, error);
     if (code || !is_running)
         return code;
-    consensus->phase = PHASE_RUNNING;
+    if (is_done && !consensus->log) /* the next start asks for another snapshot */
+        consensus_fail(-EBADMSG, "new log");
+    consensus->phase = consensus->log ? PHASE_RUNNING : PHASE_WITHOUT_LOG;
     consensus->tick_ms = loop_now_ms(consensus->options.loop);
     if (is_done)
         report_installed(consensus);
@@ -190,6 +198,8 @@ static uint64_t log_term_at(struct consensus *consensus, uint64_t index)
 {
     struct log *log = consensus->log;
     struct term_find find = {0};
+    if (consensus->phase == PHASE_RUNNING && terms_knows(&consensus->raft.terms, index))
+        return terms_at(&consensus->raft.terms, index);
     if (index < log_first_index(log))
         return terms_at(log_terms_found(log), index);
     return log_read(log, index, index, term_on_record, &find) ? 0 : find.term;
@@ -257,6 +267,16 @@ static int start_running(struct consensus *consensus, uint64_t stored_index, str
     return 0;
 }
 
+static int start_without_log(struct consensus *consensus, struct error *error)
+{
+    if (consensus->phase != PHASE_WAITING)
+        return 0;
+    consensus->phase = PHASE_WITHOUT_LOG;
+    consensus->membership = (struct membership){0};
+    consensus->members_changed = true;
+    return start_core(consensus, error);
+}
+
 int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index,
                               uint64_t stored_term, enum consensus_next *ret_next,
                               struct error *error)
@@ -271,6 +291,8 @@ int consensus_on_store_status(struct consensus *consensus, uint64_t stored_index
     }
     if (install->is_pending)
         code = end_install(consensus, stored_index, stored_term, error);
+    if (!code && consensus->damaged_path[0])
+        return start_without_log(consensus, error);
     if (!code)
         code = check_overlap(consensus, stored_index, stored_term, error);
     uint64_t applied_index = code ? 0 : check_applied_file(consensus, stored_index);
@@ -318,9 +340,10 @@ static int open_state(struct consensus *consensus, struct error *error)
         return 0;
     }
     code = consensus_open_log(consensus, error);
-    return code ? code
-                : load_members(consensus, log_configuration_index(consensus->log),
-                               &consensus->membership, error);
+    return code || !consensus->log
+               ? code
+               : load_members(consensus, log_configuration_index(consensus->log),
+                              &consensus->membership, error);
 }
 
 int consensus_open(struct consensus **ret_consensus, const struct consensus_options *options,

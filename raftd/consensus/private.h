@@ -7,10 +7,11 @@
 #define CONSENSUS_INVITATION_MS 5000u
 
 enum consensus_phase {
-    PHASE_NO_CLUSTER, /* the node belongs to no cluster and has no state on disk */
-    PHASE_WAITING,    /* for the status of storaged */
-    PHASE_RUNNING,    /* the core is running */
-    PHASE_INSTALLING, /* a snapshot is replacing the store */
+    PHASE_NO_CLUSTER,  /* the node belongs to no cluster and has no state on disk */
+    PHASE_WAITING,     /* for the status of storaged */
+    PHASE_WITHOUT_LOG, /* it is damaged; the core only follows the leader, for a snapshot */
+    PHASE_RUNNING,     /* the core is running */
+    PHASE_INSTALLING,  /* a snapshot is replacing the store */
 };
 
 /* The clock of another member, as its last message told it. */
@@ -27,7 +28,9 @@ struct consensus {
     struct hard_state hard_state;
     struct membership membership; /* in force: raft.configuration with addresses */
     struct log *log;
-    uint64_t random_state; /* of consensus_random */
+    char damaged_path[SEGMENT_NAME_BYTES]; /* the log cannot be opened because of this file */
+    struct error damage;                   /* what is wrong with it */
+    uint64_t random_state;                 /* of consensus_random */
     uint64_t store_durable_index, keep_after_index, keep_bytes;
     uint64_t store_reports;
     struct loop_timer tick_timer;
@@ -64,5 +67,7 @@ int consensus_load_membership(struct consensus *consensus, uint64_t index,
  * node forever. If the cluster still exists, its leader invites the node again, with a new member
  * number. */
 void consensus_expire_invitation(struct consensus *consensus);
+/* Damage that a snapshot can repair is no error: the log stays NULL, and `damaged_path` is set. */
 int consensus_open_log(struct consensus *consensus, struct error *error);
-void consensus_compact(struct consensus *consensus);
+/* Keeps DATADIR_REPLICATED_PATH up to date. */
+void consensus_note_replicated(const struct consensus *consensus);

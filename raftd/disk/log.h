@@ -32,6 +32,8 @@ struct log_options {
     void (*on_disk_full)(void *context);
     void (*on_failed)(void *context, int code); /* the process must exit (invariant 7) */
     void *context;
+    /* If log_open fails because one file is damaged or unreadable, this gets its path. May be NULL. */
+    char (*damaged_path)[SEGMENT_NAME_BYTES];
 };
 
 /* Opens the log in raft/. Errors come with a text: -EBADMSG (damage), -EPROTO (another format or
@@ -81,6 +83,8 @@ void log_append(struct log *log, uint64_t term, enum entry_kind kind, const void
                 size_t data_bytes);
 /* Passes the appended entries to the writer if it is idle. Call at turn end. */
 void log_flush(struct log *log);
+/* Blocks until all appended entries are durable, unless the log fails or waits for space. */
+void log_wait_durable(struct log *log);
 /* Removes the entry `index`, which must be in the log, and all after it. `last_term` is the term of
  * the entry before. Blocks until this is durable, which is acceptable because leaders rarely
  * disagree. After a crash, some of the entries may still be there, without a gap. Returns 0 or a
@@ -88,7 +92,7 @@ void log_flush(struct log *log);
 int log_truncate(struct log *log, uint64_t index, uint64_t last_term);
 
 /* Calls `fn` for the entries `index` to `last`, which must be in the log, until it returns false.
- * -EBADMSG: a file was damaged since the log was opened. */
+ * -EBADMSG: a file was damaged since the log was opened; log_note_damage has been called. */
 typedef bool log_visit_fn(void *context, const struct record *record);
 int log_read(struct log *log, uint64_t index, uint64_t last, log_visit_fn *fn, void *context);
 /* Frees the memory of entries up to `index`. They can still be read from the files. */
@@ -105,3 +109,16 @@ uint64_t log_compactable_index(struct log *log, uint64_t index, uint64_t *ret_te
 int log_compact(struct log *log, uint64_t index);
 /* Deletes the removed segments that were kept for further ones, because the disk needs the space. */
 void log_give_back(struct log *log);
+
+/* ---- damage in an open log ----
+ *
+ * A damaged segment stays in the log until it can be compacted. It then gets the name
+ * DATADIR_DAMAGED_LOG_PATH, instead of being used again. */
+
+/* The segment with this entry is damaged, or the empty one after it. `text` names file and offset. */
+void log_note_damage(struct log *log, uint64_t index, const char *text);
+/* That text, while a damaged segment is in the log; otherwise NULL. */
+const char *log_damage(const struct log *log);
+/* Ends the damaged segments and the one with the entry `index`, so that they can be compacted. Returns
+ * their last entry. */
+uint64_t log_close_damaged(struct log *log, uint64_t index);

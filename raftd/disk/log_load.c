@@ -162,6 +162,8 @@ static int log_load_segments(struct log *log, const uint64_t *firsts, size_t cou
         segment->fd = -1;
         log_add_segment(log, segment);
         int code = segment_load(log, segment, i + 1 == count, ret_tail, error);
+        if ((code == -EBADMSG || code == -EIO) && log->options.damaged_path)
+            memcpy(*log->options.damaged_path, segment->path, sizeof(segment->path));
         uint64_t end = log->last_index;
         log->last_index = end_before;
         if (!code)

@@ -38,6 +38,7 @@ struct log {
     bool has_commands;
     uint64_t clock_ms; /* log_clock_ms */
     bool has_failed;
+    char damage[ERROR_TEXT_BYTES]; /* the last text of log_note_damage */
     struct writer_job job;         /* is running, or waits for space */
     struct loop_timer space_timer; /* set while the job waits for space */
     enum writer_spare spare;
@@ -65,3 +66,5 @@ int log_load(struct log *log, uint64_t *ret_torn_bytes, struct error *error);
 
 /* log_write.c */
 int log_start_writer(struct log *log);
+/* Begins an empty segment, and waits until it is durable. */
+void log_begin_segment(struct log *log);

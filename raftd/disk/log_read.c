@@ -84,7 +84,13 @@ static int read_from_file(struct log *log, uint64_t *index, uint64_t last, log_v
     if (!code)
         *may_continue = visit_bytes(segment, bytes, length, index, last, fn, context, &code);
     free(bytes);
-    return code == -ENODATA ? -EBADMSG : code;
+    if (code != -ENODATA && code != -EBADMSG)
+        return code;
+    struct error damage;
+    code = error_set(&damage, -EBADMSG, "%s is damaged at offset %llu: a record is broken",
+                     segment->path, (unsigned long long)segment_offset(segment, *index));
+    log_note_damage(log, *index, damage.text);
+    return code;
 }
 
 int log_read(struct log *log, uint64_t index, uint64_t last, log_visit_fn *fn, void *context)

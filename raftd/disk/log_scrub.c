@@ -1,7 +1,6 @@
 #include "raftd/disk/log_scrub.h"
 
 #include "common/file.h"
-#include "common/logger.h"
 #include "raftd/disk/log_private.h"
 
 #include <stdlib.h>
@@ -86,15 +85,6 @@ int log_scrub_read(struct log_scrub *scrub)
     file_close(scrub->fd);
     free(bytes);
     return code;
-}
-
-/* To be deleted when log.h has a function of this name, which also has the log repaired. */
-static void log_note_damage(struct log *log, uint64_t index, const char *text)
-{
-    char reason[600];
-    (void)log;
-    logger_error("log_damaged", "index=%llu reason=%s", (unsigned long long)index,
-                 logger_quoted(reason, sizeof(reason), text));
 }
 
 int log_scrub_end(struct log_scrub *scrub, struct log *log, int code)

@@ -2,6 +2,7 @@
  * beginning when storaged has stored them (compacting). */
 #include "raftd/disk/log_private.h"
 
+#include "common/datadir.h"
 #include "common/file.h"
 #include "common/limits.h"
 
@@ -18,16 +19,6 @@
 #define QUIET_MS 60000u
 
 /* ---- truncating ---- */
-
-/* Waits until all appended entries are durable, unless the log fails or waits for space. */
-static void log_wait_durable(struct log *log)
-{
-    while (!log->has_failed && !log_is_waiting_for_space(log) &&
-           (log->is_writing || log->waiting)) {
-        log_flush(log);
-        writer_wait(log->writer);
-    }
-}
 
 static int segment_remove_newest(struct log *log)
 {
@@ -169,7 +160,10 @@ int log_compact(struct log *log, uint64_t index)
     int code = 0;
     while (!code && log->oldest && log->oldest->next && log->oldest->last_index <= index) {
         struct segment *segment = log->oldest;
-        if (!writer_recycle(log->writer, segment->header.first_index, recycled_max(log, segment)))
+        if (segment->is_damaged)
+            code = file_rename("log.compact", segment->path, DATADIR_DAMAGED_LOG_PATH);
+        else if (!writer_recycle(log->writer, segment->header.first_index,
+                                 recycled_max(log, segment)))
             code = file_unlink("log.compact", segment->path);
         log->oldest = segment->next;
         segment_free(segment);

@@ -35,12 +35,13 @@ static bool segment_has_space(const struct segment *segment, uint64_t bytes)
     return segment && segment->used_bytes + bytes <= segment->file_bytes;
 }
 
-static void batch_begin(struct log *log, uint64_t record_bytes)
+static void batch_begin(struct log *log, uint64_t record_bytes, bool needs_segment)
 {
     struct batch *batch = memory_new_zeroed(1, sizeof(*batch));
     batch->first_index = log->last_index + 1;
     batch->last_index = log->last_index;
-    if (!segment_has_space(log->newest, record_bytes)) {
+    batch->last_term = log->last_term;
+    if (needs_segment) {
         if (log->newest && log->newest->header.first_index == batch->first_index)
             log_forget_newest(log); /* it is empty, and the new file takes its name */
         struct segment *segment = log_new_segment(log, batch->first_index, log->last_term);
@@ -67,7 +68,7 @@ void log_append(struct log *log, uint64_t term, enum entry_kind kind, const void
 {
     uint64_t bytes = record_bytes_of((uint32_t)data_bytes);
     if (!log->collecting || !segment_has_space(log->collecting->segment, bytes))
-        batch_begin(log, bytes);
+        batch_begin(log, bytes, !segment_has_space(log->newest, bytes));
     struct batch *batch = log->collecting;
     struct segment *segment = batch->segment;
     struct record record = {
@@ -135,6 +136,21 @@ void log_flush(struct log *log)
     }
     memcpy(log->job.path, batch->segment->path, sizeof(log->job.path));
     writer_start(log->writer, &log->job);
+}
+
+void log_wait_durable(struct log *log)
+{
+    while (!log->has_failed && !log_is_waiting_for_space(log) &&
+           (log->is_writing || log->waiting)) {
+        log_flush(log);
+        writer_wait(log->writer);
+    }
+}
+
+void log_begin_segment(struct log *log)
+{
+    batch_begin(log, 0, true);
+    log_wait_durable(log);
 }
 
 static void log_retry_job(void *context)

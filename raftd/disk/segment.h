@@ -20,6 +20,7 @@
 #include "common/buffer.h"
 #include "common/error.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define SEGMENT_HEADER_BYTES 64u
@@ -49,6 +50,7 @@ struct segment {
     uint32_t *offsets;   /* of each record, in units of 8 bytes */
     uint32_t offsets_capacity;
     uint32_t last_crc; /* of the last record, or of the header */
+    bool is_damaged;   /* log_note_damage */
 };
 
 void segment_path(char into[SEGMENT_NAME_BYTES], uint64_t first_index);

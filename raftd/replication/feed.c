@@ -48,6 +48,8 @@ struct feed {
     uint64_t next_index;                   /* of the first entry in the next APPLY */
     uint64_t applied_index, durable_index; /* as storaged reported them last */
     uint16_t store_health;                 /* a PROTO_STATUS, as reported last */
+    struct store_damaged damage;
+    bool is_unusable, is_held;
     struct feed_call calls[FEED_CALLS_MAX];
     unsigned calls_count;
     struct hello storaged; /* its last greeting; zeros: there was none */
@@ -77,9 +79,12 @@ static void feed_on_answer(struct feed *feed)
 
 static void feed_on_cast(void *context, uint16_t type, struct wire_reader *body)
 {
-    (void)body;
+    struct feed *feed = context;
+    struct store_damaged damage;
     if (type == PROTO_APPLYING)
-        feed_on_answer(context);
+        feed_on_answer(feed);
+    else if (type == PROTO_STORE_DAMAGED && !store_damaged_decode(body, &damage))
+        feed->damage = damage;
 }
 
 /* ---- storaged's status ---- */
@@ -116,8 +121,12 @@ static bool feed_begin(struct feed *feed, const struct store_status *status)
     enum consensus_next next;
     struct error error = {""};
     consensus_on_store_clock(feed->options.consensus, status->clock_ms);
-    int code = consensus_on_store_status(feed->options.consensus, status->applied_index,
-                                         status->applied_term, &next, &error);
+    /* The stand-in for an unusable store has no entries, but does not contradict the log. */
+    const struct hard_state *state = consensus_hard_state(feed->options.consensus);
+    feed->is_unusable = status->health == PROTO_STATUS_DAMAGED && !status->applied_index;
+    int code = consensus_on_store_status(
+        feed->options.consensus, feed->is_unusable ? state->compacted_index : status->applied_index,
+        feed->is_unusable ? state->compacted_term : status->applied_term, &next, &error);
     if (code) {
         events_on_failed(feed->options.raftd, code, &error);
         return false;
@@ -130,7 +139,7 @@ static bool feed_begin(struct feed *feed, const struct store_status *status)
         return false;
     proposals_on_skipped(feed->options.proposals, status->applied_index);
     feed->next_index = status->applied_index + 1;
-    if (!feed->must_send_again)
+    if (!feed->must_send_again && !feed->is_unusable)
         logger_info("feeding", "from_index=%llu", (unsigned long long)feed->next_index);
     feed->must_send_again = false;
     return true;
@@ -176,6 +185,8 @@ static void feed_on_status(void *context, enum bus_end end, uint16_t type, struc
     feed->has_bad_status = false;
     if (feed->state == FEED_ASKING && !feed_begin(feed, &status))
         return;
+    if (status.health == PROTO_STATUS_DAMAGED && !feed->damage.text[0])
+        memcpy(feed->damage.text, status.health_text, sizeof(feed->damage.text));
     feed_note(feed, status.applied_index, status.durable_index, status.health);
 }
 
@@ -394,14 +405,16 @@ static bool feed_send(struct feed *feed, uint64_t commit_index)
     feed_begin_apply_and_answer(feed, commit_index);
     int code = log_read(consensus_log(feed->options.consensus), feed->next_index, commit_index,
                         feed_add_record, feed);
-    if (code) {
-        struct error error;
-        (void)error_set_errno(&error, code, "cannot read the log in raft/");
-        events_on_failed(feed->options.raftd, code, &error);
-        return false;
-    }
+    if (code) /* the next start finds the damage, and repairs the log or refuses it */
+        consensus_fail(code, "log read");
     bool is_full = feed->apply.length >= LIMIT_BATCH_BYTES_SOFT;
     return feed_call(feed) && is_full;
+}
+
+static bool feed_may_send(const struct feed *feed)
+{
+    return feed->state == FEED_FEEDING && !feed->is_held && !feed->is_unusable &&
+           consensus_is_running(feed->options.consensus);
 }
 
 static void feed_report_idle(void *context)
@@ -411,8 +424,8 @@ static void feed_report_idle(void *context)
     loop_timer_set(feed->options.loop, &feed->idle_timer,
                    loop_now_ms(feed->options.loop) + feed->options.idle_ms, feed_report_idle, feed);
     consensus_check_clock(consensus);
-    if (feed->state != FEED_FEEDING || feed->calls_count > 0 || !consensus_is_running(consensus) ||
-        !events_is_current(feed->options.raftd) || consensus_is_own_clock_fast(consensus) ||
+    if (!feed_may_send(feed) || feed->calls_count > 0 || !events_is_current(feed->options.raftd) ||
+        consensus_is_own_clock_fast(consensus) ||
         feed->next_index <= consensus_apply_index(consensus))
         return;
     feed_begin_apply(feed);
@@ -433,8 +446,7 @@ void feed_flush(struct feed *feed)
         bus_client_reset(feed->client); /* feed_on_welcome says why */
         return;
     }
-    while (may_continue && feed->state == FEED_FEEDING &&
-           consensus_is_running(feed->options.consensus) && feed->next_index <= commit_index &&
+    while (may_continue && feed_may_send(feed) && feed->next_index <= commit_index &&
            feed->calls_count < FEED_CALLS_MAX)
         may_continue = feed_send(feed, commit_index);
     buffer_clear(&feed->apply, 2 * LIMIT_BATCH_BYTES_SOFT);
@@ -545,7 +557,7 @@ bool feed_is_responsive(const struct feed *feed)
     uint64_t now_ms = loop_now_ms(feed->options.loop);
     if (!feed_is_up(feed))
         return now_ms - feed->down_since_ms < FEED_DISCONNECTED_MS_MAX;
-    return feed_silence_ms(feed) < FEED_SILENCE_MS_MAX;
+    return !feed->is_unusable && feed_silence_ms(feed) < FEED_SILENCE_MS_MAX;
 }
 
 uint64_t feed_silence_ms(const struct feed *feed)
@@ -557,6 +569,26 @@ uint16_t feed_health(const struct feed *feed)
 {
     const struct log *log = consensus_log(feed->options.consensus);
     return log && log_is_disk_full(log) ? PROTO_STATUS_NO_SPACE : feed->store_health;
+}
+
+const char *feed_damage(const struct feed *feed)
+{
+    return feed->damage.text[0] ? feed->damage.text : NULL;
+}
+
+bool feed_is_unusable(const struct feed *feed)
+{
+    return feed->is_unusable;
+}
+
+void feed_hold(struct feed *feed, bool is_held)
+{
+    feed->is_held = is_held;
+}
+
+void feed_on_installed(struct feed *feed)
+{
+    feed->damage.text[0] = '\0';
 }
 
 uint64_t feed_applied_index(const struct feed *feed)

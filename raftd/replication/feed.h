@@ -68,8 +68,8 @@ bool feed_pause(struct feed *feed);
 /* Requests storaged's status, and continues after its applied index. */
 void feed_request_status(struct feed *feed);
 bool feed_is_up(const struct feed *feed);
-/* False if storaged has been disconnected for FEED_DISCONNECTED_MS_MAX, or silent for
- * FEED_SILENCE_MS_MAX. */
+/* False if storaged has been disconnected for FEED_DISCONNECTED_MS_MAX, silent for
+ * FEED_SILENCE_MS_MAX, or if its store is unusable. */
 bool feed_is_responsive(const struct feed *feed);
 /* For how long a reply of storaged has been due. */
 uint64_t feed_silence_ms(const struct feed *feed);
@@ -78,6 +78,13 @@ void feed_probe(struct feed *feed);
 /* Whether this node can store keys (a PROTO_STATUS): the health of storaged, and the space for the
  * log. */
 uint16_t feed_health(const struct feed *feed);
+/* The damage that storaged has found, also before a restart; NULL: none since feed_on_installed. */
+const char *feed_damage(const struct feed *feed);
+void feed_on_installed(struct feed *feed);
+/* storaged only waits for a snapshot (storaged/serve/damage.h). */
+bool feed_is_unusable(const struct feed *feed);
+/* While the feed is held, it sends no entries. */
+void feed_hold(struct feed *feed, bool is_held);
 /* These two are as storaged reported them last. */
 uint64_t feed_applied_index(const struct feed *feed);
 uint64_t feed_durable_index(const struct feed *feed);

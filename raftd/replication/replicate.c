@@ -3,6 +3,7 @@
 #include "common/buffer.h"
 #include "common/limits.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 struct replicate {
@@ -39,8 +40,10 @@ static int send_append(const struct replicate_options *to, struct raft_message *
         *ret_sent = peers_send_entries(to->peers, message->to, &entries);
     if (!code && *ret_sent)
         consensus_sent(to->consensus, message->to, count);
+    else
+        *ret_sent = false;
     buffer_clear(&entries, 2 * LIMIT_BATCH_BYTES_SOFT);
-    return code;
+    return code == -EBADMSG ? 0 : code; /* the member gets a snapshot after the repair of the log */
 }
 
 void replicate_hurry(struct replicate *replicate)

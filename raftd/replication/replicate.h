@@ -25,6 +25,5 @@ struct replicate *replicate_new(const struct replicate_options *options);
 void replicate_free(struct replicate *replicate);
 /* A follower waits for the commit index, so it must be sent in this turn. */
 void replicate_hurry(struct replicate *replicate);
-/* Call at turn end. Returns 0 or a negative errno with which the process must exit, for example if
- * the log was damaged since it was opened. */
+/* Call at turn end. Returns 0 or a negative errno with which the process must exit. */
 int replicate_flush(struct replicate *replicate);

@@ -16,6 +16,7 @@ struct snapshot_in {
     uint64_t from; /* the member that sends a snapshot; 0: none */
     uint64_t index, term;
     LIST_HEAD(, passed) passed; /* calls that storaged has not answered yet */
+    bool keeps_log;             /* only the store is being replaced */
     bool must_answer_end;       /* the leader waits for the answer to END */
     struct bus_route end_route;
     char end_reason[SNAPSHOT_REASON_BYTES_MAX];
@@ -48,6 +49,13 @@ static void passed_free(struct passed *passed)
     free(passed);
 }
 
+static void on_end_answered(struct snapshot_in *in, bool is_installed)
+{
+    if (in->keeps_log)
+        snapshot_in_on_install_ended(in, is_installed);
+    feed_request_status(in->options.feed);
+}
+
 static void on_answered(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
     struct passed *passed = context;
@@ -56,15 +64,17 @@ static void on_answered(void *context, enum bus_end end, uint16_t type, struct w
                                   .reason = "storaged does not answer"};
     bool is_answer =
         end == BUS_REPLIED && type == PROTO_INSTALL_OK && !install_ok_decode(body, &reply);
-    if (passed->type == PROTO_INSTALL_BEGIN && reply.status == PROTO_STATUS_OK)
+    if (passed->type == PROTO_INSTALL_BEGIN && reply.status == PROTO_STATUS_OK) {
         logger_info("snapshot_receiving", "index=%llu term=%llu", (unsigned long long)in->index,
                     (unsigned long long)in->term);
+        repair_on_begun(in->options.repair);
+    }
     if (passed->type == PROTO_INSTALL_BEGIN && reply.status == PROTO_STATUS_NO_SPACE)
         in->from = 0;
     if (passed->type == PROTO_INSTALL_END) {
         if (is_answer)
             memcpy(in->end_reason, reply.reason, sizeof(in->end_reason));
-        feed_request_status(in->options.feed);
+        on_end_answered(in, reply.status == PROTO_STATUS_OK);
     } else {
         answer(&passed->route, reply.status, reply.reason);
     }
@@ -73,6 +83,8 @@ static void on_answered(void *context, enum bus_end end, uint16_t type, struct w
 
 void snapshot_in_on_install_ended(struct snapshot_in *in, bool is_installed)
 {
+    if (is_installed)
+        repair_on_installed(in->options.repair);
     if (!in->must_answer_end)
         return;
     in->must_answer_end = false;
@@ -103,6 +115,14 @@ static int pass_or_refuse(struct snapshot_in *in, const struct bus_route *route,
 
 /* ---- the three calls ---- */
 
+/* Without a log, the node cannot tell whether another snapshot has all that it has acknowledged. */
+static bool is_needed(const struct snapshot_in *in, uint64_t index, uint64_t term)
+{
+    return repair_takes(in->options.repair, index) ||
+           (consensus_is_running(in->options.consensus) &&
+            raft_needs_snapshot(consensus_raft(in->options.consensus), index, term));
+}
+
 static int on_begin(struct snapshot_in *in, uint64_t from, struct bus_request *request)
 {
     const struct raft *raft = consensus_raft(in->options.consensus);
@@ -118,9 +138,8 @@ static int on_begin(struct snapshot_in *in, uint64_t from, struct bus_request *r
                                    .index = begin.index,
                                    .log_term = begin.term};
     consensus_message(in->options.consensus, &message);
-    if (!consensus_is_running(in->options.consensus) || raft->leader != from ||
-        begin.leader_term != raft->hard_state.term ||
-        !raft_needs_snapshot(raft, begin.index, begin.term))
+    if (!consensus_takes_snapshots(in->options.consensus) || raft->leader != from ||
+        begin.leader_term != raft->hard_state.term || !is_needed(in, begin.index, begin.term))
         return answer(&request->route, PROTO_STATUS_REFUSED,
                       "this node does not need the snapshot, or has another leader");
     in->from = from;
@@ -134,7 +153,7 @@ static int on_begin(struct snapshot_in *in, uint64_t from, struct bus_request *r
 
 static bool is_expected(const struct snapshot_in *in, uint64_t from)
 {
-    return in->from == from && consensus_is_running(in->options.consensus) &&
+    return in->from == from && consensus_takes_snapshots(in->options.consensus) &&
            consensus_raft(in->options.consensus)->leader == from;
 }
 
@@ -150,6 +169,17 @@ static int on_chunk(struct snapshot_in *in, uint64_t from, struct bus_request *r
     return code;
 }
 
+static int prepare_install(struct snapshot_in *in, const struct install_end *end)
+{
+    struct consensus *consensus = in->options.consensus;
+    if (!is_needed(in, end->index, end->term))
+        return -ESTALE;
+    in->keeps_log = !raft_needs_snapshot(consensus_raft(consensus), end->index, end->term);
+    return in->keeps_log ? consensus_install_store(consensus, end->index, end->term)
+                         : consensus_install_begin(consensus, end->index, end->term,
+                                                   end->configuration, end->configuration_bytes);
+}
+
 static int on_end(struct snapshot_in *in, uint64_t from, struct bus_request *request)
 {
     struct wire_reader whole = request->body;
@@ -162,8 +192,7 @@ static int on_end(struct snapshot_in *in, uint64_t from, struct bus_request *req
         return answer(&request->route, PROTO_STATUS_REFUSED,
                       "there was no matching SNAPSHOT_BEGIN_TO");
     in->from = 0;
-    code = consensus_install_begin(in->options.consensus, end.index, end.term, end.configuration,
-                                   end.configuration_bytes);
+    code = prepare_install(in, &end);
     if (code == -EPROTO)
         return code;
     if (code)
@@ -175,7 +204,7 @@ static int on_end(struct snapshot_in *in, uint64_t from, struct bus_request *req
     snprintf(in->end_reason, sizeof(in->end_reason), "the connection to storaged was lost");
     wire_put_bytes(&body, whole.at, whole.left);
     if (pass_on(in, &request->route, PROTO_INSTALL_END, &body, SNAPSHOT_IN_END_MS_MAX))
-        feed_request_status(in->options.feed);
+        on_end_answered(in, false);
     buffer_free(&body);
     return 0;
 }
@@ -196,8 +225,7 @@ int snapshot_in_on_call(struct snapshot_in *in, uint64_t from, struct bus_reques
 bool snapshot_in_is_installing(const struct snapshot_in *in)
 {
     return in->must_answer_end ||
-           (in->from && is_expected(in, in->from) &&
-            raft_needs_snapshot(consensus_raft(in->options.consensus), in->index, in->term));
+           (in->from && is_expected(in, in->from) && is_needed(in, in->index, in->term));
 }
 
 struct snapshot_in *snapshot_in_new(const struct snapshot_in_options *options)

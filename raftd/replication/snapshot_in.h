@@ -9,10 +9,13 @@
  *
  * storaged's answer to INSTALL_END may be lost. So raftd requests its status afterwards: this shows
  * whether the store was replaced (consensus_on_store_status), and the leader is answered
- * accordingly. */
+ * accordingly.
+ *
+ * If the snapshot repairs the store (repair.h), and the log contains its last entry, the log and
+ * raft/hard_state stay as they are. If that answer is lost, the repair is repeated. */
 #pragma once
 
-#include "raftd/replication/feed.h"
+#include "raftd/replication/repair.h"
 
 #define SNAPSHOT_IN_MS_MAX 15000u      /* the time that storaged has for one chunk */
 #define SNAPSHOT_IN_END_MS_MAX 600000u /* the time to verify and sync the whole store */
@@ -23,6 +26,7 @@ struct snapshot_in_options {
     struct loop *loop;
     struct feed *feed;
     struct consensus *consensus;
+    struct repair *repair;
 };
 
 struct snapshot_in *snapshot_in_new(const struct snapshot_in_options *options);

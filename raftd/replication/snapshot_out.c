@@ -17,6 +17,7 @@ struct stream {
     struct snapshot_out *out;
     LIST_ENTRY(stream) link; /* in snapshot_out.all */
     uint64_t member;
+    bool is_wanted; /* the member has asked for it */
     bool is_over;
     unsigned calls; /* in flight */
     uint64_t view;
@@ -364,9 +365,18 @@ void snapshot_out_begin(struct snapshot_out *out, uint64_t member)
     buffer_free(&body);
 }
 
+void snapshot_out_begin_wanted(struct snapshot_out *out, uint64_t member)
+{
+    if (out->stream)
+        return;
+    snapshot_out_begin(out, member);
+    if (out->stream)
+        out->stream->is_wanted = true;
+}
+
 bool snapshot_out_is_sending(const struct snapshot_out *out, uint64_t member)
 {
-    return out->stream && out->stream->member == member;
+    return out->stream && out->stream->member == member && !out->stream->is_wanted;
 }
 
 void snapshot_out_stop_all(struct snapshot_out *out)

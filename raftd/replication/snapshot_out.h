@@ -1,4 +1,5 @@
-/* Sends a snapshot to a member that needs entries which the leader's log does not contain any more.
+/* Sends a snapshot to a member that needs entries which the leader's log does not contain any more, or that
+ * is damaged (repair.h).
  *
  * There is one transfer at a time. raftd reads the snapshot from a read view of its storaged in
  * chunks, and sends each chunk to the member's raftd, which passes it to its storaged. Several
@@ -45,6 +46,9 @@ struct snapshot_out *snapshot_out_new(const struct snapshot_out_options *options
 void snapshot_out_free(struct snapshot_out *out);
 /* Begins to send a snapshot to this member, unless one is being sent already. */
 void snapshot_out_begin(struct snapshot_out *out, uint64_t member);
+/* The same for a member that has asked for it. That one takes entries meanwhile, so the next function
+ * returns false for it. */
+void snapshot_out_begin_wanted(struct snapshot_out *out, uint64_t member);
 bool snapshot_out_is_sending(const struct snapshot_out *out, uint64_t member);
 /* This node is not the leader any more. */
 void snapshot_out_stop_all(struct snapshot_out *out);

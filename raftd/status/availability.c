@@ -175,6 +175,8 @@ static void decide(struct availability *availability, struct availability_state 
             reason_set(&state->reason, BECAUSE(removed_until_listed));
         else
             reason_set(&state->reason, BECAUSE(removed));
+    } else if (repair_explain(availability->options.repair, &state->reason)) {
+        state->kind = AVAILABILITY_LEARNING;
     } else if (consensus_membership(consensus)->count == 0) {
         state->kind = AVAILABILITY_WAITING;
         explain_waiting(availability, state);

@@ -7,7 +7,7 @@
 #include "raftd/consensus/consensus.h"
 #include "raftd/members/seeds.h"
 #include "raftd/peers/peers.h"
-#include "raftd/replication/feed.h"
+#include "raftd/replication/repair.h"
 
 /* How long a greeting from another cluster counts. Its members repeat it more than once a second; a
  * single forged one stops the node for no longer than this. */
@@ -23,6 +23,7 @@ struct availability_options {
     struct consensus *consensus;
     struct feed **feed;
     struct peers **peers;
+    const struct repair *repair;
     struct seeds **seeds;
     const struct cluster_keys *keys; /* NULL: there is no cluster_key_file */
 };

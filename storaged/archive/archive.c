@@ -274,8 +274,7 @@ static bool is_of_other_cluster(const struct archive *archive)
 {
     uint64_t applied = store_applied_index(archive->options.store);
     uint64_t last = archive->disk.last_index;
-    return last > 0 && applied <= last &&
-           (archive->is_replaced || last - applied >= REVISIONS_SKIPPED_MIN / 2);
+    return applied < last && (archive->is_replaced || last - applied >= REVISIONS_SKIPPED_MIN / 2);
 }
 
 static void on_opened(struct archive *archive)

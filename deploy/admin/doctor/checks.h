@@ -19,6 +19,7 @@ bool settings_are_defaults(const struct config *config);
 void check_settings(struct doctor *doctor); /* may replace doctor->config */
 void check_directory(struct doctor *doctor);
 void check_store(struct doctor *doctor);
+void check_repairs(struct doctor *doctor);
 void check_disk(struct doctor *doctor);
 void check_ports(struct doctor *doctor);
 void check_machine(struct doctor *doctor);

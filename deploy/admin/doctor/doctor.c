@@ -73,6 +73,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
         {"settings", check_settings},
         {"data_dir", check_directory},
         {"store", check_store},
+        {"repairs", check_repairs},
         {"disk", check_disk},
         {"ports", check_ports},
         {"memory", check_machine},

@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/config/owners.h"
 #include "common/datadir.h"
+#include "common/file.h"
 #include "deploy/admin/doctor/checks.h"
 #include "deploy/admin/node/place.h"
 
@@ -82,12 +83,21 @@ void check_store(struct doctor *doctor)
     int code = program_run(check, output, sizeof(output), NULL);
     output[strcspn(output, "\n")] = '\0';
     if (code)
-        finding_problem("clustering.md#replace-a-node",
-                        "%s: if the other members work, move the data directory away and start the "
-                        "node; otherwise restore a backup",
-                        output);
+        finding_problem(
+            "damage.md#repair", "%s: %s", output,
+            file_is_present(DATADIR_REPLICATED_PATH)
+                ? "start the node and run conure-repl scrub; the other members repair it"
+                : "if other members work, move the data directory away and start the "
+                  "node; otherwise restore a backup");
     else
         finding_ok("%s", output);
+}
+
+void check_repairs(struct doctor *doctor)
+{
+    if (!doctor->is_new && file_is_present(DATADIR_REPAIRS_PATH))
+        finding_warning("files of this node were damaged: " DATADIR_REPAIRS_PATH
+                        " lists the repairs. Check the disk, and then delete that file");
 }
 
 /* The median time of a small durable write, in milliseconds. Negative: errno. */

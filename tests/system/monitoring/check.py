@@ -49,6 +49,7 @@ INVENTED = {
     "ConureHistoryDropped": [("conure_store_history_dropped_bytes_total{%s}" % NODE, "0+0x300 4096+0x100"),
                              ('conure_store_history_dropped_bytes_total{instance="long-ago"}', "0 4096+0x400")],
     "ConureDataDiffers": [("conure_raft_state_hash_mismatch_index{%s}" % NODE, "7+0x400")],
+    "ConureRepaired": [("conure_repairs{%s}" % NODE, "1+0x400")],
     "ConureBackupIncomplete": [("conure_backup_timestamp_seconds{%s}" % NODE, "1+0x400")],
     "ConureCertificateExpires": [("conure_certificate_expires_timestamp_seconds{%s}" % NODE, "86400+0x400")],
 }

@@ -124,6 +124,7 @@ const struct sample samples[] = {
                         .availability = {AVAILABILITY_MEMBER, {"code", "why"}, .is_behind = true},
                         .is_empty = true,
                         .scrubbed_ms = 19,
+                        .repairs = 20,
                         .metrics = {12, {{13}, 14}, 7},
                         .process = {1, 2, 3, 4, 5, 6}}),
      RECORDS(status_member, {{{.id = "n1",
@@ -165,6 +166,7 @@ const struct sample samples[] = {
      "0000000300000000000000040000000000000005000000000000000600000000000000070000000000000004"
      "000000636f64650001"
      "1300000000000000"
+     "1400000000000000"
      "01000000020000006e3103000000683a3101000000750101000a000000000000000b00"
      "0000000000000000000000000000000000000000000000000000000000000000000000000000000000000000"
      "00000500000000000000060001000f0000000000000010000000000000001100000000000000000000000000"
@@ -503,6 +505,9 @@ const struct sample samples[] = {
     {PROTO_MEMBER_BARRIER, HEAD(barrier, {5, BARRIER_WAITING}), NULL, 0, "050000000000000001"},
     {PROTO_LEASE_POLL, HEAD(lease_poll, {3, 4, true, 1024}), NULL, 0,
      "030000000000000004000000000000000100040000"},
+    {PROTO_STORE_DAMAGED, HEAD(store_damaged, {"page"}), NULL, 0, "0400000070616765"},
+    {PROTO_SNAPSHOT_WANTED, NUMBER(5000), NULL, 0, "8813000000000000"},
+    {PROTO_SNAPSHOT_OFFERED, NUMBER(6000), NULL, 0, "7017000000000000"},
     {PROTO_APPLYING, NULL, NULL, 0, ""},
     {PROTO_LEASE_POLLED, NULL, RECORDS(propose_record, {{true, TEXT("\6\0\4\0\0\0\0\0\0\1")}}),
      "01000000010a00000006000400000000000001"},

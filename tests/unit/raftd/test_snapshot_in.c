@@ -35,6 +35,9 @@ static struct {
     struct install_reply reply;  /* the last */
     bool edge_is_down, is_running;
     int install_code;
+    bool has_no_log;
+    uint64_t repair_index; /* the least that repairs the node; 0: it is intact */
+    unsigned logs_kept, repairs_begun, repairs_ended;
 } world;
 
 /* ---- replaced functions ---- */
@@ -60,6 +63,38 @@ bool consensus_is_running(const struct consensus *consensus)
 {
     (void)consensus;
     return world.is_running;
+}
+
+bool consensus_takes_snapshots(const struct consensus *consensus)
+{
+    (void)consensus;
+    return world.is_running || world.has_no_log;
+}
+
+int consensus_install_store(struct consensus *consensus, uint64_t index, uint64_t term)
+{
+    (void)consensus;
+    ck_assert(index == INDEX && term == TERM);
+    world.logs_kept++;
+    return 0;
+}
+
+bool repair_takes(const struct repair *repair, uint64_t index)
+{
+    (void)repair;
+    return world.repair_index && index >= world.repair_index;
+}
+
+void repair_on_begun(struct repair *repair)
+{
+    (void)repair;
+    world.repairs_begun++;
+}
+
+void repair_on_installed(struct repair *repair)
+{
+    (void)repair;
+    world.repairs_ended++;
 }
 
 void consensus_message(struct consensus *consensus, const struct raft_message *message)
@@ -347,7 +382,44 @@ START_TEST(test_snapshot_in_invalid_bodies_are_refused)
 }
 END_TEST
 
-UNIT_MAIN("snapshot_in", test_snapshot_in_end_is_answered_when_the_store_has_reported,
+/* The status cannot show whether the store was replaced, because the old one may have the same index. */
+START_TEST(test_snapshot_in_repair_keeps_the_log_and_needs_the_answer)
+{
+    for (unsigned is_answered = 0; is_answered < 2; is_answered++) {
+        begin();
+        raft.commit_index = world.repair_index = INDEX;
+        take(2);
+        ck_assert_int_eq(leader_ends(LEADER, 30, INDEX), 0);
+        ck_assert(world.logs_kept == 1 && world.noted == 0 && world.repairs_begun == 1);
+        storaged_ends(is_answered ? BUS_REPLIED : BUS_PEER_GONE, PROTO_STATUS_OK, "");
+        ck_assert_uint_eq(world.answers[30], 1);
+        ck_assert_uint_eq(world.reply.status, is_answered ? PROTO_STATUS_OK : PROTO_STATUS_REFUSED);
+        ck_assert_uint_eq(world.repairs_ended, is_answered);
+        ck_assert_uint_eq(world.asked_anew, 1);
+        end();
+    }
+}
+END_TEST
+
+START_TEST(test_snapshot_in_without_a_log_takes_only_what_has_the_acknowledged_entries)
+{
+    begin();
+    world.is_running = false;
+    world.has_no_log = true;
+    world.repair_index = INDEX + 1;
+    ck_assert_int_eq(leader_begins(LEADER, 20, INDEX, 4), 0);
+    ck_assert_uint_eq(world.reply.status, PROTO_STATUS_REFUSED);
+    world.repair_index = INDEX;
+    take(1);
+    ck_assert_int_eq(leader_ends(LEADER, 30, INDEX), 0);
+    ck_assert(world.noted == 1 && world.logs_kept == 0);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("snapshot_in", test_snapshot_in_repair_keeps_the_log_and_needs_the_answer,
+          test_snapshot_in_without_a_log_takes_only_what_has_the_acknowledged_entries,
+          test_snapshot_in_end_is_answered_when_the_store_has_reported,
           test_snapshot_in_end_without_an_answer_requests_the_status,
           test_snapshot_in_unneeded_or_not_from_the_leader_is_refused,
           test_snapshot_in_another_sender_leader_or_end_is_refused,

@@ -1,0 +1,181 @@
+#include "raftd/replication/repair.h"
+
+#include "common/clock.h"
+#include "common/datadir.h"
+#include "common/limits.h"
+#include "common/logger.h"
+#include "common/text.h"
+#include "proto/message.h"
+#include "proto/raft/snapshot.h"
+
+#include <stdio.h>
+#include <sys/param.h>
+
+/* ---- the record of repairs ---- */
+
+unsigned repair_count(void)
+{
+    unsigned lines = 0;
+    FILE *file = fopen(DATADIR_REPAIRS_PATH, "re");
+    if (!file)
+        return 0;
+    for (int each = getc(file); each != EOF; each = getc(file))
+        lines += each == '\n';
+    (void)fclose(file);
+    return lines;
+}
+
+/* A full disk may lose the line, which must not prevent the repair. */
+static void record(const char *damage)
+{
+    char time[32], quoted[ERROR_TEXT_BYTES + 8];
+    logger_warning("repair_begun", "reason=%s", logger_quoted(quoted, sizeof(quoted), damage));
+    text_format_time(clock_wall_ms(), time);
+    FILE *file = fopen(DATADIR_REPAIRS_PATH, "ae");
+    if (!file)
+        return;
+    (void)fprintf(file, "%s %s\n", time, quoted);
+    (void)fclose(file);
+}
+
+/* ---- asking for a snapshot ---- */
+
+/* The damage that needs one; NULL: there is none. */
+static const char *damage_for_snapshot(const struct repair *repair)
+{
+    if (!consensus_log(repair->consensus) && consensus_log_damage(repair->consensus))
+        return consensus_log_damage(repair->consensus);
+    return feed_damage(repair->feed);
+}
+
+static void set_needed(struct repair *repair, uint64_t index)
+{
+    repair->needed_index = index;
+    feed_hold(repair->feed, index != 0);
+}
+
+/* A leader refuses if it is damaged itself, or of an earlier release. */
+static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
+{
+    struct repair *repair = context;
+    const struct raft *raft = consensus_raft(repair->consensus);
+    uint64_t last_index = 0;
+    repair->is_asking = false;
+    if (end != BUS_REPLIED || repair->term != raft->hard_state.term || !damage_for_snapshot(repair))
+        return;
+    if (type != PROTO_SNAPSHOT_OFFERED || snapshot_wanted_decode(body, &last_index))
+        set_needed(repair, 0);
+    else if (!repair->needed_index)
+        set_needed(repair, MAX(last_index, raft->commit_index));
+}
+
+static void on_timer(void *context)
+{
+    (void)context; /* repair_flush follows */
+}
+
+static void ask(struct repair *repair)
+{
+    const struct raft *raft = consensus_raft(repair->consensus);
+    uint64_t now_ms = loop_now_ms(repair->loop);
+    bool was_stopped = repair->is_stopped;
+    loop_timer_set(repair->loop, &repair->timer, now_ms + REPAIR_ASK_MS, on_timer, NULL);
+    repair->is_stopped = repair_count() >= REPAIR_ATTEMPTS_MAX;
+    if (repair->is_stopped && !was_stopped)
+        logger_error("repairs_stopped", "attempts=%u", REPAIR_ATTEMPTS_MAX);
+    if (repair->is_stopped || now_ms < repair->retry_ms || !raft->leader ||
+        raft->leader == raft->self)
+        return;
+    repair->term = raft->hard_state.term;
+    repair->is_asking = !peers_call_small(repair->peers, raft->leader, PROTO_SNAPSHOT_WANTED,
+                                          snapshot_wanted_message(repair->needed_index),
+                                          now_ms + LIMIT_WRITE_MS_MAX, on_reply, repair);
+}
+
+int repair_answer(const struct repair *repair, struct bus_request *request, bool *ret_is_due)
+{
+    uint64_t index;
+    int code = snapshot_wanted_decode(&request->body, &index);
+    if (code)
+        return code;
+    if (!consensus_is_leader(repair->consensus) || feed_damage(repair->feed)) {
+        bus_refuse(&request->route, PROTO_STATUS_UNAVAILABLE, "this node is not a healthy leader");
+        return 0;
+    }
+    bus_reply(&request->route, PROTO_SNAPSHOT_OFFERED,
+              snapshot_wanted_message(consensus_raft(repair->consensus)->terms.last_index));
+    *ret_is_due = index && feed_applied_index(repair->feed) >= index;
+    return 0;
+}
+
+bool repair_takes(const struct repair *repair, uint64_t index)
+{
+    return repair->needed_index && index >= repair->needed_index &&
+           repair->term == consensus_raft(repair->consensus)->hard_state.term;
+}
+
+void repair_on_begun(struct repair *repair)
+{
+    const char *damage = damage_for_snapshot(repair);
+    if (!damage || !repair->needed_index)
+        return;
+    record(damage);
+    repair->retry_ms = loop_now_ms(repair->loop) +
+                       ((uint64_t)REPAIR_RETRY_MS << MIN(repair->transfers, REPAIR_ATTEMPTS_MAX));
+    repair->transfers++;
+}
+
+void repair_on_installed(struct repair *repair)
+{
+    if (repair->needed_index)
+        logger_info("repaired", "with=snapshot");
+    feed_on_installed(repair->feed);
+    set_needed(repair, 0);
+    repair->transfers = 0;
+    repair->retry_ms = 0;
+    repair->is_stopped = false;
+}
+
+/* ---- each turn ---- */
+
+static void compact_damaged_log(struct repair *repair)
+{
+    const struct log *log = consensus_log(repair->consensus);
+    const char *damage = log ? log_damage(log) : NULL;
+    if (damage && !repair->is_compacting)
+        record(damage);
+    if (!damage && repair->is_compacting)
+        logger_info("repaired", "with=compaction");
+    repair->is_compacting = damage != NULL;
+    if (damage)
+        consensus_compact(repair->consensus);
+}
+
+bool repair_flush(struct repair *repair)
+{
+    compact_damaged_log(repair);
+    if (!damage_for_snapshot(repair))
+        return repair->is_compacting;
+    if (repair->term != consensus_raft(repair->consensus)->hard_state.term)
+        set_needed(repair, 0);
+    if (!repair->is_asking && !loop_timer_is_set(&repair->timer))
+        ask(repair);
+    return true;
+}
+
+bool repair_explain(const struct repair *repair, struct reason *ret_reason)
+{
+    const char *damage = damage_for_snapshot(repair);
+    if (!damage)
+        return false;
+    bool has_files = consensus_log(repair->consensus) && !feed_is_unusable(repair->feed);
+    bool is_given_up =
+        repair->is_stopped && (!has_files || !consensus_is_leader(repair->consensus));
+    if (is_given_up)
+        reason_set(ret_reason, BECAUSE(repairs_stopped), REPAIR_ATTEMPTS_MAX, damage);
+    else if (repair->needed_index || !has_files)
+        reason_set(ret_reason, BECAUSE(repairing), damage);
+    else
+        return false;
+    return true;
+}

@@ -1,0 +1,107 @@
+#include "storaged/serve/damage.h"
+
+#include "common/datadir.h"
+#include "common/file.h"
+#include "common/limits.h"
+#include "common/logger.h"
+#include "proto/message.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define STAND_IN_PATH DATADIR_STORE_PATH "/stand-in.db"
+
+bool damage_can_be_repaired(void)
+{
+    return file_is_present(DATADIR_REPLICATED_PATH);
+}
+
+/* ---- an unusable store ---- */
+
+/* If the file cannot be written, the next process meets the damage itself. */
+void damage_leave_unusable(const char *reason)
+{
+    if (damage_can_be_repaired())
+        (void)file_replace("store.unusable", DATADIR_UNUSABLE_PATH, reason,
+                           strnlen(reason, ERROR_TEXT_BYTES - 1));
+}
+
+static bool was_left_unusable(struct error *ret_reason)
+{
+    size_t length = 0;
+    if (file_read_whole("store.unusable", DATADIR_UNUSABLE_PATH, ret_reason->text,
+                        sizeof(ret_reason->text) - 1, &length))
+        return false;
+    ret_reason->text[length] = '\0';
+    (void)file_unlink("store.unusable", DATADIR_UNUSABLE_PATH);
+    return length > 0;
+}
+
+static bool is_regular_file(const char *path)
+{
+    struct stat status;
+    return !stat(path, &status) && S_ISREG(status.st_mode);
+}
+
+int damage_open_store(struct damage *damage, struct store **ret_store, struct error *error)
+{
+    char quoted[ERROR_TEXT_BYTES + 8];
+    bool is_repairable = damage_can_be_repaired() && is_regular_file(DATADIR_TREE_PATH);
+    bool is_unusable = was_left_unusable(error) && is_repairable;
+    int code = is_unusable ? -EBADMSG : store_open(ret_store, DATADIR_TREE_PATH, error);
+    if (!code && is_repairable && store_damage(*ret_store)[0]) { /* it lacks a part of its state */
+        code = error_set(error, -EBADMSG, "%s", store_damage(*ret_store));
+        store_close(*ret_store);
+    }
+    if (code != -EBADMSG || !is_repairable)
+        return code;
+    logger_error("store_unusable", "reason=%s", logger_quoted(quoted, sizeof(quoted), error->text));
+    damage->is_unusable = true;
+    (void)snprintf(damage->found.text, sizeof(damage->found.text), "%.255s", error->text);
+    (void)file_unlink("store.stand_in", STAND_IN_PATH);
+    code = store_open(ret_store, STAND_IN_PATH, error);
+    (void)file_unlink("store.stand_in", STAND_IN_PATH);
+    return code;
+}
+
+/* ---- reporting ---- */
+
+bool damage_is_new(struct damage *damage, const struct store *store)
+{
+    if (damage->found.text[0] || !store_damage(store)[0])
+        return false;
+    (void)snprintf(damage->found.text, sizeof(damage->found.text), "%s", store_damage(store));
+    return true;
+}
+
+void damage_fill_status(const struct damage *damage, struct store_status *status)
+{
+    if (!damage->found.text[0])
+        return;
+    status->health = PROTO_STATUS_DAMAGED;
+    (void)snprintf(status->health_text, sizeof(status->health_text), "%.170s%s", damage->found.text,
+                   damage_can_be_repaired() ? "" : "; " DAMAGE_REMEDY_ALONE);
+}
+
+/* ---- the evidence ---- */
+
+void damage_on_install_begun(const struct damage *damage)
+{
+    if (!damage->found.text[0])
+        return;
+    (void)file_unlink("store.evidence", DATADIR_DAMAGED_TREE_PATH);
+    if (link(DATADIR_TREE_PATH, DATADIR_DAMAGED_TREE_PATH) < 0)
+        logger_warning("damaged_file_dropped", "reason=\"%s\"", strerror(errno));
+}
+
+void damage_on_installed(struct damage *damage)
+{
+    uint64_t free_bytes = 0;
+    if (damage->found.text[0] && !file_free_bytes("install.space", ".", &free_bytes) &&
+        free_bytes < LIMIT_DISK_TIGHT_BYTES &&
+        !file_unlink("store.evidence", DATADIR_DAMAGED_TREE_PATH))
+        logger_warning("damaged_file_dropped", "reason=\"the disk is nearly full\"");
+    *damage = (struct damage){0};
+}

@@ -1,0 +1,35 @@
+/* What storaged does with a damaged store until raftd has it replaced (raftd/replication/repair.h).
+ *
+ * It goes on with the pages that it can verify. That is impossible if the file cannot be opened, if an
+ * entry needs a damaged page, or if the process had to end for one. The store is then *unusable*.
+ * Without other members, the process exits, and says what to do. Otherwise it starts again with an empty
+ * stand-in for the store, accepts no front ends, and only waits for a snapshot.
+ *
+ * DATADIR_UNUSABLE_PATH takes the reason from one process to the next. That one removes the file, so
+ * another restart tries the store again. */
+#pragma once
+
+#include "proto/raft/snapshot.h"
+#include "storaged/store/store.h"
+
+#define DAMAGE_REMEDY_ALONE "no other member has a copy: restore a backup (deploy/docs/damage.md)"
+
+struct damage {
+    bool is_unusable;
+    struct store_damaged found; /* as raftd was told; empty: the store is intact */
+};
+
+/* Whether this node has other members that can repair it. */
+bool damage_can_be_repaired(void);
+/* The process is about to exit, because it cannot use the store. */
+void damage_leave_unusable(const char *reason);
+/* Opens conure.db, or the stand-in. Errors as in store_open. */
+int damage_open_store(struct damage *damage, struct store **ret_store, struct error *error);
+/* Returns true once after the store has found damage. */
+bool damage_is_new(struct damage *damage, const struct store *store);
+/* Adds what the store itself does not know. */
+void damage_fill_status(const struct damage *damage, struct store_status *status);
+/* A snapshot begins, or has replaced the store. A damaged file stays as DATADIR_DAMAGED_TREE_PATH,
+ * instead of the previous one, unless the disk is nearly full. */
+void damage_on_install_begun(const struct damage *damage);
+void damage_on_installed(struct damage *damage);
