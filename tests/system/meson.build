@@ -184,6 +184,15 @@ endforeach
 
 test('memory_cap', find_program('operation/memory_cap.py'), suite: 'nightly', timeout: 1800, is_parallel: false,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
+repair = find_program('damage/repair.py')
+foreach name, cases : {'repair_store': ['Store'], 'repair_log': ['Log'], 'repair_others': ['Alone', 'ContinuousBackup']}
+  test(name, repair, suite: 'integration', timeout: 600, depends: binaries, args: [meson.project_build_root(), cases])
+endforeach
+random_damage = find_program('damage/random_damage.py')
+test('random_damage', random_damage, suite: ['integration', 'heavy'], timeout: 600, depends: binaries,
+  args: [meson.project_build_root(), '7'])
+test('random_damage_nightly', random_damage, suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+  args: [meson.project_build_root(), '200'])
 cold_work = find_program('operation/cold_store.py')
 test('cold_store', cold_work, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), 'Common'])
 test('cold_store_all', cold_work, suite: 'nightly', timeout: 1200, is_parallel: false, depends: binaries,

@@ -1,0 +1,97 @@
+"""Finds the pages of conure.db and the records of the log, and damages them as a disk does."""
+import mmap
+import os
+import struct
+
+PAGE = 4096
+BRANCH, LEAF = 2, 3
+ROOTS = {"keys": 48, "system": 4048, "history": 4068}  # offsets in the meta page (storaged/tree/README.md)
+FREE_MAP = 112
+
+
+def store_of(node):
+    return node.data / "store/conure.db"
+
+
+def segments_of(node):
+    return sorted(node.data.glob("raft/" + "[0-9]" * 20 + ".log"))
+
+
+def read_from_disk(path):
+    """Without the page cache, so that the test does not load pages for the node."""
+    fd = os.open(path, os.O_RDONLY | os.O_DIRECT)
+    try:
+        with mmap.mmap(-1, os.fstat(fd).st_size) as memory:
+            return memory[:os.preadv(fd, [memory], 0)]
+    finally:
+        os.close(fd)
+
+
+def write_to_disk(path, number, content):
+    """O_DIRECT also drops the cached page, as memory pressure does sooner or later."""
+    fd = os.open(path, os.O_WRONLY | os.O_DIRECT)
+    try:
+        with mmap.mmap(-1, PAGE) as memory:
+            memory[:] = content
+            os.pwrite(fd, memory, number * PAGE)
+    finally:
+        os.close(fd)
+
+
+def page_of(data, number):
+    return data[number * PAGE:(number + 1) * PAGE]
+
+
+def flipped(page, bit):
+    changed = bytearray(page)
+    changed[bit // 8] ^= 1 << bit % 8
+    return bytes(changed)
+
+
+def flip_text(path, text):
+    """Changes one bit of each occurrence. Returns how many there were."""
+    data, count = read_from_disk(path), 0
+    for number in range(len(data) // PAGE):
+        page = page_of(data, number)
+        if text in page:
+            write_to_disk(path, number, page.replace(text, flipped(text, 0)))
+            count += page.count(text)
+    return count
+
+
+def number_at(page, offset, form="Q"):
+    return struct.unpack_from("<" + form, page, offset)[0]
+
+
+def walk(data, number, tree, found):
+    page = page_of(data, number)
+    records = [number_at(page, 32 + 6 * slot, "H") for slot in range(number_at(page, 6, "H"))]
+    assert page[4] in (BRANCH, LEAF) and number_at(page, 8) == number, f"page {number} is damaged"
+    found.setdefault("branch" if page[4] == BRANCH and tree == "keys" else tree, []).append(number)
+    for at in records:
+        if page[4] == BRANCH:
+            walk(data, number_at(page, at), tree, found)
+        elif number_at(page, at, "H") & 0x8000:
+            end = at + 12 + (number_at(page, at, "H") & 0x1fff) + number_at(page, at + 2, "H")
+            first, length = number_at(page, end - 28), number_at(page, end - 4, "I")
+            found.setdefault("value" if tree == "keys" else tree, []).extend(range(first, first + length // PAGE))
+
+
+def pages_by_kind(data):
+    """The numbers of the pages that the last commit reaches."""
+    newest = max(0, 1, key=lambda number: number_at(page_of(data, number), 16))
+    meta, found = page_of(data, newest), {"meta": [newest]}
+    for tree, offset in ROOTS.items():
+        if number_at(meta, offset):
+            walk(data, number_at(meta, offset), tree, found)
+    if number_at(meta, FREE_MAP):
+        found["free map"] = [number_at(meta, FREE_MAP)]
+    return found
+
+
+def pages_of_records(data):
+    """The pages of a segment that are full of records (raftd/disk/README.md), except for the last two."""
+    at, index = 64, number_at(data, 16)
+    while at + 40 <= len(data) and number_at(data, at + 16) == index:
+        at, index = at + (40 + number_at(data, at, "I") + 7) // 8 * 8, index + 1
+    return list(range(at // PAGE - 2))

@@ -1,0 +1,261 @@
+#!/usr/bin/env python3
+"""A node with a damaged file repairs itself from the others, or says why it cannot.
+
+usage: repair.py BUILD [CASE...]
+"""
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import files
+from support.lib.cluster import Cluster
+from support.lib.http_client import request
+from support.lib.node import Node
+from support.lib.process import frozen
+from support.lib.testing import run_tests
+from support.lib.timing import wait_for
+
+BUILD = sys.argv.pop(1)
+TEXT = b"pay 1000 to alice"
+VALUES = {"account": TEXT.decode(), "large": TEXT.decode().ljust(5000, ".")} | {f"other/{i}": "x" * 900 for i in range(20)}
+ATTEMPTS_MAX = 8
+
+
+def fill(node):
+    return max(node.put(key, value) for key, value in VALUES.items())
+
+
+def wait_until_durable(node, revision):
+    node.wait_until("a checkpoint", lambda: node.status()["durable_index"] >= revision)
+
+
+def read_until_noticed(node, key):
+    """For up to a second, the node may still have a verified copy of the page. A read may also wait until after the repair."""
+    repairs = node.output().count("event=repair_begun")
+
+    def is_noticed():
+        status, body = request(node.http, f"GET /kv/{key}?stale=true")
+        assert status >= 500 or body == VALUES[key].encode(), body
+        return status >= 500 or node.output().count("event=repair_begun") > repairs
+    node.wait_until("the damage is noticed", is_noticed)
+
+
+def rot(node):
+    assert files.flip_text(files.store_of(node), TEXT)
+    read_until_noticed(node, "account")
+
+
+def readiness(node):
+    return request(node.admin_socket, "GET /readyz?verbose&codes")[1].decode()
+
+
+def doctor(node):
+    return subprocess.run([f"{BUILD}/conure-launch", "doctor", f"--data-dir={node.data}"], text=True,
+                          capture_output=True).stdout
+
+
+def identity(node):
+    """The cluster's id and the member's number."""
+    return (node.data / "raft/hard_state").read_bytes()[16:40]
+
+
+class Three(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(BUILD, follower_mode="forward"))
+        first = self.cluster.leader()
+        self.leader, self.follower, self.third = (self.cluster.nodes[(first + i) % 3] for i in range(3))
+        self.identities = [identity(node) for node in self.cluster.nodes]
+        self.revision = fill(self.leader)
+        for node in self.cluster.nodes:
+            wait_until_durable(node, self.revision)
+
+    def wait_until_repaired(self, node, count=1):
+        node.wait_until("repaired", lambda: node.output().count("event=repaired") >= count and node.is_ready())
+        for key, value in VALUES.items():
+            self.assertEqual(request(node.http, f"GET /kv/{key}?stale=true"), (200, value.encode()))
+        self.assertEqual([identity(each) for each in self.cluster.nodes], self.identities)
+
+
+class Store(Three):
+    def test_leader_hands_over_and_keeps_the_evidence(self):
+        rot(self.leader)
+        self.wait_until_repaired(self.leader)
+        log = self.leader.output()
+        self.assertLess(log.index("event=leadership_transferred"), log.index("event=repair_begun"))
+        self.assertIn(files.flipped(TEXT, 0), (self.leader.data / "store/conure.db.damaged").read_bytes())
+        self.assertNotIn(files.flipped(TEXT, 0), files.store_of(self.leader).read_bytes())
+        self.assertIn("conure.db", (self.leader.data / "raft/repairs").read_text())
+        self.assertEqual((self.leader.status()["repairs"], self.leader.figures()["conure_repairs"]), (1, 1))
+        self.assertRegex(doctor(self.leader), r"\[!\] repairs .*raft/repairs")
+
+    def test_two_nodes_at_once(self):
+        with frozen(self.third.pid("raftd")):
+            rot(self.leader)
+            rot(self.follower)
+        self.wait_until_repaired(self.leader)
+        self.wait_until_repaired(self.follower)
+
+    def test_acknowledged_entries_stay(self):
+        """The third node is down, so each write needs the node that is being repaired. Afterwards only that one has them."""
+        self.third.kill()
+        storaged = self.follower.pid("storaged")
+        rot(self.follower)
+        revisions = {}
+        while "event=repaired" not in self.follower.output() or len(revisions) < 50:
+            revisions[f"meanwhile/{len(revisions)}"] = self.leader.put(f"meanwhile/{len(revisions)}", "v")
+        self.assertEqual(self.follower.pid("storaged"), storaged)
+        self.assertLessEqual(self.follower.figures()["conure_raft_first_log_index"], self.revision)
+        self.leader.kill()
+        self.third.spawn()
+        self.third.wait_until("the writes", lambda: all(self.third.get(key) == "v" for key in revisions))
+
+    def test_entry_needs_the_damaged_page(self):
+        self.assertTrue(files.flip_text(files.store_of(self.follower), TEXT))
+        self.leader.put("account2", "in the same leaf")
+        self.wait_until_repaired(self.follower)
+        self.assertIn("event=store_unusable", self.follower.output())
+        self.assertEqual(self.follower.get("account2"), "in the same leaf")
+
+    def test_file_is_truncated_or_cannot_be_opened(self):
+        with open(files.store_of(self.leader), "r+b") as file:
+            file.truncate(3 * files.PAGE)
+        read_until_noticed(self.leader, "large")
+        self.wait_until_repaired(self.leader)
+        self.follower.stop()
+        for number in 0, 1:
+            files.write_to_disk(files.store_of(self.follower), number, bytes(files.PAGE))
+        self.follower.spawn()
+        self.wait_until_repaired(self.follower)
+
+    def test_dying_disk(self):
+        node, record = self.follower, self.follower.data / "raft/repairs"
+        for count in range(1, ATTEMPTS_MAX + 1):
+            rot(node)
+            self.wait_until_repaired(node, count)
+        rot(node)
+        node.wait_until("it gives up", lambda: "repairs_stopped" in readiness(node))
+        self.assertRegex(doctor(node), r"\[-\] node .*Replace the disk")
+        self.leader.put("later", "v")
+        self.assertEqual(len(record.read_text().splitlines()), ATTEMPTS_MAX)
+        record.unlink()
+        self.wait_until_repaired(node, ATTEMPTS_MAX + 1)
+
+    def test_all_nodes(self):
+        """None has a good copy, so none gives up its file, and the other keys stay readable."""
+        with frozen(*(node.pid("raftd") for node in self.cluster.nodes)):
+            for node in self.cluster.nodes:
+                self.assertTrue(files.flip_text(files.store_of(node), TEXT + b"..."))
+                read_until_noticed(node, "large")
+        for node in self.cluster.nodes:
+            node.wait_until("the other keys", lambda: node.get("account") == VALUES["account"])
+            self.assertIn("store_unhealthy", readiness(node))
+            self.assertEqual(node.status()["repairs"], 0)
+
+
+class Log(Three):
+    def damage_log(self, node):
+        self.assertTrue(files.flip_text(files.segments_of(node)[0], TEXT))
+
+    def test_at_the_start(self):
+        node = self.follower
+        node.stop()
+        self.damage_log(node)
+        node.spawn()
+        self.wait_until_repaired(node)
+        self.assertIn(files.flipped(TEXT, 0), (node.data / "raft/damaged.log").read_bytes())
+        self.third.kill()
+        self.leader.put("needs", "the repaired node")
+
+    def test_scrub_finds_it(self):
+        self.damage_log(self.leader)
+        with self.assertRaises(subprocess.CalledProcessError):
+            self.leader.shell("scrub")
+        self.wait_until_repaired(self.leader)
+        self.assertNotIn("event=snapshot_receiving", self.leader.output())
+        self.assertIn("clean", self.leader.shell("scrub"))
+
+    def test_no_vote_without_the_log(self):
+        """Only the damaged node and the stopped leader have the last write, so the third node must not lead."""
+        self.third.kill()
+        self.leader.put("last", "v")
+        self.leader.put("account", VALUES["account"])
+        self.leader.kill()
+        self.follower.kill()
+        self.damage_log(self.follower)
+        self.follower.spawn()
+        self.third.spawn()
+        self.follower.wait_until("it waits", lambda: "repairing" in readiness(self.follower))
+        self.third.wait_until("several elections", lambda: self.third.figures()["conure_raft_peer_messages_sent_total"] >= 3)
+        self.assertFalse(self.third.is_leader())
+        self.leader.spawn()
+        self.wait_until_repaired(self.follower)
+        self.assertEqual(self.follower.get("last"), "v")
+
+    def test_leader_cannot_read_entries_for_a_follower(self):
+        self.third.stop()
+        self.leader.wait_until("it leads", self.leader.is_leader)
+        wait_until_durable(self.leader, self.leader.put("missed", "by the third node"))
+        self.assertTrue(files.flip_text(files.segments_of(self.leader)[0], b"by the third node"))
+        raftd = self.leader.pid("raftd")
+        self.third.start()
+        self.assertEqual(self.third.get("missed"), "by the third node")
+        self.wait_until_repaired(self.leader)
+        self.assertEqual(self.leader.pid("raftd"), raftd)
+        self.assertTrue((self.leader.data / "raft/damaged.log").exists())
+        self.leader.stop()
+        self.leader.start()
+        self.assertEqual(self.leader.status()["repairs"], 1)
+
+
+class ContinuousBackup(unittest.TestCase):
+    def test_goes_on_in_its_folder(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        cluster = self.enterContext(Cluster(BUILD, follower_mode="forward"))
+        node = cluster.add(backup_dir=folder)
+        node.start()
+        for count, notice in enumerate([lambda: read_until_noticed(node, "account"),
+                                        lambda: cluster.nodes[0].put("account2", "v")], 1):
+            revision = fill(node)
+            wait_until_durable(node, revision)
+            node.wait_until("a backup", lambda: node.status()["backup_revision"] >= revision)
+            name = (node.data / "store/backup").read_text()
+            self.assertTrue(files.flip_text(files.store_of(node), TEXT))
+            notice()
+            node.wait_until("repaired", lambda: node.output().count("event=repaired") == count and node.is_ready())
+            revision = node.put("after", str(count))
+            node.wait_until("a backup", lambda: node.status()["backup_revision"] >= revision)
+            self.assertEqual((node.data / "store/backup").read_text(), name)
+        restored = Node(BUILD)
+        restored.restore(folder)
+        with restored:
+            self.assertEqual((restored.get("after"), restored.get("account")), ("2", VALUES["account"]))
+
+
+class Alone(unittest.TestCase):
+    def test_refuses_and_names_the_remedy(self):
+        node = self.enterContext(Node(BUILD))
+        wait_until_durable(node, fill(node))
+        rot(node)
+        self.assertEqual(node.get("other/9"), VALUES["other/9"])
+        self.assertIn("restore a backup", readiness(node))
+        self.assertIn("restore a backup", doctor(node))
+        self.assertGreaterEqual(request(node.http, "PUT /kv/account2", body="in the same leaf")[0], 500)
+        wait_for("the remedy in the log", lambda: 'remedy="no other member has a copy' in node.output())
+        self.assertFalse((node.data / "raft/repairs").exists())
+
+    def test_drops_a_damaged_log_that_it_no_longer_needs(self):
+        node = self.enterContext(Node(BUILD))
+        fill(node)
+        self.assertTrue(files.flip_text(files.segments_of(node)[0], TEXT))
+        with self.assertRaises(subprocess.CalledProcessError):
+            node.shell("scrub")
+        node.wait_until("repaired", lambda: "event=repaired" in node.output())
+        node.put("later", "v")
+        node.kill()
+        node.start()
+        self.assertEqual((node.get("account"), node.get("later")), (VALUES["account"], "v"))
+
+
+if __name__ == "__main__":
+    run_tests()
