@@ -8,6 +8,7 @@
 #include "proto/message.h"
 #include "proto/status/scrub.h"
 #include "raftd/disk/log_scrub.h"
+#include "raftd/replication/repair.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -111,6 +112,7 @@ static void on_hard_state(void *context, int code)
         char reason[600];
         logger_error("hard_state_damaged", "reason=%s",
                      logger_quoted(reason, sizeof(reason), scrub->error.text));
+        repair_record(scrub->error.text);
         code = hard_state_save(consensus_hard_state(scrub->consensus));
         if (code)
             consensus_fail(code, "hard state");
@@ -140,6 +142,8 @@ static void on_log(void *context, int code)
 static void step_log(struct scrub *scrub)
 {
     const struct log *log = consensus_log(scrub->consensus);
+    if (consensus_log_damage(scrub->consensus))
+        note(scrub, SCRUB_DAMAGED, consensus_log_damage(scrub->consensus));
     int code = log ? log_scrub_begin(&scrub->log, log, scrub->until_index) : LOG_SCRUB_ENDED;
     if (code == LOG_SCRUB_ENDED)
         continue_with(scrub, PHASE_STORE);
@@ -153,7 +157,9 @@ static void on_store(void *context, enum bus_end end, uint16_t type, struct wire
 {
     struct scrub *scrub = context;
     struct scrub_report report = {.state = SCRUB_FAILED};
-    if (end != BUS_REPLIED)
+    if (feed_damage(scrub->feed))
+        note(scrub, SCRUB_DAMAGED, feed_damage(scrub->feed));
+    else if (end != BUS_REPLIED)
         note(scrub, SCRUB_FAILED, "storaged does not answer");
     else if (type != PROTO_SCRUB_STEPPED || scrub_report_decode(body, &report))
         note(scrub, SCRUB_FAILED, "storaged is of an earlier release: restart it");

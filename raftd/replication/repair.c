@@ -26,7 +26,7 @@ unsigned repair_count(void)
 }
 
 /* A full disk may lose the line, which must not prevent the repair. */
-static void record(const char *damage)
+void repair_record(const char *damage)
 {
     char time[32], quoted[ERROR_TEXT_BYTES + 8];
     logger_warning("repair_begun", "reason=%s", logger_quoted(quoted, sizeof(quoted), damage));
@@ -119,7 +119,7 @@ void repair_on_begun(struct repair *repair)
     const char *damage = damage_for_snapshot(repair);
     if (!damage || !repair->needed_index)
         return;
-    record(damage);
+    repair_record(damage);
     repair->retry_ms = loop_now_ms(repair->loop) +
                        ((uint64_t)REPAIR_RETRY_MS << MIN(repair->transfers, REPAIR_ATTEMPTS_MAX));
     repair->transfers++;
@@ -143,7 +143,7 @@ static void compact_damaged_log(struct repair *repair)
     const struct log *log = consensus_log(repair->consensus);
     const char *damage = log ? log_damage(log) : NULL;
     if (damage && !repair->is_compacting)
-        record(damage);
+        repair_record(damage);
     if (!damage && repair->is_compacting)
         logger_info("repaired", "with=compaction");
     repair->is_compacting = damage != NULL;

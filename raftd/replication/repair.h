@@ -53,5 +53,6 @@ void repair_on_begun(struct repair *repair);
 void repair_on_installed(struct repair *repair);
 /* Returns true, with a reason, if the node cannot serve clients until it is repaired. */
 bool repair_explain(const struct repair *repair, struct reason *ret_reason);
-/* The lines in DATADIR_REPAIRS_PATH. */
+/* Adds a line to DATADIR_REPAIRS_PATH, and counts them. */
+void repair_record(const char *damage);
 unsigned repair_count(void);

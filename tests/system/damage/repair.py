@@ -55,6 +55,13 @@ def doctor(node):
                           capture_output=True).stdout
 
 
+def scrub(node):
+    """The error, which must be there."""
+    done = subprocess.run([f"{BUILD}/conure-repl", f"--data-dir={node.data}", "scrub"], text=True, capture_output=True)
+    assert done.returncode == 1, done
+    return done.stderr
+
+
 def identity(node):
     """The cluster's id and the member's number."""
     return (node.data / "raft/hard_state").read_bytes()[16:40]
@@ -125,7 +132,11 @@ class Store(Three):
         self.follower.stop()
         for number in 0, 1:
             files.write_to_disk(files.store_of(self.follower), number, bytes(files.PAGE))
-        self.follower.spawn()
+        with frozen(self.leader.pid("raftd"), self.third.pid("raftd")):
+            self.follower.spawn()
+            self.follower.wait_until("it waits", lambda: "repairing" in readiness(self.follower))
+            self.assertIn("neither of its meta pages", scrub(self.follower))
+            self.assertEqual(request(self.follower.http, "GET /kv/account?stale=true")[0], 503)
         self.wait_until_repaired(self.follower)
 
     def test_dying_disk(self):
@@ -169,8 +180,7 @@ class Log(Three):
 
     def test_scrub_finds_it(self):
         self.damage_log(self.leader)
-        with self.assertRaises(subprocess.CalledProcessError):
-            self.leader.shell("scrub")
+        self.assertIn("damaged: raft/", scrub(self.leader))
         self.wait_until_repaired(self.leader)
         self.assertNotIn("event=snapshot_receiving", self.leader.output())
         self.assertIn("clean", self.leader.shell("scrub"))
@@ -186,6 +196,7 @@ class Log(Three):
         self.follower.spawn()
         self.third.spawn()
         self.follower.wait_until("it waits", lambda: "repairing" in readiness(self.follower))
+        self.assertIn("damaged: raft/", scrub(self.follower))
         self.third.wait_until("several elections", lambda: self.third.figures()["conure_raft_peer_messages_sent_total"] >= 3)
         self.assertFalse(self.third.is_leader())
         self.leader.spawn()
@@ -248,8 +259,7 @@ class Alone(unittest.TestCase):
         node = self.enterContext(Node(BUILD))
         fill(node)
         self.assertTrue(files.flip_text(files.segments_of(node)[0], TEXT))
-        with self.assertRaises(subprocess.CalledProcessError):
-            node.shell("scrub")
+        self.assertIn("damaged: raft/", scrub(node))
         node.wait_until("repaired", lambda: "event=repaired" in node.output())
         node.put("later", "v")
         node.kill()
