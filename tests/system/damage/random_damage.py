@@ -45,12 +45,13 @@ class Clients:
         self.begun, self.acknowledged = dict.fromkeys(KEYS, 0), dict.fromkeys(KEYS, 0)
         self.unknown = set()  # writes without a response, which may still be applied
         self.written = [(nodes[0].put(key, value_of(key, 0)), key, 0) for key in KEYS]
-        self.threads = [threading.Thread(target=self.repeat, args=(work, random.Random(f"{SEED} {work.__name__}")), daemon=True)
+        self.threads = [threading.Thread(target=self.repeat, args=(work,), daemon=True)
                         for work in (self.write, self.get, self.get_stale, self.get_old, self.list, self.watch)]
         for thread in self.threads:
             thread.start()
 
-    def repeat(self, work, chance):
+    def repeat(self, work):
+        chance = random.Random(f"{SEED} {work.__name__}")
         while not self.is_stopping:
             try:
                 status = work(chance.choice(self.nodes), chance)
@@ -99,7 +100,7 @@ class Clients:
         return self.get(node, chance, "?stale=true")
 
     def get_old(self, node, chance):
-        revision, key, version = chance.choice(self.written[-3000:])
+        revision, key, version = chance.choice(self.written[-1000:])
         status, _, body = exchange(node.http, "GET", f"/kv/{key}?at={revision}")
         assert status != 200 or body.decode() == value_of(key, version), f"{key} at {revision} is {body}"
         return status
@@ -115,9 +116,10 @@ class Clients:
         return status if "count" in summary else max(status, 500)
 
     def watch(self, node, chance):
-        first = chance.randrange(max(len(self.written) - 3000, 0), len(self.written))
+        first = chance.randrange(max(len(self.written) - 1000, 0), len(self.written))
         wanted = self.written[first:first + 100]
-        status, _, body = exchange(node.http, "GET", f"/watch?prefix=k/&from={wanted[0][0]}&until={wanted[-1][0]}&previous=true")
+        target = f"/watch?prefix=k/&from={wanted[0][0]}&until={wanted[-1][0]}&previous=true"
+        status, _, body = exchange(node.http, "GET", target)
         events = [json.loads(line[6:]) for line in body.splitlines() if line.startswith(b'data: {"key"')]
         for event in events:
             for record in filter(None, (event, event.get("previous"))):
@@ -130,24 +132,23 @@ class Clients:
 
 
 def damage(node, kind, way, chance, earlier):
-    """Returns a description, or None if the node has no such page now. `earlier` has the previous content of each file."""
+    """Returns a description, or None if the node has no such page now. `earlier` has old copies of files."""
     with frozen(node.pid("raftd" if kind == "log" else "storaged")):
         path = chance.choice(files.segments_of(node)) if kind == "log" else files.store_of(node)
         data = files.read_from_disk(path)
-        numbers = files.pages_of_records(data) if kind == "log" else files.pages_by_kind(data).get(kind)
-        if not numbers:
-            return None
-        number = chance.choice(numbers)
-        old = files.page_of(data, number)
-        new = {"flipped bit": files.flipped(old, chance.randrange(8 * files.PAGE)),
-               "zeroed page": bytes(files.PAGE),
-               "misplaced page": files.page_of(data, chance.choice(numbers if len(numbers) > 1 else range(2, len(data) // files.PAGE))),
-               "lost write": files.page_of(earlier.get(path, b""), number).ljust(files.PAGE, b"\0")}[way]
-        earlier[path] = data
-        if new == old:
-            return None
-        files.write_to_disk(path, number, new)
-        return f"{way}, page {number} of {path.name}"
+        numbers = files.pages_of_records(data) if kind == "log" else files.pages_by_kind(data).get(kind, [])
+        for number in chance.sample(numbers, len(numbers)):
+            old = files.page_of(data, number)
+            other = chance.choice(numbers if len(numbers) > 1 else range(2, len(data) // files.PAGE))
+            new = {"flipped bit": files.flipped(old, chance.randrange(8 * files.PAGE)),
+                   "zeroed page": bytes(files.PAGE),
+                   "misplaced page": files.page_of(data, other),
+                   "lost write": files.page_of(earlier.get(path, b""), number).ljust(files.PAGE, b"\0")}[way]
+            if new != old:
+                earlier[path] = data
+                files.write_to_disk(path, number, new)
+                return f"{way}, page {number} of {path.name}"
+    return None
 
 
 def run(program, *words):
@@ -188,7 +189,8 @@ def check_backup(path, node):
     restored = [json.loads(line) for line in run("storaged", "--dump", data / "store/conure.db").stdout.splitlines()]
     restored = [record for record in restored if "key" in record]
     revision = max(record["revision"] for record in restored)
-    wanted = wait_for("a list", lambda: [json.loads(line) for line in node.ask("GET", f"/kv?prefix=k/&at={revision}").splitlines()])
+    wanted = wait_for("a list", lambda: node.ask("GET", f"/kv?prefix=k/&at={revision}"))
+    wanted = [json.loads(line) for line in wanted.splitlines()]
     assert [(each["key"], each["value"], each["revision"]) for each in restored] == \
            [(each["key"], each["value"], each["revision"]) for each in wanted[:-1]], f"{path.name} differs"
     shutil.rmtree(data)
@@ -215,7 +217,7 @@ def run_case(cluster, clients, kind, way, chance, earlier):
         check_backup(path, node)
     clients.counts["backup", "checked"] += len(backups)
     clients.counts["backup", "refused"] += 3 - len(backups)
-    assert all(not each.status()["repairs"] for each in cluster.nodes if each is not node), "an intact node was repaired"
+    assert not any(each.status()["repairs"] for each in cluster.nodes if each is not node), "a false alarm"
     repairs = node.status()["repairs"]
     (node.data / "raft/repairs").unlink(missing_ok=True)  # as an operator who has checked the disk
     print(f": {repairs} repairs, {len(backups)} backups")
@@ -226,7 +228,7 @@ def main():
     print(f"CONURE_SEED={SEED}")
     chance, earlier, repaired = random.Random(SEED), {}, collections.Counter()
     kinds, ways = itertools.cycle(KINDS), itertools.cycle(chance.sample(WAYS, len(WAYS)))
-    with Cluster(BUILD, follower_mode="forward") as cluster:
+    with Cluster(BUILD, follower_mode="forward", history="8MiB") as cluster:
         members = [(node.data / "raft/hard_state").read_bytes()[16:40] for node in cluster.nodes]
         clients = Clients(cluster.nodes)
         for kind, way, _ in zip(kinds, ways, range(CASES)):

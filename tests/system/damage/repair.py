@@ -18,7 +18,8 @@ from support.lib.timing import wait_for
 
 BUILD = sys.argv.pop(1)
 TEXT = b"pay 1000 to alice"
-VALUES = {"account": TEXT.decode(), "large": TEXT.decode().ljust(5000, ".")} | {f"other/{i}": "x" * 900 for i in range(20)}
+VALUES = {"account": TEXT.decode(), "large": TEXT.decode().ljust(5000, ".")}
+VALUES |= {f"other/{i}": "x" * 900 for i in range(20)}
 ATTEMPTS_MAX = 8
 
 
@@ -31,7 +32,7 @@ def wait_until_durable(node, revision):
 
 
 def read_until_noticed(node, key):
-    """For up to a second, the node may still have a verified copy of the page. A read may also wait until after the repair."""
+    """The node may still have a verified copy of the page, and a read may wait until after the repair."""
     repairs = node.output().count("event=repair_begun")
 
     def is_noticed():
@@ -104,7 +105,7 @@ class Store(Three):
         self.wait_until_repaired(self.follower)
 
     def test_acknowledged_entries_stay(self):
-        """The third node is down, so each write needs the node that is being repaired. Afterwards only that one has them."""
+        """The third node is down, so each write needs the node that is being repaired."""
         self.third.kill()
         storaged = self.follower.pid("storaged")
         rot(self.follower)
@@ -197,7 +198,8 @@ class Log(Three):
         self.third.spawn()
         self.follower.wait_until("it waits", lambda: "repairing" in readiness(self.follower))
         self.assertIn("damaged: raft/", scrub(self.follower))
-        self.third.wait_until("several elections", lambda: self.third.figures()["conure_raft_peer_messages_sent_total"] >= 3)
+        sent = "conure_raft_peer_messages_sent_total"
+        self.third.wait_until("several elections", lambda: self.third.figures()[sent] >= 3)
         self.assertFalse(self.third.is_leader())
         self.leader.spawn()
         self.wait_until_repaired(self.follower)
