@@ -7,6 +7,7 @@
 #include "storaged/offline/follow.h"
 #include "storaged/offline/replay.h"
 #include "storaged/offline/restore.h"
+#include "storaged/offline/tools.h"
 #include "storaged/store/store.h"
 
 #include <errno.h>
@@ -127,6 +128,11 @@ int new_cluster_follow(const struct config *config)
     return code ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
 }
 
+static void ignore_finding(void *context, const char *line)
+{
+    (void)context, (void)line;
+}
+
 int new_cluster_survey(const struct config *config)
 {
     struct error error = {""};
@@ -138,8 +144,10 @@ int new_cluster_survey(const struct config *config)
     if (code)
         return fail("", code, &error);
     pager_close(pager);
-    printf("index=%llu term=%llu keys=%llu\n", (unsigned long long)meta.applied_index,
-           (unsigned long long)meta.applied_term, (unsigned long long)meta.keys);
+    pager_guard_maps(on_source_lost);
+    bool is_damaged = tools_check(DATADIR_TREE_PATH, ignore_finding, NULL, NULL, &error) != 0;
+    printf("index=%llu term=%llu keys=%llu damaged=%d\n", (unsigned long long)meta.applied_index,
+           (unsigned long long)meta.applied_term, (unsigned long long)meta.keys, is_damaged);
     return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
 }
 

@@ -45,6 +45,7 @@ struct findings {
     unsigned voters, learners;
     char members[OFFLINE_OUTPUT_BYTES];
     unsigned long long stored, stored_term, keys; /* in conure.db */
+    int is_damaged;
 };
 
 /* ---- tasks ---- */
@@ -60,8 +61,8 @@ static int survey(const struct config *config, struct findings *findings)
     if (sscanf(log, "first=%llu last=%llu term=%llu time=%llu voters=%u learners=%u members=%2047s",
                &findings->first, &findings->last, &findings->term, &findings->time_ms,
                &findings->voters, &findings->learners, findings->members) >= 6 &&
-        sscanf(store, "index=%llu term=%llu keys=%llu", &findings->stored, &findings->stored_term,
-               &findings->keys) == 3)
+        sscanf(store, "index=%llu term=%llu keys=%llu damaged=%d", &findings->stored,
+               &findings->stored_term, &findings->keys, &findings->is_damaged) >= 3)
         return 0;
     return fail(EXIT_CODE_FAILURE, "the daemons belong to another version");
 }
@@ -112,9 +113,18 @@ static void print_losses(const struct config *config, const struct findings *fin
            "directories.\n");
 }
 
-static bool is_wanted(void)
+static bool is_wanted(const struct findings *findings)
 {
     char answer[8] = "";
+    if (findings->is_damaged)
+        printf(
+            "\nThis conure.db is DAMAGED, so no node could join the new cluster, and no backup of "
+            "it "
+            "would\nsucceed. Recover another node, or restore a backup (deploy/docs/damage.md).\n");
+    if (is_confirmed && findings->is_damaged) {
+        printf("Nothing was changed. To recover this node nevertheless, leave out --yes.\n");
+        return false;
+    }
     if (is_confirmed)
         return true;
     printf("If the other nodes are lost forever, type yes: ");
@@ -202,7 +212,7 @@ int recover_run(const struct config *config, int words_count, char **words)
         return fail_with(code, &error);
     print_findings(config, &findings);
     print_losses(config, &findings);
-    if (!is_wanted())
+    if (!is_wanted(&findings))
         return EXIT_CODE_FAILURE;
     code = staging_begin(&error);
     if (code)
