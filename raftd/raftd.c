@@ -200,6 +200,13 @@ static bool is_storaged_late(const struct raftd *raftd)
     return silence_ms >= STORAGED_LATE_MS_MIN && silence_ms >= raftd->config->election_timeout_ms;
 }
 
+/* A member that needs a snapshot would not catch up in time, and writes wait during each attempt. */
+static bool can_take_over(const struct raftd *raftd, uint64_t member)
+{
+    const struct raft *raft = consensus_raft(raftd->consensus);
+    return terms_knows(&raft->terms, raft_progress(raft, member)->match);
+}
+
 /* Transfers leadership if this node is the leader but cannot store keys, or if its storaged does
  * not answer. If the disk is full or storaged is only late, the successor must have reported that it
  * is healthy. So leadership does not move back and forth when all nodes have the same problem. */
@@ -211,10 +218,15 @@ static void transfer_if_unable(struct raftd *raftd, uint16_t health)
         (!is_silent && !is_late && health == PROTO_STATUS_OK) || now_ms < raftd->next_transfer_ms)
         return;
     uint64_t successor = changes_successor(raftd->changes);
-    if (!successor || (!is_silent && !state_check_is_healthy(raftd->state_check, successor)) ||
+    if (!successor || !can_take_over(raftd, successor))
+        return;
+    bool is_healthy = state_check_is_healthy(raftd->state_check, successor);
+    if ((!is_healthy && (!is_silent || now_ms < raftd->next_sick_transfer_ms)) ||
         consensus_transfer(raftd->consensus, successor) != RAFT_DONE)
         return;
     raftd->next_transfer_ms = now_ms + RAFTD_TRANSFER_PAUSE_MS;
+    if (!is_healthy && health == PROTO_STATUS_DAMAGED)
+        raftd->next_sick_transfer_ms = now_ms + RAFTD_SICK_TRANSFER_PAUSE_MS;
     logger_warning("leadership_transferred", "reason=\"%s\"",
                    health == PROTO_STATUS_DAMAGED ? "this node is damaged"
                    : is_silent || is_late         ? "storaged does not answer"

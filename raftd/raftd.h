@@ -57,6 +57,8 @@
 #define RAFTD_DRAIN_MS_MAX 1500u /* stopping waits so long for pending answers */
 /* The pause between two attempts to transfer leadership to a healthy node. */
 #define RAFTD_TRANSFER_PAUSE_MS 1000u
+/* The same for a damaged node and a successor that is not healthy either, which may give it back. */
+#define RAFTD_SICK_TRANSFER_PAUSE_MS 60000u
 
 struct raftd {
     struct loop *loop;
@@ -94,9 +96,9 @@ struct raftd {
     struct loop_timer drain_timer;
     struct loop_timer files_timer;
     const char *hidden_file;
-    uint64_t instance;          /* random; distinguishes processes with the same node_id */
-    uint32_t key_budget;        /* for new commands (proto/commands/key_budget.h) */
-    uint64_t next_transfer_ms;  /* no attempt before that */
+    uint64_t instance;   /* random; distinguishes processes with the same node_id */
+    uint32_t key_budget; /* for new commands (proto/commands/key_budget.h) */
+    uint64_t next_transfer_ms, next_sick_transfer_ms; /* no attempt before that */
     uint64_t leaders, led_term; /* how many terms had a known leader, and the last of them */
 };
 

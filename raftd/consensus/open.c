@@ -360,6 +360,10 @@ int consensus_open(struct consensus **ret_consensus, const struct consensus_opti
                                       error);
     if (!code)
         code = open_state(consensus, error);
+    if (code == -EBADMSG) {
+        struct error cause = *error;
+        (void)error_set(error, code, "%s; deploy/docs/damage.md has the remedy", cause.text);
+    }
     if (code) {
         consensus_close(consensus);
         return code;

@@ -44,6 +44,7 @@ struct snapshot_out {
     LIST_HEAD(, stream) all; /* also those that are over and wait for their calls */
     struct receiver receivers[RAFT_MEMBERS_MAX];
     uint64_t largest_bytes; /* of all transfers so far */
+    bool has_met_damage;    /* so all further transfers of this leader would fail, too */
 };
 
 static void stream_pump(struct stream *stream);
@@ -241,6 +242,7 @@ static void on_chunk(void *context, enum bus_end end, uint16_t type, struct wire
         if (type != PROTO_SNAPSHOT_CHUNK || snapshot_part_decode(body, &part)) {
             stream_fail(stream, "storaged gave an invalid answer");
         } else if (part.status != PROTO_STATUS_OK) {
+            stream->out->has_met_damage = part.status == PROTO_STATUS_DAMAGED;
             stream_fail(stream, part.status == PROTO_STATUS_TIMEOUT
                                     ? "the read view has expired"
                                     : proto_status_name(part.status));
@@ -346,7 +348,7 @@ static void on_opened(void *context, enum bus_end end, uint16_t type, struct wir
 void snapshot_out_begin(struct snapshot_out *out, uint64_t member)
 {
     struct buffer body = {0};
-    if (out->stream)
+    if (out->stream || out->has_met_damage)
         return;
     const struct receiver *receiver = receiver_of(out, member);
     if (!receiver->index && loop_now_ms(out->options.loop) < receiver->until_ms)
@@ -382,6 +384,7 @@ bool snapshot_out_is_sending(const struct snapshot_out *out, uint64_t member)
 void snapshot_out_stop_all(struct snapshot_out *out)
 {
     struct stream *stream = out->stream;
+    out->has_met_damage = false;
     if (!stream)
         return;
     stream_log(stream, "snapshot_stopped", "this node is not the leader any more");

@@ -12,7 +12,7 @@
  *
  * Every error ends the transfer, also a chunk that takes too long; the whole has no time limit. Then
  * the core requests a new one, which begins after SNAPSHOT_OUT_PAUSE_MS. Meanwhile, another member can
- * get its snapshot.
+ * get its snapshot. After a damaged page, none begins until this node has stopped leading.
  *
  * The log keeps the entries after the snapshot until the member has caught up. Otherwise, a member of
  * a large and busy cluster would need one snapshot after the other. */

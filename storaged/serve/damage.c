@@ -55,8 +55,12 @@ int damage_open_store(struct damage *damage, struct store **ret_store, struct er
         code = error_set(error, -EBADMSG, "%s", store_damage(*ret_store));
         store_close(*ret_store);
     }
-    if (code != -EBADMSG || !is_repairable)
+    if (code != -EBADMSG)
         return code;
+    if (!is_repairable) {
+        struct error cause = *error;
+        return error_set(error, code, "%s; " DAMAGE_REMEDY_ALONE, cause.text);
+    }
     logger_error("store_unusable", "reason=%s", logger_quoted(quoted, sizeof(quoted), error->text));
     damage->is_unusable = true;
     (void)snprintf(damage->found.text, sizeof(damage->found.text), "%.255s", error->text);
@@ -82,7 +86,8 @@ void damage_fill_status(const struct damage *damage, struct store_status *status
         return;
     status->health = PROTO_STATUS_DAMAGED;
     (void)snprintf(status->health_text, sizeof(status->health_text), "%.170s%s", damage->found.text,
-                   damage_can_be_repaired() ? "" : "; " DAMAGE_REMEDY_ALONE);
+                   damage_can_be_repaired() ? " (deploy/docs/damage.md)"
+                                            : "; " DAMAGE_REMEDY_ALONE);
 }
 
 /* ---- the evidence ---- */

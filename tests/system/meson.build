@@ -185,7 +185,8 @@ endforeach
 test('memory_cap', find_program('operation/memory_cap.py'), suite: 'nightly', timeout: 1800, is_parallel: false,
   depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 repair = find_program('damage/repair.py')
-foreach name, cases : {'repair_store': ['Store'], 'repair_log': ['Log'], 'repair_others': ['Alone', 'ContinuousBackup']}
+foreach name, cases : {'repair_store': ['Store'], 'repair_stores': ['SeveralStores'], 'repair_log': ['Log'],
+  'repair_others': ['Alone', 'ContinuousBackup']}
   test(name, repair, suite: 'integration', timeout: 600, depends: binaries, args: [meson.project_build_root(), cases])
 endforeach
 random_damage = find_program('damage/random_damage.py')

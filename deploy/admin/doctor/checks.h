@@ -8,6 +8,7 @@ struct doctor {
     const struct config *config;
     bool is_new;      /* no node was started in the data directory */
     bool is_outside;  /* the node runs, but is not a working member of a cluster */
+    bool is_damaged;  /* and waits for a repair */
     bool is_running;  /* the node of this data directory */
     bool lacks_names; /* the node resolves fewer names than this command */
 };

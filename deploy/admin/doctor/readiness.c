@@ -106,7 +106,10 @@ static void take_line(struct doctor *doctor, char *line, bool is_first)
         return; /* former names, which only repeat state_hash and accepting_requests */
     if (!is_first && (!strcmp(name, "leader") || !strcmp(name, "accepting_requests")))
         return; /* a node without a cluster or without raftd has no leader and no token */
+    if (doctor->is_damaged && !strcmp(code, reason_storaged_down))
+        return; /* it runs, and waits for the repair */
     const struct advice *advice = advice_for(code, line);
+    doctor->is_damaged = doctor->is_damaged || advice == &for_damage;
     doctor->is_outside = doctor->is_outside || !strcmp(name, "membership");
     if (advice->write)
         advice->write(doctor->config, written, sizeof(written));

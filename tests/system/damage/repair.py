@@ -153,6 +153,8 @@ class Store(Three):
         record.unlink()
         self.wait_until_repaired(node, ATTEMPTS_MAX + 1)
 
+
+class SeveralStores(Three):
     def test_all_nodes(self):
         """None has a good copy, so none gives up its file, and the other keys stay readable."""
         with frozen(*(node.pid("raftd") for node in self.cluster.nodes)):
@@ -163,6 +165,49 @@ class Store(Three):
             node.wait_until("the other keys", lambda: node.get("account") == VALUES["account"])
             self.assertIn("store_unhealthy", readiness(node))
             self.assertEqual(node.status()["repairs"], 0)
+
+    def test_two_unusable_nodes_do_not_pass_leadership_back_and_forth(self):
+        self.third.kill()
+        for node in self.leader, self.follower:
+            node.stop()
+            files.write_to_disk(files.store_of(node), 0, bytes(files.PAGE))
+            files.write_to_disk(files.store_of(node), 1, bytes(files.PAGE))
+        earlier = sum(node.output().count("event=leadership_transferred") for node in self.cluster.nodes)
+        self.leader.spawn()
+        self.follower.spawn()
+        self.leader.wait_until("heartbeats", lambda: self.leader.figures()["conure_raft_peer_messages_sent_total"] > 80)
+        self.assertLessEqual(sum(node.output().count("event=leadership_transferred") for node in self.cluster.nodes),
+                             earlier + 2)
+        self.assertNotIn("start it", doctor(self.leader).split("members")[0])
+        self.third.spawn()
+        self.wait_until_repaired(self.leader)
+        self.wait_until_repaired(self.follower)
+
+    def test_intact_node_needs_a_snapshot(self):
+        """Nobody can send it one. The leader tries once, and does not stop its writes for a transfer."""
+        self.third.stop()
+        while self.leader.figures()["conure_raft_first_log_index"] <= self.revision + 10:
+            self.leader.put("zz/filler", "x" * 1000000)
+        with frozen(self.follower.pid("raftd"), self.leader.pid("raftd")):
+            for node in self.leader, self.follower:
+                self.assertTrue(files.flip_text(files.store_of(node), TEXT + b"..."))
+                read_until_noticed(node, "large")
+        self.third.spawn()
+        leader = self.cluster.nodes[wait_for("a failed snapshot", lambda: [
+            i for i, node in enumerate(self.cluster.nodes) if 'reason="damaged"' in node.output()])[0]]
+        sent = leader.figures()["conure_raft_peer_messages_sent_total"]
+        leader.wait_until("heartbeats", lambda: leader.figures()["conure_raft_peer_messages_sent_total"] > sent + 80)
+        self.assertEqual(leader.output().count('reason="damaged"'), 1)
+        self.assertNotIn("event=leadership_transferred", leader.output())
+
+    def test_recover_does_not_take_a_damaged_survivor_silently(self):
+        self.follower.stop()
+        self.assertTrue(files.flip_text(files.store_of(self.follower), TEXT + b"..."))
+        command = [f"{BUILD}/conure-launch", "recover", f"--data-dir={self.follower.data}",
+                   f"--node-id={self.follower.name}"]
+        for more, status in (["--yes"], 1), ([], 0):
+            done = subprocess.run(command + more, input="yes\n", text=True, capture_output=True)
+            self.assertEqual((done.returncode, "DAMAGED" in done.stdout), (status, True), done)
 
 
 class Log(Three):
