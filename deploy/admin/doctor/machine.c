@@ -87,7 +87,7 @@ void check_store(struct doctor *doctor)
             "damage.md#repair", "%s: %s", output,
             file_is_present(DATADIR_REPLICATED_PATH)
                 ? "start the node and run conure-repl scrub; the other members repair it"
-                : "if other members work, move the data directory away and start the "
+                : "if the other members work, move the data directory away and start the "
                   "node; otherwise restore a backup");
     else
         finding_ok("%s", output);
