@@ -1,6 +1,7 @@
 """Finds the pages of conure.db and the records of the log, and damages them as a disk does."""
 import mmap
 import os
+import re
 import struct
 
 PAGE = 4096
@@ -95,3 +96,9 @@ def pages_of_records(data):
     while at + 40 <= len(data) and number_at(data, at + 16) == index:
         at, index = at + (40 + number_at(data, at, "I") + 7) // 8 * 8, index + 1
     return list(range(at // PAGE - 2))
+
+
+def crashes_of(nodes):
+    """The launcher restarts a daemon, so only the log shows that damage has crashed it."""
+    return [line for node in nodes for line in node.output().splitlines()
+            if re.search("Sanitizer|runtime error|Assertion|child_restart.*signal", line)]

@@ -235,6 +235,7 @@ def main():
             repaired[kind] += run_case(cluster, clients, kind, way, chance, earlier)
         clients.stop()
         assert not clients.errors, clients.errors
+        assert not files.crashes_of(cluster.nodes), files.crashes_of(cluster.nodes)
         wait_for("equal states", lambda: len({node.status()["state_hash"] for node in cluster.nodes}) == 1)
         for node in cluster.nodes:
             wait_for("a whole list", lambda: clients.list(node, chance) == 200)

@@ -78,6 +78,9 @@ class Three(unittest.TestCase):
         for node in self.cluster.nodes:
             wait_until_durable(node, self.revision)
 
+    def tearDown(self):
+        self.assertEqual(files.crashes_of(self.cluster.nodes), [])
+
     def wait_until_repaired(self, node, count=1):
         node.wait_until("repaired", lambda: node.output().count("event=repaired") >= count and node.is_ready())
         for key, value in VALUES.items():
