@@ -6,6 +6,7 @@ import subprocess
 from urllib.parse import quote
 
 from support.lib.testing import run_tests
+from support.lib.http_client import request
 from page_test import PageTest
 
 HOSTILE = "../leases/5<img src=x onerror=alert(1)>#%2F"
@@ -87,7 +88,8 @@ class LocksTest(PageTest):
 
     def test_many_leases_are_shown_in_pages(self):
         for lease in self.node.ask("GET", "/leases").splitlines()[:-1]:  # their ids would be among the new ones
-            self.node.ask("DELETE", f"/leases/{json.loads(lease)['id']}")
+            status, _ = request(self.node.http, f"DELETE /leases/{json.loads(lease)['id']}")
+            self.assertIn(status, (200, 404))  # it may have ended since the list
         leases = sorted(json.loads(self.node.ask("POST", "/leases?ttl=10m"))["id"] for _ in range(101))
         self.open(f"#/leases/{leases[0]}")
         self.row(str(leases[0]))
