@@ -59,6 +59,7 @@ front_lib = static_library('front',
   'http/share.c',
   'http/status.c',
   'http/stream.c',
+  'http/tcp.c',
   'http/uri.c',
   dependencies: [proto_dep, bus_dep, gnutls, cjson], implicit_include_directories: false)
 front_dep = declare_dependency(link_with: front_lib,

@@ -424,7 +424,8 @@ static void begin_answer(struct request *request, uint64_t applied, const struct
     struct watcher *watcher = &stream->watcher;
     uint64_t from = watcher->watch.from;
     request->data = NULL;
-    stream->out = (struct stream){.request = request, .render = render, .free = stream_free};
+    stream->out = (struct stream){
+        .request = request, .render = render, .free = stream_free, .is_patient = true};
     stream->front = front;
     watcher->until = last_revision(stream, applied);
     watcher->on_news = on_news;

@@ -3,6 +3,7 @@
 #include "httpd/http/limits.h"
 
 #include <stdbool.h>
+#include <string.h>
 
 enum chunks_state {
     SIZE_BEGIN, /* before the first digit */
@@ -108,4 +109,24 @@ enum chunks_outcome chunks_read(struct chunks *chunks, const uint8_t **bytes, si
         --*length;
     }
     return chunks->state == END ? CHUNKS_END : CHUNKS_MORE;
+}
+
+size_t chunks_split_lines(struct buffer *text)
+{
+    struct buffer split = {0};
+    size_t first = 0, length;
+    for (size_t at = 0; at < text->length; at += length) {
+        const uint8_t *line = text->bytes + at, *end = memchr(line, '\n', text->length - at);
+        length = end ? (size_t)(end + 1 - line) : text->length - at;
+        if (length == text->length)
+            return length;
+        if (at)
+            buffer_printf(&split, "\r\n%zx\r\n", length);
+        else
+            first = length;
+        buffer_append(&split, line, length);
+    }
+    buffer_free(text);
+    *text = split;
+    return first;
 }

@@ -2,6 +2,8 @@
  * read and ignored. */
 #pragma once
 
+#include "common/buffer.h"
+
 #include <stddef.h>
 #include <stdint.h>
 
@@ -21,3 +23,7 @@ enum chunks_outcome {
 /* Begins with a zeroed struct. Reads from *bytes, which has *length bytes, and moves both on. */
 enum chunks_outcome chunks_read(struct chunks *chunks, const uint8_t **bytes, size_t *length,
                                 const uint8_t **ret_data, size_t *ret_data_bytes);
+
+/* For a response: puts the end of a chunk and the beginning of the next one between the lines. Returns the
+ * length of the first chunk. */
+size_t chunks_split_lines(struct buffer *text);

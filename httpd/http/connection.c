@@ -1,5 +1,6 @@
 #include "httpd/http/connection.h"
 
+#include "httpd/http/tcp.h"
 #include "proto/contracts/reasons.h"
 
 #include <errno.h>
@@ -9,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/param.h>
 
 #define NO_DEADLINE UINT64_MAX
 
@@ -29,14 +31,20 @@ static bool is_busy(const struct connection *connection)
 
 static void on_timer(void *context);
 
+static void set_timer(struct connection *connection)
+{
+    struct loop *loop = connection->server->loop;
+    uint64_t due_ms = MIN(connection->deadline_ms, loop_now_ms(loop) + HTTPD_VANISHED_CHECK_MS);
+    loop_timer_set(loop, &connection->timer, due_ms, on_timer, connection);
+}
+
 /* A timer that fires too early is cheaper than one that is moved for each request. */
 static void limit(struct connection *connection, uint64_t wait_ms)
 {
-    struct loop *loop = connection->server->loop;
-    connection->deadline_ms = loop_now_ms(loop) + wait_ms;
+    connection->deadline_ms = loop_now_ms(connection->server->loop) + wait_ms;
     if (!loop_timer_is_set(&connection->timer) ||
         connection->timer.due_ms > connection->deadline_ms)
-        loop_timer_set(loop, &connection->timer, connection->deadline_ms, on_timer, connection);
+        set_timer(connection);
 }
 
 /* The time for a body grows with the bytes that have arrived. */
@@ -75,8 +83,10 @@ static void on_timer(void *context)
     bool is_reading = connection->state == CONNECTION_BODY ||
                       (connection->state == CONNECTION_HEAD && connection->input.length > 0);
     if (connection->deadline_ms > loop_now_ms(loop)) {
-        if (connection->deadline_ms != NO_DEADLINE)
-            loop_timer_set(loop, &connection->timer, connection->deadline_ms, on_timer, connection);
+        if (tcp_has_vanished(connection->channel.fd, HTTPD_VANISHED_S * 1000))
+            connection_free(connection);
+        else
+            set_timer(connection);
         return;
     }
     if (connection->state == CONNECTION_ANSWERING)
@@ -320,28 +330,6 @@ static bool has_parts(const struct connection *connection)
     return false;
 }
 
-/* Puts the end of a chunk and the beginning of the next one between the lines. Returns the length of the
- * first chunk. */
-static size_t split_lines(struct buffer *text)
-{
-    struct buffer split = {0};
-    size_t first = 0, length;
-    for (size_t at = 0; at < text->length; at += length) {
-        const uint8_t *line = text->bytes + at, *end = memchr(line, '\n', text->length - at);
-        length = end ? (size_t)(end + 1 - line) : text->length - at;
-        if (length == text->length)
-            return length;
-        if (at)
-            buffer_printf(&split, "\r\n%zx\r\n", length);
-        else
-            first = length;
-        buffer_append(&split, line, length);
-    }
-    buffer_free(text);
-    *text = split;
-    return first;
-}
-
 /* Adds the next text of the stream to the parts. */
 static void add_chunk(struct connection *connection, struct stream *stream)
 {
@@ -350,7 +338,7 @@ static void add_chunk(struct connection *connection, struct stream *stream)
     connection->taken_ms = loop_now_ms(connection->server->loop);
     size_t first = stream->text.length;
     if (first && stream->has_lines && connection->has_chunks)
-        first = split_lines(&stream->text);
+        first = chunks_split_lines(&stream->text);
     parts[2] = (struct iovec){stream->text.bytes, stream->text.length};
     if (!connection->has_chunks)
         return;
@@ -470,7 +458,10 @@ static enum step answer(struct connection *connection)
 {
     struct stream *stream = connection->request.answer.stream;
     if (!send_parts(connection)) {
-        limit(connection, HTTPD_SEND_MS_MAX);
+        if (stream && stream->is_patient)
+            connection->deadline_ms = NO_DEADLINE;
+        else
+            limit(connection, HTTPD_SEND_MS_MAX);
         return connection->is_blocked ? STEP_WAIT : STEP_END;
     }
     connection->deadline_ms = NO_DEADLINE;

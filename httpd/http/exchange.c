@@ -376,6 +376,14 @@ void exchange_abort(struct request *request, bool is_canceled)
     exchange_wake(request);
 }
 
+/* Requests of the same connection that wait for memory may be waiting for this one. */
+bool exchange_is_patient(const struct exchange *exchange)
+{
+    const struct stream *stream = exchange->request.answer.stream;
+    return stream && stream->is_patient && !exchange->is_answered &&
+           !exchange->request.connection->share.waiting_count;
+}
+
 void exchange_check(struct exchange *exchange)
 {
     struct request *request = &exchange->request;
@@ -385,7 +393,7 @@ void exchange_check(struct exchange *exchange)
     if (is_receiving && now_ms >= exchange->started_ms + body_ms)
         refuse(exchange, HTTP_REQUEST_TIMEOUT, "timed out while reading the request body");
     /* The client does not take the answer, or it has the answer and does not end the body. */
-    if (exchange_unread_ms(request) < HTTPD_SEND_MS_MAX)
+    if (exchange_unread_ms(request) < HTTPD_SEND_MS_MAX || exchange_is_patient(exchange))
         return;
     request_overrun(request, OVERRUN_SEND_TIME);
     exchange_abort(&exchange->request, false);

@@ -81,5 +81,7 @@ void exchange_take(struct exchange *exchange, size_t length, struct buffer *into
 void exchange_on_answered(struct exchange *exchange);
 uint64_t exchange_unread_ms(const struct request *request);
 void exchange_abort(struct request *request, bool is_canceled);
+/* Whether the client may take any time to read the answer (stream.h). */
+bool exchange_is_patient(const struct exchange *exchange);
 /* Ends it if it has taken too long. */
 void exchange_check(struct exchange *exchange);

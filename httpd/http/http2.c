@@ -385,6 +385,18 @@ static enum http2_outcome run(struct connection *connection)
 
 /* ---- time limits ---- */
 
+/* A client that is slow to read such a stream may also be slow to read its socket, and the pings there. */
+static bool has_patient_stream(const struct http2 *http2)
+{
+    const struct exchange *exchange;
+    TAILQ_FOREACH(exchange, &http2->open, link)
+    {
+        if (exchange_is_patient(exchange))
+            return true;
+    }
+    return false;
+}
+
 /* Returns false if the connection must be closed. */
 static bool check(struct http2 *http2, uint64_t now_ms)
 {
@@ -394,10 +406,11 @@ static bool check(struct http2 *http2, uint64_t now_ms)
     bool is_slow = http2->heading && now_ms >= http2->heading_ms + HTTPD_HEAD_MS_MAX;
     uint64_t quiet_ms = now_ms - http2->received_ms;
     bool is_silent = connection->streams_count && quiet_ms >= 2 * HTTPD_PING_MS;
-    enum overrun limit = is_stuck    ? OVERRUN_SEND_TIME
-                         : is_slow   ? OVERRUN_REQUEST_TIME
-                         : is_silent ? OVERRUN_PING_TIME
-                                     : OVERRUN_NONE;
+    enum overrun limit = is_slow                     ? OVERRUN_REQUEST_TIME
+                         : has_patient_stream(http2) ? OVERRUN_NONE
+                         : is_stuck                  ? OVERRUN_SEND_TIME
+                         : is_silent                 ? OVERRUN_PING_TIME
+                                                     : OVERRUN_NONE;
     request_overrun(&connection->request, limit);
     if (limit)
         return false;
@@ -405,7 +418,7 @@ static bool check(struct http2 *http2, uint64_t now_ms)
     {
         exchange_check(exchange);
     }
-    if (connection->streams_count && quiet_ms >= HTTPD_PING_MS)
+    if (connection->streams_count && quiet_ms >= HTTPD_PING_MS && !is_silent)
         (void)nghttp2_submit_ping(http2->session, NGHTTP2_FLAG_NONE, NULL);
     if (!connection->streams_count && now_ms >= connection->idle_since_ms + HTTPD_IDLE_MS_MAX)
         connection->ends_if_idle = true;

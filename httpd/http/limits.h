@@ -43,8 +43,16 @@
 #define HTTPD_IDLE_MS_MAX 620000u
 /* When there are too many connections, a new one takes the place of one that is idle for so long. */
 #define HTTPD_IDLE_MS_MIN 60000u
-/* A connection is closed if its client receives nothing of an answer for so long. */
+/* A connection is closed if its client receives nothing of an answer for so long, unless that is a watch
+ * (stream.is_patient). */
 #define HTTPD_SEND_MS_MAX 60000u
+/* A quiet connection gets a TCP keep-alive after this time, because firewalls forget it after one to ten
+ * minutes. If the client's machine acknowledges nothing for VANISHED, the connection is closed (tcp.h). That
+ * outlasts the failover of a router. */
+#define HTTPD_KEEP_ALIVE_S 30u
+#define HTTPD_KEEP_ALIVE_RETRY_S 10u
+#define HTTPD_VANISHED_S 90u
+#define HTTPD_VANISHED_CHECK_MS 30000u
 /* New connections that are accepted in one turn of the event loop, before others are served. */
 #define HTTPD_ACCEPTS_MAX 64u
 /* How long an httpd leaves new connections to another one that has fewer, and how many it then
@@ -101,7 +109,7 @@
 /* How often the time limits of all requests are checked. */
 #define HTTPD_CHECK_MS 5000u
 /* If a client with requests in progress has sent nothing for so long, it gets a ping. After the same time
- * without an answer, the connection is closed. */
+ * without an answer, the connection is closed, unless it has a watch (stream.is_patient). */
 #define HTTPD_PING_MS 60000u
 /* A client's ping is confirmed after this time, or earlier if so many bytes are sent at once. */
 #define HTTPD_PING_DELAY_MS 100u
@@ -119,7 +127,7 @@
 /* Reserved for a page of leases, locks, tokens or samples, whose size is not known beforehand. */
 #define HTTPD_RESPONSE_PAGE_BYTES (2u << 20)
 /* A client that has taken nothing for so long does not read. Its request is aborted if others need its
- * memory or its view, and otherwise after HTTPD_SEND_MS_MAX. */
+ * memory or its view, and otherwise as HTTPD_SEND_MS_MAX says. */
 #define HTTPD_STALL_MS 5000u
 #define HTTPD_BUDGET_CHECK_MS 100u
 /* Waiting requests that go on in one turn of the event loop. */

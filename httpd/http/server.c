@@ -3,12 +3,12 @@
 #include "common/clock.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/connection.h"
+#include "httpd/http/tcp.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
@@ -165,6 +165,8 @@ static bool accept_one(struct server *server)
     int fd = accept4(server->listen_fd, (struct sockaddr *)&address, &bytes,
                      SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0) {
+        if (!server->has_emptied_backlog)
+            tcp_set_options(fd); /* it may have arrived before server_open */
         struct connection *connection =
             connection_new(server, fd, (const struct sockaddr *)&address);
         if (connection && check_limits(server, connection, &problem))
@@ -178,6 +180,7 @@ static bool accept_one(struct server *server)
                        server);
         return false;
     }
+    server->has_emptied_backlog = server->has_emptied_backlog || errno == EAGAIN;
     return errno != EAGAIN;
 }
 
@@ -391,7 +394,6 @@ bool server_uses_tls(const struct server *server)
 
 int server_open(struct server *server, int listen_fd, struct error *error)
 {
-    int on = 1, unsent = HTTPD_SOCKET_UNSENT_BYTES;
     int code = find_connections_max(&server->connections_max, error);
     if (code)
         return code;
@@ -407,9 +409,7 @@ int server_open(struct server *server, int listen_fd, struct error *error)
                                      .abort = request_abort};
     budget_open(&server->budget);
     server->listen_fd = listen_fd;
-    /* Connections inherit it: answers are sent in one piece, and the next one must not wait. */
-    (void)setsockopt(listen_fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    (void)setsockopt(listen_fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof(unsent));
+    tcp_set_options(listen_fd);
     /* Another process that uses the socket may accept a connection first. */
     if (fcntl(listen_fd, F_SETFL, fcntl(listen_fd, F_GETFL) | O_NONBLOCK) < 0)
         return error_set_errno(error, -errno, "cannot use the socket for HTTP");

@@ -24,6 +24,10 @@ struct stream {
     void (*free)(struct stream *stream);                  /* called when the answer ends */
     struct buffer text; /* may have content before the first step */
     bool has_lines;     /* with HTTP/1.1, each line of a text is a chunk of its own */
+    /* It holds nothing but its text, so the client may take any time to read that, unless the memory is
+     * short (budget.h). A slow client cannot be told from one that has stopped: its buffers may hold the
+     * work of hours. */
+    bool is_patient;
     bool is_waiting;
     bool is_ready; /* it is in the server's list `streaming` */
     TAILQ_ENTRY(stream) link;

@@ -208,6 +208,9 @@ foreach name, group : {'limits_visibility': 'Visibility', 'limits_back_pressure'
     env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
+test('silent_clients', find_program('clients/silent_clients.py'), suite: ['nightly', 'faults'], timeout: 600, depends: binaries,
+  env: {'CONURE_BIN': meson.project_build_root()})
+
 usage = find_program('clients/usage.py')
 test('usage', usage, suite: 'integration', timeout: 300, depends: binaries,
   args: [meson.project_build_root(), 'Sums', 'ShortHistory', 'OlderStoraged'])

@@ -215,5 +215,7 @@ void election_serve_observe(struct request *request)
                                             .on_message = on_observe,
                                             .on_space = on_space,
                                             .free = free_observer};
-    duplex_answer(duplex_new(request, &kind, sizeof(struct observer)));
+    struct duplex *duplex = duplex_new(request, &kind, sizeof(struct observer));
+    duplex->out.is_patient = true;
+    duplex_answer(duplex);
 }

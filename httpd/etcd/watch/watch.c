@@ -220,6 +220,7 @@ void watch_serve(struct request *request)
                                             .free = free_stream};
     struct watch_stream *stream =
         (struct watch_stream *)duplex_new(request, &kind, sizeof(*stream));
+    stream->duplex.out.is_patient = true;
     TAILQ_INIT(&stream->watches);
     TAILQ_INIT(&stream->news);
     duplex_answer(&stream->duplex);

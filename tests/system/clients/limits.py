@@ -271,6 +271,15 @@ class BackPressure(NodeTest):
             self.assertEqual(self.counts()["response_memory"], 0)
         wait_for("a disconnect", lambda: self.counts()["response_memory"])
 
+    def test_stopped_watchers_lose_their_memory_when_it_is_short(self):
+        stopped = [self.send(self.http, head("GET /watch?prefix=k")) for _ in range(16)]
+        for each in stopped:
+            self.assertEqual(each.recv(12), b"HTTP/1.1 200")
+        fill(self.node, "k", 1, 15 * MIB)
+        wait_for("a disconnect", lambda: self.counts()["response_memory"])
+        self.assertEqual(len(self.node.get("k000000000")), 15 * MIB)
+        self.assertLessEqual(self.figure("response_bytes"), 192 * MIB)
+
     def test_etcdd_waits_for_the_memory_that_httpd_holds(self):
         with self.slow_readers(16) as begun:
             wait_for("all responses of httpd", lambda: len(begun) == 16)

@@ -1,6 +1,7 @@
 /* The service Watch. The test plays storaged, and decides when it answers. */
 #include "tests/unit/httpd/http2_client.h"
 
+#include "httpd/http/exchange.h"
 #include "proto/reads/watch.h"
 
 #include <string.h>
@@ -56,15 +57,20 @@ static bool has_answer(const char *part)
     return call.answer.length && memmem(call.answer.bytes, call.answer.length, part, strlen(part));
 }
 
-static void begin(uint64_t revision)
+static void begin_with_window(uint64_t revision, uint32_t window)
 {
     applied = revision;
     changes_from = told = refused = 0;
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.on_storaged = on_storaged;
-    http2_client_open(&client, &fixture, 0);
+    http2_client_open(&client, &fixture, window);
     http2_call_open(&call, &client, "/v3/watch", NULL);
     http2_call_send(&call, CREATE, strlen(CREATE), false);
+}
+
+static void begin(uint64_t revision)
+{
+    begin_with_window(revision, 0);
 }
 
 static void end(void)
@@ -108,5 +114,22 @@ START_TEST(test_etcd_watch_progress_is_not_delayed_by_further_requests)
 }
 END_TEST
 
-UNIT_MAIN("etcd_watch", test_etcd_watch_waits_until_storaged_answers,
+START_TEST(test_etcd_watch_waits_for_a_client_that_reads_neither_events_nor_pings)
+{
+    struct loop_timer *timer = &fixture.front.server.http2_timer;
+    begin_with_window(10, 1);
+    HTTP2_WAIT_FOR(&client, call.answer.length == 1);
+    struct http2 *http2 = TAILQ_FIRST(&fixture.front.server.connections)->http2;
+    TAILQ_FIRST(&http2->open)->sent_ms -= HTTPD_SEND_MS_MAX; /* instead of waiting */
+    http2->received_ms -= 2 * HTTPD_PING_MS;
+    timer->fn(timer->context);
+    ck_assert_int_eq(nghttp2_submit_window_update(client.session, 0, call.id, 1000), 0);
+    HTTP2_WAIT_FOR(&client, has_answer("\"created\":true") || call.has_ended || client.is_closed);
+    ck_assert(!call.has_ended && !client.is_closed);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("etcd_watch", test_etcd_watch_waits_for_a_client_that_reads_neither_events_nor_pings,
+          test_etcd_watch_waits_until_storaged_answers,
           test_etcd_watch_progress_is_not_delayed_by_further_requests)

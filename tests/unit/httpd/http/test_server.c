@@ -4,12 +4,15 @@
 #include "common/clock.h"
 #include "httpd/backend/front.h"
 #include "httpd/http/connection.h"
+#include "httpd/http/tcp.h"
 #include "tests/unit/httpd/fixture.h"
 #include "tests/unit/unit.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <linux/filter.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -134,7 +137,76 @@ START_TEST(test_server_gives_the_place_of_an_idle_connection_to_a_new_one)
 }
 END_TEST
 
-UNIT_MAIN("server", test_server_gives_the_place_of_an_idle_connection_to_a_new_one,
+/* ---- clients that vanish ---- */
+
+static int newest_socket(void)
+{
+    return TAILQ_LAST(&fixture.front.server.connections, connection_list)->channel.fd;
+}
+
+static int option_of(int fd, int level, int name)
+{
+    int value = 0;
+    socklen_t bytes = sizeof(value);
+    ck_assert_int_eq(getsockopt(fd, level, name, &value, &bytes), 0);
+    return value;
+}
+
+/* The first connection arrives as after a start of the node, before the listener has its options. */
+START_TEST(test_server_sends_keep_alives_on_early_and_later_connections)
+{
+    int off = 0, fds[2];
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    ck_assert(option_of(fixture.listen_fd, SOL_SOCKET, SO_KEEPALIVE));
+    ck_assert_int_eq(setsockopt(fixture.listen_fd, SOL_SOCKET, SO_KEEPALIVE, &off, sizeof(off)), 0);
+    for (unsigned i = 0; i < 2; i++) {
+        fds[i] = ask_livez();
+        ck_assert(option_of(newest_socket(), SOL_SOCKET, SO_KEEPALIVE));
+        ck_assert_int_eq(option_of(newest_socket(), IPPROTO_TCP, TCP_KEEPIDLE), HTTPD_KEEP_ALIVE_S);
+        tcp_set_options(fixture.listen_fd);
+    }
+    close(fds[0]);
+    close(fds[1]);
+    fixture_close(&fixture);
+}
+END_TEST
+
+static void drop_all_packets(int fd)
+{
+    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+    struct sock_fprog program = {1, &drop};
+    ck_assert_int_eq(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)), 0);
+}
+
+START_TEST(test_server_tells_a_vanished_client_from_one_that_does_not_read)
+{
+    enum { SILENT_MS = 100 };
+    static const char text[64 << 10];
+    int clients[3], sockets[3]; /* with space; without; without, and it stays */
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    for (unsigned i = 0; i < 3; i++) {
+        clients[i] = ask_livez();
+        sockets[i] = newest_socket();
+        while (i && send(sockets[i], text, sizeof(text), MSG_DONTWAIT) > 0)
+            ;
+    }
+    drop_all_packets(clients[0]);
+    drop_all_packets(clients[1]);
+    ck_assert_int_eq(send(sockets[0], text, 1, 0), 1);
+    while (!tcp_has_vanished(sockets[0], SILENT_MS) || !tcp_has_vanished(sockets[1], SILENT_MS)) {
+        ck_assert(!tcp_has_vanished(sockets[2], SILENT_MS));
+        fixture_turn(&fixture, 10);
+    }
+    ck_assert(!tcp_has_vanished(sockets[0], HTTPD_VANISHED_S * 1000));
+    for (unsigned i = 0; i < 3; i++)
+        close(clients[i]);
+    fixture_close(&fixture);
+}
+END_TEST
+
+UNIT_MAIN("server", test_server_sends_keep_alives_on_early_and_later_connections,
+          test_server_tells_a_vanished_client_from_one_that_does_not_read,
+          test_server_gives_the_place_of_an_idle_connection_to_a_new_one,
           test_server_network_is_an_ipv4_address_or_64_bits_of_ipv6,
           test_server_drain_answers_what_waits_and_closes_what_is_idle,
           test_server_counts_connections)
