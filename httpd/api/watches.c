@@ -37,6 +37,7 @@ struct watch_stream {
     uint64_t first_applied; /* the node's revision when the answer began */
     uint64_t last_id;       /* the revision after which the client would continue */
     struct loop_timer beat_timer;
+    unsigned beat_ms;
     bool needs_beat;
     enum watch_step step;
     struct watch_change change; /* that is being rendered */
@@ -116,6 +117,19 @@ static int read_from(const struct request *request, struct watch_stream *stream,
     return 0;
 }
 
+/* It is a header, because release 0.5 refuses unknown query parameters. */
+static int read_heartbeat(const char *text, struct watch_stream *stream, struct problem *problem)
+{
+    uint64_t seconds = HTTPD_WATCH_BEAT_MS / 1000;
+    if (text && (!text_read_number(text, strlen(text), &seconds) || !seconds ||
+                 seconds > HTTPD_WATCH_BEAT_MS / 1000))
+        return problem_set(problem, HTTP_BAD_REQUEST,
+                           "invalid X-Conure-Heartbeat header: use 1 to %u (seconds)",
+                           HTTPD_WATCH_BEAT_MS / 1000);
+    stream->beat_ms = (unsigned)seconds * 1000;
+    return 0;
+}
+
 int watches_prepare(struct request *request, struct problem *problem)
 {
     struct watch_stream *stream = memory_new_zeroed(1, sizeof(*stream));
@@ -139,6 +153,8 @@ int watches_prepare(struct request *request, struct problem *problem)
                             .key_bytes = given ? given->value_bytes : 0};
     /* A prefix contains the same keys as the range that begins and ends with it. */
     int status = access_check_key(request, TOKEN_READ, watch->key, watch->key_bytes, problem);
+    if (!status)
+        status = read_heartbeat(request->head.heartbeat, stream, problem);
     return status ? status : read_from(request, stream, problem);
 }
 
@@ -380,8 +396,8 @@ static void on_beat_timer(void *context)
 static void set_beat_timer(struct watch_stream *stream)
 {
     struct loop *loop = stream->out.request->server->loop;
-    loop_timer_set(loop, &stream->beat_timer, loop_now_ms(loop) + HTTPD_WATCH_BEAT_MS,
-                   on_beat_timer, stream);
+    loop_timer_set(loop, &stream->beat_timer, loop_now_ms(loop) + stream->beat_ms, on_beat_timer,
+                   stream);
 }
 
 static void stream_free(struct stream *out)
@@ -441,7 +457,10 @@ static void begin_answer(struct request *request, uint64_t applied, const struct
     set_beat_timer(stream);
     watcher_begin_with(front->feed, watcher, reply, changes_epoch(front));
     request->waits_long = true;
-    request_answer(request, HTTP_OK, reply_events(&stream->out, applied));
+    struct reply answer = reply_events(&stream->out, applied);
+    if (request->head.heartbeat)
+        reply_insert_field(&answer, "X-Conure-Heartbeat", request->head.heartbeat);
+    request_answer(request, HTTP_OK, answer);
 }
 
 /* If the network of a client has failed, this is noticed only when something is sent to it. */

@@ -8,10 +8,10 @@
  * transaction changed several keys that the client watches, all events except the last one have an
  * id of the form R.K, where K is the position of the change in the transaction.
  *
- * After some time without an event, the client gets a comment. If other keys have changed in the
- * meantime, it also gets an id without an event, so that it can continue from there even if its own
- * keys change rarely. If a client reads so slowly that the history no longer has the next change,
- * it gets `event: gone`, and the answer ends.
+ * After some time without an event, which it can shorten with X-Conure-Heartbeat, the client gets a
+ * comment. If other keys have changed in the meantime, it also gets an id without an event, so that
+ * it can continue from there even if its own keys change rarely. If a client reads so slowly that
+ * the history no longer has the next change, it gets `event: gone`, and the answer ends.
  *
  * Every node answers from its own data. Each client uses the memory of one chunk of changes; the
  * next chunk is requested when the client has received it.

@@ -49,6 +49,7 @@ static const struct known_field known_fields[] = {
     {NAME("Content-Range"), KEPT_IN(head.content_range)},
     {NAME(CLIENT_HEADER), KEPT_IN(head.program)},
     {NAME("Last-Event-ID"), KEPT_IN(head.last_event_id)},
+    {NAME("X-Conure-Heartbeat"), KEPT_IN(head.heartbeat)},
     {NAME("Idempotency-Key"), KEPT_IN(head.idempotency_key)},
     {NAME("Authorization"), KEPT_IN(head.authorization)},
     {NAME("Connection"), LIST},

@@ -34,7 +34,7 @@ struct head {
     const char *accept, *accept_language;
     const char *if_match, *if_none_match; /* all their lines, joined with commas */
     const char *content_range;
-    const char *last_event_id;
+    const char *last_event_id, *heartbeat;
     const char *idempotency_key;
     const char *authorization;
     bool is_proxied;     /* a proxy has forwarded the request */

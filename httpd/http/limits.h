@@ -295,7 +295,7 @@
  * changes wait for that. */
 #define HTTPD_WATCH_NEWS_MAX 32u
 #define HTTPD_WATCH_PAUSE_MS_MAX 100u
-/* After so long without a change, a watch gets a comment. */
+/* After so long without a change, a watch gets a comment. Its client can ask for a shorter time. */
 #define HTTPD_WATCH_BEAT_MS 10000u
 /* When there are too many watches, all get a comment, which reveals disconnected clients. At most
  * once in this time. */
