@@ -1,5 +1,6 @@
 #include "deploy/admin/base/fetch.h"
 
+#include "common/clock.h"
 #include "common/curl_ca.h"
 #include "common/datadir.h"
 #include "deploy/admin/base/user.h"
@@ -11,6 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
+/* A request with TLS needs up to four round trips, so this allows for 700 ms each. The name lookup
+ * does not count: resolv.conf limits it, and it takes 5 s for each name server that is down. */
 #define ANSWER_MS_MAX 3000L
 #define BODY_BYTES_MAX (1u << 20)
 
@@ -35,6 +38,24 @@ static size_t on_header(char *bytes, size_t one, size_t length, void *context)
     if (!strncasecmp(line, "Date: ", 6))
         fetched->date = curl_getdate(line + 6, NULL);
     return length;
+}
+
+struct deadline {
+    CURL *easy;
+    uint64_t began_ms;
+    long wait_ms;
+};
+
+/* libcurl calls it at least once a second. */
+static int is_overdue(void *context, curl_off_t to_receive, curl_off_t received, curl_off_t to_send,
+                      curl_off_t sent)
+{
+    const struct deadline *deadline = context;
+    curl_off_t lookup_us = 0;
+    (void)to_receive, (void)received, (void)to_send, (void)sent;
+    (void)curl_easy_getinfo(deadline->easy, CURLINFO_NAMELOOKUP_TIME_T, &lookup_us);
+    return lookup_us && clock_monotonic_ms() >=
+                            deadline->began_ms + (uint64_t)(lookup_us / 1000 + deadline->wait_ms);
 }
 
 /* A node that needs certificates of its clients often has one of the same authority itself. */
@@ -78,6 +99,8 @@ struct fetched fetch(const struct config *config, struct fetch_call call)
     struct curl_slist *headers = NULL;
     CURL *easy = curl_easy_init();
     struct fetched answer = {.status = 0};
+    struct deadline deadline = {easy, clock_monotonic_ms(),
+                                call.wait_ms ? call.wait_ms : ANSWER_MS_MAX};
     assert(call.path[0] == '/');
     snprintf(complete, sizeof(complete), "%s%s", call.url ? call.url : "http://localhost",
              call.path);
@@ -91,7 +114,10 @@ struct fetched fetch(const struct config *config, struct fetch_call call)
         (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDS, call.body);
     (void)curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
     (void)curl_easy_setopt(easy, CURLOPT_PROXY, "");
-    (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, call.wait_ms ? call.wait_ms : ANSWER_MS_MAX);
+    (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, call.url ? 0 : deadline.wait_ms);
+    (void)curl_easy_setopt(easy, CURLOPT_NOPROGRESS, call.url ? 0L : 1L);
+    (void)curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, is_overdue);
+    (void)curl_easy_setopt(easy, CURLOPT_XFERINFODATA, &deadline);
     (void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, answer.reason);
     (void)curl_easy_setopt(easy, CURLOPT_FAILONERROR, call.into ? 1L : 0L);
     (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, call.into ? NULL : on_body);
@@ -106,6 +132,8 @@ struct fetched fetch(const struct config *config, struct fetch_call call)
     user_return();
     if (!call.url && code == CURLE_COULDNT_CONNECT) /* libcurl would name port 80 */
         strcpy(answer.reason, "nothing listens on " DATADIR_ADMIN_PATH);
+    if (code == CURLE_ABORTED_BY_CALLBACK)
+        snprintf(answer.reason, sizeof(answer.reason), "timed out after %ld ms", deadline.wait_ms);
     take_answer(easy, code, &answer);
     curl_slist_free_all(headers);
     curl_easy_cleanup(easy);

@@ -23,7 +23,7 @@ struct fetch_call {
     const char *method; /* NULL: GET */
     const char *header; /* NULL: none */
     const char *body;   /* of a POST; NULL: none */
-    long wait_ms;       /* 0: three seconds */
+    long wait_ms;       /* after the name lookup; 0: three seconds */
     FILE *into;         /* gets the body, which may then have any size; NULL: it is returned */
     bool is_client; /* without the header of ConureDB's programs, so that httpd checks the host */
     bool is_unchecked; /* accepts every certificate */

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 const char *url_after_scheme(const char *url)
 {
@@ -12,12 +13,12 @@ const char *url_after_scheme(const char *url)
 
 bool url_is_https(const char *url)
 {
-    return !strncmp(url, "https://", strlen("https://"));
+    return !strncasecmp(url, "https://", strlen("https://"));
 }
 
 int url_parse(const char *url, struct config_address *ret_address, struct error *error)
 {
-    if (!url_is_https(url) && strncmp(url, "http://", strlen("http://")) != 0)
+    if (!url_is_https(url) && strncasecmp(url, "http://", strlen("http://")) != 0)
         return error_set(error, -EINVAL, "expected http://HOST:PORT or https://HOST:PORT");
     return config_parse_address(url_after_scheme(url), ret_address, error);
 }

@@ -16,8 +16,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CLOCK_S_MAX 2 /* the Date header has whole seconds */
-#define PROBE_MS_MAX 2000
+#define CLOCK_S_MAX 2     /* the Date header has whole seconds */
+#define PROBE_MS_MAX 2000 /* after the name lookup; allows for one lost packet */
 
 static void check_clock(const char *url, const struct fetched *answer)
 {

@@ -9,7 +9,8 @@
 #define MOVE_ENDPOINTS_MAX (3 * MOVE_MEMBERS_MAX)
 
 /* The time for one call, after which the next member is tried. It is short while clients wait, and
- * long for work whose duration depends on the size of the data. */
+ * long for work whose duration depends on the size of the data. On a network that is too slow for
+ * them, the checks fail before anything has changed; a longer time would prolong the clients' pause. */
 #define MOVE_CALL_MS_MAX 5000u
 #define MOVE_FENCED_CALL_MS_MAX 2000u
 #define MOVE_SLOW_CALL_MS_MAX 20000u
