@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 /* What the functions for one call share. */
@@ -15,9 +16,12 @@ struct attempt {
     const char *path; /* complete */
     const char *header;
     uint64_t until_ms;
-    long silence_s;  /* as in exchange.h: another server can get the request if this one is hung */
-    bool is_refused; /* a server answered that it cannot apply the request now */
-    bool is_unknown; /* a write may have been applied */
+    unsigned server;      /* the index of the current one */
+    bool has_next;        /* another server can get the request if this one hangs */
+    uint64_t patience_ms; /* as in probes.h */
+    bool has_left;        /* in this round, a server was left that may only be slow */
+    bool is_refused;      /* a server answered that it cannot apply the request now */
+    bool is_unknown;      /* a write may have been applied */
     struct error *error;
 };
 
@@ -98,6 +102,16 @@ static void add_server(struct error *reason, const char *how, const char *server
 
 /* ---- attempts ---- */
 
+static uint64_t silence_ms(const struct attempt *attempt)
+{
+    const struct client_request *request = attempt->request;
+    if (request->silence_ms)
+        return request->silence_ms;
+    if (request->on_data)
+        return REPL_SILENCE_MS_MAX;
+    return attempt->has_next ? request->wait_ms + REPL_ANSWER_MS_MAX : 0;
+}
+
 /* Sends one request within the remaining time. Sends nothing if no time is left. The token is not sent
  * to a server to which another one has redirected: nodes redirect only clients without a token. */
 static enum outcome attempt_exchange(struct attempt *attempt, const char *url, bool is_redirected)
@@ -114,11 +128,17 @@ static enum outcome attempt_exchange(struct attempt *attempt, const char *url, b
     struct exchange_attempt one = {.request = attempt->request,
                                    .url = url,
                                    .timeout_ms = attempt->until_ms - now_ms,
-                                   .silence_s = attempt->silence_s,
+                                   .server = attempt->server,
+                                   .is_redirected = is_redirected,
+                                   .has_next = attempt->has_next,
+                                   .silence_ms = silence_ms(attempt),
+                                   .patience_ms = attempt->patience_ms,
                                    .credential = credential,
                                    .header = attempt->header};
     enum outcome outcome =
         exchange_run(attempt->client->exchange, &one, &attempt->client->answer, attempt->error);
+    if (attempt->client->answer.is_silent && attempt->request->servers->count > 1)
+        attempt->has_left = true;
     if (outcome != OUTCOME_ANSWERED || attempt->client->answer.status != 502 ||
         attempt->request->is_change)
         return outcome;
@@ -176,18 +196,20 @@ void client_prefer_next(struct client *client, const struct url_servers *servers
     strcpy(client->preferred, servers->urls[(first_server(client, servers) + 1) % servers->count]);
 }
 
-static void note_failure(struct client *client, const struct url_servers *servers,
-                         const char *server, enum outcome outcome, struct error *error)
+/* A reason from an earlier round says more than that the time is over. */
+static void note_failure(struct attempt *attempt, enum outcome outcome)
 {
-    if (servers->socket[0])
-        server = servers->socket;
+    const struct url_servers *servers = attempt->request->servers;
+    const char *server = servers->socket[0] ? servers->socket : servers->urls[attempt->server];
+    struct error *failure = &attempt->client->failures[attempt->server];
     if (outcome == OUTCOME_ANSWERED)
-        client_describe_failure(&client->answer, error);
-    add_server(error, "", server, (int)strlen(server));
-    client->failures[client->failures_count++] = *error;
+        client_describe_failure(&attempt->client->answer, attempt->error);
+    add_server(attempt->error, "", server, (int)strlen(server));
+    if (!failure->text[0] || clock_monotonic_ms() < attempt->until_ms)
+        *failure = *attempt->error;
 }
 
-/* Tries each server until one of them answers. */
+/* One round: tries each server until one of them answers. */
 static enum outcome attempt_servers(struct attempt *attempt, enum client_result *ret_result)
 {
     struct client *client = attempt->client;
@@ -196,47 +218,61 @@ static enum outcome attempt_servers(struct attempt *attempt, enum client_result 
     unsigned first = first_server(client, servers);
     enum outcome outcome = OUTCOME_NOT_SENT;
     enum outcome_verdict verdict = VERDICT_NEXT;
-    client->failures_count = 0;
+    if (attempt->has_left)
+        attempt->patience_ms = MIN(2 * attempt->patience_ms, REPL_TIMEOUT_MS_MAX);
+    attempt->has_left = false;
     for (unsigned i = 0; i < servers->count && verdict == VERDICT_NEXT; i++) {
-        const char *server = servers->urls[(first + i) % servers->count];
-        bool has_next = i + 1 < servers->count && !request->is_change;
-        attempt->silence_s = has_next ? (long)(request->wait_ms / 1000 + REPL_ANSWER_S_MAX) : 0;
-        if (request->on_data)
-            attempt->silence_s = REPL_SILENCE_S_MAX;
-        outcome = attempt_server(attempt, server);
+        attempt->server = (first + i) % servers->count;
+        attempt->has_next = i + 1 < servers->count;
+        outcome = attempt_server(attempt, servers->urls[attempt->server]);
         if (request->on_data && outcome == OUTCOME_BROKEN) /* a stream outlasts the timeout */
             attempt->until_ms = clock_monotonic_ms() + request->timeout_ms;
         verdict = outcome_judge(outcome, client->answer.status, request->is_write);
-        if (verdict == VERDICT_DONE && outcome == OUTCOME_ANSWERED)
-            strcpy(client->preferred, server);
-        else if (i == 0 && (outcome == OUTCOME_BROKEN || outcome == OUTCOME_NOT_SENT))
-            strcpy(client->preferred, servers->urls[(first + 1) % servers->count]);
-        if (verdict == VERDICT_NEXT && outcome == OUTCOME_ANSWERED)
+        bool is_answered = outcome == OUTCOME_ANSWERED;
+        if (outcome == OUTCOME_BROKEN || (outcome == OUTCOME_NOT_SENT && i == 0) ||
+            (is_answered && client->answer.status == 504))
+            strcpy(client->preferred, servers->urls[(attempt->server + 1) % servers->count]);
+        else if (is_answered && verdict == VERDICT_DONE)
+            strcpy(client->preferred, servers->urls[attempt->server]);
+        if (verdict == VERDICT_NEXT && is_answered)
             attempt->is_refused = true;
-        if (verdict == VERDICT_NEXT || outcome != OUTCOME_ANSWERED)
-            note_failure(client, servers, server, outcome, attempt->error);
+        if (verdict == VERDICT_NEXT || !is_answered)
+            note_failure(attempt, outcome);
     }
-    if (verdict != VERDICT_NEXT)
-        client->failures_count = 0;
+    client->failures_count = verdict == VERDICT_NEXT ? servers->count : 0;
     *ret_result = result_of(outcome, verdict);
     return outcome;
+}
+
+/* If no other server could serve the request, those that were left get more time. */
+static enum client_result attempt_rounds(struct attempt *attempt)
+{
+    uint64_t until_ms = attempt->until_ms; /* a stream moves that of the attempt */
+    enum client_result result;
+    do
+        (void)attempt_servers(attempt, &result);
+    while (attempt->has_left && attempt->client->failures_count && clock_monotonic_ms() < until_ms);
+    return result;
 }
 
 /* Whether a write with an Idempotency-Key is sent again after this outcome. */
 static bool should_repeat(const struct attempt *attempt, enum outcome outcome)
 {
     long status = attempt->client->answer.status;
+    if (attempt->has_left && attempt->client->failures_count)
+        return true;
     if (outcome == OUTCOME_ANSWERED)
         return status == 503 || status == 504;
     return outcome == OUTCOME_BROKEN ||
            (outcome == OUTCOME_NOT_SENT && (attempt->is_unknown || attempt->is_refused));
 }
 
-/* False if no time is left or a signal interrupted the pause. */
+/* False if no time is left or a signal interrupted the pause. A silent server was a pause already. */
 static bool pause_attempt(const struct attempt *attempt)
 {
     struct timespec pause = {.tv_nsec = REPL_RETRY_MS * 1000000L};
-    return clock_monotonic_ms() + REPL_RETRY_MS < attempt->until_ms && !nanosleep(&pause, NULL);
+    return clock_monotonic_ms() + REPL_RETRY_MS < attempt->until_ms &&
+           (attempt->has_left || !nanosleep(&pause, NULL));
 }
 
 void client_make_key(char header[CLIENT_KEY_BYTES])
@@ -276,22 +312,42 @@ static void append_path(const struct client_request *request, struct buffer *int
     buffer_append(into, "", 1);
 }
 
+static struct attempt begin_attempt(struct client *client, const struct client_request *request,
+                                    const char *path, struct error *error)
+{
+    for (unsigned i = 0; i < request->servers->count; i++)
+        client->failures[i].text[0] = '\0';
+    return (struct attempt){.client = client,
+                            .request = request,
+                            .path = path,
+                            .header = request->header,
+                            .until_ms = clock_monotonic_ms() + request->timeout_ms,
+                            .patience_ms = REPL_PATIENCE_MS,
+                            .error = error};
+}
+
+unsigned client_find_server(struct client *client, const struct url_servers *servers,
+                            uint64_t timeout_ms)
+{
+    struct error error;
+    struct client_request request = {
+        .method = "GET", .is_change = true, .servers = servers, .timeout_ms = timeout_ms};
+    struct attempt attempt = begin_attempt(client, &request, "/livez", &error);
+    if (servers->count > 1)
+        (void)attempt_rounds(&attempt);
+    return first_server(client, servers);
+}
+
 enum client_result client_call(struct client *client, const struct client_request *request,
                                struct error *error)
 {
     struct buffer path = {0};
     append_path(request, &path);
-    struct attempt attempt = {.client = client,
-                              .request = request,
-                              .path = (const char *)path.bytes,
-                              .header = request->header,
-                              .until_ms = clock_monotonic_ms() + request->timeout_ms,
-                              .error = error};
-    enum client_result result;
-    if (request->is_write && !request->is_change)
-        result = attempt_write(&attempt);
-    else
-        (void)attempt_servers(&attempt, &result);
+    struct attempt attempt = begin_attempt(client, request, (const char *)path.bytes, error);
+    if (request->is_change) /* it cannot be taken back from a server that hangs */
+        (void)client_find_server(client, request->servers, request->connect_ms);
+    enum client_result result = request->is_write && !request->is_change ? attempt_write(&attempt)
+                                                                         : attempt_rounds(&attempt);
     buffer_free(&path);
     return result;
 }

@@ -1,6 +1,8 @@
 /* Sends a request to the cluster. It follows redirects to the leader. If a node is not available,
  * it tries the next server, if that cannot apply a write twice (outcome.h). Writes of keys have an
- * Idempotency-Key and are repeated until their outcome is known or the time is over. */
+ * Idempotency-Key and are repeated until their outcome is known or the time is over. A silent server is
+ * left as soon as another one proves faster (probes.h). If the others cannot serve the request, it
+ * gets the request again, with twice the time. */
 #pragma once
 
 #include "common/json_tree.h"
@@ -22,6 +24,9 @@ int client_open(struct client *client, const struct exchange_tls *tls);
 void client_close(struct client *client);
 /* The next call begins at the server after the one that has answered last. */
 void client_prefer_next(struct client *client, const struct url_servers *servers);
+/* The next call begins at a server that answers, if there is one. Returns its index. */
+unsigned client_find_server(struct client *client, const struct url_servers *servers,
+                            uint64_t timeout_ms);
 
 enum client_result {
     CLIENT_ANSWERED = 0, /* client->answer contains the answer, which may have any status */

@@ -7,23 +7,28 @@
 #include "proto/contracts/client_header.h"
 #include "proto/contracts/scheme.h"
 #include "repl/client/interrupt.h"
+#include "repl/client/probes.h"
 
 #include <ctype.h>
 #include <curl/curl.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
+#define POLL_MS_MAX 1000u     /* a signal may arrive just before the wait */
 #define WRITE_FAILED SIZE_MAX /* any result but the length ends the transfer */
 
 struct exchange {
-    CURL *curl;
+    CURLM *multi;
+    CURL *curl, *probe_model;
     struct curl_slist *headers;
     const struct exchange_attempt *attempt; /* the current one */
     struct exchange_answer *answer;         /* of the current attempt */
-    bool too_large, cancelled, is_silent;
+    bool too_large, cancelled;
     uint64_t silence_ms;    /* that ends the attempt; 0: none */
     curl_off_t moved_bytes; /* sent and received */
     uint64_t moved_ms;      /* when that has changed */
@@ -39,7 +44,6 @@ static size_t exchange_on_body(char *bytes, size_t one, size_t length, void *con
     (void)curl_easy_getinfo(exchange->curl, CURLINFO_RESPONSE_CODE, &status);
     if (request->on_data && status == 200) {
         exchange->cancelled = length && !request->on_data(request->on_data_context, bytes, length);
-        exchange->moved_ms = clock_monotonic_ms(); /* the output may have blocked */
         return exchange->cancelled ? WRITE_FAILED : length;
     }
     size_t most = request->is_large ? REPL_LARGE_ANSWER_BYTES_MAX : REPL_ANSWER_BYTES_MAX;
@@ -68,26 +72,41 @@ static void copy_header(const char *line, size_t end, const char *name, char *in
 
 static size_t exchange_on_header(char *line, size_t one, size_t length, void *context)
 {
-    struct exchange_answer *answer = ((struct exchange *)context)->answer;
+    struct exchange *exchange = context;
+    struct exchange_answer *answer = exchange->answer;
+    char heartbeat[8] = "";
     (void)one; /* always 1 */
     copy_header(line, length, "Location:", answer->location, sizeof(answer->location));
     copy_header(line, length, "X-Conure-Revision:", answer->revision, sizeof(answer->revision));
+    copy_header(line, length, "X-Conure-Heartbeat:", heartbeat, sizeof(heartbeat));
+    if (heartbeat[0])
+        exchange->silence_ms = REPL_WATCH_SILENCE_MS;
     return length;
 }
 
-/* libcurl can only demand one byte per second, which is more than the heartbeats of an idle watch. */
-static int exchange_on_progress(void *context, curl_off_t to_receive, curl_off_t received,
-                                curl_off_t to_send, curl_off_t sent)
+/* A name lookup has a thread, which can outlast its request. It must not receive the signals that
+ * the commands wait for, so it inherits a full mask. exchange_wait restores that of this thread. */
+static int exchange_on_lookup(void *resolver, void *reserved, void *context)
 {
-    struct exchange *exchange = context;
-    uint64_t now_ms = clock_monotonic_ms();
-    (void)to_receive, (void)to_send;
-    if (received + sent != exchange->moved_bytes)
-        exchange->moved_ms = now_ms;
-    exchange->moved_bytes = received + sent;
-    exchange->is_silent =
-        exchange->silence_ms && now_ms - exchange->moved_ms >= exchange->silence_ms;
-    return interrupt_requested || exchange->is_silent;
+    sigset_t all;
+    (void)resolver, (void)reserved, (void)context;
+    sigfillset(&all);
+    return pthread_sigmask(SIG_BLOCK, &all, NULL);
+}
+
+/* Sets the options that requests and probes share. */
+static bool prepare_transfer(CURL *curl, struct curl_slist *headers)
+{
+#if CURL_AT_LEAST_VERSION(7, 87,                                                                   \
+                          0) /* earlier ones wait for the lookup of a transfer that has ended */
+    (void)curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L);
+#endif
+    return curl && !curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) && curl_allow_only_http(curl) &&
+           !curl_easy_setopt(curl, CURLOPT_RESOLVER_START_FUNCTION, exchange_on_lookup) &&
+           !curl_easy_setopt(curl, CURLOPT_PROXY, "") && /* connect to nodes directly */
+           !curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
+           !curl_easy_setopt(curl, CURLOPT_USERAGENT, "conure-repl/" CONURE_VERSION) &&
+           !curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
 }
 
 /* Sets the options that are the same for every request. */
@@ -99,26 +118,25 @@ static bool exchange_prepare(struct exchange *exchange)
         !curl_slist_append(exchange->headers, "Content-Type: application/octet-stream") ||
         !curl_slist_append(exchange->headers, CLIENT_HEADER ": conure-repl"))
         return false;
-    return !curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, exchange->reason) &&
-           !curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) && curl_allow_only_http(curl) &&
-           !curl_easy_setopt(curl, CURLOPT_PROXY, "") && /* connect to nodes directly */
-           !curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
-           !curl_easy_setopt(curl, CURLOPT_USERAGENT, "conure-repl/" CONURE_VERSION) &&
+    return prepare_transfer(curl, exchange->headers) &&
+           prepare_transfer(exchange->probe_model, exchange->headers) &&
+           !curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, exchange->reason) &&
            !curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, exchange_on_body) &&
            !curl_easy_setopt(curl, CURLOPT_WRITEDATA, exchange) &&
            !curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, exchange_on_header) &&
-           !curl_easy_setopt(curl, CURLOPT_HEADERDATA, exchange) &&
-           !curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, exchange_on_progress) &&
-           !curl_easy_setopt(curl, CURLOPT_XFERINFODATA, exchange) &&
-           !curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
+           !curl_easy_setopt(curl, CURLOPT_HEADERDATA, exchange);
+}
+
+static bool set_tls(CURL *curl, const struct exchange_tls *tls)
+{
+    return curl_ca_trust(curl, tls->authorities) &&
+           (!tls->certificate || !curl_easy_setopt(curl, CURLOPT_SSLCERT, tls->certificate)) &&
+           (!tls->key || !curl_easy_setopt(curl, CURLOPT_SSLKEY, tls->key));
 }
 
 bool exchange_set_tls(struct exchange *exchange, const struct exchange_tls *tls)
 {
-    CURL *curl = exchange->curl;
-    return curl_ca_trust(curl, tls->authorities) &&
-           (!tls->certificate || !curl_easy_setopt(curl, CURLOPT_SSLCERT, tls->certificate)) &&
-           (!tls->key || !curl_easy_setopt(curl, CURLOPT_SSLKEY, tls->key));
+    return set_tls(exchange->curl, tls) && set_tls(exchange->probe_model, tls);
 }
 
 struct exchange *exchange_new(void)
@@ -127,7 +145,8 @@ struct exchange *exchange_new(void)
         return NULL;
     struct exchange *exchange = memory_new_zeroed(1, sizeof(*exchange));
     exchange->curl = curl_easy_init();
-    if (exchange->curl && exchange_prepare(exchange))
+    exchange->probe_model = curl_easy_init();
+    if (exchange_prepare(exchange))
         return exchange;
     exchange_free(exchange);
     return NULL;
@@ -138,6 +157,8 @@ void exchange_free(struct exchange *exchange)
     if (!exchange)
         return;
     curl_easy_cleanup(exchange->curl);
+    curl_easy_cleanup(exchange->probe_model);
+    (void)curl_multi_cleanup(exchange->multi);
     curl_slist_free_all(exchange->headers);
     free(exchange);
     curl_global_cleanup();
@@ -147,7 +168,7 @@ static bool exchange_set_times(CURL *curl, const struct exchange_attempt *attemp
 {
     const struct client_request *request = attempt->request;
     uint64_t connect_ms =
-        attempt->timeout_ms < REPL_CONNECT_MS_MAX ? attempt->timeout_ms : REPL_CONNECT_MS_MAX;
+        MIN(attempt->timeout_ms, request->connect_ms ? request->connect_ms : UINT64_MAX);
     long whole_ms = request->on_data ? 0 : (long)attempt->timeout_ms;
     return !curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, whole_ms) &&
            !curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)connect_ms);
@@ -178,26 +199,107 @@ static bool exchange_set(struct exchange *exchange, const struct exchange_attemp
            !curl_easy_setopt(curl, CURLOPT_FORBID_REUSE, request->is_write ? 1L : 0L);
 }
 
-static enum outcome exchange_outcome(const struct exchange *exchange, CURLcode code)
+static bool exchange_has_sent(const struct exchange *exchange)
 {
     long sent_bytes = 0;
     (void)curl_easy_getinfo(exchange->curl, CURLINFO_REQUEST_SIZE, &sent_bytes);
+    return sent_bytes > 0;
+}
+
+static enum outcome exchange_outcome(const struct exchange *exchange, CURLcode code)
+{
     if (code == CURLE_OK)
         return OUTCOME_ANSWERED;
-    if ((code == CURLE_ABORTED_BY_CALLBACK && !exchange->is_silent) || exchange->cancelled)
+    if (code == CURLE_ABORTED_BY_CALLBACK || exchange->cancelled)
         return OUTCOME_INTERRUPTED;
     if (exchange->too_large)
         return OUTCOME_TOO_LARGE;
-    return sent_bytes == 0 ? OUTCOME_NOT_SENT : OUTCOME_BROKEN;
+    return exchange_has_sent(exchange) ? OUTCOME_BROKEN : OUTCOME_NOT_SENT;
+}
+
+static void exchange_note_progress(struct exchange *exchange, struct probes *probes)
+{
+    curl_off_t sent = 0, received = 0;
+    long head = 0;
+    (void)curl_easy_getinfo(exchange->curl, CURLINFO_SIZE_UPLOAD_T, &sent);
+    (void)curl_easy_getinfo(exchange->curl, CURLINFO_SIZE_DOWNLOAD_T, &received);
+    (void)curl_easy_getinfo(exchange->curl, CURLINFO_HEADER_SIZE, &head);
+    curl_off_t moved = exchange_has_sent(exchange) + sent + head + received;
+    if (moved == exchange->moved_bytes)
+        return;
+    exchange->moved_bytes = moved;
+    exchange->moved_ms = clock_monotonic_ms();
+    probes_restart(probes, head > 0);
+}
+
+/* Returns how long the server may still be silent; 0: the attempt ends. */
+static uint64_t exchange_time_left(struct exchange *exchange, struct probes *probes)
+{
+    const struct exchange_attempt *attempt = exchange->attempt;
+    bool has_sent = exchange_has_sent(exchange);
+    if (has_sent && attempt->request->is_change && attempt->request->is_write)
+        return UINT64_MAX; /* no other server may get it */
+    uint64_t left_ms = probes_advance(probes);
+    uint64_t silent_ms = clock_monotonic_ms() - exchange->moved_ms;
+    if (exchange->silence_ms && (has_sent || attempt->has_next))
+        left_ms = MIN(left_ms, exchange->silence_ms - MIN(silent_ms, exchange->silence_ms));
+    return left_ms;
+}
+
+/* Runs the request and its probes until the request ends. */
+static CURLcode exchange_wait(struct exchange *exchange, struct probes *probes)
+{
+    sigset_t mask;
+    int count;
+    (void)pthread_sigmask(SIG_BLOCK, NULL, &mask);
+    while (!interrupt_requested) {
+        CURLMcode failure = curl_multi_perform(exchange->multi, &count);
+        (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
+        if (failure)
+            return CURLE_OUT_OF_MEMORY;
+        for (const CURLMsg *end; (end = curl_multi_info_read(exchange->multi, &count));) {
+            if (end->easy_handle == exchange->curl)
+                return end->data.result;
+            probes_on_end(probes, end->easy_handle, end->data.result);
+        }
+        exchange_note_progress(exchange, probes);
+        uint64_t left_ms = exchange_time_left(exchange, probes);
+        exchange->answer->is_silent = !left_ms;
+        if (!left_ms)
+            return CURLE_OPERATION_TIMEDOUT;
+        if (!interrupt_requested)
+            (void)curl_multi_poll(exchange->multi, NULL, 0, (int)MIN(left_ms, POLL_MS_MAX), NULL);
+    }
+    return CURLE_ABORTED_BY_CALLBACK;
+}
+
+static CURLcode exchange_transfer(struct exchange *exchange, const struct exchange_attempt *attempt)
+{
+    if (!exchange->multi) /* not earlier, because a child process would inherit its descriptors */
+        exchange->multi = curl_multi_init();
+    struct probes probes = {.multi = exchange->multi,
+                            .model = exchange->probe_model,
+                            .servers = attempt->request->servers,
+                            .own = attempt->server,
+                            .url = attempt->url,
+                            .patience_ms = attempt->patience_ms};
+    if (curl_multi_add_handle(exchange->multi, exchange->curl))
+        return CURLE_OUT_OF_MEMORY;
+    probes_restart(&probes, attempt->is_redirected);
+    CURLcode code = exchange_wait(exchange, &probes);
+    probes_stop(&probes);
+    (void)curl_multi_remove_handle(exchange->multi, exchange->curl);
+    return code;
 }
 
 /* Sends the request with its own headers before the common ones. */
 static CURLcode exchange_perform(struct exchange *exchange, const struct exchange_attempt *attempt)
 {
     const struct client_request *request = attempt->request;
-    const char *own[] = {attempt->header, request->condition, attempt->credential};
-    struct curl_slist list[3], *headers = exchange->headers;
-    for (unsigned i = 0; i < 3; i++) {
+    const char *own[] = {attempt->header, request->condition, attempt->credential,
+                         request->is_watch ? REPL_WATCH_HEARTBEAT : NULL};
+    struct curl_slist list[4], *headers = exchange->headers;
+    for (unsigned i = 0; i < 4; i++) {
         if (!own[i] || !own[i][0])
             continue;
         list[i] = (struct curl_slist){.data = (char *)(uintptr_t)own[i], .next = headers};
@@ -206,7 +308,7 @@ static CURLcode exchange_perform(struct exchange *exchange, const struct exchang
     bool is_set = exchange_set(exchange, attempt, headers);
     if (request->on_data)
         (void)request->on_data(request->on_data_context, "", 0);
-    return is_set ? curl_easy_perform(exchange->curl) : CURLE_OUT_OF_MEMORY;
+    return is_set ? exchange_transfer(exchange, attempt) : CURLE_OUT_OF_MEMORY;
 }
 
 /* Why the socket in a data directory cannot be used. libcurl would speak of port 80. */
@@ -224,8 +326,9 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
     exchange->attempt = attempt;
     exchange->answer = answer;
     answer->location[0] = answer->revision[0] = '\0';
-    exchange->too_large = exchange->cancelled = exchange->is_silent = false;
-    exchange->silence_ms = (uint64_t)attempt->silence_s * 1000;
+    exchange->too_large = exchange->cancelled = answer->is_silent = false;
+    exchange->silence_ms = attempt->silence_ms;
+    exchange->moved_bytes = 0;
     exchange->moved_ms = clock_monotonic_ms();
     exchange->reason[0] = '\0';
     buffer_clear(&answer->body, 1u << 20);
@@ -238,7 +341,7 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
     const char *reason = exchange->reason[0] ? exchange->reason : curl_easy_strerror(code);
     if (outcome == OUTCOME_TOO_LARGE)
         reason = "the answer is too large";
-    else if (exchange->is_silent)
+    else if (answer->is_silent)
         reason = "timed out: the server sends nothing";
     else if (scheme_mistake(reason))
         reason = scheme_mistake(reason);

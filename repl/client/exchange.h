@@ -33,12 +33,15 @@ struct client_request {
     const char *token;                 /* sent to these servers; "" or NULL: none */
     uint64_t timeout_ms;               /* for all attempts together; 0: that of the options */
     uint64_t wait_ms;                  /* the server may wait so long before it answers */
-    bool is_large;                     /* the answer has up to REPL_LARGE_ANSWER_BYTES_MAX */
+    uint64_t connect_ms; /* for each connection, with its name lookup; 0: timeout_ms */
+    uint64_t silence_ms; /* ends an attempt after the request was sent; 0: the default */
+    bool is_watch;       /* asks for frequent heartbeats */
+    bool is_large;       /* the answer has up to REPL_LARGE_ANSWER_BYTES_MAX */
     /* Additional lines "Name: value"; NULL or "": none. The first may change between attempts. That of a
      * write is its Idempotency-Key, or NULL for a new one. */
     const char *header, *condition;
     /* NULL: the body is stored in the answer. Otherwise the answer has no time limit, but it ends
-     * after REPL_SILENCE_S_MAX without data. */
+     * after REPL_SILENCE_MS_MAX without data. */
     exchange_data_fn *on_data;
     void *on_data_context;
 };
@@ -48,7 +51,11 @@ struct exchange_attempt {
     const struct client_request *request;
     const char *url;
     uint64_t timeout_ms;
-    long silence_s;         /* ends after so long without data; 0: only after timeout_ms */
+    unsigned server;        /* its index in request->servers */
+    bool is_redirected;     /* by that server */
+    bool has_next;          /* so silence_ms also applies while it connects */
+    uint64_t silence_ms;    /* ends after so long without data; 0: only after timeout_ms */
+    uint64_t patience_ms;   /* as in probes.h */
     const char *credential; /* an Authorization header, or "" */
     const char *header;     /* instead of that of the request */
 };
@@ -59,6 +66,8 @@ struct exchange_answer {
     struct buffer body;
     char location[REPL_URL_BYTES_MAX]; /* of a redirect; "" if there is none */
     char revision[32];                 /* from ETag; "" if there is none */
+    bool
+        is_silent; /* there is no answer, because the shell has stopped waiting before the timeout */
 };
 
 /* Returns NULL if libcurl cannot be set up. */

@@ -67,13 +67,16 @@ struct news {
     uint64_t revision; /* of the last id */
     bool is_endless;   /* the request is cancelled at the first event */
     bool has_event;
+    unsigned
+        requests; /* the second one goes to another server, which is used only after a new list */
 };
 
 static bool news_on_line(void *context, char *line, size_t length)
 {
     struct news *news = context;
-    if (!line)
-        return true;
+    news->requests += !line;
+    if (!line || news->requests > 1)
+        return news->requests == 1;
     line[length] = '\0';
     if (!strncmp(line, "id: ", 4))
         news->revision = strtoull(line + 4, NULL, 10);
@@ -91,17 +94,13 @@ static bool watch(const struct follower *follower, struct news *news)
                                      .path = "/watch?prefix=",
                                      .operand = prefix_of(follower),
                                      .query = query,
+                                     .is_watch = true,
                                      .on_data = lines_on_data,
                                      .on_data_context = &lines};
-    /* Only the server that has answered last: another one is used after a new list. */
-    struct url_servers server = follower->invocation->options->servers;
-    snprintf(server.urls[0], sizeof(server.urls[0]), "%s",
-             follower->invocation->session->client.preferred);
-    server.count = 1;
-    request.servers = &server;
     snprintf(query, sizeof(query), "&keys_only=true&from=%" PRIu64 "%s", news->revision + 1,
              news->is_endless ? "" : "&until=now");
     news->has_event = false;
+    news->requests = 0;
     (void)request_send(follower->invocation, &request, &error);
     buffer_free(&lines.text);
     return news->has_event;
@@ -116,7 +115,8 @@ static void wait_for_changes(struct follower *follower)
     if (watch(follower, &news) || clock_monotonic_ms() > began_ms + REPL_FOLLOW_PAUSE_MS_MAX)
         follower->pause_ms = 0;
     if (!news.has_event) {
-        client_prefer_next(&invocation->session->client, &invocation->options->servers);
+        if (news.requests == 1)
+            client_prefer_next(&invocation->session->client, &invocation->options->servers);
         (void)follower_pause(follower);
         return;
     }

@@ -20,22 +20,33 @@
 #define REPL_CHANGE_TIMEOUT_MS 75000u
 /* --timeout: larger values are refused. */
 #define REPL_TIMEOUT_MS_MAX 3600000u
-/* Connecting to one server. Then the next is tried, for which there must be time left. */
-#define REPL_CONNECT_MS_MAX 3000u
-/* Tab: after this time, nothing is completed. */
+/* Tab: after this time, nothing is completed, so that the user can type again. */
 #define REPL_COMPLETE_MS_MAX 1000u
-/* A server that sends nothing for so long, for example because its machine is paused, is considered
- * hung if there is another one to try. A node answers a write sooner. */
-#define REPL_ANSWER_S_MAX 6u
+
+/* Connecting, with the name lookup and TLS, may take all of --timeout. The next three times only begin
+ * a comparison with the other servers (probes.h), so they are also right on a slow network.
+ *
+ * A server that has sent nothing is probed after this time, and the others after twice this time. It is
+ * longer than most requests take, and doubles with each round. */
+#define REPL_PATIENCE_MS 125u
+/* A server that has answered before is probed after this silence, which is longer than that between
+ * two heartbeats. */
+#define REPL_QUIET_MS 3000u
+/* The others follow after this time, which allows for a lost packet. Failed probes are repeated as often. */
+#define REPL_PROBE_MS 1000u
+/* After so long without a response, the next server is tried, whatever the probes say. A node answers
+ * a write sooner. The last server of a round has the rest of --timeout. */
+#define REPL_ANSWER_MS_MAX 6000u
 
 /* backup waits so long for an election, and then saves a node without a quorum. It waits as long for
- * a server that lags behind, and then tries the next one. */
+ * a server that lags behind, and then tries the next one. A request that has begun is not cut short. */
 #define REPL_BACKUP_WAIT_MS 5000u
 
 /* The command members shows a member as silent that is connected but has not answered the leader
  * for this long. The leader sends ten heartbeats a second unless heartbeat_interval is changed. */
 #define REPL_SILENT_MEMBER_MS 5000u
-/* If the leader does not answer members in time, the table shows what another node knows. */
+/* If the leader does not answer members in this time, or in --timeout if that is given, the table
+ * shows what another node knows. */
 #define REPL_LEADER_TIMEOUT_MS 3000u
 
 /* The default of --ttl for locks: a new leader is elected in a fraction of this time. */
@@ -56,9 +67,13 @@
 /* If no node answers in this time, the client ends anyway, and its lease expires. */
 #define REPL_LEAVE_MS_MAX 2000u
 
-/* A server sends something to each watch every ten seconds. After this time without data, the watch
- * connects again. */
-#define REPL_SILENCE_S_MAX 30u
+/* A watch asks for a heartbeat every two seconds. If the server agrees, the watch connects again after
+ * twice that time without data. After a mere stall, that costs a connection, but no event. */
+#define REPL_WATCH_HEARTBEAT "X-Conure-Heartbeat: 2"
+#define REPL_WATCH_SILENCE_MS 4000u
+/* The same for other streams, which then fail, and for servers that send a heartbeat only every ten
+ * seconds. TCP has retransmitted several times by then. */
+#define REPL_SILENCE_MS_MAX 30000u
 /* The pause between two attempts to continue a watch. */
 #define REPL_RETRY_MS 200u
 /* pull and env: changes belong to one group until there is none for REPL_RETRY_MS, but at most for this
@@ -114,8 +129,7 @@
 #define REPL_HISTORY_LINES_MAX 1000
 #define REPL_HISTORY_LINE_BYTES_MAX 4096u
 
-_Static_assert(REPL_ANSWER_S_MAX * 1000u > LIMIT_WRITE_MS_MAX &&
-                   REPL_ANSWER_S_MAX * 1000u < REPL_TIMEOUT_MS,
+_Static_assert(REPL_ANSWER_MS_MAX > LIMIT_WRITE_MS_MAX && REPL_ANSWER_MS_MAX < REPL_TIMEOUT_MS,
                "the shell must not give up a working node, and needs time to try the next one");
 _Static_assert(REPL_CHANGE_TIMEOUT_MS > LIMIT_MEMBERS_MS_MAX + 10000u,
                "the shell must wait until the node knows the outcome of a change");

@@ -89,16 +89,20 @@ static int fail_all_servers(const struct invocation *invocation)
     return EXIT_UNAVAILABLE;
 }
 
+uint64_t request_timeout_ms(const struct options *options)
+{
+    return options->timeout_ms ? options->timeout_ms : REPL_TIMEOUT_MS;
+}
+
 enum client_result request_send(const struct invocation *invocation, struct client_request *request,
                                 struct error *error)
 {
     if (!request->servers)
         request->servers = &invocation->options->servers;
     request->token = invocation->options->token;
-    if (invocation->options->timeout_ms)
-        request->timeout_ms = invocation->options->timeout_ms;
-    else if (!request->timeout_ms)
-        request->timeout_ms = REPL_TIMEOUT_MS;
+    request->connect_ms = request_timeout_ms(invocation->options);
+    if (invocation->options->timeout_ms || !request->timeout_ms)
+        request->timeout_ms = request->connect_ms;
     return client_call(&invocation->session->client, request, error);
 }
 

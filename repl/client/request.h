@@ -13,6 +13,9 @@ enum client_result request_send(const struct invocation *invocation, struct clie
 int request_check(const struct invocation *invocation, const struct client_request *request,
                   enum client_result result, const struct error *error);
 
+/* --timeout, or its default. */
+uint64_t request_timeout_ms(const struct options *options);
+
 /* Sends a transaction, the JSON of POST /txn. Frees it. *ret_holds: its conditions held. */
 int request_transaction(const struct invocation *invocation, struct buffer *json, bool *ret_holds);
 /* Prints that the server's answer cannot be understood. */

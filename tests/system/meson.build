@@ -220,6 +220,11 @@ test('usage_ten_million', usage, suite: 'nightly', timeout: 1800, is_parallel: f
 test('completion', find_program('clients/completion.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+foreach name : ['Commands', 'Slow', 'Waiting', 'Lookups']
+  test('failed_servers_' + name.to_lower(), find_program('clients/failed_servers.py'), suite: 'integration', timeout: 300,
+    depends: binaries, args: [meson.project_build_root(), name])
+endforeach
+
 foreach name : ['Bootstrap', 'Seeds', 'Files']
   test('formation_' + name.to_lower(), find_program('cluster/formation.py'), suite: 'integration', timeout: 300,
     depends: binaries, args: [meson.project_build_root(), name])

@@ -11,10 +11,10 @@ from typing import Any
 
 import requests
 
-from cluster import Unavailable, call
+from cluster import Unavailable, call, use_next_server
 
 Config = dict[str, str]
-SILENCE_S = 45  # an idle watch gets heartbeats, so a longer silence means that the node hangs
+HEARTBEAT_S, SILENCE_S = 2, 4  # an idle watch gets heartbeats, so a longer silence means that the node has failed
 
 
 def changed(config: Config, changes: list[dict[str, Any]]) -> Config:
@@ -53,8 +53,8 @@ def follow(prefix: str) -> Iterator[Config]:
             if revision is None:
                 config, revision = load(prefix)
                 yield config
-            with call("GET", "/watch", {"Last-Event-ID": revision}, SILENCE_S, params={"prefix": prefix},
-                      stream=True) as response:
+            headers = {"Last-Event-ID": revision, "X-Conure-Heartbeat": str(HEARTBEAT_S)}
+            with call("GET", "/watch", headers, SILENCE_S, params={"prefix": prefix}, stream=True) as response:
                 if response.status_code == 410:  # the history no longer has the revision
                     revision = None
                     continue
@@ -70,6 +70,7 @@ def follow(prefix: str) -> Iterator[Config]:
                             yield config
         except (Unavailable, requests.ConnectionError, requests.exceptions.ChunkedEncodingError) as error:
             print(f"resuming after: {error}", file=sys.stderr)
+        use_next_server()
         time.sleep(0.2)
 
 

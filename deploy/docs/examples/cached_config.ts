@@ -2,11 +2,11 @@
 // usage: node cached_config.js PREFIX
 import {setTimeout as sleep} from 'node:timers/promises';
 import {fileURLToPath} from 'node:url';
-import {call, failure, ignoreUnavailable, type Schemas, Unavailable} from './cluster.js';
+import {call, failure, ignoreUnavailable, type Schemas, Unavailable, useNextServer} from './cluster.js';
 
 export type Config = ReadonlyMap<string, string>;
 type Line = Schemas['ScanLine'];
-const WATCH_MS = 45_000; // then the watch is resumed, which also leaves a node that hangs
+const HEARTBEAT_S = 2, SILENCE_S = 4; // an idle watch gets heartbeats, so a longer silence means that the node has failed
 
 /** Returns a copy, so readers can keep the old one. Keys and values that are not UTF-8 are omitted. */
 function changed(config: Config, changes: Line[]): Config {
@@ -29,12 +29,28 @@ async function load(prefix: string): Promise<[Config, string]> {
   return [changed(new Map(), lines), String(summary.revision)];
 }
 
+/** Yields the bytes of a stream, until it ends or is silent. */
+async function* chunks(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const reader = body.getReader();
+  const cancel = () => reader.cancel().catch(() => {});
+  try {
+    for (;;) {
+      const timer = setTimeout(cancel, SILENCE_S * 1000);
+      const {value} = await reader.read().finally(() => clearTimeout(timer));
+      if (!value) return;
+      yield value;
+    }
+  } finally {
+    await cancel();
+  }
+}
+
 /** Parses server-sent events, until the stream ends or breaks. */
 async function* events(body: ReadableStream<Uint8Array>): AsyncGenerator<Partial<Record<string, string>>> {
   const decoder = new TextDecoder();
   let rest = '';
   try {
-    for await (const bytes of body) {
+    for await (const bytes of chunks(body)) {
       const blocks = (rest + decoder.decode(bytes, {stream: true})).split('\n\n');
       rest = blocks.pop() ?? '';
       for (const block of blocks) yield Object.fromEntries(block.split('\n').map((line) => line.split(/: (.*)/s)));
@@ -54,8 +70,8 @@ export async function* follow(prefix: string): AsyncGenerator<Config> {
         [config, revision] = await load(prefix);
         yield config;
       }
-      const params = {query: {prefix}, header: {'Last-Event-ID': revision}};
-      const watch = await call((api) => api.GET('/watch', {params, parseAs: 'stream'}), WATCH_MS);
+      const params = {query: {prefix}, header: {'Last-Event-ID': revision, 'X-Conure-Heartbeat': HEARTBEAT_S}};
+      const watch = await call((api) => api.GET('/watch', {params, parseAs: 'stream'}));
       if (watch.response.status === 410) { // the history no longer has the revision
         revision = undefined;
         continue;
@@ -68,6 +84,7 @@ export async function* follow(prefix: string): AsyncGenerator<Config> {
         revision = id;
         if (changes.length) yield (config = changed(config, changes.splice(0)));
       }
+      useNextServer();
     } catch (error) {
       ignoreUnavailable(error);
     }

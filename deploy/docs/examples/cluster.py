@@ -13,12 +13,18 @@ import requests
 SERVERS = os.environ.get("CONURE_SERVERS", "http://localhost:8081").split(",")
 TOKEN = os.environ.get("CONURE_TOKEN")
 RETRY_S = 120  # less than the ten minutes for which an idempotency key is remembered
+CONNECT_S = 10  # also if the response may take longer
 
 current = 0  # the index of the server in use
 
 
 class Unavailable(Exception):
     """No node has answered in time. A write may or may not have been applied."""
+
+
+def use_next_server() -> None:
+    global current
+    current = (current + 1) % len(SERVERS)
 
 
 def should_retry(response: requests.Response) -> bool:
@@ -29,14 +35,14 @@ def should_retry(response: requests.Response) -> bool:
 def call(method: str, path: str, headers: dict[str, str] | None = None, timeout: float = 10,
          **options: Any) -> requests.Response:
     """All attempts have the same idempotency key, so a write is applied at most once. Do not stream the body."""
-    global current
     headers = {"Idempotency-Key": str(uuid.uuid4()), **(headers or {})}
     if TOKEN:
         headers["Authorization"] = f"Bearer {TOKEN}"
     deadline = time.monotonic() + RETRY_S
     while True:
         try:
-            response = requests.request(method, SERVERS[current] + path, headers=headers, timeout=timeout, **options)
+            response = requests.request(method, SERVERS[current] + path, headers=headers,
+                                        timeout=(min(timeout, CONNECT_S), timeout), **options)
             if not should_retry(response):
                 return response
             reason = response.text
@@ -44,5 +50,5 @@ def call(method: str, path: str, headers: dict[str, str] | None = None, timeout:
             reason = str(error)
         if time.monotonic() > deadline:
             raise Unavailable(reason)
-        current = (current + 1) % len(SERVERS)
+        use_next_server()
         time.sleep(0.2)

@@ -26,17 +26,23 @@ export function failure({response, error}: Result): Error {
   return new Error(`${response.status}: ${error?.detail}`);
 }
 
+export function useNextServer(): void {
+  current = (current + 1) % SERVERS.length;
+}
+
 function shouldRetry({response, error}: Result): boolean {
   const isFollower = response.status === 409 && error?.leader !== undefined; // with follower_mode: conflict
   return isFollower || response.status === 503 || response.status === 504;
 }
 
-/** All attempts have the same idempotency key, so a write is applied at most once. The timeout includes the body. */
+/** All attempts have the same idempotency key, so a write is applied at most once. The timeout includes the body,
+ * unless that is a stream. */
 export async function call<T extends Result>(send: (api: Client<paths>) => Promise<T>, timeoutMs = 10_000): Promise<T> {
   const headers = {'Idempotency-Key': randomUUID(), Authorization: TOKEN ? `Bearer ${TOKEN}` : undefined};
   const deadline = performance.now() + RETRY_MS;
   for (;;) {
-    const signal = AbortSignal.timeout(timeoutMs);
+    const attempt = new AbortController(), {signal} = attempt;
+    const timer = setTimeout(() => attempt.abort(new Error('timed out')), timeoutMs);
     const api = createClient<paths>({baseUrl: SERVERS[current], headers, fetch: (request) => fetch(request, {signal})});
     let cause: unknown;
     try {
@@ -45,9 +51,11 @@ export async function call<T extends Result>(send: (api: Client<paths>) => Promi
       cause = failure(result);
     } catch (error) {
       cause = error;
+    } finally {
+      clearTimeout(timer);
     }
     if (performance.now() > deadline) throw new Unavailable('no node has answered', {cause});
-    current = (current + 1) % SERVERS.length;
+    useNextServer();
     await sleep(200);
   }
 }

@@ -28,7 +28,7 @@ static bool ask_revision(const struct invocation *invocation, unsigned i, const 
                                      .query = query,
                                      .servers = &server,
                                      .token = invocation->options->token,
-                                     .timeout_ms = REPL_ANSWER_S_MAX * 1000ul};
+                                     .timeout_ms = request_timeout_ms(invocation->options)};
     if (interrupt_requested || client_call(client, &request, &error) != CLIENT_ANSWERED)
         return false;
     const struct buffer *body = &client->answer.body;
@@ -42,11 +42,14 @@ struct backup_sources backup_sources_find(const struct invocation *invocation)
 {
     struct backup_sources sources = {0};
     unsigned count = invocation->options->servers.count;
+    unsigned first = client_find_server(&invocation->session->client, &invocation->options->servers,
+                                        request_timeout_ms(invocation->options));
     uint64_t until_ms = clock_monotonic_ms() + REPL_BACKUP_WAIT_MS;
     bool may_elect;
     do {
         may_elect = false;
-        for (unsigned i = 0; i < count; i++) {
+        for (unsigned n = 0; n < count; n++) {
+            unsigned i = (first + n) % count;
             may_elect |= ask_revision(invocation, i, NULL, &sources.revisions[i]);
             sources.revision_min = sources.revisions[i];
             if (sources.revision_min)

@@ -144,6 +144,7 @@ int command_watch(const struct invocation *invocation)
     struct client_request request = {.method = "GET",
                                      .path = "/watch?prefix=",
                                      .header = watcher.header,
+                                     .is_watch = true,
                                      .on_data = lines_on_data,
                                      .on_data_context = &lines};
     const char *at = invocation->options->at;

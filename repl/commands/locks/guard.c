@@ -123,10 +123,10 @@ static void set_timer(const struct guardian *guardian)
     (void)timer_settime(guardian->timer, TIMER_ABSTIME, &when, NULL);
 }
 
-static void renew(struct guardian *guardian)
+static void renew(struct guardian *guardian, uint64_t timeout_ms)
 {
     struct held_lock *lock = guardian->lock;
-    if (held_lock_renew(lock))
+    if (held_lock_renew(lock, timeout_ms))
         set_timer(guardian);
     uint64_t now_ms = clock_boot_ms();
     guardian->ask_ms = lock->renewed_ms + least(lock->ttl_ms / 3, REPL_RENEW_MS_MAX);
@@ -208,15 +208,15 @@ static void watch(struct guardian *guardian)
         uint64_t now_ms = clock_boot_ms();
         uint64_t tell_ms =
             guardian->has_told ? NEVER : least(late_ms(guardian->lock), guardian->left_ms);
+        uint64_t act_ms = least(tell_ms, valid_until_ms(guardian->lock));
         if (must_kill(guardian, now_ms))
             kill_all(guardian);
         else if (now_ms >= tell_ms)
             tell(guardian, now_ms);
         else if (now_ms >= guardian->ask_ms)
-            renew(guardian);
+            renew(guardian, act_ms - now_ms);
         else
-            wait_for_signal(
-                guardian, least(least(guardian->ask_ms, tell_ms), valid_until_ms(guardian->lock)));
+            wait_for_signal(guardian, least(guardian->ask_ms, act_ms));
     }
 }
 
@@ -234,9 +234,8 @@ static void be_guardian(struct guardian *guardian, char *const *arguments, const
     atomic_store(&guardian->report->program, guardian->program);
     (void)setsid(); /* the program stays in the session of the front */
     interrupt_requested = 0;
-    /* The connections of the front cannot be shared. */
-    if (guardian->program < 0 || timer_create(CLOCK_BOOTTIME, &event, &guardian->timer) ||
-        client_open(&invocation->session->client, &invocation->options->tls)) {
+    child_disconnect(invocation->session); /* the connections of the front cannot be shared */
+    if (guardian->program < 0 || timer_create(CLOCK_BOOTTIME, &event, &guardian->timer)) {
         (void)FAIL(invocation, EXIT_CODE_FAILURE, "cannot run the command: %s", strerror(errno));
         if (guardian->program > 0)
             kill_all(guardian);

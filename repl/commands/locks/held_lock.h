@@ -13,7 +13,7 @@ struct held_lock {
     bool has_ended;      /* a node has answered that there is no such lease any more */
 };
 
-/* Tries it once, in a part of the time to live. */
-bool held_lock_renew(struct held_lock *lock);
+/* Tries it once on each server. */
+bool held_lock_renew(struct held_lock *lock, uint64_t timeout_ms);
 /* Without success, the lease expires. */
 void held_lock_release(const struct held_lock *lock);

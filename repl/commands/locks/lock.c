@@ -52,6 +52,7 @@ static enum client_result ask(struct asking *asking, uint64_t wait_ms, uint64_t 
                                               .token = options->token,
                                               .header = asking->key,
                                               .wait_ms = wait_ms,
+                                              .connect_ms = timeout_ms,
                                               .timeout_ms = wait_ms + timeout_ms};
     enum client_result result =
         client_call(&invocation->session->client, &asking->request, &asking->error);
@@ -72,7 +73,7 @@ static bool read_lock(struct held_lock *lock)
 static bool still_owns(struct held_lock *lock)
 {
     uint64_t until_ms = clock_boot_ms() + lock->ttl_ms;
-    while (!held_lock_renew(lock))
+    while (!held_lock_renew(lock, lock->ttl_ms * 2 / 3))
         if (lock->has_ended || interrupt_requested || clock_boot_ms() >= until_ms ||
             !request_pause())
             return false;
@@ -118,9 +119,7 @@ static int acquire(struct asking *asking)
     for (;;) {
         if (!status || status == 200 || status == 409 || status == 410)
             client_make_key(asking->key); /* the former request has ended */
-        enum client_result result =
-            ask(asking, time_to_wait(asking),
-                options->timeout_ms ? options->timeout_ms : REPL_TIMEOUT_MS);
+        enum client_result result = ask(asking, time_to_wait(asking), request_timeout_ms(options));
         status = result == CLIENT_ANSWERED ? invocation->session->client.answer.status : -1;
         bool is_owner = status == 200 && read_lock(asking->lock);
         if (is_owner && still_owns(asking->lock))

@@ -18,7 +18,7 @@ static const char *ask(struct member *member, const char *path)
                                      .path = path,
                                      .servers = &member->servers,
                                      .token = member->token,
-                                     .timeout_ms = NODES_TIMEOUT_MS};
+                                     .timeout_ms = member->timeout_ms};
     enum client_result result = client_call(client, &request, &error);
     if (!result && client->answer.status != 200)
         client_describe_failure(&client->answer, &error);
@@ -90,6 +90,7 @@ static struct member *member_new(const struct nodes *nodes, const cJSON *server)
     struct member *member = memory_new_zeroed(1, sizeof(*member));
     snprintf(member->id, sizeof(member->id), "%s", json_get_text(server, "id"));
     member->token = nodes->options->token;
+    member->timeout_ms = nodes->options->timeout_ms ? nodes->options->timeout_ms : NODES_TIMEOUT_MS;
     (void)url_parse_servers(json_get_text(server, "http_url"), &member->servers, NULL);
     if (client_open(&member->client, &nodes->options->tls))
         memory_fail(0);

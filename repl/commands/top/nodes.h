@@ -1,6 +1,6 @@
 /* Asks all members of the cluster at the same time for their state, again and again, for the command
  * top. Each node has its own thread and connection, so that one that does not answer delays the
- * others by NODES_TIMEOUT_MS at most. */
+ * others by --timeout at most. */
 #pragma once
 
 #include "repl/client/client.h"
@@ -8,13 +8,14 @@
 #include "repl/commands/top/sample.h"
 
 #define NODES_MAX 16u
-#define NODES_TIMEOUT_MS 1000u
+#define NODES_TIMEOUT_MS 1000u /* the default of --timeout: the page waits for the slowest node */
 
 struct member {
     char id[LIMIT_NODE_ID_BYTES_MAX + 1];
     struct url_servers servers; /* one, or none if its address is not known */
     struct client client;
     const char *token;
+    uint64_t timeout_ms;
     cJSON *status, *configuration;  /* NULL: it did not answer */
     struct sample before, now;      /* `before` is empty until there are two */
     char problem[ERROR_TEXT_BYTES]; /* why it did not answer; "": it did */

@@ -24,6 +24,7 @@ import uuid
 import requests
 
 from support.lib.cluster import Cluster
+from support.lib.relay import Relay
 from support.lib.timing import PATIENCE_S, wait_for
 from etcd_compat.programs import install
 from etcd_compat.programs.harness import equal
@@ -143,6 +144,16 @@ def cached_config(world):
     equal(relisting.read(), {"app/empty": ""})
 
 
+def failed_machine(world):
+    with Relay(world.urls[0]) as first:
+        program = world.start("cached_config", "vanish/", servers=[first.url, world.urls[1]])
+        equal(program.read(), {})
+        wait_for("it watches", lambda: b"X-Conure-Heartbeat" in first.received)
+        first.vanish()
+        world.change({"vanish/a": "1"})
+        equal(program.read(), {"vanish/a": "1"})
+
+
 def is_gone(world, revision):
     """Reads only the status. While the cache of watches has the revision, the body has all later changes."""
     def status(url):
@@ -259,7 +270,7 @@ def streamed_fetch(world):
 
 def run(build, folder, command, *more):
     with Cluster(build, "--history=256KiB") as cluster:
-        for test in (cached_config, compare_and_swap, lost_response, lock, lost_lock, *more):
+        for test in (cached_config, failed_machine, compare_and_swap, lost_response, lock, lost_lock, *more):
             with World(cluster, command) as world:
                 test(world)
             print("passed:", test.__name__, flush=True)
