@@ -83,8 +83,9 @@ static int add_changes(struct watches *watches, const struct watch *watch, const
             code = change->revision < logged_from
                        ? -ERANGE
                        : past_load(view, change->revision, change->ordinal, &old);
-        watch_reply_add(watch, &watches->reply, change, next->value, &old,
-                        !has_more(history, watch, position));
+        if (!code)
+            watch_reply_add(watch, &watches->reply, change, next->value, &old,
+                            !has_more(history, watch, position));
     }
     return code;
 }

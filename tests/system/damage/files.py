@@ -101,4 +101,4 @@ def pages_of_records(data):
 def crashes_of(nodes):
     """The launcher restarts a daemon, so only the log shows that damage has crashed it."""
     return [line for node in nodes for line in node.output().splitlines()
-            if re.search("Sanitizer|runtime error|Assertion|child_restart.*signal", line)]
+            if re.search(r"Sanitizer|runtime error|Assertion|child_restart.*signal| #\d+ 0x", line)]

@@ -43,6 +43,27 @@ static uint32_t show(struct lease_request request)
     return shown.status == PROTO_STATUS_UNAVAILABLE ? REFUSED : crc32c(0, facts, sizeof(facts));
 }
 
+/* The changes are in memory, but the values that they have replaced are not. */
+static uint32_t watch_replaced(void)
+{
+    struct buffer body = {0};
+    struct watch_head head;
+    struct message_list changes;
+    struct watch_change change;
+    uint32_t checksum = 0;
+    watch_encode(&body, &(struct watch){.from = store_applied_index(caller_store(&caller)),
+                                        .filter = WATCH_PREFIX,
+                                        .bytes_soft = 4096,
+                                        .with_replaced = true});
+    caller.client = httpd;
+    struct wire_reader reply = caller_call(&caller, PROTO_WATCH, &body, PROTO_WATCH_OK);
+    ck_assert_int_eq(watch_ok_decode(&reply, &head, &changes), 0);
+    while (watch_ok_next(&changes, &change))
+        checksum = crc32c(checksum, change.replaced_value, change.replaced_value_bytes);
+    buffer_free(&body);
+    return head.status ? REFUSED : checksum;
+}
+
 static uint32_t list_keys(void)
 {
     return scan((struct scan_open){.flags = 0});
@@ -80,8 +101,9 @@ static uint32_t show_lock(void)
     return show((struct lease_request){.lock = "job", .lock_bytes = 3});
 }
 
-static uint32_t (*const requests[])(void) = {
-    list_keys, list_old_keys, list_versions, list_keys_of_lease, show_lease, show_owner, show_lock};
+static uint32_t (*const requests[])(void) = {list_keys,          list_old_keys, list_versions,
+                                             list_keys_of_lease, show_lease,    show_owner,
+                                             show_lock,          watch_replaced};
 enum { REQUESTS = sizeof(requests) / sizeof(*requests) };
 
 /* ---- the test ---- */
@@ -106,6 +128,8 @@ static void fill(struct store *store)
         lock_leases[i] = caller_apply(&caller, &bytes);
         (void)put(store, "changing", 8, value, 200 + i);
     }
+    for (unsigned i = 0; i < 2; i++) /* a value with pages of its own is replaced */
+        (void)put(store, "large", 5, value, 3 * PAGE_BYTES);
     checkpoint(store);
 }
 
