@@ -77,6 +77,12 @@ bool availability_may_be_joining(const struct front *front)
     return front->availability.state.kind == AVAILABILITY_UNKNOWN || availability_is_joining(front);
 }
 
+bool availability_may_be_member(const struct front *front)
+{
+    uint8_t kind = front->availability.state.kind;
+    return kind == AVAILABILITY_UNKNOWN || kind == AVAILABILITY_MEMBER;
+}
+
 bool availability_needs_upgrade(const struct front *front)
 {
     return front->node_state.version_min < MESSAGES_VERSION_MIN && front->node_state.cluster &&

@@ -17,6 +17,8 @@ bool availability_allows_local_reads(const struct front *front);
 bool availability_is_joining(const struct front *front);
 /* The same, or raftd has not answered since this process started. */
 bool availability_may_be_joining(const struct front *front);
+/* Whether the node is a voter, or raftd has not answered since this process started. */
+bool availability_may_be_member(const struct front *front);
 /* Whether the node's cluster does not require MESSAGES_VERSION_MIN yet (upgrade.h). */
 bool availability_needs_upgrade(const struct front *front);
 /* Whether the leader is to be asked for it, for which raftd must forward requests. */

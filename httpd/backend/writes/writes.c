@@ -477,15 +477,30 @@ static void enqueue(struct writes *writes, struct request *request)
     request_move(request, &writes->queues[is_large ? LARGE : SMALL].unsent);
 }
 
-/* A new cluster has no version at first. Its first leases need seeds, too, and its first stored results
- * their clients (proto/commands/once.h). */
+/* A new node has no version at first. Its first leases need seeds, too, and its first stored results
+ * their clients (proto/commands/once.h). raftd may have a version by the time that the write arrives. */
+static bool lacks_version(const struct request *request)
+{
+    return !request->front->node_state.version_min &&
+           (write_needs_seed(request->write) || request->head.idempotency_key);
+}
+
 static bool must_hold(const struct request *request)
 {
-    uint16_t version = request->front->node_state.version_min;
-    return availability_needs_upgrade(request->front) &&
+    const struct front *front = request->front;
+    if (lacks_version(request))
+        return availability_may_be_member(front);
+    return availability_needs_upgrade(front) &&
            request->write->upgrades_to != MESSAGES_VERSION_MIN &&
-           (write_needs(request).since > version ||
-            (!version && (write_needs_seed(request->write) || request->head.idempotency_key)));
+           write_needs(request).since > front->node_state.version_min;
+}
+
+static void release(struct writes *writes, struct request *request)
+{
+    if (lacks_version(request))
+        fail(request, PROTO_STATUS_UNAVAILABLE, NULL);
+    else
+        enqueue(writes, request);
 }
 
 void writes_add(struct writes *writes, struct request *request)
@@ -504,11 +519,11 @@ void writes_add(struct writes *writes, struct request *request)
     }
     request_trace(request, TRACE_WRITE);
     gather_stop_expecting(writes->front->gather, request);
+    request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_timeout);
     if (must_hold(request))
         request_move(request, &writes->held);
     else
-        enqueue(writes, request);
-    request_set_timeout(request, LIMIT_WRITE_MS_MAX, on_timeout);
+        release(writes, request);
     if (++writes->added_count == HTTPD_PROPOSE_EARLY_COUNT) {
         writes_flush(writes);
         upstream_flush(writes->front, UPSTREAM_RAFTD);
@@ -517,8 +532,8 @@ void writes_add(struct writes *writes, struct request *request)
 
 void writes_at_turn_end(struct writes *writes)
 {
-    while (!TAILQ_EMPTY(&writes->held) && !availability_needs_upgrade(writes->front))
-        enqueue(writes, TAILQ_FIRST(&writes->held));
+    while (!TAILQ_EMPTY(&writes->held) && !must_hold(TAILQ_FIRST(&writes->held)))
+        release(writes, TAILQ_FIRST(&writes->held));
     if (!writes_are_pending(writes))
         return;
     if (!upstream_is_connected(writes->front, UPSTREAM_RAFTD))

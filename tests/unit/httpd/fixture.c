@@ -380,7 +380,8 @@ void fixture_start(struct fixture *fixture, enum config_follower_mode mode)
     struct error error = {""};
     struct front *front = &fixture->front;
     *fixture = (struct fixture){.folder = "/tmp/conure-fixture-XXXXXX",
-                                .availability = {.version = 1, .state.kind = AVAILABILITY_MEMBER}};
+                                .availability = {.version = 1, .state.kind = AVAILABILITY_MEMBER},
+                                .node_state.version_min = 1 /* no optional wrappers */};
     (void)signal(SIGPIPE, SIG_IGN);
     ck_assert_ptr_nonnull(mkdtemp(fixture->folder));
     ck_assert_msg(!datadir_enter(fixture->folder, &error), "%s", error.text);

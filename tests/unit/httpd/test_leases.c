@@ -1,6 +1,7 @@
 /* /leases: the messages that raftd receives, and the answers. */
 #include "tests/unit/httpd/fixture.h"
 
+#include "httpd/backend/writes/writes.h"
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
@@ -41,6 +42,35 @@ START_TEST(test_leases_are_created)
         ck_assert_uint_eq(grant.ttl_ms, cases[i].ttl_ms);
         ck_assert(!fixture.last_proposed.may_use_reserve);
     }
+    fixture_close(&fixture);
+}
+END_TEST
+
+/* raftd may learn its version before this front end does. */
+START_TEST(test_leases_wait_for_the_version_of_a_new_node)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture_require_version(&fixture, 0);
+    fixture.result = &(struct command_result){.status = PROTO_STATUS_OK, .revision = 77};
+    int fd = fixture_begin(&fixture, "POST /leases?ttl=1h HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    while (!writes_are_pending(fixture.front.writes) && !fixture.calls)
+        fixture_turn(&fixture, 1);
+    fixture_require_version(&fixture, MESSAGES_VERSION);
+    while (!fixture.calls)
+        fixture_turn(&fixture, 1);
+    ck_assert_uint_ne(fixture.last_envelope.lease_seed, 0);
+    close(fd);
+    fixture_close(&fixture);
+}
+END_TEST
+
+START_TEST(test_leases_are_refused_by_a_node_without_a_cluster)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    fixture_require_version(&fixture, 0);
+    fixture.front.availability.state.kind = AVAILABILITY_WAITING;
+    expect("POST /leases?ttl=1h", 503, "");
+    ck_assert_uint_eq(fixture.calls, 0);
     fixture_close(&fixture);
 }
 END_TEST
@@ -276,7 +306,8 @@ START_TEST(test_barrier_waits_only_for_earlier_renewals)
 }
 END_TEST
 
-UNIT_MAIN("leases", test_leases_are_created, test_leases_are_deleted,
+UNIT_MAIN("leases", test_leases_are_created, test_leases_wait_for_the_version_of_a_new_node,
+          test_leases_are_refused_by_a_node_without_a_cluster, test_leases_are_deleted,
           test_leases_are_renewed_and_shown, test_leases_errors_have_their_status,
           test_leases_are_sent_again_if_raftd_is_busy, test_leases_refuse_what_is_wrong,
           test_leases_of_many_clients_wait_for_each_other,
