@@ -86,6 +86,22 @@ static int on_client_signature(gnutls_session_t session, unsigned type, unsigned
     return 0;
 }
 
+static int on_server_name(gnutls_session_t session, const unsigned char *bytes, size_t length)
+{
+    (void)session, (void)bytes, (void)length;
+    return 0;
+}
+
+/* GnuTLS ends a handshake if the server name (SNI) has an underscore, as the names of Docker Swarm and
+ * Compose do. There is one certificate and no resumption, so the name is not needed. GnuTLS has no option
+ * for this, and refuses a second parser for extension 0, but keeps only 16 bits of the number. If it
+ * refuses this one too, all other names still work. */
+static void ignore_server_name(gnutls_session_t session)
+{
+    (void)gnutls_session_ext_register(session, "ignored server name", UINT16_MAX + 1,
+                                      GNUTLS_EXT_TLS, on_server_name, NULL, NULL, NULL, NULL, 0);
+}
+
 static int tls_new(struct channel_tls **ret_tls, int fd)
 {
     struct channel_tls *tls = memory_new_zeroed(1, sizeof(*tls));
@@ -104,6 +120,7 @@ static int tls_new(struct channel_tls **ret_tls, int fd)
         gnutls_certificate_server_set_request(tls->session, GNUTLS_CERT_REQUEST);
     gnutls_handshake_set_hook_function(tls->session, GNUTLS_HANDSHAKE_CERTIFICATE_VERIFY,
                                        GNUTLS_HOOK_PRE, on_client_signature);
+    ignore_server_name(tls->session);
     gnutls_transport_set_ptr(tls->session, tls);
     gnutls_transport_set_push_function(tls->session, on_push);
     gnutls_transport_set_pull_function(tls->session, on_pull);

@@ -38,7 +38,8 @@ class Certificates(unittest.TestCase):
         self.trusted = f"{self.folder}/trusted"
         subprocess.run(["openssl", "x509", "-in", self.ca, "-out", self.trusted], check=True)
         self.root = self.issue("/CN=root", ca=self.ca)
-        own = self.issue("/CN=node", NO_SIGNATURES, "subjectAltName=IP:127.0.0.1", key=RSA, ca=self.ca)
+        names = "subjectAltName=IP:127.0.0.1,DNS:shop_etcd,DNS:tasks.shop_etcd"
+        own = self.issue("/CN=node", NO_SIGNATURES, names, key=RSA, ca=self.ca)
         tls = {"tls_cert": own, "tls_key": own, "tls_client_ca": self.trusted}
         node = EtcdNode(**tls) if IS_ETCD else Node(BUILD, "--etcd-trust-client-ca", **tls)
         node.context.load_cert_chain(self.root)
@@ -52,13 +53,13 @@ class Certificates(unittest.TestCase):
                                f"--cert={certificate}", f"--key={certificate}", *arguments], text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout.splitlines()[-1]
 
-    def is_served(self, certificate, version):
+    def is_served(self, certificate, version, name="127.0.0.1"):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.minimum_version = context.maximum_version = version
         context.load_verify_locations(self.trusted)
         context.load_cert_chain(certificate)
         with contextlib.suppress(OSError), socket.create_connection(self.address.split(":"), PATIENCE_S) as plain, \
-                context.wrap_socket(plain, server_hostname="127.0.0.1") as stream:
+                context.wrap_socket(plain, server_hostname=name) as stream:
             stream.sendall(b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n")
             return stream.recv(1024).startswith(b"HTTP/1.1 200")
         return False
@@ -71,6 +72,11 @@ class Certificates(unittest.TestCase):
         for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
             self.assertEqual([self.is_served(each, version) for each in (client, server, stranger)],
                              [True, False, False], version)
+
+    def test_server_name_with_an_underscore(self):
+        for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
+            for name in "shop_etcd", "tasks.shop_etcd":
+                self.assertTrue(self.is_served(self.root, version, name), (version, name))
 
     def test_extended_master_secret_and_encrypt_then_mac_stay(self):
         if IS_ETCD:
