@@ -78,7 +78,7 @@ const struct route etcd_routes[] = {
     METHOD("Maintenance/MoveLeader", "maintenance/transfer-leadership", ACCESS_CLUSTER,
            members_serve_move_leader),
     METHOD("Auth/Authenticate", "auth/authenticate", ACCESS_EVERYONE, auth_serve_authenticate),
-    METHOD("Auth/AuthStatus", "auth/status", ACCESS_TOKEN, auth_serve_status),
+    METHOD("Auth/AuthStatus", "auth/status", ACCESS_OPTIONAL, auth_serve_status),
     AUTH("AuthEnable", "enable", ACCESS_TOKENS, auth_serve_enable),
     AUTH("AuthDisable", "disable", ACCESS_TOKENS, auth_serve_disable),
     AUTH("UserAdd", "user/add", ACCESS_TOKENS, auth_serve_user_add),
@@ -116,6 +116,8 @@ const struct route etcd_routes[] = {
     CALL("/v3/kv/lease/timetolive", "kv/lease/timetolive", ACCESS_KEYS, lease_serve_time_to_live,
          false),
     CALL("/v3/kv/lease/leases", "kv/lease/leases", ACCESS_KEYS, lease_serve_leases, false),
+    CALL("/v3/maintenance/hashkv", "maintenance/hashkv", ACCESS_TOKEN, maintenance_serve_hash,
+         false),
 
     {"/version", ROUTE_EXACT, READ_METHODS, ACCESS_EVERYONE, no_parameters, HTTPD_JSON_BYTES_MAX,
      NULL, version_serve},

@@ -1,4 +1,4 @@
-/* Counts the wrong tokens of each address (HTTPD_WRONG_TOKENS_MAX). */
+/* Counts the wrong secrets of each address (HTTPD_WRONG_TOKENS_MAX), and for which users they were. */
 #pragma once
 
 #include "httpd/http/limits.h"
@@ -7,18 +7,24 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct attempts {
-    struct attempt {
-        struct in6_addr network; /* an IPv4 address, or the /64 network of an IPv6 address */
-        uint64_t until_ms;       /* the end of the period in which `count` tokens were wrong */
-        unsigned count;
-    } list[HTTPD_WRONG_ADDRESSES_MAX];
+/* Who has sent a secret. */
+struct guesser {
+    struct in6_addr address; /* IPv6 addresses of one /64 network count as one */
+    uint64_t user;           /* the number of the user whose password it was; 0: all secrets */
 };
 
-/* How many tokens of this address were wrong in the current period. */
-unsigned attempts_count(const struct attempts *attempts, const struct in6_addr *address,
-                        uint64_t now_ms);
-/* Counts a wrong token. Returns false if the address has sent too many, together with those that it
- * has sent `elsewhere`. *ret_is_first: this is the first one that was too many. */
-bool attempts_add(struct attempts *attempts, const struct in6_addr *address, uint64_t now_ms,
+struct attempts {
+    struct attempt {
+        struct guesser guesser;
+        uint64_t until_ms; /* the end of the period in which `count` secrets were wrong */
+        unsigned count;
+    } lists[2]
+           [HTTPD_WRONG_ADDRESSES_MAX]; /* without and with a user: neither displaces the other */
+};
+
+/* How many secrets were wrong in the current period. */
+unsigned attempts_count(const struct attempts *attempts, struct guesser guesser, uint64_t now_ms);
+/* Counts a wrong secret. Returns false if there are too many, together with those that were sent
+ * `elsewhere`. *ret_is_first: this is the first one that was too many. */
+bool attempts_add(struct attempts *attempts, struct guesser guesser, uint64_t now_ms,
                   unsigned elsewhere, bool *ret_is_first);

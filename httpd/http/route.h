@@ -28,7 +28,8 @@ enum route_kind {
 enum route_access {
     ACCESS_MISSING = 0, /* the table does not say it: no client with a token */
     ACCESS_EVERYONE,
-    ACCESS_TOKEN, /* clients with any token, and nodes with the cluster key */
+    ACCESS_OPTIONAL, /* everyone, but a token that is sent must be valid */
+    ACCESS_TOKEN,    /* clients with any token, and nodes with the cluster key */
     /* Clients with a right for the keys that they use. The functions of the route must pass each key
      * to access_check_key or access_check_range. */
     ACCESS_KEYS,

@@ -197,21 +197,21 @@ unsigned share_count_clients(const uint8_t *network)
     return count;
 }
 
-unsigned share_count_attempts(const struct in6_addr *address, uint64_t now_ms)
+unsigned share_count_attempts(struct guesser guesser, uint64_t now_ms)
 {
     const struct share_part *part = NULL;
     unsigned count = 0;
     while ((part = next_part(part, SHARE_ALL)))
-        count += attempts_count(&part->attempts, address, now_ms);
+        count += attempts_count(&part->attempts, guesser, now_ms);
     return count;
 }
 
-bool share_add_attempt(const struct in6_addr *address, uint64_t now_ms, bool *ret_is_first)
+bool share_add_attempt(struct guesser guesser, uint64_t now_ms, bool *ret_is_first)
 {
     struct attempts *here = &share_own()->attempts;
     unsigned elsewhere =
-        share_count_attempts(address, now_ms) - attempts_count(here, address, now_ms);
-    return attempts_add(here, address, now_ms, elsewhere, ret_is_first);
+        share_count_attempts(guesser, now_ms) - attempts_count(here, guesser, now_ms);
+    return attempts_add(here, guesser, now_ms, elsewhere, ret_is_first);
 }
 
 bool share_know_tokens_after(uint64_t index)

@@ -81,9 +81,9 @@ void share_raise_mark(enum share_mark mark, uint64_t cluster, uint64_t revision)
 /* The highest one of all processes; 0: none. */
 uint64_t share_mark(enum share_mark mark, uint64_t cluster);
 
-/* Counts a wrong token, as attempts_add. */
-bool share_add_attempt(const struct in6_addr *address, uint64_t now_ms, bool *ret_is_first);
-unsigned share_count_attempts(const struct in6_addr *address, uint64_t now_ms);
+/* Counts a wrong secret, as attempts_add. */
+bool share_add_attempt(struct guesser guesser, uint64_t now_ms, bool *ret_is_first);
+unsigned share_count_attempts(struct guesser guesser, uint64_t now_ms);
 /* Whether all processes that accept or have connections know the tokens of a later version. */
 bool share_know_tokens_after(uint64_t index);
 /* The last complete period, for all clients of the node. Valid until the next call. */

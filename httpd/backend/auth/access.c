@@ -387,18 +387,26 @@ int access_deny_invalid(const struct request *request, struct problem *problem)
     return access_deny(request, problem);
 }
 
-bool access_is_throttled(const struct request *request)
+/* Other users behind the same proxy or NAT can still log in. So a client that tries many users gets one
+ * guess for each in a period. */
+bool access_is_throttled(const struct request *request, uint64_t user)
 {
-    return share_count_attempts(&request->address, loop_now_ms(request->front->loop)) >=
-           HTTPD_WRONG_TOKENS_MAX;
+    uint64_t now_ms = loop_now_ms(request->front->loop);
+    return share_count_attempts((struct guesser){request->address, user}, now_ms) &&
+           share_count_attempts((struct guesser){request->address, 0}, now_ms) >=
+               HTTPD_WRONG_TOKENS_MAX;
 }
 
 /* A token that may only be too new for this node is no wrong guess. */
-int access_refuse_secret(const struct request *request, struct problem *problem)
+int access_refuse_secret(const struct request *request, uint64_t user, struct problem *problem)
 {
     bool is_first;
-    if (request->knowledge != KNOWLEDGE_CURRENT ||
-        share_add_attempt(&request->address, loop_now_ms(request->front->loop), &is_first))
+    uint64_t now_ms = loop_now_ms(request->front->loop);
+    if (request->knowledge != KNOWLEDGE_CURRENT)
+        return access_deny_invalid(request, problem);
+    if (user)
+        (void)share_add_attempt((struct guesser){request->address, user}, now_ms, &is_first);
+    if (share_add_attempt((struct guesser){request->address, 0}, now_ms, &is_first))
         return access_deny_invalid(request, problem);
     problem_set(problem, HTTP_TOO_MANY_REQUESTS,
                 "your address has sent too many wrong tokens; try again later");
@@ -470,18 +478,23 @@ static int ask_for_token(const struct request *request, struct problem *problem)
                                                                : access_deny(request, problem);
 }
 
+bool access_is_public(const struct request *request)
+{
+    enum route_access needed = request->route->access;
+    return needed == ACCESS_EVERYONE || (needed == ACCESS_OPTIONAL && !*field_of(request));
+}
+
 int access_check_anonymous(const struct request *request, bool is_trusted, struct problem *problem)
 {
     const struct front *front = request->front;
     bool is_local = request->is_local && !request->head.is_proxied;
     if (is_node(request))
         return 0;
-    if (request->route->access != ACCESS_EVERYONE && access_is_closed(front))
+    if (!access_is_public(request) && access_is_closed(front))
         return ask_for_token(request, problem);
     if (access_check_origin(request, problem))
         return (int)problem->status;
-    if (request->route->access == ACCESS_EVERYONE || is_local || front->config->insecure ||
-        is_trusted)
+    if (access_is_public(request) || is_local || front->config->insecure || is_trusted)
         return 0;
     problem_set(problem, HTTP_FORBIDDEN,
                 "only clients on the same machine may use this node without a token. To allow "
@@ -511,7 +524,8 @@ static int check_route(const struct request *request, struct problem *problem)
                                      [ACCESS_JOIN] = TOKEN_CLUSTER,
                                      [ACCESS_TOKENS] = TOKEN_TOKENS};
     enum route_access needed = request->route->access;
-    if (needed == ACCESS_TOKEN || needed == ACCESS_KEYS || is_report(request))
+    if (needed == ACCESS_OPTIONAL || needed == ACCESS_TOKEN || needed == ACCESS_KEYS ||
+        is_report(request))
         return 0;
     if (availability_is_joining(request->front) && request->knowledge != KNOWLEDGE_CURRENT)
         return refuse_undecided(request, "this node is joining its cluster", problem);
@@ -548,7 +562,7 @@ int access_identify_token(struct request *request, const char *text, struct prob
         return status;
     const struct access_token *found = find_text(request->front->access, text);
     if (!found)
-        return access_refuse_secret(request, problem);
+        return access_refuse_secret(request, 0, problem);
     access_remember(request, found->number);
     return 0;
 }

@@ -68,12 +68,16 @@ int access_check_anonymous(const struct request *request, bool is_trusted, struc
 /* Refuses hostile web pages (http/origin.h). */
 int access_check_origin(const struct request *request, struct problem *problem);
 
+/* Whether the request needs no token, whichever tokens there are. */
+bool access_is_public(const struct request *request);
 /* For protocols with a login. Whether the client may send a secret: 0, or the status in `problem`. */
 int access_check_login(const struct request *request, struct problem *problem);
 bool access_is_token(const struct front *front, struct bytes id, struct bytes secret);
-/* Counts a wrong secret. Returns the status in `problem`: 401, or 429 if the address is throttled. */
-int access_refuse_secret(const struct request *request, struct problem *problem);
-bool access_is_throttled(const struct request *request);
+/* Counts a wrong password of the user with this number, or another wrong secret (0). Returns the status in
+ * `problem`: 401, or 429 if the address is throttled. */
+int access_refuse_secret(const struct request *request, uint64_t user, struct problem *problem);
+/* Whether the address may try no further password of this user now. */
+bool access_is_throttled(const struct request *request, uint64_t user);
 
 /* Those of an authorized request, or none if they were revoked. Valid until the next check. */
 const struct rights *access_rights(const struct request *request);

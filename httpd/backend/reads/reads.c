@@ -111,7 +111,7 @@ static void read_answer(struct request *request, const struct read_record *recor
     }
     if (!request->read->is_local)
         gather_on_answer(request->front->gather, request);
-    if (request->route->access != ACCESS_EVERYONE && !access_is_still_valid(request))
+    if (!access_is_public(request) && !access_is_still_valid(request))
         request->front->answer_status(request, PROTO_STATUS_NO_TOKEN, NULL);
     else if (record->status != PROTO_STATUS_OK && record->status != PROTO_STATUS_NOT_FOUND)
         fail(request, record->status, NULL);

@@ -48,10 +48,16 @@ static void refuse(struct call *call, const struct problem *problem)
     call_fail(call, problem->status == HTTP_UNAUTHORIZED ? &etcd_auth_failed : &detail);
 }
 
+/* 0: the name is not that of a user. */
+static uint64_t user_of(const struct call *call)
+{
+    return ((const struct bcrypt_call *)call)->user;
+}
+
 static void refuse_wrong(struct call *call)
 {
     struct problem problem;
-    (void)access_refuse_secret(call->request, &problem);
+    (void)access_refuse_secret(call->request, user_of(call), &problem);
     refuse(call, &problem);
 }
 
@@ -60,7 +66,7 @@ static void refuse_wrong(struct call *call)
 /* Unlike a token, a password can be guessed, so not even the right one is checked after too many. */
 static bool may_guess(struct call *call)
 {
-    bool is_throttled = access_is_throttled(call->request);
+    bool is_throttled = access_is_throttled(call->request, user_of(call));
     if (is_throttled)
         refuse_wrong(call);
     return !is_throttled;
@@ -151,6 +157,9 @@ static void log_in_user(struct auth_call *auth, struct bytes password)
 {
     struct user user;
     bool exists = find_user(&auth->call, &user);
+    auth->bcrypt.user = exists ? user.number : 0;
+    if (!may_guess(&auth->call))
+        return;
     if (exists && user.has_no_password)
         call_fail(&auth->call, &no_password);
     else if (!exists || !user.hash_bytes || !bcrypt_accepts(password))
@@ -192,6 +201,6 @@ void auth_serve_authenticate(struct request *request)
         refuse(call, &problem);
     else if (is_token)
         answer_token(call, message->name, message->password);
-    else if (may_guess(call))
+    else
         log_in_user(auth, message->password);
 }

@@ -18,10 +18,11 @@ struct bcrypt {
     struct loop *loop;
     struct worker *worker; /* started for the first password */
     struct worker_job job;
-    struct request_list waiting;
-    struct request *current; /* NULL if it has ended before its job */
-    struct crypt_data data;  /* the thread uses only this and `hash` */
-    const char *hash;        /* the result, in `data` */
+    struct request_list waiting; /* sorted by round; a client has one call in each */
+    uint64_t round;              /* of the last call that began */
+    struct request *current;     /* NULL if it has ended before its job */
+    struct crypt_data data;      /* the thread uses only this and `hash` */
+    const char *hash;            /* the result, in `data` */
 };
 
 static const struct etcd_error failed = {ETCD_INTERNAL, "the password cannot be hashed"};
@@ -62,6 +63,7 @@ static void begin_next(struct bcrypt *bcrypt)
         struct request *request = TAILQ_FIRST(&bcrypt->waiting);
         struct bcrypt_call *call = request->data;
         size_t length = call->password.length;
+        bcrypt->round = call->round;
         request_take_slot(request, &bcrypt->current);
         if (call->may_begin && !call->may_begin(&call->call))
             continue;
@@ -94,23 +96,48 @@ static void refuse_busy(struct request *request)
     call_fail_status(request->data, PROTO_STATUS_BUSY);
 }
 
+static bool is_same_client(const struct bcrypt_call *a, const struct bcrypt_call *b)
+{
+    return a->user == b->user &&
+           IN6_ARE_ADDR_EQUAL(&a->call.request->address, &b->call.request->address);
+}
+
+/* Adds the call to the first round that has none of its client. Returns the number of waiting calls. */
+static unsigned insert(struct bcrypt *bcrypt, struct bcrypt_call *call)
+{
+    struct request *request = call->call.request, *later = NULL;
+    unsigned count = 1;
+    call->round = bcrypt->round;
+    for (struct request *each = TAILQ_FIRST(&bcrypt->waiting); each;
+         each = TAILQ_NEXT(each, link), count++) {
+        const struct bcrypt_call *other = each->data;
+        if (is_same_client(call, other)) {
+            call->round = other->round + 1;
+            later = NULL;
+        } else if (!later && other->round > call->round) {
+            later = each;
+        }
+    }
+    request_move(request, &bcrypt->waiting);
+    if (later) {
+        TAILQ_REMOVE(&bcrypt->waiting, request, link);
+        TAILQ_INSERT_BEFORE(later, request, link);
+    }
+    return count;
+}
+
 void bcrypt_add(struct bcrypt_call *call)
 {
     struct request *request = call->call.request;
     struct bcrypt *bcrypt = etcd_of(request->front)->bcrypt;
-    unsigned count = 0;
-    for (const struct request *each = TAILQ_FIRST(&bcrypt->waiting); each;
-         each = TAILQ_NEXT(each, link))
-        count++;
-    if (count >= WAITING_MAX) {
-        refuse_busy(request);
-    } else if (!bcrypt->worker && worker_new(&bcrypt->worker, bcrypt->loop)) {
+    if (!bcrypt->worker && worker_new(&bcrypt->worker, bcrypt->loop)) {
         call_fail(&call->call, &failed);
-    } else {
-        request_move(request, &bcrypt->waiting);
-        request_set_timeout(request, WAIT_MS_MAX, refuse_busy);
-        begin_next(bcrypt);
+        return;
     }
+    request_set_timeout(request, WAIT_MS_MAX, refuse_busy);
+    if (insert(bcrypt, call) > WAITING_MAX)
+        refuse_busy(TAILQ_LAST(&bcrypt->waiting, request_list));
+    begin_next(bcrypt);
 }
 
 struct bcrypt *bcrypt_new(struct loop *loop)

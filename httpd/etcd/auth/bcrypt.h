@@ -11,6 +11,8 @@
 struct bcrypt_call {
     struct call call;      /* first */
     struct bytes password; /* without NUL; only 72 bytes count */
+    uint64_t user;         /* the number of the user who logs in, or 0 */
+    uint64_t round;        /* set by bcrypt_add */
     char text[BCRYPT_TEXT_BYTES +
               1]; /* the cost and salt, or a hash with them; afterwards the hash */
     /* Called at its turn, unless NULL. False: it has refused the call. */
@@ -26,5 +28,6 @@ void bcrypt_free(struct bcrypt *bcrypt);
 unsigned bcrypt_cost(struct bytes hash);
 bool bcrypt_accepts(struct bytes password);
 void bcrypt_set_salt(struct bcrypt_call *call, unsigned cost, const void *salt);
-/* Calls on_hash, or refuses the call if too many wait. */
+/* Calls on_hash. Clients, which are pairs of address and user, take turns. If too many calls wait, the
+ * client with most of them loses its last one. */
 void bcrypt_add(struct bcrypt_call *call);

@@ -32,7 +32,7 @@ enum encoding call_encoding(const struct request *request)
 
 bool call_has_access(const struct request *request)
 {
-    return request->route->access == ACCESS_EVERYONE || access_is_still_valid(request);
+    return access_is_public(request) || access_is_still_valid(request);
 }
 
 /* The client of a certificate cannot log in again. It was perhaps taken for an anonymous one, or has

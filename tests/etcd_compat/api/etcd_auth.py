@@ -10,6 +10,7 @@ from support.lib.etcd_clients import Grpc, Json
 from support.lib.etcd_messages import TYPES
 from support.lib.http_client import fetch
 from support.lib.node import STABLE_LEADER
+from support.lib.timing import wait_for
 
 
 @contextlib.contextmanager
@@ -106,6 +107,45 @@ def check_limit(store):
     assert len(root.call("AuthUserList").users) == 20000
 
 
+def try_login(client, name, password):
+    try:
+        return client.call("Authenticate", name=name, password=password) and "OK"
+    except grpc.RpcError as error:
+        return error.details()
+
+
+def check_status_without_login(store):
+    """As in etcd 3.7."""
+    for kind in Grpc, Json:
+        assert kind(store.addresses[1]).call("AuthStatus").enabled
+    with refused("invalid auth token"):
+        Grpc(store.addresses[1], "wrong.1").call("AuthStatus")
+
+
+def check_flood_of_logins(store):
+    """One user overfills the queue of a process. Another one on the same connection is served meanwhile."""
+    log_in(store, "root").call("AuthUserAdd", name="busy", password="secret")
+    client = Grpc(store.addresses[0])
+    assert try_login(client, "busy", "secret") == "OK"
+    calls = [client.start("Authenticate", name="busy", password="secret") for _ in range(400)]
+    assert "too many requests" in calls[-1].exception().details()
+    assert try_login(client, "root", "secret") == "OK"
+    assert sum(not call.done() for call in calls) > 100
+    for call in calls:
+        call.cancel()
+
+
+def check_old_password(store):
+    """It locks out only its own user. A guesser who goes on to another user gets one attempt."""
+    client = Grpc(store.addresses[2])
+    names = ["nobody"] * 20 + ["busy"]  # an unknown name counts too, and needs no hash
+    wait_for("the throttle", lambda: "too many wrong" in [try_login(client, name, "old") for name in names][-1])
+    assert "too many wrong" in try_login(client, "busy", "secret")
+    assert try_login(client, "root", "secret") == "OK"
+    assert "too many wrong" in try_login(client, "root", "guess")
+    assert "too many wrong" in try_login(client, "root", "secret")
+
+
 def check_tokens(store):
     with refused("401"):
         fetch(f"{store.nodes[0].url}/kv/a")
@@ -123,7 +163,8 @@ def main():
     is_etcd = "--etcd" in sys.argv
     with EtcdCluster(None) if is_etcd else Cluster(sys.argv[1], *STABLE_LEADER) as store:
         large = [check_limit] if "--large" in sys.argv else []
-        own = [] if is_etcd else [check_watch_ends, *large, check_restart, check_tokens]
+        own = [] if is_etcd else [check_watch_ends, *large, check_restart, check_status_without_login,
+                                  check_flood_of_logins, check_old_password, check_tokens]
         for check in [check_setup, check_rights, check_tokens_of_etcd, *own]:
             check(store)
             print("ok", check.__name__, flush=True)

@@ -376,20 +376,22 @@ END_TEST
 START_TEST(test_access_attempts_are_counted_for_each_network)
 {
     static struct attempts attempts;
-    struct in6_addr a, b;
+    struct guesser a = {.user = 0}, b = a;
     bool is_first;
-    ck_assert_int_eq(inet_pton(AF_INET6, "2001:db8::1", &a), 1);
-    ck_assert_int_eq(inet_pton(AF_INET6, "::ffff:10.0.0.1", &b), 1);
+    ck_assert_int_eq(inet_pton(AF_INET6, "2001:db8::1", &a.address), 1);
+    ck_assert_int_eq(inet_pton(AF_INET6, "::ffff:10.0.0.1", &b.address), 1);
     for (unsigned i = 0; i < HTTPD_WRONG_TOKENS_MAX; i++) {
-        a.s6_addr[15]++; /* all of them belong to one network */
-        ck_assert(attempts_add(&attempts, &a, 1000 + i, 0, &is_first));
+        a.address.s6_addr[15]++; /* all of them belong to one network */
+        ck_assert(attempts_add(&attempts, a, 1000 + i, 0, &is_first));
     }
-    ck_assert(!attempts_add(&attempts, &a, 2000, 0, &is_first));
+    ck_assert(!attempts_add(&attempts, a, 2000, 0, &is_first));
     ck_assert(is_first);
-    ck_assert(!attempts_add(&attempts, &a, 11999, 0, &is_first));
+    for (uint64_t user = 1; user <= 2 * HTTPD_WRONG_ADDRESSES_MAX; user++) /* it is not displaced */
+        ck_assert(attempts_add(&attempts, (struct guesser){a.address, user}, 3000, 0, &is_first));
+    ck_assert(!attempts_add(&attempts, a, 11999, 0, &is_first));
     ck_assert(!is_first);
-    ck_assert(attempts_add(&attempts, &b, 2000, 0, &is_first));
-    ck_assert(attempts_add(&attempts, &a, 12000, 0, &is_first));
+    ck_assert(attempts_add(&attempts, b, 2000, 0, &is_first));
+    ck_assert(attempts_add(&attempts, a, 12000, 0, &is_first));
 }
 END_TEST
 

@@ -96,11 +96,12 @@ static const struct row {
     {"Maintenance/Defragment", "Defragment", "", "ck"},
     {"Maintenance/Hash", "Hash", "", ANY_TOKEN},
     {"Maintenance/HashKV", "HashKV", "", ANY_TOKEN},
+    {"maintenance/hashkv", "HashKV", "", ANY_TOKEN},
     {"Maintenance/Snapshot", "Snapshot", "", ""}, /* needs the rights of both c and g */
     {"Maintenance/MoveLeader", "MoveLeader", "'targetID':5", "c"},
     {"Auth/Authenticate", "Authenticate",
      "'name':'kube','password':'kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk'", EVERYONE},
-    {"Auth/AuthStatus", "AuthStatus", "", ANY_TOKEN},
+    {"Auth/AuthStatus", "AuthStatus", "", ANY_TOKEN "-"},
     {"Auth/AuthEnable", "AuthEnable", "", "t"},
     {"Auth/AuthDisable", "AuthDisable", "", "t"},
     {"Auth/UserAdd", "AuthUserAdd", "'options':{'no_password':true}", "t"},
@@ -330,7 +331,7 @@ START_TEST(test_etcd_rights_forms_of_credentials)
         {"Authorization: both_" SECRET_OF_BOTH "\r\n", 401},
         {"Authorization: other12_both_" SECRET_OF_BOTH "\r\n", 401},
         {"Authorization: Basic YTpi\r\n", 401},
-        {"", 400}, /* "user name is empty" */
+        {"", 200}, /* as in etcd 3.7, a client may ask whether it needs a login */
     };
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     for (unsigned count = 0; count < 2; count++) {
