@@ -200,6 +200,7 @@ void events_on_etcd_port(struct raftd *raftd, uint64_t number, uint16_t port)
 void events_on_connected(struct raftd *raftd)
 {
     consensus_answer_again(raftd->consensus);
+    loop_timer_cancel(raftd->loop, &raftd->fitness.timer); /* the member gets a report at once */
 }
 
 void events_on_disconnected(struct raftd *raftd, uint64_t number)
@@ -221,6 +222,7 @@ void events_on_bytes_arrived(struct raftd *raftd, uint64_t number)
 void events_on_state(struct raftd *raftd, uint64_t from, const struct peer_state *state)
 {
     state_check_on_state(raftd->state_check, from, state);
+    fitness_on_state(raftd, from, state);
 }
 
 void events_on_clock(struct raftd *raftd, uint64_t from, uint64_t time_ms)

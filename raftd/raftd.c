@@ -9,8 +9,6 @@
 
 /* With backup_dir, storaged learns at least so often that its state is the latest. */
 #define IDLE_MS_MIN 5000u
-/* storaged may need so long for a batch of large entries. */
-#define STORAGED_LATE_MS_MIN 1000u
 
 /* ---- starting ---- */
 
@@ -193,13 +191,6 @@ int raftd_open(struct raftd *raftd, struct error *error)
 
 /* ---- the end of a turn ---- */
 
-/* A hung storaged is replaced as soon as a hung raftd would be. */
-static bool is_storaged_late(const struct raftd *raftd)
-{
-    uint64_t silence_ms = feed_silence_ms(raftd->feed);
-    return silence_ms >= STORAGED_LATE_MS_MIN && silence_ms >= raftd->config->election_timeout_ms;
-}
-
 /* A member that needs a snapshot would not catch up in time, and writes wait during each attempt. */
 static bool can_take_over(const struct raftd *raftd, uint64_t member)
 {
@@ -207,15 +198,16 @@ static bool can_take_over(const struct raftd *raftd, uint64_t member)
     return terms_knows(&raft->terms, raft_progress(raft, member)->match);
 }
 
-/* Transfers leadership if this node is the leader but cannot store keys, or if its storaged does
- * not answer. If the disk is full or storaged is only late, the successor must have reported that it
+/* Transfers leadership if this node is the leader but cannot store keys, if its storaged does not
+ * answer, or if its disk is late. Unless storaged is silent, the successor must have reported that it
  * is healthy. So leadership does not move back and forth when all nodes have the same problem. */
 static void transfer_if_unable(struct raftd *raftd, uint16_t health)
 {
     uint64_t now_ms = loop_now_ms(raftd->loop);
-    bool is_silent = !feed_is_responsive(raftd->feed), is_late = is_storaged_late(raftd);
-    if (!consensus_is_leader(raftd->consensus) ||
-        (!is_silent && !is_late && health == PROTO_STATUS_OK) || now_ms < raftd->next_transfer_ms)
+    bool is_silent = !feed_is_responsive(raftd->feed), is_late = fitness_is_storaged_late(raftd);
+    bool can_store = health == PROTO_STATUS_OK && !fitness_is_disk_late(raftd);
+    if (!consensus_is_leader(raftd->consensus) || (!is_silent && !is_late && can_store) ||
+        now_ms < raftd->next_transfer_ms)
         return;
     uint64_t successor = changes_successor(raftd->changes);
     if (!successor || !can_take_over(raftd, successor))
@@ -230,6 +222,7 @@ static void transfer_if_unable(struct raftd *raftd, uint16_t health)
     logger_warning("leadership_transferred", "reason=\"%s\"",
                    health == PROTO_STATUS_DAMAGED ? "this node is damaged"
                    : is_silent || is_late         ? "storaged does not answer"
+                   : health == PROTO_STATUS_OK    ? "the disk of this node is slow"
                                                   : "this node cannot store keys");
 }
 
@@ -255,10 +248,9 @@ void raftd_flush(struct raftd *raftd)
     if (health == PROTO_STATUS_NO_SPACE)
         give_back_space(raftd);
     disk_space_update(&raftd->disk_space, raftd->loop, health == PROTO_STATUS_NO_SPACE);
-    uint16_t fitness = repair_flush(&raftd->repair) ? PROTO_STATUS_DAMAGED : health;
-    state_check_flush(raftd->state_check,
-                      is_storaged_late(raftd) ? PROTO_STATUS_UNAVAILABLE : fitness);
-    transfer_if_unable(raftd, fitness);
+    uint16_t files = repair_flush(&raftd->repair) ? PROTO_STATUS_DAMAGED : health;
+    fitness_flush(raftd, files);
+    transfer_if_unable(raftd, files);
     changes_flush(raftd->changes);
     raftd->key_budget = key_budget_of(raftd, health);
     lease_barrier_flush(raftd->lease_barrier);
@@ -271,7 +263,7 @@ void raftd_flush(struct raftd *raftd)
     consensus_flush(raftd->consensus);
     peers_flush(raftd->peers);
     feed_flush(raftd->feed);
-    availability_flush(raftd->availability);
+    availability_flush(raftd->availability, &raftd->fitness.current);
     catch_up_flush(&raftd->catch_up, health);
 }
 
@@ -306,6 +298,7 @@ void raftd_close(struct raftd *raftd)
     availability_free(raftd->availability);
     loop_timer_cancel(raftd->loop, &raftd->disk_space.timer);
     loop_timer_cancel(raftd->loop, &raftd->repair.timer);
+    loop_timer_cancel(raftd->loop, &raftd->fitness.timer);
     feed_free(raftd->feed);
     peers_free(raftd->peers);
     state_check_free(raftd->state_check);

@@ -14,6 +14,7 @@
  *   scaling        makes the members follow members_file        (scaling.h)
  *   availability   whether this node may answer for keys        (availability.h)
  *   catch_up       whether this node is ready                   (catch_up.h)
+ *   fitness        whether it and the others can serve now      (fitness.h)
  *   writes, reads, leases   serve the requests for the leader   (requests/)
  *   lease_barrier  keeps leases alive while renewals wait       (lease_barrier.h)
  *   router         holds, forwards and retries requests         (router.h)
@@ -33,6 +34,7 @@
 #include "raftd/catch_up.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/disk/disk_space.h"
+#include "raftd/fitness.h"
 #include "raftd/loads.h"
 #include "raftd/members/changes.h"
 #include "raftd/members/scaling.h"
@@ -86,6 +88,7 @@ struct raftd {
     struct node_state_sender node_state;
     struct availability *availability;
     struct catch_up catch_up;
+    struct fitness fitness;
     struct repair repair;
     struct disk_space disk_space;
     struct snapshot_out *snapshot_out;

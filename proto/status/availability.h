@@ -39,6 +39,18 @@ struct availability_proofs {
     uint8_t hashes[CLUSTER_KEYS_MAX * AVAILABILITY_PROOF_BYTES];
 };
 
+/* Whether the clients of this node have somewhere else to go (raftd/fitness.h). */
+enum availability_others {
+    OTHERS_NONE = 0,      /* there is no other member, or raftd is of release 0.5 */
+    OTHERS_UNABLE = 1,    /* they are down, or report ailments themselves */
+    OTHERS_MAY_SERVE = 2, /* at least one does, or nothing is known to the contrary */
+};
+
+struct availability_fitness {
+    struct reason ailment; /* why a member with a leader cannot serve now; empty if it can */
+    uint8_t others;        /* enum availability_others */
+};
+
 struct availability_call {
     uint64_t known_version; /* 0: none */
     /* raftd must forward the requests of httpd to the leader, whatever follower_mode is. Clients
@@ -51,6 +63,7 @@ struct availability_reply {
     uint64_t version;
     struct availability_state state;
     struct availability_proofs proofs;
+    struct availability_fitness fitness;
 };
 MESSAGE_FORMAT(availability_ok, availability_reply)
 

@@ -98,6 +98,18 @@ void state_check_flush(struct state_check *check, uint16_t health)
     }
 }
 
+/* The leader gets no index, or it would compare the same hashes, and log a difference, each time. */
+void state_check_tell_all(struct state_check *check)
+{
+    const struct raft *raft = consensus_raft(check->consensus);
+    const struct membership *members = consensus_membership(check->consensus);
+    const struct peer_state only_health = {.health = check->state.health};
+    for (uint32_t i = 0; i < members->count; i++)
+        if (members->numbers[i] != raft->self)
+            peers_send_state(*check->peers, members->numbers[i],
+                             members->numbers[i] == raft->leader ? &only_health : &check->state);
+}
+
 static uint64_t *healthy_slot(struct state_check *check, uint64_t number)
 {
     for (unsigned i = 0; i < RAFT_MEMBERS_MAX; i++)

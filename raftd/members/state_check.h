@@ -1,5 +1,5 @@
-/* Checks that all members have the same state (invariant 11). It also tells the leader which
- * members can store keys.
+/* Checks that all members have the same state (invariant 11). Its messages also carry their
+ * health (raftd/fitness.h), from which the leader knows which members can take over.
  *
  * storaged reports the hash of its state at its applied index, and at the last index that is
  * divisible by 256, the mark. While nodes are busy, they rarely report the same applied index, but
@@ -26,6 +26,8 @@ void state_check_on_applied(struct state_check *check, const struct peer_state *
 void state_check_on_state(struct state_check *check, uint64_t from, const struct peer_state *state);
 /* Reports this node's health (a PROTO_STATUS) to the leader if it has changed. Call at turn end. */
 void state_check_flush(struct state_check *check, uint16_t health);
+/* Reports the health and the state to all other members (raftd/fitness.h). */
+void state_check_tell_all(struct state_check *check);
 /* On the leader: whether this member has reported that it can store keys. */
 bool state_check_is_healthy(const struct state_check *check, uint64_t member);
 /* The leader reports that this node's state differs at `index`. */

@@ -86,6 +86,7 @@ static void on_up(void *context)
     struct peer_link *link = context;
     struct peer *peer = link->peer;
     peer->counters.connects++;
+    peer->counters.is_down = false;
     link->delivered_bytes = 0;
     link->has_sent_port = false;
     if (link != &peer->links[CONTROL])
@@ -119,6 +120,7 @@ static void on_dial_failed(void *context, int code)
 {
     struct peer_link *link = context;
     struct peer *peer = link->peer;
+    peer->counters.is_down = code == -ECONNREFUSED;
     if (link != &peer->links[CONTROL] || !peer->broken_ms || code != -ECONNREFUSED ||
         peers_is_calling(peer->peers, peer->number))
         return;

@@ -190,6 +190,7 @@ struct peers_counters {
     bool is_encrypted; /* and encrypted */
     bool is_refused;   /* a node answers at its address, but says that it is not this member */
     bool is_empty;     /* because it belongs to no cluster */
+    bool is_down; /* its address has refused the last connection, so no process listens there */
     uint64_t messages_sent, messages_dropped, entries_sent, bytes_unsent, connects;
     uint64_t round_trip_us;              /* of the last PING */
     uint64_t bytes_sent, bytes_received; /* of messages, without replies */

@@ -228,7 +228,18 @@ static void answer_if_waiting(const struct availability *availability, struct fr
     front->is_waiting = false;
 }
 
-void availability_flush(struct availability *availability)
+/* Returns whether it has changed. */
+static bool update_fitness(struct availability_fitness *current,
+                           const struct availability_fitness *next)
+{
+    if (next->others == current->others && !strcmp(next->ailment.text, current->ailment.text))
+        return false;
+    *current = *next;
+    return true;
+}
+
+void availability_flush(struct availability *availability,
+                        const struct availability_fitness *fitness)
 {
     struct availability_state next; /* it is large, and this runs in every turn of the event loop */
     next.reason.code[0] = next.reason.text[0] = '\0';
@@ -238,8 +249,9 @@ void availability_flush(struct availability *availability)
     decide(availability, &next);
     struct availability_state *current = &availability->current.state;
     bool has_new_proofs = update_proofs(availability);
-    if (!has_new_proofs && next.kind == current->kind && next.has_doubt == current->has_doubt &&
-        !strcmp(next.reason.code, current->reason.code) &&
+    bool has_new_fitness = update_fitness(&availability->current.fitness, fitness);
+    if (!has_new_proofs && !has_new_fitness && next.kind == current->kind &&
+        next.has_doubt == current->has_doubt && !strcmp(next.reason.code, current->reason.code) &&
         !strcmp(next.reason.text, current->reason.text))
         return;
     if (next.kind == AVAILABILITY_REMOVED && current->kind != next.kind)

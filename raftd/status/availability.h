@@ -40,7 +40,8 @@ bool availability_must_forward(const struct availability *availability, uint64_t
 /* A member of another cluster says that this node's address belongs to its cluster. */
 void availability_on_claimed(struct availability *availability, const struct peer_hello *claimant);
 /* Call at turn end. */
-void availability_flush(struct availability *availability);
+void availability_flush(struct availability *availability,
+                        const struct availability_fitness *fitness);
 const struct availability_state *availability_state(const struct availability *availability);
 /* False: this node must not answer reads and writes, even if it is the leader of its own
  * cluster. */

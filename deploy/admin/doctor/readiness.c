@@ -70,6 +70,8 @@ static const struct advice
     for_quorum = {QUORUM, ""},
     for_see_status = {"troubleshooting.md#daemon-down", THEN "conure-launch status shows why, and the "
         "log has details. If it was stopped, start it with conure-launch start."},
+    for_slow_node = {"monitoring.md#sick-nodes", THEN "Compare its disk, CPU and network with those of "
+        "the other nodes."},
     for_see_log = {LOG, THEN "Look at its last lines in the log."},
     for_keep_data = {REPLACE, THEN "Move the data directory of this node away, and keep it."},
     for_initial_token = {"security.md#initial-token",

@@ -193,12 +193,13 @@ const struct sample samples[] = {
     {PROTO_AVAILABILITY_OK,
      HEAD(availability_reply, {.version = 4,
                                .state = {AVAILABILITY_WAITING, {"code", "why"}, .has_doubt = true},
-                               .proofs = {32, "hash of a proof"}}),
+                               .proofs = {32, "hash of a proof"},
+                               .fitness = {{"ill", "how"}, OTHERS_MAY_SERVE}}),
      NULL, 0,
      "040000000000000001030000007768792000000068617368206f6620612070726f6f660000000000000000"
      "000000000000000000",
      "040000000000000001030000007768792000000068617368206f6620612070726f6f66000000000000000000"
-     "000000000000000004000000636f646501"},
+     "000000000000000004000000636f64650103000000696c6c03000000686f7702"},
     {PROTO_LEASE, HEAD(lease_request, {.action = LEASE_RENEW, .id = 1024}), NULL, 0,
      "010004000000000000000000000000000000000000"},
     {PROTO_LEASE_OK, HEAD(lease_reply, {.ttl_ms = 5000, .remaining_ms = 4000, .keys_count = 2}),
