@@ -39,7 +39,7 @@ static const char *const watch_parameters[] = {"key",   "prefix",  "from",      
                                                "times", "authors", "keys_only", "previous", NULL};
 static const char *const backup_parameters[] = {"etcd", NULL};
 static const char *const since_parameter[] = {"since", NULL};
-static const char *const ready_parameters[] = {"verbose", "codes", NULL};
+static const char *const ready_parameters[] = {"verbose", "codes", "exclude", NULL};
 
 /* The function before has made the write. */
 static void serve_write(struct request *request)

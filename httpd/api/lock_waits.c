@@ -270,8 +270,10 @@ void lock_waits_at_turn_end(struct lock_waits *waits)
 
 static void end_for_drain(struct request *request)
 {
+    const struct front *front = request->front;
     lock_waits_abandon(data_of(request)->wait);
-    answer_unavailable(request, "the node is shutting down");
+    answer_unavailable(request, front->server.is_draining ? "the node is shutting down"
+                                                          : front->diversion.reason.text);
 }
 
 void lock_waits_add(struct request *request, const struct lock_wait_options *options)
@@ -296,7 +298,8 @@ void lock_waits_add(struct request *request, const struct lock_wait_options *opt
     request_set_timeout(request, options->wait_ms ? options->wait_ms : LIMIT_WRITE_MS_MAX,
                         on_timeout);
     set_timer(wait, options->is_repeated ? 0 : options->ttl_ms / 3);
-    if (request->front->server.is_draining && !wait->only_confirms)
+    if ((request->front->server.is_draining || request->front->diversion.is_sick) &&
+        !wait->only_confirms)
         end_for_drain(request);
 }
 

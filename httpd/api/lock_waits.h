@@ -24,7 +24,7 @@ struct lock_wait;
 struct lock_waits *lock_waits_new(struct front *front);
 void lock_waits_free(struct lock_waits *waits);
 void lock_waits_at_turn_end(struct lock_waits *waits);
-/* The node is shutting down: nobody waits any more. */
+/* The node is shutting down, or sends its clients away: nobody waits any more. */
 void lock_waits_drain(struct lock_waits *waits);
 
 struct lock_wait_options {

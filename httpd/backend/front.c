@@ -15,6 +15,7 @@
 #include "httpd/backend/reads/views.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/status/collector.h"
+#include "httpd/backend/status/diversion.h"
 #include "httpd/backend/status/figures.h"
 #include "httpd/backend/status/liveness.h"
 #include "httpd/backend/status/slow.h"
@@ -75,6 +76,7 @@ static void at_turn_end(void *context)
     writes_at_turn_end(front->writes);
     refresh_at_turn_end(front->refresh);
     reads_at_turn_end(front->reads);
+    diversion_at_turn_end(front);
     liveness_at_turn_end(front->liveness);
     changes_tell(front->changes);
     run_streams(front, HTTPD_STREAMS_US);
@@ -195,6 +197,7 @@ void front_close(struct front *front)
     parts_free(front);
     writes_refuse_unsent(front->writes);
     loop_timer_cancel(front->loop, &front->upgrade.pause);
+    loop_timer_cancel(front->loop, &front->diversion.timer);
 }
 
 void front_free(struct front *front)

@@ -36,6 +36,16 @@ struct pulse {
     bool is_asked, is_lost;
 };
 
+/* Decides whether clients are sent away (diversion.h). */
+struct diversion {
+    bool has_trouble;     /* in the last turn */
+    uint64_t seen_ms;     /* when it last had */
+    uint64_t trouble_ms;  /* the sum since the node has last healed */
+    bool is_sick;         /* the sum has reached the patience */
+    struct reason reason; /* of the last trouble */
+    struct loop_timer timer;
+};
+
 /* Paces a write that the front end repeats (own_write.h). */
 struct own_retry {
     struct front *front;
@@ -80,6 +90,7 @@ struct front {
     struct pulse pulse;
     struct collector *collector;
     struct liveness *liveness;
+    struct diversion diversion;
     struct node_state node_state;           /* the newest of raftd; zeros: there is none yet */
     struct availability_reply availability; /* the newest of raftd (availability_watch.h) */
     struct rpc *availability_rpc;           /* waits in raftd until there is news */

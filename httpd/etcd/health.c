@@ -6,9 +6,11 @@
 #include "httpd/etcd/rpc/duplex.h"
 #include "httpd/etcd/rpc/etcd.h"
 
+/* As in etcd, the lack of a leader does not count, because liveness probes use this service, too. */
 static bool is_serving(const struct front *front)
 {
-    return !front->server.is_draining && !front->node_state.is_behind &&
+    bool is_sick = front->diversion.is_sick && !front->availability.state.reason.text[0];
+    return !front->server.is_draining && !is_sick && !front->node_state.is_behind &&
            !access_awaits_token(front) && upstream_is_up(front, UPSTREAM_RAFTD) &&
            upstream_is_up(front, UPSTREAM_STORAGED);
 }

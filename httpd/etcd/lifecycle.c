@@ -19,6 +19,8 @@
 #include "proto/message.h"
 #include "proto/reads/read.h"
 
+#include <string.h>
+
 /* Asks for the ids in the header of each answer early, so that the first one has them. */
 static void check_streams(struct front *front)
 {
@@ -27,12 +29,20 @@ static void check_streams(struct front *front)
     call_check_waiting(front);
 }
 
+/* A node under repair has served before, and its status is of interest. */
+static bool is_new(const struct front *front)
+{
+    const char *code = front->availability.state.reason.code;
+    return availability_may_be_joining(front) && strcmp(code, reason_repairing) != 0 &&
+           strcmp(code, reason_repairs_stopped) != 0;
+}
+
 /* A node that cannot serve yet attracts no clients. Calls may begin to wait after the drain has begun. */
 static void at_turn_end(struct front *front)
 {
     health_at_turn_end(front);
-    server_set_shy(&front->server, availability_may_be_joining(front) || !access_version(front));
-    if (front->server.is_draining)
+    server_set_shy(&front->server, is_new(front) || !access_version(front));
+    if (front->server.is_draining || front->server.is_diverting)
         call_check_waiting(front);
 }
 

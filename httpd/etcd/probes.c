@@ -2,6 +2,7 @@
 
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/status/collector.h"
+#include "httpd/backend/status/diversion.h"
 #include "httpd/etcd/rpc/errors.h"
 #include "proto/message.h"
 
@@ -36,6 +37,15 @@ static const char *check_quorum(const struct node_status *node)
 static const char *check_voter(const struct node_status *node)
 {
     return raft_status_is_voter(&node->raft) ? NULL : "this node is not known to be a voter";
+}
+
+/* What the front end adds to check_quorum. */
+static const char *check_front(const struct front *front)
+{
+    const struct reason *diversion = diversion_reason(front);
+    if (diversion)
+        return diversion->text;
+    return access_awaits_token(front) ? sentence_awaits_token : NULL;
 }
 
 static const struct check {
@@ -74,8 +84,8 @@ static void respond(struct request *request, const struct node_status *node)
         if (!is_wanted(&request->uri, check))
             continue;
         const char *reason = check->run(node);
-        if (!reason && check->run == check_quorum && access_awaits_token(request->front))
-            reason = sentence_awaits_token;
+        if (!reason && check->run == check_quorum)
+            reason = check_front(request->front);
         if (reason)
             buffer_printf(&text, "[-]%s failed: %s\n", check->name, reason);
         else

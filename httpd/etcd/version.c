@@ -50,7 +50,8 @@ void version_serve_health(struct request *request)
 {
     if (uri_has(&request->uri, "serializable", "true"))
         collector_ask_for(request, COLLECT_STORE, check_store);
-    else if (has_leader(request->front) && !access_awaits_token(request->front))
+    else if (has_leader(request->front) && !access_awaits_token(request->front) &&
+             !request->server->is_diverting)
         collector_ask_for(request, COLLECT_BOTH, check_both);
     else
         answer_health(request, false);

@@ -296,6 +296,22 @@ static void take_turns(const struct exchange *exchange)
 #endif
 }
 
+/* gRPC's C library retries only a request that GOAWAY excludes. That is impossible if a later one is being
+ * served, and then the reset must do. It comes second, so that the retry avoids this connection. */
+static void send_away(const struct exchange *exchange)
+{
+    struct http2 *http2 = http2_of(exchange);
+    const struct exchange *each;
+    int32_t last_id = exchange->id > 1 ? exchange->id - 2 : 0;
+    TAILQ_FOREACH(each, &http2->open, link)
+    {
+        if (!each->request.is_sent_away && each->id > last_id)
+            last_id = each->id;
+    }
+    http2_say_goodbye(http2, last_id);
+    reset(exchange, NGHTTP2_REFUSED_STREAM);
+}
+
 static void answer(struct exchange *exchange)
 {
     const struct request *request = &exchange->request;
@@ -304,6 +320,10 @@ static void answer(struct exchange *exchange)
     nghttp2_data_provider provider = {{.ptr = exchange}, read_answer};
     struct http2_fields fields;
     exchange->is_answering = true;
+    if (request->is_sent_away) {
+        send_away(exchange);
+        return;
+    }
     exchange->outcome = stream ? STREAM_TEXT : STREAM_END;
     exchange->left =
         stream ? (struct bytes){stream->text.bytes, stream->text.length} : reply_body(reply);

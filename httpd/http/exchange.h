@@ -55,9 +55,12 @@ struct http2 {
     bool is_flooded;
     struct loop_timer ping_timer; /* set: `ping` was not confirmed yet */
     uint8_t ping[8];
+    struct loop_timer greeting_timer; /* set: SETTINGS are held back while clients are sent away */
 };
 
 uint64_t http2_now_ms(const struct http2 *http2);
+/* Sends GOAWAY, unless it was sent. The client may retry the requests after this one elsewhere. */
+void http2_say_goodbye(struct http2 *http2, int32_t last_id);
 
 /* The header fields of a new request follow. */
 void exchange_begin(struct http2 *http2, int32_t id);

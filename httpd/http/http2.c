@@ -293,13 +293,19 @@ static bool transmit(struct http2 *http2, struct buffer *from)
     return true;
 }
 
+void http2_say_goodbye(struct http2 *http2, int32_t last_id)
+{
+    if (http2->has_left)
+        return;
+    http2->has_left = true;
+    (void)nghttp2_submit_goaway(http2->session, NGHTTP2_FLAG_NONE, last_id, NGHTTP2_NO_ERROR, NULL,
+                                0);
+}
+
 /* Tells the client which request was the last one. */
 static void say_goodbye(struct http2 *http2)
 {
-    http2->has_left = true;
-    (void)nghttp2_submit_goaway(http2->session, NGHTTP2_FLAG_NONE,
-                                nghttp2_session_get_last_proc_stream_id(http2->session),
-                                NGHTTP2_NO_ERROR, NULL, 0);
+    http2_say_goodbye(http2, nghttp2_session_get_last_proc_stream_id(http2->session));
 }
 
 /* Whether to end the connection now, because it has no requests and there is a reason. */
@@ -330,8 +336,9 @@ static enum http2_outcome stay_silent(const struct http2 *http2)
 static enum http2_outcome send_frames(struct http2 *http2)
 {
     struct connection *connection = http2->connection;
-    if (connection->server->is_shy && !http2->has_greeted &&
-        !nghttp2_session_get_last_proc_stream_id(http2->session))
+    bool is_shy = connection->server->is_shy ||
+                  (connection->server->is_diverting && loop_timer_is_set(&http2->greeting_timer));
+    if (is_shy && !http2->has_greeted && !nghttp2_session_get_last_proc_stream_id(http2->session))
         return stay_silent(http2);
     http2->has_greeted = true;
     for (unsigned i = 0; i < HTTPD_OUTPUTS_MAX; i++) {
@@ -507,6 +514,11 @@ static int open_session(struct http2 *http2)
                                                         HTTPD_CONNECTION_WINDOW_BYTES);
 }
 
+static void on_greeting_timer(void *context)
+{
+    connection_wake(context);
+}
+
 static void begin(struct connection *connection)
 {
     struct server *server = connection->server;
@@ -518,6 +530,10 @@ static void begin(struct connection *connection)
     http2->received_ms = http2->sent_ms = http2_now_ms(http2);
     if (open_session(http2))
         memory_fail(0); /* there is no other reason */
+    if (server->is_diverting)
+        loop_timer_set(server->loop, &http2->greeting_timer,
+                       http2_now_ms(http2) + HTTPD_GREETING_DELAY_MS, on_greeting_timer,
+                       connection);
     if (!loop_timer_is_set(&server->http2_timer))
         loop_timer_set(server->loop, &server->http2_timer, http2_now_ms(http2) + HTTPD_CHECK_MS,
                        on_timer, server);
@@ -530,6 +546,7 @@ static void end(struct connection *connection)
     while ((exchange = TAILQ_FIRST(&http2->open)))
         exchange_end(exchange);
     loop_timer_cancel(connection->server->loop, &http2->ping_timer);
+    loop_timer_cancel(connection->server->loop, &http2->greeting_timer);
     nghttp2_session_del(http2->session);
     buffer_free(&http2->unsent);
     free(http2);
@@ -547,6 +564,14 @@ static void leave(struct connection *connection)
     else
         (void)nghttp2_submit_shutdown_notice(http2->session); /* requests may be on their way */
     http2->left_ms = now_ms;
+    connection_wake(connection);
+}
+
+static void dismiss(struct connection *connection)
+{
+    if (connection->http2->has_greeted)
+        say_goodbye(connection->http2);
+    connection->http2->must_send = true;
     connection_wake(connection);
 }
 
@@ -568,5 +593,6 @@ const struct http2_functions http2_functions = {
     .abort = exchange_abort,
     .end = end,
     .leave = leave,
+    .dismiss = dismiss,
     .expire = expire,
 };

@@ -322,6 +322,10 @@
  * a delay and not as an error. After this time they are served in any case, with 503. */
 #define HTTPD_HOLD_MS_MAX 500u
 
+/* While clients are sent away, a new HTTP/2 connection gets its SETTINGS so late. A refused request must be
+ * retried elsewhere before, and a probe with a timeout of one second must still get its response. */
+#define HTTPD_GREETING_DELAY_MS 500u
+
 /* At the end, idle connections are closed after a short time; a little later if they never carried
  * a request, because one may be on its way. */
 #define HTTPD_DRAIN_POLL_MS 50u

@@ -96,6 +96,9 @@ struct request {
     /* Set by the route if the answer may take minutes. A client that shuts down its side in the
      * meantime is taken to have left, and its request ends without an answer. */
     bool waits_long;
+    /* Set by the route before it answers with an error, if it has done nothing. HTTP/2 then sends GOAWAY and
+     * REFUSED_STREAM instead, after which clients retry any request (server_set_diverting). */
+    bool is_sent_away;
     struct buffer body; /* complete when the route's `serve` is called */
     size_t body_start;  /* the body follows what the route has put there; usually 0 */
     bool has_whole_body;

@@ -234,18 +234,29 @@ void server_release(struct server *server)
     accept_if_possible(server);
 }
 
-void server_set_shy(struct server *server, bool is_shy)
+static void each_http2(struct server *server, void (*fn)(struct connection *connection))
 {
     struct connection *connection;
-    if (server->is_shy == is_shy)
-        return;
-    server->is_shy = is_shy;
     TAILQ_FOREACH(connection, &server->connections, link)
     {
         if (connection->http2)
-            connection_wake(connection);
+            fn(connection);
     }
     loop_again(server->loop);
+}
+
+void server_set_shy(struct server *server, bool is_shy)
+{
+    if (server->is_shy != is_shy)
+        each_http2(server, connection_wake);
+    server->is_shy = is_shy;
+}
+
+void server_set_diverting(struct server *server, bool is_diverting)
+{
+    if (server->is_diverting != is_diverting && server->http2)
+        each_http2(server, is_diverting ? server->http2->dismiss : connection_wake);
+    server->is_diverting = is_diverting;
 }
 
 /* ---- turns ---- */

@@ -50,6 +50,8 @@ struct http2_functions {
     /* Tells the client to use another connection. Those requests that have arrived are answered. Must
      * be repeated until the connection has ended. */
     void (*leave)(struct connection *connection);
+    /* Sends GOAWAY now, unless the connection's SETTINGS are still held back. */
+    void (*dismiss)(struct connection *connection);
     /* Answers all requests that wait (request_expire). */
     void (*expire)(struct connection *connection);
 };
@@ -90,6 +92,7 @@ struct server {
     unsigned streamed_count;  /* requests that a handler has, with a body of unannounced length */
     bool is_draining;         /* every connection is closed after its current request */
     bool is_shy;              /* see server_set_shy */
+    bool is_diverting;        /* see server_set_diverting */
 
     /* For this folder. */
     struct connection_list connections, ready; /* `ready`: server_run continues with them */
@@ -126,6 +129,11 @@ void server_release(struct server *server);
  * channel waits for the server's SETTINGS, so it sends its RPCs to other nodes, and is ready as soon as
  * this ends. Other clients, such as probes, send their request at once and get a response. */
 void server_set_shy(struct server *server, bool is_shy);
+/* Sends clients to other nodes. HTTP/1.1 connections are closed after each response. Those of HTTP/2 get
+ * GOAWAY, and the server is shy towards new ones, but only for HTTPD_GREETING_DELAY_MS: a client may have
+ * no other endpoint, and want the status. One that has others comes back too, until a request of it is
+ * sent away (request.is_sent_away). gRPC retries that on another connection, as this one is shy again. */
+void server_set_diverting(struct server *server, bool is_diverting);
 /* Closes all connections. */
 void server_close(struct server *server);
 

@@ -311,6 +311,9 @@ int pages_prepare_ready(struct request *request, struct problem *problem)
         !uri_value_is(verbose, "1"))
         return problem_set(problem, HTTP_BAD_REQUEST,
                            "query parameter verbose: invalid value: use no value, true or 1");
+    if (uri_find(&request->uri, "exclude") && !uri_has(&request->uri, "exclude", "disk_full"))
+        return problem_set(problem, HTTP_BAD_REQUEST,
+                           "query parameter exclude: invalid value: use disk_full");
     return 0;
 }
 
@@ -322,7 +325,18 @@ struct check {
 
 #define CHECKS_COUNT 6u
 
-static void make_checks(const struct node_status *node, const struct front *front,
+static struct check check_acceptance(const struct front *front)
+{
+    static const char name[] = "accepting_requests";
+    const struct reason *sickness = &front->diversion.reason;
+    if (front->server.is_draining)
+        return (struct check){name, true, BECAUSE(shutting_down)};
+    if (front->diversion.is_sick)
+        return (struct check){name, true, sickness->code, sickness->text};
+    return (struct check){name, access_awaits_token(front), BECAUSE(awaits_token)};
+}
+
+static void make_checks(const struct node_status *node, const struct request *request,
                         struct check checks[CHECKS_COUNT])
 {
     bool lacks_leader = !node->raftd_up || !node->raft.leader.raft_address[0];
@@ -333,19 +347,19 @@ static void make_checks(const struct node_status *node, const struct front *fron
     bool has_diverged = node->raftd_up && node->raft.diverged_index;
     /* If the node cannot catch up, a later check has the cause. */
     bool is_behind = node->raftd_up && healthy && !has_diverged && state->is_behind;
+    /* A node with a full disk still serves deletes. If another one has space, the last check fails. */
+    bool is_excused =
+        node->store.health == PROTO_STATUS_NO_SPACE && uri_find(&request->uri, "exclude");
     checks[0] = (struct check){"raftd", !node->raftd_up, BECAUSE(raftd_down)};
     checks[1] = (struct check){"membership", !is_member || is_behind, reason->code, reason->text};
     checks[2] = is_member && reason->text[0]
                     ? (struct check){"leader", lacks_leader, reason->code, reason->text}
                     : (struct check){"leader", lacks_leader, BECAUSE(no_leader)};
-    checks[3] = node->storaged_up ? (struct check){"storaged", !healthy, reason_store_unhealthy,
-                                                   node->store.health_text}
+    checks[3] = node->storaged_up ? (struct check){"storaged", !healthy && !is_excused,
+                                                   reason_store_unhealthy, node->store.health_text}
                                   : (struct check){"storaged", true, BECAUSE(storaged_down)};
     checks[4] = (struct check){"state_hash", has_diverged, BECAUSE(state_differs)};
-    checks[5] = front->server.is_draining
-                    ? (struct check){"accepting_requests", true, BECAUSE(shutting_down)}
-                    : (struct check){"accepting_requests", access_awaits_token(front),
-                                     BECAUSE(awaits_token)};
+    checks[5] = check_acceptance(request->front);
 }
 
 static void render_check(struct buffer *into, const char *name, const struct check *check,
@@ -381,7 +395,7 @@ static void answer_ready(struct request *request, const struct node_status *node
     struct check checks[CHECKS_COUNT];
     const struct check *failed = NULL;
     struct problem problem;
-    make_checks(node, request->front, checks);
+    make_checks(node, request, checks);
     for (unsigned i = 0; i < CHECKS_COUNT && !failed; i++)
         if (checks[i].fails)
             failed = &checks[i];

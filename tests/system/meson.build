@@ -275,6 +275,9 @@ test('init_cluster', find_program('operation/init_cluster.py'), suite: ['integra
 test('joining', find_program('clients/joining.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 
+test('sick_nodes', find_program('clients/sick_nodes.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: meson.project_build_root())
+
 test('takeover', find_program('clients/takeover.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())
 

@@ -104,7 +104,8 @@ spec:
             - {name: etcd, containerPort: 2379}
             {{- end }}
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            # If all disks are full, the Service must still reach a node, so that clients can delete keys.
+            httpGet: {path: "/readyz?exclude=disk_full", port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 5
           {{- include "conuredb.container" . | nindent 10 }}

@@ -3,6 +3,7 @@
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/status/collector.h"
+#include "httpd/backend/status/diversion.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -30,6 +31,7 @@ static const struct {
     [LIVENESS_NO_RAFTD] = {LIVENESS_RESTART_MS, 0, "raftd is down or hangs on this node"},
     [LIVENESS_NOT_APPLYING] = {LIVENESS_RESTART_MS, 0, "this node does not apply committed writes"},
     [LIVENESS_CUT_OFF] = {LIVENESS_RESTART_MS, 3, "this node has no leader"},
+    [LIVENESS_DIVERTED] = {0, 0, NULL},
     [LIVENESS_NO_LEADER] = {0, 2, NULL},
 };
 
@@ -109,6 +111,7 @@ void liveness_at_turn_end(struct liveness *liveness)
         [LIVENESS_NO_RAFTD] = !has_raftd,
         [LIVENESS_NOT_APPLYING] = liveness->is_store_stuck,
         [LIVENESS_CUT_OFF] = !has_leader,
+        [LIVENESS_DIVERTED] = diversion_reason(front) && state->kind != AVAILABILITY_REMOVED,
         [LIVENESS_NO_LEADER] = !has_leader && state->kind != AVAILABILITY_REMOVED,
     };
     unsigned before = liveness->faults;
@@ -129,11 +132,19 @@ bool liveness_has(const struct liveness *liveness, enum liveness_fault fault)
     return liveness->faults & (1u << fault);
 }
 
+/* The node may have become a member again in this turn. */
+static const char *diversion_text(const struct front *front)
+{
+    const struct reason *reason = diversion_reason(front);
+    return reason ? reason->text : NULL;
+}
+
 const char *liveness_reason(const struct liveness *liveness)
 {
     for (unsigned fault = 0; fault < LIVENESS_FAULTS_COUNT; fault++)
         if (liveness_has(liveness, fault))
-            return rows[fault].reason;
+            return fault == LIVENESS_DIVERTED ? diversion_text(liveness->front)
+                                              : rows[fault].reason;
     return NULL;
 }
 

@@ -18,6 +18,7 @@ enum liveness_fault {
     LIVENESS_NO_RAFTD,
     LIVENESS_NOT_APPLYING,
     LIVENESS_CUT_OFF,
+    LIVENESS_DIVERTED,  /* diversion.h; it counts sooner than the others, if a better node exists */
     LIVENESS_NO_LEADER, /* counts sooner than CUT_OFF, for clients that require a leader */
     LIVENESS_FAULTS_COUNT,
 };

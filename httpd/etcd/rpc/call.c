@@ -9,7 +9,7 @@
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
 #include "httpd/etcd/rpc/identity.h"
-#include "httpd/etcd/rpc/learner.h"
+#include "httpd/etcd/rpc/send_away.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
@@ -221,7 +221,7 @@ static bool read_message(struct call *call, const struct schema *schema)
     if (code)
         refusal = code == -EMSGSIZE ? &etcd_too_large : &invalid;
     else
-        refusal = learner_check(call->request, message);
+        refusal = send_away_check(call->request, message);
     if (refusal)
         call_fail(call, refusal);
     return !refusal;
@@ -347,7 +347,7 @@ void call_check_waiting(struct front *front)
             continue;
         if (!call_has_access(call->request))
             call_give_up(call, PROTO_STATUS_NO_TOKEN);
-        else if (delays_drain(call->request))
+        else if (delays_drain(call->request) || front->server.is_diverting)
             call_give_up(call, PROTO_STATUS_UNAVAILABLE);
     }
 }

@@ -6,7 +6,7 @@
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/frame.h"
-#include "httpd/etcd/rpc/learner.h"
+#include "httpd/etcd/rpc/send_away.h"
 #include "httpd/http/reply.h"
 
 #include <stdlib.h>
@@ -215,15 +215,16 @@ static void check_leader(struct duplex *duplex)
 }
 
 /* etcd exits if it is removed or loses its store, and does not serve before it has joined. Its clients
- * resume at another member. They retry
- * without a pause, so a new stream ends only with the next probe. */
+ * resume at another member, as they do if this node sends them away. They retry without a pause, so
+ * a new stream ends only with the next probe. */
 static void check_member(struct duplex *duplex)
 {
     const struct liveness *liveness = duplex->front->liveness;
     if (!duplex->kind->outlives_faults &&
         (liveness_has(liveness, LIVENESS_REMOVED) || liveness_has(liveness, LIVENESS_JOINING) ||
          liveness_has(liveness, LIVENESS_NO_STORAGED) ||
-         liveness_has(liveness, LIVENESS_NOT_APPLYING)))
+         liveness_has(liveness, LIVENESS_NOT_APPLYING) ||
+         liveness_has(liveness, LIVENESS_DIVERTED)))
         duplex_end(duplex, &etcd_stopped);
 }
 
@@ -314,7 +315,7 @@ void duplex_answer(struct duplex *duplex)
     struct request *request = duplex->out.request;
     const struct etcd_error *error = deadline_set(request, &duplex->deadline, on_deadline, duplex);
     if (!error)
-        error = learner_check(request, NULL);
+        error = send_away_check(request, NULL);
     if (error)
         duplex_end(duplex, error);
     request->waits_long = true;

@@ -4,6 +4,7 @@
 usage: CONURE_BIN=BUILD etcd_members.py [CLASS[.TEST]]
        ETCD=PROGRAM etcd_members.py LikeEtcd            checks the expectations against etcd
 """
+import contextlib
 import os
 import shutil
 import subprocess
@@ -89,6 +90,15 @@ class Base(unittest.TestCase):
 
 
 class LikeEtcd(Base):
+    def check_methods_of_a_learner(self, learner):
+        """A documented difference: etcd refuses them, and ConureDB serves them as a follower does."""
+        requests = {"KV/Put": b"\n\1k", "KV/Range": b"\n\1k", "Cluster/MemberList": b"", "Watch/Watch": b"\n\3\n\1k",
+                    "Lease/LeaseGrant": b"\10\5", "Lease/LeaseKeepAlive": b"\10\1"}
+        for method, request in requests.items():
+            outcome = self.assertRaisesRegex(grpc.RpcError, "for learner") if ETCD else contextlib.nullcontext()
+            with self.subTest(method), grpc.insecure_channel(learner.etcd) as channel, outcome:
+                next(channel.stream_stream(f"/etcdserverpb.{method}")(iter([request]), timeout=20))
+
     def test_life_of_a_learner(self):
         a, b, _ = self.nodes
         a.run().ready().writes()
@@ -102,10 +112,7 @@ class LikeEtcd(Base):
         a.shows(member, b.row("true"))
         a.ctl("put", "k", "new")
         wait_for("the learner has the key", lambda: b.ctl("get", "k", "--consistency=s") == "k\nnew\n")
-        self.assertIn("rpc not supported for learner", b.ctl("put", "k", "v"))
-        for method in ("KV/Range", "Cluster/MemberList", "Watch/Watch"):
-            with grpc.insecure_channel(b.etcd) as channel, self.assertRaisesRegex(grpc.RpcError, "for learner"):
-                next(channel.stream_stream(f"/etcdserverpb.{method}")(iter([b""]), timeout=20))
+        self.check_methods_of_a_learner(b)
         self.assertIn("bad leader transferee", a.ctl("move-leader", member))
         self.assertTrue(b.status()["isLearner"])
         self.assertIn(f'To="{member}"', fetch(f"http://{a.etcd}/metrics"))

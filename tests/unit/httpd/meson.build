@@ -60,3 +60,7 @@ subdir('etcd')
 # The whole library, so that the linker finds every function that it would need from api/ or report/.
 test('test_front', executable('test_front', 'test_front.c', link_with: front_fixture, link_whole: front_lib,
   dependencies: [front_dep, check], implicit_include_directories: false), suite: ['unit', 'httpd'], timeout: 120)
+
+test('test_diversion', executable('test_diversion', 'test_diversion.c', '../../../httpd/backend/status/diversion.c',
+  c_args: '-Wno-unused-parameter', link_args: ['-Wl,--wrap=loop_now_ms', '-Wl,--wrap=loop_again_at'], link_with: proto_lib,
+  dependencies: [common_dep, check], implicit_include_directories: false), suite: ['unit', 'httpd'])

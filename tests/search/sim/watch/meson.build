@@ -2,7 +2,6 @@
 sim_watch_code = static_library('sim_watch_code',
   '../../../../httpd/backend/reads/changes.c',
   '../../../../httpd/etcd/rpc/duplex.c',
-  '../../../../httpd/etcd/rpc/learner.c',
   '../../../../httpd/etcd/watch/events.c',
   '../../../../httpd/etcd/watch/progress.c',
   '../../../../httpd/etcd/watch/stream.c',

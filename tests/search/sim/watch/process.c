@@ -10,6 +10,7 @@
 #include "httpd/etcd/rpc/deadline.h"
 #include "httpd/etcd/rpc/etcd.h"
 #include "httpd/etcd/rpc/identity.h"
+#include "httpd/etcd/rpc/send_away.h"
 #include "httpd/http/share.h"
 #include "proto/message.h"
 #include "tests/search/sim/watch/sim.h"
@@ -279,6 +280,11 @@ bool liveness_has(const struct liveness *liveness, enum liveness_fault fault)
 bool availability_may_be_joining(const struct front *front)
 {
     return false;
+}
+
+const struct etcd_error *send_away_check(struct request *request, const void *message)
+{
+    return NULL;
 }
 
 bool call_has_access(const struct request *request)

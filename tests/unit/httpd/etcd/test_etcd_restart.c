@@ -183,8 +183,57 @@ START_TEST(test_etcd_streams_may_require_a_leader)
 }
 END_TEST
 
-UNIT_MAIN("etcd_restart", test_etcd_requests_wait_until_raftd_is_back,
-          test_etcd_lost_keep_alive_is_repeated,
+/* Its connection has got GOAWAY, so it takes a new one, and asks once it has the SETTINGS. */
+static void ask_anew(struct http2_client *client, struct http2_call *call, const char *path)
+{
+    uint64_t begun_ms = clock_monotonic_ms();
+    http2_client_close(client);
+    http2_client_open(client, &fixture, 0);
+    HTTP2_WAIT_FOR(client, nghttp2_session_get_remote_settings(
+                               client->session, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE) ==
+                               HTTPD_STREAM_WINDOW_BYTES);
+    ck_assert_uint_ge(clock_monotonic_ms() - begun_ms, HTTPD_GREETING_DELAY_MS - 1);
+    http2_call_free(call);
+    http2_call_open(call, client, path, NULL);
+    http2_call_send(call, "\0\0\0\0\0", 5, true);
+    HTTP2_WAIT_FOR(client, call->has_ended);
+}
+
+START_TEST(test_etcd_clients_are_sent_away_without_raftd)
+{
+    struct http2_client client;
+    struct http2_call call;
+    open_fixture();
+    fixture.availability.fitness.others = OTHERS_MAY_SERVE;
+    fixture_set_leader(&fixture, true);
+    http2_client_open(&client, &fixture, 0);
+    http2_call_open(&call, &client, "/etcdserverpb.Lease/LeaseKeepAlive", NULL);
+    HTTP2_WAIT_FOR(&client, call.has_head && fixture.front.availability.fitness.others);
+    fixture_end_raftd(&fixture);
+    HTTP2_WAIT_FOR(&client, call.has_ended);
+    ck_assert(http2_has_line(&call.trailers, "grpc-message: etcdserver: server stopped"));
+    ck_assert_int_eq(client.last_id, call.id);
+
+    ask_anew(&client, &call, "/etcdserverpb.Watch/Watch");
+    ck_assert(!call.has_head && client.last_id == 0);
+    ck_assert_uint_eq(call.code, NGHTTP2_REFUSED_STREAM);
+    ask_anew(&client, &call, "/grpc.health.v1.Health/Check");
+    ck_assert(call.has_head && client.last_id < 0);
+
+    struct asker asker = {
+        .fd = fixture_begin(&fixture, "GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n")};
+    WAIT_UNTIL(receive(&asker) == 0, (void)0);
+    ck_assert_ptr_nonnull(strstr(asker.text, "200 OK"));
+    close(asker.fd);
+    http2_call_free(&call);
+    http2_client_close(&client);
+    fixture_start_raftd(&fixture);
+    fixture_close(&fixture);
+}
+END_TEST
+
+UNIT_MAIN("etcd_restart", test_etcd_clients_are_sent_away_without_raftd,
+          test_etcd_requests_wait_until_raftd_is_back, test_etcd_lost_keep_alive_is_repeated,
           test_etcd_call_is_not_refused_when_raftd_has_just_come_back,
           test_etcd_connections_with_json_are_closed_without_a_leader,
           test_etcd_calls_with_grpc_fail_without_a_leader, test_etcd_streams_may_require_a_leader)

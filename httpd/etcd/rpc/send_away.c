@@ -1,0 +1,39 @@
+#include "httpd/etcd/rpc/send_away.h"
+
+#include "httpd/backend/status/availability_watch.h"
+#include "httpd/etcd/rpc/call.h"
+#include "httpd/http/route.h"
+
+#include <string.h>
+
+static bool has_local_reads(const struct front *front)
+{
+    const char *ailment = front->availability.fitness.ailment.code;
+    return availability_allows_local_reads(front) && upstream_is_up(front, UPSTREAM_STORAGED) &&
+           strcmp(ailment, reason_storaged_down) != 0 && strcmp(ailment, reason_state_differs) != 0;
+}
+
+static bool is_for_this_node(const struct request *request, const void *message)
+{
+    /* Go's client repeats a failed MemberList or Authenticate at another endpoint by itself. */
+    static const char *const prefixes[] = {"/etcdserverpb.Maintenance/", "/grpc.health.v1.Health/",
+                                           "/etcdserverpb.Cluster/MemberList",
+                                           "/etcdserverpb.Auth/Authenticate"};
+    const char *path = request->route->path;
+    if (!strcmp(path, "/etcdserverpb.KV/Range") || !strcmp(path, "/etcdserverpb.KV/RangeStream"))
+        return ((const struct etcd_range_request *)message)->serializable &&
+               has_local_reads(request->front);
+    for (unsigned i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
+        if (!strncmp(path, prefixes[i], strlen(prefixes[i])))
+            return true;
+    return false;
+}
+
+/* No gRPC channel reaches a shy server, so other clients may as well learn the reason. */
+const struct etcd_error *send_away_check(struct request *request, const void *message)
+{
+    request->is_sent_away = request->server->is_diverting && !request->server->is_shy &&
+                            call_encoding(request) == ENCODING_PROTOBUF &&
+                            !is_for_this_node(request, message);
+    return request->is_sent_away ? &etcd_stopped : NULL;
+}

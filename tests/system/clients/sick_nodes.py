@@ -1,0 +1,149 @@
+#!/usr/bin/python3
+"""A node that cannot serve what the others can sends its clients away (invariant 28).
+
+usage: sick_nodes.py BUILD [CLASS[.TEST] ...]
+"""
+import concurrent.futures
+import ctypes
+import json
+import os
+import shutil
+import subprocess
+import sys
+import unittest
+
+import grpc
+
+from support.lib.cluster import Cluster
+from support.lib.etcd_clients import Grpc
+from support.lib.http_client import request
+from support.lib.node import Node, output_of
+from support.lib.process import Process, frozen
+from support.lib.testing import run_tests
+from support.lib.timing import PATIENCE_S, wait_for
+
+BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
+CLONE_NEWNS = 0x20000
+CHART_PROBE = "GET /readyz?exclude=disk_full"
+
+
+def etcdctl(nodes: list[Node], *words: str) -> list[str]:
+    return ["etcdctl", "--endpoints=" + ",".join(node.etcd for node in nodes), f"--dial-timeout={PATIENCE_S}s",
+            f"--command-timeout={PATIENCE_S}s", *words]
+
+
+def diversions(node: Node, daemon: str = "etcdd") -> int:
+    return sum("event=clients_sent_away" in line and daemon in line for line in node.output().splitlines())
+
+
+def wait_until_diverting(node: Node) -> None:
+    node.wait_until("both front ends send clients away", lambda: diversions(node) and diversions(node, "httpd"))
+
+
+class Base(unittest.TestCase):
+    def begin(self, cluster: Cluster) -> None:
+        self.cluster = self.enterContext(cluster)
+        leader = cluster.leader()
+        self.leader, self.node, self.other = (cluster.nodes[(leader + i) % 3] for i in range(3))
+        self.leader.put("k", "old")
+        self.assertEqual(Grpc(self.node.etcd).call("Range", key=b"k").kvs[0].value, b"old")
+
+    def check_not_ready(self, node: Node) -> None:
+        for address, line in (node.http, CHART_PROBE), (node.etcd, "GET /readyz"), (node.etcd, "GET /health"):
+            self.assertEqual(request(address, line)[0], 503)
+
+    def check_spreading_client(self) -> None:
+        """Its writes succeed, although it gets a connection to the sick node again and again."""
+        options = [("grpc.lb_policy_name", "round_robin"), ("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 1)]
+
+        def refusals() -> int:
+            lines = request(self.node.etcd, "GET /metrics")[1].decode().splitlines()
+            return sum(int(line.split()[-1]) for line in lines
+                       if line.startswith("grpc_server_handled_total") and '"Put"' in line and '"Unavailable"' in line)
+
+        with grpc.insecure_channel("ipv4:" + ",".join(self.cluster.addresses), options) as channel:
+            put = channel.unary_unary("/etcdserverpb.KV/Put")
+            wait_for("two writes were refused", lambda: put(b"\n\1p", timeout=PATIENCE_S) and refusals() >= 2)
+
+
+class Daemons(Base):
+    def setUp(self) -> None:
+        self.begin(Cluster(BUILD, follower_mode="forward"))
+
+    def test_frozen_storaged(self) -> None:
+        """Nothing is written until the node has noticed it."""
+        self.leader.ask("POST", "/locks/busy?ttl=600s", "")
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor())
+        waiter = pool.submit(request, self.node.http, "POST /locks/busy?ttl=600s&wait=60s")
+        client = Grpc(self.node.etcd, timeout=PATIENCE_S)
+        client.call("Lock", name=b"busy")
+        etcd_waiter = client.start("Lock", name=b"busy")
+        events = self.enterContext(self.node.open("/watch?key=k"))
+        watch = self.enterContext(Process("watch", *etcdctl([self.node], "watch", "k", "--rev=1")))
+        watch.wait_until("it watches", lambda: "old" in watch.output())
+        wait_for("both wait", lambda: self.node.figures()["conure_http_lock_waits"]
+                 and client.call("Range", key=b"busy/", range_end=b"busy0").count == 2)
+
+        with frozen(self.node.child.pid, self.node.pid("storaged")):  # so the launcher does not replace it
+            self.assertIn(b": unavailable: clients are sent to other members: storaged", events.read())
+            self.assertEqual(waiter.result()[0], 503)
+            self.assertEqual(etcd_waiter.exception().code(), grpc.StatusCode.UNAVAILABLE)
+            self.leader.put("k", "meanwhile")
+            self.check_spreading_client()
+            with self.node.open("/status") as response:
+                self.assertEqual(json.load(response)["node_id"], self.node.name)
+        self.node.wait_until_ready()
+        self.leader.put("k", "new")
+        watch.wait_until("it has resumed", lambda: "new" in watch.output())
+        self.assertEqual(watch.output().split(), "PUT k old PUT k meanwhile PUT k new".split())
+        self.assertEqual(diversions(self.node), 1)
+
+    def test_quorum_loss(self) -> None:
+        """Silent members may be behind a partition. Members that refuse connections are down."""
+        with frozen(*self.leader.pids(), *self.other.pids()):
+            wait_until_diverting(self.node)
+            self.check_not_ready(self.node)
+            self.assertEqual(output_of(*etcdctl([self.node], "get", "k", "--consistency=s")), "k\nold")
+            self.assertIn("no leader", output_of(*etcdctl([self.node], "endpoint", "status")))
+            self.assertEqual(self.node.ask("GET", "/kv/k?stale=true"), "old")
+            self.leader.kill()
+        self.other.kill()
+        self.node.wait_until("it takes clients back", lambda: self.node.output().count("event=clients_taken_back") >= 2)
+        with self.assertRaisesRegex(grpc.RpcError, "no leader"):
+            Grpc(self.node.etcd).call("Put", key=b"k")
+
+
+class Disks(Base):
+    def setUp(self) -> None:
+        if ctypes.CDLL(None).unshare(CLONE_NEWNS) or subprocess.run(["mount", "--make-rprivate", "/"]).returncode:
+            self.skipTest("cannot mount file systems")
+        cluster = Cluster(BUILD)
+        self.addCleanup(shutil.rmtree, cluster.folder, ignore_errors=True)
+        for node in cluster.nodes:
+            node.data.mkdir()
+            output_of("mount", "-t", "tmpfs", "-o", "mode=0700,size=256m", "tmpfs", node.data)
+            self.addCleanup(output_of, "umount", "--lazy", node.data)
+        self.begin(cluster)
+
+    def fill(self, node: Node) -> None:
+        """Leaves half of what is reserved for deletes."""
+        with open(node.data / "filled", "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(node.data).free - (8 << 20))
+
+    def test_one_and_then_all_are_full(self) -> None:
+        self.fill(self.node)
+        wait_until_diverting(self.node)
+        self.check_not_ready(self.node)
+        self.assertIn(self.node.etcd, output_of(*etcdctl([self.node], "endpoint", "status")))
+
+        self.fill(self.other)
+        self.fill(self.leader)
+        for node in self.cluster.nodes:
+            node.wait_until("it is full, but gets clients", lambda: request(node.http, "GET /readyz")[0] == 503
+                            and request(node.http, CHART_PROBE)[0] == request(node.etcd, "GET /readyz")[0] == 200)
+        self.assertEqual(output_of(*etcdctl([self.node], "del", "k")), "1")
+        self.assertEqual(request(self.node.http, "GET /readyz?exclude=leader")[0], 400)
+
+
+if __name__ == "__main__":
+    run_tests(argv=sys.argv[:1] + sys.argv[2:], warnings="ignore")

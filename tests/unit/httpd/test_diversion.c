@@ -1,0 +1,178 @@
+/* The rule that sends clients away (invariant 28), alone, with a clock that the test moves. */
+#include "tests/unit/unit.h"
+
+#include "httpd/backend/daemons/upstreams.h"
+#include "httpd/backend/status/diversion.h"
+
+#include <string.h>
+
+#define PATIENCE_MS 2500u
+
+static const char *const codes[] = {
+#define REASON(name, advice, sentence) reason_##name,
+#include "proto/contracts/reasons.def"
+#undef REASON
+};
+
+static const struct config config = {.election_timeout_ms = 1000};
+static struct front front;
+static bool is_down[UPSTREAMS_COUNT];
+static uint64_t now_ms, due_ms;
+
+/* ---- the rest of the process ---- */
+
+__typeof__(loop_now_ms) __wrap_loop_now_ms;
+uint64_t __wrap_loop_now_ms(const struct loop *loop)
+{
+    return now_ms;
+}
+
+__typeof__(loop_again_at) __wrap_loop_again_at;
+void __wrap_loop_again_at(struct loop *loop, struct loop_timer *timer, uint64_t at_ms)
+{
+    ck_assert_uint_gt(at_ms, now_ms);
+    due_ms = at_ms;
+}
+
+bool upstream_is_up(const struct front *which, enum upstream_peer peer)
+{
+    return !is_down[peer];
+}
+
+bool upstreams_are_up(const struct front *which)
+{
+    return !is_down[UPSTREAM_RAFTD] && !is_down[UPSTREAM_STORAGED];
+}
+
+void server_set_diverting(struct server *server, bool is_diverting)
+{
+    server->is_diverting = is_diverting;
+}
+
+/* ---- helpers ---- */
+
+static void begin(enum availability_others others)
+{
+    front = (struct front){.config = &config};
+    front.availability.state.kind = AVAILABILITY_MEMBER;
+    front.availability.fitness.others = others;
+    memset(is_down, 0, sizeof(is_down));
+    now_ms = 1000000;
+    due_ms = 0;
+}
+
+/* Whether the node diverts after this time, in which only the rule's own timer causes turns. */
+static bool diverts_after(uint64_t ms)
+{
+    uint64_t end_ms = now_ms + ms;
+    diversion_at_turn_end(&front);
+    while (due_ms > now_ms && due_ms <= end_ms) {
+        now_ms = due_ms;
+        diversion_at_turn_end(&front);
+    }
+    now_ms = end_ms;
+    return front.server.is_diverting;
+}
+
+static void set(struct reason *reason, const char *code)
+{
+    strcpy(reason->code, code);
+    strcpy(reason->text, code);
+}
+
+/* ---- tests ---- */
+
+START_TEST(test_each_reason_diverts_if_it_lasts_and_others_may_serve)
+{
+    struct reason *const places[] = {&front.availability.state.reason,
+                                     &front.availability.fitness.ailment};
+    for (unsigned i = 0; i < 2 * sizeof(codes) / sizeof(*codes); i++) {
+        begin(OTHERS_NONE);
+        set(places[i % 2], codes[i / 2]);
+        ck_assert(!diverts_after(60000));
+        front.availability.fitness.others = OTHERS_UNABLE;
+        ck_assert(!diverts_after(60000));
+        front.availability.fitness.others = OTHERS_MAY_SERVE;
+        ck_assert(!diverts_after(PATIENCE_MS - 1));
+        ck_assert(diverts_after(1));
+        set(places[i % 2], "");
+        ck_assert(diverts_after(DIVERSION_HEAL_MS - 1));
+        ck_assert_str_eq(diversion_reason(&front)->code, codes[i / 2]);
+        ck_assert(!diverts_after(1));
+    }
+}
+END_TEST
+
+START_TEST(test_node_diverts_for_as_long_as_it_is_no_member)
+{
+    for (unsigned kind = 0; kind <= AVAILABILITY_KIND_MAX; kind++) {
+        begin(OTHERS_NONE);
+        front.availability.state.kind = (uint8_t)kind;
+        ck_assert(diverts_after(0) ==
+                  (kind != AVAILABILITY_MEMBER && kind != AVAILABILITY_UNKNOWN));
+        (void)diverts_after(60000);
+        front.availability.state.kind = AVAILABILITY_MEMBER;
+        ck_assert(!diverts_after(0));
+    }
+}
+END_TEST
+
+START_TEST(test_restarts_do_not_divert_but_a_crash_loop_does)
+{
+    for (unsigned peer = 0; peer < UPSTREAMS_COUNT; peer++) {
+        begin(OTHERS_MAY_SERVE);
+        for (unsigned restart = 0; restart < 5; restart++) {
+            is_down[peer] = true;
+            ck_assert(!diverts_after(PATIENCE_MS - 1));
+            is_down[peer] = false;
+            ck_assert(!diverts_after(DIVERSION_HEAL_MS));
+        }
+        for (unsigned crash = 1; crash <= 20; crash++) {
+            is_down[peer] = true;
+            ck_assert(diverts_after(PATIENCE_MS / 5) == (crash >= 5));
+            is_down[peer] = false;
+            ck_assert(diverts_after(DIVERSION_HEAL_MS - 1) == (crash >= 5));
+        }
+        ck_assert(!diverts_after(1));
+    }
+}
+END_TEST
+
+START_TEST(test_node_without_raftd_diverts_unless_it_is_alone)
+{
+    for (unsigned others = OTHERS_NONE; others <= OTHERS_MAY_SERVE; others++) {
+        begin((enum availability_others)others);
+        is_down[UPSTREAM_RAFTD] = true;
+        ck_assert(diverts_after(PATIENCE_MS) == (others != OTHERS_NONE));
+    }
+}
+END_TEST
+
+START_TEST(test_end_of_a_quorum_loss_needs_no_healing)
+{
+    begin(OTHERS_MAY_SERVE);
+    set(&front.availability.state.reason, reason_quorum_unreachable);
+    ck_assert(diverts_after(60000));
+    front.availability.fitness.others = OTHERS_UNABLE;
+    ck_assert(!diverts_after(0));
+}
+END_TEST
+
+START_TEST(test_sick_node_diverts_during_an_election_but_not_if_all_are_sick)
+{
+    begin(OTHERS_MAY_SERVE);
+    set(&front.availability.fitness.ailment, reason_store_unhealthy);
+    ck_assert(diverts_after(PATIENCE_MS));
+    set(&front.availability.state.reason, reason_election);
+    front.availability.fitness.others = OTHERS_UNABLE;
+    ck_assert(diverts_after(DIVERSION_HEAL_MS - 1));
+    ck_assert(!diverts_after(1));
+}
+END_TEST
+
+UNIT_MAIN("diversion", test_each_reason_diverts_if_it_lasts_and_others_may_serve,
+          test_node_diverts_for_as_long_as_it_is_no_member,
+          test_restarts_do_not_divert_but_a_crash_loop_does,
+          test_node_without_raftd_diverts_unless_it_is_alone,
+          test_end_of_a_quorum_loss_needs_no_healing,
+          test_sick_node_diverts_during_an_election_but_not_if_all_are_sick)
