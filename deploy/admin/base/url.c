@@ -18,7 +18,8 @@ bool url_is_https(const char *url)
 
 int url_parse(const char *url, struct config_address *ret_address, struct error *error)
 {
-    if (!url_is_https(url) && strncasecmp(url, "http://", strlen("http://")) != 0)
+    if (strncmp(url, "https://", strlen("https://")) != 0 &&
+        strncmp(url, "http://", strlen("http://")) != 0)
         return error_set(error, -EINVAL, "expected http://HOST:PORT or https://HOST:PORT");
     return config_parse_address(url_after_scheme(url), ret_address, error);
 }

@@ -15,6 +15,7 @@ import tempfile
 import unittest
 
 from support.lib.node import EtcdNode, Node
+from support.lib.pki import self_signed
 from support.lib.ports import free_port, port_of
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S
@@ -137,6 +138,13 @@ class Move(Case):
             self.check(0, f"{url} responds", "restore", "--dry-run", "--follow", url, *node)
         self.check(1, "[-] endpoints", "restore", "--dry-run", "--follow", f"{etcd.etcd_url}/path", *node)
         self.check(0, f'etcd_addr: "{etcd.etcd}"', "from-etcd", f"--pid={etcd.child.pid}")
+
+    def test_https_in_upper_case(self):
+        tls = self_signed(self.folder, "-addext", "subjectAltName=IP:127.0.0.1")
+        etcd = self.enterContext(EtcdNode(**tls))
+        self.check(0, "etcd uses TLS, but tls_cert is not set", "restore", "--dry-run", "--follow",
+                   etcd.etcd_url.upper(), f"--cacert={tls['tls_cert']}", f"--etcd-addr={etcd.etcd}",
+                   f"--raft-addr={etcd.raft}", f"--http-addr={etcd.http}")
 
     def test_hooks_and_the_way_back(self):
         stores = self.enterContext(Stores(BUILD, hosts=["[::1]"]))
