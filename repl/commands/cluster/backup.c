@@ -234,6 +234,20 @@ static enum client_result download(struct backup *backup, struct client_request 
     return backup->write_code ? CLIENT_FAILED : request_send(backup->invocation, request, error);
 }
 
+/* A response that has begun cannot carry an error, but the node knows if it is damaged. */
+static void explain_break(const struct backup *backup)
+{
+    const struct exchange_answer *answer = &backup->invocation->session->client.answer;
+    struct client_request request = {
+        .method = "GET", .path = "/readyz", .servers = &backup->server};
+    struct error error;
+    if (request_send(backup->invocation, &request, &error) != CLIENT_ANSWERED ||
+        answer->status != 503)
+        return;
+    client_describe_failure(answer, &error);
+    (void)FAIL(backup->invocation, EXIT_UNAVAILABLE, "%s: %s", server_name(backup), error.text);
+}
+
 /* Prints why the current server has not provided a backup, and returns the exit code. */
 static int receive_from_server(struct backup *backup)
 {
@@ -263,6 +277,8 @@ static int receive_from_server(struct backup *backup)
                     error.text);
     }
     int exit_code = request_check(invocation, &request, result, &error);
+    if (result == CLIENT_UNAVAILABLE && backup->bytes && !answer->is_silent)
+        explain_break(backup);
     if (!exit_code && (!backup->check.is_complete || backup->text.length))
         return FAIL(invocation, EXIT_CODE_FAILURE, "%s: the server's answer is incomplete",
                     server_name(backup));

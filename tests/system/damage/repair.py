@@ -305,6 +305,17 @@ class Alone(unittest.TestCase):
         wait_for("the remedy in the log", lambda: 'remedy="no other member has a copy' in node.output())
         self.assertFalse((node.data / "raft/repairs").exists())
 
+    def test_backup_that_breaks_off_names_the_damage(self):
+        node = self.enterContext(Node(BUILD))
+        for i in range(4):  # the response has begun when the node finds the damage
+            node.put(f"0/{i}", "x" * 1_000_000)
+        wait_until_durable(node, node.put("large", VALUES["large"]))
+        self.assertTrue(files.flip_text(files.store_of(node), TEXT))
+        done = subprocess.run([f"{BUILD}/conure-repl", "--server", node.url, "backup", node.folder / "backup"],
+                              text=True, capture_output=True)
+        self.assertRegex(done.stderr, "not ready: .*page .* of store/conure.db")
+        self.assertNotEqual(done.returncode, 0)
+
     def test_drops_a_damaged_log_that_it_no_longer_needs(self):
         node = self.enterContext(Node(BUILD))
         fill(node)
