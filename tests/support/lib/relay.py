@@ -8,11 +8,13 @@ from collections.abc import Callable
 from typing import Any
 
 
-def in_background(function: Callable[..., None], *arguments: Any) -> None:
+def in_background(function: Callable[..., None], *arguments: Any) -> threading.Thread:
     def run() -> None:
         with contextlib.suppress(OSError):
             function(*arguments)
-    threading.Thread(target=run, daemon=True).start()
+    thread = threading.Thread(target=run, daemon=True)
+    thread.start()
+    return thread
 
 
 class Relay(contextlib.ExitStack):
@@ -30,7 +32,7 @@ class Relay(contextlib.ExitStack):
         self.has_vanished, self.flows = False, threading.Event()
         self.flows.set()
         self.callback(self.listener.shutdown, socket.SHUT_RDWR)
-        in_background(self.accept)
+        self.acceptor = in_background(self.accept)
 
     def stall(self) -> None:
         """Connections are accepted, but their data wait."""
@@ -47,6 +49,8 @@ class Relay(contextlib.ExitStack):
         """Nothing is answered any more. The kernel drops each SYN once the backlog is full."""
         self.stall()
         self.has_vanished = True
+        self.enter_context(socket.create_connection(self.listener.getsockname()))
+        self.acceptor.join()
         self.listener.listen(0)
         with contextlib.suppress(TimeoutError):
             while True:

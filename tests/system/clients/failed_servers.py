@@ -9,7 +9,6 @@ import concurrent.futures
 import json
 import os
 import pathlib
-import signal
 import socket
 import struct
 import subprocess
@@ -24,7 +23,7 @@ import urllib.error
 from support.lib.cluster import Cluster
 from support.lib.node import STABLE_LEADER, Node
 from support.lib.pki import self_signed
-from support.lib.process import Process
+from support.lib.process import Process, frozen
 from support.lib.relay import Relay
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S, exceeds, wait_for
@@ -38,6 +37,19 @@ LOOKUP_S = 3.5  # longer than a quarter of a lock's time to live, and than conur
 
 def urls(servers):
     return ",".join(getattr(server, "url", server) for server in servers)
+
+
+def values_of(watch):
+    return [line.split()[-1] for line in watch.output().splitlines() if line.startswith("put")]
+
+
+def wait_for_renewal(node):
+    seen = [0]
+
+    def has_grown():
+        seen.append(json.loads(node.ask("GET", "/locks/job"))["owner"]["remaining_s"])
+        return 0 < seen[-2] < seen[-1]
+    wait_for("a renewal", has_grown)
 
 
 class Case(unittest.TestCase):
@@ -84,11 +96,9 @@ class Commands(Case):
     def test_frozen_httpd(self):
         cluster = self.enterContext(Cluster(BUILD, *STABLE_LEADER, has_key=True))
         leader = cluster.nodes[cluster.leader()]
-        frozen = cluster.nodes[cluster.leader() - 1]
-        for pid in frozen.child.pid, frozen.pid("httpd"):  # the launcher would replace it
-            os.kill(pid, signal.SIGSTOP)
-            self.addCleanup(os.kill, pid, signal.SIGCONT)
-        self.run_commands("frozen httpd", [frozen, leader])
+        first = cluster.nodes[cluster.leader() - 1]
+        with frozen(first.child.pid, first.pid("httpd")):  # the launcher would replace it
+            self.run_commands("frozen httpd", [first, leader])
 
     def test_write_that_arrives_late_is_applied_once(self):
         node = self.enterContext(Node(BUILD))
@@ -102,10 +112,10 @@ class Commands(Case):
 
     def test_refusing_server_before_a_frozen_one(self):
         node = self.enterContext(Node(BUILD))
-        refusing, frozen = self.relay(node, status=503), self.relay(node)
-        frozen.stall()
-        self.shell([refusing, frozen, node], "put", "key", "value")
-        self.assertEqual(self.shell([refusing, frozen, node], "get", "key"), "value")
+        refusing, stalled = self.relay(node, status=503), self.relay(node)
+        stalled.stall()
+        self.shell([refusing, stalled, node], "put", "key", "value")
+        self.assertEqual(self.shell([refusing, stalled, node], "get", "key"), "value")
 
     def test_write_moves_on_after_504(self):
         node = self.enterContext(Node(BUILD))
@@ -177,8 +187,7 @@ class Waiting(Case):
         for client in clients:
             shows(client, "v2")
         for client in clients[:3]:
-            self.assertEqual([line[-2:] for line in client.output().splitlines() if line.startswith("put")],
-                             ["v0", "v1", "v2"])
+            self.assertEqual(values_of(client), ["v0", "v1", "v2"])
 
     def test_owner_and_waiter_of_a_lock(self):
         node = self.enterContext(Node(BUILD))
@@ -187,15 +196,30 @@ class Waiting(Case):
                            f"echo runs; until [ -e {end} ]; do sleep 0.1; done")
         owner.wait_until("owner", lambda: "runs" in owner.output())
         waiter = self.start("waiter", [first, node], "lock", "job", "--wait", "1h", "--", "true")
-
-        def state():
-            return json.loads(node.ask("GET", "/locks/job"))
-        wait_for("one waits", lambda: state()["queue"])
+        wait_for("one waits", lambda: json.loads(node.ask("GET", "/locks/job"))["queue"])
         first.vanish()
-        seen = [0]
-        wait_for("a renewal", lambda: seen.append(state()["owner"]["remaining_s"]) or 0 < seen[-2] < seen[-1])
+        wait_for_renewal(node)
         end.touch()
         self.assertEqual([client.child.wait(PATIENCE_S) for client in (owner, waiter)], [0, 0])
+
+    def test_node_that_runs_but_cannot_serve(self):
+        cluster = self.enterContext(Cluster(BUILD, *STABLE_LEADER, follower_mode="forward"))
+        leader, sick = cluster.nodes[cluster.leader()], cluster.nodes[cluster.leader() - 1]
+        servers, end = [sick, leader], self.folder / "end"
+        self.shell(servers, "put", "key", "v0")
+        watch = self.start("watch", servers, "watch", "key", "--at", "1")
+        owner = self.start("owner", servers, "lock", "job", "--", "sh", "-c",
+                           f"echo runs; until [ -e {end} ]; do sleep 0.1; done")
+        wait_for("both run", lambda: "v0" in watch.output() and "runs" in owner.output())
+        with frozen(sick.child.pid, sick.pid("storaged")):
+            leader.put("key", "v1")
+            self.shell(servers, "put", "key", "v2")
+            self.assertEqual(self.shell(servers, "get", "key"), "v2")
+            watch.wait_until("v2", lambda: "v2" in watch.output())
+            wait_for_renewal(leader)
+            end.touch()
+            self.assertEqual(owner.child.wait(PATIENCE_S), 0)
+        self.assertEqual(values_of(watch), ["v0", "v1", "v2"])
 
     def test_heartbeat_header(self):
         node = self.enterContext(Node(BUILD))
