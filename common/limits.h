@@ -206,6 +206,9 @@
 #define LIMIT_HTTP_URI_BYTES_MAX (10u << 10)
 /* Connections that the kernel queues until httpd accepts them. */
 #define LIMIT_LISTEN_BACKLOG 4096
+/* The range of connections_max. By default, Linux allows a process 1,048,576 descriptors. */
+#define LIMIT_CONNECTIONS_MIN 32u
+#define LIMIT_CONNECTIONS_CAP 1000000u
 
 /* ---- names and texts ---- */
 

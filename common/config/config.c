@@ -31,6 +31,8 @@ const struct config_key config_keys[] = {
      "listen address of the etcd v3 API (default: none)"},
     {"etcd_processes", SCOPE_START, KIND_COUNT, AT(etcd_processes), NULL, 1, LIMIT_FRONTS_MAX,
      "number of etcdd processes, with the same default as http_processes"},
+    {"connections_max", SCOPE_FRONTS, KIND_COUNT, AT(connections_max), NULL, LIMIT_CONNECTIONS_MIN,
+     LIMIT_CONNECTIONS_CAP, "client connections of the node (default: by memory and open files)"},
     {"etcd_progress_interval", SCOPE_FRONTS, KIND_DURATION, AT(etcd_progress_interval_ms), "1m",
      100, 3600000, "notification interval for idle etcd watches with progress_notify"},
     {"tls_cert", SCOPE_NODE, KIND_FILE, AT(tls_cert), NULL, 0, 0,

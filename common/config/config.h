@@ -47,6 +47,7 @@ struct config {
     bool bootstrap;
     bool bootstrap_needs_all;                /* bootstrap_quorum is "all" */
     uint64_t http_processes, etcd_processes; /* 0: according to the number of cores */
+    uint64_t connections_max;                /* 0: according to the memory and the descriptors */
     uint64_t etcd_progress_interval_ms;
     uint64_t barrier_timeout_ms;
     uint64_t election_timeout_ms;

@@ -12,6 +12,7 @@
 #include "deploy/admin/node/admin_limits.h"
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/start.h"
+#include "httpd/http/capacity.h"
 #include "httpd/http/certificate.h"
 
 #include <assert.h>
@@ -74,7 +75,7 @@ static int check_new_fronts(const struct config *config, struct error *error)
         if (scope_of(config, key) == SCOPE_FRONTS && is_changed(config, key)) {
             int code = certificate_open(config, error);
             certificate_close();
-            return code;
+            return code ? code : capacity_check(config, error);
         }
     return 0;
 }

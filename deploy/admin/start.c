@@ -16,6 +16,7 @@
 #include "deploy/admin/node/staging.h"
 #include "deploy/admin/reload.h"
 #include "deploy/launch/child.h"
+#include "httpd/http/capacity.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -200,7 +201,7 @@ int start_run(const struct config *config, char **argv)
     struct error error = {""};
     char programs[PATH_MAX];
     int fds[KINDS_COUNT];
-    if (start_check_files(config, &error))
+    if (start_check_files(config, &error) || capacity_check(config, &error))
         config_exit(&(struct config_program){.name = "conure-launch"}, &error);
     daemon_begin("launch");
     /* Inherited by the daemons, so that they survive closing the terminal. The supervisor handles

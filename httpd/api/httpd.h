@@ -7,7 +7,6 @@ struct httpd {
     struct front front; /* must be first */
     struct scans *scans;
     TAILQ_HEAD(, watch_stream) watches; /* answers in progress (api/watches.h) */
-    uint64_t watches_probed_ms;         /* when disconnected clients were searched last */
     struct lock_waits *lock_waits;
     struct sampling *sampling; /* only in the first httpd (report/sampling.h) */
 };

@@ -103,6 +103,7 @@ static void wait_free(struct lock_wait *wait)
 static void leave(struct lock_wait *wait, enum lease_action action)
 {
     share_own()->figures.now.lock_waits--;
+    wait->request->client->held[POOL_LOCK_WAITS]--;
     data_of(wait->request)->wait = NULL;
     wait->request = NULL;
     wait->action = action;
@@ -292,6 +293,7 @@ void lock_waits_add(struct request *request, const struct lock_wait_options *opt
     data_of(request)->wait = wait;
     TAILQ_INSERT_TAIL(&waits->list, wait, others);
     share_own()->figures.now.lock_waits++;
+    request->client->held[POOL_LOCK_WAITS]++;
     waits->needs_wait_call = true;
     request_move(request, NULL);
     request->waits_long = true;

@@ -107,7 +107,9 @@ static const struct write_kind release_kind = {.encode_command = encode_command,
 
 void locks_serve_acquire(struct request *request)
 {
-    if (data_of(request)->wait_ms && share_now().lock_waits >= HTTPD_LOCK_WAITS_MAX) {
+    if (data_of(request)->wait_ms &&
+        !pool_admits(request->client, POOL_LOCK_WAITS, share_now().lock_waits, 1,
+                     HTTPD_LOCK_WAITS_MAX)) {
         request_overrun(request, OVERRUN_LOCK_WAITS);
         answer_status(request, PROTO_STATUS_BUSY, NULL);
     } else {

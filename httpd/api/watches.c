@@ -382,15 +382,11 @@ static enum stream_outcome render(struct stream *out)
     return outcome;
 }
 
-static void send_beat(struct watch_stream *stream)
-{
-    stream->needs_beat = true;
-    stream_wake(&stream->out);
-}
-
 static void on_beat_timer(void *context)
 {
-    send_beat(context);
+    struct watch_stream *stream = context;
+    stream->needs_beat = true;
+    stream_wake(&stream->out);
 }
 
 static void set_beat_timer(struct watch_stream *stream)
@@ -463,23 +459,6 @@ static void begin_answer(struct request *request, uint64_t applied, const struct
     request_answer(request, HTTP_OK, answer);
 }
 
-/* If the network of a client has failed, this is noticed only when something is sent to it. */
-static void answer_too_many(struct request *request)
-{
-    struct front *front = request->front;
-    struct watch_stream *stream;
-    uint64_t now_ms = loop_now_ms(front->loop);
-    request_overrun(request, OVERRUN_WATCHES);
-    answer_unavailable(request, "there are too many watches on this node; try another one");
-    if (now_ms < httpd_of(front)->watches_probed_ms + HTTPD_WATCH_PROBE_MS)
-        return;
-    httpd_of(front)->watches_probed_ms = now_ms;
-    TAILQ_FOREACH(stream, &httpd_of(front)->watches, link)
-    {
-        send_beat(stream);
-    }
-}
-
 /* ---- refusals ---- */
 
 static bool is_endless(const struct watch_stream *stream)
@@ -535,8 +514,6 @@ static void on_reply(void *context, unsigned status, struct wire_reader *body)
         refuse(request, status);
     else if (status)
         answer_status(request, status, NULL);
-    else if (share_now().watches >= HTTPD_WATCHES_MAX)
-        answer_too_many(request);
     else
         begin_answer(request, head.applied, body);
 }
@@ -569,8 +546,6 @@ void watches_serve(struct request *request)
     if (!availability_allows_local_reads(request->front) ||
         (is_endless(stream) && liveness_reason(request->front->liveness)))
         refuse(request, PROTO_STATUS_UNAVAILABLE);
-    else if (share_now().watches >= HTTPD_WATCHES_MAX)
-        answer_too_many(request);
     else if (stream->revision_min)
         ask(request,
             &(struct watch){.from = stream->revision_min, .wait_ms = HTTPD_STALE_READ_MS_MAX},

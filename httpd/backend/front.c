@@ -30,7 +30,7 @@
 static void each_server(struct front *front, void (*fn)(struct server *server))
 {
     fn(&front->server);
-    if (front->admin_server.connections_max)
+    if (front->admin_server.admission.regular_max)
         fn(&front->admin_server);
 }
 
@@ -181,7 +181,7 @@ static void on_drained(void *context)
 
 void front_drain(struct front *front)
 {
-    if (front->admin_server.connections_max)
+    if (front->admin_server.admission.regular_max)
         server_drain(&front->admin_server, NULL, NULL); /* the end does not wait for it */
     server_drain(&front->server, on_drained, front);
     check_streams(front);

@@ -2,6 +2,7 @@
 
 #include "common/datadir.h"
 #include "common/logger.h"
+#include "common/memory_limit.h"
 #include "common/process/daemon.h"
 #include "common/process/inherit.h"
 #include "common/process/listen.h"
@@ -93,6 +94,7 @@ int program_run(const struct program *which, struct front *front, int argc, char
     share_open(program->kind);
     load(&config, argc, argv);
     daemon_begin(program->name);
+    (void)memory_limit_bytes(); /* the sandbox will hide it */
     int listen_fd = inherit_listen_fd(), admin_fd = -1;
     int code =
         daemon_open(program->name, config.data_dir, on_stop_signal, front, &front->loop, &error);

@@ -190,6 +190,8 @@ static void on_timer(void *context)
     abort_stalled(budget, HTTPD_RESPONSE_CHUNK_BYTES);
     if (is_short(budget) && do_chunks_add_up(budget))
         abort_stalled(budget, HTTPD_RESPONSE_SMALL_BYTES);
+    if (is_short(budget) && do_chunks_add_up(budget))
+        abort_stalled(budget, 0); /* the node may have enough connections to fill the account */
 }
 
 void budget_finish_turn(struct budget *budget)

@@ -58,8 +58,7 @@ static void limit_body(struct connection *connection)
 
 /* ---- reading ---- */
 
-/* Answers what has arrived of a request with this problem, and ignores the rest. */
-static void refuse(struct connection *connection, const struct problem *problem)
+void connection_refuse(struct connection *connection, const struct problem *problem)
 {
     request_refuse(&connection->request, problem);
     connection->must_linger = true;
@@ -71,7 +70,7 @@ static enum step refuse_scheme(struct connection *connection, const char *code, 
     struct problem problem;
     problem_set(&problem, HTTP_BAD_REQUEST, "%s", advice);
     problem.code = code;
-    refuse(connection, &problem);
+    connection_refuse(connection, &problem);
     return STEP_ON;
 }
 
@@ -100,7 +99,7 @@ static void on_timer(void *context)
     }
     problem_set(&problem, HTTP_REQUEST_TIMEOUT, "timed out while reading the request %s",
                 connection->state == CONNECTION_HEAD ? "headers" : "body");
-    refuse(connection, &problem);
+    connection_refuse(connection, &problem);
 }
 
 static void complete(struct connection *connection)
@@ -129,7 +128,7 @@ static void refuse_long_head(struct connection *connection, const uint8_t *bytes
     problem_set(&problem, has_line ? HTTP_FIELDS_TOO_LARGE : HTTP_URI_TOO_LONG,
                 "the request headers are larger than the limit of %u bytes",
                 HTTPD_HEADER_BYTES_MAX);
-    refuse(connection, &problem);
+    connection_refuse(connection, &problem);
 }
 
 /* The first bytes of HTTP/2 look like a head of HTTP/1.1. */
@@ -227,7 +226,7 @@ static size_t use_chunks(struct connection *connection, const uint8_t *bytes, si
         problem_set(&problem, HTTP_BAD_REQUEST, "invalid chunk in the request body");
         if (connection->chunks.line_bytes > HTTPD_CHUNK_LINE_BYTES_MAX)
             problem.limit = OVERRUN_REQUEST_SIZE;
-        refuse(connection, &problem);
+        connection_refuse(connection, &problem);
     }
     return length - left;
 }
@@ -400,13 +399,9 @@ static void drop_sent(struct connection *connection, size_t sent)
 /* The client that has had the most time to read its answer is disconnected in the next turn. */
 static void end_oldest_lingering(struct server *server)
 {
-    struct connection *each, *oldest = NULL;
-    TAILQ_FOREACH(each, &server->connections, link)
-    {
-        if (each->state == CONNECTION_LINGERING && each->deadline_ms > loop_now_ms(server->loop) &&
-            (!oldest || each->deadline_ms < oldest->deadline_ms))
-            oldest = each;
-    }
+    struct connection *oldest = TAILQ_FIRST(&server->lingering);
+    while (oldest && oldest->deadline_ms <= loop_now_ms(server->loop))
+        oldest = TAILQ_NEXT(oldest, lingering_link);
     if (oldest)
         limit(oldest, 0);
 }
@@ -421,8 +416,9 @@ static enum step finish(struct connection *connection)
         return STEP_END;
     if (server->lingering_count >= HTTPD_LINGER_COUNT_SOFT)
         end_oldest_lingering(server);
+    admission_leave(&connection->place);
     server->lingering_count++;
-    server_stop_counting(server, connection);
+    TAILQ_INSERT_TAIL(&server->lingering, connection, lingering_link);
     connection->is_readable = true;
     connection->state = CONNECTION_LINGERING;
     limit(connection, HTTPD_LINGER_MS_MAX);
@@ -607,26 +603,15 @@ void connection_end_if_idle(struct connection *connection)
     connection_run(connection);
 }
 
-void connection_refuse(struct connection *connection, const struct problem *problem)
-{
-    server_stop_counting(connection->server, connection);
-    if (connection->state == CONNECTION_GREETING) {
-        request_overrun(&connection->request, problem->limit);
-        connection_free(connection); /* an answer would need the handshake */
-    } else {
-        refuse(connection, problem);
-    }
-}
-
 /* Sets the address of the client. An IPv4 address is mapped to IPv6. */
 static void read_client(const struct sockaddr *address, struct request *request)
 {
     const struct in6_addr *v6 = &((const struct sockaddr_in6 *)(const void *)address)->sin6_addr;
     struct in6_addr *client = &request->address;
+    server_read_network(address, client->s6_addr);
+    request->client = pool_find_client(client->s6_addr);
     if (address->sa_family == AF_INET6)
         *client = *v6;
-    else
-        server_read_network(address, client->s6_addr);
     request->is_local = address->sa_family == AF_UNIX || IN6_IS_ADDR_LOOPBACK(client) ||
                         (IN6_IS_ADDR_V4MAPPED(client) && client->s6_addr[12] == 127);
 }
@@ -644,9 +629,9 @@ struct connection *connection_new(struct server *server, int fd, const struct so
     connection->request.credentials = &connection->credentials;
     budget_open_share(&connection->share);
     read_client(address, &connection->request);
-    server_read_network(address, connection->network);
+    connection->place =
+        (struct admission_place){&server->admission, connection->request.client, connection};
     TAILQ_INSERT_TAIL(&server->connections, connection, link);
-    server_count(server, connection);
     server->sockets_count++;
     connection->watched_events = EPOLLIN | EPOLLRDHUP;
     if (channel_open(&connection->channel, fd, is_encrypted) ||
@@ -664,8 +649,11 @@ struct connection *connection_new(struct server *server, int fd, const struct so
 void connection_free(struct connection *connection)
 {
     struct server *server = connection->server;
-    server_stop_counting(server, connection);
-    server->lingering_count -= connection->state == CONNECTION_LINGERING;
+    admission_leave(&connection->place);
+    if (connection->state == CONNECTION_LINGERING) {
+        TAILQ_REMOVE(&server->lingering, connection, lingering_link);
+        server->lingering_count--;
+    }
     server->sockets_count--;
     TAILQ_REMOVE(&server->connections, connection, link);
     if (connection->http2)

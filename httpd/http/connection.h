@@ -29,14 +29,12 @@ enum connection_state {
 
 struct connection {
     struct server *server;
-    TAILQ_ENTRY(connection) link, ready_link;
+    TAILQ_ENTRY(connection) link, ready_link, lingering_link;
     bool is_ready; /* it is in the server's list `ready` */
     enum connection_state state;
-    bool is_counted;     /* for the limits */
-    unsigned share_slot; /* share_add_client, if it is */
-    bool has_served;     /* at least one request */
-    uint8_t network[16]; /* see server_read_network */
-    bool is_trusted;     /* the client's certificate was checked */
+    struct admission_place place;
+    bool has_served; /* at least one request */
+    bool is_trusted; /* the client's certificate was checked */
     struct request_credentials credentials;
 
     struct channel channel;
@@ -77,7 +75,7 @@ struct connection {
 
 /* Takes the descriptor. */
 struct connection *connection_new(struct server *server, int fd, const struct sockaddr *address);
-/* Answers the new connection with this problem instead of a request. */
+/* Answers what has arrived of a request with this problem, and ignores the rest. */
 void connection_refuse(struct connection *connection, const struct problem *problem);
 void connection_free(struct connection *connection);
 

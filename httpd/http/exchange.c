@@ -38,6 +38,7 @@ static struct exchange *exchange_new(const struct request *first)
     exchange->request.front = first->front;
     exchange->request.credentials = first->credentials;
     exchange->request.address = first->address;
+    exchange->request.client = first->client;
     exchange->request.is_local = first->is_local;
     return exchange;
 }
@@ -55,6 +56,7 @@ void exchange_begin(struct http2 *http2, int32_t id)
     TAILQ_INSERT_TAIL(&http2->open, exchange, link);
     http2->connection->streams_count++;
     http2->connection->server->streams_count++;
+    exchange->request.client->held[POOL_STREAMS]++;
     (void)nghttp2_session_set_stream_user_data(http2->session, id, exchange);
     http2->heading = exchange;
     http2->heading_ms = http2_now_ms(http2);
@@ -75,6 +77,7 @@ void exchange_end(struct exchange *exchange)
         http2->heading = NULL;
     TAILQ_REMOVE(&http2->open, exchange, link);
     connection->server->streams_count--;
+    request->client->held[POOL_STREAMS]--;
     if (!--connection->streams_count)
         connection->idle_since_ms = http2_now_ms(http2);
     if (spare_count < HTTPD_SPARE_STREAMS_MAX) {

@@ -81,7 +81,8 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     struct http2 *http2 = context;
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0; /* trailers: nobody uses them */
-    if (http2->connection->server->streams_count < HTTPD_ALL_STREAMS_MAX) {
+    if (pool_admits(http2->connection->request.client, POOL_STREAMS,
+                    http2->connection->server->streams_count, 1, HTTPD_ALL_STREAMS_MAX)) {
         exchange_begin(http2, frame->hd.stream_id);
         return 0;
     }
@@ -333,11 +334,16 @@ static enum http2_outcome stay_silent(const struct http2 *http2)
     return must_end ? HTTP2_END : HTTP2_WAIT;
 }
 
+static bool sends_away(const struct connection *connection)
+{
+    return connection->server->is_diverting || connection->place.is_in_reserve;
+}
+
 static enum http2_outcome send_frames(struct http2 *http2)
 {
     struct connection *connection = http2->connection;
     bool is_shy = connection->server->is_shy ||
-                  (connection->server->is_diverting && loop_timer_is_set(&http2->greeting_timer));
+                  (loop_timer_is_set(&http2->greeting_timer) && sends_away(connection));
     if (is_shy && !http2->has_greeted && !nghttp2_session_get_last_proc_stream_id(http2->session))
         return stay_silent(http2);
     http2->has_greeted = true;
@@ -530,7 +536,7 @@ static void begin(struct connection *connection)
     http2->received_ms = http2->sent_ms = http2_now_ms(http2);
     if (open_session(http2))
         memory_fail(0); /* there is no other reason */
-    if (server->is_diverting)
+    if (sends_away(connection))
         loop_timer_set(server->loop, &http2->greeting_timer,
                        http2_now_ms(http2) + HTTPD_GREETING_DELAY_MS, on_greeting_timer,
                        connection);

@@ -25,24 +25,26 @@
 
 /* ---- connections ---- */
 
-/* Connections of all clients together. Further ones are refused with 503. */
-#define HTTPD_CONNECTIONS_MAX 4096u
-/* The share of the connections that one client address (or IPv6 network) may have, so that it
- * cannot lock out the others: three quarters. Further ones are refused with 429. */
-#define HTTPD_CONNECTIONS_OF_ONE(all) ((all) / 4 * 3)
-/* Refused connections are accepted and answered. This many at a time; further ones wait in the
- * listen backlog. */
+/* Without connections_max, the node takes one connection for so much of its memory, but at least MIN. That
+ * covers the worst case, a client with TLS that does not read. Further ones get 503 (admission.h). */
+#define HTTPD_CONNECTION_MEMORY_BYTES (256u << 10)
+#define HTTPD_CONNECTIONS_DEFAULT_MIN 4096u
+/* The limit of one client (pool.h). Further ones get 429. */
+#define HTTPD_CONNECTIONS_OF_ONE(all) ((all) - (all) / 4)
+/* Connections that are being closed. While there are more, new ones may wait in the listen backlog. */
 #define HTTPD_REFUSALS_MAX 32u
-/* File descriptors reserved for everything except clients, but at most half of all. If the process may
- * open fewer than these and HTTPD_CONNECTIONS_MAX, it accepts fewer connections; below the minimum it
- * does not start. */
-#define HTTPD_SPARE_FDS 256u
-#define HTTPD_CONNECTIONS_MIN 32u
+/* File descriptors for everything except regular connections, but at most half of all. If the process may
+ * open too few, the default of connections_max is lower. */
+#define HTTPD_SPARE_FDS 384u
+/* The reserve of each process. It outlasts the two turns of accepts in which a probe shakes hands. */
+#define HTTPD_RESERVE_OF(spare_fds) ((spare_fds) / 3)
 /* Idle connections are closed after this time. Proxies and load balancers keep theirs for up to 600
  * seconds, and a request would be lost if this node closed one just when it is used again. */
 #define HTTPD_IDLE_MS_MAX 620000u
-/* When there are too many connections, a new one takes the place of one that is idle for so long. */
+/* When there are too many connections, a new one takes the place of one that is idle for so long. It
+ * looks at so many. */
 #define HTTPD_IDLE_MS_MIN 60000u
+#define HTTPD_IDLE_SEARCH_MAX 256u
 /* A connection is closed if its client receives nothing of an answer for so long, unless that is a watch
  * (stream.is_patient). */
 #define HTTPD_SEND_MS_MAX 60000u
@@ -80,7 +82,8 @@
 /* Requests in progress on one connection, for example watches. A client has to wait with further ones
  * (SETTINGS_MAX_CONCURRENT_STREAMS). */
 #define HTTPD_STREAMS_MAX 16384u
-/* The same on all connections. Further ones are refused (REFUSED_STREAM), and clients repeat them. */
+/* The same on all connections of one client (pool.h). Further ones are refused (REFUSED_STREAM), and clients
+ * repeat them. */
 #define HTTPD_ALL_STREAMS_MAX 65536u
 /* Ended requests whose memory is kept for the next ones, at most 10 KiB for each. */
 #define HTTPD_SPARE_STREAMS_MAX 1024u
@@ -140,7 +143,7 @@
 
 /* ---- bodies ---- */
 
-/* The bodies of all requests that are being received or processed. Further requests fail with
+/* The bodies that are being received or processed, of one client (pool.h). Further requests fail with
  * 503. */
 #define HTTPD_BODIES_BYTES_MAX (128u << 20)
 /* A stream with more unread messages than this is reset when half of that is in use. */
@@ -226,7 +229,7 @@
 
 /* ---- locks ---- */
 
-#define HTTPD_LOCK_WAITS_MAX 1024u      /* waiting clients; more: 503 */
+#define HTTPD_LOCK_WAITS_MAX 1024u      /* of one client (pool.h); more: 503 */
 #define HTTPD_LOCK_WAIT_MS_MAX 3600000u /* longer times are refused with 400 */
 /* storaged answers a call as soon as there is a new one with more clients. */
 #define HTTPD_LOCK_WAIT_CALLS_MAX 2u
@@ -280,8 +283,7 @@
 
 /* ---- watches ---- */
 
-#define HTTPD_WATCHES_MAX 1024u /* more: 503 */
-/* Those of etcd's clients. Many share a connection, so each needs less memory. */
+/* Of one client of etcd (pool.h). Further ones are canceled. A watch of httpd is limited as a connection. */
 #define ETCD_WATCHES_MAX 131072u
 #define HTTPD_WATCH_CALLS_MAX 4u
 /* For each of the two classes of WATCH in etcdd: one more than can wait for changes (FEED_TAILS_MAX). */
@@ -297,9 +299,6 @@
 #define HTTPD_WATCH_PAUSE_MS_MAX 100u
 /* After so long without a change, a watch gets a comment. Its client can ask for a shorter time. */
 #define HTTPD_WATCH_BEAT_MS 10000u
-/* When there are too many watches, all get a comment, which reveals disconnected clients. At most
- * once in this time. */
-#define HTTPD_WATCH_PROBE_MS 500u
 #define HTTPD_WATCH_CALL_MS_MAX 5000u
 
 /* ---- waiting ---- */
@@ -337,5 +336,6 @@
 _Static_assert(HTTPD_RESULTS_BYTES_MAX + LIMIT_VALUE_BYTES_CAP + (2u << 20) <
                    LIMIT_FRAME_BODY_BYTES_MAX,
                "the results of a batch fit into a frame");
-_Static_assert(HTTPD_LINGER_COUNT_MAX + HTTPD_REFUSALS_MAX < HTTPD_SPARE_FDS,
+_Static_assert(HTTPD_LINGER_COUNT_MAX + HTTPD_REFUSALS_MAX + HTTPD_RESERVE_OF(HTTPD_SPARE_FDS) <
+                   HTTPD_SPARE_FDS,
                "sockets that are being closed take no descriptor from a client");

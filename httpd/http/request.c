@@ -305,8 +305,8 @@ static int check_all_bodies(const struct request *request, size_t more, struct p
      * do the bodies that arrive with HTTP/2 before their client is admitted. */
     bool piles_up = request->on_body && request->body.length > HTTPD_STREAM_BACKLOG_BYTES;
     bool is_stranger = request->state == REQUEST_CHECKING && request->list;
-    if (request->server->bodies_bytes + more <=
-        HTTPD_BODIES_BYTES_MAX / (piles_up || is_stranger ? 2 : 1))
+    if (pool_admits(request->client, POOL_BODY_BYTES, request->server->bodies_bytes, more,
+                    HTTPD_BODIES_BYTES_MAX / (piles_up || is_stranger ? 2 : 1)))
         return 0;
     problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
                 "overloaded: the requests in progress have too many bytes; nothing was done");
@@ -393,6 +393,16 @@ static int check_client(const struct request *request, struct problem *problem)
     return 0;
 }
 
+static int check_reserve(struct request *request, struct problem *problem)
+{
+    enum overrun limit = admission_try(&request->connection->place);
+    if (!limit || request->route->access != ACCESS_KEYS)
+        return 0;
+    request->limit = limit; /* it was counted with the connection */
+    request->is_sent_away = head_is_grpc(&request->head);
+    return admission_describe(&request->server->admission, limit, problem);
+}
+
 /* Continues after the route was found. */
 static void admit(struct request *request, int status, struct problem *problem)
 {
@@ -420,6 +430,8 @@ static void check_head(struct request *request, int status, struct problem *prob
     }
     if (!status)
         status = read_target(request, problem);
+    if (!status && request->connection->place.is_in_reserve)
+        status = check_reserve(request, problem);
     admit(request, status, problem);
 }
 
@@ -448,6 +460,13 @@ void request_begin_2(struct request *request, bool has_body, const struct proble
 }
 
 /* ---- the body ---- */
+
+static void set_reserved(struct request *request, size_t bytes)
+{
+    request->server->bodies_bytes += bytes - request->bytes_reserved;
+    request->client->held[POOL_BODY_BYTES] += (uint32_t)(bytes - request->bytes_reserved);
+    request->bytes_reserved = bytes;
+}
 
 uint8_t *request_body_space(struct request *request, size_t bytes_left, size_t *ret_bytes)
 {
@@ -491,8 +510,7 @@ bool request_add_body(struct request *request, const uint8_t *bytes, size_t leng
         request_overrun(request, problem.limit);
     if (status)
         return false;
-    request->server->bodies_bytes += length;
-    request->bytes_reserved += length;
+    set_reserved(request, request->bytes_reserved + length);
     request->busy.load.bytes += length;
     if (request->counts)
         request->counts->received_bytes += length;
@@ -590,8 +608,7 @@ void request_use_body(struct request *request, size_t length)
     assert(length <= body->length && length <= request->bytes_reserved);
     if (!length)
         return;
-    request->server->bodies_bytes -= length;
-    request->bytes_reserved -= length;
+    set_reserved(request, request->bytes_reserved - length);
     body->length -= length;
     memmove(body->bytes, body->bytes + length, body->length);
     if (!request->has_whole_body)
@@ -660,8 +677,7 @@ void request_end(struct request *request)
     busy_request_end(&request->busy);
     request_stop_waiting(request);
     reply_free(&request->answer);
-    request->server->bodies_bytes -= request->bytes_reserved;
-    request->bytes_reserved = 0;
+    set_reserved(request, 0);
     drop_data(request);
     budget_release(&request->claim);
     budget_hold(&request->claim, &request->claim.sending, 0);

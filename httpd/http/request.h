@@ -21,6 +21,7 @@
 #include "httpd/http/busy_request.h"
 #include "httpd/http/head.h"
 #include "httpd/http/overrun.h"
+#include "httpd/http/pool.h"
 #include "httpd/http/problem.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/trace.h"
@@ -86,9 +87,10 @@ struct request {
     const struct route *route;
 
     /* The client. */
-    struct in6_addr address; /* IPv4 addresses are mapped; 0: a Unix socket */
-    bool is_local;           /* it has connected from this machine */
-    uint64_t token;          /* the number of its token (proto/commands/token.h); 0: none */
+    struct in6_addr address;    /* IPv4 addresses are mapped; 0: a Unix socket */
+    struct pool_client *client; /* what that address holds */
+    bool is_local;              /* it has connected from this machine */
+    uint64_t token;             /* the number of its token (proto/commands/token.h); 0: none */
     struct request_credentials *credentials; /* of the connection */
     enum request_knowledge knowledge;
 

@@ -1,6 +1,7 @@
 #include "httpd/http/server.h"
 
 #include "common/clock.h"
+#include "httpd/http/capacity.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/tcp.h"
@@ -12,7 +13,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
-#include <sys/resource.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /* ---- limits ---- */
@@ -30,22 +31,6 @@ void server_read_network(const struct sockaddr *address, uint8_t ret_network[16]
     }
 }
 
-void server_count(struct server *server, struct connection *connection)
-{
-    connection->is_counted = true;
-    server->connections_count++;
-    if (server->share)
-        connection->share_slot = share_add_client(connection->network);
-}
-
-void server_stop_counting(struct server *server, struct connection *connection)
-{
-    if (connection->is_counted && server->share)
-        share_remove_client(connection->share_slot);
-    server->connections_count -= connection->is_counted;
-    connection->is_counted = false;
-}
-
 /* run/admin.sock belongs to the user of the node. This also protects it if its mode was changed. */
 static bool is_trusted_user(int fd)
 {
@@ -55,75 +40,50 @@ static bool is_trusted_user(int fd)
            (peer.uid == 0 || peer.uid == geteuid());
 }
 
-/* Closes the connection that has been idle for longest, if it is for long enough. `network`: only one
- * of this client. */
-static bool make_space(struct server *server, const uint8_t *network)
+/* Closes a connection that has long been idle, of a client that has at least as many as this one. Each
+ * search is short, and the next one continues it. */
+static bool make_space(struct server *server, const struct pool_client *client)
 {
-    uint64_t now_ms = loop_now_ms(server->loop);
-    unsigned count = server->connections_count;
-    struct connection *each, *found = NULL;
-    TAILQ_FOREACH(each, &server->connections, link)
-    {
-        if (connection_is_idle(each) && now_ms >= each->idle_since_ms + HTTPD_IDLE_MS_MIN &&
-            (!network || !memcmp(each->network, network, 16)) &&
-            (!found || each->idle_since_ms < found->idle_since_ms))
-            found = each;
+    unsigned count = server->admission.regular_count;
+    for (unsigned left = MIN(server->sockets_count, HTTPD_IDLE_SEARCH_MAX); left; left--) {
+        struct connection *each = TAILQ_FIRST(&server->connections);
+        TAILQ_REMOVE(&server->connections, each, link);
+        TAILQ_INSERT_TAIL(&server->connections, each, link);
+        if (each->place.is_regular && connection_is_idle(each) &&
+            loop_now_ms(server->loop) >= each->idle_since_ms + HTTPD_IDLE_MS_MIN &&
+            each->place.client->held[POOL_CONNECTIONS] >= client->held[POOL_CONNECTIONS]) {
+            request_overrun(&each->request, OVERRUN_IDLE_CONNECTIONS);
+            connection_end_if_idle(each);
+            break;
+        }
     }
-    if (!found)
-        return false;
-    request_overrun(&found->request, OVERRUN_IDLE_CONNECTIONS);
-    connection_end_if_idle(found);
-    return server->connections_count < count;
+    return server->admission.regular_count < count;
 }
 
-static int check_limits(struct server *server, const struct connection *connection,
-                        struct problem *problem)
+static bool has_no_request(const struct connection *connection)
 {
-    unsigned of_one = HTTPD_CONNECTIONS_OF_ONE(server->connections_max), all;
-    int status = 0;
-    all = (server->share ? share_count_clients(NULL) : server->connections_count) - 1; /* others */
-    if (server->is_admin && !is_trusted_user(connection->channel.fd))
-        return problem_set(problem, HTTP_FORBIDDEN,
-                           "only root and the user of the node may use this socket");
-    if (all >= server->connections_max && !make_space(server, NULL))
-        status =
-            problem_set(problem, HTTP_SERVICE_UNAVAILABLE,
-                        "too many connections to this node (limit %u)", server->connections_max);
-    else if (server->share && all >= of_one &&
-             share_count_clients(connection->network) - 1 >= of_one &&
-             !make_space(server, connection->network))
-        status = problem_set(problem, HTTP_TOO_MANY_REQUESTS,
-                             "too many connections from your address or IPv6 network (limit %u)",
-                             of_one);
-    if (!status)
-        return 0;
-    problem->retry_after_s = 1;
-    problem->limit =
-        status == HTTP_TOO_MANY_REQUESTS ? OVERRUN_ADDRESS_CONNECTIONS : OVERRUN_CONNECTIONS;
-    return status;
+    return connection->state == CONNECTION_GREETING || connection_is_idle(connection);
 }
 
-/* How many connections the process may have open, after raising its limit if possible. */
-static int find_connections_max(unsigned *ret_connections_max, struct error *error)
+/* The connection may have been freed afterwards. */
+static void admit(struct server *server, struct connection *connection)
 {
-    struct rlimit limit;
-    rlim_t wanted = HTTPD_CONNECTIONS_MAX + HTTPD_SPARE_FDS;
-    if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
-        return error_set_errno(error, -errno, "cannot read the limit of open files");
-    if (limit.rlim_cur < wanted) {
-        struct rlimit raised = {.rlim_cur = wanted, .rlim_max = limit.rlim_max};
-        if (limit.rlim_max < wanted)
-            raised.rlim_cur = limit.rlim_max;
-        if (!setrlimit(RLIMIT_NOFILE, &raised))
-            limit = raised;
+    struct problem problem;
+    if (server->is_admin && !is_trusted_user(connection->channel.fd)) {
+        problem_set(&problem, HTTP_FORBIDDEN,
+                    "only root and the user of the node may use this socket");
+        connection_refuse(connection, &problem);
+        return;
     }
-    rlim_t spare = limit.rlim_cur / 2 < HTTPD_SPARE_FDS ? limit.rlim_cur / 2 : HTTPD_SPARE_FDS;
-    if (limit.rlim_cur - spare < HTTPD_CONNECTIONS_MIN)
-        return error_set(error, -EMFILE, "the limit of open files is %llu; it must be at least %u",
-                         (unsigned long long)limit.rlim_cur, 2 * HTTPD_CONNECTIONS_MIN);
-    *ret_connections_max =
-        limit.rlim_cur < wanted ? (unsigned)(limit.rlim_cur - spare) : HTTPD_CONNECTIONS_MAX;
-    return 0;
+    enum overrun limit = admission_try(&connection->place);
+    if (limit && make_space(server, connection->place.client)) {
+        admission_grant(&connection->place);
+    } else if (limit) {
+        request_overrun(&connection->request, limit);
+        struct connection *dropped = admission_reserve(&connection->place);
+        if (dropped)
+            connection_free(dropped);
+    }
 }
 
 /* ---- accepting ---- */
@@ -140,7 +100,7 @@ static void stop_accepting(struct server *server)
 static bool is_full(const struct server *server)
 {
     return server->sockets_count - server->lingering_count >=
-           server->connections_max + HTTPD_REFUSALS_MAX;
+           server->admission.regular_max + server->admission.reserve_max + HTTPD_REFUSALS_MAX;
 }
 
 /* All httpds of a node are told of each connection once (EPOLLET). Otherwise those that leave it to
@@ -160,7 +120,6 @@ static void accept_if_possible(void *context)
 static bool accept_one(struct server *server)
 {
     struct sockaddr_storage address = {0};
-    struct problem problem;
     socklen_t bytes = sizeof(address);
     int fd = accept4(server->listen_fd, (struct sockaddr *)&address, &bytes,
                      SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -169,8 +128,8 @@ static bool accept_one(struct server *server)
             tcp_set_options(fd); /* it may have arrived before server_open */
         struct connection *connection =
             connection_new(server, fd, (const struct sockaddr *)&address);
-        if (connection && check_limits(server, connection, &problem))
-            connection_refuse(connection, &problem);
+        if (connection)
+            admit(server, connection);
         return true;
     }
     if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
@@ -405,13 +364,16 @@ bool server_uses_tls(const struct server *server)
 
 int server_open(struct server *server, int listen_fd, struct error *error)
 {
-    int code = find_connections_max(&server->connections_max, error);
+    struct admission *admission = &server->admission;
+    int code =
+        capacity_take(server->config, &admission->regular_max, &admission->reserve_max, error);
     if (code)
         return code;
     if (server->share)
         share_name_routes(server->routes);
     TAILQ_INIT(&server->connections);
     TAILQ_INIT(&server->ready);
+    TAILQ_INIT(&server->lingering);
     TAILQ_INIT(&server->streaming);
     server->budget = (struct budget){.loop = server->loop,
                                      .pause = request_pause_timeout,
@@ -419,6 +381,9 @@ int server_open(struct server *server, int listen_fd, struct error *error)
                                      .is_stalled = request_is_stalled,
                                      .abort = request_abort};
     budget_open(&server->budget);
+    admission->is_shared = server->share != NULL;
+    admission->is_idle = has_no_request;
+    TAILQ_INIT(&admission->reserve);
     server->listen_fd = listen_fd;
     tcp_set_options(listen_fd);
     /* Another process that uses the socket may accept a connection first. */
@@ -432,7 +397,7 @@ int server_open(struct server *server, int listen_fd, struct error *error)
 void server_close(struct server *server)
 {
     struct connection *connection;
-    if (!server->connections_max)
+    if (!server->admission.regular_max)
         return; /* it was never opened */
     while ((connection = TAILQ_FIRST(&server->connections)))
         connection_free(connection);

@@ -1,5 +1,4 @@
-/* The HTTP server of one listening socket: accepts connections, limits their number, and has what
- * all their requests share.
+/* The HTTP server of one listening socket: accepts connections, and has what all their requests share.
  *
  *   SERVING --server_drain--> DRAINING --no connection left, or timeout--> `on_drained`
  *
@@ -10,6 +9,7 @@
 #include "common/config/config.h"
 #include "common/error.h"
 #include "common/loop.h"
+#include "httpd/http/admission.h"
 #include "httpd/http/budget.h"
 #include "httpd/http/busy_request.h"
 #include "httpd/http/metrics.h"
@@ -88,7 +88,7 @@ struct server {
     const struct http2_functions *http2;
 
     struct share_part *share; /* has its metrics; NULL for the server of administrators */
-    size_t bodies_bytes;      /* of all requests, at most HTTPD_BODIES_BYTES_MAX */
+    size_t bodies_bytes;      /* of all requests */
     unsigned streamed_count;  /* requests that a handler has, with a body of unannounced length */
     bool is_draining;         /* every connection is closed after its current request */
     bool is_shy;              /* see server_set_shy */
@@ -100,10 +100,10 @@ struct server {
     struct stream_list streaming; /* server_run_streams continues with them */
     unsigned new_requests;        /* in this turn */
     unsigned collecting_turns;
-    unsigned connections_count; /* that count for the limits */
-    unsigned lingering_count;   /* that only wait until the client has read its answer */
-    unsigned sockets_count;     /* all */
-    unsigned connections_max;
+    unsigned lingering_count;         /* that only wait until the client has read its answer */
+    unsigned sockets_count;           /* all */
+    struct connection_list lingering; /* the oldest one first */
+    struct admission admission;
     int listen_fd;
     struct loop_source *source; /* NULL: no connections are accepted now */
     bool is_released;
@@ -150,14 +150,10 @@ bool server_expects_more(struct server *server);
 /* Whether to close a connection after its answer. */
 bool server_closes_after_answer(struct server *server);
 
-/* For the limits. */
-void server_count(struct server *server, struct connection *connection);
-void server_stop_counting(struct server *server, struct connection *connection);
-
 /* Whether its clients use https. */
 bool server_uses_tls(const struct server *server);
 
-/* The part of an address that counts as one client when connections are limited: an IPv4 address,
+/* The part of an address that counts as one client (pool.h): an IPv4 address,
  * also if it is mapped to IPv6 (RFC 4291, 2.5.5.2), or the first 64 bits of an IPv6 address,
  * because one machine can use all addresses that begin with them. */
 void server_read_network(const struct sockaddr *address, uint8_t ret_network[16]);

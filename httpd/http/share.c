@@ -5,6 +5,7 @@
 #include "common/process/inherit.h"
 #include "httpd/http/route.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -154,46 +155,22 @@ bool share_is_up(enum share_kind kind)
 
 /* ---- clients ---- */
 
-static const uint8_t nobody[16];
-
-unsigned share_add_client(const uint8_t network[16])
-{
-    static unsigned slot; /* the search begins after the last one */
-    struct share_part *part = share_own();
-    const unsigned count = sizeof(part->clients) / sizeof(*part->clients);
-    for (unsigned i = 0; i < count; i++) {
-        slot = (slot + 1) % count;
-        if (!memcmp(part->clients[slot], nobody, 16))
-            break;
-    }
-    memcpy(part->clients[slot], network, 16);
-    part->figures.now.connections++;
-    return slot;
-}
-
-void share_remove_client(unsigned slot)
-{
-    struct share_part *part = share_own();
-    memcpy(part->clients[slot], nobody, 16);
-    part->figures.now.connections--;
-}
-
-static unsigned count_network(const struct share_part *part, const uint8_t network[16])
-{
-    unsigned count = 0;
-    for (unsigned i = 0; i < sizeof(part->clients) / sizeof(*part->clients); i++)
-        count += !memcmp(part->clients[i], network, 16);
-    return count;
-}
-
-unsigned share_count_clients(const uint8_t *network)
+unsigned share_count_connections(void)
 {
     const struct share_part *part = NULL;
     unsigned count = 0;
-    while ((part = next_part(part, SHARE_ALL))) {
-        unsigned all = (unsigned)__atomic_load_n(&part->figures.now.connections, __ATOMIC_RELAXED);
-        count += network && all ? count_network(part, network) : all;
-    }
+    while ((part = next_part(part, SHARE_ALL)))
+        count += (unsigned)__atomic_load_n(&part->figures.now.connections, __ATOMIC_RELAXED);
+    return count;
+}
+
+size_t share_count_held(const struct pool_client *client, enum pool pool)
+{
+    const struct share_part *part = NULL;
+    size_t index = (size_t)(client - share_own()->clients), count = 0;
+    assert(index < POOL_CLIENTS_MAX);
+    while ((part = next_part(part, SHARE_ALL)))
+        count += __atomic_load_n(&part->clients[index].held[pool], __ATOMIC_RELAXED);
     return count;
 }
 

@@ -13,6 +13,7 @@
 #include "httpd/http/limits.h"
 #include "httpd/http/metrics.h"
 #include "httpd/http/overrun.h"
+#include "httpd/http/pool.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -58,8 +59,7 @@ struct share_part {
     struct share_figures figures;
     struct attempts attempts;
     struct busy busy;
-    /* The clients of its connections (server_read_network); zeros: the slot is free. */
-    uint8_t clients[HTTPD_CONNECTIONS_MAX + HTTPD_REFUSALS_MAX][16];
+    struct pool_client clients[POOL_CLIENTS_MAX];
 };
 
 /* Finds the common memory. A process must do this first of all, so that its part never contains what an
@@ -70,11 +70,10 @@ struct share_part *share_own(void);
  * To be called regularly. */
 void share_forget_ended(void);
 
-/* Notes the network of a client, which is not zero, and returns its slot. */
-unsigned share_add_client(const uint8_t network[16]);
-void share_remove_client(unsigned slot);
-/* The connections to the node; with a network, only those from there. */
-unsigned share_count_clients(const uint8_t *network);
+/* The connections to the node. */
+unsigned share_count_connections(void);
+/* What a client of this process holds in all processes. */
+size_t share_count_held(const struct pool_client *client, enum pool pool);
 
 /* Revisions count only within their cluster, because a node that joins another one starts lower. */
 void share_raise_mark(enum share_mark mark, uint64_t cluster, uint64_t revision);

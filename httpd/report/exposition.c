@@ -454,6 +454,9 @@ char *exposition_render(const struct front *front, const struct node_status *nod
     if (node->storaged_up && front->config->backup_dir[0])
         put_figures(&text, &node->store.archive, archive_figures, COUNT(archive_figures));
     put_clients(&text, &totals);
+    put_head(&text, "conure_http_connections_max", "Limit of client connections.");
+    prometheus_sample(&text, "conure_http_connections_max", "",
+                      front->server.admission.regular_max);
     put_processes(&text, front, node, &totals);
     put_former_names(&text);
     buffer_append(&text, "", 1);

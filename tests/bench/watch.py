@@ -4,8 +4,7 @@
 usage: watch.py [--build build ...] [--watchers 1000] [--changes 200] [--others] [--etcd]
 
 With several builds, they take turns. --others: the clients watch other keys, one each, so that nobody gets an event.
-Then only the messages and the CPU time are measured. --etcd: the watches use etcd's API, on 100 streams of JSON;
-GET /watch allows only 1,024.
+Then only the messages and the CPU time are measured. --etcd: the watches use etcd's API, on 100 streams of JSON.
 """
 import argparse
 import base64

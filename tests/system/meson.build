@@ -208,6 +208,8 @@ foreach name, group : {'limits_visibility': 'Visibility', 'limits_back_pressure'
     env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
+test('fair_shares', find_program('clients/fair_shares.py'), suite: ['integration', 'heavy'], timeout: 300, depends: binaries,
+  env: {'CONURE_BIN': meson.project_build_root()})
 test('silent_clients', find_program('clients/silent_clients.py'), suite: ['nightly', 'faults'], timeout: 600, depends: binaries,
   env: {'CONURE_BIN': meson.project_build_root()})
 

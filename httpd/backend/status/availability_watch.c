@@ -39,7 +39,7 @@ void availability_tell_forwarding(struct front *front)
 {
     enum config_follower_mode mode = front->config->follower_mode;
     bool for_all = front->always_forwards || mode == FOLLOWER_FORWARD || access_is_closed(front) ||
-                   front->admin_server.connections_count || front->is_refreshing ||
+                   front->admin_server.admission.regular_count || front->is_refreshing ||
                    availability_may_upgrade(front) ||
                    loop_now_ms(front->loop) < front->page_until_ms;
     front->forwards_for_streamed =

@@ -66,6 +66,7 @@ void watch_stream_add(struct watch_stream *stream, struct etcd_watch *watch)
         memory_fail(0);
     TAILQ_INSERT_TAIL(&stream->watches, watch, link);
     share_own()->figures.now.watches++;
+    stream->duplex.out.request->client->held[POOL_ETCD_WATCHES]++;
     watcher_begin(stream->duplex.front->feed, &watch->watcher);
 }
 
@@ -82,5 +83,6 @@ void watch_stream_remove(struct etcd_watch *watch)
     TAILQ_REMOVE(&watch->stream->watches, watch, link);
     watcher_end(&watch->watcher);
     share_own()->figures.now.watches--;
+    watch->stream->duplex.out.request->client->held[POOL_ETCD_WATCHES]--;
     free(watch);
 }

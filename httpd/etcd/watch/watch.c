@@ -161,7 +161,8 @@ static void create(struct watch_stream *stream, const struct etcd_watch_create_r
         refuse(stream, "mvcc: watcher range is empty");
     else if (create->watch_id && watch_stream_find(stream, create->watch_id))
         refuse(stream, "mvcc: duplicate watch ID provided on the WatchStream");
-    else if (share_now().watches >= ETCD_WATCHES_MAX)
+    else if (!pool_admits(request->client, POOL_ETCD_WATCHES, share_now().watches, 1,
+                          ETCD_WATCHES_MAX))
         refuse_at(stream, OVERRUN_WATCHES,
                   "there are too many watches on this node; try another one");
     else

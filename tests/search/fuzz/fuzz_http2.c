@@ -236,6 +236,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length)
     REQUIRE(TAILQ_EMPTY(&server.connections) && TAILQ_EMPTY(&held));
     REQUIRE(!server.streams_count && !server.bodies_bytes &&
             !share_own()->figures.now.response_bytes);
-    REQUIRE(!server.sockets_count && !server.connections_count && !server.lingering_count);
+    REQUIRE(!server.sockets_count && !server.admission.regular_count && !server.lingering_count);
     return 0;
 }

@@ -29,6 +29,7 @@ DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6
 END_STREAM, END_HEADERS, INITIAL_WINDOW_SIZE = 1, 4, 4
 MIB = 1 << 20
 TIMEOUT_S = 30
+OTHER = "127.0.0.2"  # another client
 RANGE, KEEP_ALIVE = "/etcdserverpb.KV/Range", "/etcdserverpb.Lease/LeaseKeepAlive"
 
 
@@ -97,9 +98,11 @@ class Http2:
 
 
 class NodeTest(unittest.TestCase):
+    SETTINGS = {"http_processes": 1, "etcd_processes": 1}
+
     def setUp(self):
-        self.node = self.enterContext(Node(os.environ["CONURE_BIN"], "--value-bytes-max=16MiB", "--http-processes=1",
-                                           "--etcd-processes=1", f"--barrier-timeout={PATIENCE_S}s"))
+        self.node = self.enterContext(Node(os.environ["CONURE_BIN"], "--value-bytes-max=16MiB",
+                                           f"--barrier-timeout={PATIENCE_S}s", **self.SETTINGS))
         self.http, self.etcd = port_of(self.node.http), port_of(self.node.etcd)
         self.monitor = http.client.HTTPConnection("127.0.0.1", self.http, TIMEOUT_S)
         self.addCleanup(self.monitor.close)
@@ -160,22 +163,16 @@ class Visibility(NodeTest):
     def test_too_many_at_once(self):
         fill(self.node, "k", 8, MIB)  # so that backups do not end
         self.ask(self.http, head("POST /locks/a?ttl=5m"))
-        for limit, count, line in [("watches", 1024, "GET /watch?key=a"), ("backups", 2, "GET /backup")]:
-            for _ in range(count):
-                self.assertEqual(self.send(self.http, head(line)).recv(12), b"HTTP/1.1 200")
-            self.expect(limit, 503, self.http, head(line))
+        for _ in range(2):
+            self.assertEqual(self.send(self.http, head("GET /backup")).recv(12), b"HTTP/1.1 200")
+        self.expect("backups", 503, self.http, head("GET /backup"))
         wait = head("POST /locks/a?ttl=5m&wait=5m")
         for _ in range(1024):
             self.send(self.http, wait)
         wait_for("the waits", lambda: self.figure("lock_waits") == 1024)
         self.expect("lock_waits", 503, self.http, wait)
-
-    def test_connections(self):
-        for limit, status, count, source in [("address_connections", 429, 3072, "127.0.0.2"),
-                                             ("connections", 503, 1023, "127.0.0.1")]:  # and the monitor
-            for _ in range(count):
-                self.send(self.http, head("GET /livez"), source).recv(1000)
-            self.expect(limit, status, self.http, b"", source)
+        self.send(self.http, wait, OTHER)
+        wait_for("the wait of another client", lambda: self.figure("lock_waits") == 1025)
 
     def test_keys_of_a_lease(self):
         puts = [{"key": b64(str(i)), "lease": 7} for i in range(262145)]
@@ -189,7 +186,9 @@ class Visibility(NodeTest):
         request = head("PUT /kv/a", f"Content-Length: {16 * MIB}")
         for _ in range(8):
             self.send(self.http, request + bytes(16 * MIB - 1))
+        wait_for("the bodies", lambda: self.figure("request_body_bytes") == 8 * (16 * MIB - 1))
         self.expect("request_memory", 503, self.http, request)
+        self.expect(None, 200, self.http, request + bytes(16 * MIB), OTHER)
 
     def test_http2(self):
         client = Http2(self.send(self.etcd), 0)

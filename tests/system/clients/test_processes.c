@@ -122,10 +122,10 @@ START_TEST(test_processes_limit_the_connections_of_an_address)
     node_start(&node);
     for (unsigned i = 0; i < OF_ONE + 8; i++) {
         connections[i] = raw_connect(&node, 0);
-        raw_send(connections[i], "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n");
+        raw_send(connections[i], "GET /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n");
         ck_assert_int_eq(recv(connections[i], answer, 12, MSG_WAITALL), 12);
         answer[12] = '\0';
-        ck_assert_str_eq(answer, i < OF_ONE ? "HTTP/1.1 200" : "HTTP/1.1 429");
+        ck_assert_str_eq(answer, i < OF_ONE ? "HTTP/1.1 404" : "HTTP/1.1 429");
     }
     for (unsigned i = 0; i < OF_ONE + 8; i++)
         (void)close(connections[i]);

@@ -206,24 +206,25 @@ END_TEST
 #define CAP_OF_ONE 48u
 #define CAP_FILES (2 * CAP) /* half of them are for clients */
 
+static const char cap_request[] =
+    "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n";
+
 static void expect_answer(int fd, const char *status)
 {
     char text[2048] = "", want[32];
     snprintf(want, sizeof(want), "HTTP/1.1 %s", status);
+    raw_send(fd, cap_request);
     ck_assert_int_gt(recv(fd, text, sizeof(text) - 1, 0), 0);
     ck_assert_msg(!strncmp(text, want, strlen(want)), "want %s: %s", status, text);
     ck_assert(status[0] == '2' || strstr(text, "\r\nRetry-After: 1\r\n"));
 }
 
-static const char cap_request[] = "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n";
-
 static void expect_served(int fd)
 {
-    raw_send(fd, cap_request);
     expect_answer(fd, "200");
 }
 
-/* A client over the limit is refused at once, with the reason. Clients that are connected are still
+/* A client over the limit is refused, with the reason. Clients that are connected are still
  * served, and new ones are accepted when some have left. */
 START_TEST(test_slow_connections_over_a_limit_get_the_reason)
 {
@@ -233,7 +234,7 @@ START_TEST(test_slow_connections_over_a_limit_get_the_reason)
     node_new(&node, NULL);
     node_start(&node);
     for (unsigned i = 0; i < CAP; i++) {
-        open[i] = raw_connect_from(&node, i < CAP_OF_ONE ? 2 : 3, 0);
+        open[i] = raw_connect_from(&node, i < CAP_OF_ONE ? 2 : 10 + i, 0);
         expect_served(open[i]);
         if (i + 1 != CAP_OF_ONE)
             continue;

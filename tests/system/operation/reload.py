@@ -54,7 +54,7 @@ class Reload(unittest.TestCase):
             "tls_key": shutil.copy(private_key, f"{private_key}.copy"), "tls_client_ca": self.tls["tls_cert"],
             "etcd_trust_client_ca": "true", "etcd_client_cert_auth": "false", "etcd_progress_interval": "7s",
             "audit": "writes", "barrier_timeout": "7s", "http_hosts": ["other"], "key_bytes_max": 7,
-            "value_bytes_max": 7}
+            "value_bytes_max": 7, "connections_max": 77}
         flags = re.findall(r"^  --(\w[\w-]*)", output_of(LAUNCH, "reload", "--help"), re.M)
         self.assertEqual({flag.replace("-", "_") for flag in flags} - {"config", "json", "help", "version"},
                          {*waiting, *applied, "seeds"})

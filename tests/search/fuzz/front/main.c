@@ -171,10 +171,13 @@ static void check_turn(void)
 
 static void check_idle(void)
 {
+    static const struct pool_client nothing[POOL_CLIENTS_MAX];
     const struct share_figures *figures = &share_own()->figures;
     REQUIRE_ZERO(front->server.sockets_count);
     REQUIRE_ZERO(front->server.streams_count);
     REQUIRE_ZERO(front->server.bodies_bytes);
+    REQUIRE(!memcmp(share_own()->clients, nothing, sizeof(nothing)),
+            "a client still holds a part of a pool");
     REQUIRE_ZERO(figures->now.response_bytes);
     REQUIRE_ZERO(figures->now.response_waits);
     REQUIRE_ZERO(figures->now.watches);

@@ -346,6 +346,13 @@ struct share_gauges share_now(void)
     return share_own()->figures.now;
 }
 
+bool pool_admits(const struct pool_client *client, enum pool pool, size_t used, size_t more,
+                 size_t limit)
+{
+    CHECK(client->held[pool] == used, "the watches of the client are miscounted");
+    return used + more <= limit;
+}
+
 /* ---- life ---- */
 
 void process_open(void)

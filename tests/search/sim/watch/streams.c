@@ -56,6 +56,7 @@ static void open_client(struct client *client, enum encoding encoding)
     static const struct route route = {.is_stream = true};
     *client = (struct client){.encoding = encoding,
                               .request = {.front = &sim.etcd.front,
+                                          .client = share_own()->clients,
                                           .server = &sim.etcd.front.server,
                                           .route = &route,
                                           .claim.request = &client->request}};

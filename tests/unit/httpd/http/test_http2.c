@@ -352,11 +352,11 @@ START_TEST(test_http2_idle_connection_gives_its_place_to_another_one)
 {
     struct http2_call call;
     struct server *server = begin(0);
-    server->connections_max = 4; /* three of them for one client */
+    server->admission.regular_max = 4; /* three of them for one client */
     http2_call_begin(&call, &client, "GET", "/livez", NULL, NULL);
     HTTP2_WAIT_FOR(&client, call.has_ended);
     int others[2] = {fixture_begin(&fixture, ""), fixture_begin(&fixture, "")};
-    HTTP2_WAIT_FOR(&client, server->connections_count == 3);
+    HTTP2_WAIT_FOR(&client, server->admission.regular_count == 3);
     TAILQ_FIRST(&server->connections)->idle_since_ms -= HTTPD_IDLE_MS_MIN; /* instead of waiting */
     struct fixture_answer answer = fixture_do(&fixture, "GET /livez", NULL, NULL);
     ck_assert_int_eq(answer.status, 200);

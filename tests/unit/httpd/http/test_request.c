@@ -90,8 +90,10 @@ START_TEST(test_request_body_over_the_limit_of_all_is_503)
     };
     fixture_open(&fixture, FOLLOWER_REDIRECT);
     fixture.status = PROTO_STATUS_CONDITION_FAILED;
-    fixture.front.server.bodies_bytes =
-        HTTPD_BODIES_BYTES_MAX - 5; /* as if other requests used them */
+    /* As if other requests of the same client used them. */
+    const uint8_t loopback[16] = {[10] = 0xff, 0xff, 127, 0, 0, 1};
+    fixture.front.server.bodies_bytes = HTTPD_BODIES_BYTES_MAX - 5;
+    pool_find_client(loopback)->held[POOL_BODY_BYTES] = HTTPD_BODIES_BYTES_MAX - 5;
     for (unsigned i = 0; i < sizeof(bodies) / sizeof(*bodies); i++) {
         char text[256];
         int length = snprintf(text, sizeof(text),

@@ -93,12 +93,12 @@ START_TEST(test_server_counts_connections)
     for (unsigned i = 0; i < 3; i++) {
         fds[i] = fixture_begin(&fixture, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n");
         ck_assert_int_gt(receive(fds[i], text, sizeof(text)), 0);
-        ck_assert_uint_eq(fixture.front.server.connections_count, i + 1);
+        ck_assert_uint_eq(fixture.front.server.admission.regular_count, i + 1);
     }
     for (unsigned i = 0; i < 3; i++)
         close(fds[i]);
     uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
-    while (fixture.front.server.connections_count > 0) {
+    while (fixture.front.server.admission.regular_count > 0) {
         ck_assert_uint_lt(clock_monotonic_ms(), until_ms);
         loop_turn(fixture.front.loop, 5);
     }
@@ -111,24 +111,34 @@ static int ask_livez(void)
     char text[1024] = "";
     int fd = fixture_begin(&fixture, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n");
     ck_assert_int_gt(receive(fd, text, sizeof(text) - 1), 0);
-    ck_assert_msg(!strncmp(text, "HTTP/1.1 200", 12) || !strncmp(text, "HTTP/1.1 429", 12), "%s",
+    ck_assert_msg(!strncmp(text, "HTTP/1.1 200", 12), "%s", text);
+    return fd;
+}
+
+/* The query is invalid, so an admitted request gets 400 without storaged. -1: it was refused. */
+static int ask_key(void)
+{
+    char text[1024] = "";
+    int fd = fixture_begin(&fixture, "GET /kv/a?x HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    ck_assert_int_gt(receive(fd, text, sizeof(text) - 1), 0);
+    ck_assert_msg(!strncmp(text, "HTTP/1.1 400", 12) || !strncmp(text, "HTTP/1.1 429", 12), "%s",
                   text);
-    return text[9] == '2' ? fd : -1;
+    return text[10] == '0' ? fd : -1;
 }
 
 START_TEST(test_server_gives_the_place_of_an_idle_connection_to_a_new_one)
 {
     char text[16];
     fixture_open(&fixture, FOLLOWER_REDIRECT);
-    fixture.front.server.connections_max = 4; /* three of them for one client */
-    int first = ask_livez(), second = ask_livez(), third = ask_livez();
-    ck_assert_int_eq(ask_livez(), -1);
+    fixture.front.server.admission.regular_max = 4; /* three of them for one client */
+    int first = ask_key(), second = ask_key(), third = ask_key();
+    ck_assert_int_eq(ask_key(), -1);
     struct connection *idle = TAILQ_FIRST(&fixture.front.server.connections);
     idle->idle_since_ms -= HTTPD_IDLE_MS_MIN; /* instead of waiting */
-    int fourth = ask_livez();
+    int fourth = ask_key();
     ck_assert_int_ge(fourth, 0);
     ck_assert_int_eq(receive(first, text, sizeof(text)), 0);
-    ck_assert_int_eq(ask_livez(), -1);
+    ck_assert_int_eq(ask_key(), -1);
     close(first);
     close(second);
     close(third);

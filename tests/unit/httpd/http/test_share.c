@@ -35,6 +35,12 @@ static void setup(void)
     share_own()->tokens_version = 100;
 }
 
+static void add_connection(void)
+{
+    share_own()->figures.now.connections++;
+    pool_find_client(network)->held[POOL_CONNECTIONS]++;
+}
+
 struct front {
     enum share_kind kind;
     unsigned number, connections;
@@ -54,7 +60,7 @@ static void become(const struct front *front)
     share_open(front->kind);
     share_name_routes(routes);
     for (unsigned i = 0; i < front->connections; i++)
-        (void)share_add_client(network);
+        add_connection();
     share_own()->tokens_version = front->tokens_version;
     share_own()->figures.now.memory_bytes = 4096;
     share_own()->figures.now.watches = 5;
@@ -95,8 +101,8 @@ START_TEST(test_share_limits_and_tokens_are_those_of_the_node)
     pid_t etcdd = start(&(struct front){SHARE_ETCDD, 1, 4, 99});
     ck_assert(!share_know_tokens_after(99));
     ck_assert(share_know_tokens_after(98));
-    ck_assert_uint_eq(share_count_clients(NULL), 7);
-    ck_assert_uint_eq(share_count_clients(network), 7);
+    ck_assert_uint_eq(share_count_connections(), 7);
+    ck_assert_uint_eq(share_count_held(pool_find_client(network), POOL_CONNECTIONS), 7);
     end(httpd);
     end(etcdd);
 }
@@ -106,7 +112,7 @@ START_TEST(test_share_connections_are_spread_among_processes_of_one_kind)
 {
     setup();
     for (unsigned i = 0; i < 200; i++)
-        (void)share_add_client(network);
+        add_connection();
     pid_t etcdd = start(&(struct front){SHARE_ETCDD, 1, 0, 100});
     ck_assert(!share_prefers_another());
     ck_assert_uint_eq(share_surplus(), 0);
@@ -118,7 +124,6 @@ START_TEST(test_share_connections_are_spread_among_processes_of_one_kind)
 }
 END_TEST
 
-/* Clients of etcd have many more watches than those of httpd may have. */
 START_TEST(test_share_watches_are_counted_for_each_kind)
 {
     setup();
@@ -181,16 +186,16 @@ START_TEST(test_share_forgets_a_process_that_was_killed)
     end(killed);
     share_forget_ended();
     ck_assert(share_know_tokens_after(99));
-    ck_assert_uint_eq(share_count_clients(NULL), 3);
+    ck_assert_uint_eq(share_count_connections(), 3);
     ck_assert(share_is_up(SHARE_ETCDD));
     end(running);
     share_forget_ended();
-    ck_assert_uint_eq(share_count_clients(network), 0);
+    ck_assert_uint_eq(share_count_held(pool_find_client(network), POOL_CONNECTIONS), 0);
     ck_assert(!share_is_up(SHARE_ETCDD));
     ck_assert(share_is_up(SHARE_HTTPD));
     killed = start(&(struct front){SHARE_ETCDD, 1, 1, 100}); /* it can use its part again */
     share_forget_ended();
-    ck_assert_uint_eq(share_count_clients(NULL), 1);
+    ck_assert_uint_eq(share_count_connections(), 1);
     end(killed);
 }
 END_TEST
