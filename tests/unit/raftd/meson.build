@@ -1,7 +1,7 @@
 foreach name : ['test_consensus', 'test_consensus_snapshot', 'test_core', 'test_dispatch', 'test_files', 'test_formation',
-  'test_removal', 'test_samples', 'test_log']
+  'test_removal', 'test_samples', 'test_log', 'test_log_scrub']
   test(name, executable('raftd_' + name, name + '.c', dependencies: [raftd_dep, check],
-    implicit_include_directories: false), suite: ['unit', 'raftd'] + (name == 'test_log' ? ['threads'] : []),
+    implicit_include_directories: false), suite: ['unit', 'raftd'] + (name.startswith('test_log') ? ['threads'] : []),
     timeout: 300, priority: name == 'test_log' ? 50 : 0)
 endforeach
 # The connections between nodes. The tests that take longest start first, so that the others run beside them.

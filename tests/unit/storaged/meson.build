@@ -7,6 +7,7 @@ names = [
   'archive/test_archive_model',
   'history/test_authors',
   'history/test_change_log',
+  'history/test_change_times',
   'store/test_commands',
   'tree/test_compact',
   'serve/test_countdowns',
@@ -68,8 +69,8 @@ wraps = {'test_limits': '-Wl,--wrap=clock_gettime,--wrap=getrusage', 'test_space
   'test_archive_limits': '-Wl,--wrap=clock_wall_ms'}
 # These also run with a store whose pages seem to be missing at random (tests/support/lib/cold_store.c).
 cold_names = ['test_answers', 'test_random_scans', 'test_records', 'test_scans', 'test_snapshots', 'test_versions', 'test_watches']
-long_cold_names = ['test_change_log', 'test_dispatch', 'test_eval', 'test_folders', 'test_fronts', 'test_install',
-  'test_install_faults', 'test_install_space', 'test_lease_pages', 'test_leases', 'test_locks', 'test_once', 'test_origins',
+long_cold_names = ['test_change_log', 'test_change_times', 'test_dispatch', 'test_eval', 'test_folders', 'test_fronts',
+  'test_install', 'test_install_faults', 'test_install_space', 'test_lease_pages', 'test_leases', 'test_locks', 'test_once', 'test_origins',
   'test_past', 'test_seek', 'test_transaction']
 # These use the worker threads. The cold variants also use those of the fetcher.
 thread_names = ['test_archive', 'test_checkpointer', 'test_install', 'test_scrub']
