@@ -468,7 +468,7 @@ static enum step answer(struct connection *connection)
         return STEP_END;
     if (stream->is_waiting)
         return connection->has_ended && connection->request.waits_long ? STEP_END : STEP_WAIT;
-    stream_continue(stream);
+    stream_on_sent(stream);
     return STEP_WAIT;
 }
 

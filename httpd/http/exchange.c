@@ -283,7 +283,7 @@ static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *into, 
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* resets the stream with INTERNAL_ERROR */
     exchange->is_waiting = true;
     if (!stream->is_waiting)
-        stream_continue(stream);
+        stream_on_sent(stream);
     return NGHTTP2_ERR_DEFERRED;
 }
 

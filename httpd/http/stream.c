@@ -31,6 +31,17 @@ void stream_continue(struct stream *stream)
     stream->is_ready = true;
 }
 
+/* Thousands of watches may wait for their turn, and their old texts would keep large responses waiting. */
+void stream_on_sent(struct stream *stream)
+{
+    struct budget_claim *claim = &stream->request->claim;
+    if (!budget_has_spare(claim, 0)) {
+        buffer_free(&stream->text);
+        budget_hold(claim, &claim->sending, 0);
+    }
+    stream_continue(stream);
+}
+
 void stream_stop(struct stream *stream)
 {
     if (stream->is_ready)

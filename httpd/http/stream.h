@@ -43,5 +43,7 @@ void stream_wake(struct stream *stream);
 /* Replaces the text, which was sent, by the next one. */
 enum stream_outcome stream_render(struct stream *stream);
 /* The client has received the text, and the next one can be rendered. */
+void stream_on_sent(struct stream *stream);
+/* Makes it wait for its turn in server_run_streams. */
 void stream_continue(struct stream *stream);
 void stream_stop(struct stream *stream);

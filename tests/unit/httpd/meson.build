@@ -40,6 +40,7 @@ foreach path : [
   'test_reads',
   'http/test_request',
   'test_scans',
+  'http/test_budget',
   'http/test_server',
   'test_transaction',
   'test_versions',

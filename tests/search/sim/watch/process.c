@@ -193,6 +193,11 @@ bool budget_admits(const struct budget_claim *claim, size_t bytes)
     return !chance_is(&sim.chance, sim.shortage_per_mille);
 }
 
+bool budget_has_spare(const struct budget_claim *claim, size_t bytes)
+{
+    return true;
+}
+
 void budget_hold(struct budget_claim *claim, size_t *held, size_t bytes)
 {
     claim->bytes += bytes - *held;
