@@ -14,6 +14,7 @@ import unittest
 
 from support.lib.etcd_clients import Grpc
 from support.lib.node import Node, output_of
+from support.lib.page_cache import Limits
 from support.lib.pki import Pki
 from support.lib.ports import port_of
 from support.lib.testing import run_tests
@@ -104,6 +105,14 @@ class Limit(unittest.TestCase):
     def test_follows_the_hard_limit_of_open_files(self):
         with self.node("256:2000") as node:
             self.assertEqual(node.figures()["conure_http_connections_max"], 2000 - 384)
+
+    def test_follows_the_memory_of_the_cgroup(self):
+        group = Limits("connections")
+        self.addCleanup(group.close)
+        for mib, connections in (256, 4096), (1536, 6144):
+            group.cap_memory(mib << 20)
+            with Node(BUILD, prefix=group.prefix) as node:
+                self.assertEqual(node.figures()["conure_http_connections_max"], connections)
 
     def test_setting_without_enough_descriptors_is_refused(self):
         node = self.node(1000, connections_max=5000)
