@@ -68,6 +68,8 @@ static void at_turn_end(void *context)
         loop_again(front->loop);
         return;
     }
+    if (diversion_at_turn_end(front))
+        reconnect_serve(front); /* they need not wait any longer */
     availability_tell_forwarding(front);
     initial_token_at_turn_end(front);
     upgrade_at_turn_end(front);
@@ -76,7 +78,6 @@ static void at_turn_end(void *context)
     writes_at_turn_end(front->writes);
     refresh_at_turn_end(front->refresh);
     reads_at_turn_end(front->reads);
-    diversion_at_turn_end(front);
     liveness_at_turn_end(front->liveness);
     changes_tell(front->changes);
     run_streams(front, HTTPD_STREAMS_US);

@@ -18,7 +18,8 @@ static uint64_t waited_ms(const struct request *request)
 bool reconnect_is_possible(const struct request *request)
 {
     const struct front *front = request->front;
-    return !upstreams_are_up(front) && waited_ms(request) < HTTPD_RECONNECT_MS_MAX;
+    return !upstreams_are_up(front) && !front->diversion.is_sick &&
+           waited_ms(request) < HTTPD_RECONNECT_MS_MAX;
 }
 
 void reconnect_await(struct request *request)

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 static const struct reason no_raftd = {"raftd_down", "raftd is down or hangs on this node"},
                            no_storaged = {"storaged_down",
@@ -79,7 +80,7 @@ static void log_change(const struct reason *reason)
         logger_info("clients_taken_back", "%s", "");
 }
 
-void diversion_at_turn_end(struct front *front)
+bool diversion_at_turn_end(struct front *front)
 {
     struct diversion *diversion = &front->diversion;
     const struct availability_state *state = &front->availability.state;
@@ -95,6 +96,16 @@ void diversion_at_turn_end(struct front *front)
     if (diversion->is_sick != was_sick && is_member)
         log_change(diversion_reason(front));
     server_set_diverting(&front->server, diversion_reason(front) != NULL);
+    return diversion->is_sick && !was_sick;
+}
+
+uint64_t diversion_wait_ms(const struct front *front, uint64_t ms)
+{
+    const struct diversion *diversion = &front->diversion;
+    if (!diversion->has_trouble)
+        return ms;
+    uint64_t left_ms = diversion->is_sick ? 0 : patience_ms(front) - diversion->trouble_ms;
+    return MIN(ms, left_ms + front->config->election_timeout_ms / 4);
 }
 
 const struct reason *diversion_reason(const struct front *front)

@@ -15,7 +15,10 @@
 
 #define DIVERSION_HEAL_MS 3000u
 
-/* Call before liveness_at_turn_end. */
-void diversion_at_turn_end(struct front *front);
+/* Call before liveness_at_turn_end. Returns whether the node has just become sick. */
+bool diversion_at_turn_end(struct front *front);
+/* For how long a read may wait, instead of `ms`. In trouble, that is only until clients are sent away,
+ * and from then on just long enough for a node that can still serve it. */
+uint64_t diversion_wait_ms(const struct front *front, uint64_t ms);
 /* Why clients are sent away. NULL: they are not. */
 const struct reason *diversion_reason(const struct front *front);

@@ -232,7 +232,10 @@ static void *begin_again(struct call *call, size_t bytes)
 {
     free_method(call);
     memset(call + 1, 0, bytes - sizeof(*call));
-    return set_deadline(call) ? call : NULL;
+    const struct etcd_error *refusal = send_away_check(call->request, call->message);
+    if (refusal)
+        call_fail(call, refusal);
+    return !refusal && set_deadline(call) ? call : NULL;
 }
 
 void *call_begin(struct request *request, const struct schema *schema, size_t bytes)

@@ -170,7 +170,21 @@ START_TEST(test_sick_node_diverts_during_an_election_but_not_if_all_are_sick)
 }
 END_TEST
 
-UNIT_MAIN("diversion", test_each_reason_diverts_if_it_lasts_and_others_may_serve,
+START_TEST(test_reads_do_not_outwait_the_patience)
+{
+    begin(OTHERS_MAY_SERVE);
+    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 9000);
+    set(&front.availability.fitness.ailment, reason_lagging);
+    ck_assert(!diverts_after(0));
+    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), PATIENCE_MS + 250);
+    ck_assert_uint_eq(diversion_wait_ms(&front, 100), 100);
+    ck_assert(diverts_after(PATIENCE_MS));
+    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 250);
+}
+END_TEST
+
+UNIT_MAIN("diversion", test_reads_do_not_outwait_the_patience,
+          test_each_reason_diverts_if_it_lasts_and_others_may_serve,
           test_node_diverts_for_as_long_as_it_is_no_member,
           test_restarts_do_not_divert_but_a_crash_loop_does,
           test_node_without_raftd_diverts_unless_it_is_alone,

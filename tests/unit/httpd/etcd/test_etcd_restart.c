@@ -209,10 +209,19 @@ START_TEST(test_etcd_clients_are_sent_away_without_raftd)
     http2_client_open(&client, &fixture, 0);
     http2_call_open(&call, &client, "/etcdserverpb.Lease/LeaseKeepAlive", NULL);
     HTTP2_WAIT_FOR(&client, call.has_head && fixture.front.availability.fitness.others);
+    fixture.config.election_timeout_ms = 1000000;
     fixture_end_raftd(&fixture);
-    HTTP2_WAIT_FOR(&client, call.has_ended);
+    HTTP2_WAIT_FOR(&client, fixture.front.diversion.has_trouble);
+    struct http2_call waiting;
+    http2_call_open(&waiting, &client, "/etcdserverpb.Lease/LeaseTimeToLive", NULL);
+    http2_call_send(&waiting, LEASE_GRPC, sizeof(LEASE_GRPC) - 1, true);
+    HTTP2_WAIT_FOR(&client, !TAILQ_EMPTY(&fixture.front.disconnected));
+    fixture.front.diversion.trouble_ms = fixture.config.election_timeout_ms; /* it has lasted */
+    HTTP2_WAIT_FOR(&client, call.has_ended && waiting.has_ended);
+    ck_assert_uint_eq(waiting.code, NGHTTP2_REFUSED_STREAM);
     ck_assert(http2_has_line(&call.trailers, "grpc-message: etcdserver: server stopped"));
-    ck_assert_int_eq(client.last_id, call.id);
+    ck_assert_int_eq(client.last_id, waiting.id);
+    http2_call_free(&waiting);
 
     ask_anew(&client, &call, "/etcdserverpb.Watch/Watch");
     ck_assert(!call.has_head && client.last_id == 0);
