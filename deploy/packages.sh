@@ -39,6 +39,9 @@ select_group() {
         is_installed dbus-user-session || install dbus-x11
         install chromium chromium-driver python3-selenium ;;
     go) install golang-go golang-etcd-server-dev ;;
+    ailments)
+        install e2fsprogs strace
+        unpack haproxy ;;
     programs)
         install bind9-dnsutils python3-etcd python3-etcd3 python3-etcd3gw python3-tooz python3-testtools python3-fixtures strace tzdata
         has npm || install npm # other builds of Node.js include it, and conflict with Debian's

@@ -388,6 +388,7 @@ test('parallel_lists', parallel_lists, suite: ['integration', 'heavy'], timeout:
 test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, is_parallel: false, depends: binaries,
   args: [meson.project_build_root(), '--megabytes', '500'], env: {'CONURE_BENCH': '1'})
 
+subdir('ailments')
 subdir('console')
 subdir('docs')
 subdir('monitoring')

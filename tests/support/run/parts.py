@@ -51,7 +51,7 @@ ALL = {
                                    "deploy/package deploy/system.sh deploy/debootstrap.sh tests/release/packages/"),
 }
 NIGHTLY = {
-    "faults": Part(waiting="faults", packages=f"{SYSTEM} browser", setup="nightly"),
+    "faults": Part(waiting="faults", packages=f"{SYSTEM} browser go ailments", setup="nightly"),
     "load": Part("nightly", without="faults bench models mutants analyzer fuzzers packages programs", packages=SYSTEM,
                  setup="nightly"),
     "bench": Part("bench", packages="quick system browser", setup="nightly"),

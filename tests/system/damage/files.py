@@ -49,6 +49,16 @@ def flipped(page, bit):
     return bytes(changed)
 
 
+def with_checksum(page):
+    """The page with the CRC-32C of its content, so that a change is not noticed."""
+    crc = 0xffffffff
+    for byte in page[4:]:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (crc & 1) * 0x82f63b78
+    return struct.pack("<I", crc ^ 0xffffffff) + page[4:]
+
+
 def flip_text(path, text):
     """Changes one bit of each occurrence. Returns how many there were."""
     data, count = read_from_disk(path), 0

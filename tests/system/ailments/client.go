@@ -1,0 +1,105 @@
+// usage: client LEASE ENDPOINT...
+//
+// One client of etcd's Go library, for clients.py. Each line of the input is "write KEY", "read KEY" or "renew -".
+// The response is the same verb, and "ok" or an error. The watch prints "event KEY".
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	etcd "go.etcd.io/etcd/client/v3"
+)
+
+const timeout = 2 * time.Second
+
+var client *etcd.Client
+var lease int64
+
+// As in Kubernetes, the watch requires a leader, and begins again if the library gives it up.
+func watch(created chan<- bool) {
+	next := int64(1)
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		ctx, cancel := context.WithCancel(etcd.WithRequireLeader(context.Background()))
+		for response := range client.Watch(ctx, "go/", etcd.WithPrefix(), etcd.WithRev(next), etcd.WithCreatedNotify()) {
+			if response.Created && created != nil {
+				close(created)
+				created = nil
+			}
+			for _, event := range response.Events {
+				fmt.Println("event", string(event.Kv.Key))
+				next = event.Kv.ModRevision + 1
+			}
+		}
+		cancel()
+	}
+}
+
+// KeepAliveOnce would open a new stream each time. KeepAlive stays on one stream, and so on one node.
+func renew(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	responses, err := client.KeepAlive(ctx, etcd.LeaseID(lease))
+	if err != nil {
+		return err
+	}
+	err = errors.New("no renewal")
+	for range responses {
+		err = nil
+		cancel()
+	}
+	return err
+}
+
+func do(verb, key string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	switch verb {
+	case "write":
+		_, err := client.Put(ctx, key, strings.Repeat("v", 1000))
+		return err
+	case "read":
+		response, err := client.Get(ctx, key)
+		if err == nil && response.Count == 0 {
+			return errors.New("missing")
+		}
+		return err
+	}
+	return renew(ctx)
+}
+
+func main() {
+	var err error
+	lease, _ = strconv.ParseInt(os.Args[1], 10, 64)
+	// gRPC allows no shorter time between pings.
+	client, err = etcd.New(etcd.Config{Endpoints: os.Args[2:3], DialKeepAliveTime: 10 * time.Second,
+		DialKeepAliveTimeout: timeout})
+	if err != nil {
+		panic(err)
+	}
+	// Both streams begin on the first endpoint.
+	created := make(chan bool)
+	go watch(created)
+	<-created
+	for do("renew", "") != nil {
+	}
+	client.SetEndpoints(os.Args[2:]...)
+	for {
+		var verb, key string
+		if _, err := fmt.Scanln(&verb, &key); err != nil {
+			return
+		}
+		go func() {
+			if err := do(verb, key); err != nil {
+				fmt.Printf("%s %q\n", verb, err)
+			} else {
+				fmt.Println(verb, "ok")
+			}
+		}()
+	}
+}
