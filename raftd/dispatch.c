@@ -25,6 +25,7 @@ static int raftd_on_propose(struct raftd *raftd, struct request *request)
     if (!leases_admit(raftd->leases, list))
         return REQUEST_RETRY;
     writes_propose(&raftd->writes, &request->route, &head, list, body_bytes);
+    replicate_on_appended(raftd->replicate, body_bytes);
     return 0;
 }
 

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -21,6 +22,8 @@
  * a scan or a watch, and fits into the buffer of a Unix socket under the default of net.core.wmem_max. */
 #define QUICK_BYTES_MAX (320u << 10)
 #define KEEP_BYTES_MAX (2u * LIMIT_BATCH_BYTES_SOFT) /* memory that an idle stream may keep */
+/* What is encrypted in one turn of the loop, so that a large frame does not delay heartbeats. */
+#define ENCRYPTED_BYTES_MAX (2u * LIMIT_BATCH_BYTES_SOFT)
 
 int bus_errno(int nng_code)
 {
@@ -125,6 +128,7 @@ struct bus_stream {
     struct tls_session *session; /* NULL: the frames are not encrypted */
     struct buffer sealed;        /* received bytes that must be decrypted */
     struct buffer plain;         /* queued bytes that must be encrypted */
+    size_t encrypted;            /* bytes of `plain` that are done */
     struct frames sending;       /* belongs to nng during a write */
     size_t sent;                 /* bytes of `sending` that were sent */
     uint64_t written_bytes;      /* total of this connection */
@@ -215,13 +219,13 @@ static void frames_clear(struct frames *frames)
 
 static size_t stream_queued_bytes(const struct bus_stream *stream)
 {
-    return stream->plain.length + frames_bytes(&stream->queued);
+    return stream->plain.length - stream->encrypted + frames_bytes(&stream->queued);
 }
 
 static void stream_discard_queued(struct bus_stream *stream)
 {
     stream->is_peer_gone = true;
-    stream->plain.length = 0;
+    stream->plain.length = stream->encrypted = 0;
     frames_clear(&stream->queued);
 }
 
@@ -360,9 +364,22 @@ static void stream_encrypt(struct bus_stream *stream)
 {
     if (stream->has_ended || !stream->session->is_ready)
         return;
-    stream->damage = stream->options.tls->send(stream->session, &stream->plain);
+    struct buffer *plain = &stream->plain;
+    struct buffer part = {.bytes = plain->bytes + stream->encrypted,
+                          .length = MIN(plain->length - stream->encrypted, ENCRYPTED_BYTES_MAX)};
+    stream->damage = stream->options.tls->send(stream->session, &part);
     stream->has_ended = stream->damage != 0;
-    buffer_clear(&stream->plain, KEEP_BYTES_MAX);
+    stream->encrypted += part.length;
+    size_t left = plain->length - stream->encrypted;
+    if (left <= stream->encrypted / 4) { /* moving the rest costs little now */
+        memmove(plain->bytes, plain->bytes + stream->encrypted, left);
+        plain->length = left;
+        stream->encrypted = 0;
+    }
+    if (left)
+        loop_wakeup_send(stream->options.wakeup);
+    else
+        buffer_clear(plain, KEEP_BYTES_MAX);
 }
 
 static void stream_flush(void *context)
@@ -492,7 +509,7 @@ void bus_stream_on_wakeup(struct bus_stream *stream)
     if (stream->is_paused && !stream_is_backlogged(stream))
         stream_process(stream);
     stream_check_sent(stream);
-    if (stream_unwritten_bytes(stream))
+    if (stream_unwritten_bytes(stream) || stream->plain.length)
         loop_before_wait(stream->options.loop, &stream->flush, stream_flush, stream);
     stream_finish_if_ended(stream, is_open);
 }
@@ -533,7 +550,7 @@ void bus_stream_flush(struct bus_stream *stream)
 size_t bus_stream_unsent_bytes(struct bus_stream *stream)
 {
     stream_check_sent(stream);
-    return stream->plain.length + stream_unwritten_bytes(stream);
+    return stream->plain.length - stream->encrypted + stream_unwritten_bytes(stream);
 }
 
 uint64_t bus_stream_delivered_bytes(struct bus_stream *stream)

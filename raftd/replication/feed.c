@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define ASK_MS_MAX 1000u
 #define BUSY_PAUSE_MS 10u
@@ -34,6 +35,7 @@ struct feed_call {
     struct feed *feed; /* NULL: free */
     uint64_t first_index;
     uint32_t count;
+    size_t bytes;
 };
 
 struct feed {
@@ -365,7 +367,8 @@ static bool feed_call(struct feed *feed)
         call++; /* the caller has checked that one is free */
     *call = (struct feed_call){.feed = feed,
                                .first_index = feed->next_index,
-                               .count = format_count(&feed->apply, feed->format)};
+                               .count = format_count(&feed->apply, feed->format),
+                               .bytes = feed->apply.length};
     uint64_t deadline_ms = loop_now_ms(feed->options.loop) + FEED_APPLY_MS_MAX;
     uint16_t type = feed->format == &apply_format ? PROTO_APPLY : PROTO_APPLY_AND_ANSWER;
     if (bus_call(feed->client, type, &feed->apply, deadline_ms, feed_on_reply, call)) {
@@ -562,7 +565,14 @@ bool feed_is_responsive(const struct feed *feed)
 
 uint64_t feed_silence_ms(const struct feed *feed)
 {
-    return feed->silent_since_ms ? loop_now_ms(feed->options.loop) - feed->silent_since_ms : 0;
+    if (!feed->silent_since_ms)
+        return 0;
+    uint64_t ms = loop_now_ms(feed->options.loop) - feed->silent_since_ms, excused_ms = 0;
+    for (const struct feed_call *call = feed->calls; ms && call < feed->calls + FEED_CALLS_MAX;
+         call++)
+        if (call->feed && call->bytes > FEED_LARGE_BYTES)
+            excused_ms = MAX(excused_ms, call->bytes / FEED_LARGE_BYTES_PER_MS);
+    return ms > excused_ms ? ms - excused_ms : 0;
 }
 
 uint16_t feed_health(const struct feed *feed)

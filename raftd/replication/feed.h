@@ -25,6 +25,10 @@
 /* Proposals are refused if storaged has been disconnected, or has not answered, for so long. */
 #define FEED_DISCONNECTED_MS_MAX 1000u
 #define FEED_SILENCE_MS_MAX 5000u
+/* storaged cannot report progress while it receives and stores a large value. So for an APPLY above
+ * this size, the time that a slow machine needs does not count as silence. */
+#define FEED_LARGE_BYTES (2 * LIMIT_BATCH_BYTES_SOFT)
+#define FEED_LARGE_BYTES_PER_MS 4096u
 #define FEED_APPLY_MS_MAX 60000u /* then raftd requests storaged's status again */
 
 struct feed;
@@ -71,7 +75,7 @@ bool feed_is_up(const struct feed *feed);
 /* False if storaged has been disconnected for FEED_DISCONNECTED_MS_MAX, silent for
  * FEED_SILENCE_MS_MAX, or if its store is unusable. */
 bool feed_is_responsive(const struct feed *feed);
-/* For how long a reply of storaged has been due. */
+/* For how long a reply of storaged has been due (see FEED_LARGE_BYTES). */
 uint64_t feed_silence_ms(const struct feed *feed);
 /* Calls storaged unless a reply is due already, so that its silence is noticed. */
 void feed_probe(struct feed *feed);

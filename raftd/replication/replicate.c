@@ -10,6 +10,7 @@ struct replicate {
     struct replicate_options options;
     bool must_tell_commit;   /* in this turn */
     bool commit_waits;       /* a follower does not know the commit index yet */
+    bool is_turn_used;       /* by a large message */
     struct loop_timer timer; /* set while commit_waits */
 };
 
@@ -26,9 +27,9 @@ static bool add_record(void *context, const struct record *record)
 }
 
 /* Sends one APPEND with one batch of entries. */
-static int send_append(const struct replicate_options *to, struct raft_message *message,
-                       bool *ret_sent)
+static int send_append(struct replicate *replicate, struct raft_message *message, bool *ret_sent)
 {
+    const struct replicate_options *to = &replicate->options;
     static struct buffer entries;
     int code = 0;
     peer_entries_begin(&entries, message);
@@ -36,12 +37,14 @@ static int send_append(const struct replicate_options *to, struct raft_message *
         code = log_read(consensus_log(to->consensus), message->index + 1,
                         message->index + message->count, add_record, &entries);
     uint32_t count = peer_entries_count(&entries);
+    bool is_large = entries.length >= REPLICATE_LARGE_BYTES;
     if (!code)
         *ret_sent = peers_send_entries(to->peers, message->to, &entries);
     if (!code && *ret_sent)
         consensus_sent(to->consensus, message->to, count);
     else
         *ret_sent = false;
+    replicate->is_turn_used = is_large && *ret_sent;
     buffer_clear(&entries, 2 * LIMIT_BATCH_BYTES_SOFT);
     return code == -EBADMSG ? 0 : code; /* the member gets a snapshot after the repair of the log */
 }
@@ -49,6 +52,11 @@ static int send_append(const struct replicate_options *to, struct raft_message *
 void replicate_hurry(struct replicate *replicate)
 {
     replicate->must_tell_commit = true;
+}
+
+void replicate_on_appended(struct replicate *replicate, size_t bytes)
+{
+    replicate->is_turn_used |= bytes >= REPLICATE_LARGE_BYTES;
 }
 
 static void on_timer(void *context)
@@ -62,7 +70,7 @@ static int replicate_to(struct replicate *replicate, uint64_t member)
     struct raft_message message;
     bool sent = true;
     int code = 0;
-    while (!code && sent && peers_may_send(options->peers, member) &&
+    while (!code && sent && !replicate->is_turn_used && peers_may_send(options->peers, member) &&
            !snapshot_out_is_sending(options->snapshots, member)) {
         switch (raft_next_send(consensus_raft(options->consensus), member, &message)) {
         case RAFT_SEND_NOTHING:
@@ -77,7 +85,7 @@ static int replicate_to(struct replicate *replicate, uint64_t member)
             }
             __attribute__((fallthrough));
         case RAFT_SEND_ENTRIES:
-            code = send_append(options, &message, &sent);
+            code = send_append(replicate, &message, &sent);
         }
     }
     return code;
@@ -102,7 +110,11 @@ int replicate_flush(struct replicate *replicate)
     for (uint32_t i = 0; i < membership->count && !code && consensus_is_leader(consensus); i++)
         if (membership->numbers[i] != consensus_identity(consensus)->number)
             code = replicate_to(replicate, membership->numbers[i]);
-    replicate->must_tell_commit = false;
+    if (replicate->is_turn_used)
+        loop_again(replicate->options.loop);
+    else
+        replicate->must_tell_commit = false;
+    replicate->is_turn_used = false;
     update_timer(replicate);
     return code;
 }

@@ -190,8 +190,43 @@ START_TEST(test_time_of_a_drain)
 }
 END_TEST
 
-UNIT_MAIN("request_limits", test_time_of_a_drain, test_uncommitted_bytes,
-          test_uncommitted_bytes_on_a_tight_disk, test_results_that_exceed_a_frame_are_unknown,
-          test_window_and_batches_of_entries, test_waiting_reads, test_waiting_leases,
-          test_calls_to_a_hung_storaged, test_silence_of_storaged, test_absence_of_storaged,
-          test_calls_for_expired_leases)
+/* Heartbeats can only be sent between two turns. */
+START_TEST(test_large_entry_is_copied_once_in_a_turn)
+{
+    world_start(5);
+    uint64_t last = core()->terms.last_index;
+    unsigned appends = members.appends;
+    struct call *call = call_propose(1, LIMIT_VALUE_BYTES_CAP);
+    while (core()->terms.last_index == last)
+        loop_turn(raftd.loop, 1);
+    for (unsigned followers = 0; followers <= 4; followers++) {
+        ck_assert_uint_eq(members.appends, appends + followers);
+        loop_turn(raftd.loop, 0);
+    }
+    ck_assert_uint_eq(status_of(call), PROTO_STATUS_OK);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_storaged_has_more_time_for_a_large_entry)
+{
+    world_start(1);
+    storaged.hangs = true;
+    unsigned applies = storaged.calls[PROTO_APPLY];
+    call_propose(1, LIMIT_VALUE_BYTES_CAP);
+    while (storaged.calls[PROTO_APPLY] == applies)
+        loop_turn(raftd.loop, 1);
+    world_advance(LIMIT_VALUE_BYTES_CAP / FEED_LARGE_BYTES_PER_MS);
+    ck_assert_uint_eq(feed_silence_ms(raftd.feed), 0);
+    world_advance(ELECTION_MS);
+    ck_assert_uint_eq(feed_silence_ms(raftd.feed), ELECTION_MS);
+    world_stop();
+}
+END_TEST
+
+UNIT_MAIN("request_limits", test_large_entry_is_copied_once_in_a_turn,
+          test_storaged_has_more_time_for_a_large_entry, test_time_of_a_drain,
+          test_uncommitted_bytes, test_uncommitted_bytes_on_a_tight_disk,
+          test_results_that_exceed_a_frame_are_unknown, test_window_and_batches_of_entries,
+          test_waiting_reads, test_waiting_leases, test_calls_to_a_hung_storaged,
+          test_silence_of_storaged, test_absence_of_storaged, test_calls_for_expired_leases)
