@@ -57,14 +57,15 @@
 /* Connections of one server. A new connection then replaces the oldest of a stranger (bus.h). */
 #define LIMIT_BUS_PEERS_MAX 80u
 /* Before HELLO was accepted, a connection is closed if it sends a larger frame, and after this
- * time. This limits what unknown programs can occupy. */
+ * time. This limits what unknown programs can occupy; a member needs under two round trips. */
 #define LIMIT_GREETING_BYTES_MAX 4096
 #define LIMIT_GREETING_MS_MAX 5000
 
 /* When the key for connections between nodes has changed, a connection with the old key waits at
  * most this long for the replies to its calls, and new calls wait meanwhile. Then the outcome of
  * the remaining calls is unknown. Writes have ended by then, even if a message was lost because
- * another node changed its key at the same time: the leader repeats it after an election timeout. */
+ * another node changed its key at the same time: the leader repeats it after an election timeout.
+ * It does not grow with that timeout, because a removed key must soon be useless. */
 #define LIMIT_KEY_CHANGE_MS_MAX 3000u
 
 /* Connecting to another process. The pause between two attempts doubles from MIN to MAX. It is
@@ -73,7 +74,7 @@
 #define LIMIT_RECONNECT_MS_MAX 100
 #define LIMIT_RECONNECT_TCP_MS_MAX 500
 /* An attempt to connect that takes longer is cancelled and repeated. Over TCP, a new attempt finds
- * a repaired network sooner than an old one. */
+ * a repaired network sooner than an old one; a longer election_timeout replaces this limit. */
 #define LIMIT_DIAL_MS_MAX 2000
 #define LIMIT_DIAL_TCP_MS_MAX 1000
 /* The same while there are other addresses that were not tried yet, so that one that does not answer
@@ -123,10 +124,12 @@
  * sent to the leader yet. Further ones are refused with BUSY, which clients see as 503 with
  * Retry-After. */
 #define LIMIT_UNCOMMITTED_BYTES_MAX (64u << 20)
-/* If a write is not committed after this time, the client gets 504 and the outcome is unknown. */
+/* If a write is not committed after this time, the client gets 504 and the outcome is unknown.
+ * It does not depend on the settings, because clients choose their timeouts by it: released shells leave
+ * a node after 6 s. It allows round trips of 2 s, and the write itself continues. */
 #define LIMIT_WRITE_MS_MAX 5000
 /* The same for a change of members or leader, because a new node may need a complete snapshot
- * first. */
+ * first. Clients rely on it as well, and the change continues. */
 #define LIMIT_MEMBERS_MS_MAX 60000
 
 /* Space on the disk. While less than RESERVE is free, counting free pages of the tree, storaged

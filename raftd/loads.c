@@ -5,9 +5,12 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-/* Then a member is left out. One that hangs is soon disconnected, and is not waited for any more. */
+/* After this time and a round trip, a member is left out. One that hangs is soon disconnected, and is
+ * not waited for any more. */
 #define ANSWER_MS_MAX 300u
+#define ROUND_TRIP_MS_MAX 600u /* of that; httpd waits a second for all members */
 /* One report may be missing. After this time, httpd does not run, and its last one is out of date. */
 #define REPORT_MS_MAX 12000u
 #define CALLERS_MAX LIMIT_FRONTS_MAX /* each httpd has one call; further ones are refused */
@@ -90,11 +93,13 @@ static void begin_round(struct loads *loads)
 {
     const struct raftd *raftd = loads->raftd;
     const struct membership *members = consensus_membership(raftd->consensus);
-    uint64_t deadline_ms = loop_now_ms(raftd->loop) + ANSWER_MS_MAX;
     loads->members_count = members->count;
     for (uint32_t i = 0; i < members->count; i++) {
         struct asked *asked = &loads->members[i];
         uint64_t number = members->numbers[i];
+        uint64_t round_trip_ms = peers_counters(raftd->peers, number).round_trip_us / 1000;
+        uint64_t deadline_ms =
+            loop_now_ms(raftd->loop) + ANSWER_MS_MAX + MIN(round_trip_ms, ROUND_TRIP_MS_MAX);
         asked->loads = loads;
         snprintf(asked->id, sizeof(asked->id), "%s", members->servers[i].id);
         if (number == consensus_raft(raftd->consensus)->self)

@@ -3,6 +3,7 @@
 
 #include "common/entropy.h"
 #include "common/logger.h"
+#include "common/timeouts.h"
 #include "proto/commands/command.h"
 #include "proto/commands/key_budget.h"
 #include "raftd/members/copy_mark.h"
@@ -41,6 +42,8 @@ static int open_peers(struct raftd *raftd, struct error *error)
     struct peers_options options = {.loop = raftd->loop,
                                     .listen = &raftd->config->raft_address,
                                     .keys = raftd->keys,
+                                    .silence_ms =
+                                        timeouts_silence_ms(raftd->config->election_timeout_ms),
                                     .raftd = raftd};
     if (raftd->config->insecure && !raftd->keys)
         logger_warning("not_encrypted", "reason=\"other machines can read and change all data: set "
@@ -260,6 +263,7 @@ void raftd_flush(struct raftd *raftd)
     int code = replicate_flush(raftd->replicate);
     if (code)
         consensus_fail(code, "log read");
+    peers_set_snapshot_receiver(raftd->peers, snapshot_out_receiver(raftd->snapshot_out));
     consensus_flush(raftd->consensus);
     peers_flush(raftd->peers);
     feed_flush(raftd->feed);

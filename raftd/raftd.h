@@ -56,7 +56,9 @@
 #include "raftd/status/availability.h"
 #include "raftd/status/node_state.h"
 
-#define RAFTD_DRAIN_MS_MAX 1500u /* stopping waits so long for pending answers */
+/* Stopping waits so long for pending answers and the transfer of leadership. If the network is too slow
+ * for that, the others notice the end of the process, and elect a leader early. */
+#define RAFTD_DRAIN_MS_MAX 1500u
 /* The pause between two attempts to transfer leadership to a healthy node. */
 #define RAFTD_TRANSFER_PAUSE_MS 1000u
 /* The same for a damaged node and a successor that is not healthy either, which may give it back. */

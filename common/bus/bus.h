@@ -61,6 +61,8 @@ struct bus_client_options {
     /* The server's URL. All addresses of a host name are tried in turn. The name is looked up again
      * while the server cannot be reached, in a thread of its own. */
     const char *url;
+    /* Over TCP, connecting and greeting may each take so long, but at least LIMIT_DIAL_TCP_MS_MAX. */
+    uint64_t attempt_ms;
     const uint8_t *hello; /* the body of HELLO; copied */
     size_t hello_bytes;
     const struct tls *tls; /* NULL: the connection is not encrypted */
@@ -125,6 +127,8 @@ void bus_client_reset(struct bus_client *client);
 /* The negative errno of the last attempt to connect, or 0 if it succeeded. -ENXIO and -EAGAIN: the
  * host name was not found. -EKEYREJECTED: the server does not accept the key. */
 int bus_client_dial_code(const struct bus_client *client);
+/* For how long the client has existed, without the time that it has waited for its first lookup. */
+uint64_t bus_client_tried_ms(const struct bus_client *client);
 
 /* ---- callee ---- */
 

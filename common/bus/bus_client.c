@@ -29,12 +29,13 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <nng/nng.h>
 
 #define GREETING_RETRY_MS 250u
-#define GREETING_TCP_MS_MAX 1000u /* without an answer to HELLO */
-#define LOOKUP_MS_MAX 250u        /* then the addresses that were found before are used */
+#define LOOKUP_MS_MAX                                                                              \
+    250u /* then the addresses that were found before are used, if there are any */
 
 enum client_state {
     CLIENT_DOWN,
@@ -57,6 +58,7 @@ struct bus_client {
     char *url;
     bool is_tcp;
     struct bus_lookup *lookup; /* NULL: the name is not being looked up */
+    uint64_t began_ms;         /* when the wait for the first lookup ended; 0: it has not */
     struct bus_addresses addresses;
     unsigned address;                   /* the one that is in use or tried next, by its index */
     char proven[BUS_ADDRESS_BYTES_MAX]; /* the address where the server was last accepted */
@@ -193,7 +195,7 @@ static void client_say_hello(struct bus_client *client)
     client->is_hello_answered = false;
     client->hello_correlation = ++client->correlation_last;
     client_send(client, FRAME_TYPE_HELLO, client->hello_correlation, &client->hello);
-    client_greet_later(client, client->is_tcp ? GREETING_TCP_MS_MAX : GREETING_RETRY_MS);
+    client_greet_later(client, client->is_tcp ? client->options.attempt_ms : GREETING_RETRY_MS);
 }
 
 static void client_greet(void *context)
@@ -319,10 +321,13 @@ static void client_on_frame(void *context, const struct frame *frame)
 static void client_dial_at(struct bus_client *client, uint64_t pause_ms);
 
 /* Begins with the first address again. Returns -EINPROGRESS if the client has to wait for the lookup. If
- * the name server does not answer in time, the old addresses are used once more. */
+ * the name server does not answer in time, the old addresses are used once more, also those that
+ * another client has found. */
 static int client_begin_round(struct bus_client *client)
 {
     struct bus_addresses *addresses = &client->addresses;
+    if (client->lookup && !addresses->count && !bus_lookup_has_ended(client->lookup))
+        bus_addresses_recall(client->url, addresses);
     bool may_wait = !client->lookup || !addresses->count;
     int code = 0;
     if (!client->lookup)
@@ -333,6 +338,8 @@ static int client_begin_round(struct bus_client *client)
         client_dial_at(client, LOOKUP_MS_MAX);
         return code;
     }
+    if (!client->began_ms)
+        client->began_ms = loop_now_ms(client->options.loop);
     for (unsigned i = 1; i < addresses->count; i++) {
         if (strcmp(addresses->urls[i], client->proven) != 0)
             continue;
@@ -411,7 +418,7 @@ static uint64_t client_attempt_ms(const struct bus_client *client)
     if (!client->is_tcp)
         return LIMIT_DIAL_MS_MAX;
     return client->addresses.count > 1 && !client->has_tried_all ? LIMIT_DIAL_FIRST_MS_MAX
-                                                                 : LIMIT_DIAL_TCP_MS_MAX;
+                                                                 : client->options.attempt_ms;
 }
 
 static int client_try(struct bus_client *client)
@@ -483,6 +490,11 @@ int bus_client_dial_code(const struct bus_client *client)
     return client->dial_code;
 }
 
+uint64_t bus_client_tried_ms(const struct bus_client *client)
+{
+    return client->began_ms ? loop_now_ms(client->options.loop) - client->began_ms : 0;
+}
+
 static void client_on_connected(struct bus_client *client, nng_stream *connection)
 {
     struct bus_stream_options options = {
@@ -546,6 +558,7 @@ int bus_client_new(struct bus_client **ret_client, const struct bus_client_optio
 {
     struct bus_client *client = memory_new_zeroed(1, sizeof(*client));
     client->options = *options;
+    client->options.attempt_ms = MAX(options->attempt_ms, LIMIT_DIAL_TCP_MS_MAX);
     client->dial_pause_ms = LIMIT_RECONNECT_MS_MIN;
     client->url = memory_copy_string(options->url);
     client->is_tcp = !strncmp(options->url, "tcp", 3);

@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/config/config.h"
+#include "common/limits.h"
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -15,6 +16,8 @@
  * has at most one, besides those that it does not need any more. Above the limit, names are looked up
  * later. */
 #define LOOKUPS_MAX 64u
+/* Results that are kept: enough for two addresses of each member. The oldest one is replaced. */
+#define RESULTS_MAX 32u
 
 /* ---- the flag AI_ADDRCONFIG ---- */
 
@@ -115,7 +118,37 @@ struct bus_lookup {
 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* for `wakeup`, `has_ended` and: */
-static unsigned running;
+static unsigned running, results_count;
+static struct result {
+    char url[LIMIT_URL_BYTES_MAX];
+    struct bus_addresses addresses;
+} results[RESULTS_MAX]; /* a ring */
+
+static struct result *result_of(const char *url)
+{
+    for (unsigned i = 0; i < RESULTS_MAX && i < results_count; i++)
+        if (!strcmp(results[i].url, url))
+            return &results[i];
+    return NULL;
+}
+
+static void remember(const struct bus_lookup *lookup)
+{
+    struct result *result = result_of(lookup->url);
+    if (!result)
+        result = &results[results_count++ % RESULTS_MAX];
+    snprintf(result->url, sizeof(result->url), "%s", lookup->url);
+    result->addresses = lookup->found;
+}
+
+void bus_addresses_recall(const char *url, struct bus_addresses *ret_addresses)
+{
+    pthread_mutex_lock(&mutex);
+    const struct result *result = result_of(url);
+    if (result)
+        *ret_addresses = result->addresses;
+    pthread_mutex_unlock(&mutex);
+}
 
 static void lookup_free(struct bus_lookup *lookup)
 {
@@ -129,6 +162,8 @@ static void *lookup_run(void *context)
     lookup->code = bus_addresses_find(lookup->url, &lookup->found);
     pthread_mutex_lock(&mutex);
     running--;
+    if (!lookup->code || lookup->code == -ENXIO) /* a name server has answered */
+        remember(lookup);
     lookup->has_ended = true;
     bool is_needed = lookup->wakeup;
     if (is_needed)

@@ -21,6 +21,10 @@ struct bus_addresses {
  * found out, and others. */
 int bus_addresses_find(const char *url, struct bus_addresses *ret_addresses);
 
+/* The result of the last lookup of this URL in a thread, also if nobody waited for it. So a slow name
+ * server delays only the first connection to a host. If there is none, *ret_addresses is unchanged. */
+void bus_addresses_recall(const char *url, struct bus_addresses *ret_addresses);
+
 struct bus_lookup;
 
 /* Does the same in a thread, which wakes the loop at the end. If the URL contains no name, no thread is

@@ -1,5 +1,8 @@
-/* The limits of the supervisor, each with its reason and what happens when it is reached. */
+/* The limits of the supervisor, each with its reason and what happens when it is reached. Only
+ * LAUNCH_BLOCKED_MS involves other machines. */
 #pragma once
+
+#include "common/timeouts.h"
 
 /* The delay before a daemon that has exited is started again. It doubles from MIN to MAX, less up
  * to a quarter at random. MIN is so short that clients do not notice the crash of a daemon. */
@@ -20,8 +23,9 @@
 #define LAUNCH_ANSWER_MS 3000u
 
 /* A node that cannot catch up for this long is reported as ready anyway (node.h). This is enough
- * to connect to the other members, and for an election with the default timeout. */
-#define LAUNCH_BLOCKED_MS 3000u
+ * to connect to the other members, and for an election with the default timeout. A longer one is not
+ * waited for, because the first node of a stopped cluster always takes this time. */
+#define LAUNCH_BLOCKED_MS(heartbeat_ms) timeouts_with_distance_ms(heartbeat_ms, 3000u)
 /* A command that has started raftd or storaged waits at least so long, until httpd and etcdd have
  * connected to it: twice LIMIT_RECONNECT_MS_MAX. */
 #define LAUNCH_RECONNECT_MS 200u

@@ -115,7 +115,7 @@ static uint64_t catch_up_due_ms(const struct node *node)
     if (reporter->catch_up == CATCH_UP_RUNNING)
         return UINT64_MAX;
     if (reporter->catch_up == CATCH_UP_BLOCKED)
-        return MAX(ready_ms, reporter->catch_up_ms) + LAUNCH_BLOCKED_MS;
+        return MAX(ready_ms, reporter->catch_up_ms) + LAUNCH_BLOCKED_MS(node->plan->heartbeat_ms);
     return node->is_announced ? ready_ms + LAUNCH_RECONNECT_MS : 0;
 }
 

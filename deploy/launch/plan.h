@@ -24,6 +24,7 @@ struct plan {
     int lock_fd;                           /* only kept open */
     int directory_fd;         /* the working directory when conure-launch was started */
     int settings_fd;          /* only passed back to conure-admin */
+    uint64_t heartbeat_ms;    /* heartbeat_interval at the start */
     char log_fields[512];     /* identify the node in the log event "ready" */
     char status_fields[1024]; /* identify the node in the status */
 };

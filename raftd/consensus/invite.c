@@ -94,7 +94,8 @@ static int change_cluster(struct consensus *consensus, const uint8_t cluster_id[
 
 void consensus_expire_invitation(struct consensus *consensus)
 {
-    if (!was_never_contacted(consensus) || consensus->raft.silence_ms < CONSENSUS_INVITATION_MS)
+    if (!was_never_contacted(consensus) ||
+        consensus->raft.silence_ms < CONSENSUS_INVITATION_MS(consensus->raft.timing.election_ms))
         return;
     log_close(consensus->log);
     consensus->log = NULL;

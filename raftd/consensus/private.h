@@ -1,10 +1,11 @@
 /* The state that the files of consensus share. Private to consensus*.c. */
 #pragma once
 
+#include "common/timeouts.h"
 #include "raftd/consensus/consensus.h"
 
 /* An invitation expires if the leader is silent for so long. */
-#define CONSENSUS_INVITATION_MS 5000u
+#define CONSENSUS_INVITATION_MS(election_ms) timeouts_with_stall_ms(election_ms, 5000u)
 
 enum consensus_phase {
     PHASE_NO_CLUSTER,  /* the node belongs to no cluster and has no state on disk */

@@ -128,7 +128,7 @@ static bool may_interrupt(const struct changes *changes, enum change_kind kind)
 /* Returns true if the change can begin. Otherwise the request has been answered. `route` is NULL if
  * the leader acts on its own. */
 static bool changes_begin(struct changes *changes, const struct bus_route *route,
-                          enum change_kind kind, uint64_t ms_max)
+                          enum change_kind kind)
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
     if (!consensus_is_leader(changes->options.consensus)) {
@@ -152,6 +152,8 @@ static bool changes_begin(struct changes *changes, const struct bus_route *route
     if (route)
         changes->route = *route;
     changes->stage = STAGE_WANTED;
+    uint64_t ms_max =
+        kind == CHANGE_JOIN ? CHANGES_JOIN_MS_MAX : CHANGES_MS_MAX(raft->timing.election_ms);
     loop_timer_set(changes->options.loop, &changes->deadline,
                    loop_now_ms(changes->options.loop) + ms_max, changes_on_deadline, changes);
     return true;
@@ -254,7 +256,8 @@ static void send_invitation(struct changes *changes)
     }
     changes->stage = STAGE_INVITING;
     int code = peers_invite(changes->options.peers, changes->server.raft_address, &invite,
-                            loop_now_ms(changes->options.loop) + CHANGES_INVITE_MS_MAX,
+                            loop_now_ms(changes->options.loop) +
+                                CHANGES_INVITE_MS_MAX(raft->timing.heartbeat_ms),
                             changes_on_invited, changes);
     if (code)
         changes_end(changes, PROTO_STATUS_UNREACHABLE, "%s cannot be contacted now",
@@ -309,7 +312,7 @@ void changes_join(struct changes *changes, const struct bus_route *route, const 
 {
     const struct membership *membership = consensus_membership(changes->options.consensus);
     if (refuse_unlisted(changes, route, join->id) || adopt_replacement(changes, route, join) ||
-        !changes_begin(changes, route, CHANGE_JOIN, CHANGES_JOIN_MS_MAX))
+        !changes_begin(changes, route, CHANGE_JOIN))
         return;
     uint32_t position = position_of_id(membership, join->id);
     const char *problem = edits_join_error(membership, position, join->raft_address);
@@ -347,7 +350,7 @@ static void replace_member(struct changes *changes)
         if (!is_other_disk && !raft->progress[position].has_lost_entries)
             continue;
         changes->replace_next = position + 1;
-        if (!changes_begin(changes, NULL, CHANGE_JOIN, CHANGES_JOIN_MS_MAX))
+        if (!changes_begin(changes, NULL, CHANGE_JOIN))
             return;
         changes->server = membership->servers[position];
         send_invitation(changes);
@@ -425,7 +428,7 @@ void changes_edit(struct changes *changes, const struct bus_route *route,
     if (edit->kind == MEMBER_PROMOTE && changes_is_inviting(changes) &&
         edits_is_awaited(membership, edit)) {
         changes_answer(changes, route, PROTO_STATUS_REFUSED, sentence_learner_lags);
-    } else if (changes_begin(changes, route, CHANGE_EDIT, CHANGES_MS_MAX)) {
+    } else if (changes_begin(changes, route, CHANGE_EDIT)) {
         changes->edit = *edit;
         changes->server = (struct raft_server){.id = "unstarted"};
     }
@@ -472,7 +475,7 @@ void changes_transfer(struct changes *changes, const struct bus_route *route, co
 {
     struct consensus *consensus = changes->options.consensus;
     const struct membership *membership = consensus_membership(consensus);
-    if (!changes_begin(changes, route, CHANGE_TRANSFER, CHANGES_MS_MAX))
+    if (!changes_begin(changes, route, CHANGE_TRANSFER))
         return;
     uint32_t position = position_of_id(membership, id);
     if (id[0] && position == membership->count) {
@@ -510,7 +513,7 @@ void changes_reset_clock(struct changes *changes, const struct bus_route *route)
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
     struct error error = {""};
-    if (!changes_begin(changes, route, CHANGE_CLOCK, CHANGES_MS_MAX))
+    if (!changes_begin(changes, route, CHANGE_CLOCK))
         return;
     changes->stage = STAGE_PROPOSED;
     changes->term = raft->hard_state.term;

@@ -28,6 +28,7 @@
 
 #include "common/bus/bus.h"
 #include "common/config/members_file.h"
+#include "common/timeouts.h"
 #include "proto/raft/members.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/members/state_check.h"
@@ -35,8 +36,9 @@
 
 /* A snapshot may take longer. Then the node continues as a learner. */
 #define CHANGES_JOIN_MS_MAX 55000u
-#define CHANGES_MS_MAX 4500u /* less than the time that httpd waits */
-#define CHANGES_INVITE_MS_MAX 4000u
+/* Any other change. A transfer may take an election timeout. */
+#define CHANGES_MS_MAX(election_ms) timeouts_with_stall_ms(election_ms, 4500u)
+#define CHANGES_INVITE_MS_MAX(heartbeat_ms) timeouts_with_distance_ms(heartbeat_ms, 4000u)
 #define CHANGES_REPLACE_MS 500u /* from one search for members to replace to the next */
 /* A learner that is behind by no more than this becomes a voter. */
 #define CHANGES_LAG_ENTRIES_MAX 4096u

@@ -34,7 +34,8 @@ enum quorum_verdict quorum_check_run(struct quorum_check *check, const struct me
 {
     const char *missing[RAFT_MEMBERS_MAX];
     uint32_t voters = 0, count = 0;
-    uint64_t now_us = clock_monotonic_us(), limit_us = QUORUM_CHECK_MS_MAX * 1000ull;
+    uint64_t heartbeat_ms = consensus_raft(check->consensus)->timing.heartbeat_ms;
+    uint64_t now_us = clock_monotonic_us(), limit_us = QUORUM_CHECK_MS_MAX(heartbeat_ms) * 1000;
     /* The responses are out of date if the check was interrupted, or this process was paused. */
     if (!check->since_us || now_us - check->since_us > 2 * limit_us)
         check->since_us = now_us;

@@ -7,12 +7,13 @@
  * new configuration or its former address there, and accepts entries. */
 #pragma once
 
+#include "common/timeouts.h"
 #include "proto/raft/members.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/peers/peers.h"
 
 /* Then the check fails. This is enough to connect to a member that has just started. */
-#define QUORUM_CHECK_MS_MAX 1500u
+#define QUORUM_CHECK_MS_MAX(heartbeat_ms) timeouts_with_distance_ms(heartbeat_ms, 1500u)
 
 enum quorum_verdict { QUORUM_PENDING, QUORUM_KEPT, QUORUM_LOST };
 

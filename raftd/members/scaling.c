@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/logger.h"
+#include "common/timeouts.h"
 #include "proto/message.h"
 #include "raftd/members/removal.h"
 
@@ -121,9 +122,11 @@ static void begin_round(struct scaling *scaling)
         if (number == raft->self)
             round->answers[i] = LIST_SAME;
         else if (peers_version(options->peers, number))
-            round->running += !peers_call_small(options->peers, number, PROTO_MEMBER_LIST, &empty,
-                                                loop_now_ms(options->loop) + SCALING_ANSWER_MS_MAX,
-                                                on_answer, &round->questions[i]);
+            round->running +=
+                !peers_call_small(options->peers, number, PROTO_MEMBER_LIST, &empty,
+                                  loop_now_ms(options->loop) +
+                                      timeouts_silence_ms(options->config->election_timeout_ms),
+                                  on_answer, &round->questions[i]);
     }
     if (!round->running)
         end_round(scaling);

@@ -14,7 +14,6 @@
 #include "raftd/members/seeds.h"
 
 #define SCALING_PERIOD_MS 250u
-#define SCALING_ANSWER_MS_MAX 1000u /* a member that takes longer counts as silent */
 
 struct scaling;
 

@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /* An HTTP request and its answer. */
@@ -24,7 +25,7 @@ struct fetch {
     CURL *easy;
     struct buffer body;
     char error[CURL_ERROR_SIZE];
-    uint64_t slow_until_ms; /* see status_ms_max */
+    uint64_t lookup_ms, slow_until_ms; /* see status_ms_max */
     bool is_running;
 };
 
@@ -128,13 +129,13 @@ static size_t on_body(char *bytes, size_t one, size_t length, void *context)
 }
 
 static void fetch_start(struct seeds *seeds, struct fetch *fetch, uint32_t seed, const char *path,
-                        long ms_max)
+                        uint64_t ms_max)
 {
     char url[LIMIT_URL_BYTES_MAX + 8];
     snprintf(url, sizeof(url), "%s%s", seeds->config.seeds[seed], path);
     fetch->body.length = 0;
     fetch->is_running = !curl_easy_setopt(fetch->easy, CURLOPT_URL, url) &&
-                        !curl_easy_setopt(fetch->easy, CURLOPT_TIMEOUT_MS, ms_max) &&
+                        !curl_easy_setopt(fetch->easy, CURLOPT_TIMEOUT_MS, (long)ms_max) &&
                         !curl_easy_setopt(fetch->easy, CURLOPT_HTTPHEADER, seeds->headers) &&
                         !curl_multi_add_handle(curl_loop_multi(seeds->curl), fetch->easy);
 }
@@ -194,14 +195,20 @@ static long fetch_status(const struct fetch *fetch, CURLcode code)
 
 /* The limit includes the lookup of the name, which takes seconds if the first DNS server is down. So
  * a seed gets more time if its previous request shows that. */
-static long status_ms_max(const struct seeds *seeds, struct fetch *fetch)
+static uint64_t status_ms_max(const struct seeds *seeds, struct fetch *fetch)
 {
     uint64_t now_ms = loop_now_ms(seeds->options.loop);
+    uint64_t answer_ms = SEEDS_ANSWER_MS_MAX(seeds->config.election_timeout_ms);
+    bool has_timed_out = strstr(fetch->error, "Resolving timed out");
     curl_off_t lookup_us = 0;
     (void)curl_easy_getinfo(fetch->easy, CURLINFO_NAMELOOKUP_TIME_T, &lookup_us);
-    if (lookup_us / 1000 > SEEDS_ANSWER_MS_MAX / 2 || strstr(fetch->error, "Resolving timed out"))
+    if (has_timed_out)
+        fetch->lookup_ms = MIN(2 * fetch->lookup_ms, SEEDS_LOOKUP_MS_MAX);
+    if (has_timed_out || (uint64_t)lookup_us / 1000 > answer_ms / 2)
         fetch->slow_until_ms = now_ms + SEEDS_SLOW_PERIOD_MS;
-    return now_ms < fetch->slow_until_ms ? SEEDS_SLOW_ANSWER_MS_MAX : SEEDS_ANSWER_MS_MAX;
+    fetch->lookup_ms =
+        now_ms < fetch->slow_until_ms ? MAX(fetch->lookup_ms, SEEDS_LOOKUP_MS_MIN) : 0;
+    return answer_ms + fetch->lookup_ms;
 }
 
 static bool has_reason(const cJSON *problem, const char *code)
@@ -277,7 +284,9 @@ static void join(struct seeds *seeds, uint32_t chosen, enum join_purpose purpose
     seeds->purpose = purpose;
     seeds->join_has_leader = seeds->answers[seed].has_leader;
     snprintf(seeds->join_url, sizeof(seeds->join_url), "%s/join", seeds->config.seeds[seed]);
-    fetch_start(seeds, &seeds->join, seed, "/join", SEEDS_JOIN_MS_MAX);
+    fetch_start(seeds, &seeds->join, seed, "/join",
+                SEEDS_JOIN_MS_MAX(seeds->config.election_timeout_ms) +
+                    SEEDS_JOIN_LOOKUPS * seeds->status[seed].lookup_ms);
 }
 
 /* The seeds do not know the address of a node that is none of them, so they cannot ask it. */
@@ -427,12 +436,13 @@ static void decide(struct seeds *seeds)
     uint64_t now_ms = loop_now_ms(seeds->options.loop);
     if (cluster_id[0])
         seeds->census.count = 0; /* it would be outdated if this node left its cluster */
+    uint64_t listen_ms = SEEDS_LISTEN_MS(seeds->config.election_timeout_ms);
     struct formation_own own = {.config = &seeds->config,
                                 .cluster_id = cluster_id,
                                 .is_empty = consensus_is_empty(consensus),
                                 .seen_member = seeds->seen_member[0] ? seeds->seen_member : NULL,
                                 .census = &seeds->census,
-                                .has_just_started = now_ms - seeds->started_ms < SEEDS_LISTEN_MS};
+                                .has_just_started = now_ms - seeds->started_ms < listen_ms};
     formation_decide(&own, seeds->answers, &formation);
     seeds->has_doubt = formation.has_doubt;
     if (!cluster_id[0] && formation.step == FORMATION_WAIT)

@@ -17,6 +17,7 @@
 #pragma once
 
 #include "common/config/members_file.h"
+#include "common/timeouts.h"
 #include "proto/contracts/reasons.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/peers/peers.h"
@@ -27,20 +28,25 @@
 #define SEEDS_EAGER_PERIOD_MS 100u
 #define SEEDS_EAGER_MS 2000u
 #define SEEDS_MEMBER_PERIOD_MS 10000u /* of a node that has a cluster and knows its leader */
-#define SEEDS_ANSWER_MS_MAX 1000u     /* a seed that takes longer counts as silent */
-/* The same for a seed whose name was resolved slowly, and for how long it applies. */
-#define SEEDS_SLOW_ANSWER_MS_MAX 10000u
+/* A seed that takes longer counts as silent. */
+#define SEEDS_ANSWER_MS_MAX(election_ms) timeouts_silence_ms(election_ms)
+/* The additional time for each lookup of a name that was resolved slowly, and for how long it applies. It
+ * doubles while it is too short: each name server that is down costs 5 s for each search domain. */
+#define SEEDS_LOOKUP_MS_MIN 10000u
+#define SEEDS_LOOKUP_MS_MAX 80000u
 #define SEEDS_SLOW_PERIOD_MS 30000u
 /* If the node has not been invited by then, it asks another seed. */
-#define SEEDS_JOIN_MS_MAX 10000u
+#define SEEDS_JOIN_MS_MAX(election_ms) timeouts_with_stall_ms(election_ms, 10000u)
+#define SEEDS_JOIN_LOOKUPS 3u /* the names of the seed, of the leader, and of this node */
 /* A new leader refuses to replace a member until that has been silent for an election timeout. So a
  * refusal is reported as an error only if it is repeated so often. */
 #define SEEDS_REFUSALS_MAX 10u
-/* A member that has just started finds its leader sooner, and need not ask to be added again. */
+/* A member that has just started finds its leader sooner, and need not ask to be added again. If it
+ * asks too early, nothing happens. */
 #define SEEDS_RETURN_MS 2000u
-/* With bootstrap_quorum: all, a new node waits so long for members to dial it, which they do more than
- * once a second. */
-#define SEEDS_LISTEN_MS 2000u
+/* With bootstrap_quorum: all, a new node waits so long for members to dial it, which they begin again
+ * at least once in an election timeout. */
+#define SEEDS_LISTEN_MS(election_ms) timeouts_with_stall_ms(election_ms, 2000u)
 /* A member that has just started, or lost its leader, is connected to the others again sooner. */
 #define SEEDS_LOCKED_OUT_ROUNDS 4u
 /* The name of a seed may get a new address, as that of a pod does. So neither an address nor a

@@ -135,7 +135,7 @@ static int check_copy(const struct peers *peers, const struct caller *caller,
             : 0;
     struct peer *peer = peers_find(peers, hello->number);
     bool is_second = received_ms &&
-                     loop_now_ms(peers->options.loop) - received_ms <= PEERS_COPY_MS &&
+                     loop_now_ms(peers->options.loop) - received_ms <= peers->options.silence_ms &&
                      hello->hello.boot_epoch != caller->boot_epoch &&
                      strcmp(hello->raft_address, caller->raft_address) != 0;
     if (peer && is_second)
@@ -424,7 +424,7 @@ int peers_listen(struct peers *peers, struct error *error)
         .on_disconnected = on_disconnected,
         .is_stranger = is_stranger,
         .on_refused = on_refused,
-        .silence_ms_max = PEERS_BULK_SILENCE_MS_MAX,
+        .silence_ms_max = PEERS_BULK_SILENCES * peers->options.silence_ms,
         .context = peers,
     };
     bool is_any = !listen.host[0];

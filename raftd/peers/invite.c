@@ -63,6 +63,13 @@ static void on_answer(void *context, enum bus_end end, uint16_t type, struct wir
         invitation_end(context, &answer);
 }
 
+static uint64_t deadline_ms_of(const struct peers *peers)
+{
+    const struct invitation *invitation = &peers->invitation;
+    return loop_now_ms(peers->options.loop) + invitation->ms_max -
+           bus_client_tried_ms(invitation->client);
+}
+
 static void on_up(void *context)
 {
     struct peers *peers = context;
@@ -71,7 +78,7 @@ static void on_up(void *context)
     if (loop_timer_is_set(&invitation->end))
         return;
     invite_encode(&body, &invitation->invite);
-    (void)bus_call(invitation->client, PROTO_INVITE, &body, invitation->deadline.due_ms, on_answer,
+    (void)bus_call(invitation->client, PROTO_INVITE, &body, deadline_ms_of(peers), on_answer,
                    peers); /* this cannot fail: it is the only call of the client */
     buffer_free(&body);
 }
@@ -84,7 +91,12 @@ static void on_down(void *context)
 static void on_deadline(void *context)
 {
     struct peers *peers = context;
-    const struct invitation *invitation = &peers->invitation;
+    struct invitation *invitation = &peers->invitation;
+    if (bus_client_tried_ms(invitation->client) < invitation->ms_max) {
+        loop_timer_set(peers->options.loop, &invitation->deadline, deadline_ms_of(peers),
+                       on_deadline, peers);
+        return;
+    }
     struct invited answer = {.status = PROTO_STATUS_UNREACHABLE};
     int code = bus_client_dial_code(invitation->client);
     if (code == -EKEYREJECTED)
@@ -111,6 +123,7 @@ int peers_invite(struct peers *peers, const char *address, const struct invite *
     struct bus_client_options options = {
         .loop = peers->options.loop,
         .url = url,
+        .attempt_ms = peers->options.silence_ms,
         .hello = hello.bytes,
         .hello_bytes = hello.length,
         .tls = peers_tls(peers),
@@ -126,6 +139,7 @@ int peers_invite(struct peers *peers, const char *address, const struct invite *
         return -EINVAL;
     snprintf(invitation->address, sizeof(invitation->address), "%s", address);
     invitation->invite = *invite;
+    invitation->ms_max = deadline_ms - loop_now_ms(peers->options.loop);
     invitation->fn = fn;
     invitation->context = context;
     loop_timer_set(peers->options.loop, &invitation->deadline, deadline_ms, on_deadline, peers);

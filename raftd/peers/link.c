@@ -1,8 +1,9 @@
 /* The two connections to another node: opening them, greeting, and checking them with PING.
  *
- * On `control`, an answer must arrive within PEERS_SILENCE_MS_MAX; otherwise both connections are
- * closed. On `bulk`, the answer may wait for megabytes of entries. So it has
- * PEERS_BULK_SILENCE_MS_MAX, and more time while bytes are arriving. */
+ * On `control`, an answer must arrive within `silence_ms`; otherwise both connections are closed,
+ * because new ones work as soon as the network does. But a snapshot would have to begin again, so
+ * `bulk` then stays open for PEERS_BULK_SILENCES times as long. An answer on `bulk` may wait for
+ * megabytes of entries. So it has this longer time, and more while bytes are arriving. */
 #include "raftd/peers/private.h"
 
 #include "common/clock.h"
@@ -12,6 +13,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 bool peer_is_up(const struct peer *peer, int link)
 {
@@ -151,6 +153,7 @@ void peer_connect(struct peer *peer)
         struct bus_client_options options = {
             .loop = peers->options.loop,
             .url = url,
+            .attempt_ms = peers->options.silence_ms,
             .hello = hello.bytes,
             .hello_bytes = hello.length,
             .tls = peers_tls(peers),
@@ -194,19 +197,30 @@ static void on_control_silent(struct peer *peer)
 {
     logger_warning("member_silent", "node_id=%s address=%s", peer->id, peer->address);
     peer->counters.round_trip_us = 0;
-    for (int i = 0; i < LINKS; i++)
-        if (peer->links[i].client)
-            bus_client_reset(peer->links[i].client);
+    bus_client_reset(peer->links[CONTROL].client);
+    if (peer->links[BULK].client && peer->number != peer->peers->snapshot_receiver)
+        bus_client_reset(peer->links[BULK].client);
+}
+
+static uint64_t silence_ms_of(const struct peer_link *link)
+{
+    uint64_t silence_ms = link->peer->peers->options.silence_ms;
+    return link == &link->peer->links[BULK] ? PEERS_BULK_SILENCES * silence_ms : silence_ms;
 }
 
 static void on_bulk_silent(struct peer *peer)
 {
     struct peer_link *link = &peer->links[BULK];
-    if (bus_client_delivered_bytes(link->client) != link->ping_delivered_bytes)
-        return; /* the connection is slow, but bytes are arriving */
     logger_warning("member_silent", "node_id=%s address=%s connection=bulk", peer->id,
                    peer->address);
     bus_client_reset(link->client);
+}
+
+static void note_round_trip(struct peer *peer, uint64_t us)
+{
+    peer->counters.round_trip_us = us;
+    histogram_add(&peer->round_trips, us);
+    peer->slow_pings = us > PEERS_NEAR_US_MAX ? MIN(peer->slow_pings + 1, PEERS_FAR_PINGS) : 0;
 }
 
 static void on_pong(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
@@ -219,39 +233,41 @@ static void on_pong(void *context, enum bus_end end, uint16_t type, struct wire_
     link->ping_us = 0;
     if (end == BUS_REPLIED && type == PROTO_PONG)
         link->answered_us = sent_us;
-    if (link->answered_us == sent_us && is_control) {
-        peer->counters.round_trip_us = clock_monotonic_us() - sent_us;
-        histogram_add(&peer->round_trips, peer->counters.round_trip_us);
-    }
+    if (link->answered_us == sent_us && is_control)
+        note_round_trip(peer, clock_monotonic_us() - sent_us);
     if (end != BUS_TIMED_OUT || was_paused(link))
         return;
     if (is_control)
         on_control_silent(peer);
-    else
+    else if (bus_client_delivered_bytes(link->client) == link->ping_delivered_bytes)
         on_bulk_silent(peer);
 }
 
-static void link_ping(struct peer_link *link, uint64_t silence_ms_max)
+static void link_ping(struct peer_link *link)
 {
     if (link->ping_us)
         return;
     link->ping_us = clock_monotonic_us();
-    link->ping_due_ms = loop_now_ms(link->peer->peers->options.loop) + silence_ms_max;
+    link->ping_due_ms = loop_now_ms(link->peer->peers->options.loop) + silence_ms_of(link);
     link->ping_delivered_bytes = bus_client_delivered_bytes(link->client);
     if (bus_call(link->client, PROTO_PING, NULL, link->ping_due_ms, on_pong, link))
         link->ping_us = 0;
 }
 
-/* Reports that the bytes of a large entry are arriving. */
+/* Reports that the bytes of a large entry are arriving. The kernel also takes them for a process that
+ * hangs, so they do not keep `bulk` open without `control`. */
 static void bulk_watch(struct peer *peer)
 {
     struct peer_link *link = &peer->links[BULK];
-    uint64_t before_bytes = link->delivered_bytes;
+    uint64_t now_ms = loop_now_ms(peer->peers->options.loop), before_bytes = link->delivered_bytes;
     uint64_t delivered_bytes = bus_client_delivered_bytes(link->client);
     if (delivered_bytes > before_bytes)
         link->delivered_bytes = delivered_bytes;
     if (delivered_bytes >= before_bytes + PEERS_ARRIVED_BYTES_MIN)
         events_on_bytes_arrived(peer->peers->options.raftd, peer->number);
+    if (peer->number == peer->peers->snapshot_receiver && peer->broken_ms &&
+        now_ms - peer->broken_ms > silence_ms_of(link))
+        on_bulk_silent(peer);
 }
 
 /* The member learns the time before any other message, because it may soon lead (consensus/clock.c). */
@@ -276,10 +292,10 @@ void peer_ping(struct peer *peer)
     if (peer_is_up(peer, CONTROL)) {
         send_clock(peer);
         send_etcd_port(peer);
-        link_ping(&peer->links[CONTROL], PEERS_SILENCE_MS_MAX);
+        link_ping(&peer->links[CONTROL]);
     }
     if (peer_is_up(peer, BULK)) {
-        link_ping(&peer->links[BULK], PEERS_BULK_SILENCE_MS_MAX);
+        link_ping(&peer->links[BULK]);
         bulk_watch(peer);
     }
 }
@@ -289,10 +305,25 @@ bool peers_may_have_ended(struct peers *peers, uint64_t number, uint64_t since_u
     struct peer *peer = peers_find(peers, number);
     if (!peer_is_up(peer, CONTROL))
         return peer && peer->broken_ms &&
-               loop_now_ms(peers->options.loop) - peer->broken_ms < PEERS_REFUSAL_MS_MAX;
+               loop_now_ms(peers->options.loop) - peer->broken_ms <
+                   PEERS_REFUSAL_MS_MAX + peer->counters.round_trip_us / 1000;
     struct peer_link *link = &peer->links[CONTROL];
     if (link->answered_us >= since_us)
         return false;
-    link_ping(link, PEERS_SILENCE_MS_MAX);
+    link_ping(link);
     return true;
+}
+
+bool peers_is_far_and_punctual(const struct peers *peers, uint64_t number)
+{
+    const struct peer *peer = peers_find(peers, number);
+    if (!peer || peer->slow_pings < PEERS_FAR_PINGS || !peer_is_up(peer, CONTROL))
+        return false;
+    uint64_t sent_us = peer->links[CONTROL].ping_us;
+    return !sent_us || clock_monotonic_us() - sent_us < 2 * peer->counters.round_trip_us;
+}
+
+void peers_set_snapshot_receiver(struct peers *peers, uint64_t number)
+{
+    peers->snapshot_receiver = number;
 }

@@ -10,6 +10,7 @@
 #include "common/limits.h"
 #include "proto/message.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -85,6 +86,14 @@ static void peer_change_address(struct peer *peer, const char *address)
 
 /* ---- addresses ---- */
 
+/* An attempt that has not failed yet gets time to connect and to greet. */
+static uint64_t address_ms_max(const struct peer *peer)
+{
+    const struct bus_client *client = peer->links[CONTROL].client;
+    bool has_failed = !client || bus_client_dial_code(client) || peer->refusal[0];
+    return has_failed ? PEERS_ADDRESS_MS : 2 * peer->peers->options.silence_ms;
+}
+
 /* The address in the membership may be old, and the address that a member advertises may be wrong.
  * So while a member cannot be reached, both are tried in turn. */
 static void peer_watch_address(struct peer *peer, uint64_t now_ms)
@@ -92,7 +101,7 @@ static void peer_watch_address(struct peer *peer, uint64_t now_ms)
     const char *other =
         strcmp(peer->address, peer->advertised) ? peer->advertised : peer->configured;
     if (!peer->must_reconnect && !peer_is_up(peer, CONTROL) && other[0] &&
-        strcmp(other, peer->address) && now_ms - peer->address_ms >= PEERS_ADDRESS_MS)
+        strcmp(other, peer->address) && now_ms - peer->address_ms >= address_ms_max(peer))
         peer_change_address(peer, other);
 }
 
@@ -483,6 +492,7 @@ struct histogram peers_round_trips(const struct peers *peers, uint64_t number)
 
 int peers_new(struct peers **ret_peers, const struct peers_options *options, struct error *error)
 {
+    assert(options->silence_ms > 0);
     struct peers *peers = memory_new_zeroed(1, sizeof(*peers));
     peers->options = *options;
     peers->boot_epoch = entropy_number();

@@ -27,8 +27,8 @@
  * (common/bus/tls.h).
  *
  * After a partition, TCP would wait for minutes. So a connection on which no answer to a PING
- * arrives within PEERS_SILENCE_MS_MAX is closed and opened again, and an incoming connection is
- * closed if nothing arrives for PEERS_BULK_SILENCE_MS_MAX.
+ * arrives within `silence_ms` is closed and opened again (link.c), and an incoming connection is
+ * closed if nothing arrives for PEERS_BULK_SILENCES times as long.
  *
  * Members can move. If one cannot be reached at the address in the membership, this node also tries
  * the address from its last greeting, or the one that a seed or another member has reported since.
@@ -48,16 +48,17 @@
 #include "raftd/disk/membership.h"
 
 #define PEERS_PING_MS 250u
-#define PEERS_SILENCE_MS_MAX 1000u       /* from a PING to closing the connection */
-#define PEERS_BULK_SILENCE_MS_MAX 10000u /* on `bulk`, where an answer may wait for megabytes */
-/* If the process has ended, connecting fails much sooner. */
+#define PEERS_BULK_SILENCES 10u /* on `bulk`, an answer may wait for megabytes */
+/* If the process has ended, connecting fails within this time and a round trip. */
 #define PEERS_REFUSAL_MS_MAX 100u
+/* A member is far away if so many PINGs in a row have taken longer. A few can be late on a busy machine. */
+#define PEERS_NEAR_US_MAX 10000u
+#define PEERS_FAR_PINGS 8u
 #define PEERS_ARRIVED_BYTES_MIN 4096u /* in PEERS_PING_MS; more than pings and greetings */
-#define PEERS_UNLISTED_MS_MAX 10000u
-#define PEERS_COPY_MS 1000u    /* a member from which something arrived so recently is connected */
-#define PEERS_ABSENCE_MS 5000u /* then it is logged that a member cannot be reached */
-#define PEERS_ADDRESS_MS 2000u /* each of the two addresses is tried for so long */
-#define PEERS_KEYS_MS 500u     /* from one check whether cluster_key_file has changed to the next */
+#define PEERS_UNLISTED_MS_MAX 10000u  /* its next greeting makes it known again */
+#define PEERS_ABSENCE_MS 5000u        /* then it is logged that a member cannot be reached */
+#define PEERS_ADDRESS_MS 2000u        /* each of the two addresses is tried at least so long */
+#define PEERS_KEYS_MS 500u /* from one check whether cluster_key_file has changed to the next */
 
 struct peers;
 struct raftd;
@@ -77,6 +78,7 @@ struct peers_options {
     struct loop *loop;
     const struct config_address *listen; /* raft_addr; an empty host means all local addresses */
     struct cluster_keys *keys;           /* NULL: connections are not encrypted */
+    uint64_t silence_ms;                 /* timeouts_silence_ms */
     struct raftd *raftd;                 /* receives the events */
 };
 
@@ -160,6 +162,10 @@ bool peers_send_entries(struct peers *peers, uint64_t number, struct buffer *ent
  * connection has just broken, or it has not answered a PING since then. This function sends the
  * PING. Returns false if the member has been disconnected for longer. */
 bool peers_may_have_ended(struct peers *peers, uint64_t number, uint64_t since_us);
+/* Whether round trips to this member are long, and no answer to a PING is overdue. */
+bool peers_is_far_and_punctual(const struct peers *peers, uint64_t number);
+/* A snapshot is being sent to this member (0: to none), so `bulk` outlasts a silence of `control`. */
+void peers_set_snapshot_receiver(struct peers *peers, uint64_t number);
 /* A call on `bulk`. Returns the same as bus_call, and BUS_FULL if more than
  * LIMIT_UNCOMMITTED_BYTES_MAX would be queued: the bytes of a call remain in the queue after its
  * deadline. */
@@ -179,8 +185,9 @@ void peers_flush(struct peers *peers);
 
 /* Invites the node at `address` ("host:port"). Tries until the node answers, so it may receive
  * INVITE twice. Calls `fn` once, from the event loop: with the answer, with REFUSED, or with
- * UNREACHABLE at the deadline (the node may have accepted in this case). An earlier invitation
- * ends without a call of its `fn`. -EINVAL: the address is invalid. */
+ * UNREACHABLE at the deadline (the node may have accepted in this case). The lookup of the name, which
+ * the resolver limits, postpones the deadline. An earlier invitation ends without a call of its `fn`.
+ * -EINVAL: the address is invalid. */
 typedef void peers_invited_fn(void *context, const struct invited *invited);
 int peers_invite(struct peers *peers, const char *address, const struct invite *invite,
                  uint64_t deadline_ms, peers_invited_fn *fn, void *context);

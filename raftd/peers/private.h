@@ -42,8 +42,9 @@ struct peer {
     char refusal[128];                     /* the last reason; each is logged once */
     /* When `control` was last connected; 0: its absence was logged. */
     uint64_t up_ms;
-    uint64_t broken_ms; /* when `control` was lost; 0: it is connected, or the process has ended */
-    uint64_t called_ms; /* when it was last connected to this node */
+    uint64_t broken_ms;  /* when `control` was lost; 0: it is connected, or the process has ended */
+    unsigned slow_pings; /* in a row, up to PEERS_FAR_PINGS */
+    uint64_t called_ms;  /* when it was last connected to this node */
     /* A second process with this number, and when it first greeted while the member was connected. */
     uint64_t suspect_epoch, suspect_ms;
     uint64_t copy_epoch; /* of the last process that was proved to be a copy */
@@ -86,6 +87,7 @@ struct caller {
 struct invitation {
     struct bus_client *client; /* NULL: there is no invitation */
     struct loop_timer deadline, end;
+    uint64_t ms_max; /* without the lookup */
     char address[LIMIT_ADDRESS_BYTES_MAX];
     struct invite invite;
     struct invited answer;
@@ -115,6 +117,7 @@ struct peers {
     struct bus_server *server;
     struct peer *list[PEERS_MAX]; /* NULL: free */
     bool has_queued;              /* a message since peers_flush */
+    uint64_t snapshot_receiver;
     struct membership members;
     bool lacks_slot; /* for one of `members` */
     struct loop_timer tick_timer, change_timer;

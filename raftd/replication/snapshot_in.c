@@ -14,7 +14,7 @@
 struct snapshot_in {
     struct snapshot_in_options options;
     uint64_t from; /* the member that sends a snapshot; 0: none */
-    uint64_t index, term;
+    uint64_t index, term, leader_term;
     LIST_HEAD(, passed) passed; /* calls that storaged has not answered yet */
     bool keeps_log;             /* only the store is being replaced */
     bool must_answer_end;       /* the leader waits for the answer to END */
@@ -123,6 +123,27 @@ static bool is_needed(const struct snapshot_in *in, uint64_t index, uint64_t ter
             raft_needs_snapshot(consensus_raft(in->options.consensus), index, term));
 }
 
+static void tell_core(struct snapshot_in *in, uint64_t from, struct snapshot_begin begin)
+{
+    struct raft_message message = {.type = RAFT_SNAPSHOT,
+                                   .from = from,
+                                   .to = consensus_raft(in->options.consensus)->self,
+                                   .term = begin.leader_term,
+                                   .index = begin.index,
+                                   .log_term = begin.term};
+    consensus_message(in->options.consensus, &message);
+}
+
+/* After a stall of the network, this node may have given up its leader, whose chunks then arrive before
+ * the next heartbeat. The core ignores them if there is a later term. */
+static void hear_sender(struct snapshot_in *in, uint64_t from)
+{
+    if (in->from == from && !consensus_raft(in->options.consensus)->leader)
+        tell_core(in, from,
+                  (struct snapshot_begin){
+                      .index = in->index, .term = in->term, .leader_term = in->leader_term});
+}
+
 static int on_begin(struct snapshot_in *in, uint64_t from, struct bus_request *request)
 {
     const struct raft *raft = consensus_raft(in->options.consensus);
@@ -131,13 +152,7 @@ static int on_begin(struct snapshot_in *in, uint64_t from, struct bus_request *r
     int code = snapshot_begin_decode(&request->body, &begin);
     if (code)
         return code;
-    struct raft_message message = {.type = RAFT_SNAPSHOT,
-                                   .from = from,
-                                   .to = raft->self,
-                                   .term = begin.leader_term,
-                                   .index = begin.index,
-                                   .log_term = begin.term};
-    consensus_message(in->options.consensus, &message);
+    tell_core(in, from, begin);
     if (!consensus_takes_snapshots(in->options.consensus) || raft->leader != from ||
         begin.leader_term != raft->hard_state.term || !is_needed(in, begin.index, begin.term))
         return answer(&request->route, PROTO_STATUS_REFUSED,
@@ -145,6 +160,7 @@ static int on_begin(struct snapshot_in *in, uint64_t from, struct bus_request *r
     in->from = from;
     in->index = begin.index;
     in->term = begin.term;
+    in->leader_term = begin.leader_term;
     install_begin_encode(&body, &(struct install_begin){.index = begin.index, .term = begin.term});
     code = pass_or_refuse(in, &request->route, PROTO_INSTALL_BEGIN, &body);
     buffer_free(&body);
@@ -160,6 +176,7 @@ static bool is_expected(const struct snapshot_in *in, uint64_t from)
 static int on_chunk(struct snapshot_in *in, uint64_t from, struct bus_request *request)
 {
     struct buffer body = {0};
+    hear_sender(in, from);
     if (!is_expected(in, from))
         return answer(&request->route, PROTO_STATUS_REFUSED,
                       "there was no matching SNAPSHOT_BEGIN_TO");
@@ -188,6 +205,7 @@ static int on_end(struct snapshot_in *in, uint64_t from, struct bus_request *req
     int code = install_end_decode(&request->body, &end);
     if (code)
         return code;
+    hear_sender(in, from);
     if (!is_expected(in, from) || end.index != in->index || end.term != in->term)
         return answer(&request->route, PROTO_STATUS_REFUSED,
                       "there was no matching SNAPSHOT_BEGIN_TO");

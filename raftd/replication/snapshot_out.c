@@ -152,11 +152,12 @@ static void stream_fail(struct stream *stream, const char *reason)
 static void stream_succeed(struct stream *stream)
 {
     struct snapshot_out *out = stream->out;
+    uint64_t election_ms = consensus_raft(out->options.consensus)->timing.election_ms;
     stream_log(stream, "snapshot_sent", "");
     stream_close(stream);
     *receiver_of(out, stream->member) =
         (struct receiver){.member = stream->member,
-                          .until_ms = stream_now_ms(stream) + SNAPSHOT_OUT_KEEP_MS,
+                          .until_ms = stream_now_ms(stream) + SNAPSHOT_OUT_KEEP_MS(election_ms),
                           .index = stream->end.index};
     consensus_snapshot_sent(out->options.consensus, stream->member, stream->end.index, true);
 }
@@ -381,6 +382,11 @@ bool snapshot_out_is_sending(const struct snapshot_out *out, uint64_t member)
     return out->stream && out->stream->member == member && !out->stream->is_wanted;
 }
 
+uint64_t snapshot_out_receiver(const struct snapshot_out *out)
+{
+    return out->stream ? out->stream->member : 0;
+}
+
 void snapshot_out_stop_all(struct snapshot_out *out)
 {
     struct stream *stream = out->stream;
@@ -400,8 +406,9 @@ static bool receiver_follow(struct receiver *receiver, const struct raft *raft, 
     const struct progress *progress = raft_progress(raft, receiver->member);
     if (now_ms < receiver->until_ms && progress && progress->match > receiver->index) {
         receiver->index = progress->match;
-        receiver->until_ms =
-            progress->match < raft->commit_index ? now_ms + SNAPSHOT_OUT_KEEP_MS : 0;
+        receiver->until_ms = progress->match < raft->commit_index
+                                 ? now_ms + SNAPSHOT_OUT_KEEP_MS(raft->timing.election_ms)
+                                 : 0;
     }
     return now_ms < receiver->until_ms;
 }

@@ -18,6 +18,7 @@
  * a large and busy cluster would need one snapshot after the other. */
 #pragma once
 
+#include "common/timeouts.h"
 #include "raftd/peers/peers.h"
 #include "raftd/replication/feed.h"
 #include "raftd/replication/snapshot_in.h"
@@ -26,11 +27,14 @@
  * a chunk with a large value is sent alone and does not share its time limit with others. */
 #define SNAPSHOT_OUT_WINDOW 4u
 #define SNAPSHOT_OUT_WINDOW_BYTES (1u << 20)
-#define SNAPSHOT_OUT_CHUNK_MS_MAX 20000u /* the time that a member has for one chunk */
+/* The time for one chunk, as in the receiver's storaged. A window needs 0.2 Mbit/s for this, and the
+ * largest value 2.3. The connection to a member that has failed ends by itself (peers/link.c). */
+#define SNAPSHOT_OUT_CHUNK_MS_MAX 60000u
 #define SNAPSHOT_OUT_END_MS_MAX SNAPSHOT_IN_END_MS_MAX
 #define SNAPSHOT_OUT_IDLE_MS_MAX 900000u /* storaged ends a view that is not read for so long */
 #define SNAPSHOT_OUT_PAUSE_MS 1000u
-#define SNAPSHOT_OUT_KEEP_MS 20000u /* the log waits so long for a receiver that takes no entries */
+/* The log waits so long for a receiver that takes no entries. */
+#define SNAPSHOT_OUT_KEEP_MS(election_ms) timeouts_with_stall_ms(election_ms, 20000u)
 #define SNAPSHOT_OUT_KEEP_BYTES_MAX (8ull << 30) /* then the log has 512 open files */
 
 struct snapshot_out;
@@ -50,6 +54,8 @@ void snapshot_out_begin(struct snapshot_out *out, uint64_t member);
  * returns false for it. */
 void snapshot_out_begin_wanted(struct snapshot_out *out, uint64_t member);
 bool snapshot_out_is_sending(const struct snapshot_out *out, uint64_t member);
+/* The member that gets a snapshot now, for either reason; 0: none. */
+uint64_t snapshot_out_receiver(const struct snapshot_out *out);
 /* This node is not the leader any more. */
 void snapshot_out_stop_all(struct snapshot_out *out);
 /* The arguments of consensus_keep_after. Call the first in each turn: it notes the members' progress. */

@@ -1,5 +1,6 @@
 #include "raftd/requests/lease_barrier.h"
 
+#include "common/timeouts.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -55,9 +56,9 @@ static void begin(struct lease_barrier *barrier, uint64_t number, uint64_t leade
     barrier->members_term = raft->hard_state.term;
 }
 
-static void note_question(struct party *party)
+static void note_question(struct party *party, uint64_t unanswered_max)
 {
-    if (party->unanswered < BARRIER_UNANSWERED_MAX)
+    if (party->unanswered < unanswered_max)
         party->unanswered++;
     else
         party->is_awaited = false;
@@ -75,11 +76,16 @@ static void note_answer(const struct lease_barrier *barrier, struct party *parti
     }
 }
 
+static uint64_t member_silence_ms(const struct lease_barrier_options *options)
+{
+    return timeouts_silence_ms(consensus_raft(options->consensus)->timing.election_ms);
+}
+
 /* Heartbeats often show a failure before the first question does. */
 static bool can_answer(const struct lease_barrier_options *options, uint64_t member)
 {
     const struct progress *progress = raft_progress(consensus_raft(options->consensus), member);
-    return progress && progress->silence_ms < (uint64_t)BARRIER_UNANSWERED_MAX * BARRIER_ASK_MS &&
+    return progress && progress->silence_ms < member_silence_ms(options) &&
            peers_version(options->peers, member) != 0;
 }
 
@@ -90,7 +96,7 @@ static void ask(struct lease_barrier *barrier)
     for (struct party *front = barrier->fronts; front < barrier->fronts + FRONTS_MAX; front++) {
         if (!front->is_awaited)
             continue;
-        note_question(front);
+        note_question(front, BARRIER_UNANSWERED_MAX);
         if (!bus_server_cast(*options->server, front->name, PROTO_BARRIER,
                              barrier_message(&question)))
             *front = (struct party){0};
@@ -100,7 +106,7 @@ static void ask(struct lease_barrier *barrier)
         member->is_awaited = member->is_awaited && can_answer(options, member->name);
         if (!member->is_awaited)
             continue;
-        note_question(member);
+        note_question(member, member_silence_ms(options) / BARRIER_ASK_MS);
         peers_send_barrier(options->peers, member->name, &question);
     }
     barrier->asks++;

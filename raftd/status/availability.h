@@ -12,7 +12,7 @@
 /* How long a greeting from another cluster counts. Its members repeat it more than once a second; a
  * single forged one stops the node for no longer than this. */
 #define AVAILABILITY_CLAIM_MS 30000u
-/* After so long without a majority, this is logged. Elections are shorter. */
+/* After so long without a majority, this is logged. Elections are shorter by default. */
 #define AVAILABILITY_MAJORITY_MS 2000u
 
 struct availability;

@@ -30,7 +30,7 @@
 #include "storaged/tree/bulk.h"
 
 #define INSTALL_TEMPORARY_PATH DATADIR_TREE_PATH BULK_SUFFIX
-#define INSTALL_MS_MAX 60000u /* without a message: the snapshot is abandoned */
+#define INSTALL_MS_MAX 60000u /* without a message; then the sender has given up, too */
 /* Messages that the worker has not handled yet, each with a copy of its body. The next one is
  * refused. The sender has at most 4 chunks on their way. */
 #define INSTALL_STEPS_MAX 8u

@@ -16,7 +16,8 @@
 
 /* raftd is made to call again after a quarter of the time until the next lease is due, but not more
  * often than this, and may need POLL_LATE_MS for it. So much of a stall counts. Together, the two
- * are less than the shortest lease has left when it is renewed. */
+ * are less than the shortest lease has left when it is renewed. So they cannot grow with the round trip;
+ * a longer one makes leases end later. */
 #define POLL_MS_MIN 200u
 #define POLL_LATE_MS 250u
 #define LOGGED_MS_MIN 2000u /* stalls are logged when they add up to this */

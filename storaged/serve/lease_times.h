@@ -21,7 +21,8 @@
 #include "storaged/store/leases.h"
 
 /* The unit of the times at which deadlines and the clock are saved. A new leader also gives each
- * saved lease at least this time, so that its client can find the leader. */
+ * saved lease at least this time, so that its client can find the leader. The election itself, however
+ * long, does not count. */
 #define LEASE_TIMES_STEP_MS 5000u
 
 struct lease_times;

@@ -19,7 +19,8 @@
 
 /* When a lease gets the lock after waiting for it, the node of its client renews it at once, and then
  * answers the client. If nobody does so in this time, the client has left or its node has failed, and
- * the next one gets the lock. */
+ * the next one gets the lock. This takes one or two round trips. It cannot depend on a setting, because
+ * all members must store the same time. */
 #define LOCK_CLAIM_MS_MAX 2000u
 /* Larger steps would make it less likely that a queue repeats an id after a rollback, but reach
  * LEASE_SEEDED_ID_MAX sooner. That takes over 200 million clients during which the lock is never free.

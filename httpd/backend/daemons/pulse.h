@@ -7,7 +7,7 @@
 #include "httpd/backend/front_state.h"
 
 #define PULSE_MS 500u
-#define PULSE_SILENCE_MS_MAX 1000u
+#define PULSE_SILENCE_MS_MAX 1000u /* the call does not leave this machine */
 
 /* A call was sent to raftd. */
 void pulse_on_call(struct front *front);

@@ -16,7 +16,8 @@
 /* ---- the table ---- */
 
 /* All rows of a process together fit into the LIMIT_BUS_CALLS_MAX of its connection, whichever of
- * them a front end uses. */
+ * them a front end uses. Only calls for the leader leave this machine. Their times are those that clients
+ * are promised (common/limits.h), or barrier_timeout. */
 #define RAFTD(call, reply) PROTO_##call, PROTO_##reply, UPSTREAM_RAFTD
 #define STORAGED(call, reply) PROTO_##call, PROTO_##reply, UPSTREAM_STORAGED
 #define CHANGES true

@@ -39,6 +39,7 @@ struct bus_client {
     char url[LIMIT_URL_BYTES_MAX];
     struct buffer hello;
     bool is_up, is_reset;
+    uint64_t began_ms;
     struct call calls[LIMIT_BUS_CALLS_MAX];
 };
 
@@ -243,6 +244,7 @@ int bus_client_new(struct bus_client **ret_client, const struct bus_client_optio
     unsigned slot = 0;
     (void)error;
     client->options = *options;
+    client->began_ms = loop_now_ms(options->loop);
     snprintf(client->url, sizeof(client->url), "%s", options->url);
     buffer_append(&client->hello, options->hello, options->hello_bytes);
     while (clients[slot])
@@ -350,6 +352,11 @@ uint64_t bus_client_delivered_bytes(const struct bus_client *client)
 {
     (void)client;
     return 0;
+}
+
+uint64_t bus_client_tried_ms(const struct bus_client *client)
+{
+    return loop_now_ms(client->options.loop) - client->began_ms;
 }
 
 int bus_client_dial_code(const struct bus_client *client)

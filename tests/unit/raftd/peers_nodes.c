@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 struct loop *loop;
+uint64_t nodes_silence_ms = 1000;
 struct node nodes[NODES_MAX];
 
 void turn_for(uint64_t ms)
@@ -191,8 +192,10 @@ void node_open(struct node *node)
 {
     struct error error = {""};
     node->listen.port = node->port;
-    struct peers_options options = {
-        .loop = loop, .listen = &node->listen, .raftd = (struct raftd *)node};
+    struct peers_options options = {.loop = loop,
+                                    .listen = &node->listen,
+                                    .silence_ms = nodes_silence_ms,
+                                    .raftd = (struct raftd *)node};
     snprintf(node->self.raft_address, sizeof(node->self.raft_address), "127.0.0.1:%u",
              node->advertised);
     ck_assert_msg(peers_new(&node->peers, &options, &error) == 0, "%s", error.text);

@@ -15,6 +15,7 @@
 #define FIRST_NUMBER 101u /* the member number of nodes[0] */
 
 extern struct loop *loop;
+extern uint64_t nodes_silence_ms; /* for node_open; a second */
 
 struct node {
     struct peers *peers; /* NULL: the node is not running */

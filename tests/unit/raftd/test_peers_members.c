@@ -291,7 +291,8 @@ START_TEST(test_peers_address_in_use_is_named)
     struct error error = {""};
     char want[64];
     nodes_start(2);
-    struct peers_options options = {.loop = loop, .listen = &nodes[0].listen};
+    struct peers_options options = {
+        .loop = loop, .listen = &nodes[0].listen, .silence_ms = nodes_silence_ms};
     ck_assert_int_eq(peers_new(&second, &options, &error), -EADDRINUSE);
     snprintf(want, sizeof(want), "cannot listen on tcp://127.0.0.1:%u: Address already in use",
              nodes[0].port);

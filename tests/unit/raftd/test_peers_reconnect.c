@@ -100,8 +100,8 @@ START_TEST(test_peers_partition_is_noticed_and_heals)
             proxy_set_mode(&proxies[i], PROXY_SWALLOW);
         WAIT_FOR(!node_is_connected(0, 1) && !node_is_connected(1, 0));
         uint64_t noticed_ms = clock_monotonic_ms() - before_ms;
-        ck_assert_uint_ge(noticed_ms, PEERS_SILENCE_MS_MAX / 4); /* short delays are tolerated */
-        TIMING_BOUND(noticed_ms, <, PEERS_SILENCE_MS_MAX + PEERS_PING_MS + 1500);
+        ck_assert_uint_ge(noticed_ms, nodes_silence_ms / 4); /* short delays are tolerated */
+        TIMING_BOUND(noticed_ms, <, nodes_silence_ms + PEERS_PING_MS + 1500);
         turn_for(round * 400);
         before_ms = clock_monotonic_ms();
         for (unsigned i = 0; i < 2; i++)

@@ -127,7 +127,7 @@ static void expect_member_comes_back(enum stranger kind)
     node_open(&nodes[1]);
     while (!nodes_are_connected(0, 1)) {
         ck_assert_uint_lt(clock_monotonic_ms() - before_ms,
-                          timing_wait_ms(PEERS_BULK_SILENCE_MS_MAX / 2));
+                          timing_wait_ms(PEERS_BULK_SILENCES * nodes_silence_ms / 2));
         close(stranger_connects(kind));
     }
     for (unsigned i = 0; i < STRANGERS; i++)

@@ -315,6 +315,22 @@ START_TEST(test_snapshot_in_unneeded_or_not_from_the_leader_is_refused)
 }
 END_TEST
 
+START_TEST(test_snapshot_in_continues_after_a_stall_unless_the_term_has_ended)
+{
+    begin();
+    take(1);
+    raft.leader = 0;
+    ck_assert_int_eq(leader_gives(LEADER, 20), 0);
+    ck_assert_uint_eq(world.answers[20], 0);
+    storaged_takes(PROTO_INSTALL_CHUNK);
+    raft.leader = 0;
+    raft.hard_state.term++;
+    ck_assert_int_eq(leader_gives(LEADER, 21), 0);
+    ck_assert_uint_eq(world.reply.status, PROTO_STATUS_REFUSED);
+    end();
+}
+END_TEST
+
 START_TEST(test_snapshot_in_another_sender_leader_or_end_is_refused)
 {
     begin();
@@ -422,6 +438,7 @@ UNIT_MAIN("snapshot_in", test_snapshot_in_repair_keeps_the_log_and_needs_the_ans
           test_snapshot_in_end_is_answered_when_the_store_has_reported,
           test_snapshot_in_end_without_an_answer_requests_the_status,
           test_snapshot_in_unneeded_or_not_from_the_leader_is_refused,
+          test_snapshot_in_continues_after_a_stall_unless_the_term_has_ended,
           test_snapshot_in_another_sender_leader_or_end_is_refused,
           test_snapshot_in_disconnected_or_silent_storaged_is_reported,
           test_snapshot_in_invalid_bodies_are_refused)

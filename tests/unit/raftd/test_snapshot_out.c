@@ -404,7 +404,7 @@ START_TEST(test_snapshot_out_pause_and_kept_entries_end)
         run(false);
         ck_assert_uint_eq(world.sent_ok, sent);
     }
-    now_ms += SNAPSHOT_OUT_KEEP_MS - 1;
+    now_ms += SNAPSHOT_OUT_KEEP_MS(raft.timing.election_ms) - 1;
     ck_assert_uint_eq(snapshot_out_keep_after(out), INDEX);
     now_ms++;
     ck_assert_uint_eq(snapshot_out_keep_after(out), UINT64_MAX);
@@ -426,11 +426,11 @@ START_TEST(test_snapshot_out_keeps_the_log_until_the_member_has_caught_up)
         ck_assert_uint_eq(snapshot_out_keep_bytes(out), LIMIT_LOG_HELD_BYTES + 6 * 100);
         snapshot_out_begin(out, MEMBER + 1); /* its view is not open yet */
         for (*match = INDEX + 1; *match < raft.commit_index; ++*match) {
-            now_ms += SNAPSHOT_OUT_KEEP_MS - 1;
+            now_ms += SNAPSHOT_OUT_KEEP_MS(raft.timing.election_ms) - 1;
             ck_assert_uint_eq(snapshot_out_keep_after(out), *match);
         }
         *match -= stalls;
-        now_ms += stalls ? SNAPSHOT_OUT_KEEP_MS : 0;
+        now_ms += stalls ? SNAPSHOT_OUT_KEEP_MS(raft.timing.election_ms) : 0;
         ck_assert_uint_eq(snapshot_out_keep_after(out), UINT64_MAX);
         end();
     }

@@ -55,7 +55,7 @@ START_TEST(test_promotion_keeps_the_quorum)
     world_advance(2 * STEP_MS);
     members.disconnected = OTHER;
     struct call *call = edit(MEMBER_PROMOTE, 77, 0);
-    world_advance(QUORUM_CHECK_MS_MAX + STEP_MS);
+    world_advance(QUORUM_CHECK_MS_MAX(STEP_MS) + STEP_MS);
     expect_refusal(call, "unhealthy cluster: ");
     ck_assert(!membership_server(current(), OTHER)->voter);
     world_stop();

@@ -64,16 +64,19 @@ END_TEST
 
 START_TEST(test_time_of_a_change)
 {
-    config.election_timeout_ms = 4 * CHANGES_MS_MAX;
+    config.election_timeout_ms = 100 * ELECTION_MS; /* so this node stays the leader */
+    uint64_t ms_max = CHANGES_MS_MAX(config.election_timeout_ms);
+    ck_assert_uint_gt(ms_max, CHANGES_MS_MAX(ELECTION_MS));
+    ck_assert_uint_lt(CHANGES_MS_MAX(600000), LIMIT_MEMBERS_MS_MAX);
     world_start(3);
     members.stored_max = core()->terms.last_index;
     struct call *first = call_remove(OTHER);
-    world_advance(CHANGES_MS_MAX - 1);
+    world_advance(ms_max - 1);
     ck_assert_uint_eq(first->status, PENDING);
     world_advance(1);
     ck_assert_uint_eq(first->status, PROTO_STATUS_UNKNOWN);
     struct call *second = call_remove(OTHER + 1);
-    world_advance(CHANGES_MS_MAX);
+    world_advance(ms_max);
     ck_assert_uint_eq(second->status, PROTO_STATUS_BUSY);
     members.stored_max = UINT64_MAX;
     world_advance(ELECTION_MS);
@@ -134,7 +137,7 @@ START_TEST(test_quorum_check_postpones_a_promotion)
     members.down = 1u << 3;
     members.disconnected = 4;
     struct call *call = call_join(4);
-    world_advance(3ull * QUORUM_CHECK_MS_MAX);
+    world_advance(3ull * QUORUM_CHECK_MS_MAX(STEP_MS));
     ck_assert_uint_eq(raft_progress(core(), 4)->match, core()->terms.last_index);
     ck_assert(!member(4)->voter);
     ck_assert_uint_eq(call->status, PENDING);
@@ -150,14 +153,14 @@ END_TEST
 /* n3 has a new disk, and n2 fails before the leader notices its silence. */
 START_TEST(test_quorum_check_refuses_a_replacement)
 {
-    config.election_timeout_ms = 4 * QUORUM_CHECK_MS_MAX;
+    config.election_timeout_ms = 4 * QUORUM_CHECK_MS_MAX(STEP_MS);
     world_start(3);
     members.down = 1u << 3;
     members.new_disk = 9;
     world_advance(config.election_timeout_ms + STEP_MS);
     members.down |= 1u << OTHER;
     struct call *call = call_join(3);
-    world_advance(QUORUM_CHECK_MS_MAX - 1);
+    world_advance(QUORUM_CHECK_MS_MAX(STEP_MS) - 1);
     ck_assert_uint_eq(call->status, PENDING);
     world_advance(1);
     ck_assert_uint_eq(call->status, PROTO_STATUS_REFUSED);
