@@ -59,10 +59,19 @@ static bool may_hold(const struct router *router, const struct request *request)
            waited_ms <= ROUTER_HELD_MS_MAX;
 }
 
+/* Whether the leader's process may have ended, so that a request that is sent now could not be retried.
+ * A near leader must answer a PING first. For a far one, that would cost each write a third round trip,
+ * so the regular PINGs have to do. */
+static bool doubts_leader(const struct router *router, const struct request *request)
+{
+    struct peers *peers = router->options.peers;
+    return !peers_is_far_and_punctual(peers, router->raft->leader) &&
+           peers_may_have_ended(peers, router->raft->leader, request->arrived_us);
+}
+
 /* Whether a request must wait: either this node is transferring leadership, so it accepts no commands
  * now; or the leader was lost or this process was started a moment ago, so a leader will be known
- * soon; or the leader cannot be reached; or it has not answered a PING since the request arrived, so
- * its process may have ended, and the request could not be retried. */
+ * soon; or the leader cannot be reached, or its process may have ended. */
 static bool must_hold(const struct router *router, const struct request *request)
 {
     const struct router_options *options = &router->options;
@@ -78,8 +87,7 @@ static bool must_hold(const struct router *router, const struct request *request
                loop_now_ms(options->loop) - router->lost_ms < election_ms_max(router);
     bool is_forwarded = is_forwardable(router, request);
     bool survives_leader = is_forwarded && rule_of(router, request)->retry == IF_LOST;
-    return (!survives_leader &&
-            peers_may_have_ended(options->peers, raft->leader, request->arrived_us)) ||
+    return (!survives_leader && doubts_leader(router, request)) ||
            (is_forwarded && !peers_counters(options->peers, raft->leader).is_connected);
 }
 
@@ -188,10 +196,8 @@ static void forward(struct router *router, struct request *request)
     request = request_keep(request, term);
     request->router = router;
     request->entry_term = term;
-    /* A request that must not get lost only goes to a leader that has answered a PING since it
-     * arrived. */
     int outcome = BUS_DOWN;
-    if (rule->retry == IF_LOST || !peers_may_have_ended(peers, leader, request->arrived_us))
+    if (rule->retry == IF_LOST || !doubts_leader(router, request))
         outcome = (rule->size == LARGE ? peers_call : peers_call_small)(
             peers, leader, PROTO_FORWARD, &request->message,
             loop_now_ms(router->options.loop) + rule->ms_max, on_reply, request);
