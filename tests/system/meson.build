@@ -144,6 +144,7 @@ long_cases = {
     'clients/test_repeats': [],
     'clients/test_watch': ['test_watch_sees_every_change_once'],
     'clients/test_watch_liveness': ['test_idle_shell_reports_nothing'],
+    'cluster/test_failover': ['test_failover_is_not_caused_by_a_large_entry_on_a_slow_network'],
     'cluster/test_moved': ['test_moved_members_find_each_other'],
     'cluster/test_scaling': ['test_scaling_converges_after_quick_changes'],
     'cluster/test_seeds': ['test_seeds_nodes_that_start_at_random_form_one_cluster'],
@@ -162,8 +163,7 @@ long_cases = {
     'clients/test_scan': ['test_scan_of_all_keys_delays_no_write'],
     'clients/test_slow': ['test_slow_connections_are_closed_and_do_not_delay_others'],
     'clients/test_tokens': ['test_tokens_deleted_ones_write_nothing', 'test_tokens_wrong_ones_do_not_slow_down_other_clients'],
-    'cluster/test_failover': ['test_failover_does_not_wait_for_an_election_timeout',
-      'test_failover_is_not_caused_by_a_large_entry_on_a_slow_network'],
+    'cluster/test_failover': ['test_failover_does_not_wait_for_an_election_timeout'],
     'cluster/test_snapshot_join': ['test_snapshot_join_idle_and_busy'],
     'operation/test_backup': ['test_backup_of_a_follower_under_load_is_one_state'],
   },
@@ -231,6 +231,12 @@ foreach name : ['Bootstrap', 'Seeds', 'Files']
   test('formation_' + name.to_lower(), find_program('cluster/formation.py'), suite: 'integration', timeout: 300,
     depends: binaries, args: [meson.project_build_root(), name])
 endforeach
+
+slow_links = find_program('cluster/slow_links.py')
+test('slow_links', slow_links, suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root(), 'Distance', 'Stalls', 'Invitation'])
+test('slow_links_nightly', slow_links, suite: ['nightly', 'faults'], timeout: 1800, depends: binaries,
+  args: [meson.project_build_root(), 'Outage', 'GreatDistance', 'Replacement'])
 
 foreach path : ['operation/in_pod', 'clients/wrong_scheme']
   test(fs.name(path), find_program(path + '.py'), suite: 'integration', timeout: 300, depends: binaries,

@@ -114,10 +114,10 @@ class Node(Member):
     def pid(self, daemon):
         return int((self.data / f"run/{daemon}.lock").read_text())
 
-    def restore(self, backup):
+    def restore(self, backup, *flags):
         """Creates the data directory, and returns what the command prints."""
         command = [f"{self.build}/conure-launch", "restore", backup, f"--node-id={self.name}",
-                   f"--data-dir={self.data}", f"--raft-addr={self.raft}"]
+                   f"--data-dir={self.data}", f"--raft-addr={self.raft}", *flags]
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         assert done.returncode == 0, done.stdout
         return done.stdout
