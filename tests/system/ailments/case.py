@@ -56,7 +56,7 @@ def wait_until_cured(scene):
 
 def losses_of(scene, clients):
     for client in clients:
-        client.stop()
+        client.stop_writing()
     deadline = time.monotonic() + BOUND_S  # for the last events
     while True:
         losses = wait_for("the keys", lambda: {client.name: client.losses(scene.healthy) for client in clients})

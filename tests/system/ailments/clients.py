@@ -35,7 +35,7 @@ class Client:
     """A subclass has `connect`, `events`, which yields keys, and `send`, which returns "ok", "missing" or an error."""
 
     def __init__(self, nodes):
-        self.nodes, self.is_stopping, self.threads = nodes, False, []
+        self.nodes, self.is_writing, self.writer = nodes, True, None
         self.begun, self.written, self.watched = {}, [], []  # the time for each key, and two lists of keys
         self.disturbances = []  # the time of the end, the activity and the result
         self.last_good = dict.fromkeys(ACTIVITIES, 0.0)  # the time of the beginning
@@ -46,12 +46,11 @@ class Client:
         in_background(self.watch)
 
     def start(self):
-        self.threads = [in_background(self.repeat, verb) for verb in ("write", "read", "renew")]
+        self.writer, *_ = [in_background(self.repeat, verb) for verb in ("write", "read", "renew")]
 
-    def stop(self):
-        self.is_stopping = True
-        for thread in self.threads:
-            thread.join()
+    def stop_writing(self):
+        self.is_writing = False
+        self.writer.join()
 
     def note(self, activity, begun, result):
         now = time.monotonic()
@@ -61,7 +60,7 @@ class Client:
             self.disturbances.append((now, activity, f"{' '.join(result.split())} after {now - begun:.1f} s"))
 
     def repeat(self, verb):
-        while not self.is_stopping:
+        while self.is_writing or verb != "write":
             time.sleep(random.uniform(*PAUSE_S))
             key, begun = self.written[-1] if self.written else self.held.decode(), time.monotonic()
             if verb == "write":
