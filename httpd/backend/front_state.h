@@ -38,10 +38,11 @@ struct pulse {
 
 /* Decides whether clients are sent away (diversion.h). */
 struct diversion {
+    uint8_t kind;         /* of the availability; with another one, the sum begins again */
     bool has_trouble;     /* in the last turn */
     uint64_t seen_ms;     /* when it last had */
     uint64_t trouble_ms;  /* the sum since the node has last healed */
-    bool is_sick;         /* the sum has reached the patience */
+    bool is_sick;         /* a member whose sum has reached the patience */
     struct reason reason; /* of the last trouble */
     struct loop_timer timer;
 };

@@ -3,6 +3,7 @@
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/reads/reads.h"
+#include "httpd/backend/status/diversion.h"
 #include "proto/message.h"
 
 #include <stdlib.h>
@@ -83,7 +84,8 @@ bool refresh_hold(struct request *request)
     front->is_refreshing = true;
     request_stop_waiting(request);
     request_move(request, &front->refresh->waiting);
-    request_set_timeout(request, front->config->barrier_timeout_ms, on_timeout);
+    request_set_timeout(request, diversion_wait_ms(front, front->config->barrier_timeout_ms),
+                        on_timeout);
     loop_again(front->loop);
     return true;
 }

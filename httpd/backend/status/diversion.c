@@ -85,13 +85,14 @@ bool diversion_at_turn_end(struct front *front)
     struct diversion *diversion = &front->diversion;
     const struct availability_state *state = &front->availability.state;
     bool is_member = state->kind == AVAILABILITY_MEMBER, was_sick = diversion->is_sick;
-    const struct reason *trouble = is_member ? find_trouble(front) : NULL;
-    if (!is_member || shares_election(front)) {
+    const struct reason *trouble = is_member ? find_trouble(front) : diversion_reason(front);
+    if (state->kind != diversion->kind || (is_member && shares_election(front))) {
+        diversion->kind = state->kind;
         diversion->trouble_ms = 0;
         diversion->has_trouble = false;
     }
-    diversion->is_sick = add_up(front, trouble);
-    if (trouble)
+    diversion->is_sick = add_up(front, trouble) && is_member;
+    if (trouble && is_member)
         explain(&diversion->reason, trouble);
     if (diversion->is_sick != was_sick && is_member)
         log_change(diversion_reason(front));
@@ -104,7 +105,7 @@ uint64_t diversion_wait_ms(const struct front *front, uint64_t ms)
     const struct diversion *diversion = &front->diversion;
     if (!diversion->has_trouble)
         return ms;
-    uint64_t left_ms = diversion->is_sick ? 0 : patience_ms(front) - diversion->trouble_ms;
+    uint64_t left_ms = patience_ms(front) - MIN(patience_ms(front), diversion->trouble_ms);
     return MIN(ms, left_ms + front->config->election_timeout_ms / 4);
 }
 

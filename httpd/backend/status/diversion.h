@@ -17,8 +17,8 @@
 
 /* Call before liveness_at_turn_end. Returns whether the node has just become sick. */
 bool diversion_at_turn_end(struct front *front);
-/* For how long a read may wait, instead of `ms`. In trouble, that is only until clients are sent away,
- * and from then on just long enough for a node that can still serve it. */
+/* For how long a read may wait, instead of `ms`. In trouble, or outside the cluster, that is for the rest of
+ * the patience, and from then on just long enough for a node that can still serve it. */
 uint64_t diversion_wait_ms(const struct front *front, uint64_t ms);
 /* Why clients are sent away. NULL: they are not. */
 const struct reason *diversion_reason(const struct front *front);

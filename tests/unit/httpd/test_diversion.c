@@ -180,6 +180,11 @@ START_TEST(test_reads_do_not_outwait_the_patience)
     ck_assert_uint_eq(diversion_wait_ms(&front, 100), 100);
     ck_assert(diverts_after(PATIENCE_MS));
     ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 250);
+    front.availability.state.kind = AVAILABILITY_LEARNING;
+    ck_assert(diverts_after(0));
+    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), PATIENCE_MS + 250);
+    ck_assert(diverts_after(PATIENCE_MS));
+    ck_assert_uint_eq(diversion_wait_ms(&front, 9000), 250);
 }
 END_TEST
 
