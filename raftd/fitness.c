@@ -53,10 +53,10 @@ static uint64_t late_ms(const struct raftd *raftd)
     return MAX(raftd->config->election_timeout_ms, FITNESS_LATE_MS_MIN);
 }
 
-/* A hung storaged is replaced as soon as a hung raftd would be. */
+/* A storaged that hangs or crashes in a loop is replaced as soon as a hung raftd would be. */
 bool fitness_is_storaged_late(const struct raftd *raftd)
 {
-    return feed_silence_ms(raftd->feed) >= late_ms(raftd);
+    return MAX(feed_silence_ms(raftd->feed), feed_outage_ms(raftd->feed)) >= late_ms(raftd);
 }
 
 bool fitness_is_disk_late(const struct raftd *raftd)

@@ -12,7 +12,8 @@
 
 /* Between two reports, and two probes of storaged, unless the health changes. */
 #define FITNESS_REPORT_MS 500u
-/* An older report is ignored: release 0.5 reports only to its leader, and a link can fail in one direction. */
+/* An older report is ignored: release 0.5 reports only to its leader, and a link can fail in one direction.
+ * On a bad network, that only means that a connected member counts as healthy. */
 #define FITNESS_REPORT_MS_MAX (4 * FITNESS_REPORT_MS)
 /* storaged or the disk is late after an election timeout, but may need so long for a batch of large entries. */
 #define FITNESS_LATE_MS_MIN 1000u

@@ -55,7 +55,8 @@ struct feed {
     struct feed_call calls[FEED_CALLS_MAX];
     unsigned calls_count;
     struct hello storaged; /* its last greeting; zeros: there was none */
-    uint64_t down_since_ms;
+    uint64_t down_since_ms, up_since_ms;
+    uint64_t outages_ms;      /* the earlier ones of a crash loop, together */
     uint64_t silent_since_ms; /* an answer is due since then; 0: none is */
     struct loop_timer ask_timer, idle_timer;
     const struct format *format; /* of the next message: APPLY or APPLY_AND_ANSWER */
@@ -491,6 +492,8 @@ static void feed_on_up(void *context)
 {
     struct feed *feed = context;
     feed->state = FEED_ASKING;
+    feed->up_since_ms = loop_now_ms(feed->options.loop);
+    feed->outages_ms += feed->up_since_ms - feed->down_since_ms;
     logger_info("storaged_connected", "calls_in_flight=%u", feed->calls_count);
     feed_ask(feed);
 }
@@ -502,6 +505,8 @@ static void feed_on_down(void *context)
     feed->asked = feed->must_send_again = false;
     feed->silent_since_ms = 0;
     feed->down_since_ms = loop_now_ms(feed->options.loop);
+    if (feed->down_since_ms - feed->up_since_ms >= FEED_STABLE_MS)
+        feed->outages_ms = 0;
     loop_timer_cancel(feed->options.loop, &feed->ask_timer);
     logger_warning("storaged_disconnected", "applied_index=%llu",
                    (unsigned long long)feed->applied_index);
@@ -561,6 +566,12 @@ bool feed_is_responsive(const struct feed *feed)
     if (!feed_is_up(feed))
         return now_ms - feed->down_since_ms < FEED_DISCONNECTED_MS_MAX;
     return !feed->is_unusable && feed_silence_ms(feed) < FEED_SILENCE_MS_MAX;
+}
+
+uint64_t feed_outage_ms(const struct feed *feed)
+{
+    uint64_t now_ms = loop_now_ms(feed->options.loop);
+    return feed_is_up(feed) ? 0 : feed->outages_ms + now_ms - feed->down_since_ms;
 }
 
 uint64_t feed_silence_ms(const struct feed *feed)
