@@ -13,6 +13,21 @@ static bool has_local_reads(const struct front *front)
            strcmp(ailment, reason_storaged_down) != 0 && strcmp(ailment, reason_state_differs) != 0;
 }
 
+static bool has_only_serializable(const struct etcd_request_op *ops, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!ops[i].request_range || !ops[i].request_range->serializable)
+            return false;
+    return true;
+}
+
+static bool is_serializable(const struct etcd_txn_request *txn)
+{
+    return txn->success_count + txn->failure_count &&
+           has_only_serializable(txn->success, txn->success_count) &&
+           has_only_serializable(txn->failure, txn->failure_count);
+}
+
 static bool is_for_this_node(const struct request *request, const void *message)
 {
     /* Go's client repeats a failed MemberList or Authenticate at another endpoint by itself. */
@@ -23,6 +38,8 @@ static bool is_for_this_node(const struct request *request, const void *message)
     if (!strcmp(path, "/etcdserverpb.KV/Range") || !strcmp(path, "/etcdserverpb.KV/RangeStream"))
         return ((const struct etcd_range_request *)message)->serializable &&
                has_local_reads(request->front);
+    if (!strcmp(path, "/etcdserverpb.KV/Txn"))
+        return is_serializable(message) && has_local_reads(request->front);
     for (unsigned i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
         if (!strncmp(path, prefixes[i], strlen(prefixes[i])))
             return true;

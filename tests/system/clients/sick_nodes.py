@@ -104,6 +104,8 @@ class Daemons(Base):
             wait_until_diverting(self.node)
             self.check_not_ready(self.node)
             self.assertEqual(output_of(*etcdctl([self.node], "get", "k", "--consistency=s")), "k\nold")
+            stale = [{"request_range": {"key": b"k", "serializable": True}}]
+            self.assertEqual(Grpc(self.node.etcd).call("Txn", success=stale).responses[0].response_range.count, 1)
             self.assertIn("no leader", output_of(*etcdctl([self.node], "endpoint", "status")))
             self.assertEqual(self.node.ask("GET", "/kv/k?stale=true"), "old")
             self.leader.kill()
