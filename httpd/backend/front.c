@@ -23,6 +23,7 @@
 #include "httpd/backend/writes/upgrade.h"
 #include "httpd/backend/writes/writes.h"
 #include "httpd/http/server.h"
+#include "httpd/http/share.h"
 
 #include <unistd.h>
 
@@ -182,6 +183,7 @@ static void on_drained(void *context)
 
 void front_drain(struct front *front)
 {
+    share_own()->started_ms = 0;
     if (front->admin_server.admission.regular_max)
         server_drain(&front->admin_server, NULL, NULL); /* the end does not wait for it */
     server_drain(&front->server, on_drained, front);

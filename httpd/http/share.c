@@ -1,6 +1,7 @@
 #include "httpd/http/share.h"
 
 #include "common/buffer.h"
+#include "common/clock.h"
 #include "common/process/daemon.h"
 #include "common/process/inherit.h"
 #include "httpd/http/route.h"
@@ -106,6 +107,19 @@ static struct share_part *next_part(const struct share_part *part, enum share_ki
     return NULL;
 }
 
+static void note_start(struct share_part *part)
+{
+    uint64_t now_ms = clock_monotonic_ms();
+    bool was_short = part->started_ms && now_ms - part->started_ms < SHARE_SHORT_LIFE_MS;
+    part->short_lives = was_short ? part->short_lives + 1 : 0;
+    part->started_ms = now_ms;
+}
+
+bool share_is_crash_loop(void)
+{
+    return share_own()->short_lives >= SHARE_SHORT_LIVES;
+}
+
 void share_open(enum share_kind kind)
 {
     own = (unsigned)kind * LIMIT_FRONTS_MAX + daemon_number() - 1;
@@ -120,6 +134,7 @@ void share_open(enum share_kind kind)
     if (share_fd >= 0)
         (void)lock_part(own, F_SETLKW, F_WRLCK); /* share_forget_ended needs it for a moment */
     clear(&share->parts[own]);
+    note_start(&share->parts[own]);
     __atomic_fetch_or(&share->used, 1ull << own, __ATOMIC_SEQ_CST);
 }
 

@@ -19,6 +19,9 @@
 #include <stdint.h>
 
 #define SHARE_CALLS_MAX 64u
+/* A crash loop has so many processes that are replaced within this time. */
+#define SHARE_SHORT_LIVES 3u
+#define SHARE_SHORT_LIFE_MS 3000u
 #define SHARE_PATH_BYTES 64u /* longer paths are truncated */
 
 struct route;
@@ -56,6 +59,8 @@ struct share_part {
     } marks[SHARE_MARKS];    /* they remain when the process ends */
     uint64_t is_accepting;   /* new connections */
     uint64_t tokens_version; /* that it knows (backend/auth/access.h) */
+    uint64_t started_ms;     /* of the process; 0: it was told to stop */
+    uint64_t short_lives;    /* of its predecessors, in a row */
     struct share_figures figures;
     struct attempts attempts;
     struct busy busy;
@@ -66,6 +71,8 @@ struct share_part {
  * earlier process had when it was killed. */
 void share_open(enum share_kind kind);
 struct share_part *share_own(void);
+/* Whether several predecessors of this process have ended by themselves, each soon after its start. */
+bool share_is_crash_loop(void);
 /* Clears the parts of processes that have ended without doing so, and will perhaps not be started again.
  * To be called regularly. */
 void share_forget_ended(void);

@@ -409,7 +409,7 @@ int access_refuse_secret(const struct request *request, uint64_t user, struct pr
     if (share_add_attempt((struct guesser){request->address, 0}, now_ms, &is_first))
         return access_deny_invalid(request, problem);
     problem_set(problem, HTTP_TOO_MANY_REQUESTS,
-                "your address has sent too many wrong tokens; try again later");
+                "your address has sent too many wrong tokens or passwords; try again later");
     problem->retry_after_s = HTTPD_WRONG_TOKENS_MS / 1000;
     problem->limit = OVERRUN_WRONG_TOKENS;
     return is_first ? refuse(request, problem) : (int)problem->status;

@@ -2,6 +2,7 @@
 
 #include "common/logger.h"
 #include "httpd/backend/daemons/upstreams.h"
+#include "httpd/http/share.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +10,8 @@
 
 static const struct reason no_raftd = {"raftd_down", "raftd is down or hangs on this node"},
                            no_storaged = {"storaged_down",
-                                          "storaged is down or hangs on this node"};
+                                          "storaged is down or hangs on this node"},
+                           crashing = {"front_end_fails", "this front end crashes in a loop"};
 
 /* Requests wait for a daemon as long as HTTPD_RECONNECT_MS_MAX, and then begin to fail. */
 static uint64_t patience_ms(const struct front *front)
@@ -70,6 +72,17 @@ static void explain(struct reason *reason, const struct reason *trouble)
              trouble->text);
 }
 
+/* No process of a crash loop lives long enough to lose its patience, so each begins without any. */
+static void inherit_crash_loop(struct front *front)
+{
+    struct diversion *diversion = &front->diversion;
+    if (!share_is_crash_loop() || front->availability.fitness.others != OTHERS_MAY_SERVE)
+        return;
+    diversion->trouble_ms = patience_ms(front);
+    diversion->seen_ms = loop_now_ms(front->loop);
+    explain(&diversion->reason, &crashing);
+}
+
 static void log_change(const struct reason *reason)
 {
     char quoted[sizeof(reason->text) + 64];
@@ -86,11 +99,14 @@ bool diversion_at_turn_end(struct front *front)
     const struct availability_state *state = &front->availability.state;
     bool is_member = state->kind == AVAILABILITY_MEMBER, was_sick = diversion->is_sick;
     const struct reason *trouble = is_member ? find_trouble(front) : diversion_reason(front);
+    bool has_begun = is_member && diversion->kind == AVAILABILITY_UNKNOWN;
     if (state->kind != diversion->kind || (is_member && shares_election(front))) {
         diversion->kind = state->kind;
         diversion->trouble_ms = 0;
         diversion->has_trouble = false;
     }
+    if (has_begun)
+        inherit_crash_loop(front);
     diversion->is_sick = add_up(front, trouble) && is_member;
     if (trouble && is_member)
         explain(&diversion->reason, trouble);
@@ -103,7 +119,7 @@ bool diversion_at_turn_end(struct front *front)
 uint64_t diversion_wait_ms(const struct front *front, uint64_t ms)
 {
     const struct diversion *diversion = &front->diversion;
-    if (!diversion->has_trouble)
+    if (!diversion->has_trouble && !diversion->is_sick)
         return ms;
     uint64_t left_ms = patience_ms(front) - MIN(patience_ms(front), diversion->trouble_ms);
     return MIN(ms, left_ms + front->config->election_timeout_ms / 4);

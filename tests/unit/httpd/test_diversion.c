@@ -3,6 +3,7 @@
 
 #include "httpd/backend/daemons/upstreams.h"
 #include "httpd/backend/status/diversion.h"
+#include "httpd/http/share.h"
 
 #include <string.h>
 
@@ -17,6 +18,7 @@ static const char *const codes[] = {
 static const struct config config = {.election_timeout_ms = 1000};
 static struct front front;
 static bool is_down[UPSTREAMS_COUNT];
+static bool is_crash_loop;
 static uint64_t now_ms, due_ms;
 
 /* ---- the rest of the process ---- */
@@ -42,6 +44,11 @@ bool upstream_is_up(const struct front *which, enum upstream_peer peer)
 bool upstreams_are_up(const struct front *which)
 {
     return !is_down[UPSTREAM_RAFTD] && !is_down[UPSTREAM_STORAGED];
+}
+
+bool share_is_crash_loop(void)
+{
+    return is_crash_loop;
 }
 
 void server_set_diverting(struct server *server, bool is_diverting)
@@ -188,7 +195,23 @@ START_TEST(test_reads_do_not_outwait_the_patience)
 }
 END_TEST
 
-UNIT_MAIN("diversion", test_reads_do_not_outwait_the_patience,
+START_TEST(test_diversion_of_a_front_end_that_crashes_in_a_loop)
+{
+    is_crash_loop = true;
+    begin(OTHERS_MAY_SERVE);
+    ck_assert(diverts_after(0));
+    ck_assert_str_eq(diversion_reason(&front)->code, reason_front_end_fails);
+    ck_assert(diverts_after(DIVERSION_HEAL_MS - 1));
+    ck_assert_uint_lt(diversion_wait_ms(&front, 3000), 1000);
+    ck_assert(!diverts_after(1));
+    begin(OTHERS_NONE);
+    ck_assert(!diverts_after(0));
+    is_crash_loop = false;
+}
+END_TEST
+
+UNIT_MAIN("diversion", test_diversion_of_a_front_end_that_crashes_in_a_loop,
+          test_reads_do_not_outwait_the_patience,
           test_each_reason_diverts_if_it_lasts_and_others_may_serve,
           test_node_diverts_for_as_long_as_it_is_no_member,
           test_restarts_do_not_divert_but_a_crash_loop_does,
