@@ -14,6 +14,7 @@ import re
 import subprocess
 import threading
 import time
+import urllib.request
 
 from support.lib.process import Process
 
@@ -163,10 +164,11 @@ class Http(Client):
         process.wait_until("it listens", lambda: http.client.HTTPConnection(self.address).connect() is None)
 
     def events(self):
-        headers = {}
+        headers = {"X-Conure-Heartbeat": "1"}
         while True:
+            message = urllib.request.Request(f"http://{self.address}/watch?prefix=http/", headers=headers)
             with contextlib.suppress(OSError, http.client.HTTPException):
-                with self.nodes[0].urlopen(f"http://{self.address}/watch?prefix=http/", headers=headers) as response:
+                with urllib.request.urlopen(message, timeout=2) as response:
                     fields = {}
                     for line in response:
                         if line != b"\n":
