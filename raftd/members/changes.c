@@ -1,11 +1,8 @@
-#include "raftd/members/changes.h"
+#include "raftd/members/private.h"
 
 #include "common/buffer.h"
 #include "common/logger.h"
 #include "proto/message.h"
-#include "raftd/members/addresses.h"
-#include "raftd/members/edits.h"
-#include "raftd/members/quorum_check.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -13,29 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum change_kind { CHANGE_JOIN, CHANGE_EDIT, CHANGE_TRANSFER, CHANGE_CLOCK };
-enum change_stage { STAGE_IDLE, STAGE_INVITING, STAGE_WANTED, STAGE_PROPOSED };
-
-struct changes {
-    struct changes_options options;
-    enum change_stage stage;
-    enum change_kind kind;
-    bool has_caller; /* false: the leader is replacing or removing a member on its own */
-    struct bus_route route;
-    uint64_t number; /* of the member that is added, removed or made the leader */
-    struct raft_server server;
-    struct member_edit edit;
-    uint64_t term;  /* in which the edit or the reset was proposed */
-    uint64_t index; /* of the reset */
-    struct loop_timer deadline;
-    struct addresses addresses;
-    struct quorum_check request_check, promotion_check, address_check;
-    uint64_t replace_ms;   /* the time of the next search for members to replace */
-    uint32_t replace_next; /* the position where it begins */
-    char replace_reason[MEMBERS_REASON_BYTES_MAX]; /* why the last one was not replaced */
-};
-
-static bool is_committed(const struct changes *changes)
+bool changes_is_committed(const struct changes *changes)
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
     return raft->configuration.index <= raft->commit_index;
@@ -43,8 +18,8 @@ static bool is_committed(const struct changes *changes)
 
 /* ---- answers ---- */
 
-static void changes_answer(struct changes *changes, const struct bus_route *route, uint16_t status,
-                           const char *reason)
+void changes_answer(struct changes *changes, const struct bus_route *route, uint16_t status,
+                    const char *reason)
 {
     struct members_reply reply = {.status = status};
     struct buffer body = {0};
@@ -74,8 +49,7 @@ static void log_replacement(struct changes *changes, uint16_t status, const char
     snprintf(changes->replace_reason, sizeof(changes->replace_reason), "%s", reason);
 }
 
-__attribute__((format(printf, 3, 4))) static void
-changes_end(struct changes *changes, uint16_t status, const char *format, ...)
+void changes_end(struct changes *changes, uint16_t status, const char *format, ...)
 {
     char reason[MEMBERS_REASON_BYTES_MAX];
     va_list arguments;
@@ -103,7 +77,7 @@ static void changes_on_deadline(void *context)
         changes_end(changes, PROTO_STATUS_BUSY, "another membership change has not finished yet");
 }
 
-static bool is_silent(const struct changes *changes, const struct progress *progress)
+bool changes_is_silent(const struct changes *changes, const struct progress *progress)
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
     return progress && progress->member != raft->self &&
@@ -118,17 +92,14 @@ static bool is_silent(const struct changes *changes, const struct progress *prog
 static bool may_interrupt(const struct changes *changes, enum change_kind kind)
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
-    bool is_learning =
-        changes->stage == STAGE_PROPOSED && changes->kind == CHANGE_JOIN && is_committed(changes);
-    bool is_stuck = is_learning && is_silent(changes, raft_progress(raft, changes->number));
+    bool is_learning = changes->stage == STAGE_PROPOSED && changes->kind == CHANGE_JOIN &&
+                       changes_is_committed(changes);
+    bool is_stuck = is_learning && changes_is_silent(changes, raft_progress(raft, changes->number));
     return (changes->stage == STAGE_INVITING || is_learning) &&
            (kind != CHANGE_JOIN || !changes->has_caller || is_stuck);
 }
 
-/* Returns true if the change can begin. Otherwise the request has been answered. `route` is NULL if
- * the leader acts on its own. */
-static bool changes_begin(struct changes *changes, const struct bus_route *route,
-                          enum change_kind kind)
+bool changes_begin(struct changes *changes, const struct bus_route *route, enum change_kind kind)
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
     if (!consensus_is_leader(changes->options.consensus)) {
@@ -159,7 +130,7 @@ static bool changes_begin(struct changes *changes, const struct bus_route *route
     return true;
 }
 
-static uint32_t position_of_id(const struct membership *membership, const char *id)
+uint32_t changes_position_of_id(const struct membership *membership, const char *id)
 {
     uint32_t position = 0;
     while (position < membership->count && strcmp(membership->servers[position].id, id))
@@ -167,9 +138,7 @@ static uint32_t position_of_id(const struct membership *membership, const char *
     return position;
 }
 
-/* Proposes the configuration of the current change. RAFT_NOT_READY: the quorum check is pending, or
- * it has failed and the change has ended. */
-static enum raft_outcome propose_checked(struct changes *changes, const struct membership *changed)
+enum raft_outcome changes_propose_checked(struct changes *changes, const struct membership *changed)
 {
     enum quorum_verdict verdict = quorum_check_run(&changes->request_check, changed);
     if (verdict == QUORUM_KEPT)
@@ -180,195 +149,6 @@ static enum raft_outcome propose_checked(struct changes *changes, const struct m
         changes_end(changes, PROTO_STATUS_REFUSED, "%s", changes->request_check.reason);
     }
     return RAFT_NOT_READY;
-}
-
-/* ---- adding and replacing members ---- */
-
-static bool is_unreachable(const struct changes *changes, uint32_t position)
-{
-    return is_silent(changes, &consensus_raft(changes->options.consensus)->progress[position]);
-}
-
-/* Another node may take over the id of a member if the member does not answer, or has lost
- * entries. */
-static bool may_replace(const struct changes *changes, uint32_t position)
-{
-    return is_unreachable(changes, position) ||
-           consensus_raft(changes->options.consensus)->progress[position].has_lost_entries;
-}
-
-/* Proposes a configuration that contains the invited node: as a new learner, as a learner instead
- * of the member that it replaces, or as the same member with another address. At most one voter
- * changes. */
-static enum raft_outcome propose_joined(struct changes *changes)
-{
-    struct membership changed = *consensus_membership(changes->options.consensus);
-    uint32_t position = position_of_id(&changed, changes->server.id);
-    bool is_same = position < changed.count && changed.numbers[position] == changes->number;
-    if ((position < changed.count && !is_same && !may_replace(changes, position)) ||
-        !edits_join(&changed, position, changes->number, &changes->server))
-        return RAFT_REFUSED;
-    if (membership_is_same(&changed, consensus_membership(changes->options.consensus)))
-        return RAFT_DONE; /* nothing has changed */
-    if (is_same) /* it has just answered at its new address, and the voters stay the same */
-        return consensus_propose_members(changes->options.consensus, &changed);
-    return propose_checked(changes, &changed);
-}
-
-static void changes_on_invited(void *context, const struct invited *invited)
-{
-    struct changes *changes = context;
-    const struct membership *membership = consensus_membership(changes->options.consensus);
-    if (changes->stage != STAGE_INVITING)
-        return; /* the change has ended meanwhile */
-    if (invited->status != PROTO_STATUS_OK) {
-        changes_end(changes, invited->status, "%s at %s: %s", changes->server.id,
-                    changes->server.raft_address, invited->reason);
-    } else if (strcmp(invited->node_id, changes->server.id)) {
-        changes_end(changes, PROTO_STATUS_REFUSED, "the node at %s is %s, not %s",
-                    changes->server.raft_address, invited->node_id, changes->server.id);
-    } else if (!changes->has_caller && membership_server(membership, invited->number)) {
-        changes_end(changes, PROTO_STATUS_REFUSED, "the node at %s is still this member",
-                    changes->server.raft_address);
-    } else {
-        changes->number = invited->number;
-        memcpy(changes->server.http_url, invited->http_url, sizeof(changes->server.http_url));
-        changes->stage = STAGE_WANTED;
-        loop_again(changes->options.loop); /* changes_flush may have run in this turn already */
-    }
-}
-
-/* Invites the node in changes->server. */
-static void send_invitation(struct changes *changes)
-{
-    const struct membership *membership = consensus_membership(changes->options.consensus);
-    const struct raft *raft = consensus_raft(changes->options.consensus);
-    uint32_t position = position_of_id(membership, changes->server.id);
-    struct invite invite = {0};
-    memcpy(invite.cluster_id, consensus_identity(changes->options.consensus)->cluster_id,
-           sizeof(invite.cluster_id));
-    memcpy(invite.node_id, changes->server.id, sizeof(invite.node_id));
-    if (position < membership->count) {
-        invite.number = membership->numbers[position];
-        invite.may_replace = may_replace(changes, position);
-        invite.lost_index =
-            raft->progress[position].has_lost_entries ? raft->progress[position].match : 0;
-    }
-    changes->stage = STAGE_INVITING;
-    int code = peers_invite(changes->options.peers, changes->server.raft_address, &invite,
-                            loop_now_ms(changes->options.loop) +
-                                CHANGES_INVITE_MS_MAX(raft->timing.heartbeat_ms),
-                            changes_on_invited, changes);
-    if (code)
-        changes_end(changes, PROTO_STATUS_UNREACHABLE, "%s cannot be contacted now",
-                    changes->server.raft_address);
-}
-
-/* The request asks a node to add itself. Either this is already done, or it was meant for a node of
- * another cluster, or another node has the same name by mistake. */
-static void answer_own_join(struct changes *changes, const char *own_address)
-{
-    if (strcmp(changes->server.raft_address, own_address) != 0)
-        changes_end(changes, PROTO_STATUS_REFUSED,
-                    "%s at %s: the leader at %s has this name; give each node its own node_id",
-                    changes->server.id, changes->server.raft_address, own_address);
-    else if (consensus_membership(changes->options.consensus)->count > 1)
-        changes_end(changes, PROTO_STATUS_OK, "%s", "");
-    else
-        changes_end(changes, PROTO_STATUS_REFUSED,
-                    "%s is this node itself; send the request to a member of the cluster that it "
-                    "should join",
-                    changes->server.id);
-}
-
-/* If the leader is already replacing this node, the request waits for the result. */
-static bool adopt_replacement(struct changes *changes, const struct bus_route *route,
-                              const struct join *join)
-{
-    if (changes->stage == STAGE_IDLE || changes->has_caller || changes->kind != CHANGE_JOIN ||
-        strcmp(changes->server.id, join->id) != 0 ||
-        strcmp(changes->server.raft_address, join->raft_address) != 0)
-        return false;
-    changes->has_caller = true;
-    changes->route = *route;
-    return true;
-}
-
-/* Such a node asks again and again, so it must not interrupt another change. */
-static bool refuse_unlisted(struct changes *changes, const struct bus_route *route, const char *id)
-{
-    const struct membership *membership = consensus_membership(changes->options.consensus);
-    char reason[MEMBERS_REASON_BYTES_MAX];
-    if (!changes->options.listed || !consensus_is_leader(changes->options.consensus) ||
-        member_list_contains(changes->options.listed, id) ||
-        position_of_id(membership, id) < membership->count)
-        return false;
-    snprintf(reason, sizeof(reason), sentence_not_listed, id);
-    changes_answer(changes, route, PROTO_STATUS_REFUSED, reason);
-    return true;
-}
-
-void changes_join(struct changes *changes, const struct bus_route *route, const struct join *join)
-{
-    const struct membership *membership = consensus_membership(changes->options.consensus);
-    if (refuse_unlisted(changes, route, join->id) || adopt_replacement(changes, route, join) ||
-        !changes_begin(changes, route, CHANGE_JOIN))
-        return;
-    uint32_t position = position_of_id(membership, join->id);
-    const char *problem = edits_join_error(membership, position, join->raft_address);
-    changes->number = 0;
-    changes->server = (struct raft_server){.voter = false};
-    memcpy(changes->server.id, join->id, sizeof(changes->server.id));
-    memcpy(changes->server.raft_address, join->raft_address, sizeof(changes->server.raft_address));
-    if (problem)
-        changes_end(changes, PROTO_STATUS_REFUSED, "%s at %s: %s", join->id, join->raft_address,
-                    problem);
-    else if (position < membership->count &&
-             membership->numbers[position] ==
-                 consensus_identity(changes->options.consensus)->number)
-        answer_own_join(changes, membership->servers[position].raft_address);
-    else
-        send_invitation(changes);
-}
-
-/* Finds a member whose disk was replaced, and invites its node as a new member. Either the member
- * does not answer, and the node at its address has a different number; or it has lost entries that
- * it had acknowledged. A node that contains other data refuses the invitation. */
-static void replace_member(struct changes *changes)
-{
-    const struct raft *raft = consensus_raft(changes->options.consensus);
-    const struct membership *membership = consensus_membership(changes->options.consensus);
-    uint64_t now_ms = loop_now_ms(changes->options.loop);
-    if (now_ms < changes->replace_ms)
-        return;
-    changes->replace_ms = now_ms + CHANGES_REPLACE_MS;
-    for (uint32_t i = 0; i < membership->count; i++) {
-        uint32_t position = (changes->replace_next + i) % membership->count;
-        bool is_other_disk =
-            is_unreachable(changes, position) &&
-            peers_counters(changes->options.peers, membership->numbers[position]).is_refused;
-        if (!is_other_disk && !raft->progress[position].has_lost_entries)
-            continue;
-        changes->replace_next = position + 1;
-        if (!changes_begin(changes, NULL, CHANGE_JOIN))
-            return;
-        changes->server = membership->servers[position];
-        send_invitation(changes);
-        return;
-    }
-}
-
-bool changes_is_inviting(const struct changes *changes)
-{
-    return changes->stage == STAGE_INVITING ||
-           (changes->stage == STAGE_WANTED && changes->kind == CHANGE_JOIN);
-}
-
-static bool is_joined(const struct changes *changes)
-{
-    const struct raft_server *server =
-        membership_server(consensus_membership(changes->options.consensus), changes->number);
-    return server && (server->voter || server->traits.stays_learner) && is_committed(changes);
 }
 
 /* ---- editing and removing members ---- */
@@ -408,7 +188,8 @@ static enum raft_outcome propose_edited(struct changes *changes)
     uint16_t status = problem ? PROTO_STATUS_REFUSED : changes_require(changes, &head);
     if (status)
         changes_end(changes, status, "%s", problem ? problem : "");
-    return status || !is_committed(changes) ? RAFT_NOT_READY : propose_checked(changes, &changed);
+    return status || !changes_is_committed(changes) ? RAFT_NOT_READY
+                                                    : changes_propose_checked(changes, &changed);
 }
 
 /* In a later term, the entry may have been replaced. But a member that is gone was removed. */
@@ -417,7 +198,7 @@ static bool is_edited(const struct changes *changes)
     const struct raft *raft = consensus_raft(changes->options.consensus);
     bool is_removed = changes->edit.kind == MEMBER_REMOVE && changes->number &&
                       !raft_progress(raft, changes->number);
-    return is_committed(changes) && (raft->hard_state.term == changes->term || is_removed);
+    return changes_is_committed(changes) && (raft->hard_state.term == changes->term || is_removed);
 }
 
 void changes_edit(struct changes *changes, const struct bus_route *route,
@@ -477,7 +258,7 @@ void changes_transfer(struct changes *changes, const struct bus_route *route, co
     const struct membership *membership = consensus_membership(consensus);
     if (!changes_begin(changes, route, CHANGE_TRANSFER))
         return;
-    uint32_t position = position_of_id(membership, id);
+    uint32_t position = changes_position_of_id(membership, id);
     if (id[0] && position == membership->count) {
         changes_end(changes, PROTO_STATUS_NOT_FOUND, "there is no member with the id %s", id);
         return;
@@ -660,7 +441,7 @@ static bool promote_learner(struct changes *changes)
 static void propose_wanted(struct changes *changes)
 {
     enum raft_outcome outcome =
-        changes->kind == CHANGE_JOIN ? propose_joined(changes) : propose_edited(changes);
+        changes->kind == CHANGE_JOIN ? joins_propose(changes) : propose_edited(changes);
     if (outcome == RAFT_DONE)
         changes->stage = STAGE_PROPOSED;
     else if (outcome == RAFT_REFUSED && changes->kind == CHANGE_JOIN)
@@ -677,7 +458,7 @@ static void propose_wanted(struct changes *changes)
 static void check_proposed(struct changes *changes)
 {
     static bool (*const is_done[])(const struct changes *changes) = {
-        [CHANGE_JOIN] = is_joined, [CHANGE_EDIT] = is_edited, [CHANGE_CLOCK] = is_reset};
+        [CHANGE_JOIN] = joins_is_done, [CHANGE_EDIT] = is_edited, [CHANGE_CLOCK] = is_reset};
     if (changes->kind == CHANGE_TRANSFER)
         check_transfer(changes);
     else if (is_done[changes->kind](changes))
@@ -696,7 +477,7 @@ void changes_flush(struct changes *changes)
             changes_end(changes, PROTO_STATUS_NOT_LEADER, "this node is no longer the leader");
         return;
     }
-    if (!raft_has_committed_own_term(consensus_raft(consensus)) || !is_committed(changes) ||
+    if (!raft_has_committed_own_term(consensus_raft(consensus)) || !changes_is_committed(changes) ||
         consensus_raft(consensus)->transfer_to || announce_addresses(changes))
         return;
     /* Members that are down need not confirm this: the handshake would refuse them if they were older. */
@@ -706,7 +487,7 @@ void changes_flush(struct changes *changes)
     if (changes->stage == STAGE_WANTED)
         propose_wanted(changes);
     else if (!promote_learner(changes) && changes->stage == STAGE_IDLE)
-        replace_member(changes);
+        joins_replace_member(changes);
 }
 
 struct changes *changes_new(const struct changes_options *options)
