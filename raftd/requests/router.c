@@ -52,10 +52,19 @@ static uint64_t election_ms_max(const struct router *router)
     return 2 * router->options.config->election_timeout_ms;
 }
 
+/* A node that is being repaired or added loses its leader whenever the snapshot fills its link. Its clients
+ * are better off elsewhere, so they wait only briefly. */
+static uint64_t hold_ms_max(const struct router *router)
+{
+    bool is_learning =
+        availability_state(router->options.availability)->kind == AVAILABILITY_LEARNING;
+    return is_learning ? router->options.config->election_timeout_ms / 4 : election_ms_max(router);
+}
+
 static bool may_hold(const struct router *router, const struct request *request)
 {
     uint64_t waited_ms = (clock_monotonic_us() - request->arrived_us) / 1000;
-    return router->held_count < ROUTER_HELD_MAX && waited_ms <= election_ms_max(router) &&
+    return router->held_count < ROUTER_HELD_MAX && waited_ms <= hold_ms_max(router) &&
            waited_ms <= ROUTER_HELD_MS_MAX;
 }
 

@@ -228,7 +228,7 @@ ROWS = {
     "etcdd_frozen": Row("also after a restart", frozen, ("etcdd",), has_etcd=True),
     "raftd_crashing": Row("0.5 s after each start", crashing, ("raftd",), "raftd_down"),
     "storaged_crashing": Row("0.5 s after each start", crashing, ("storaged",), "storaged_down"),
-    "httpd_crashing": Row("0.5 s after each start", crashing, ("httpd",)),
+    "httpd_crashing": Row("0.5 s after each start", crashing, ("httpd",), "front_end_fails"),
     "etcdd_crashing": Row("0.5 s after each start", crashing, ("etcdd",), has_etcd=True),
     "httpd_stopped": Row("by an operator", stopped, ("httpd",), "front_end_stopped"),
     "etcdd_stopped": Row("by an operator", stopped, ("etcdd",), "front_end_stopped"),
@@ -241,7 +241,7 @@ ROWS = {
     "repairing": Row("a damaged store, repaired at 1 Mbit/s", damaged, (True,), "repairing"),
     "repairs_stopped": Row("a damaged store, after 8 repairs", damaged, (False,), "repairs_stopped"),
     "state_differs": Row("it restarts with another state hash", diverged, (), "state_differs"),
-    "emptied": Row("it joins again with a new disk, at 1 Mbit/s", emptied, (), "learning"),
+    "emptied": Row("it joins again with a new disk, at 1 Mbit/s", emptied, (), "added"),
     "displaced": Row("it has created a cluster of its own", displaced, (), "displaced"),
     "removed": Row("but it still runs", removed, (), "removed", has_etcd=True),
     "learner": Row("it is added again, and not promoted", learner, has_etcd=True),
@@ -260,9 +260,8 @@ WITHOUT_ROW = {
     "the node serves as usual": "certificate_expires",
     "it is another sentence for the state of a row without a leader": "election no_leader awaits_leader",
     "it is another sentence for the state of storaged_frozen": "awaits_storaged leader_without_storaged",
-    "it is another sentence for the state of emptied": "added",
+    "it is another sentence for the state of emptied": "learning",
     "it is another sentence for the state of removed": "removed_until_listed",
-    "it is another sentence for the state of httpd_stopped": "front_end_fails",
     "it is the error of one request":
         """cluster_without_leader needs_https needs_http certificate_refused not_listed node_unreachable key_rejected
         unhealthy address_taken not_learner learner_lags peer_without_cluster known_copy""",
