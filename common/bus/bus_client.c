@@ -34,8 +34,8 @@
 #include <nng/nng.h>
 
 #define GREETING_RETRY_MS 250u
-#define LOOKUP_MS_MAX                                                                              \
-    250u /* then the addresses that were found before are used, if there are any */
+/* Then the addresses that were found before are used, if there are any. */
+#define LOOKUP_MS_MAX 250u
 
 enum client_state {
     CLIENT_DOWN,
