@@ -9,6 +9,8 @@
 #include <sys/param.h>
 #include <time.h>
 
+#define EARLY_MS 10u
+
 /* What the functions for one call share. */
 struct attempt {
     struct client *client;
@@ -196,7 +198,8 @@ void client_prefer_next(struct client *client, const struct url_servers *servers
     strcpy(client->preferred, servers->urls[(first_server(client, servers) + 1) % servers->count]);
 }
 
-/* A reason from an earlier round says more than that the time is over. */
+/* A reason from an earlier round says more than that the time is over. libcurl rounds its limit, and
+ * may end a request slightly before it. */
 static void note_failure(struct attempt *attempt, enum outcome outcome)
 {
     const struct url_servers *servers = attempt->request->servers;
@@ -205,7 +208,7 @@ static void note_failure(struct attempt *attempt, enum outcome outcome)
     if (outcome == OUTCOME_ANSWERED)
         client_describe_failure(&attempt->client->answer, attempt->error);
     add_server(attempt->error, "", server, (int)strlen(server));
-    if (!failure->text[0] || clock_monotonic_ms() < attempt->until_ms)
+    if (!failure->text[0] || clock_monotonic_ms() + EARLY_MS < attempt->until_ms)
         *failure = *attempt->error;
 }
 
