@@ -67,7 +67,8 @@ restore:
 maintenance: false
 
 # How long a terminating pod keeps running while the quorum needs it. The grace period is two minutes longer.
-quorumWaitSeconds: 86400
+# Node managers such as Karpenter reserve all of it before their deadline, and ignore the disruption budget from then on.
+quorumWaitSeconds: 480
 
 # Only the pods of this release may reach the Raft port.
 networkPolicy:

@@ -11,7 +11,7 @@
 {{- end -}}
 {{- end -}}
 {{- /* `helm upgrade --reuse-values` does not add the defaults of a new chart. */ -}}
-{{- $wait := hasKey .Values "quorumWaitSeconds" | ternary .Values.quorumWaitSeconds 86400 | int -}}
+{{- $wait := hasKey .Values "quorumWaitSeconds" | ternary .Values.quorumWaitSeconds 480 | int -}}
 {{- /* The launcher gives httpd and etcdd 10 s to stop, then raftd 10 s, and storaged 60 s. */ -}}
 {{- $stop := 90 -}}
 apiVersion: apps/v1

@@ -94,7 +94,7 @@ def test_admission():
     flags = pod_template("all")["spec"]["containers"][0]["args"]
     assert flags == ["--etcd-processes=2", "--etcd-trust-client-ca=true", "--follower-mode=forward",
                      "--value-bytes-max=16777216"], flags
-    assert [pod_template(each)["spec"]["terminationGracePeriodSeconds"] for each in ("db", "all")] == [86520, 120]
+    assert [pod_template(each)["spec"]["terminationGracePeriodSeconds"] for each in ("db", "all")] == [600, 120]
     peers, clients = of_release("networkpolicies", "all")[0]["spec"]["ingress"]
     assert peers == {"from": [{"podSelector": of_release("statefulsets", "all")[0]["spec"]["selector"]}]}
     assert [each["port"] for each in clients["ports"]] == [8081, 2379]
