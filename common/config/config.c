@@ -517,6 +517,8 @@ int config_load(struct config *config, const struct config_program *program, int
     find_node(&reader, config);
     if (!code && reader.config_path)
         code = config_read_yaml(config, reader.config_path, error);
+    if (reader.config_path && !realpath(reader.config_path, config->file))
+        config->file[0] = '\0';
     if (!code)
         code = environment_read(config, error);
     if (!code)

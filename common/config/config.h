@@ -5,6 +5,7 @@
 #include "common/error.h"
 #include "common/limits.h"
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -28,6 +29,7 @@ enum config_naming {
 
 struct config {
     enum config_naming naming;
+    char file[PATH_MAX]; /* the absolute path of the YAML file; empty: none, or a pipe */
     char node_id[LIMIT_NODE_ID_BYTES_MAX + 1];
     char data_dir[LIMIT_PATH_BYTES_MAX];
     struct config_address raft_address;

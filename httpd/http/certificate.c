@@ -317,6 +317,11 @@ bool certificate_has_name(const char *name, size_t length)
                                            GNUTLS_VERIFY_DO_NOT_ALLOW_WILDCARDS);
 }
 
+bool certificate_is_valid_for(const char *host)
+{
+    return own.newest && gnutls_x509_crt_check_hostname(own.newest->leaf, host);
+}
+
 int64_t certificate_expires_s(void)
 {
     return own.newest ? own.newest->expires_s : 0;

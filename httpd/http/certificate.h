@@ -20,6 +20,8 @@ void certificate_close(void); /* all connections must have released theirs */
 bool certificate_is_used(void);
 /* Whether tls_cert names this host. Wildcards do not count: others may own names that they match. */
 bool certificate_has_name(const char *name, size_t length);
+/* Whether a client that connects to this host accepts the names in tls_cert. */
+bool certificate_is_valid_for(const char *host);
 /* When the first of all certificates in tls_cert and tls_client_ca expires, in seconds since 1970.
  * 0: HTTPS is not used. */
 int64_t certificate_expires_s(void);

@@ -27,6 +27,7 @@ void check_machine(struct doctor *doctor);
 void check_names(struct doctor *doctor);
 void check_node(struct doctor *doctor);
 void check_scrub(struct doctor *doctor);
+void check_backup(struct doctor *doctor);
 void check_clients(struct doctor *doctor);
 void check_members(struct doctor *doctor);
 void check_time(struct doctor *doctor);

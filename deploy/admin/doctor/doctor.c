@@ -71,6 +71,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
         void (*shared)(const struct config *config); /* instead: other commands run it, too */
     } checks[] = {
         {"settings", check_settings},
+        {"config", .shared = files_check_configuration},
         {"data_dir", check_directory},
         {"store", check_store},
         {"repairs", check_repairs},
@@ -79,9 +80,11 @@ int doctor_run(const struct config *config, int words_count, char **words)
         {"memory", check_machine},
         {"key", .shared = files_check_keys},
         {"certificate", .shared = files_check_certificate},
+        {"identity", .shared = files_check_identity},
         {"names", check_names},
         {"node", check_node},
         {"scrub", check_scrub},
+        {"backup", check_backup},
         {"clients", check_clients},
         {"members", check_members},
         {"time", check_time},

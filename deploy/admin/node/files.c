@@ -86,6 +86,17 @@ static bool is_accessible(const struct named_file *file)
     return false;
 }
 
+void files_check_configuration(const struct config *config)
+{
+    const struct named_file file = {"--config", config->file, "configuration.md", PUBLIC};
+    user_become_node();
+    if (!file.path[0])
+        finding_ok("there is no file");
+    else if (is_accessible(&file))
+        finding_ok("the node can read %s", file.path);
+    user_return();
+}
+
 static void check_cluster_key(const struct config *config)
 {
     const struct named_file file = {"cluster_key_file", config->cluster_key_file,
@@ -151,4 +162,21 @@ void files_check_certificate(const struct config *config)
     if (has_all)
         check_content(config, section);
     user_return();
+}
+
+/* The others redirect clients to the advertised address. A node that is alone may be known by any name. */
+void files_check_identity(const struct config *config)
+{
+    const char *host = config->http_advertise_address.host;
+    if (!certificate_is_used() || !config->seeds_count)
+        finding_ok("%s, at %s", config->node_id, host);
+    else if (certificate_is_valid_for(host))
+        finding_ok("%s, at %s, which its certificate names", config->node_id, host);
+    else
+        finding_problem("security.md#tls",
+                        "the certificate %s does not name %s, so clients and other nodes refuse "
+                        "it at that address" THEN "If it is that of another node, copy the right "
+                        "one. Otherwise issue one for this address, or correct "
+                        "http_advertise_addr.",
+                        config->tls_cert, host);
 }

@@ -4,5 +4,8 @@
 
 #include "common/config/config.h"
 
+void files_check_configuration(const struct config *config);
 void files_check_keys(const struct config *config);
 void files_check_certificate(const struct config *config);
+/* Whether the certificate names this node. files_check_certificate must have run. */
+void files_check_identity(const struct config *config);

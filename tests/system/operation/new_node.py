@@ -160,6 +160,34 @@ def missing(key):
     return lambda scene: os.unlink(scene.node(**secrets(scene)).settings[key])
 
 
+def configuration_of_root(scene):
+    node = scene.as_user()
+    node.command()  # writes the file
+    os.chown(node.config, 0, 0)
+    os.chmod(node.config, 0o600)
+
+
+def without_backup_dir(is_started):
+    def prepare(scene):
+        node = scene.node(backup_dir=scene.folder / "backups")
+        spawn(*[node] * is_started)
+    return prepare
+
+
+def backup_dir_of_root(is_started):
+    def prepare(scene):
+        node = scene.as_user(backup_dir=scene.folder / "backups")
+        node.settings["backup_dir"].mkdir(0o755)
+        spawn(*[node] * is_started)
+    return prepare
+
+
+def certificate_of_another(scene):
+    spawn(*scene.founders(2, **scene.tls()))
+    scene.wait_until_healthy()
+    restart(scene.patient, **scene.tls("IP:127.0.0.2"))
+
+
 def closed_folder(scene):
     scene.as_user(**scene.tls())
     os.chown(scene.folder / "tls", 0, 0)
@@ -346,6 +374,17 @@ def run_commands(scene):
     start(scene)
 
 
+def create_backup_dir(scene):
+    run_commands(scene)
+    launch(scene.patient, "restart", "storaged")
+    scene.await_report(lambda report: "backups is being written" in report)
+
+
+def give_backup_dir(scene):
+    os.chown(scene.patient.settings["backup_dir"], USER, USER)
+    scene.await_report(lambda report: "backups is being written" in report)
+
+
 def free_the_port(scene):
     scene.socket.close()
     start(scene)
@@ -402,6 +441,14 @@ STATES = {
        for key in ("cluster_key_file", "initial_token_file", "tls_key", "tls_cert", "tls_ca")},
     **{f"missing_{key}": (missing(key), [key, "does not exist"], run_commands)
        for key in ("cluster_key_file", "initial_token_file")},
+    "owner_of_configuration": (configuration_of_root, ["--config", "the user of the node cannot read it"],
+                               run_commands),
+    "backup_dir_is_missing": (without_backup_dir(True), ["no backup is written", "restart storaged"],
+                              create_backup_dir),
+    "backup_dir_is_missing_at_first": (without_backup_dir(False), ["no backup is written"], run_commands),
+    "backup_dir_of_root": (backup_dir_of_root(True), ["no backup is written", "Permission denied"], give_backup_dir),
+    "backup_dir_of_root_at_first": (backup_dir_of_root(False), ["no backup is written"], run_commands),
+    "certificate_of_another": (certificate_of_another, ["does not name 127.0.0.1"], new_certificate),
     "closed_folder": (closed_folder, ["cannot enter"], run_commands),
     **{f"{port}_port_in_use": (port_in_use(port), [f"another program uses {port}_addr", "Stop that program"],
                                free_the_port) for port in ("http", "raft")},
