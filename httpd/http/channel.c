@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "httpd/http/certificate.h"
+#include "proto/contracts/limited_purpose.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -190,18 +191,26 @@ bool channel_greets_by_sending(const struct channel *channel)
     return channel->has_begun && gnutls_record_get_direction(channel->tls->session) == 1;
 }
 
-/* A certificate that names its purposes must name that of a client (RFC 5280, 4.2.1.12). */
-enum distrust channel_check_client(const struct channel *channel)
+static enum distrust verify_for(const struct channel *channel, const char *oid)
 {
-    unsigned char oid[] = GNUTLS_KP_TLS_WWW_CLIENT;
-    gnutls_typed_vdata_st purpose = {.type = GNUTLS_DT_KEY_PURPOSE_OID, .data = oid};
+    gnutls_typed_vdata_st purpose = {.type = GNUTLS_DT_KEY_PURPOSE_OID,
+                                     .data = (unsigned char *)(uintptr_t)oid};
     unsigned status = 0;
-    if (!channel->tls || !certificate_clients_need_one())
-        return DISTRUST_NONE;
     int code = gnutls_certificate_verify_peers(channel->tls->session, &purpose, 1, &status);
     if (code)
         return code == GNUTLS_E_NO_CERTIFICATE_FOUND ? DISTRUST_MISSING : DISTRUST_INVALID;
     return distrust_of(status);
+}
+
+/* A certificate that names its purposes must name that of a client (RFC 5280, 4.2.1.12). */
+enum distrust channel_check_client(const struct channel *channel, bool *ret_is_limited)
+{
+    enum distrust cause = channel->tls && certificate_clients_need_one()
+                              ? verify_for(channel, GNUTLS_KP_TLS_WWW_CLIENT)
+                              : DISTRUST_NONE;
+    *ret_is_limited = cause == DISTRUST_WRONG_PURPOSE &&
+                      verify_for(channel, LIMITED_PURPOSE_OID) == DISTRUST_NONE;
+    return *ret_is_limited ? DISTRUST_NONE : cause;
 }
 
 /* GnuTLS returns a name as in RFC 4514: special characters follow a backslash. Hexadecimal digits stand

@@ -29,8 +29,9 @@ void channel_offer_http2(struct channel *channel);
 int channel_greet(struct channel *channel);
 /* What channel_greet waits for: whether it wants to send. */
 bool channel_greets_by_sending(const struct channel *channel);
-/* DISTRUST_NONE if the client has a certificate that this node trusts, or needs none. */
-enum distrust channel_check_client(const struct channel *channel);
+/* DISTRUST_NONE if the client has a certificate that this node trusts, or needs none. *ret_is_limited:
+ * that certificate has only the purpose of proto/contracts/limited_purpose.h. */
+enum distrust channel_check_client(const struct channel *channel, bool *ret_is_limited);
 /* The last common name in the client's certificate, trusted or not. "": there is none, or it is longer. */
 void channel_name_client(const struct channel *channel, char *ret_name, size_t bytes_max);
 

@@ -382,7 +382,8 @@ static int check_client(const struct request *request, struct problem *problem)
     char *name = connection->credentials.certificate;
     if (connection->is_trusted)
         return 0;
-    enum distrust cause = channel_check_client(&connection->channel);
+    enum distrust cause =
+        channel_check_client(&connection->channel, &connection->credentials.is_limited);
     if (cause == DISTRUST_MISSING && is_probe(request))
         return 0;
     if (cause)

@@ -38,6 +38,7 @@ struct request_credentials {
     size_t length;  /* 0: they are not in a header field */
     char text[HTTPD_CREDENTIALS_BYTES_MAX];
     char certificate[4 * 64 + 1]; /* the common name of the client's, or "" */
+    bool is_limited;              /* that certificate (proto/contracts/limited_purpose.h) */
     /* For backend/auth/client_name.h. */
     uint64_t named_token;
     size_t name_bytes; /* 0: it has not been computed */

@@ -279,7 +279,10 @@ test('reload', find_program('operation/reload.py'), suite: 'integration', timeou
   args: meson.project_build_root())
 
 test('init_cluster', find_program('operation/init_cluster.py'), suite: ['integration', 'quick'], timeout: 300,
-  depends: binaries, args: meson.project_build_root())
+  depends: binaries, args: [meson.project_build_root(), 'Files', 'Running', 'Settings'])
+test('init_with_previous', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 1800,
+  depends: binaries,
+  args: [meson.project_build_root(), files('operation/init_cluster.py'), meson.project_build_root(), 'Previous'])
 
 test('joining', find_program('clients/joining.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: meson.project_build_root())

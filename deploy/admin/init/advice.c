@@ -50,7 +50,11 @@ static void print_new(const struct advice *advice)
         printf("  %s/%-*s  ", advice->directory, width, entry->name);
         if (entry->host[0])
             print_url(entry, ROSTER_HTTP);
-        printf("%s\n", entry->host[0] ? "" : "client certificate with all rights on the etcd port");
+        else if (entry->is_limited)
+            printf("client certificate with the rights of the token %s", entry->name);
+        else
+            printf("client certificate with all rights on the etcd port");
+        printf("\n");
     }
 }
 
@@ -71,15 +75,31 @@ static void print_start(const struct advice *advice)
 
 static void print_rights(const struct roster *roster)
 {
-    if (roster_has_clients(roster))
+    if (roster_needs_trust(roster))
         printf(
             "\nBecause of --client, every certificate of this CA has all rights on the etcd port,\n"
-            "even one that names a limited token (etcd_trust_client_ca).\n");
+            "even one that names a limited token (etcd_trust_client_ca). The only exceptions are\n"
+            "those of --limited-client.\n");
     else if (roster->has_etcd && roster->has_mtls)
         printf(
             "\nOn the etcd port, a certificate has the rights of the token that its common name\n"
             "names, unless a node has etcd_trust_client_ca: true. For yours, run:\n"
             "  conure-repl token create admin --all\n");
+}
+
+static void print_tokens(const struct roster *roster)
+{
+    const char *title =
+        "\nA limited client is refused until it has a token, and by nodes of release 0.5.\n"
+        "Create the token with your prefixes. The client does not need its secret:\n";
+    for (unsigned i = 0; i < roster->count; i++) {
+        const char *name = roster->entries[i].name;
+        if (!roster->entries[i].is_new || !roster->entries[i].is_limited)
+            continue;
+        printf("%s  conure-repl token create %s --read %s/ --write %s/ > /dev/null\n", title, name,
+               name, name);
+        title = "";
+    }
 }
 
 static void print_client(const struct advice *advice)
@@ -88,12 +108,14 @@ static void print_client(const struct advice *advice)
     const char *separator = "=";
     bool has_new = false;
     for (unsigned i = 0; i < roster->count; i++)
-        has_new |= roster->entries[i].is_new && !roster->entries[i].host[0];
+        has_new |= roster->entries[i].is_new && !roster->entries[i].host[0] &&
+                   !roster->entries[i].is_limited;
     if (roster->has_mtls && !advice->before->has_mtls)
         printf("\nAll clients need a certificate, also curl and browsers. Yours is "
                "%s/admin/client.pem.\n",
                advice->directory);
     print_rights(roster);
+    print_tokens(roster);
     if (!has_new)
         return;
     printf("\nGive kube-apiserver the files of a client's folder:\n"
@@ -117,7 +139,7 @@ static void print_needless_trust(const struct advice *advice)
         "\nWarning: there is no --client, but these files give every certificate all rights\n"
         "on the etcd port. Unless you want that, set etcd_trust_client_ca: false in them\n"
         "and on the hosts, and run conure-launch reload there:\n";
-    if (roster_has_clients(roster))
+    if (roster_needs_trust(roster))
         return;
     for (unsigned i = 0; i < roster->count; i++) {
         char path[LIMIT_NODE_ID_BYTES_MAX + sizeof("/conuredb.yaml")];
@@ -217,11 +239,21 @@ void advice_replaced(const struct advice *advice)
     print_not_revoked();
 }
 
+static unsigned count_limited(const struct roster *roster)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < roster->count; i++)
+        count += roster->entries[i].is_limited;
+    return count;
+}
+
 void advice_removed(const struct advice *advice)
 {
     printf("Wrote %s/admin.\n", advice->directory);
     if (roster_count_nodes(&advice->folders->roster) < roster_count_nodes(advice->before))
         printf("A node remains a member until you run: conure-repl remove NAME\n");
+    if (count_limited(&advice->folders->roster) < count_limited(advice->before))
+        printf("A limited client keeps its rights until you run: conure-repl token delete NAME\n");
     print_edits(advice);
     print_not_revoked();
 }

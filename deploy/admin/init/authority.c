@@ -2,6 +2,7 @@
 
 #include "common/entropy.h"
 #include "deploy/admin/init/init_limits.h"
+#include "proto/contracts/limited_purpose.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -91,7 +92,8 @@ int authority_issue(const struct authority *authority, const struct subject *sub
     if (gnutls_x509_crt_get_subject_key_id(authority->own.certificate, key_id, &key_id_bytes,
                                            NULL) >= 0)
         STEP(gnutls_x509_crt_set_authority_key_id(certificate, key_id, key_id_bytes));
-    STEP(gnutls_x509_crt_set_key_purpose_oid(certificate, GNUTLS_KP_TLS_WWW_CLIENT, 0));
+    STEP(gnutls_x509_crt_set_key_purpose_oid(
+        certificate, subject->is_limited ? LIMITED_PURPOSE_OID : GNUTLS_KP_TLS_WWW_CLIENT, 0));
     if (subject->hosts)
         STEP(gnutls_x509_crt_set_key_purpose_oid(certificate, GNUTLS_KP_TLS_WWW_SERVER, 0));
     for (const char *const *host = subject->hosts; host && *host; host++)

@@ -27,6 +27,7 @@ struct subject {
     const char *name;
     const char *const *hosts; /* of a server, which is also a client; NULL: only a client */
     time_t expires;
+    bool is_limited; /* a client (proto/contracts/limited_purpose.h) */
 };
 
 /* Both need a zero-initialised `authority`, which must be freed even after an error. */

@@ -24,7 +24,7 @@ void folders_create_secrets(struct folders *folders)
     cluster_key_generate(key);
     token_text_make_secret(secret);
     buffer_printf(&folders->key, "%s", key);
-    buffer_printf(&folders->token, TOKEN_TEXT_PREFIX "initial_%s\n", secret);
+    buffer_printf(&folders->token, TOKEN_TEXT_PREFIX ROSTER_TOKEN_ID "_%s\n", secret);
     add(folders, "admin", "cluster.key", &folders->key);
     add(folders, "admin", "admin.token", &folders->token);
 }
@@ -76,7 +76,8 @@ void folders_add_certificate(struct folders *folders, const struct roster_entry 
         if (strcmp(host, entry->host) != 0)
             hosts[count++] = host;
     }
-    struct subject subject = {entry->name, is_node ? hosts : NULL, folders->expires};
+    struct subject subject = {entry->name, is_node ? hosts : NULL, folders->expires,
+                              entry->is_limited};
     if (!folders->batch.code)
         folders->batch.code =
             authority_issue(&folders->authority, &subject, &identity, folders->batch.error);
@@ -143,7 +144,7 @@ void folders_format_config(const struct roster *roster, const struct roster_entr
     /* The default is written, too, so that advice.c prints it when the last client is removed. */
     if (roster->has_mtls && roster->has_etcd)
         buffer_printf(into, "etcd_trust_client_ca: %s\n",
-                      roster_has_clients(roster) ? "true" : "false");
+                      roster_needs_trust(roster) ? "true" : "false");
 }
 
 void folders_add_node(struct folders *folders, const struct roster_entry *node)

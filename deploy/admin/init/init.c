@@ -27,13 +27,17 @@ static const char usage[] =
     "  --etcd         also serve the etcd API\n"
     "  --mtls         require a certificate from every client\n"
     "  --client NAME  create DIR/NAME, a certificate for Kubernetes; implies --etcd and --mtls,\n"
-    "                 and gives every certificate of the CA all rights on the etcd port\n"
+    "                 and gives every certificate of the CA all rights on the etcd port,\n"
+    "                 except those of --limited-client\n"
+    "  --limited-client NAME\n"
+    "                 create DIR/NAME, a certificate with only the rights of the token NAME, on\n"
+    "                 both ports and also beside a --client; implies --mtls\n"
     "  --name HOST    another name in the certificate of each node, such as a load balancer's\n"
     "  --days N       validity of the certificates (default 730)\n"
     "  --help         show this help\n\n"
     "Later, one of these changes DIR. It needs DIR/admin, and keeps the previous files in "
     "DIR/old:\n"
-    "  --add          add the nodes NAME=HOST, or a --client\n"
+    "  --add          add the nodes NAME=HOST, a --client or a --limited-client\n"
     "  --replace      create the folders of the nodes NAME[=HOST] again, for new machines\n"
     "  --remove       forget the nodes or clients NAME\n"
     "  --renew        create new certificates for all nodes and clients\n"
@@ -167,8 +171,8 @@ static const struct action {
     int (*write)(struct folders *folders, struct error *error);
     advice_fn *advise;
 } actions[] = {
-    {NULL, "emcnd", roster_add_node, create, advice_created},
-    {"add", "cd", roster_add_node, add, advice_added},
+    {NULL, "emclnd", roster_add_node, create, advice_created},
+    {"add", "cld", roster_add_node, add, advice_added},
     {"replace", "d", roster_replace_node, replace, advice_replaced},
     {"remove", "", roster_remove, forget, advice_removed},
     {"renew", "nd", NULL, renew, advice_renewed},
@@ -190,6 +194,7 @@ static const struct option flags[] = {
     {"etcd", no_argument, NULL, 'e'},
     {"mtls", no_argument, NULL, 'm'},
     {"client", required_argument, NULL, 'c'},
+    {"limited-client", required_argument, NULL, 'l'},
     {"name", required_argument, NULL, 'n'},
     {"days", required_argument, NULL, 'd'},
     {NULL, 0, NULL, 0},
@@ -240,7 +245,7 @@ static int read_line(struct command_line *line, int count, char **words, struct 
     line->directory = words[optind];
     line->operands = words + optind + 1;
     for (const struct given *given = line->options; given->flag; given++) {
-        has_client |= given->flag->val == 'c';
+        has_client |= given->flag->val == 'c' || given->flag->val == 'l';
         if (!strchr(action->options, given->flag->val))
             return error_set(error, -EINVAL, "--%s cannot be used with --%s", given->flag->name,
                              action->flag);
@@ -267,6 +272,8 @@ static int apply_line(const struct command_line *line, struct folders *folders, 
         if (letter == 'c' || letter == 'n')
             code =
                 (letter == 'c' ? roster_add_client : roster_add_name)(roster, given->value, error);
+        if (letter == 'l')
+            code = roster_add_limited(roster, given->value, error);
         if (letter == 'd' && (!text_read_number(given->value, strlen(given->value), &days) ||
                               !days || days > INIT_CA_DAYS))
             code = error_set(error, -EINVAL, "--days: invalid value \"%s\": use 1 to %d",

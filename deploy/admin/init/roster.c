@@ -153,9 +153,22 @@ int roster_add_client(struct roster *roster, const char *name, struct error *err
     return add(roster, name, strlen(name), error);
 }
 
-bool roster_has_clients(const struct roster *roster)
+int roster_add_limited(struct roster *roster, const char *name, struct error *error)
 {
-    return roster->count > roster_count_nodes(roster);
+    if (!strcmp(name, ROSTER_TOKEN_ID))
+        return error_set(error, -EINVAL, "the token %s has all rights: use another name", name);
+    int code = add(roster, name, strlen(name), error);
+    if (!code)
+        roster->has_mtls = roster->entries[roster->count - 1].is_limited = true;
+    return code;
+}
+
+bool roster_needs_trust(const struct roster *roster)
+{
+    for (unsigned i = 0; i < roster->count; i++)
+        if (!roster->entries[i].host[0] && !roster->entries[i].is_limited)
+            return true;
+    return false;
 }
 
 int roster_add_name(struct roster *roster, const char *host, struct error *error)
@@ -246,6 +259,8 @@ static int read_line(struct roster *roster, char *line, struct error *error)
     line += strspn(line, " \t");
     if (!strncmp(line, "--client=", 9))
         return roster_add_client(roster, line + 9, error);
+    if (!strncmp(line, "--limited-client=", 17))
+        return roster_add_limited(roster, line + 17, error);
     if (!strncmp(line, "--name=", 7))
         return roster_add_name(roster, line + 7, error);
     if (!strcmp(line, "--etcd"))
@@ -291,7 +306,8 @@ void roster_format(const struct roster *roster, struct buffer *into)
     for (unsigned i = 0; i < roster->count; i++) {
         const struct roster_entry *entry = &roster->entries[i];
         if (!entry->host[0]) {
-            buffer_printf(into, "--client=%s\n", entry->name);
+            buffer_printf(into, "--%sclient=%s\n", entry->is_limited ? "limited-" : "",
+                          entry->name);
             continue;
         }
         buffer_printf(into, "%s=", entry->name);

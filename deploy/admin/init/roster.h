@@ -7,6 +7,7 @@
 #include "deploy/admin/init/init_limits.h"
 
 #define ROSTER_PATH "admin/cluster.txt"
+#define ROSTER_TOKEN_ID "initial" /* of the first token */
 
 enum roster_port { ROSTER_HTTP, ROSTER_RAFT, ROSTER_ETCD, ROSTER_PORTS };
 
@@ -15,7 +16,8 @@ struct roster_entry {
     char name[LIMIT_NODE_ID_BYTES_MAX + 1];
     char host[LIMIT_HOST_BYTES_MAX]; /* without brackets; empty: a client */
     uint16_t ports[ROSTER_PORTS];
-    bool is_new; /* this command has added or replaced it */
+    bool is_limited; /* a client with the rights of the token of its name */
+    bool is_new;     /* this command has added or replaced it */
 };
 
 struct roster {
@@ -33,14 +35,15 @@ int roster_add_node(struct roster *roster, const char *text, struct error *error
 /* The same, but the host and the ports default to those that the node has. */
 int roster_replace_node(struct roster *roster, const char *text, struct error *error);
 int roster_add_client(struct roster *roster, const char *name, struct error *error);
+int roster_add_limited(struct roster *roster, const char *name, struct error *error);
 int roster_add_name(struct roster *roster, const char *host, struct error *error);
 int roster_remove(struct roster *roster, const char *name, struct error *error);
 /* Checks that the nodes can form a cluster. */
 int roster_check(const struct roster *roster, struct error *error);
 
 unsigned roster_count_nodes(const struct roster *roster);
-/* The clients have no tokens, so with any of them the nodes need etcd_trust_client_ca. */
-bool roster_has_clients(const struct roster *roster);
+/* Whether the nodes need etcd_trust_client_ca: only limited clients have tokens. */
+bool roster_needs_trust(const struct roster *roster);
 void roster_append_address(struct buffer *into, const char *host, uint16_t port);
 
 int roster_read(struct roster *roster, struct error *error);

@@ -567,13 +567,29 @@ int access_identify_token(struct request *request, const char *text, struct prob
     return 0;
 }
 
+/* A token with the right `tokens` can create one with all rights, so it would be no limit. */
+int access_identify_limited(struct request *request, struct problem *problem)
+{
+    const char *name = request->credentials->certificate;
+    const struct access_token *found = find_id(request->front->access, bytes_of_text(name));
+    bool is_valid = found && !(found->token.rights & TOKEN_TOKENS);
+    request->token = is_valid ? found->number : 0;
+    if (is_valid || access_is_public(request))
+        return access_check_origin(request, problem);
+    problem_set(problem, HTTP_FORBIDDEN, "this limited certificate needs a token '%.64s'%s", name,
+                found ? " without the right 'tokens'"
+                      : ": create it with conure-repl token create");
+    return access_deny(request, problem);
+}
+
 /* Credentials of another kind are ignored, because they are not for this server. */
 static int identify_bearer(struct request *request, struct problem *problem)
 {
     const char *text = access_credentials(request);
-    return text != field_of(request) && access_is_token_text(text)
-               ? access_identify_token(request, text, problem)
-               : access_check_anonymous(request, false, problem);
+    if (text != field_of(request) && access_is_token_text(text))
+        return access_identify_token(request, text, problem);
+    return request->credentials->is_limited ? access_identify_limited(request, problem)
+                                            : access_check_anonymous(request, false, problem);
 }
 
 /* Whether storaged has sent the tokens. */

@@ -5,6 +5,7 @@
  * |------------------------------------------|----------------------------------------------------|
  * | root or the user of the node             | do everything, through run/admin.sock              |
  * | with a token                             | what its rights say                                |
+ * | with a limited certificate               | what the rights of the token of that name say      |
  * | identified as a user (front.identify)    | what its roles say, while auth is enabled          |
  * | without one, on this machine             | do everything, as long as the cluster is open      |
  * | without one, on another machine          | likewise, if the configuration says insecure: true |
@@ -63,6 +64,8 @@ int access_identify_token(struct request *request, const char *text, struct prob
 void access_remember(struct request *request, uint64_t number);
 /* 0: no token has this id. */
 uint64_t access_token_number(const struct front *front, struct bytes id);
+/* For a client without other credentials than a limited certificate. Sets request.token. */
+int access_identify_limited(struct request *request, struct problem *problem);
 /* For a client without credentials. `is_trusted`: it counts as one on this machine. */
 int access_check_anonymous(const struct request *request, bool is_trusted, struct problem *problem);
 /* Refuses hostile web pages (http/origin.h). */

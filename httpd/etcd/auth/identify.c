@@ -73,6 +73,8 @@ int auth_identify(struct request *request, struct problem *problem)
                    : access_identify_token(request, text, problem);
     if (*text && request->knowledge != KNOWLEDGE_CURRENT && is_ahead(request, text))
         return access_deny_invalid(request, problem);
+    if (request->credentials->is_limited)
+        return access_identify_limited(request, problem);
 
     /* Browsers also send a certificate with the requests of hostile pages. */
     request->token = find_certified(request, is_trusted);

@@ -81,7 +81,7 @@ ALLOWED = {
     "deploy/admin/base": ["deploy/launch", *COMMON, CONTRACTS],
     "deploy/admin/node": ["deploy/admin/base", "deploy/launch", "httpd/http", *COMMON, CONTRACTS],  # httpd's TLS files
     "deploy/admin/doctor": ADMIN,
-    "deploy/admin/init": ["common", "common/config"],
+    "deploy/admin/init": ["common", "common/config", CONTRACTS],
     MIGRATION: ADMIN,
     f"{MIGRATION}/etcd": ["deploy/admin/base", "common", "httpd/etcd/codec"],
     f"{MIGRATION}/from_etcd": [f"{MIGRATION}/etcd", "httpd/etcd/codec", "deploy/admin/base", *COMMON, CONTRACTS],

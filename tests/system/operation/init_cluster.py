@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """conure-launch init, the clusters that it describes, and the settings of the shell.
 
-usage: init_cluster.py BUILD [unittest arguments]
+usage: init_cluster.py BUILD Files Running Settings
+       previous_release.sh BUILD init_cluster.py BUILD Previous
 """
 import fcntl
 import http.server
@@ -19,7 +20,7 @@ import tempfile
 import threading
 import unittest
 
-from support.lib.http_client import request
+from support.lib.http_client import exchange, request
 from support.lib.pki import issue
 from support.lib.ports import free_ports
 from support.lib.process import Process
@@ -121,6 +122,20 @@ class Files(Case):
         self.assertNotIn("etcd_trust_client_ca", self.init("--remove", "a"))
         self.assertIn("etcd_trust_client_ca: false  # on n3", self.init("--remove", "b"))
 
+    def test_limited_client_needs_no_trust_and_is_no_ordinary_client(self):
+        self.init(*THREE, "--etcd", "--limited-client", "shop")
+        self.assertEqual(self.trusting_nodes(), set())
+        self.assertIn("tls_client_ca", (self.cluster / "n1/conuredb.yaml").read_text())
+        for flag in "--renew", "--new-ca", "--renew", "--drop-old-ca":
+            self.init(flag)
+            verify = "openssl", "verify", "-x509_strict", "-CAfile", "cluster/admin/ca.pem"
+            self.run_program(*verify, "cluster/shop/client.pem")
+            self.run_program(*verify, "-purpose", "sslclient", "cluster/shop/client.pem", code=2)
+            self.run_program(*verify, "-purpose", "sslclient", "cluster/admin/client.pem", "cluster/n1/tls/node.pem")
+        self.refuse("cluster --add --limited-client initial", "has all rights")
+        self.refuse("cluster --add --client shop", "shop is taken")
+        self.assertIn("token delete", self.init("--remove", "shop"))
+
     def test_later_commands_warn_of_trust_without_a_client(self):
         self.init(*THREE, "--etcd", "--mtls")
         self.trust_as_release_0_5(self.cluster / "n1", self.cluster / "n2")
@@ -218,7 +233,7 @@ class Files(Case):
         self.assertIn("/var/lib/conuredb", self.run_program(*prefix, mounts + script, code=1))
 
 
-class Running(Case):
+class Nodes(Case):
     """Each node runs from a copy of its folder, with another working directory."""
 
     def setUp(self):
@@ -230,11 +245,11 @@ class Running(Case):
         self.http[name], self.etcd[name] = f"{host}:{ports[0]}", f"{host}:{ports[2]}"
         return f"{name}={host}:{ports[0]}:{ports[1]}:{ports[2]}"
 
-    def start(self, name):
+    def start(self, name, build=BUILD):
         home = pathlib.Path(tempfile.mkdtemp(prefix="host ", dir=self.folder)) / name
         shutil.copytree(self.cluster / name, home)
         self.homes[name] = home
-        self.nodes[name] = Process(name, BUILD / "conure-launch", "--config", f"{name}/conuredb.yaml")
+        self.nodes[name] = Process(name, build / "conure-launch", "--config", f"{name}/conuredb.yaml")
         self.addCleanup(self.nodes[name].spawn(cwd=home.parent).close)
 
     def launch(self, name, *words, **options):
@@ -300,12 +315,61 @@ class Running(Case):
             self.assertIn("PermissionDenied", self.etcdctl_as("shop", words, code=1))
         self.assertIn("user name is empty", self.etcdctl_as("cluster/n1/tls/node", "get payroll", code=1))
 
+
+class Running(Nodes):
     def test_certificate_has_the_rights_of_its_token(self):
         advice = self.init(self.place("n1", "127.0.0.1"), "--etcd", "--mtls")
         self.start_with_limited_token()
         self.expect_limited_rights()
         self.shell(*re.search(r"conure-repl (token create admin .*)", advice)[1].split())
         wait_for("the admin can write", lambda: self.etcdctl_as("cluster/admin/client", "put payroll 1", code=None))
+
+    def shell_as(self, client, words, **options):
+        """Without a token."""
+        return self.run_program("conure-repl", "--server", f"https://{self.http['n1']}", "--timeout", "100s",
+                                "--cacert", f"cluster/{client}/ca.pem", "--cert", f"cluster/{client}/client.pem",
+                                "--key", f"cluster/{client}/client.key", *words.split(), **options)
+
+    def expect_no_rights(self, client, reason):
+        wait_for("the refusal", lambda: reason in self.shell_as(client, f"put {client}/a b", code=1))
+        self.assertIn("PermissionDenied", self.etcdctl_as(f"cluster/{client}/client", f"get {client}/a", code=1))
+
+    def expect_only_its_prefix(self, client):
+        files = f"cluster/{client}/client"
+        wait_for("the prefix is writable", lambda: self.etcdctl_as(files, f"put {client}/a b", code=None))
+        self.assertEqual(self.shell_as(client, f"get {client}/a"), "b")
+        for words in "get payroll", "del payroll", "user add root:password":
+            self.assertIn("PermissionDenied", self.etcdctl_as(files, words, code=1))
+        for words in "get payroll", "put payroll 1", "token create mine --all":
+            self.assertIn("lacks the right", self.shell_as(client, words, code=1))
+
+    def test_limited_client_beside_kubernetes(self):
+        self.init(self.place("n1", "127.0.0.1"), "--client", "kube")
+        self.start("n1")
+        self.wait_for_voters()
+        advice = self.init("--add", "--limited-client", "shop", "--limited-client", "admin2")
+        self.assertNotRegex(advice, "kube-apiserver|Set these lines")
+        self.expect_no_rights("shop", "needs a token 'shop'")
+        self.shell("token", "create", "admin2", "--all")
+        self.expect_no_rights("admin2", "without the right 'tokens'")
+        self.shell(*re.search(r"conure-repl (token create shop .*) >", advice)[1].split())
+        self.expect_only_its_prefix("shop")
+        self.assertEqual(self.etcdctl("n1", "put", "payroll", "1"), "OK\n")
+        for headers, status in ({}, 200), ({"Origin": "https://other.example"}, 403):
+            response = exchange(self.http["n1"], "PUT", "/kv/shop/a", "c", headers, self.context(self.cluster / "shop"))
+            self.assertEqual(response[0], status)
+        self.init("--renew")
+        self.expect_only_its_prefix("shop")
+        self.shell("token", "delete", "shop")
+        self.expect_no_rights("shop", "needs a token 'shop'")
+
+    def test_limited_client_has_no_rights_in_an_open_cluster(self):
+        self.init(self.place("n1", "127.0.0.1"), "--client", "kube", "--limited-client", "shop")
+        config = self.cluster / "n1/conuredb.yaml"
+        config.write_text(re.sub("initial_token_file.*", "", config.read_text()))
+        self.start("n1")
+        self.assertEqual(self.etcdctl("n1", "put", "payroll", "1"), "OK\n")
+        self.expect_no_rights("shop", "needs a token 'shop'")
 
     def test_changelog_corrects_a_folder_of_release_0_5(self):
         self.init(self.place("n1", "127.0.0.1"), "--etcd", "--mtls")
@@ -354,6 +418,17 @@ class Running(Case):
         self.start("n4")
         self.wait_for_voters()
         self.assertEqual(self.etcdctl("n4", "get", "failover"), "failover\nyes\n")
+
+
+class Previous(Nodes):
+    def test_previous_release_refuses_a_limited_client(self):
+        previous = pathlib.Path(os.environ["CONURE_PREVIOUS"])
+        self.init(self.place("n1", "127.0.0.1"), "--client", "kube", "--limited-client", "shop")
+        self.start("n1", previous)
+        self.assertEqual(self.etcdctl("n1", "put", "payroll", "1"), "OK\n")
+        self.shell("token", "create", "shop", "--read", "shop/", "--write", "shop/")
+        self.assertIn("clientAuth", self.etcdctl_as("cluster/shop/client", "get payroll", code=1))
+        self.assertIn("cluster.txt", self.run_program(previous / "conure-launch", "init", "cluster", "--renew", code=2))
 
 
 class Recorder(http.server.BaseHTTPRequestHandler):

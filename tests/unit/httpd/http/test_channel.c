@@ -243,7 +243,7 @@ static void expect_name(const char *subject, bool needs_certificate, const char 
     ck_assert_msg(!certificate_open(&config, &error), "%s", error.text);
     pair_open(&pair, SERVED);
     ck_assert_int_eq(pair_finish_greeting(&pair), 0);
-    ck_assert_int_eq(channel_check_client(&pair.server), DISTRUST_NONE);
+    ck_assert_int_eq(channel_check_client(&pair.server, &(bool){false}), DISTRUST_NONE);
     channel_name_client(&pair.server, name, sizeof(name));
     ck_assert_str_eq(name, expected);
     pair_close(&pair);
@@ -256,7 +256,7 @@ START_TEST(test_channel_reads_the_name_of_the_client)
 {
     expect_name("CN=ci,O=x", true, "ci");
     expect_name("CN=12345678", true, "12345678");
-    expect_name("CN=123456789", true, ""); /* longer than the space for it */
+    expect_name("CN=123456789", true, "");     /* longer than the space for it */
     expect_name("CN=ci,CN=admin", true, "ci"); /* this notation begins with the last one */
     expect_name("CN=8,CN=7,CN=6,CN=5,CN=4,CN=3,CN=2,CN=1", true, "8");
     expect_name("CN=9,CN=8,CN=7,CN=6,CN=5,CN=4,CN=3,CN=2,CN=1", true, "");
