@@ -302,6 +302,28 @@ class Running(Case):
         members = cluster.nodes[0].v3("cluster/member/list")["members"]
         self.assertEqual(sorted(member["clientURLs"][0] for member in members), cluster.urls)
 
+    def test_a_learner(self):
+        """It lists the members only at its peer URL, which has mTLS. A voter can be asked instead."""
+        pki = Pki(self.folder, [*HOSTS, "127.0.0.1"])  # etcd also checks the source address
+        tls = f"--peer-cert-file={pki.server_cert}", f"--peer-key-file={pki.server_key}", \
+            f"--peer-trusted-ca-file={pki.ca}", "--peer-client-cert-auth"
+        ports = member_ports()
+        voter, learner = (EtcdNode(*tls, f"--listen-peer-urls=https://{host}:{ports[1]}", name=name, host=host,
+                                   ports=ports) for name, host in zip(("voter", "learner"), HOSTS))
+        for member in voter, learner:
+            member.peer_url = lambda member=member: f"https://{member.raft}"
+        self.enterContext(voter)
+        added = voter.v3("cluster/member/add", peerURLs=[learner.peer_url()], isLearner=True)["member"]
+        learner.members, learner.is_ready = [voter, learner], lambda: "learner" in [
+            member.get("name") for member in voter.v3("cluster/member/list")["members"]]
+        learner.flags.append("--initial-cluster-state=existing")
+        self.enterContext(learner)
+        pid = f"--pid={learner.child.pid}"
+        expected = convert(pid, f"--endpoints={voter.etcd_url}").stdout
+        self.assertIn(f'raft_advertise_addr: "{learner.raft}"', expected)
+        self.assertIn(f"member {int(added['ID']):x} is a learner, but its node will vote", expected)
+        learner.wait_until("the same from the learner", lambda: convert(pid).stdout == expected)
+
     def test_a_member_in_a_container(self):
         """It has a configuration file, relative paths, a directory of the host, and a file of its own."""
         namespaces = self.need_namespaces("--mount")

@@ -393,37 +393,64 @@ int etcd_call(struct etcd_client *client, enum etcd_method method, const void *r
     return code ? code : exchange(client, method, request, ret_response, error);
 }
 
-/* etcd takes plain HTTP/2 for gRPC, so this uses HTTP/1.1. */
-int etcd_read_metric(struct etcd_client *client, const char *name, uint64_t *ret_value,
+/* Appends to `page->received`. etcd takes plain HTTP/2 for gRPC, so this uses HTTP/1.1. */
+static int read_page(const struct etcd_client *client, const char *path, struct etcd_stream *page,
                      struct error *error)
 {
-    struct etcd_stream page = {0};
-    struct buffer url = {0}, label = {0};
+    struct buffer url = {0};
     CURL *easy = curl_easy_init();
     if (!easy)
         memory_fail(0);
-    buffer_printf(&url, "%s/metrics%c", client->url, '\0');
-    buffer_printf(&label, "\n%s %c", name, '\0');
+    buffer_printf(&url, "%s%s%c", client->url, path, '\0');
     set_connection(easy, client);
     (void)curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     (void)curl_easy_setopt(easy, CURLOPT_URL, url.bytes);
     (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)client->timeout_ms);
     (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
-    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, &page);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, page);
     CURLcode result = curl_easy_perform(easy);
     curl_easy_cleanup(easy);
+    buffer_free(&url);
+    return result
+               ? error_set(error, -EIO, "%s%s: %s", client->url, path, curl_easy_strerror(result))
+               : 0;
+}
+
+int etcd_read_metric(struct etcd_client *client, const char *name, uint64_t *ret_value,
+                     struct error *error)
+{
+    struct etcd_stream page = {0};
+    struct buffer label = {0};
+    buffer_printf(&label, "\n%s %c", name, '\0');
+    int code = read_page(client, "/metrics", &page, error);
     buffer_append(&page.received, "", 1);
     const char *line = strstr((const char *)page.received.bytes, (const char *)label.bytes);
-    int code = 0;
-    if (result)
-        code = error_set(error, -EIO, "%s: %s", url.bytes, curl_easy_strerror(result));
-    else if (!line)
-        code = error_set(error, -ENOENT, "%s lacks %s", url.bytes, name);
-    else
+    if (!code && !line)
+        code = error_set(error, -ENOENT, "%s/metrics lacks %s", client->url, name);
+    else if (!code)
         *ret_value = (uint64_t)(int64_t)strtod(line + label.length - 1, NULL);
     buffer_free(&page.received);
     buffer_free(&label);
-    buffer_free(&url);
+    return code;
+}
+
+/* The page has the list of MemberList's JSON, except that the ids are called "id". */
+int etcd_read_peers(struct etcd_client *client, struct etcd_members_response *ret_response,
+                    struct error *error)
+{
+    struct etcd_stream *page = &client->calls;
+    struct buffer *text = &page->received;
+    text->length = 0;
+    buffer_printf(text, "{\"header\":{},\"members\":");
+    int code = read_page(client, "/members", page, error);
+    buffer_printf(text, "}");
+    for (uint8_t *at = text->bytes;
+         (at = memmem(at, (size_t)(text->bytes + text->length - at), "\"id\":", 5));)
+        at[1] = 'I', at[2] = 'D';
+    if (!code && (message_decode(&etcd_members_response_schema, ENCODING_JSON, text->bytes,
+                                 text->length, &page->arena, ret_response, NULL) ||
+                  !ret_response->header))
+        code = error_set(error, -EPROTO, "%s/members is not etcd's list of members", client->url);
     return code;
 }
 

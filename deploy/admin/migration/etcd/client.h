@@ -85,6 +85,10 @@ int etcd_call(struct etcd_client *client, enum etcd_method method, const void *r
 int etcd_read_metric(struct etcd_client *client, const char *name, uint64_t *ret_value,
                      struct error *error);
 
+/* The same as ETCD_MEMBER_LIST, which a learner refuses, for a client of a peer URL. The header is empty. */
+int etcd_read_peers(struct etcd_client *client, struct etcd_members_response *ret_response,
+                    struct error *error);
+
 /* A stream has its own connection, so calls are possible while it is open. */
 int etcd_stream_open(struct etcd_client *client, enum etcd_method method, const void *request,
                      struct etcd_stream **ret_stream, struct error *error);

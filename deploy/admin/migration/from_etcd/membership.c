@@ -25,15 +25,16 @@ static void set_list(struct settings *settings, const char *name, struct buffer 
     buffer_free(list);
 }
 
-/* The response must come from this process, and names must be able to become node ids. */
+/* Names must be able to become node ids. The response must come from this process, unless that is a
+ * learner. */
 static int check_members(const struct etcd_members_response *response, const char *name,
                          const char *url, struct error *error)
 {
     bool is_own = false;
     for (size_t i = 0; i < response->members_count; i++) {
         const struct etcd_member *member = &response->members[i];
-        if (member->ID == response->header->member_id)
-            is_own = !bytes_compare(member->name, bytes_of_text(name));
+        if (member->ID == response->header->member_id || member->isLearner)
+            is_own |= !bytes_compare(member->name, bytes_of_text(name));
         for (size_t j = 0; member->name.length && j < i; j++)
             if (!bytes_compare(member->name, response->members[j].name))
                 return error_set(error, -EINVAL,
@@ -43,7 +44,8 @@ static int check_members(const struct etcd_members_response *response, const cha
     return is_own ? 0 : error_set(error, -EINVAL, "%s is not the member %s", url, name);
 }
 
-static void add_members(struct conversion *conversion, const struct etcd_members_response *response)
+static void add_members(struct conversion *conversion, const struct etcd_members_response *response,
+                        const char *name)
 {
     struct settings *settings = conversion->settings;
     struct buffer all = {0}, own = {0};
@@ -59,7 +61,7 @@ static void add_members(struct conversion *conversion, const struct etcd_members
         if (member->isLearner)
             settings_to_do(settings, "seeds", "member %llx is a learner, but its node will vote",
                            id);
-        if (id == response->header->member_id)
+        if (!bytes_compare(member->name, bytes_of_text(name)))
             append_urls(&own, (struct bytes){0}, member->peerURLs, member->peerURLs_count);
         append_urls(&all, member->name, member->peerURLs, member->peerURLs_count);
         append_urls(&conversion->client_urls, member->name, member->clientURLs,
@@ -70,17 +72,18 @@ static void add_members(struct conversion *conversion, const struct etcd_members
     set_list(settings, "initial-advertise-peer-urls", &own);
 }
 
-static int ask(struct conversion *conversion, const char *url,
+static int ask(struct conversion *conversion, const char *url, bool is_peer_url,
                const struct etcd_credentials *credentials, struct error *error)
 {
+    const char *name = settings_take(conversion->settings, "name", "default");
     struct etcd_client *client = etcd_client_new(url, credentials);
     struct etcd_members_response response = {0};
-    int code = etcd_call(client, ETCD_MEMBER_LIST, NULL, &response, error);
+    int code = is_peer_url ? etcd_read_peers(client, &response, error)
+                           : etcd_call(client, ETCD_MEMBER_LIST, NULL, &response, error);
     if (!code)
-        code = check_members(&response, settings_take(conversion->settings, "name", "default"), url,
-                             error);
+        code = check_members(&response, name, url, error);
     if (!code)
-        add_members(conversion, &response);
+        add_members(conversion, &response, name);
     etcd_client_free(client);
     return code;
 }
@@ -121,12 +124,31 @@ static int ask_any(struct conversion *conversion, char *urls, const struct etcd_
                 credentials.key = settings_get(settings, pairs[i][1]);
             }
             if ((!i || credentials.cert) &&
-                !ask(conversion, url, &credentials, error->text[0] ? NULL : error))
+                !ask(conversion, url, false, &credentials, error->text[0] ? NULL : error))
                 return 0;
         }
     return error->text[0]
                ? -EIO
                : error_set(error, -EINVAL, "it has no client URL that this machine can reach");
+}
+
+/* A learner lists the members only for its peers. */
+static bool ask_as_peer(struct conversion *conversion, bool shares_network)
+{
+    struct settings *settings = conversion->settings;
+    struct etcd_credentials credentials = {.cacert = settings_get(settings, "peer-trusted-ca-file"),
+                                           .cert = settings_get(settings, "peer-cert-file"),
+                                           .key = settings_get(settings, "peer-key-file")};
+    struct buffer urls = {0};
+    bool has_members = false;
+    add_endpoints(settings_get(settings, "initial-advertise-peer-urls"), shares_network, &urls);
+    if (shares_network)
+        add_endpoints(settings_get(settings, "listen-peer-urls"), true, &urls);
+    buffer_append(&urls, "", 1);
+    for (char *rest = (char *)urls.bytes, *url; !has_members && (url = strsep(&rest, ","));)
+        has_members = *url && !ask(conversion, url, true, &credentials, NULL);
+    buffer_free(&urls);
+    return has_members;
 }
 
 int membership_read(struct conversion *conversion, int pid, const char *endpoints,
@@ -147,7 +169,8 @@ int membership_read(struct conversion *conversion, int pid, const char *endpoint
         add_endpoints(settings_get(settings, "advertise-client-urls"), shares_network, &urls);
     buffer_printf(&urls, "%s%c", endpoints ? endpoints : "", 0);
     int code = etcd_credentials_complete(credentials, &conversion->error);
-    if (!code && ask_any(conversion, (char *)urls.bytes, credentials, &reason))
+    if (!code && ask_any(conversion, (char *)urls.bytes, credentials, &reason) &&
+        !ask_as_peer(conversion, shares_network))
         code = error_set(&conversion->error, -EIO,
                          "cannot get the members from process %d: %s (see --endpoints, --cacert, "
                          "--cert, --key and --user)",
