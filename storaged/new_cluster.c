@@ -48,12 +48,28 @@ static bool is_directory(const char *path)
     return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
 }
 
+/* The notes are for the operator, and the line is for conure-launch. */
+static void describe(const struct restored *restored, char line[LINE_BYTES])
+{
+    char time[MOMENT_BYTES];
+    tools_end_progress();
+    fprintf(stderr, "%s", restored->notes);
+    moment_format(restored->time_ms, time);
+    int length = snprintf(line, LINE_BYTES, "index=%llu term=%llu keys=%llu",
+                          (unsigned long long)restored->index, (unsigned long long)restored->term,
+                          (unsigned long long)restored->keys);
+    if (restored->time_ms)
+        snprintf(line + length, LINE_BYTES - (size_t)length, " time=%s", time);
+    else if (restored->longest_key_bytes)
+        snprintf(line + length, LINE_BYTES - (size_t)length, " longest_key=%zu",
+                 restored->longest_key_bytes);
+}
+
 /* Creates the store and the line about it. */
 static int create_store(const char *source, const char *at, char line[LINE_BYTES],
                         struct error *error)
 {
     struct restored restored = {0};
-    char time[MOMENT_BYTES];
     int code;
     if (is_directory(source))
         code = archive_tool_restore(source, at, DATADIR_TREE_PATH, &restored, error);
@@ -61,13 +77,7 @@ static int create_store(const char *source, const char *at, char line[LINE_BYTES
         code = error_set(error, -EINVAL, "--at needs the directory of a continuous backup");
     else
         code = restore_file(source, DATADIR_TREE_PATH, &restored, error);
-    tools_end_progress();
-    fprintf(stderr, "%s", restored.notes);
-    moment_format(restored.time_ms, time);
-    snprintf(line, LINE_BYTES, "index=%llu term=%llu keys=%llu%s%s",
-             (unsigned long long)restored.index, (unsigned long long)restored.term,
-             (unsigned long long)restored.keys, restored.time_ms ? " time=" : "",
-             restored.time_ms ? time : "");
+    describe(&restored, line);
     return code;
 }
 
@@ -103,13 +113,12 @@ int new_cluster_check_import(const char *source)
 {
     struct error error = {""};
     struct restored restored = {0};
+    char line[LINE_BYTES];
     int code = restore_try(source, &restored, &error);
-    tools_end_progress();
+    describe(&restored, line);
     if (code)
         return fail(source, code, &error);
-    fprintf(stderr, "%s", restored.notes);
-    printf("index=%llu term=0 keys=%llu\n", (unsigned long long)restored.index,
-           (unsigned long long)restored.keys);
+    printf("%s\n", line);
     return fflush(stdout) ? EXIT_CODE_FAILURE : EXIT_CODE_OK;
 }
 

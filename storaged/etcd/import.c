@@ -188,6 +188,7 @@ static int write_key(struct import *import, struct bytes key, struct place place
         return bolt_damaged(import->reader, place.offset, "it has changed while it was read");
     if (!fits(import, key, fields[KV_VALUE].bytes))
         return 0;
+    import->result.longest_key_bytes = MAX(import->result.longest_key_bytes, key.length);
     if (import->omits_values)
         fields[KV_VALUE].bytes.length = 0;
     struct tree_record record = record_of(key, fields[KV_REVISION].number, fields[KV_VALUE].bytes);

@@ -8,6 +8,7 @@
 struct imported {
     uint64_t revision;
     uint64_t leases, tokens;
+    size_t longest_key_bytes;
 };
 
 /* Adds all trees, without users and roles. The reader is open, and gets the text of an error.

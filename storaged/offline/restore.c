@@ -180,6 +180,7 @@ static int read_etcd(struct restore *restore)
                               &restore->refusals, &restore->imported);
     free(path);
     restore->restored.index = restore->imported.revision;
+    restore->restored.longest_key_bytes = restore->imported.longest_key_bytes;
     restore->restored.keys = bulk_keys(restore->bulk);
     return code == -EBADMSG ? TOOLS_FAILED : code;
 }

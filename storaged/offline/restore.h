@@ -8,9 +8,10 @@
 struct restored {
     uint64_t index, term; /* of the state; the term is 0 if the source does not contain it */
     uint64_t keys;
-    uint64_t time_ms;     /* of the last write, in ms since 1970; 0: unknown */
-    uint16_t version_min; /* that its cluster required; 0: unknown */
-    char notes[512];      /* lines for the operator */
+    uint64_t time_ms;         /* of the last write, in ms since 1970; 0: unknown */
+    uint16_t version_min;     /* that its cluster required; 0: unknown */
+    size_t longest_key_bytes; /* only of a snapshot of etcd */
+    char notes[512];          /* lines for the operator */
 };
 
 /* Creates the file `path` with the state of `source`. TOOLS_FAILED: the source is damaged,

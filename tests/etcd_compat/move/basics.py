@@ -31,7 +31,7 @@ def dry_run(stores):
         command = stores.move("--dry-run")
         assert command.finish() == UNCHANGED
     problems = set(re.findall(r"^\[-\] (\w+)", command.output(), re.MULTILINE))
-    assert problems == {"ports", "alarms", "users", "keys", "snapshot"}
+    assert problems == {"ports", "alarms", "users", "snapshot"}
     assert all(text in command.output() for text in ("aaaa", "bbbb", "NOSPACE"))
     assert stores.call(stores.etcd, "Range", key=b"any").header.revision == revision
     assert [each.memberID for each in stores.call(stores.etcd, "Alarm", action="GET").alarms] == [1]

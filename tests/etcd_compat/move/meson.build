@@ -1,6 +1,8 @@
 # See README.md.
 test('move', find_program('basics.py'), suite: ['integration', 'move'], timeout: 300, depends: binaries,
   args: [meson.project_build_root()])
+test('move_checks', find_program('checks.py'), suite: ['integration', 'move'], timeout: 300, depends: binaries,
+  args: [meson.project_build_root()])
 test('odd_inputs', find_program('odd_inputs.py'), suite: ['integration', 'move'], timeout: 300, depends: binaries,
   args: [meson.project_build_root()])
 test('move_faults', find_program('faults.py'), suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,

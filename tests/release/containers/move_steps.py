@@ -78,7 +78,7 @@ def take_over():
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as child:
         for line in child.stdout:
             lines.append((time.time(), line.rstrip()))
-            if line.startswith("Idle watches have passed the snapshot") and not word:
+            if line.startswith("Ready:") and not word:
                 word = time.time()
                 print("move", file=child.stdin, flush=True)
     for moment, line in lines:

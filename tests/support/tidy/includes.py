@@ -85,7 +85,7 @@ ALLOWED = {
     MIGRATION: ADMIN,
     f"{MIGRATION}/etcd": ["deploy/admin/base", "common", "httpd/etcd/codec"],
     f"{MIGRATION}/from_etcd": [f"{MIGRATION}/etcd", "httpd/etcd/codec", "deploy/admin/base", *COMMON, CONTRACTS],
-    f"{MIGRATION}/move": [f"{MIGRATION}/etcd", "httpd/etcd/codec", *ADMIN],
+    f"{MIGRATION}/move": [f"{MIGRATION}/etcd", f"{MIGRATION}/from_etcd", "httpd/etcd/codec", *ADMIN],
     "repl/client": ["common", "common/config", CONTRACTS],
     "repl/commands": ["repl/client", "common", "common/config"],
     "repl/commands/cluster": ["storaged/backup", *SHELL],

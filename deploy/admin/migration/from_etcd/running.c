@@ -158,6 +158,38 @@ int running_read(int pid, struct settings *settings, struct error *error)
     return code;
 }
 
+static bool is_copy(const char *path, const char *original)
+{
+    FILE *one = fopen(path, "re"), *other = fopen(original, "re");
+    bool is_equal = one && other && !files_are_same(path, original);
+    for (int byte = 0; is_equal && byte != EOF;)
+        is_equal = (byte = getc(one)) == getc(other);
+    if (one)
+        (void)fclose(one);
+    if (other)
+        (void)fclose(other);
+    return is_equal;
+}
+
+bool running_has_original(const char *path)
+{
+    struct buffer command = {0};
+    bool has_one = false;
+    DIR *all = opendir("/proc");
+    for (const struct dirent *entry; all && (entry = readdir(all)); command.length = 0) {
+        int pid = (int)strtol(entry->d_name, NULL, 10);
+        struct settings settings = {0};
+        if (pid && !read_list(pid, "cmdline", 0, &command) && is_member(&command) &&
+            !running_read(pid, &settings, NULL) && settings_get(&settings, "cert-file"))
+            has_one |= is_copy(path, settings_get(&settings, "cert-file"));
+        settings_free(&settings);
+    }
+    if (all)
+        (void)closedir(all);
+    buffer_free(&command);
+    return has_one;
+}
+
 /* ---- paths outside the container ---- */
 
 /* Moves `path` from one side of a line of mountinfo to the other: from the mount point to the place

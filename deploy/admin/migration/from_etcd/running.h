@@ -10,5 +10,7 @@ int running_find(int *ret_pid, struct error *error);
 int running_read(int pid, struct settings *settings, struct error *error);
 /* Replaces these paths by ones that last after etcd has ended. */
 void running_resolve_paths(int pid, struct settings *settings);
+/* Whether the file is a copy of the certificate of an etcd whose process this user can read. */
+bool running_has_original(const char *path);
 /* Whether its addresses mean the same for this process. */
 bool running_shares_network(int pid);

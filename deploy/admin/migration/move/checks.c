@@ -1,12 +1,12 @@
 #include "deploy/admin/migration/move/checks.h"
 
-#include "common/clock.h"
 #include "common/datadir.h"
 #include "common/file.h"
 #include "common/text.h"
 #include "deploy/admin/base/findings.h"
 #include "deploy/admin/base/url.h"
 #include "deploy/admin/base/user.h"
+#include "deploy/admin/migration/from_etcd/running.h"
 #include "deploy/admin/migration/move/fence.h"
 #include "deploy/admin/migration/move/hooks.h"
 #include "deploy/admin/migration/move/members.h"
@@ -27,16 +27,14 @@
 #define PAGE "move.md"
 #define MIB (1u << 20)
 #define SPARE_BYTES (256u * MIB) /* for the log, and the changes while the copy follows */
-#define SHOWN_KEY_BYTES 60u
 
 struct checks {
     const struct config *config;
     const struct move_options *options;
     struct source *source;
     struct error error;
-    bool is_connected, has_space;
+    bool is_connected, has_space, has_logins;
     int64_t file_bytes, used_bytes; /* of the largest member */
-    struct buffer leased;           /* the lease of each key that has one */
 };
 
 #define PROBLEM(...) finding_problem(PAGE, __VA_ARGS__)
@@ -68,6 +66,15 @@ static int check_data_dir(struct checks *checks)
     return 0;
 }
 
+static void check_renewal(const struct config *config)
+{
+    if (config->tls_cert[0] && running_has_original(config->tls_cert))
+        finding_warning(
+            "%s is a copy of etcd's certificate, so renewals of that do not reach it" THEN
+            "Let what renews the original also replace this file and its key.",
+            config->tls_cert);
+}
+
 /* ---- members ---- */
 
 static int check_endpoints(struct checks *checks)
@@ -79,7 +86,7 @@ static int check_endpoints(struct checks *checks)
         source_use(source, i);
         if (source_revision(source, &revision, &checks->error)) {
             PROBLEM("%s" THEN
-                    "Name the client URLs of running members, with https if etcd has TLS." THEN
+                    "Name the client URLs of running voters, with https if etcd has TLS." THEN
                     "Give etcd's CA with --cacert, and its root's credentials with --cert and "
                     "--key, or --user.",
                     checks->error.text);
@@ -141,10 +148,18 @@ static void check_member(struct checks *checks, const struct etcd_member *member
     if (member->peerURLs_count)
         snprintf(url, sizeof(url), "%.*s", (int)member->peerURLs->length, member->peerURLs->bytes);
     (void)url_split(url, known->host);
+    const char *user = checks->source->credentials.user;
+    checks->source->credentials.user = member->isLearner ? NULL : user; /* it refuses logins */
     if (!is_reachable(checks, member))
-        PROBLEM("%s (%" PRIx64 "): %s" THEN "Start or remove this member. This host must reach its "
+        PROBLEM("%s (%" PRIx64 "): %s" THEN "%s or remove this member. This host must reach its "
                 "client and peer ports, to see that it stops.",
-                known->name, member->ID, checks->error.text);
+                known->name, member->ID, checks->error.text,
+                member->isLearner ? "Start, promote" : "Start");
+    else if (member->isLearner)
+        finding_warning("%s is a learner, but its node will vote" THEN
+                        "If it should not, remove it from etcd and from the seeds.",
+                        known->name);
+    checks->source->credentials.user = user;
     if (hook_check(checks->options->stop, known, &checks->error) ||
         hook_check(checks->options->start, known, &checks->error))
         PROBLEM("%s", checks->error.text);
@@ -236,7 +251,7 @@ static int check_alarms(struct checks *checks)
 static int check_users(struct checks *checks)
 {
     struct etcd_users_response list;
-    struct source_users users;
+    struct source_users users = {0};
     const char *lockout;
     if (source_call(checks->source, ETCD_USER_LIST, NULL, &list, &checks->error))
         PROBLEM("%s" THEN "Use the credentials of a user with the role root.", checks->error.text);
@@ -253,80 +268,14 @@ static int check_users(struct checks *checks)
     else
         finding_ok("%zu; authentication is %s", list.users_count,
                    users.is_enabled ? "enabled" : "disabled");
+    checks->has_logins = users.is_enabled;
     return 0;
-}
-
-static void report_key(struct checks *checks, struct bytes key)
-{
-    struct buffer shown = {0};
-    json_append_bytes(&shown, "key", key.bytes,
-                      key.length < SHOWN_KEY_BYTES ? key.length : SHOWN_KEY_BYTES);
-    PROBLEM("%.*s... has %zu bytes, and key_bytes_max is %" PRIu64 THEN "Delete it in etcd.",
-            (int)shown.length, shown.bytes, key.length, checks->config->key_bytes_max);
-    buffer_free(&shown);
-}
-
-static int check_etcd_keys(struct checks *checks)
-{
-    struct buffer next = {0};
-    struct etcd_range_response page = {.more = true};
-    size_t count = 0, long_count = 0;
-    int64_t limit = MOVE_PAGE_KEYS_MIN;
-    int code = 0;
-    while (!code && page.more) {
-        buffer_append(&next, "", 1);
-        struct etcd_range_request request = {.key = {next.bytes, next.length},
-                                             .range_end = {(const uint8_t *)"", 1},
-                                             .limit = limit,
-                                             .keys_only = true};
-        uint64_t begin_ms = clock_monotonic_ms();
-        code = source_call(checks->source, ETCD_RANGE, &request, &page, &checks->error);
-        if (clock_monotonic_ms() - begin_ms < MOVE_PAGE_MS)
-            limit *= limit < MOVE_PAGE_KEYS_MAX ? 2 : 1;
-        else
-            limit /= limit > MOVE_PAGE_KEYS_MIN ? 2 : 1;
-        for (size_t i = 0; !code && i < page.kvs_count; i++, count++) {
-            const struct etcd_key_value *kv = &page.kvs[i];
-            if (kv->key.length > checks->config->key_bytes_max && long_count++ < MOVE_SHOWN_MAX)
-                report_key(checks, kv->key);
-            if (kv->lease)
-                buffer_append(&checks->leased, &kv->lease, sizeof(kv->lease));
-            next.length = 0;
-            buffer_append(&next, kv->key.bytes, kv->key.length);
-        }
-    }
-    buffer_free(&next);
-    if (long_count > MOVE_SHOWN_MAX)
-        PROBLEM("%zu more keys are too long", long_count - MOVE_SHOWN_MAX);
-    if (!code && !long_count)
-        finding_ok("%zu, none too long", count);
-    return code;
-}
-
-static int compare_ids(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(int64_t));
-}
-
-static void check_keys_of_leases(struct checks *checks)
-{
-    int64_t *ids = (int64_t *)checks->leased.bytes;
-    size_t count = checks->leased.length / sizeof(*ids), run = 0;
-    if (count > LIMIT_BUDGET_KEYS_MAX)
-        qsort(ids, count, sizeof(*ids), compare_ids);
-    for (size_t i = 0; i < count; i++) {
-        run = i && ids[i] == ids[i - 1] ? run + 1 : 1;
-        if (run == LIMIT_BUDGET_KEYS_MAX + 1)
-            PROBLEM("%016" PRIx64 " has more than %u keys" THEN "Use several leases.", ids[i],
-                    LIMIT_BUDGET_KEYS_MAX);
-    }
 }
 
 static int check_leases(struct checks *checks)
 {
     struct etcd_lease_leases_response list;
     unsigned problems = findings_problems();
-    check_keys_of_leases(checks);
     int code = source_call(checks->source, ETCD_LEASE_LEASES, NULL, &list, &checks->error);
     if (code)
         return code;
@@ -370,7 +319,8 @@ static int check_space(struct checks *checks)
     return 0;
 }
 
-/* Only a snapshot shows the sizes of values, users and roles. A move imports one anyway. */
+/* Only a snapshot shows the sizes of values, users and roles. It also shows the keys: to list them, etcd
+ * would load their values into its memory. A move imports one anyway. */
 static int check_snapshot(struct checks *checks)
 {
     char directory[] = "conure-dry-run.XXXXXX", path[sizeof(directory) + sizeof("/etcd.db")];
@@ -385,7 +335,8 @@ static int check_snapshot(struct checks *checks)
     (void)unlink(path);
     (void)rmdir(directory);
     if (!code)
-        finding_ok("that of revision %" PRId64 " can be imported", state.revision);
+        finding_ok("%" PRId64 " keys at revision %" PRId64 " can be imported", state.keys,
+                   state.revision);
     return code;
 }
 
@@ -429,12 +380,11 @@ static int check_pause(struct checks *checks)
             "an API server on this host knows only one member; on another host, it would "
             "wait until that node has copied all data" THEN
             "First list all members in --etcd-servers of each API server.");
-    finding_warning(
-        "a watch without events resumes only if etcd has told it a revision after the "
-        "snapshot; otherwise its client lists again" THEN
-        "%s the line \"Idle watches have passed the snapshot\". It takes two of etcd's" THEN
-        "--experimental-watch-progress-notify-interval: 5 s with kubeadm, 10 minutes by default.",
-        checks->options->is_confirmed ? "Omit --yes, and wait for" : "Wait for");
+    if (checks->has_logins)
+        finding_warning("logins with a password end with the move. Patroni does not always log in "
+                        "again in time, and then demotes its primary" THEN
+                        "If it uses etcd, run patronictl pause --wait now, and patronictl resume "
+                        "--wait after the move.");
     return 0;
 }
 
@@ -445,18 +395,18 @@ unsigned checks_run(const struct config *config, const struct move_options *opti
         const char *name;
         int (*run)(struct checks *checks); /* an error is a problem, too */
         bool needs_etcd;
-        void (*shared)(const struct config *config); /* instead of run: the doctor has it, too */
+        void (*shared)(const struct config *config); /* instead of run, if it needs no more */
     } table[] = {
         {"data_dir", check_data_dir},
         {"key", .shared = files_check_keys},
         {"certificate", .shared = files_check_certificate},
+        {"certificate", .shared = check_renewal},
         {"endpoints", check_endpoints},
         {"members", check_etcd_members, true},
         {"settings", check_node_settings},
         {"ports", check_node_ports},
         {"alarms", check_alarms, true},
         {"users", check_users, true},
-        {"keys", check_etcd_keys, true},
         {"leases", check_leases, true},
         {"disk", check_space, true},
         {"snapshot", check_snapshot, true},
@@ -466,8 +416,6 @@ unsigned checks_run(const struct config *config, const struct move_options *opti
     int directory_fd = open(".", O_PATH | O_CLOEXEC);
     for (size_t i = 0; i < sizeof(table) / sizeof(*table) && !etcd_client_interrupted; i++) {
         findings_begin(table[i].name);
-        source->call_ms =
-            table[i].run == check_etcd_keys ? MOVE_SLOW_CALL_MS_MAX : MOVE_CALL_MS_MAX;
         if (table[i].shared)
             table[i].shared(config);
         else if ((checks.is_connected || !table[i].needs_etcd) && table[i].run(&checks))
@@ -476,6 +424,5 @@ unsigned checks_run(const struct config *config, const struct move_options *opti
     if (fchdir(directory_fd) < 0)
         PROBLEM("cannot return to the working directory: %s", strerror(errno));
     (void)close(directory_fd);
-    buffer_free(&checks.leased);
     return findings_problems();
 }

@@ -9,16 +9,13 @@
 #include <stdio.h>
 
 #define SNAPSHOT_PATH STAGING_PATH "/etcd.db"
-/* etcd skips one notification for a watch that had an event since the previous one. */
-#define NOTIFICATIONS_NEEDED 2u
 
 static const struct bytes zero = {(const uint8_t *)"", 1};
 
 void follower_disconnect(struct follower *follower)
 {
     etcd_stream_free(follower->watch);
-    etcd_stream_free(follower->idle_watch);
-    follower->watch = follower->idle_watch = NULL;
+    follower->watch = NULL;
 }
 
 void follower_close(struct follower *follower)
@@ -46,14 +43,6 @@ int follower_load(struct follower *follower, struct error *error)
 
 /* ---- the watch ---- */
 
-static int open_watch(struct follower *follower, struct etcd_watch_create_request create,
-                      struct etcd_stream **ret_stream, struct error *error)
-{
-    struct etcd_watch_request request = {.create_request = &create};
-    return source_outcome(
-        etcd_stream_open(source_client(follower->source), ETCD_WATCH, &request, ret_stream, error));
-}
-
 /* Counts the keys that the events add, so that etcd need not count them while clients wait. */
 static int tally(struct follower *follower, const struct etcd_watch_response *response,
                  struct error *error)
@@ -79,10 +68,13 @@ int follower_receive(struct follower *follower, unsigned wait_ms, struct error *
     int64_t known = replica_revision(follower->replica);
     struct etcd_watch_create_request all = {
         .key = zero, .range_end = zero, .start_revision = known};
+    struct etcd_watch_request request = {.create_request = &all};
     struct etcd_watch_response response;
-    int code = follower->watch ? 0 : open_watch(follower, all, &follower->watch, error);
+    int code = follower->watch ? 0
+                               : etcd_stream_open(source_client(follower->source), ETCD_WATCH,
+                                                  &request, &follower->watch, error);
     if (code)
-        return code;
+        return source_outcome(code);
     code = etcd_stream_next(follower->watch, wait_ms, &response, error);
     if (code)
         return code == -EAGAIN ? code : source_outcome(code);
@@ -131,21 +123,6 @@ int follower_catch_up(struct follower *follower, struct error *error)
     int64_t revision;
     int code = source_revision(follower->source, &revision, error);
     return code ? code : follower_reach(follower, revision, error);
-}
-
-void follower_observe_idle_watches(struct follower *follower)
-{
-    struct etcd_watch_create_request idle = {.key = zero, .progress_notify = true};
-    struct etcd_watch_response response;
-    struct error ignored; /* the other watch reports a lost member */
-    if (follower->notifications == NOTIFICATIONS_NEEDED ||
-        (!follower->idle_watch && open_watch(follower, idle, &follower->idle_watch, &ignored)) ||
-        etcd_stream_next(follower->idle_watch, 0, &response, &ignored) || response.created ||
-        ++follower->notifications < NOTIFICATIONS_NEEDED)
-        return;
-    printf("Idle watches have passed the snapshot.\n");
-    etcd_stream_free(follower->idle_watch);
-    follower->idle_watch = NULL;
 }
 
 /* ---- what the watch does not show ---- */

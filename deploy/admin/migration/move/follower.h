@@ -13,8 +13,6 @@ struct follower {
     struct replica *replica;
     struct source_users users; /* read before the snapshot */
     struct etcd_stream *watch;
-    struct etcd_stream *idle_watch; /* receives only etcd's progress notifications */
-    unsigned notifications;
     struct replica_state etcd; /* the last count of etcd's keys */
     /* The keys that later revisions have added. */
     int64_t added;
@@ -30,8 +28,6 @@ int follower_receive(struct follower *follower, unsigned wait_ms, struct error *
 int follower_reach(struct follower *follower, int64_t revision, struct error *error);
 /* Reaches the revision that etcd has at the call. */
 int follower_catch_up(struct follower *follower, struct error *error);
-/* Reports once that watches without events have been told a revision after the snapshot. */
-void follower_observe_idle_watches(struct follower *follower);
 
 int follower_count_keys(struct follower *follower, struct error *error);
 int follower_reconcile_leases(struct follower *follower, struct error *error);

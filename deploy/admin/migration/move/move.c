@@ -175,7 +175,6 @@ static int follow_for_a_tick(struct move *move)
         move->is_ready = true;
     }
     while (!code && !(code = read_word(move)) && !move->has_word && clock_monotonic_ms() < end_ms) {
-        follower_observe_idle_watches(&move->follower);
         code = follower_receive(&move->follower, INPUT_POLL_MS, &move->error);
         code = code == -EAGAIN ? 0 : code;
     }

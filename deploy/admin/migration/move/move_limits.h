@@ -43,13 +43,5 @@
 /* Between two looks at processes or ports while clients wait. */
 #define MOVE_POLL_MS 2u
 
-/* The checks list the keys in pages. etcd reads the values too, so a large page can take long; and it
- * counts all further keys, so small pages do in total. The size doubles after a page that was faster
- * than MOVE_PAGE_MS, and is halved after a slower one. */
-#define MOVE_PAGE_KEYS_MIN 256
-#define MOVE_PAGE_KEYS_MAX 8192
-#define MOVE_PAGE_MS 1000u
-/* The checks show this many keys that exceed a limit. */
-#define MOVE_SHOWN_MAX 20u
 /* The TTL of each lease takes one call. With more leases, only the import of the snapshot checks them. */
 #define MOVE_ASKED_LEASES_MAX 200u

@@ -97,9 +97,15 @@ static int read_snapshot(const struct config *config, const char *flag, const ch
     struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, flag, snapshot);
     if (offline_run(task, output))
         return error_set(error, -EBADMSG, "the snapshot of etcd cannot be imported");
-    if (sscanf(output, "index=%" SCNd64 " term=%*u keys=%" SCNd64, &ret_state->revision,
-               &ret_state->keys) != 2)
+    uint64_t longest = 0;
+    if (sscanf(output, "index=%" SCNd64 " term=%*u keys=%" SCNd64 " longest_key=%" SCNu64,
+               &ret_state->revision, &ret_state->keys, &longest) < 2)
         return error_set(error, -EPROTO, "conure-storaged belongs to another version");
+    if (longest > config->key_bytes_max)
+        return error_set(error, -ERANGE,
+                         "etcd's longest key has %" PRIu64 " bytes, and key_bytes_max is %" PRIu64
+                         ": raise it on all nodes",
+                         longest, config->key_bytes_max);
     return 0;
 }
 
