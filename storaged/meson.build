@@ -15,6 +15,7 @@ storaged_sources = files(
   'etcd/bolt_writer.c',
   'etcd/export.c',
   'etcd/import.c',
+  'etcd/import_history.c',
   'etcd/records.c',
   'etcd/refusals.c',
   'etcd/sorter.c',

@@ -1,10 +1,10 @@
 #include "storaged/etcd/import.h"
 
+#include "common/file.h"
 #include "proto/commands/token.h"
 #include "storaged/etcd/bolt.h"
+#include "storaged/etcd/import_history.h"
 #include "storaged/etcd/records.h"
-#include "storaged/etcd/sorter.h"
-#include "storaged/history/change_block.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
 #include "storaged/store/system.h"
@@ -12,13 +12,7 @@
 #include <errno.h>
 #include <sys/param.h>
 
-#define PROGRESS_RECORDS 4096u
 #define REVISION_MAX (UINT64_C(1) << 52) /* new lease ids are 1024 times as large */
-
-/* Of a KeyValue in the file. */
-struct place {
-    uint64_t offset, length; /* length 0: the key was deleted */
-};
 
 struct import {
     struct bolt_reader *reader;
@@ -28,7 +22,9 @@ struct import {
     struct sorter *changes; /* key -> struct place; the newest one first */
     struct sorter *leases;  /* 'K' id -> struct lease_info, followed by 'K' id key for its keys */
     struct sorter *system;  /* the system records */
+    struct import_history history;
     uint64_t changes_count, changes_done;
+    uint64_t later;             /* the number of the change that `changes` has returned last */
     struct buffer key, message; /* the last ones */
     struct lease_info lease;    /* whose keys are being counted; id 0: none */
     bool has_deadlines, omits_values;
@@ -65,12 +61,18 @@ static int note_revision(struct import *import, struct bytes key, uint64_t offse
     return 0;
 }
 
-/* A compaction may have removed the last changes, if they were deletes. */
+/* A compaction may have removed the last changes, if they were deletes. One that was interrupted counts,
+ * too: etcd would complete it. */
 static int read_meta(void *context, const struct bolt_entry *entry)
 {
+    struct import *import = context;
     bool is_revision = !bytes_compare(entry->key, bytes_of_text(META_COMPACTED)) ||
                        !bytes_compare(entry->key, bytes_of_text(META_COMPACTING));
-    return is_revision ? note_revision(context, entry->value, entry->offset) : 0;
+    int code = is_revision ? note_revision(import, entry->value, entry->offset) : 0;
+    if (is_revision && !code)
+        import->history.compacted =
+            MAX(import->history.compacted, records_load_number(entry->value.bytes));
+    return code;
 }
 
 static bool is_put_at(const struct field_value *fields, uint64_t revision)
@@ -93,7 +95,7 @@ static int read_change(void *context, const struct bolt_entry *entry)
     if (!records_decode(entry->value, fields) || !fields[KV_KEY].bytes.length ||
         (!is_delete && !is_put_at(fields, records_load_number(key.bytes))))
         return bolt_damaged(import->reader, entry->offset, "the record of a key is invalid");
-    if (++import->changes_count % PROGRESS_RECORDS == 0)
+    if (++import->changes_count % IMPORT_PROGRESS_RECORDS == 0)
         import->reader->progress("changes read", import->changes_count, 0);
     struct place place = {entry->offset, is_delete ? 0 : entry->value.length};
     return sorter_add(import->changes, (struct sorter_item){fields[KV_KEY].bytes,
@@ -201,24 +203,41 @@ static int write_key(struct import *import, struct bytes key, struct place place
                                                            .number = record.revision});
 }
 
-static int write_if_newest(void *context, const struct sorter_item *change)
+/* Without space, the links so far are given up. The history then begins after their changes. */
+static int link_replaced(struct import *import, uint64_t number, struct bytes place)
+{
+    struct import_history *history = &import->history;
+    int code =
+        sorter_add(history->replaced, (struct sorter_item){.value = place, .number = number});
+    if (!file_lacks_space(code))
+        return code;
+    sorter_free(history->replaced);
+    history->replaced = sorter_new(history->directory);
+    return 0;
+}
+
+/* The newest change of a key is its record. Each earlier one was replaced by the one before it here. */
+static int sort_out(void *context, const struct sorter_item *change)
 {
     struct import *import = context;
     struct place place;
-    if (++import->changes_done % PROGRESS_RECORDS == 0 ||
+    uint64_t later = import->later;
+    if (++import->changes_done % IMPORT_PROGRESS_RECORDS == 0 ||
         import->changes_done == import->changes_count)
         import->reader->progress("changes restored", import->changes_done, import->changes_count);
+    import->later = UINT64_MAX - change->number;
+    memcpy(&place, change->value.bytes, sizeof(place));
     if (!bytes_compare(change->key, buffer_bytes(&import->key)))
-        return 0;
+        return place.length && !import->omits_values ? link_replaced(import, later, change->value)
+                                                     : 0;
     import->key.length = 0;
     buffer_append(&import->key, change->key.bytes, change->key.length);
-    memcpy(&place, change->value.bytes, sizeof(place));
     return place.length ? write_key(import, change->key, place) : 0;
 }
 
 static int write_keys(struct import *import)
 {
-    return sorter_walk(import->changes, write_if_newest, import);
+    return sorter_walk(import->changes, sort_out, import);
 }
 
 /* ---- system records (store/leases.h, store/lineage.h) ---- */
@@ -271,9 +290,10 @@ static int add_leases(struct import *import)
 
 static int write_system_record(void *context, const struct sorter_item *item)
 {
+    struct import *import = context;
     if (item->key.bytes[0] == 'C')
-        return lineage_begin_in_bulk(context, item->number);
-    return bulk_add(context, record_of(item->key, item->number, item->value));
+        return lineage_begin_in_bulk(import->bulk, item->number, import->history.compacted);
+    return bulk_add(import->bulk, record_of(item->key, item->number, item->value));
 }
 
 static int write_system(struct import *import)
@@ -282,19 +302,20 @@ static int write_system(struct import *import)
                           (struct bytes){0});
     if (!code)
         code = bulk_next_tree(import->bulk);
-    return code ? code : sorter_walk(import->system, write_system_record, import->bulk);
+    return code ? code : sorter_walk(import->system, write_system_record, import);
 }
 
-/* An empty block says that nothing has changed since the snapshot, so watches can resume there. */
 static int write_history(struct import *import)
 {
-    static const uint8_t block[CHANGE_BLOCK_HEADER_BYTES];
-    uint64_t next = import->result.revision + 1;
-    struct change_key key = change_key_of(next, 1);
-    struct tree_record record = record_of((struct bytes){key.bytes, CHANGE_KEY_BYTES}, next,
-                                          (struct bytes){block, sizeof(block)});
+    struct import_history *history = &import->history;
+    history->changes_count = import->changes_count;
+    history->revision = import->result.revision;
     int code = bulk_next_tree(import->bulk);
-    return code ? code : bulk_add(import->bulk, record);
+    if (!code && !import->omits_values && !import->refusals->total)
+        code = import_history_write(history);
+    import->result.history_begin = history->begin;
+    import->result.history_cut_text = history->cut_text;
+    return code;
 }
 
 int import_records(struct bolt_reader *reader, const char *directory, struct bulk *bulk,
@@ -309,7 +330,8 @@ int import_records(struct bolt_reader *reader, const char *directory, struct bul
                             .result.revision = 1, /* of an empty etcd */
                             .changes = sorter_new(directory),
                             .leases = sorter_new(directory),
-                            .system = sorter_new(directory)};
+                            .system = sorter_new(directory),
+                            .history = {reader, bulk, directory, sorter_new(directory)}};
     int code = 0;
     reader->error->text[0] = '\0';
     for (size_t i = 0; !code && i < sizeof(steps) / sizeof(*steps); i++)
@@ -319,6 +341,7 @@ int import_records(struct bolt_reader *reader, const char *directory, struct bul
     sorter_free(import.changes);
     sorter_free(import.leases);
     sorter_free(import.system);
+    sorter_free(import.history.replaced);
     buffer_free(&import.key);
     buffer_free(&import.message);
     *ret_imported = import.result;

@@ -106,6 +106,10 @@ static inline void change_set_author(struct change *change, struct bytes name)
 /* Two blocks fill a leaf. */
 #define CHANGE_BLOCK_BYTES_MAX (RECORD_BYTES_MAX - LEAF_RECORD_BYTES - CHANGE_KEY_BYTES)
 #define CHANGE_BLOCK_HEADER_BYTES 8u
+/* A snapshot of etcd has the changes of its compacted revision, but not the records that they replaced. So
+ * its first block begins with this ordinal, which makes that revision incomplete. No other block that has
+ * nothing before it begins within a revision. */
+#define CHANGE_ORDINAL_COMPACTED 2u
 
 _Static_assert(CHANGE_BLOCK_HEADER_BYTES + LIMIT_KEY_BYTES_CAP + 96 < CHANGE_BLOCK_BYTES_MAX,
                "a change without the replaced value fits a block");

@@ -7,7 +7,7 @@
 
 /* ---- records of the history tree ---- */
 
-static uint64_t size_of(const struct tree_record *record)
+uint64_t recorder_size_of(const struct tree_record *record)
 {
     uint64_t run = record->is_overflow ? record_run_pages(record) : 0;
     return record_bytes(record) + SLOT_BYTES + run * PAGE_BYTES;
@@ -19,7 +19,7 @@ static int put_record(struct recorder *recorder, const struct tree_record *recor
     pager_expect_long_life(recorder->tree->pager, true);
     tree_begin(recorder->tree);
     int code = tree_search(recorder->tree, record->key, &path);
-    recorder->written_bytes += size_of(record);
+    recorder->written_bytes += recorder_size_of(record);
     if (!code)
         code = tree_put(recorder->tree, &path, record);
     pager_expect_long_life(recorder->tree->pager, false);
@@ -49,7 +49,7 @@ int recorder_flush(struct recorder *recorder)
         record_of((struct bytes){recorder->key.bytes, CHANGE_KEY_BYTES}, recorder->last.revision,
                   (struct bytes){recorder->block.bytes, recorder->block.length});
     recorder->written_bytes -= recorder->block_bytes; /* of the record that is being replaced */
-    recorder->block_bytes = size_of(&record);
+    recorder->block_bytes = recorder_size_of(&record);
     recorder->is_changed = false;
     return put_record(recorder, &record);
 }
@@ -80,8 +80,8 @@ static int put_value(struct recorder *recorder, const struct change *change,
         record.key = key_bytes;
     else
         record = record_of(key_bytes, old->revision, old->value);
-    recorder->values_bytes += size_of(&record);
-    recorder->copied_bytes += old->is_overflow ? record_bytes(&record) : size_of(&record);
+    recorder->values_bytes += recorder_size_of(&record);
+    recorder->copied_bytes += old->is_overflow ? record_bytes(&record) : recorder_size_of(&record);
     return put_record(recorder, &record);
 }
 
@@ -96,8 +96,8 @@ static int put_author(struct recorder *recorder, struct change *change)
     struct author_key key = author_key_of(change->author_id);
     struct tree_record record =
         record_of((struct bytes){key.bytes, AUTHOR_KEY_BYTES}, change->author_id, name);
-    recorder->values_bytes += size_of(&record);
-    recorder->copied_bytes += size_of(&record);
+    recorder->values_bytes += recorder_size_of(&record);
+    recorder->copied_bytes += recorder_size_of(&record);
     return put_record(recorder, &record);
 }
 
@@ -298,7 +298,7 @@ static int delete_author(struct recorder *recorder, uint64_t *bytes)
     if (recorder->is_on &&
         name.revision + AUTHORS_WINDOW >= change_place_of(block.key.bytes).revision)
         return 1;
-    *bytes += size_of(&name);
+    *bytes += recorder_size_of(&name);
     return remove_at(recorder, &position);
 }
 
@@ -314,9 +314,9 @@ static int delete_block(struct recorder *recorder, uint64_t now_ms, uint64_t *by
     if (fate == KEEP)
         return 1;
     do {
-        recorder->deleted_bytes += size_of(&record);
-        recorder->dropped_bytes += fate == DROP ? size_of(&record) : 0;
-        *bytes += size_of(&record);
+        recorder->deleted_bytes += recorder_size_of(&record);
+        recorder->dropped_bytes += fate == DROP ? recorder_size_of(&record) : 0;
+        *bytes += recorder_size_of(&record);
         code = remove_at(recorder, &position);
         if (!code)
             code = peek_first(recorder, &position, &record);
@@ -385,7 +385,7 @@ static int read_ends(struct recorder *recorder)
     recorder->deleted_bytes = wire_load_u64(record.value.bytes);
     code = position_edge(&position, BACKWARD);
     while (!code && !(code = position_peek(&position, &record))) {
-        recorder->written_bytes += size_of(&record);
+        recorder->written_bytes += recorder_size_of(&record);
         if (record.key.length == CHANGE_KEY_BYTES)
             break;
         code = position_step(&position, BACKWARD); /* the last block has values */

@@ -76,6 +76,8 @@ int recorder_trim(struct recorder *recorder, uint64_t now_ms, uint64_t bytes);
 /* The size above which even uncompacted changes are deleted. */
 uint64_t recorder_limit_bytes(const struct recorder *recorder);
 
+/* What a record adds to the size of the history. */
+uint64_t recorder_size_of(const struct tree_record *record);
 /* The size of the history, including that of overflow runs. */
 static inline uint64_t recorder_bytes(const struct recorder *recorder)
 {

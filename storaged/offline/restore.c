@@ -188,14 +188,21 @@ static int read_etcd(struct restore *restore)
 static void describe_etcd(struct restore *restore, const struct auth_state *auth)
 {
     const struct imported *imported = &restore->imported;
+    char history[192] = "";
+    if (imported->history_cut_text)
+        snprintf(history, sizeof(history),
+                 "Warning: the history begins only at revision %llu, because %s. Clients that "
+                 "watch from an earlier one must list again.\n",
+                 (unsigned long long)imported->history_begin, imported->history_cut_text);
     snprintf(restore->restored.notes, sizeof(restore->restored.notes),
-             "The etcd snapshot has %llu leases, %u users, %u roles and %llu tokens.\n%s%s",
+             "The etcd snapshot has %llu leases, %u users, %u roles and %llu tokens.\n%s%s%s",
              (unsigned long long)imported->leases, auth->users, auth->roles,
              (unsigned long long)imported->tokens,
              imported->tokens || auth->is_enabled
                  ? "Authentication is enabled.\n"
                  : "Authentication is off in this snapshot. If etcd required client certificates, "
                    "the nodes need tls_client_ca.\n",
+             history,
              restore->bolt.has_checksum ? ""
                                         : "Warning: this file has no checksum, so damaged values "
                                           "go unnoticed. A copy of " ETCD_FILE_PATH

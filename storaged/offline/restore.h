@@ -11,7 +11,7 @@ struct restored {
     uint64_t time_ms;         /* of the last write, in ms since 1970; 0: unknown */
     uint16_t version_min;     /* that its cluster required; 0: unknown */
     size_t longest_key_bytes; /* only of a snapshot of etcd */
-    char notes[512];          /* lines for the operator */
+    char notes[768];          /* lines for the operator */
 };
 
 /* Creates the file `path` with the state of `source`. TOOLS_FAILED: the source is damaged,

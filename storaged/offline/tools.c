@@ -226,7 +226,7 @@ static int load_begin_counting(struct load *load, struct error *error)
 {
     int code = bulk_next_tree(load->bulk);
     if (!code)
-        code = lineage_begin_in_bulk(load->bulk, load->end.revision);
+        code = lineage_begin_in_bulk(load->bulk, load->end.revision, 0);
     return code ? error_set_errno(error, code, "cannot write") : 0;
 }
 

@@ -251,10 +251,14 @@ static int work(struct old_watch *watch, const struct view *view)
     return -EAGAIN;
 }
 
-/* The first revision from which the client can continue. */
+/* The first revision from which the client can continue. One of etcd gets no replaced records at the compacted
+ * revision. */
 static uint64_t first_available(const struct old_watch *watch, const struct view *view)
 {
     uint64_t oldest = change_log_oldest(view);
+    if (watch->watch.with_lineage && watch->watch.from + 1 == oldest &&
+        change_log_begins_compacted(view, watch->watch.from))
+        return watch->watch.from;
     uint64_t restored = watch->work.count > 1 || watch->watch.from < oldest
                             ? 0
                             : change_log_after_skipped(view, watch->watch.from);

@@ -100,10 +100,13 @@ static int apply_count_versions(struct apply *apply, const struct count_versions
 COMMAND_HANDLER(COUNT_VERSIONS, count_versions, count_versions_decode, apply_count_versions,
                 NO_SCOUT("it needs one leaf, once"));
 
-int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index)
+int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index, uint64_t compacted)
 {
     struct system_key key = system_key_of('C', NULL, NULL);
-    return bulk_add(bulk, record_of(system_bytes(&key), index, (struct bytes){0}));
+    uint8_t value[8];
+    wire_store_u64(value, compacted);
+    return bulk_add(bulk, record_of(system_bytes(&key), index,
+                                    (struct bytes){value, compacted ? sizeof(value) : 0}));
 }
 
 static int apply_compact(struct apply *apply, const struct forget_before *compact)

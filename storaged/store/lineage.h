@@ -53,9 +53,9 @@ static inline struct lineage lineage_of_replaced(struct lineage known, uint64_t 
 void lineage_describe(struct watch_change *event, uint64_t old_revision,
                       const struct lineage *old_lineage, uint64_t lease);
 
-/* COUNT_VERSIONS for a new file: adds the record 'C', in its place among the system records. Returns the
- * same as bulk_add. */
-int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index);
+/* COUNT_VERSIONS for a new file: adds the record 'C', in its place among the system records. `compacted`
+ * is the result of lineage_oldest. Returns the same as bulk_add. */
+int lineage_begin_in_bulk(struct bulk *bulk, uint64_t index, uint64_t compacted);
 /* The store was opened. */
 void lineage_open(struct store *store);
 /* The oldest revision that clients of etcd may read; 0: any. */

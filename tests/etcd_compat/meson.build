@@ -3,6 +3,9 @@ configure_file(input: 'etcd.py', output: 'etcd', copy: true)
 test('etcd_e2e', find_program('e2e.py'), suite: 'nightly', timeout: 1800, is_parallel: false, depends: binaries,
   args: meson.project_build_root(), env: downloads + {'PYTHONDONTWRITEBYTECODE': '1'})
 
+test('etcd_history', find_program('history.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root()])
+
 snapshots = find_program('snapshots.py')
 test('etcd_snapshots', snapshots, suite: ['integration', 'heavy'], timeout: 600, depends: binaries,
   args: [meson.project_build_root()], env: {'PYTHONDONTWRITEBYTECODE': '1'})

@@ -127,7 +127,7 @@ def test_round_trip(rng, rounds):
         assert "Warning" not in conure.report and conure.state() == state
         conure.call("kv/put", key=b"new")
         assert conure.watch(seen + 1)["events"] == [{"kv": conure.call("kv/range", key=b"new")["kvs"][0]}]
-        assert "compact_revision" in conure.watch(seen) and "compact_revision" in conure.watch(seen + 2)
+        assert "events" in conure.watch(seen) and "compact_revision" in conure.watch(seen + 2)
         conure.call("lease/revoke", ID=max(state[1], key=lambda lease: len(state[1][lease][1])))
         change(conure, rng, rounds // 4)
         for _ in range(6):  # abandoned downloads leave nothing open

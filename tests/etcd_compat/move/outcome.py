@@ -74,7 +74,7 @@ def check_moved(stores, load, command):
     load.wait()
     load.stop()
     load.check(stores.conure)
-    first = max(int(command.last(r"^Following etcd from revision (\d+)")), load.compacted + 1) + 1
+    first = max(int(command.last(r"history begins only at revision (\d+)") or 0), load.compacted + 2)
     last = int(command.last(r"^Draining to revision (\d+)"))
     etcd_id = load.acknowledged[0][0]
     assert max(revision for cluster, revision in load.acknowledged if cluster == etcd_id) <= last
