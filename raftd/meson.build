@@ -1,4 +1,5 @@
 subdir('core')
+subdir('formation')
 
 raftd_lib = static_library('raftd',
   'catch_up.c',
@@ -35,11 +36,9 @@ raftd_lib = static_library('raftd',
   'disk/state_file.c',
   'disk/writer.c',
   'members/addresses.c',
-  'members/census.c',
   'members/changes.c',
   'members/copy_mark.c',
   'members/edits.c',
-  'members/formation.c',
   'members/joins.c',
   'members/quorum_check.c',
   'members/removal.c',
@@ -67,6 +66,6 @@ raftd_lib = static_library('raftd',
   'status/availability.c',
   'status/node_state.c',
   'status/samples.c',
-  dependencies: [raft_core_dep, proto_dep, bus_dep, tls_dep, curl_loop_dep, cjson], implicit_include_directories: false)
-raftd_dep = declare_dependency(link_with: raftd_lib, dependencies: [raft_core_dep, proto_dep, bus_dep, tls_dep,
-  curl_loop_dep, cjson])
+  dependencies: [raft_core_dep, formation_dep, proto_dep, bus_dep, tls_dep, curl_loop_dep, cjson], implicit_include_directories: false)
+raftd_dep = declare_dependency(link_with: raftd_lib, dependencies: [raft_core_dep, formation_dep, proto_dep, bus_dep,
+  tls_dep, curl_loop_dep, cjson])

@@ -1,7 +1,7 @@
 /* Whether this node would create a new cluster if it started now. `restore --if-new` restores only
  * then: after the loss of a disk, an old backup must not become a second cluster.
  *
- * The rule is that of raftd/members/formation.h. The node does not run yet, so it recognizes itself
+ * The rule is that of raftd/formation/formation.h. The node does not run yet, so it recognizes itself
  * among the seeds by its advertised HTTP address. */
 #pragma once
 

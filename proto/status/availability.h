@@ -24,7 +24,7 @@ enum availability_kind {
 struct availability_state {
     uint8_t kind;         /* enum availability_kind */
     struct reason reason; /* why requests fail; empty if they do not */
-    /* A WAITING node does not agree that a cluster is created (raftd/members/formation.h). */
+    /* A WAITING node does not agree that a cluster is created (raftd/formation/formation.h). */
     bool has_doubt;
     /* Only in the status of raftd: a MEMBER has not caught up. It serves requests, but is not ready. */
     bool is_behind;

@@ -11,7 +11,7 @@
 #include "common/logger.h"
 #include "proto/contracts/client_header.h"
 #include "proto/contracts/scheme.h"
-#include "raftd/members/formation.h"
+#include "raftd/formation/formation.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -432,7 +432,7 @@ static bool is_node(const struct request *request)
     return false;
 }
 
-/* A new node tells this one, which has no cluster either, that it is empty (raftd/members/census.h).
+/* A new node tells this one, which has no cluster either, that it is empty (raftd/formation/census.h).
  * Without a cluster key it has no proof, but could as well connect to the Raft port. */
 static bool is_report(const struct request *request)
 {

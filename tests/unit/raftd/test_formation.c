@@ -1,7 +1,7 @@
 /* Which cluster a node with three seeds joins or creates, depending on what the seeds report. */
 #include "tests/unit/unit.h"
 
-#include "raftd/members/formation.h"
+#include "raftd/formation/formation.h"
 
 #include <stdio.h>
 #include <string.h>

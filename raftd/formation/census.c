@@ -1,4 +1,4 @@
-#include "raftd/members/census.h"
+#include "raftd/formation/census.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -13,7 +13,7 @@
 
 #include "common/config/config.h"
 #include "proto/contracts/reasons.h"
-#include "raftd/members/census.h"
+#include "raftd/formation/census.h"
 
 #include <stdbool.h>
 #include <stdint.h>

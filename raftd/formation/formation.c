@@ -1,4 +1,4 @@
-#include "raftd/members/formation.h"
+#include "raftd/formation/formation.h"
 
 #include <assert.h>
 #include <string.h>
