@@ -20,8 +20,9 @@
 #define DATADIR_REPLICATED_PATH "raft/replicated"
 #define DATADIR_REPAIRS_PATH "raft/repairs"
 #define DATADIR_DAMAGED_LOG_PATH "raft/damaged.log"
-#define DATADIR_COPIED_PATH "raft/copied" /* raftd/members/copy_mark.h */
-#define DATADIR_SEEDS_PATH "raft/seeds"   /* raftd/members/seeds.h */
+#define DATADIR_COPIED_PATH "raft/copied"     /* raftd/members/copy_mark.h */
+#define DATADIR_FOUNDING_PATH "raft/founding" /* raftd/members/founding.h */
+#define DATADIR_SEEDS_PATH "raft/seeds"       /* raftd/members/seeds.h */
 #define DATADIR_RUN_PATH "run"
 #define DATADIR_RESTORING_PATH "restoring" /* see deploy/admin/node/staging.h */
 #define DATADIR_STORAGED_URL "ipc://run/storaged.sock"

@@ -120,7 +120,10 @@ static int raftd_on_join(struct raftd *raftd, struct request *request)
     if (code)
         return code;
     seeds_note_node(raftd->seeds, join.id, false);
-    changes_join(raftd->changes, &request->route, &join);
+    if (founding_is_barred(&raftd->founding)) /* a second member would establish its cluster */
+        refuse_change(request, PROTO_STATUS_UNAVAILABLE);
+    else
+        changes_join(raftd->changes, &request->route, &join);
     return 0;
 }
 

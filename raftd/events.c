@@ -139,6 +139,9 @@ void events_on_claimed(struct raftd *raftd, const struct peer_hello *claimant)
 {
     seeds_note_node(raftd->seeds, claimant->hello.node_id, true);
     availability_on_claimed(raftd->availability, claimant);
+    founding_on_claimed(&raftd->founding);
+    if (raftd->founding.origin != ORIGIN_NONE)
+        seeds_search(raftd->seeds);
 }
 
 void events_on_entries(struct raftd *raftd, const struct raft_message *message,
@@ -176,6 +179,7 @@ int events_on_call(struct raftd *raftd, uint64_t from, struct bus_request *reque
 
 void events_on_invite(struct raftd *raftd, const struct invite *invite, struct invited *ret_invited)
 {
+    founding_on_invite(&raftd->founding, invite);
     if (changes_is_inviting(raftd->changes))
         *ret_invited = (struct invited){
             .status = PROTO_STATUS_UNAVAILABLE,

@@ -4,6 +4,7 @@
 #include "common/file.h"
 #include "raftd/consensus/consensus.h"
 #include "raftd/disk/hard_state.h"
+#include "raftd/members/founding.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -46,6 +47,8 @@ static int save(const struct config *config, struct hard_state *state, uint64_t 
     install->membership.count = 1;
     install->membership.numbers[0] = state->identity.number;
     consensus_own_server(config, &install->membership.servers[0]);
+    if (!code)
+        code = founding_begin();
     if (!code)
         code = hard_state_save(state);
     return code ? error_set_errno(error, code, "cannot write raft/hard_state") : 0;

@@ -30,6 +30,7 @@ static void open_availability(struct raftd *raftd)
         .feed = &raftd->feed,
         .peers = &raftd->peers,
         .seeds = &raftd->seeds,
+        .founding = &raftd->founding,
         .repair = &raftd->repair,
         .keys = raftd->keys,
     };
@@ -81,6 +82,7 @@ static int open_seeds(struct raftd *raftd, struct error *error)
         .config = raftd->config,
         .consensus = raftd->consensus,
         .peers = raftd->peers,
+        .founding = &raftd->founding,
         .instance = raftd->instance,
         .listed = &raftd->listed,
         .raftd = raftd,
@@ -170,6 +172,8 @@ int raftd_open(struct raftd *raftd, struct error *error)
     raftd->nodes = nodes_new(raftd);
     raftd->loads = loads_new(raftd);
     raftd->state_check = state_check_new(raftd->loop, raftd->consensus, &raftd->peers);
+    raftd->founding = (struct founding){raftd->loop, raftd->config, raftd->consensus};
+    founding_open(&raftd->founding);
     open_availability(raftd);
     code = open_peers(raftd, error);
     if (!code)
@@ -255,6 +259,7 @@ void raftd_flush(struct raftd *raftd)
     fitness_flush(raftd, files);
     transfer_if_unable(raftd, files);
     changes_flush(raftd->changes);
+    founding_flush(&raftd->founding);
     raftd->key_budget = key_budget_of(raftd, health);
     lease_barrier_flush(raftd->lease_barrier);
     leases_flush(raftd->leases, raftd->key_budget);
@@ -299,6 +304,7 @@ void raftd_close(struct raftd *raftd)
     scaling_free(raftd->scaling);
     changes_free(raftd->changes);
     seeds_free(raftd->seeds);
+    founding_close(&raftd->founding);
     availability_free(raftd->availability);
     loop_timer_cancel(raftd->loop, &raftd->disk_space.timer);
     loop_timer_cancel(raftd->loop, &raftd->repair.timer);

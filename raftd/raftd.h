@@ -10,6 +10,7 @@
  *   snapshot_out, snapshot_in   for followers that are too far behind, or damaged
  *   replicate      sends entries to followers                   (replicate.h)
  *   changes        adds and removes members                     (changes.h)
+ *   founding       stops a restored node beside another cluster (founding.h)
  *   seeds          finds the cluster of a new node, and members that have moved (seeds.h)
  *   scaling        makes the members follow members_file        (scaling.h)
  *   availability   whether this node may answer for keys        (availability.h)
@@ -84,6 +85,7 @@ struct raftd {
     struct peers *peers;
     struct changes *changes;
     struct state_check *state_check;
+    struct founding founding;
     struct seeds *seeds;       /* NULL: the configuration has none */
     struct scaling *scaling;   /* NULL: there is no members_file */
     struct member_list listed; /* in members_file */

@@ -94,6 +94,7 @@ static bool read_entry(void *context, const struct record *record)
 static void print(const struct survey *survey)
 {
     const struct membership *membership = &survey->membership;
+    char cluster_id[33];
     unsigned voters = 0;
     for (uint32_t i = 0; i < membership->count; i++)
         voters += membership->servers[i].voter;
@@ -104,6 +105,11 @@ static void print(const struct survey *survey)
            voters, membership->count - voters);
     for (uint32_t i = 0; i < membership->count; i++)
         printf("%s%s", i ? "," : "", membership->servers[i].id);
+    identity_format_cluster(&survey->state.identity, cluster_id);
+    printf("\ncluster=%s urls=", cluster_id);
+    for (uint32_t i = 0; i < membership->count; i++)
+        if (membership->numbers[i] != survey->state.identity.number)
+            printf(" %s", membership->servers[i].http_url);
     printf("\n");
 }
 

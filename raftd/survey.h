@@ -4,7 +4,8 @@
 #include "common/config/config.h"
 
 /* Prints a line with the first and the last entry of the log, its term and time (in ms since 1970),
- * and the members. Returns the exit code. */
+ * and the members. A second line has the cluster id and the HTTP URLs of the other members. Returns
+ * the exit code. */
 int survey_print(const struct config *config);
 
 /* Prints the index of the last entry, whatever the node_id is. Returns the exit code. */

@@ -5,11 +5,11 @@
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/base/url.h"
 #include "deploy/admin/node/staging.h"
+#include "deploy/admin/start.h"
 #include "proto/contracts/client_header.h"
 
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -18,19 +18,6 @@
 #define HEADER_BYTES (sizeof(CLIENT_HEADER ": " CLIENT_HEADER_PROVES) + TLS_PROOF_BYTES)
 #define PAUSE_US 500000u
 #define ROUNDS_PER_MESSAGE 20u
-
-enum seed_reply { REPLY_NONE, REPLY_NEW, REPLY_IN_CLUSTER };
-
-static int look_for_data(const struct config *config, bool *ret_has_data, struct error *error)
-{
-    int here = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (here < 0)
-        return error_set_errno(error, -errno, "cannot open the working directory");
-    *ret_has_data = chdir(config->data_dir) == 0 && staging_has_data();
-    int code = fchdir(here) < 0 ? -errno : 0;
-    (void)close(here);
-    return code ? error_set_errno(error, code, "cannot return to the working directory") : 0;
-}
 
 static bool is_first_seed(const struct config *config)
 {
@@ -41,78 +28,85 @@ static bool is_first_seed(const struct config *config)
     return !strcasecmp(seed, own);
 }
 
-/* With the proof of the cluster key, GET /status needs no token. */
-static int make_header(const struct config *config, char into[HEADER_BYTES], struct error *error)
+/* With the proof of the cluster key, GET /status needs no token. An unusable key is reported when the
+ * node starts. */
+static void make_header(const struct config *config, char into[HEADER_BYTES])
 {
     struct cluster_keys keys;
+    struct error ignored;
     char proof[TLS_PROOF_BYTES] = "";
     uint8_t hash[TLS_HASH_BYTES];
-    if (config->cluster_key_file[0]) {
-        int code = cluster_keys_open(&keys, config->cluster_key_file, error);
-        if (code)
-            return code;
+    if (config->cluster_key_file[0] &&
+        !cluster_keys_open(&keys, config->cluster_key_file, &ignored)) {
         if (!keys.list[0].is_none)
             tls_prove(&keys.list[0], proof, hash);
         cluster_keys_close(&keys);
     }
     (void)snprintf(into, HEADER_BYTES, CLIENT_HEADER ": %s%s",
                    proof[0] ? CLIENT_HEADER_PROVES : "conure-launch", proof);
-    return 0;
 }
 
-/* Sets `silence` for REPLY_NONE. */
-static enum seed_reply ask(const struct config *config, const char *seed, const char *header,
-                           struct error *silence)
+/* Without a cluster key, a cluster with tokens shows only whether it serves. */
+static struct seed_answer ask(const struct config *config, const char *seed, const char *header,
+                              struct error *silence)
 {
     struct fetch_call call = {.url = seed, .path = "/status", .header = header, .is_client = true};
     struct fetched response = fetch(config, call);
-    enum seed_reply reply = REPLY_NONE;
-    const cJSON *status = response.status == 200 ? response.json : NULL;
-    bool is_up = cJSON_IsTrue(json_get(status, "raftd_up"));
-    if (is_up && json_get_text(status, "cluster_id")[0])
-        reply = REPLY_IN_CLUSTER;
-    else if (config->bootstrap_needs_all && cJSON_IsTrue(json_get(status, "cluster_may_exist")))
-        (void)error_set(
-            silence, 0,
-            "%s cannot rule out that a cluster exists: a node that is no seed may have data", seed);
-    else if (is_up)
-        reply = REPLY_NEW;
-    else
-        (void)error_set(silence, 0, "%s: %.255s", seed,
-                        status ? "its raftd does not run" : response.reason);
+    struct seed_answer answer =
+        answer_read(response.status == 200 ? response.json : NULL, config, 0);
     fetched_free(&response);
-    return reply;
+    if (response.status != 200)
+        (void)error_set(silence, 0, " (%s: %.255s)", seed, response.reason);
+    if (response.status != 401)
+        return answer;
+    call.path = "/readyz";
+    response = fetch(config, call);
+    fetched_free(&response);
+    if (response.status != 200)
+        return answer;
+    return (struct seed_answer){.state = SEED_IN_CLUSTER, .has_leader = true, .cluster_id = "?"};
 }
 
-static int await_seeds(const struct config *config, const char *header, struct error *reason)
+/* Asks the seeds from `first` on. `silence` gets the reason of one that has not answered. */
+static void ask_seeds(const struct config *config, uint32_t first, struct seed_answer *answers,
+                      struct error *silence)
 {
+    char header[HEADER_BYTES];
+    make_header(config, header);
+    silence->text[0] = '\0';
+    for (uint32_t i = first; i < config->seeds_count; i++)
+        answers[i] = ask(config, config->seeds[i], header, silence);
+}
+
+static int await_seeds(const struct config *config, struct error *reason)
+{
+    struct formation_own own = {.config = config, .origin = ORIGIN_RESTORE, .cluster_id = ""};
+    struct seed_answer answers[LIMIT_SEEDS_MAX] = {{.state = SEED_NEW, .is_self = true}};
+    struct formation as_restored, as_empty;
+    memcpy(answers[0].node_id, config->node_id, sizeof(config->node_id));
     for (unsigned round = 0;; round++) {
-        struct error silence = {""};
-        uint32_t new_count = 1; /* this node */
-        for (uint32_t i = 1; i < config->seeds_count; i++) {
-            enum seed_reply reply = ask(config, config->seeds[i], header, &silence);
-            if (reply == REPLY_IN_CLUSTER)
-                return error_set(reason, FOUNDER_IS_NOT, "the seed %s belongs to a cluster",
-                                 config->seeds[i]);
-            new_count += reply == REPLY_NEW;
-        }
-        if (new_count >= config_seeds_needed(config))
+        ask_seeds(config, 1, answers, reason);
+        formation_decide(&own, answers, &as_restored);
+        formation_decide(&(struct formation_own){.config = config, .cluster_id = ""}, answers,
+                         &as_empty);
+        const struct formation *found =
+            as_restored.step == FORMATION_YIELD ? &as_restored : &as_empty;
+        if (found->step == FORMATION_CREATE)
             return 0;
+        if (found->step != FORMATION_WAIT)
+            return error_set(reason, FOUNDER_IS_NOT, "the seed %s belongs to a cluster",
+                             config->seeds[found->seed]);
         if (round % ROUNDS_PER_MESSAGE == 0)
-            (void)fprintf(stderr, "conure-launch: waiting for %s of the seeds; %s\n",
-                          config->bootstrap_needs_all ? "all" : "a majority", silence.text);
+            (void)fprintf(stderr, "conure-launch: waiting for %s of the seeds; %s%s\n",
+                          config->bootstrap_needs_all ? "all" : "a majority", found->reason.text,
+                          reason->text);
         (void)usleep(PAUSE_US);
     }
 }
 
 int founder_check(const struct config *config, struct error *reason)
 {
-    char header[HEADER_BYTES];
-    bool has_data = false;
-    int code = look_for_data(config, &has_data, reason);
-    if (code)
-        return code;
-    if (has_data)
+    if (staging_has_data_in(config->data_dir))
         return error_set(reason, FOUNDER_IS_NOT, "%s contains the data of a node",
                          config->data_dir);
     if (!config->bootstrap)
@@ -123,6 +117,30 @@ int founder_check(const struct config *config, struct error *reason)
         return error_set(reason, FOUNDER_IS_NOT,
                          "the first seed, %s, is not the http_advertise_addr of this node",
                          config->seeds[0]);
-    code = make_header(config, header, reason);
-    return code ? code : await_seeds(config, header, reason);
+    int code = start_check_files(config, reason);
+    return code ? code : await_seeds(config, reason);
+}
+
+int founder_check_rivals(const struct formation_own *own, struct error *error)
+{
+    struct seed_answer answers[LIMIT_SEEDS_MAX];
+    struct formation formation;
+    ask_seeds(own->config, 0, answers, error);
+    formation_decide(own, answers, &formation);
+    if (formation.step != FORMATION_YIELD)
+        return 0;
+    const char *seed = own->config->seeds[formation.seed];
+    if (!strcmp(answers[formation.seed].cluster_id, own->cluster_id))
+        return error_set(error, -EEXIST,
+                         "%.100s runs, and this node's cluster has a quorum at least with this "
+                         "node: nothing was changed. Start this node again, with an empty data_dir "
+                         "if its data is damaged. Only for a separate cluster, add --force",
+                         seed);
+    return error_set(
+        error, -EEXIST,
+        "%.100s belongs to a cluster with data, and this would create a second one: "
+        "nothing was changed. To join that cluster, start this node with an empty "
+        "data_dir. To replace it, first stop all its nodes, and move their data aside. "
+        "For a separate cluster, use other seeds, or add --force",
+        seed);
 }

@@ -52,11 +52,13 @@ admin_lib = static_library('admin',
   'migration/move/replica.c',
   'migration/move/source.c',
   'migration/to_etcd.c',
+  'node/elsewhere.c',
   'node/files.c',
   'node/invocation.c',
   'node/kinds.c',
   'node/offline.c',
   'node/place.c',
   'node/staging.c',
-  dependencies: [launch_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl], implicit_include_directories: false)
-admin_dep = declare_dependency(link_with: admin_lib, dependencies: [launch_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl])
+  dependencies: [launch_dep, formation_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl], implicit_include_directories: false)
+admin_dep = declare_dependency(link_with: admin_lib,
+  dependencies: [launch_dep, formation_dep, front_dep, etcd_codec_dep, tls_dep, cjson, curl])

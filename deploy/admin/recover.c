@@ -12,6 +12,7 @@
 #include "common/datadir.h"
 #include "common/text.h"
 #include "deploy/admin/base/fail.h"
+#include "deploy/admin/founder.h"
 #include "deploy/admin/node/admin_limits.h"
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/node/offline.h"
@@ -19,15 +20,18 @@
 #include "proto/contracts/revisions.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #define ENTRIES_PATH STAGING_PATH "/entries"
 
-static const char *is_confirmed;
+static const char *is_confirmed, *is_forced;
 static const struct config_flag flags[] = {
     {"yes", NULL, "do not ask before the cluster is created", &is_confirmed},
+    {"force", NULL, "create and serve the new cluster even if the other members have a quorum",
+     &is_forced},
     {NULL},
 };
 const struct config_program recover_program = {
@@ -44,7 +48,8 @@ struct findings {
     unsigned long long first, last, term, time_ms; /* of the log */
     unsigned voters, learners;
     char members[OFFLINE_OUTPUT_BYTES];
-    unsigned long long stored, stored_term, keys; /* in conure.db */
+    char cluster_id[FORMATION_CLUSTER_ID_BYTES], urls[OFFLINE_OUTPUT_BYTES]; /* of the others */
+    unsigned long long stored, stored_term, keys;                            /* in conure.db */
     int is_damaged;
 };
 
@@ -58,6 +63,7 @@ static int survey(const struct config *config, struct findings *findings)
         code = offline_run(offline_task(config, KIND_STORAGED, ".", "--survey", NULL), store);
     if (code)
         return code;
+    (void)sscanf(log, "%*[^\n] cluster=%32s urls=%8191[^\n]", findings->cluster_id, findings->urls);
     if (sscanf(log, "first=%llu last=%llu term=%llu time=%llu voters=%u learners=%u members=%2047s",
                &findings->first, &findings->last, &findings->term, &findings->time_ms,
                &findings->voters, &findings->learners, findings->members) >= 6 &&
@@ -153,6 +159,8 @@ static int carry_out(const struct config *config, const struct findings *finding
     steps[0].output = steps[2].input = ENTRIES_PATH;
     for (size_t i = 0; i < sizeof(steps) / sizeof(*steps) && !code; i++)
         code = offline_run(steps[i], NULL);
+    if (is_forced)
+        (void)unlink(DATADIR_FOUNDING_PATH);
     if (!code)
         printf("Done. The new cluster continues at revision %llu. Start this node, then add the "
                "others.\n",
@@ -194,6 +202,32 @@ static int check(const struct findings *findings, struct error *error)
         findings->stored, findings->last);
 }
 
+/* Asks the members that the node knew, and its seeds. `directory_fd` is the working directory of the
+ * operator, from which the paths of the configuration begin. */
+static int check_others(const struct config *config, struct findings *findings, int directory_fd,
+                        struct error *error)
+{
+    static struct config asked; /* large */
+    char *rest = NULL;
+    asked = *config;
+    for (const char *url = strtok_r(findings->urls, " ", &rest);
+         url && asked.seeds_count < LIMIT_SEEDS_MAX; url = strtok_r(NULL, " ", &rest)) {
+        uint32_t i = 0;
+        while (i < asked.seeds_count && strcmp(asked.seeds[i], url) != 0)
+            i++;
+        snprintf(asked.seeds[i], sizeof(asked.seeds[i]), "%s", url);
+        asked.seeds_count += i == asked.seeds_count;
+    }
+    struct formation_own own = {.config = &asked,
+                                .origin = ORIGIN_RECOVER,
+                                .voters = findings->voters,
+                                .cluster_id = findings->cluster_id};
+    int data_fd = open(".", O_PATH | O_CLOEXEC); /* closed when the process ends */
+    (void)!fchdir(directory_fd);
+    int code = founder_check_rivals(&own, error);
+    return fchdir(data_fd) < 0 ? error_set_errno(error, -errno, "cannot return to data_dir") : code;
+}
+
 int recover_run(const struct config *config, int words_count, char **words)
 {
     static struct findings findings;
@@ -201,6 +235,7 @@ int recover_run(const struct config *config, int words_count, char **words)
     (void)words;
     if (words_count > 1)
         return fail(EXIT_CODE_USAGE, "recover: no operands are allowed");
+    int directory_fd = open(".", O_PATH | O_CLOEXEC); /* closed when the process ends */
     int code = enter(config, &error);
     if (code)
         return fail_with(code, &error);
@@ -211,6 +246,10 @@ int recover_run(const struct config *config, int words_count, char **words)
     if (code)
         return fail_with(code, &error);
     print_findings(config, &findings);
+    (void)fflush(stdout);
+    code = is_forced ? 0 : check_others(config, &findings, directory_fd, &error);
+    if (code)
+        return fail_with(code, &error);
     print_losses(config, &findings);
     if (!is_wanted(&findings))
         return EXIT_CODE_FAILURE;

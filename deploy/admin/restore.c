@@ -4,11 +4,14 @@
 #include "common/datadir.h"
 #include "common/moment.h"
 #include "deploy/admin/base/fail.h"
+#include "deploy/admin/base/user.h"
 #include "deploy/admin/founder.h"
 #include "deploy/admin/migration/move/move.h"
 #include "deploy/admin/node/admin_limits.h"
+#include "deploy/admin/node/elsewhere.h"
 #include "deploy/admin/node/kinds.h"
 #include "deploy/admin/node/offline.h"
+#include "deploy/admin/node/place.h"
 #include "deploy/admin/node/staging.h"
 #include "deploy/admin/unpack.h"
 #include "proto/contracts/revisions.h"
@@ -19,7 +22,7 @@
 #include <string.h>
 #include <unistd.h>
 
-static const char *moment, *is_list, *if_new;
+static const char *moment, *is_list, *if_new, *is_forced;
 static struct move_options move;
 static const struct config_flag flags[] = {
     {"at", "MOMENT",
@@ -31,6 +34,8 @@ static const struct config_flag flags[] = {
      "succeed without a change unless this node would otherwise create an empty cluster; for a "
      "command that runs before every start of every node",
      &if_new},
+    {"force", NULL, "create and serve the new cluster even if a seed belongs to another one",
+     &is_forced},
     {"follow", "ENDPOINTS",
      "instead of a file: copy the running etcd at these URLs, follow its changes, and take over "
      "when you type move",
@@ -127,7 +132,21 @@ static int begin_cluster(const struct config *config, const struct restored *res
     for (unsigned kind = KIND_STORAGED; kind <= KIND_RAFTD && !code; kind++)
         code = offline_run(offline_task(config, kind, STAGING_PATH, "--begin-cluster", position),
                            NULL);
+    if (is_forced)
+        (void)unlink(STAGING_PATH "/" DATADIR_FOUNDING_PATH);
     return code;
+}
+
+/* If the node of this configuration runs, --data-dir names a copy on the side, to read old keys. */
+static int check_seeds(const struct config *config, struct error *error)
+{
+    struct place_port ports[PLACE_PORTS_MAX];
+    struct formation_own own = {.config = config, .origin = ORIGIN_RESTORE, .cluster_id = ""};
+    if (is_forced || !config->seeds_count ||
+        (config->naming == NAMED_BY_FLAG && place_try_ports(config, ports) &&
+         ports[0].code == -EADDRINUSE))
+        return 0;
+    return founder_check_rivals(&own, error);
 }
 
 static int enter(const struct config *config, struct error *error)
@@ -144,14 +163,28 @@ static int enter(const struct config *config, struct error *error)
     return code ? code : staging_begin(error);
 }
 
-/* This command creates a node, so without flags it uses ./data, like the command that starts one. */
-static void print_place(const struct config *config)
+/* This command creates a node, so without flags it uses ./data, like the command that starts one. An
+ * installed node with seeds but no data is waiting for a restore, and would found an empty cluster. */
+static int check_place(const struct config *config, struct error *error)
 {
-    if (config->naming == NAMED_BY_DEFAULT && access(config_installed_path, F_OK) == 0)
-        fprintf(stderr,
-                "conure-launch: this restores into %s, not into the installed node; for that, add "
-                "--config %s\n",
-                config->data_dir, config_installed_path);
+    static struct config installed; /* large */
+    char *arguments[] = {(char[]){"conure-launch"}, (char[]){"--config"},
+                         (char *)(uintptr_t)config_installed_path, NULL};
+    int operands;
+    if (config->naming != NAMED_BY_DEFAULT || access(config_installed_path, F_OK) < 0)
+        return elsewhere_check_mount(config, error);
+    if (!config_load(&installed, &(struct config_program){.name = "conure-launch"}, 3, arguments,
+                     &operands, error) &&
+        installed.seeds_count && !staging_has_data_in(installed.data_dir))
+        return error_set(error, -EINVAL,
+                         "the installed node has no data, but this would restore into %s: nothing "
+                         "was changed. Add --config %s, or for another node --data-dir",
+                         config->data_dir, config_installed_path);
+    fprintf(stderr,
+            "conure-launch: this restores into %s, not into the installed node; for that, add "
+            "--config %s\n",
+            config->data_dir, config_installed_path);
+    return 0;
 }
 
 static void print_restored(const struct restored *restored, unsigned long long revision)
@@ -169,8 +202,13 @@ static int restore(const struct config *config, const char *path)
 {
     struct restored restored = {.time = ""};
     struct error error = {""};
-    print_place(config);
-    int code = enter(config, &error);
+    int code = check_place(config, &error);
+    if (!code && !if_new)
+        code = check_seeds(config, &error);
+    if (!code)
+        code = user_become_owner(config->data_dir, &error);
+    if (!code)
+        code = enter(config, &error);
     if (code)
         return fail_with(code, &error);
     code = unpack(&path, &error);
@@ -220,8 +258,10 @@ int restore_run(const struct config *config, int words_count, char **words)
     if (has_misplaced_flag())
         return EXIT_CODE_USAGE;
     if (move.endpoints && words_count == 1) {
-        print_place(config);
-        return move_run(config, &move);
+        int code = move.is_undo ? 0 : check_place(config, &error);
+        if (!code && !move.is_undo && !staging_has_data_in(config->data_dir))
+            code = check_seeds(config, &error);
+        return code ? fail_with(code, &error) : move_run(config, &move);
     }
     if (move.endpoints)
         return fail(EXIT_CODE_USAGE, "restore: use either a backup file or --follow");

@@ -12,6 +12,7 @@
 #include "common/process/listen.h"
 #include "deploy/admin/listener.h"
 #include "deploy/admin/node/admin_limits.h"
+#include "deploy/admin/node/elsewhere.h"
 #include "deploy/admin/node/invocation.h"
 #include "deploy/admin/node/staging.h"
 #include "deploy/admin/reload.h"
@@ -218,6 +219,8 @@ int start_run(const struct config *config, char **argv)
         code = error_set_errno(&error, -errno, "cannot open the working directory");
     if (!code && (plan.settings_fd = reload_open(config)) < 0)
         code = error_set_errno(&error, plan.settings_fd, "cannot create a file in memory");
+    if (!code)
+        code = elsewhere_check(config, &error);
     if (!code)
         code = prepare(config, fds, &plan.lock_fd, &error);
     if (!code) {

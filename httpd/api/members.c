@@ -9,6 +9,7 @@
 #include "httpd/http/reply.h"
 #include "httpd/http/route.h"
 #include "proto/commands/command.h"
+#include "proto/contracts/client_header.h"
 #include "proto/hello.h"
 #include "proto/message.h"
 #include "proto/raft/members.h"
@@ -16,6 +17,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* The data of a request. */
 struct change {
@@ -125,6 +127,15 @@ static bool read_body(struct request *request, struct field *fields, unsigned co
     return !status;
 }
 
+/* With bootstrap_quorum: all, a raftd without a cluster takes a JOIN as the word of that node that it
+ * is empty (raftd/formation/census.h). So it gets none that somebody else has sent. */
+static bool may_pass_join(const struct request *request)
+{
+    const char *program = request->head.program;
+    return request->front->node_state.cluster || !request->front->config->bootstrap_needs_all ||
+           (program && !strncmp(program, CLIENT_HEADER_NODE, strlen(CLIENT_HEADER_NODE)));
+}
+
 void members_serve_join(struct request *request)
 {
     struct join *join = &set_data(request, PROTO_JOIN)->node;
@@ -136,8 +147,12 @@ void members_serve_join(struct request *request)
          .into = join->raft_address,
          .description = ADDRESS_DESCRIPTION},
     };
-    if (read_body(request, fields, 2))
+    if (!read_body(request, fields, 2))
+        return;
+    if (may_pass_join(request))
         confirm_and_send(request);
+    else
+        answer_with_reason(request, PROTO_STATUS_UNAVAILABLE, "");
 }
 
 void members_serve_remove(struct request *request)

@@ -10,4 +10,5 @@
 #pragma once
 
 #define CLIENT_HEADER "Sec-Conure-Client"
-#define CLIENT_HEADER_PROVES "conure-raftd "
+#define CLIENT_HEADER_NODE "conure-raftd"
+#define CLIENT_HEADER_PROVES CLIENT_HEADER_NODE " "

@@ -12,12 +12,12 @@
 #include <stdint.h>
 
 enum availability_kind {
-    AVAILABILITY_UNKNOWN = 0,   /* raftd has not answered yet */
+    AVAILABILITY_UNKNOWN = 0,   /* raftd has not answered or decided yet */
     AVAILABILITY_WAITING = 1,   /* the node belongs to no cluster yet */
     AVAILABILITY_LEARNING = 2,  /* the node was added to a cluster and is catching up */
     AVAILABILITY_MEMBER = 3,    /* the node is a voter and may answer requests */
     AVAILABILITY_REMOVED = 4,   /* the node was removed from its cluster */
-    AVAILABILITY_DISPLACED = 5, /* another cluster has a member at this node's address */
+    AVAILABILITY_DISPLACED = 5, /* the node is alone, and yields to another cluster */
 };
 #define AVAILABILITY_KIND_MAX AVAILABILITY_DISPLACED
 

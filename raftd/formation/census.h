@@ -4,7 +4,8 @@
  *
  *   - A seed reports both in GET /status.
  *   - A member keeps dialing the addresses of the other members, so it greets the empty node there.
- *   - An empty node that is not a seed sends POST /join to the seeds.
+ *   - An empty node that is not a seed sends POST /join to the seeds. The same request from an operator
+ *     proves nothing, so httpd does not pass it on.
  *
  * The latest information about a node counts. It does not expire: silence is no sign that data is lost. */
 #pragma once

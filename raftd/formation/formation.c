@@ -57,7 +57,74 @@ static void compare_clusters(const struct formation_own *own, const struct seed_
     }
 }
 
-/* ---- creating a cluster ---- */
+/* ---- founding a cluster with data ---- */
+
+static bool has_data(const struct seed_answer *answer)
+{
+    return answer->state == SEED_IN_CLUSTER && !answer->is_self && !answer->is_empty;
+}
+
+/* Whether the running members of this node's cluster only lack this node for a quorum. */
+static bool completes_quorum(const struct formation_own *own, const struct seed_answer *answers)
+{
+    uint32_t count = 1;
+    for (uint32_t i = 0; i < own->config->seeds_count; i++) {
+        uint32_t first = 0; /* a node may answer at several URLs */
+        while (strcmp(answers[first].node_id, answers[i].node_id) != 0)
+            first++;
+        count +=
+            first == i && answers[i].is_member && !strcmp(answers[i].cluster_id, own->cluster_id);
+    }
+    return count > own->voters / 2;
+}
+
+/* A member without a quorum is a stray, which stops nobody. Only a restore is refused, because that
+ * member has newer data than a backup. Of two founders at the same stage, the lower cluster id wins. */
+static bool is_rival(const struct formation_own *own, const struct seed_answer *answers,
+                     uint32_t seed)
+{
+    const struct seed_answer *other = &answers[seed];
+    bool serves = other->has_leader || other->is_electing;
+    int order = strcmp(other->cluster_id, own->cluster_id);
+    if (!has_data(other))
+        return false;
+    if (own->origin == ORIGIN_RESTORE)
+        return true;
+    if (own->origin == ORIGIN_RECOVER)
+        return serves || (!order && completes_quorum(own, answers));
+    if (!serves || !order)
+        return false;
+    if (own->origin == ORIGIN_FOUNDING)
+        return !other->is_founding || order < 0;
+    assert(own->origin == ORIGIN_ALONE);
+    return !other->is_alone || (!other->is_founding && other->has_same_seeds && order < 0);
+}
+
+/* A rival stays one until it reports itself that it has given up. It may only be restarting. */
+static bool is_still_rival(const struct formation_own *own, const struct seed_answer *answers,
+                           uint32_t seed)
+{
+    const struct seed_answer *other = &answers[seed];
+    bool is_unknown = other->state == SEED_SILENT || other->state == SEED_CLOSED;
+    return own->rival && !strcmp(own->rival, own->config->seeds[seed]) &&
+           (is_unknown ? !other->is_excluded : has_data(other));
+}
+
+static bool must_yield(const struct formation_own *own, const struct seed_answer *answers,
+                       struct formation *formation)
+{
+    uint32_t count = own->config->seeds_count, found = count;
+    for (uint32_t i = 0; i < count && own->origin != ORIGIN_NONE; i++)
+        if (is_still_rival(own, answers, i) || (found == count && is_rival(own, answers, i)))
+            found = i;
+    if (found == count)
+        return false;
+    formation->step = FORMATION_YIELD;
+    formation->seed = found;
+    return true;
+}
+
+/* ---- creating an empty cluster ---- */
 
 /* For example, if the list contains http://localhost:8081 and several machines use it: then each of
  * them would consider itself the first seed. */
@@ -138,6 +205,8 @@ static void wait_for_first_seed(const struct config *config, const struct seed_a
 static bool has_doubt(const struct formation_own *own, const struct seed_answer *answers,
                       struct formation *formation)
 {
+    if (!own->census)
+        return false;
     const char *survivor = census_find_data(own->census);
     char unknown[LIMIT_NODE_ID_BYTES_MAX + 1];
     uint32_t silent = 0;
@@ -163,12 +232,12 @@ static bool lacks_answer(const struct config *config, const struct seed_answer *
                          struct formation *formation)
 {
     for (uint32_t i = 0; i < config->seeds_count; i++) {
-        if (answers[i].state != SEED_SILENT)
-            continue;
         if (answers[i].is_excluded)
             reason_set(&formation->reason, BECAUSE(seed_excluded), config->seeds[i]);
-        else
+        else if (answers[i].state == SEED_SILENT && config->bootstrap_needs_all)
             reason_set(&formation->reason, BECAUSE(seed_silent), config->seeds[i]);
+        else
+            continue;
         return true;
     }
     return false;
@@ -211,7 +280,8 @@ static bool must_wait_for_majority(const struct formation_own *own,
 {
     if (!own->seen_member)
         return is_listed_twice(own, answers, formation) ||
-               is_misconfigured(own, answers, formation);
+               is_misconfigured(own, answers, formation) ||
+               lacks_answer(own->config, answers, formation);
     reason_set(&formation->reason, BECAUSE(member_silent), own->seen_member);
     return true;
 }
@@ -221,6 +291,12 @@ void formation_decide(const struct formation_own *own, const struct seed_answer 
 {
     const struct config *config = own->config;
     *ret_formation = (struct formation){.step = FORMATION_WAIT};
+    if (must_yield(own, answers, ret_formation))
+        return;
+    if (own->origin == ORIGIN_RESTORE || own->origin == ORIGIN_RECOVER) {
+        ret_formation->step = FORMATION_CREATE;
+        return;
+    }
     if (own->cluster_id[0]) {
         compare_clusters(own, answers, ret_formation);
         return;

@@ -1,56 +1,51 @@
-/* Decides which cluster a node with seeds belongs to, from what the seeds report about themselves.
- * seeds.c collects the reports and carries out the decision.
+/* Decides whether a node may found a cluster, and which one it joins (invariant 29), from what its
+ * seeds report about themselves. members/seeds.c collects the reports for a running node, and
+ * deploy/admin/founder.c for the commands that create its data.
  *
- * Only the first seed of the list may create a cluster, and only if more than half of the seeds
- * (itself included) answer, none of them belongs to a cluster, and all of them have the same list.
+ * Only the first seed of the list may create an empty cluster, and only if more than half of the
+ * seeds (itself included) answer, none of them belongs to a cluster, and all of them have the same list.
  * Every other node joins. So nodes that start together, in any order and during a partition, never
  * create two clusters.
  *
  * But a majority of the seeds may have lost their disks while the others cannot be reached. So with
  * bootstrap_quorum: all, each seed must answer, and none may have a doubt. A seed has one if it knows a
- * node with data, or has not heard from each node in members_file (census.h). */
+ * node with data, or has not heard from each node in members_file (census.h).
+ *
+ * Any node may found a cluster with data, and silent seeds do not delay it, because that usually
+ * follows their loss. But it yields to a rival that it can see, until another node has joined it. */
 #pragma once
 
 #include "common/config/config.h"
 #include "proto/contracts/reasons.h"
+#include "raftd/formation/answer.h"
 #include "raftd/formation/census.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define FORMATION_CLUSTER_ID_BYTES 33u /* 32 hexadecimal digits and a NUL */
-
-enum seed_state {
-    SEED_SILENT, /* no answer, or the seed does not know its cluster yet */
-    SEED_NEW,    /* belongs to no cluster */
-    SEED_CLOSED, /* needs a token; only reported to a member without a cluster key */
-    SEED_IN_CLUSTER,
-};
-
-struct seed_answer {
-    enum seed_state state;
-    bool is_self;
-    bool is_empty;       /* alone in its cluster, and no command was ever stored in it */
-    bool has_same_seeds; /* as this node */
-    bool has_doubt;      /* of SEED_NEW: a cluster may exist */
-    bool is_excluded;    /* of SEED_SILENT: it answers, but was removed or displaced */
-    bool has_leader;     /* formation.c does not use it */
-    char node_id[LIMIT_NODE_ID_BYTES_MAX + 1];
-    char cluster_id[FORMATION_CLUSTER_ID_BYTES]; /* empty unless SEED_IN_CLUSTER */
-    char raft_address[LIMIT_ADDRESS_BYTES_MAX];  /* empty: unknown; formation.c does not use it */
+/* The ways to a new cluster that bring data along. */
+enum formation_origin {
+    ORIGIN_NONE,     /* the node has no data, or an established cluster */
+    ORIGIN_RESTORE,  /* it is about to get its data from a backup, or from etcd */
+    ORIGIN_RECOVER,  /* it is about to leave `cluster_id`, and to keep its data */
+    ORIGIN_FOUNDING, /* it has started after one of these, and has not served yet */
+    ORIGIN_ALONE,    /* it has served, but no other node has joined yet */
 };
 
 /* This node. */
 struct formation_own {
     const struct config *config;
+    enum formation_origin origin;
+    const char *rival;      /* the seed to which it has yielded; NULL: none */
+    uint32_t voters;        /* of ORIGIN_RECOVER: in `cluster_id` */
     const char *cluster_id; /* empty: it belongs to none */
     bool is_empty;          /* as in struct seed_answer */
     /* The seed that has belonged to a cluster with data since this node started; NULL: none. If most
      * disks are lost and the last member stops, the empty nodes must not create a new cluster. */
     const char *seen_member;
     /* These two replace seen_member with bootstrap_quorum: all. */
-    const struct census *census;
-    bool has_just_started; /* the members of a cluster may not have dialed this node yet */
+    const struct census *census; /* NULL: the node does not run, so only the seeds have one */
+    bool has_just_started;       /* the members of a cluster may not have dialed this node yet */
 };
 
 enum formation_step {
@@ -58,6 +53,7 @@ enum formation_step {
     FORMATION_JOIN,   /* ask the seed `seed` to add this node */
     FORMATION_CREATE, /* create the cluster */
     FORMATION_DONE,   /* this node is in the right cluster */
+    FORMATION_YIELD,  /* neither found nor serve a cluster, because the seed `seed` is a rival */
 };
 
 struct formation {

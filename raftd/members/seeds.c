@@ -62,6 +62,7 @@ struct seeds {
     enum join_purpose purpose; /* of `join` */
     bool join_has_leader;      /* the seed that `join` asks */
     uint64_t left_out_ms;      /* since then, only the seeds have a leader; 0: no */
+    bool was_running;          /* consensus, when the round began */
     bool is_done;              /* the node is in the right cluster */
 };
 
@@ -111,7 +112,7 @@ static bool set_headers(struct seeds *seeds)
     if (keys && !keys->list[0].is_none)
         tls_prove(&keys->list[0], proof, hash);
     snprintf(line, sizeof(line), CLIENT_HEADER ": %s%s",
-             proof[0] ? CLIENT_HEADER_PROVES : "conure-raftd", proof);
+             proof[0] ? CLIENT_HEADER_PROVES : CLIENT_HEADER_NODE, proof);
     curl_slist_free_all(seeds->headers);
     seeds->headers = curl_slist_append(NULL, line);
     seeds->keys_version = keys ? keys->version : 0;
@@ -214,49 +215,6 @@ static uint64_t status_ms_max(const struct seeds *seeds, struct fetch *fetch)
 static bool has_reason(const cJSON *problem, const char *code)
 {
     return reason_is(code, json_get_text(problem, "code"), json_get_text(problem, "detail"));
-}
-
-static bool has_same_seeds(const struct config *config, const cJSON *seeds)
-{
-    if ((uint32_t)cJSON_GetArraySize(seeds) != config->seeds_count)
-        return false;
-    for (uint32_t i = 0; i < config->seeds_count; i++) {
-        const char *seed = cJSON_GetStringValue(cJSON_GetArrayItem(seeds, (int)i));
-        if (!seed || strcmp(seed, config->seeds[i]) != 0)
-            return false;
-    }
-    return true;
-}
-
-static void read_address(const cJSON *status, char into[LIMIT_ADDRESS_BYTES_MAX])
-{
-    struct config_address address;
-    if (!config_parse_address(json_get_text(status, "raft_address"), &address, NULL))
-        config_address_format(&address, into, LIMIT_ADDRESS_BYTES_MAX);
-}
-
-static struct seed_answer read_answer(const struct seeds *seeds, const cJSON *status)
-{
-    const char *membership = json_get_text(status, "membership");
-    char instance[24];
-    struct seed_answer answer = {
-        .is_empty = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "cluster_is_empty")),
-        .has_doubt = cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "cluster_may_exist")),
-        .is_excluded = !strcmp(membership, "removed") || !strcmp(membership, "displaced"),
-        .has_leader = json_get_text(status, "leader_id")[0] != '\0',
-        .has_same_seeds =
-            has_same_seeds(&seeds->config, cJSON_GetObjectItemCaseSensitive(status, "seeds")),
-    };
-    if (!cJSON_IsTrue(cJSON_GetObjectItemCaseSensitive(status, "raftd_up")) || answer.is_excluded)
-        return answer;
-    snprintf(answer.node_id, sizeof(answer.node_id), "%s", json_get_text(status, "node_id"));
-    snprintf(answer.cluster_id, sizeof(answer.cluster_id), "%s",
-             json_get_text(status, "cluster_id"));
-    snprintf(instance, sizeof(instance), "%016llx", (unsigned long long)seeds->options.instance);
-    answer.is_self = !strcmp(json_get_text(status, "instance_id"), instance);
-    answer.state = answer.cluster_id[0] ? SEED_IN_CLUSTER : SEED_NEW;
-    read_address(status, answer.raft_address);
-    return answer;
 }
 
 /* ---- carrying out the decision ---- */
@@ -420,30 +378,56 @@ static uint32_t seed_for_return(struct seeds *seeds, const char *cluster_id)
 static uint64_t pause_ms(const struct seeds *seeds)
 {
     const struct consensus *consensus = seeds->options.consensus;
+    const struct founding *founding = seeds->options.founding;
+    uint64_t age_ms = loop_now_ms(seeds->options.loop) - seeds->started_ms;
     bool waits = !consensus_raft(consensus)->leader && !consensus_is_removed(consensus);
+    if (founding_is_waiting(founding))
+        return SEEDS_FOUNDING_PERIOD_MS;
     if (!seeds->config.bootstrap && !consensus_cluster_number(consensus) && !seeds->refusals &&
-        loop_now_ms(seeds->options.loop) - seeds->started_ms < SEEDS_EAGER_MS)
+        age_ms < SEEDS_EAGER_MS)
         return SEEDS_EAGER_PERIOD_MS;
+    if (founding->origin != ORIGIN_NONE && (founding->rival[0] || age_ms < SEEDS_MEMBER_PERIOD_MS))
+        return SEEDS_PERIOD_MS;
     return waits || consensus_is_empty(consensus) ? SEEDS_PERIOD_MS : SEEDS_MEMBER_PERIOD_MS;
 }
 
-static void decide(struct seeds *seeds)
+/* Also called during a round, so that a silent seed does not hide a rival. Of two founders that start
+ * together, one sees the other if both ask only when they can be seen themselves. */
+static struct formation consult(struct seeds *seeds, char cluster_id[FORMATION_CLUSTER_ID_BYTES])
 {
     const struct consensus *consensus = seeds->options.consensus;
+    struct founding *founding = seeds->options.founding;
     struct formation formation;
-    char cluster_id[FORMATION_CLUSTER_ID_BYTES];
-    identity_format_cluster(consensus_identity(consensus), cluster_id);
-    uint64_t now_ms = loop_now_ms(seeds->options.loop);
-    if (cluster_id[0])
-        seeds->census.count = 0; /* it would be outdated if this node left its cluster */
-    uint64_t listen_ms = SEEDS_LISTEN_MS(seeds->config.election_timeout_ms);
+    struct identity entered = {0};
+    memcpy(entered.cluster_id, consensus_cluster_id(consensus), sizeof(entered.cluster_id));
+    identity_format_cluster(founding->origin ? &entered : consensus_identity(consensus),
+                            cluster_id);
+    uint64_t age_ms = loop_now_ms(seeds->options.loop) - seeds->started_ms;
     struct formation_own own = {.config = &seeds->config,
+                                .origin = founding->origin,
+                                .rival = founding->rival[0] ? founding->rival : NULL,
                                 .cluster_id = cluster_id,
                                 .is_empty = consensus_is_empty(consensus),
                                 .seen_member = seeds->seen_member[0] ? seeds->seen_member : NULL,
                                 .census = &seeds->census,
-                                .has_just_started = now_ms - seeds->started_ms < listen_ms};
+                                .has_just_started =
+                                    age_ms < SEEDS_LISTEN_MS(seeds->config.election_timeout_ms)};
     formation_decide(&own, seeds->answers, &formation);
+    if (formation.step == FORMATION_YIELD)
+        founding_on_seeds(founding, seeds->config.seeds[formation.seed]);
+    else if (!seeds->running && seeds->was_running)
+        founding_on_seeds(founding, NULL);
+    return formation;
+}
+
+static void decide(struct seeds *seeds)
+{
+    char cluster_id[FORMATION_CLUSTER_ID_BYTES];
+    struct formation formation = consult(seeds, cluster_id);
+    if (seeds->running)
+        return;
+    if (cluster_id[0])
+        seeds->census.count = 0; /* it would be outdated if this node left its cluster */
     seeds->has_doubt = formation.has_doubt;
     if (!cluster_id[0] && formation.step == FORMATION_WAIT)
         report_to_next_seed(seeds);
@@ -461,7 +445,8 @@ static void decide(struct seeds *seeds)
         set_reason(seeds, formation.is_misconfigured, &formation.reason);
     if (formation.step == FORMATION_CREATE)
         events_on_create(seeds->options.raftd);
-    seeds->is_done = formation.step == FORMATION_DONE;
+    seeds->is_done =
+        formation.step == FORMATION_DONE && !founding_is_barred(seeds->options.founding);
     loop_timer_set(seeds->options.loop, &seeds->timer,
                    loop_now_ms(seeds->options.loop) + pause_ms(seeds), ask_seeds, seeds);
 }
@@ -519,9 +504,8 @@ static void on_status(struct seeds *seeds, uint32_t seed, CURLcode code)
     const struct fetch *fetch = &seeds->status[seed];
     long http_status = fetch_status(fetch, code);
     cJSON *answer = cJSON_ParseWithLength((const char *)fetch->body.bytes, fetch->body.length);
-    seeds->answers[seed] = (struct seed_answer){.state = SEED_SILENT};
-    if (http_status == 200)
-        seeds->answers[seed] = read_answer(seeds, answer);
+    seeds->answers[seed] =
+        answer_read(http_status == 200 ? answer : NULL, &seeds->config, seeds->options.instance);
     const struct seed_answer *found = &seeds->answers[seed];
     bool has_data = found->state == SEED_IN_CLUSTER && !found->is_self && !found->is_empty;
     if (has_data)
@@ -537,7 +521,7 @@ static void on_status(struct seeds *seeds, uint32_t seed, CURLcode code)
         reason_set(&seeds->refusal, BECAUSE(seed_tls_fails), seeds->config.seeds[seed], obstacle);
     cJSON_Delete(answer);
     try_address(seeds, found);
-    if (--seeds->running == 0)
+    if (--seeds->running == 0 || seeds->options.founding->origin == ORIGIN_FOUNDING)
         decide(seeds);
 }
 
@@ -569,6 +553,7 @@ static void take_reloaded_seeds(struct seeds *seeds)
         memcmp(changed->seeds, seeds->config.seeds, sizeof(changed->seeds)) != 0) {
         memcpy(seeds->config.seeds, changed->seeds, sizeof(changed->seeds));
         seeds->config.seeds_count = changed->seeds_count;
+        memset(seeds->answers, 0, sizeof(seeds->answers));
         logger_info("seeds_changed", "seeds=%s", text);
     }
     free(changed);
@@ -586,6 +571,7 @@ static void ask_seeds(void *context)
         (void)set_headers(seeds); /* all requests have ended, so none uses the old ones */
     take_reloaded_seeds(seeds);
     seeds->refusal.code[0] = '\0';
+    seeds->was_running = consensus_is_running(seeds->options.consensus);
     for (uint32_t i = 0; i < seeds->config.seeds_count; i++) {
         fetch_start(seeds, &seeds->status[i], i, "/status",
                     status_ms_max(seeds, &seeds->status[i]));

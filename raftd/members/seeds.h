@@ -20,6 +20,7 @@
 #include "common/timeouts.h"
 #include "proto/contracts/reasons.h"
 #include "raftd/consensus/consensus.h"
+#include "raftd/members/founding.h"
 #include "raftd/peers/peers.h"
 
 #define SEEDS_PERIOD_MS 500u
@@ -27,6 +28,7 @@
  * restored node, whose writes have one copy until it has joined. */
 #define SEEDS_EAGER_PERIOD_MS 100u
 #define SEEDS_EAGER_MS 2000u
+#define SEEDS_FOUNDING_PERIOD_MS 10u  /* while the node holds requests (founding.h) */
 #define SEEDS_MEMBER_PERIOD_MS 10000u /* of a node that has a cluster and knows its leader */
 /* A seed that takes longer counts as silent. */
 #define SEEDS_ANSWER_MS_MAX(election_ms) timeouts_silence_ms(election_ms)
@@ -61,6 +63,7 @@ struct seeds_options {
     const struct config *config;
     struct consensus *consensus;
     struct peers *peers;
+    struct founding *founding;
     const struct cluster_keys *keys;  /* NULL: there is no cluster_key_file */
     uint64_t instance;                /* as GET /status of this node shows it */
     const struct member_list *listed; /* in members_file */

@@ -87,6 +87,8 @@ static bool must_hold(const struct router *router, const struct request *request
     const struct raft *raft = router->raft;
     bool is_running = consensus_is_running(options->consensus);
     bool leads = is_running && raft->leader == raft->self;
+    if (availability_is_undecided(options->availability))
+        return may_hold(router, request);
     if ((leads && !raft->transfer_to) || options->writes->is_draining || !may_hold(router, request))
         return false;
     if (leads)

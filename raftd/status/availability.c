@@ -180,6 +180,10 @@ static void decide(struct availability *availability, struct availability_state 
     } else if (consensus_membership(consensus)->count == 0) {
         state->kind = AVAILABILITY_WAITING;
         explain_waiting(availability, state);
+    } else if (founding_is_barred(availability->options.founding)) {
+        state->kind =
+            availability_is_undecided(availability) ? AVAILABILITY_UNKNOWN : AVAILABILITY_DISPLACED;
+        founding_explain(availability->options.founding, &state->reason);
     } else if (is_claimed(availability)) {
         state->kind = AVAILABILITY_DISPLACED;
         state->reason = availability->claim;
@@ -238,6 +242,17 @@ static bool update_fitness(struct availability_fitness *current,
     return true;
 }
 
+static void log_exclusion(const struct availability_state *current,
+                          const struct availability_state *next)
+{
+    char quoted[sizeof(next->reason.text) + 64];
+    if (next->kind == AVAILABILITY_REMOVED && current->kind != next->kind)
+        logger_warning("removed", "reason=\"this node is no longer a member of its cluster\"");
+    if (next->kind == AVAILABILITY_DISPLACED && strcmp(current->reason.text, next->reason.text))
+        logger_error("displaced", "reason=%s",
+                     logger_quoted(quoted, sizeof(quoted), next->reason.text));
+}
+
 void availability_flush(struct availability *availability,
                         const struct availability_fitness *fitness)
 {
@@ -254,8 +269,7 @@ void availability_flush(struct availability *availability,
         next.has_doubt == current->has_doubt && !strcmp(next.reason.code, current->reason.code) &&
         !strcmp(next.reason.text, current->reason.text))
         return;
-    if (next.kind == AVAILABILITY_REMOVED && current->kind != next.kind)
-        logger_warning("removed", "reason=\"this node is no longer a member of its cluster\"");
+    log_exclusion(current, &next);
     *current = next;
     availability->current.version++;
     struct waiting *front;
@@ -310,7 +324,7 @@ static void on_claim_end(void *context)
 }
 
 /* The cluster was created by conure-launch restore or recover, while members of the old cluster may
- * still run. Only such a cluster begins at a high revision. */
+ * still run. Only such a cluster begins at a high revision. founding.h has the rule for it. */
 static bool was_restored(const struct consensus *consensus)
 {
     const struct hard_state *state = consensus_hard_state(consensus);
@@ -324,7 +338,6 @@ void availability_on_claimed(struct availability *availability, const struct pee
 {
     struct loop *loop = availability->options.loop;
     const struct consensus *consensus = availability->options.consensus;
-    char quoted[sizeof(availability->claim.text) + 64];
     if (consensus_membership(consensus)->count != 1 || was_restored(consensus))
         return;
     loop_timer_set(loop, &availability->claim_timer, loop_now_ms(loop) + AVAILABILITY_CLAIM_MS,
@@ -338,8 +351,6 @@ void availability_on_claimed(struct availability *availability, const struct pee
             : "to keep this node's data, remove the member from that cluster (POST /remove); to "
               "join that cluster instead, stop the node, delete its data directory and start it "
               "again");
-    logger_error("displaced", "reason=%s",
-                 logger_quoted(quoted, sizeof(quoted), availability->claim.text));
 }
 
 /* ---- state ---- */
@@ -349,9 +360,14 @@ const struct availability_state *availability_state(const struct availability *a
     return &availability->current.state;
 }
 
+bool availability_is_undecided(const struct availability *availability)
+{
+    return founding_is_waiting(availability->options.founding);
+}
+
 bool availability_may_serve(const struct availability *availability)
 {
-    return !is_claimed(availability);
+    return !is_claimed(availability) && !founding_is_barred(availability->options.founding);
 }
 
 struct availability *availability_new(const struct availability_options *options)

@@ -25,6 +25,7 @@ struct availability_options {
     struct peers **peers;
     const struct repair *repair;
     struct seeds **seeds;
+    const struct founding *founding;
     const struct cluster_keys *keys; /* NULL: there is no cluster_key_file */
 };
 
@@ -43,6 +44,8 @@ void availability_on_claimed(struct availability *availability, const struct pee
 void availability_flush(struct availability *availability,
                         const struct availability_fitness *fitness);
 const struct availability_state *availability_state(const struct availability *availability);
+/* The node will soon know whether it may serve, so requests should wait. */
+bool availability_is_undecided(const struct availability *availability);
 /* False: this node must not answer reads and writes, even if it is the leader of its own
  * cluster. */
 bool availability_may_serve(const struct availability *availability);

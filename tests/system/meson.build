@@ -227,6 +227,11 @@ foreach name : ['Commands', 'Slow', 'Waiting', 'Lookups']
     depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
+foreach name : ['Restore', 'Recover', 'Places']
+  test('founding_' + name.to_lower(), find_program('cluster/founding.py'), suite: 'integration', timeout: 300,
+    depends: binaries, args: [meson.project_build_root(), name])
+endforeach
+
 foreach name : ['Bootstrap', 'Seeds', 'Files']
   test('formation_' + name.to_lower(), find_program('cluster/formation.py'), suite: 'integration', timeout: 300,
     depends: binaries, args: [meson.project_build_root(), name])

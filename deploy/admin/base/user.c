@@ -2,12 +2,17 @@
 
 #include "common/datadir.h"
 
+#include <errno.h>
 #include <grp.h>
+#include <linux/capability.h>
+#include <linux/securebits.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 /* As in deploy/conuredb.service.in. systemd gives the directory to the user. */
@@ -105,4 +110,35 @@ void user_become_node(void)
 void user_return(void)
 {
     become(&own);
+}
+
+/* Leaves only CAP_DAC_READ_SEARCH, which a container may lack. */
+static int keep_reading(void)
+{
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct sets[2] = {{0}};
+    (void)syscall(SYS_capget, &header, sets);
+    uint32_t kept = sets[0].permitted & CAP_TO_MASK(CAP_DAC_READ_SEARCH);
+    sets[0] = (struct __user_cap_data_struct){kept, kept, kept};
+    sets[1] = (struct __user_cap_data_struct){0};
+    if (syscall(SYS_capset, &header, sets) < 0)
+        return -errno;
+    (void)prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, CAP_DAC_READ_SEARCH, 0, 0);
+    return 0;
+}
+
+int user_become_owner(const char *directory, struct error *error)
+{
+    struct stat status;
+    if (geteuid() != 0 || stat(directory, &status) < 0 || status.st_uid == 0)
+        return 0;
+    const struct passwd *entry = getpwuid(status.st_uid);
+    gid_t group = entry ? entry->pw_gid : status.st_gid;
+    (void)prctl(PR_SET_SECUREBITS, SECBIT_NO_SETUID_FIXUP);
+    bool has_failed = setgroups(0, NULL) < 0 || setresgid(group, group, group) < 0 ||
+                      setresuid(status.st_uid, status.st_uid, status.st_uid) < 0;
+    int code = has_failed ? -errno : keep_reading();
+    return code ? error_set_errno(error, code, "cannot become %s, the owner of %s",
+                                  user_name(status.st_uid), directory)
+                : 0;
 }

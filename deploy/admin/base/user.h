@@ -15,3 +15,8 @@ const char *user_name(uid_t user);
  * user_find, they do nothing. */
 void user_become_node(void);
 void user_return(void);
+
+/* If root runs the command, and another user owns the directory, the process and its children become that
+ * user permanently. So the node can use what they create, and a link in there cannot make root write to
+ * other files. They can still read all files, if root could. Errors: a negative errno with a text. */
+int user_become_owner(const char *directory, struct error *error);

@@ -6,7 +6,7 @@
 #include "deploy/admin/base/program.h"
 
 #define OFFLINE_WORDS 7u           /* of a task with a value; the caller may add more */
-#define OFFLINE_OUTPUT_BYTES 2048u /* the names of 16 members, and some numbers */
+#define OFFLINE_OUTPUT_BYTES 8192u /* the names and URLs of 16 members, and some numbers */
 
 /* `kind` is an index in kinds.h. `value` is NULL if the flag of the task has none. */
 struct program offline_task(const struct config *config, unsigned kind, const char *data_dir,

@@ -2,6 +2,7 @@
 
 #include "common/datadir.h"
 #include "common/file.h"
+#include "common/limits.h"
 #include "proto/contracts/etcd_file.h"
 
 #include <errno.h>
@@ -12,10 +13,22 @@
 
 static const char *const directories[] = {DATADIR_STORE_PATH, DATADIR_RAFT_PATH};
 
+bool staging_has_data_in(const char *data_dir)
+{
+    static const char *const names[] = {DATADIR_STORE_PATH, DATADIR_RAFT_PATH, DATADIR_TREE_NAME,
+                                        COMPLETE_PATH};
+    char path[LIMIT_PATH_BYTES_MAX + 16];
+    for (unsigned i = 0; i < sizeof(names) / sizeof(*names); i++) {
+        snprintf(path, sizeof(path), "%s/%s", data_dir, names[i]);
+        if (file_is_present(path))
+            return true;
+    }
+    return false;
+}
+
 bool staging_has_data(void)
 {
-    return file_is_present(DATADIR_STORE_PATH) || file_is_present(DATADIR_RAFT_PATH) ||
-           file_is_present(DATADIR_TREE_NAME) || file_is_present(COMPLETE_PATH);
+    return staging_has_data_in(".");
 }
 
 int staging_begin(struct error *error)

@@ -18,6 +18,8 @@
 
 /* Whether the data directory contains data of a node. */
 bool staging_has_data(void);
+/* The same from any working directory, and without a lock. */
+bool staging_has_data_in(const char *data_dir);
 /* Creates an empty directory STAGING_PATH. */
 int staging_begin(struct error *error);
 /* Makes its content the data of the node. */

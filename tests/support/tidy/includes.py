@@ -79,7 +79,7 @@ ALLOWED = {
     "deploy/archive": [],
     "deploy/launch": ["common", "common/process"],  # neither configuration nor protocols
     "deploy/admin": ["deploy/admin/doctor", "deploy/admin/init", MIGRATION, f"{MIGRATION}/from_etcd",
-                     f"{MIGRATION}/move", "common/bus", "httpd/http", *ADMIN],
+                     f"{MIGRATION}/move", "common/bus", "httpd/http", "raftd/formation", *ADMIN],
     "deploy/admin/base": ["deploy/launch", *COMMON, CONTRACTS],
     "deploy/admin/node": ["deploy/admin/base", "deploy/launch", "httpd/http", *COMMON, CONTRACTS],  # httpd's TLS files
     "deploy/admin/doctor": ADMIN,

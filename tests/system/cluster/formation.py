@@ -14,6 +14,7 @@ import sys
 import tempfile
 import threading
 import unittest
+import urllib.error
 
 from support.lib.cluster import Cluster, one_host
 from support.lib.http_client import request
@@ -166,6 +167,22 @@ class Bootstrap(Case):
         restore.kill()
         e.spawn()
         self.expect_outage(a.spawn(), "n4 has the data of a cluster")
+
+    def test_a_request_about_a_node_does_not_show_that_it_is_empty(self):
+        a, b = self.nodes(2, 1, bootstrap_quorum="all", members_file=self.members_file(2))
+        self.expect_outage(a.spawn(), "members_file lists n1")
+        with self.assertRaises(urllib.error.HTTPError) as refusal:
+            a.ask("POST", "/join", json.dumps({"ID": b.name, "RaftAddr": b.raft}))
+        self.assertIn("members_file lists n1", refusal.exception.read().decode())
+        rewrite(a, seeds=[a.url.replace("127.0.0.1", "localhost")])  # the next round logs this
+        launch(a, "reload")
+        self.expect_log(a, "event=seeds_changed")
+        rewrite(a, seeds=[a.url])
+        launch(a, "reload")
+        a.wait_until("a further round", lambda: a.output().count("event=seeds_changed") == 2)
+        self.assertEqual(a.status()["cluster_id"], "")
+        b.spawn()
+        self.cluster.wait_until_healthy()
 
     def test_members_that_dial_in_prevent_a_new_cluster(self):
         a, b, c = nodes = self.form(3, 2)

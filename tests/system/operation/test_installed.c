@@ -96,6 +96,10 @@ START_TEST(test_installed_node_is_not_started_or_replaced)
           launch, other.http_address, other.raft_address, launch);
     ck_assert_ptr_nonnull(strstr(output, other.http_address));
     TYPES(0, "", "mv data/store/conure.db . && rm -r data");
+    TYPES(1, "nothing was changed. Add --config",
+          "cp %s saved && echo 'seeds: [%s]' >> %s && %s restore conure.db", config_installed_path,
+          node.url, config_installed_path, launch);
+    TYPES(0, "", "cp saved %s", config_installed_path);
     TYPES(0, "this restores into ./data, not into the installed node", "%s restore conure.db",
           launch);
     ck_assert_int_eq(access("data/store/conure.db", F_OK), 0);

@@ -201,6 +201,7 @@ START_TEST(test_recover_a_removed_node_does_not_promise_all_writes)
     CLUSTER_CHECK(&cluster, code == 0);
     CLUSTER_CHECK(&cluster, cluster_put(&cluster, leader, "later", "value").status == 200);
     node_stop(removed);
+    node_stop(&cluster.nodes[leader]);
     code = node_launch_command(removed, "recover --yes", output, sizeof(output));
     CLUSTER_CHECK(&cluster, code == 0 && !strstr(output, "each one needed this node"));
     CLUSTER_CHECK(&cluster, strstr(output, "are missing") != NULL);

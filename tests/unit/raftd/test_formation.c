@@ -3,6 +3,7 @@
 
 #include "raftd/formation/formation.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -21,7 +22,10 @@ static bool has_just_started;
  *   -  silent             S  this node, new         N  another new node
  *   D  new, other list    T  new, same node_id      X Y  members of the clusters X and Y
  *   x y  alone and empty in the clusters x and y    M  this node, in the cluster it has
- *   ?  new, with a doubt  R  removed                =  the same node as the seed before */
+ *   ?  new, with a doubt  R  removed                =  the same node as the seed before
+ * These have data and a leader. A comes before, and Z after the cluster F of a founder:
+ *   L  a member of the cluster X     A Z  alone, serving     a z  alone, founding
+ *   E  like L, but it is electing    B    like A, with other seeds */
 static void read_answers(const char *letters, const char *own_cluster, struct seed_answer *answers)
 {
     for (unsigned i = 0; i < SEEDS; i++) {
@@ -34,11 +38,19 @@ static void read_answers(const char *letters, const char *own_cluster, struct se
                                           .is_empty = letter == 'x' || letter == 'y',
                                           .has_doubt = letter == '?',
                                           .is_excluded = letter == 'R',
-                                          .has_same_seeds = letter != 'D'};
+                                          .has_same_seeds = letter != 'D' && letter != 'B',
+                                          .has_leader = strchr("LAZazB", letter) != NULL,
+                                          .is_electing = letter == 'E',
+                                          .is_member = strchr("XYLE", letter) != NULL,
+                                          .is_alone = strchr("AZazBxy", letter) != NULL,
+                                          .is_founding = letter == 'a' || letter == 'z'};
         snprintf(answers[i].node_id, sizeof(answers[i].node_id), "%c",
                  letter == 'T' || answers[i].is_self ? 'a' : 'b' + (char)i - (letter == '='));
         if (answers[i].state == SEED_IN_CLUSTER)
-            snprintf(answers[i].cluster_id, sizeof(answers[i].cluster_id), "%c", letter);
+            snprintf(answers[i].cluster_id, sizeof(answers[i].cluster_id), "%c",
+                     strchr("LE", letter)   ? 'X'
+                     : strchr("az", letter) ? toupper(letter)
+                                            : letter);
         if (letter == 'M')
             snprintf(answers[i].cluster_id, sizeof(answers[i].cluster_id), "%s", own_cluster);
     }
@@ -84,6 +96,7 @@ START_TEST(test_formation_only_the_first_seed_creates_and_only_with_a_majority)
     static const struct decision decisions[] = {
         {"SNN", "", false, FORMATION_CREATE, 0, false, NULL},
         {"SN-", "", false, FORMATION_CREATE, 0, false, NULL},
+        {"SNR", "", false, FORMATION_WAIT, 0, false, "http://c has data, but was removed"},
         {"S--", "", false, FORMATION_WAIT, 0, false, "1 of 3 seeds answer, 2 are needed"},
         {"NSN", "", false, FORMATION_WAIT, 0, false, "http://a, has not created"},
         {"-SN", "", false, FORMATION_WAIT, 0, false, "http://a, does not answer"},
@@ -202,7 +215,63 @@ START_TEST(test_formation_members_stay_and_report_other_clusters)
 }
 END_TEST
 
-UNIT_MAIN("formation", test_formation_only_the_first_seed_creates_and_only_with_a_majority,
+START_TEST(test_formation_founders_with_data_yield_to_rivals)
+{
+    enum { NONE = SEEDS };
+    static const struct {
+        enum formation_origin origin;
+        const char *answers, *own_cluster;
+        uint32_t rival;
+        const char *earlier_rival;
+        uint32_t voters;
+    } cases[] = {
+        {ORIGIN_RESTORE, "---", "", NONE},
+        {ORIGIN_RESTORE, "-Nx", "", NONE},
+        {ORIGIN_RESTORE, "-NX", "", 2},
+        {ORIGIN_RESTORE, "-z-", "", 1},
+        {ORIGIN_RECOVER, "-N-", "X", NONE, .voters = 3},
+        {ORIGIN_RECOVER, "-L-", "X", 1, .voters = 5},
+        {ORIGIN_RECOVER, "-E-", "X", 1, .voters = 5},
+        {ORIGIN_RECOVER, "-Z-", "X", 1, .voters = 5}, /* another survivor was recovered */
+        {ORIGIN_RECOVER, "-X-", "X", 1, .voters = 3}, /* these two are a quorum */
+        {ORIGIN_RECOVER, "-X-", "X", NONE, .voters = 4},
+        {ORIGIN_RECOVER, "-XX", "X", 1, .voters = 5},
+        {ORIGIN_RECOVER, "-XY", "X", NONE, .voters = 5},
+        {ORIGIN_FOUNDING, "M--", "F", NONE},
+        {ORIGIN_FOUNDING, "MNx", "F", NONE},
+        {ORIGIN_FOUNDING, "MXR", "F", NONE},
+        {ORIGIN_FOUNDING, "M-L", "F", 2},
+        {ORIGIN_FOUNDING, "M-E", "F", 2},
+        {ORIGIN_FOUNDING, "MZ-", "F", 1},
+        {ORIGIN_FOUNDING, "Mza", "F", 2},
+        {ORIGIN_FOUNDING, "M-N", "F", 1, "http://b"},
+        {ORIGIN_FOUNDING, "MLX", "F", 2, "http://c"},
+        {ORIGIN_FOUNDING, "MN-", "F", NONE, "http://b"},
+        {ORIGIN_FOUNDING, "MR-", "F", NONE, "http://b"},
+        {ORIGIN_FOUNDING, "M--", "F", NONE, "http://no-seed"},
+        {ORIGIN_ALONE, "MXL", "F", 2},
+        {ORIGIN_ALONE, "MZA", "F", 2},
+        {ORIGIN_ALONE, "MaB", "F", NONE},
+        {ORIGIN_NONE, "MLA", "F", NONE}, /* an established cluster is never stopped */
+    };
+    for (unsigned i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct seed_answer answers[SEEDS];
+        struct formation formation;
+        struct formation_own own = {.config = &config,
+                                    .origin = cases[i].origin,
+                                    .rival = cases[i].earlier_rival,
+                                    .voters = cases[i].voters,
+                                    .cluster_id = cases[i].own_cluster};
+        read_answers(cases[i].answers, cases[i].own_cluster, answers);
+        formation_decide(&own, answers, &formation);
+        uint32_t rival = formation.step == FORMATION_YIELD ? formation.seed : NONE;
+        ck_assert_msg(rival == cases[i].rival, "case %u, %s: %u", i, cases[i].answers, rival);
+    }
+}
+END_TEST
+
+UNIT_MAIN("formation", test_formation_founders_with_data_yield_to_rivals,
+          test_formation_only_the_first_seed_creates_and_only_with_a_majority,
           test_formation_empty_nodes_wait_for_a_cluster_with_data,
           test_formation_with_quorum_all_each_seed_must_confirm,
           test_formation_with_quorum_all_other_nodes_count_too,

@@ -1,0 +1,93 @@
+#include "deploy/admin/node/elsewhere.h"
+
+#include "common/config/places.h"
+#include "common/datadir.h"
+#include "common/wire.h"
+#include "deploy/admin/node/staging.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fstab.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define NODE_ID_AT 40 /* in raft/hard_state (raftd/disk/hard_state.h) */
+
+static bool contains(const char *directory, const char *path)
+{
+    size_t length = strlen(directory);
+    return !strncmp(directory, path, length) && (!path[length] || path[length] == '/');
+}
+
+/* Linux before 5.8 does not tell. */
+static bool is_unmounted(const char *path)
+{
+    struct statx status;
+    if (statx(AT_FDCWD, path, 0, 0, &status) < 0)
+        return errno == ENOENT;
+    return status.stx_attributes_mask & ~status.stx_attributes & STATX_ATTR_MOUNT_ROOT;
+}
+
+int elsewhere_check_mount(const struct config *config, struct error *error)
+{
+    char resolved[PATH_MAX];
+    const char *path = realpath(config->data_dir, resolved) ? resolved : config->data_dir;
+    int code = 0;
+    if (staging_has_data_in(path))
+        return 0;
+    for (const struct fstab *entry; !code && (entry = getfsent());)
+        if (contains(entry->fs_file, path) && is_unmounted(entry->fs_file))
+            code = error_set(error, -ENODEV,
+                             "data_dir is on %s, which /etc/fstab lists, but which is not mounted. "
+                             "Mount it. If that volume is gone, remove its line",
+                             entry->fs_file);
+    endfsent();
+    return code;
+}
+
+static bool is_of_node(const char *directory, const char *node_id, bool if_unreadable)
+{
+    char path[PATH_MAX + 32];
+    uint8_t text[4 + LIMIT_NODE_ID_BYTES_MAX];
+    size_t length = strlen(node_id);
+    (void)snprintf(path, sizeof(path), "%s/" DATADIR_RAFT_PATH "/hard_state", directory);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == EACCES && if_unreadable;
+    bool is_read = pread(fd, text, 4 + length, NODE_ID_AT) == (ssize_t)(4 + length);
+    (void)close(fd);
+    return is_read && wire_load_u32(text) == length && !memcmp(text + 4, node_id, length);
+}
+
+static int check_place(const struct config *config, const char *place, bool if_unreadable,
+                       struct error *error)
+{
+    struct buffer path = {0};
+    int code = places_expand(place, config->file, &path, error);
+    const char *directory = (const char *)path.bytes;
+    if (!code && strcmp(directory, config->data_dir) != 0 &&
+        is_of_node(directory, config->node_id, if_unreadable))
+        code =
+            error_set(error, -EPROTO,
+                      "data_dir %.150s is empty, but %.150s has data of this node. Stop any node "
+                      "that uses it, and move its content to data_dir. To begin without that "
+                      "data, rename or delete it",
+                      config->data_dir, directory);
+    buffer_free(&path);
+    return code;
+}
+
+int elsewhere_check(const struct config *config, struct error *error)
+{
+    int code = elsewhere_check_mount(config, error);
+    if (code || !config->file[0] || config->naming == NAMED_BY_FLAG ||
+        staging_has_data_in(config->data_dir))
+        return code;
+    /* The user of the service may be unable to read what root has copied there. */
+    code = check_place(config, "{config_dir}/data", true, error);
+    return code ? code : check_place(config, "{state_dir}", false, error);
+}
