@@ -210,7 +210,8 @@ static int lock_report_owner(int fd, const char *name, struct error *error)
     ssize_t length = pread(fd, pid, sizeof(pid) - 1, 0);
     pid[length > 0 ? length : 0] = '\0';
     pid[strcspn(pid, "\n")] = '\0';
-    return error_set(error, -EBUSY, "data directory is in use: %s is running there with pid %s",
+    return error_set(error, -EBUSY,
+                     "data directory is in use: %s is running there with pid %s; stop it first",
                      name, pid[0] ? pid : "unknown");
 }
 

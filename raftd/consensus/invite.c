@@ -36,7 +36,9 @@ bool consensus_is_removed(const struct consensus *consensus)
 
 /* ---- an invitation ---- */
 
-#define NAME_IS_TAKEN "a member of this name is running; give each node its own node_id"
+#define NAME_IS_TAKEN                                                                              \
+    "a member of this name is running; give each node its own node_id, or stop the one that is "   \
+    "replaced"
 
 static int refuse(struct invited *invited, uint16_t status, const char *reason)
 {

@@ -90,7 +90,8 @@ static void answer_own_join(struct changes *changes, const char *own_address)
 {
     if (strcmp(changes->server.raft_address, own_address) != 0)
         changes_end(changes, PROTO_STATUS_REFUSED,
-                    "%s at %s: the leader at %s has this name; give each node its own node_id",
+                    "%s at %s: the leader at %s has this name; give each node its own node_id, or "
+                    "stop the one that is replaced",
                     changes->server.id, changes->server.raft_address, own_address);
     else if (consensus_membership(changes->options.consensus)->count > 1)
         changes_end(changes, PROTO_STATUS_OK, "%s", "");

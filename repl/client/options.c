@@ -9,8 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DEFAULT_SERVER "http://localhost:8081"
-
 static int set_server(struct options *options, const char *value, struct error *error)
 {
     options->has_servers = true;

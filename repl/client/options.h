@@ -12,6 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define DEFAULT_SERVER "http://localhost:8081"
+
 struct options {
     struct url_servers servers;
     bool has_servers;     /* a flag or a variable has named them */

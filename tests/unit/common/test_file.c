@@ -155,7 +155,8 @@ START_TEST(test_datadir_second_lock_names_the_owner)
     ck_assert_int_eq(access("run", X_OK), 0);
     ck_assert_int_eq(datadir_lock("storaged", 0, &fd, &error), 0);
     snprintf(expected, sizeof(expected),
-             "data directory is in use: storaged is running there with pid %d", getpid());
+             "data directory is in use: storaged is running there with pid %d; stop it first",
+             getpid());
     pid_t child = fork();
     if (child == 0) {
         int other;
