@@ -7,6 +7,7 @@
 #include "common/config/owners.h"
 #include "common/datadir.h"
 #include "common/file.h"
+#include "common/process/listen.h"
 #include "deploy/admin/doctor/checks.h"
 #include "deploy/admin/node/place.h"
 
@@ -178,6 +179,25 @@ static bool is_used_by_node(const struct doctor *doctor)
     return is_node;
 }
 
+/* The launcher keeps restarting a raftd that cannot listen. Another port is tried, because raftd may be
+ * about to take its own. */
+static void check_raft_host(const struct config *config)
+{
+    struct config_address address = config->raft_address;
+    int fd;
+    address.port = 0;
+    int code = listen_open(&address, "", &fd, NULL);
+    if (!code)
+        (void)close(fd);
+    if (code == -EADDRNOTAVAIL)
+        finding_problem("configuration.md",
+                        "raft_addr: %s is not an address of this machine" THEN
+                        "If this is the configuration of another node, copy the right one.",
+                        address.host);
+    else
+        finding_ok("used by the node");
+}
+
 void check_ports(struct doctor *doctor)
 {
     struct place_port ports[PLACE_PORTS_MAX];
@@ -201,7 +221,7 @@ void check_ports(struct doctor *doctor)
             finding_ok("%s %s is free", port->key, port->text);
     }
     if (doctor->is_running)
-        finding_ok("used by the node");
+        check_raft_host(doctor->config);
 }
 
 /* ---- memory and limits ---- */

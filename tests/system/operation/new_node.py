@@ -188,6 +188,11 @@ def certificate_of_another(scene):
     restart(scene.patient, **scene.tls("IP:127.0.0.2"))
 
 
+def address_of_another(scene):
+    """Only raftd fails, and the launcher keeps restarting it."""
+    scene.node(raft_addr="192.0.2.77:7001").spawn()
+
+
 def closed_folder(scene):
     scene.as_user(**scene.tls())
     os.chown(scene.folder / "tls", 0, 0)
@@ -449,6 +454,8 @@ STATES = {
     "backup_dir_of_root": (backup_dir_of_root(True), ["no backup is written", "Permission denied"], give_backup_dir),
     "backup_dir_of_root_at_first": (backup_dir_of_root(False), ["no backup is written"], run_commands),
     "certificate_of_another": (certificate_of_another, ["does not name 127.0.0.1"], new_certificate),
+    "address_of_another": (address_of_another, ["used by the running node", "not an address of this machine"],
+                           lambda scene: restart(scene.patient, raft_addr=scene.patient.raft)),
     "closed_folder": (closed_folder, ["cannot enter"], run_commands),
     **{f"{port}_port_in_use": (port_in_use(port), [f"another program uses {port}_addr", "Stop that program"],
                                free_the_port) for port in ("http", "raft")},
