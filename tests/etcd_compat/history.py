@@ -100,7 +100,7 @@ class History(unittest.TestCase):
 
     def test_never_compacted(self) -> None:
         self.etcd.v3("kv/put", key=b"a", lease=self.etcd.v3("lease/grant", TTL=1)["ID"])
-        change(self.etcd, self.rng, 60)
+        change(self.etcd, self.rng, 40)
         wait_for("the lease expires", lambda: "kvs" not in self.etcd.v3("kv/range", key=b"a"))
         self.save()
         self.compare(self.restore())
@@ -147,6 +147,20 @@ class History(unittest.TestCase):
         self.file.write_bytes(self.save()[:-32].replace(before, after))
         self.etcd.v3("kv/compaction", revision=second, physical=True)
         self.compare(self.restore(), second - 1)
+
+    @unittest.skipUnless(shutil.which("etcdutl"), "etcd 3.4 cannot bump the revision")
+    def test_bumped_revision(self) -> None:
+        """etcdutl adds an empty record at a far revision, which counts as compacted."""
+        change(self.etcd, self.rng, 5)
+        self.save()
+        self.etcd.kill()
+        shutil.rmtree(self.etcd.data)
+        output_of("etcdutl", "snapshot", "restore", self.file, *self.etcd.identity(), f"--bump-revision={10**12}",
+                  "--mark-compacted")
+        bumped = revision_of(self.etcd.start())
+        change(self.etcd, self.rng, 5)
+        self.save()
+        self.compare(self.restore(), bumped - 1)
 
     def check_cut(self, reason: str, damage: tuple[bytes, bytes] = (b"", b"")) -> None:
         """The last revision cannot be stored."""

@@ -21,17 +21,23 @@ static struct buffer places; /* u32 offsets of the bytes that are not padding */
 static void add_keys(struct bolt_writer *writer)
 {
     struct buffer message = {0};
+    struct origin origins[37] = {0}; /* the history is kept only if they are consistent */
     for (unsigned i = 1; i <= KEYS; i++) {
         uint8_t place[REVISION_KEY_BYTES + 1] = {[8] = '_', [REVISION_KEY_BYTES] = 't'};
         uint8_t key = (uint8_t)(i % 37);
+        struct origin *origin = &origins[key];
+        bool is_delete = origin->version && i % 5 == 0;
+        *origin = is_delete
+                      ? (struct origin){0}
+                      : (struct origin){origin->version ? origin->created : i, origin->version + 1};
         struct field_value fields[FIELDS_COUNT] = {
-            [KV_KEY].bytes = {&key, 1},    [KV_CREATED].number = 1,
-            [KV_REVISION].number = i,      [KV_VERSION].number = i,
+            [KV_KEY].bytes = {&key, 1},    [KV_CREATED].number = origin->created,
+            [KV_REVISION].number = i,      [KV_VERSION].number = origin->version,
             [KV_VALUE].bytes = BYTES("v"), [KV_LEASE].number = i % 3 ? 0 : 7,
         };
         records_store_number(place, i);
         records_encode(&message, fields);
-        bolt_add(writer, (struct bytes){place, REVISION_KEY_BYTES + (i % 5 == 0)},
+        bolt_add(writer, (struct bytes){place, REVISION_KEY_BYTES + is_delete},
                  buffer_bytes(&message));
     }
     bolt_end_bucket(writer, BUCKET_KEYS);
