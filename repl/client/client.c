@@ -19,11 +19,13 @@ struct attempt {
     const char *header;
     uint64_t until_ms;
     unsigned server;      /* the index of the current one */
+    unsigned failed;      /* the previous one, unless it has answered */
     bool has_next;        /* another server can get the request if this one hangs */
     uint64_t patience_ms; /* as in probes.h */
     bool has_left;        /* in this round, a server was left that may only be slow */
     bool is_refused;      /* a server answered that it cannot apply the request now */
     bool is_unknown;      /* a write may have been applied */
+    bool is_mixed;        /* the servers belong to different clusters */
     struct error *error;
 };
 
@@ -212,6 +214,25 @@ static void note_failure(struct attempt *attempt, enum outcome outcome)
         *failure = *attempt->error;
 }
 
+/* A request without a token only looks for a server that runs. */
+static bool needs_comparison(const struct attempt *attempt)
+{
+    const struct client *client = attempt->client;
+    const struct url_servers *servers = attempt->request->servers;
+    const char *last = client->used[0] ? client->used : servers->urls[0];
+    return servers->count > 1 && attempt->request->token &&
+           (client->clusters.is_mixed || strcmp(servers->urls[attempt->server], last) != 0);
+}
+
+/* Nothing was sent, and no other server is tried. */
+static enum outcome refuse_mixed(struct attempt *attempt, enum client_result *ret_result)
+{
+    attempt->client->failures_count = 0;
+    attempt->is_mixed = true;
+    *ret_result = CLIENT_FAILED;
+    return OUTCOME_NOT_SENT;
+}
+
 /* One round: tries each server until one of them answers. */
 static enum outcome attempt_servers(struct attempt *attempt, enum client_result *ret_result)
 {
@@ -221,13 +242,23 @@ static enum outcome attempt_servers(struct attempt *attempt, enum client_result 
     unsigned first = first_server(client, servers);
     enum outcome outcome = OUTCOME_NOT_SENT;
     enum outcome_verdict verdict = VERDICT_NEXT;
+    bool is_compared = false;
     if (attempt->has_left)
         attempt->patience_ms = MIN(2 * attempt->patience_ms, REPL_TIMEOUT_MS_MAX);
     attempt->has_left = false;
     for (unsigned i = 0; i < servers->count && verdict == VERDICT_NEXT; i++) {
         attempt->server = (first + i) % servers->count;
         attempt->has_next = i + 1 < servers->count;
+        if (!is_compared && needs_comparison(attempt)) {
+            is_compared = true;
+            if (!clusters_check(&client->clusters, client->exchange, servers, request->token,
+                                attempt->failed, attempt->error))
+                return refuse_mixed(attempt, ret_result);
+        }
         outcome = attempt_server(attempt, servers->urls[attempt->server]);
+        attempt->failed = outcome == OUTCOME_ANSWERED ? REPL_SERVERS_MAX : attempt->server;
+        if (outcome == OUTCOME_ANSWERED && servers->count > 1 && request->token)
+            strcpy(client->used, servers->urls[attempt->server]);
         if (request->on_data && outcome == OUTCOME_BROKEN) /* a stream outlasts the timeout */
             attempt->until_ms = clock_monotonic_ms() + request->timeout_ms;
         verdict = outcome_judge(outcome, client->answer.status, request->is_write);
@@ -299,7 +330,7 @@ static enum client_result attempt_write(struct attempt *attempt)
         outcome = attempt_servers(attempt, &result);
         attempt->is_unknown = attempt->is_unknown || result == CLIENT_UNKNOWN ||
                               (outcome == OUTCOME_ANSWERED && client->answer.status == 504);
-    } while (should_repeat(attempt, outcome) && pause_attempt(attempt));
+    } while (!attempt->is_mixed && should_repeat(attempt, outcome) && pause_attempt(attempt));
     if (!attempt->is_unknown || (outcome == OUTCOME_ANSWERED && client->answer.status != 503))
         return result;
     client->failures_count = 0; /* they concern only the last attempt */
@@ -325,6 +356,7 @@ static struct attempt begin_attempt(struct client *client, const struct client_r
                             .path = path,
                             .header = request->header,
                             .until_ms = clock_monotonic_ms() + request->timeout_ms,
+                            .failed = REPL_SERVERS_MAX,
                             .patience_ms = REPL_PATIENCE_MS,
                             .error = error};
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "common/json_tree.h"
+#include "repl/client/clusters.h"
 #include "repl/client/exchange.h"
 
 struct client {
@@ -13,6 +14,8 @@ struct client {
     /* The server that is tried first: the last one that answered. After a failure it is the next one,
      * because a server that hangs can use up the time of a call. */
     char preferred[LIMIT_URL_BYTES_MAX];
+    char used[LIMIT_URL_BYTES_MAX]; /* the last of several servers to answer; empty: none */
+    struct clusters clusters;
     struct exchange_answer answer; /* of the last call */
     /* If the last call failed on every server: the reason for each of them. */
     struct error failures[REPL_SERVERS_MAX];
@@ -33,7 +36,7 @@ enum client_result {
     CLIENT_UNAVAILABLE,  /* no server is available */
     CLIENT_UNKNOWN,      /* a write that may or may not have been applied */
     CLIENT_INTERRUPTED,  /* a read that the user cancelled */
-    CLIENT_FAILED,       /* the request or the answer is too large */
+    CLIENT_FAILED,       /* the request or the answer is too large, or the clusters differ */
 };
 
 /* Sets `error` unless it returns CLIENT_ANSWERED. */

@@ -350,3 +350,59 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
     (void)error_set(error, 0, "%s", reason);
     return outcome;
 }
+
+/* ---- all servers at once ---- */
+
+static size_t collect(char *bytes, size_t one, size_t length, void *context)
+{
+    struct buffer *body = context;
+    (void)one; /* always 1 */
+    if (body->length + length > REPL_STATUS_BYTES_MAX)
+        return WRITE_FAILED;
+    buffer_append(body, bytes, length);
+    return length;
+}
+
+static CURL *start_get(struct exchange *exchange, const char *server, const char *path,
+                       const char *token, struct buffer *body)
+{
+    char url[REPL_URL_BYTES_MAX];
+    CURL *curl = curl_easy_duphandle(exchange->probe_model);
+    snprintf(url, sizeof(url), "%s%s", server, path);
+    if (!curl || curl_easy_setopt(curl, CURLOPT_URL, url) ||
+        curl_easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER) ||
+        curl_easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, token[0] ? token : NULL) ||
+        curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, collect) ||
+        curl_easy_setopt(curl, CURLOPT_WRITEDATA, body) ||
+        curl_multi_add_handle(exchange->multi, curl))
+        memory_fail(0);
+    return curl;
+}
+
+void exchange_ask_all(struct exchange *exchange, const struct url_servers *servers,
+                      const char *path, const char *token, unsigned skipped, struct buffer *bodies)
+{
+    CURL *all[REPL_SERVERS_MAX] = {NULL};
+    uint64_t began_ms = clock_monotonic_ms(), limit_ms = REPL_PROBE_MS, took_ms = 0;
+    sigset_t mask;
+    int running = 1, left;
+    if (!exchange->multi && !(exchange->multi = curl_multi_init()))
+        memory_fail(0);
+    for (unsigned i = 0; i < servers->count; i++)
+        if (i != skipped)
+            all[i] = start_get(exchange, servers->urls[i], path, token, &bodies[i]);
+    (void)pthread_sigmask(SIG_BLOCK, NULL, &mask);
+    while (running && took_ms < limit_ms && !interrupt_requested) {
+        (void)curl_multi_poll(exchange->multi, NULL, 0, (int)(limit_ms - took_ms), NULL);
+        (void)curl_multi_perform(exchange->multi, &running);
+        (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
+        took_ms = clock_monotonic_ms() - began_ms;
+        for (const CURLMsg *end; (end = curl_multi_info_read(exchange->multi, &left));)
+            if (!end->data.result)
+                limit_ms = MIN(limit_ms, 2 * took_ms + REPL_PATIENCE_MS);
+    }
+    for (unsigned i = 0; i < servers->count; i++) {
+        (void)curl_multi_remove_handle(exchange->multi, all[i]);
+        curl_easy_cleanup(all[i]);
+    }
+}

@@ -83,3 +83,8 @@ void exchange_free(struct exchange *exchange);
 /* Sets `answer` if it returns OUTCOME_ANSWERED, otherwise `error`. */
 enum outcome exchange_run(struct exchange *exchange, const struct exchange_attempt *attempt,
                           struct exchange_answer *answer, struct error *error);
+
+/* Sends a GET to all servers at once, except to the one with the index `skipped`, and appends each body to
+ * its element of `bodies`. It does not wait long for a server that is much slower than the first. */
+void exchange_ask_all(struct exchange *exchange, const struct url_servers *servers,
+                      const char *path, const char *token, unsigned skipped, struct buffer *bodies);

@@ -96,6 +96,8 @@
 #define REPL_LINE_BYTES_MAX (4u * (LIMIT_VALUE_BYTES_CAP + LIMIT_KEY_BYTES_CAP) + 256u)
 /* An answer: the largest value, or a status page. The request fails if the answer is longer. */
 #define REPL_ANSWER_BYTES_MAX (LIMIT_VALUE_BYTES_CAP + (64u << 10))
+/* The status of a server, when their clusters are compared. A longer one is ignored. */
+#define REPL_STATUS_BYTES_MAX (1u << 20)
 /* A page of scan or export with a single key: JSON needs up to six bytes for one. */
 #define REPL_LARGE_ANSWER_BYTES_MAX                                                                \
     (6u * (LIMIT_VALUE_BYTES_CAP + 2u * LIMIT_KEY_BYTES_CAP) + 4096u)

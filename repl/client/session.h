@@ -14,8 +14,9 @@ struct session {
     unsigned long line_number; /* of a script, from 1; 0: not a script */
     bool stdin_is_commands;    /* so `put -x` cannot read a value from it */
     bool exit_requested;
-    bool is_muted; /* errors are not printed, because they repeat the last one */
-    int exit_code; /* of the last command that failed; 0: all succeeded */
+    bool is_compared; /* the clusters of the servers (clusters.h) */
+    bool is_muted;    /* errors are not printed, because they repeat the last one */
+    int exit_code;    /* of the last command that failed; 0: all succeeded */
 };
 
 /* A command about to run. words[0] is its name, the others are its operands. */

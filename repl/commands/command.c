@@ -205,6 +205,28 @@ static int run_timed(const struct command *command, const struct invocation *inv
     return exit_code;
 }
 
+/* For a session, and for commands that last or concern the cluster, a further round trip does not matter. */
+static int compare_clusters(const struct command *command, const struct invocation *invocation)
+{
+    static const char names[] =
+        "watch lock elect import backup status members join remove transfer";
+    const struct options *options = invocation->options;
+    struct session *session = invocation->session;
+    struct client *client = &session->client;
+    struct error error = {""};
+    bool begins_session = (session->stdin_is_commands || session->line_number) &&
+                          !session->is_compared && command->fn != command_help &&
+                          command->fn != command_exit;
+    if (options->servers.count < 2 ||
+        !(begins_session || options->watch || word_is_listed(command->name, names)))
+        return EXIT_CODE_OK;
+    session->is_compared = true;
+    if (clusters_check(&client->clusters, client->exchange, &options->servers, options->token,
+                       REPL_SERVERS_MAX, &error))
+        return EXIT_CODE_OK;
+    return FAIL(invocation, EXIT_CODE_FAILURE, "%s", error.text);
+}
+
 int command_run(const struct invocation *invocation)
 {
     const struct command *command = command_find(&invocation->words[0]);
@@ -222,6 +244,8 @@ int command_run(const struct invocation *invocation)
     if (command->fn == command_get && options_contain(invocation->options->typed, "--prefix"))
         command = command_find(&(struct word){.bytes = "scan", .length = 4});
     int exit_code = misuse_check(command, invocation);
+    if (!exit_code)
+        exit_code = compare_clusters(command, invocation);
     return exit_code ? exit_code : run_timed(command, invocation);
 }
 

@@ -227,7 +227,7 @@ foreach name : ['Commands', 'Slow', 'Waiting', 'Lookups']
     depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
-foreach name : ['Restore', 'Recover', 'Places']
+foreach name : ['Restore', 'Recover', 'Shell', 'Places']
   test('founding_' + name.to_lower(), find_program('cluster/founding.py'), suite: 'integration', timeout: 300,
     depends: binaries, args: [meson.project_build_root(), name])
 endforeach

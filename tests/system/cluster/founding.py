@@ -193,6 +193,48 @@ class Recover(Case):
         self.assertTrue(takes_writes(c.start()))
 
 
+class Shell(Case):
+    def separate(self, count: int) -> list[Node]:
+        """Each node is a cluster, and has its name in the key "owner"."""
+        nodes = self.nodes(count)
+        self.command = [f"{BUILD}/conure-repl", "--server", ",".join(node.url for node in nodes)]
+        for node in nodes:
+            node.settings["seeds"] = None
+            node.start().put("owner", node.name)
+        return nodes
+
+    def test_commands(self) -> None:
+        a, b, c = self.separate(3)
+        self.assertEqual(run(*self.command, "get", "owner"), (0, "n0"))  # it asks no other server
+        for words in ["members"], ["watch"], ["backup", f"{self.backup}.new"]:
+            self.refuses(run(*self.command, *words), "different clusters")
+        a.stop()
+        self.refuses(run(*self.command, "put", "owner", "mixed"), f"{b.url} and {c.url} belong to different clusters")
+        self.assertEqual(b.get("owner"), "n1")
+        c.stop()
+        self.assertEqual(run(*self.command, "get", "owner"), (0, "n1"))
+
+    def test_a_session_follows_only_a_restore(self) -> None:
+        a, b = self.separate(2)
+        b.stop()
+        shell = self.enterContext(subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                                   stderr=subprocess.STDOUT, text=True, bufsize=1))
+
+        def ask(line: str) -> str:
+            assert shell.stdin and shell.stdout
+            print(line, file=shell.stdin)
+            return shell.stdout.readline()
+        self.assertEqual(ask("get owner"), "n0\n")
+        wipe(a)
+        b.start()
+        for _ in range(2):
+            self.assertIn("different clusters", ask("get owner"))
+        wipe(b)
+        a.restore(self.backup)
+        a.start()
+        self.assertEqual(ask("get saved"), "yes\n")
+
+
 class Places(Case):
     def in_namespace(self, script: str, *words: Any) -> tuple[int, str]:
         """The script runs first, with an /etc of its own."""
