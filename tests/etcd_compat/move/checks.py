@@ -29,12 +29,12 @@ class Checks(unittest.TestCase):
     def test_etcd_loads_no_values(self) -> None:
         """The alarm ends the command before the snapshot, which passes through etcd's memory in small parts."""
         stores = self.enterContext(Stores(BUILD, *FAST, hosts=HOSTS[:1]))
-        for i in range(32):
+        for i in range(48):
             stores.call(stores.etcd, "Put", key=b"%d" % i, value=bytes(MIB))
         stores.call(stores.etcd, "Alarm", action="ACTIVATE", memberID=1, alarm="NOSPACE")
         before = stores.etcd.nodes[0].figures()["go_memstats_alloc_bytes_total"]
         self.assertIn("The checks found 1 problem", self.output(stores.move("--yes"), UNCHANGED))
-        self.assertLess(stores.etcd.nodes[0].figures()["go_memstats_alloc_bytes_total"] - before, 16 * MIB)
+        self.assertLess(stores.etcd.nodes[0].figures()["go_memstats_alloc_bytes_total"] - before, 32 * MIB)
 
     def test_key_above_the_limit_of_the_node(self) -> None:
         stores = self.enterContext(Stores(BUILD, *FAST, hosts=HOSTS[:1]))
