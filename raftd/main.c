@@ -15,12 +15,18 @@
 #include "raftd/raftd.h"
 #include "raftd/survey.h"
 
-static const char *position, *is_survey, *after_index, *is_end;
+static const char *position, *is_survey, *after_index, *is_end, *founders, *is_term;
 static const struct config_flag flags[] = {
     {"begin-cluster", "INDEX:TERM",
      "bootstrap a new single-member cluster after this entry; used by "
      "conure-launch restore and recover",
      &position},
+    {"founders", "FILE",
+     "with --begin-cluster: begin with these members instead; used by conure-launch restore "
+     "--follow",
+     &founders},
+    {"current-term", NULL,
+     "print the term and the cluster id; used by conure-launch restore --undo", &is_term},
     {"survey", NULL, "print a summary of the log; used by conure-launch recover", &is_survey},
     {"entries-after", "INDEX",
      "write the entries after this one to standard output; used by conure-launch recover",
@@ -102,7 +108,9 @@ int main(int argc, char **argv)
     struct error error = {""};
     config_load_or_exit(&config, &program, argc, argv);
     if (position)
-        return new_cluster_begin_log(&config, position);
+        return new_cluster_begin_log(&config, position, founders);
+    if (is_term)
+        return new_cluster_print_term(&config);
     if (is_survey)
         return survey_print(&config);
     if (after_index)

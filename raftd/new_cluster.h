@@ -9,5 +9,10 @@
 
 #include "common/config/config.h"
 
-/* `position` is "INDEX:TERM". Returns the exit code. */
-int new_cluster_begin_log(const struct config *config, const char *position);
+/* `position` is "INDEX:TERM". `founders_path` is a file as in proto/contracts/founders.h, or NULL if this
+ * node begins alone. Returns the exit code. */
+int new_cluster_begin_log(const struct config *config, const char *position,
+                          const char *founders_path);
+/* Prints "term=T cluster=ID". While T is at most the term of the position, the node has neither voted nor
+ * stored an entry in that cluster. Returns the exit code. */
+int new_cluster_print_term(const struct config *config);

@@ -192,6 +192,8 @@ int raftd_open(struct raftd *raftd, struct error *error)
                                         .feed = raftd->feed,
                                         .state_check = raftd->state_check,
                                         .availability = raftd->availability};
+    raftd->arrivals = (struct arrivals){raftd->loop, raftd->consensus, raftd->peers};
+    arrivals_open(&raftd->arrivals);
     events_on_members(raftd);
     return raftd_listen(raftd, error);
 }
@@ -262,7 +264,7 @@ void raftd_flush(struct raftd *raftd)
     founding_flush(&raftd->founding);
     raftd->key_budget = key_budget_of(raftd, health);
     lease_barrier_flush(raftd->lease_barrier);
-    leases_flush(raftd->leases, raftd->key_budget);
+    leases_flush(raftd->leases, raftd->key_budget, !raftd->arrivals.awaited);
     consensus_keep_after(raftd->consensus, snapshot_out_keep_after(raftd->snapshot_out),
                          snapshot_out_keep_bytes(raftd->snapshot_out));
     int code = replicate_flush(raftd->replicate);
@@ -307,6 +309,7 @@ void raftd_close(struct raftd *raftd)
     founding_close(&raftd->founding);
     availability_free(raftd->availability);
     loop_timer_cancel(raftd->loop, &raftd->disk_space.timer);
+    loop_timer_cancel(raftd->loop, &raftd->arrivals.timer);
     loop_timer_cancel(raftd->loop, &raftd->repair.timer);
     loop_timer_cancel(raftd->loop, &raftd->fitness.timer);
     feed_free(raftd->feed);

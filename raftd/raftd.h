@@ -13,6 +13,7 @@
  *   founding       stops a restored node beside another cluster (founding.h)
  *   seeds          finds the cluster of a new node, and members that have moved (seeds.h)
  *   scaling        makes the members follow members_file        (scaling.h)
+ *   arrivals       holds leases until a moved cluster is complete (arrivals.h)
  *   availability   whether this node may answer for keys        (availability.h)
  *   catch_up       whether this node is ready                   (catch_up.h)
  *   fitness        whether it and the others can serve now      (fitness.h)
@@ -37,6 +38,7 @@
 #include "raftd/disk/disk_space.h"
 #include "raftd/fitness.h"
 #include "raftd/loads.h"
+#include "raftd/members/arrivals.h"
 #include "raftd/members/changes.h"
 #include "raftd/members/scaling.h"
 #include "raftd/members/seeds.h"
@@ -91,6 +93,7 @@ struct raftd {
     struct member_list listed; /* in members_file */
     struct node_state_sender node_state;
     struct availability *availability;
+    struct arrivals arrivals;
     struct catch_up catch_up;
     struct fitness fitness;
     struct repair repair;

@@ -56,6 +56,7 @@ static int start_core(struct consensus *consensus, struct error *error)
                             &consensus->membership, error);
     if (code)
         return code;
+    start.is_new = !consensus->membership.index && consensus->membership.count > 1;
     membership_to_core(&before, &start.configuration_before);
     membership_to_core(&consensus->membership, &start.configuration);
     raft_init(&consensus->raft, &start);

@@ -73,7 +73,8 @@ void raft_init(struct raft *raft, const struct raft_start *start)
         .commit_index = start->commit_index,
         .configuration = start->configuration,
         .configuration_before = start->configuration_before,
-        .timeout_base_ms = start->timing.election_ms,
+        .timeout_base_ms =
+            start->is_new ? quick_timeout_ms(start->timing) : start->timing.election_ms,
         .random = start->random,
     };
     reset_election_timer(raft);

@@ -201,6 +201,7 @@ struct raft_start {
     /* Entries up to here are known to be committed, because the log was compacted up to there. */
     uint64_t commit_index;
     struct raft_configuration configuration, configuration_before;
+    bool is_new; /* the cluster never had a leader, so the first election need not wait for one */
     uint64_t random;
 };
 void raft_init(struct raft *raft, const struct raft_start *start);

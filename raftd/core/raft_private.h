@@ -33,6 +33,7 @@ raft_handler raft_on_message;
 void become_follower(struct raft *raft, uint64_t term, uint64_t leader, struct raft_update *update);
 void become_leader(struct raft *raft, struct raft_update *update);
 /* Chooses a new random election timeout, which begins now. */
+uint64_t quick_timeout_ms(struct raft_timing timing);
 void reset_election_timer(struct raft *raft);
 raft_handler raft_on_tick, raft_on_member_gone;
 

@@ -4,8 +4,13 @@
 
 #include <assert.h>
 
-/* If the leader's process has ended, the election timeout is so many times shorter. */
+/* If there is known to be no leader, the election timeout is so many times shorter. */
 #define QUICK_ELECTION_DIVISOR 20u
+
+uint64_t quick_timeout_ms(struct raft_timing timing)
+{
+    return 1 + timing.election_ms / QUICK_ELECTION_DIVISOR;
+}
 
 void reset_election_timer(struct raft *raft)
 {
@@ -129,6 +134,6 @@ void raft_on_member_gone(struct raft *raft, const struct raft_event *event,
         update->outcome = RAFT_IGNORED;
         return;
     }
-    raft->timeout_base_ms = 1 + raft->timing.election_ms / QUICK_ELECTION_DIVISOR;
+    raft->timeout_base_ms = quick_timeout_ms(raft->timing);
     become_follower(raft, raft->hard_state.term, 0, update);
 }

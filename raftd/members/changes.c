@@ -396,7 +396,7 @@ static bool announce_addresses(struct changes *changes)
     if (!addresses_differ(&changes->addresses, consensus_membership(consensus), &changed) ||
         !postpone_unproven(changes, &changed))
         return false;
-    if (!changed.index)
+    if (!changed.index && !changed.version_min)
         changed.version_min =
             all_have(changes, MESSAGES_VERSION) ? MESSAGES_VERSION : MESSAGES_VERSION_MIN;
     if (!membership_fits(&changed)) {

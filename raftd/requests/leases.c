@@ -425,7 +425,7 @@ static void send_poll(struct leases *leases)
     begin_call(leases, PROTO_LEASE_POLL, lease_poll_message(&poll), on_polled);
 }
 
-void leases_flush(struct leases *leases, uint32_t key_budget)
+void leases_flush(struct leases *leases, uint32_t key_budget, bool may_age)
 {
     const struct raft *raft = consensus_raft(leases->options.consensus);
     uint64_t now_ms = loop_now_ms(leases->options.loop);
@@ -434,7 +434,7 @@ void leases_flush(struct leases *leases, uint32_t key_budget)
         leases->probe_ms = now_ms + LEASES_PROBE_MS;
         feed_probe(leases->options.feed);
     }
-    if (leases->asked_term || now_ms < leases->ask_ms ||
+    if (!may_age || leases->asked_term || now_ms < leases->ask_ms ||
         !consensus_is_leader(leases->options.consensus) || !raft_has_committed_own_term(raft) ||
         !feed_is_up(leases->options.feed))
         return;

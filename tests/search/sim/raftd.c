@@ -347,7 +347,7 @@ void daemons_flush(struct node *node)
     if (node->raft.role == RAFT_LEADER)
         note_unreachable(daemons->cluster, node);
     lease_barrier_flush(daemons->raftd->raftd.lease_barrier);
-    leases_flush(daemons->raftd->raftd.leases, 0);
+    leases_flush(daemons->raftd->raftd.leases, 0, true);
     front_turn(daemons);
 }
 
