@@ -6,6 +6,7 @@
 #include "deploy/admin/doctor/doctor.h"
 #include "deploy/admin/init/init.h"
 #include "deploy/admin/migration/from_etcd/from_etcd.h"
+#include "deploy/admin/migration/move/standby.h"
 #include "deploy/admin/migration/to_etcd.h"
 #include "deploy/admin/new_key.h"
 #include "deploy/admin/node/kinds.h"
@@ -60,6 +61,8 @@ static const struct command {
      "create a new cluster from this node's data, if most nodes are lost"},
     {"from-etcd", "[FILE]", from_etcd_run, NULL,
      "convert the settings of an etcd member to a configuration"},
+    {"standby", "", standby_run, &standby_program,
+     "keep a member's copy during a move from etcd; see restore --standby"},
     {"to-etcd", "FILE", to_etcd_run, &to_etcd_program,
      "save the data as a snapshot for etcd, to move back to it"},
     {"new-key", "[FILE]", new_key_run, &launch_program, "create a key for cluster_key_file"},

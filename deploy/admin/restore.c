@@ -40,13 +40,17 @@ static const struct config_flag flags[] = {
      "instead of a file: copy the running etcd at these URLs, follow its changes, and take over "
      "when you type move",
      &move.endpoints},
+    {"standby", "COMMAND",
+     "for --follow: runs conure-launch standby on the member {name} or {host}, as ssh does; each "
+     "standby keeps a copy, and runs --stop and --start for its member",
+     &move.standby},
     {"stop", "COMMAND",
      "for --follow: stops etcd permanently; with {host} or {name}, it runs for each member",
      &move.stop},
     {"start", "COMMAND", "for --follow: starts the ConureDB nodes, in the same way", &move.start},
     {"dry-run", NULL, "for --follow: only list what would stop the move", &move.is_dry_run},
     {"yes", NULL, "for --follow: take over as soon as the lag is small", &move.is_confirmed},
-    {"undo", NULL, "for --follow: let etcd accept writes again after a move was killed",
+    {"undo", NULL, "for --follow: let etcd accept writes again, unless ConureDB has served",
      &move.is_undo},
     {"cacert", "FILE", "for --follow: etcd's CA (default: ETCDCTL_CACERT)",
      &move.credentials.cacert},

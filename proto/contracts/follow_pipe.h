@@ -1,6 +1,6 @@
 /* The stream between conure-launch restore --follow and conure-storaged --follow, which has it as its
- * standard input and output. Both are of one release and on one machine, so a message is this struct,
- * followed by its key and its data.
+ * standard input and output. Both are of one release, so a message is this struct, followed by its key and
+ * its data. Stores that get the same snapshot and the same requests have the same state.
  *
  * The last three requests get the reply DONE. After any request, storaged may reply FAILED and exit. */
 #pragma once
@@ -16,6 +16,7 @@ enum follow_kind {
     /* The data is the ids of all leases, as uint64_t in ascending order. That of the reply is those
      * that need a GRANT. */
     FOLLOW_LEASES,
+    /* The replies to these two have the state hash as data. */
     FOLLOW_SYNC,   /* writes a checkpoint, unless a revision is incomplete */
     FOLLOW_FINISH, /* verifies `end`, and begins the cluster at the next index */
     FOLLOW_DONE,
@@ -29,7 +30,7 @@ struct follow_message {
     uint64_t kind, key_bytes, data_bytes;
     union {
         struct {
-            uint64_t revision, created, version, lease;
+            uint64_t revision, created, version, lease, time_ms;
         } event;
         struct {
             uint64_t bytes_max, age_ms_max; /* as in struct config */

@@ -202,7 +202,7 @@ static int on_event(struct follow *follow)
     struct command_result result;
     struct origin origin;
     if (!follow->is_in_revision)
-        mirror_begin(follow->store, clock_wall_ms());
+        mirror_begin(follow->store, follow->message.event.time_ms);
     follow->is_in_revision = true;
     follow->has_all_leases = false;
     int code = check_event(follow);
@@ -242,7 +242,9 @@ static int on_begin(struct follow *follow)
 static int on_sync(struct follow *follow)
 {
     int code = follow->is_in_revision ? 0 : write_checkpoint(follow);
-    return code ? code : reply(follow, FOLLOW_DONE, NULL, 0);
+    struct applied_head head;
+    store_fill_applied(follow->store, &head);
+    return code ? code : reply(follow, FOLLOW_DONE, head.state_hash, sizeof(head.state_hash));
 }
 
 static int on_finish(struct follow *follow)

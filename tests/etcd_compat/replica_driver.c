@@ -1,11 +1,11 @@
-/* Calls deploy/admin/migration/move/replica.h for replica.py, in the data directory. Each line of stdin is a
+/* Calls deploy/admin/migration/move/replica.h and copy.h for replica.py, in the data directory. Each line of stdin is a
  * command, and gets a line with "ok" and the last complete revision, or the error.
  *
  *   check FILE | open FILE    the reply also has the number of keys
  *   apply BYTES               a WatchResponse follows
  *   leases BYTES              a LeaseLeasesResponse follows; a line "ttl ID" asks for each TTL
  *   sync | finish REVISION KEYS */
-#include "deploy/admin/migration/move/replica.h"
+#include "deploy/admin/migration/move/copy.h"
 #include "deploy/admin/node/staging.h"
 #include "httpd/etcd/codec/codec.h"
 
@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 static struct config config;
+static struct copy *copy;
 static struct replica *replica;
 static struct replica_state state;
 static struct error error;
@@ -42,12 +43,27 @@ static int ask_ttl(void *context, int64_t id, int64_t *ret_ttl, struct error *un
     return 0;
 }
 
+static int open_copy(const char *snapshot)
+{
+    if (staging_begin(&error) || copy_open(&copy, &config, snapshot, NULL, &state, &error))
+        return 1;
+    replica = replica_new(state.revision, copy_deliver, copy);
+    return 0;
+}
+
+static void close_copy(void)
+{
+    replica_free(replica);
+    copy_close(copy);
+    replica = NULL;
+    copy = NULL;
+}
+
 static int finish(const char *revision, const char *keys)
 {
     state = (struct replica_state){strtoll(revision, NULL, 10), strtoll(keys, NULL, 10)};
     int code = replica_finish(replica, &state, &error);
-    replica_close(replica);
-    replica = NULL;
+    close_copy();
     return code ? code : staging_commit(&error);
 }
 
@@ -56,9 +72,9 @@ static int run(const char *command, const char *first, const char *second)
     struct etcd_watch_response response;
     struct etcd_lease_leases_response list;
     if (!strcmp(command, "check"))
-        return replica_check(&config, first, &state, &error);
+        return copy_check(&config, first, &state, &error);
     if (!strcmp(command, "open"))
-        return staging_begin(&error) || replica_open(&replica, &config, first, &state, &error);
+        return open_copy(first);
     if (!strcmp(command, "apply"))
         return read_message(first, &etcd_watch_response_schema, &response) ||
                replica_apply(replica, &response, &error);
@@ -85,6 +101,6 @@ int main(int argc, char **argv)
                    replica ? replica_revision(replica) : state.revision, state.keys);
         (void)fflush(stdout);
     }
-    replica_close(replica);
+    close_copy();
     return 0;
 }

@@ -22,13 +22,14 @@ static bool redirect(int stream, const char *path, int flags, int socket_fd)
 /* Runs in the child. Returns its exit code if the program cannot run. */
 static int become(struct program *program, int fd, pid_t parent)
 {
+    int out_fd = program->log_fd ? program->log_fd : fd;
     bool is_placed = program->is_detached
                          ? setsid() > 0 && !fchdir(program->directory_fd)
                          : !prctl(PR_SET_PDEATHSIG, SIGKILL) && getppid() == parent;
     if (!is_placed || !redirect(STDIN_FILENO, program->input, O_RDONLY, fd) ||
         (!program->shows_output &&
-         !redirect(STDOUT_FILENO, program->output, O_WRONLY | O_CREAT | O_TRUNC, fd)) ||
-        (program->joins_errors && dup2(fd, STDERR_FILENO) < 0))
+         !redirect(STDOUT_FILENO, program->output, O_WRONLY | O_CREAT | O_TRUNC, out_fd)) ||
+        ((program->joins_errors || program->log_fd) && dup2(out_fd, STDERR_FILENO) < 0))
         return EXIT_CODE_FAILURE;
     if (program->hides_settings)
         environment_clear();

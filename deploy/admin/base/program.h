@@ -15,6 +15,7 @@ struct program {
     const char *file; /* as for execvp; NULL: words[0], in the folder of ConureDB's programs */
     const char *words[PROGRAM_WORDS_MAX + 1]; /* its name and its arguments; ends with NULL */
     const char *input, *output;               /* files for stdin and stdout; NULL: none */
+    int log_fd;                               /* stdout and stderr instead; 0: none */
     bool shows_output;                        /* stdout is that of this process */
     bool joins_errors;                        /* stderr is the socket, too */
     bool hides_settings;                      /* it gets no variables with settings of a node */

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define COMPLETE_PATH "restored"
 
@@ -69,6 +70,23 @@ int staging_commit(struct error *error)
     if (!code)
         code = move_directories();
     return code ? error_set_errno(error, code, "cannot write the data directory") : 0;
+}
+
+int staging_revoke(struct error *error)
+{
+    int code = mkdir(COMPLETE_PATH, 0700) < 0 ? -errno : 0;
+    for (unsigned i = 0; i < 2 && !code; i++) {
+        char to[64];
+        snprintf(to, sizeof(to), COMPLETE_PATH "/%s", directories[i]);
+        code = file_rename("staging.revoke", directories[i], to);
+    }
+    if (!code && unlink(DATADIR_TREE_NAME) < 0 && errno != ENOENT) /* a link of storaged */
+        code = -errno;
+    if (!code)
+        code = file_rename("staging.revoke", COMPLETE_PATH, STAGING_PATH);
+    if (!code)
+        code = file_sync_directory("staging.revoke", ".");
+    return code ? error_set_errno(error, code, "cannot remove the data of the node") : 0;
 }
 
 int staging_repair(struct error *error)

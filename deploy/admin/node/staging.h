@@ -24,6 +24,8 @@ bool staging_has_data_in(const char *data_dir);
 int staging_begin(struct error *error);
 /* Makes its content the data of the node. */
 int staging_commit(struct error *error);
+/* The reverse: the data of the node becomes the content of STAGING_PATH, which must not exist. */
+int staging_revoke(struct error *error);
 /* Removes it. */
 void staging_abandon(void);
 /* Completes or removes what a crash has left. To be called before a node starts. Fails if it would start

@@ -1,5 +1,8 @@
 #!/usr/bin/python3
-"""One etcd cluster with users, under writes: a dry run, attempts that are given up, and the move. See README.md."""
+"""One etcd cluster with users, under writes: a dry run, attempts that are given up, and a move with standbys.
+
+See README.md.
+"""
 import os
 import re
 import shutil
@@ -31,7 +34,7 @@ def dry_run(stores):
         command = stores.move("--dry-run")
         assert command.finish() == UNCHANGED
     problems = set(re.findall(r"^\[-\] (\w+)", command.output(), re.MULTILINE))
-    assert problems == {"ports", "alarms", "users", "snapshot"}
+    assert problems == {"ports", "alarms", "users", "snapshot", "standbys"}
     assert all(text in command.output() for text in ("aaaa", "bbbb", "NOSPACE"))
     assert stores.call(stores.etcd, "Range", key=b"any").header.revision == revision
     assert [each.memberID for each in stores.call(stores.etcd, "Alarm", action="GET").alarms] == [1]
@@ -105,7 +108,8 @@ def move(stores, load):
 def main():
     if not shutil.which("etcd"):
         install.skip("etcd is not on the PATH; sh deploy/packages.sh etcd installs it")
-    with Stores(os.path.abspath(sys.argv[1]), "--election-timeout=5000", node_flags=STABLE_LEADER) as stores:
+    with Stores(os.path.abspath(sys.argv[1]), "--election-timeout=5000", node_flags=STABLE_LEADER,
+                has_standbys=True) as stores:
         stores.add_user("app", "of app", prefix(b"app/"))
         stores.enable_users()
         dry_run(stores)

@@ -17,8 +17,8 @@ from support.lib.process import Process
 MOVED, UNCHANGED, ETCD_IS_DOWN, NODES_ARE_DOWN = 0, 1, 3, 4  # exit codes
 STEPS = {"check": "Checking etcd", "load": "Loading a snapshot", "follow": "Following etcd", "ready": "Ready:",
          "compare": "Comparing the copy", "hint": "If this command is killed", "fence": "Fencing etcd",
-         "drain": "Draining to", "leases": "Reconciling the leases", "verify": "Verifying", "stop": "Stopping etcd",
-         "confirm": "Confirming that", "commit": "Committing", "start": "Starting ConureDB", "vote": "Waiting until"}
+         "drain": "Draining to", "leases": "Reconciling the leases", "verify": "Verifying", "commit": "Committing",
+         "stop": "Stopping etcd", "confirm": "Confirming that", "start": "Starting ConureDB", "vote": "Waiting until"}
 LINE_BYTES = 4096
 LIBC = ctypes.CDLL(None)
 

@@ -63,7 +63,8 @@ def check_unmoved(stores, load):
     for address in stores.etcd.addresses:
         assert not eventually("a write", lambda: is_fenced(stores.client(address))), f"{address} is fenced"
     assert not any(node.child for node in stores.conure.nodes), "a node was started"
-    assert not {"store", "raft", "restored"} & {path.name for path in stores.target.data.glob("*")}, "a node has data"
+    for node in stores.conure.nodes:
+        assert not {"store", "raft", "restored"} & {path.name for path in node.data.glob("*")}, f"{node.name} has data"
 
 
 def check_moved(stores, load, command):

@@ -52,7 +52,8 @@ class Link(Process):
 
 
 class Stores(Service):
-    def __init__(self, build, *etcd_flags, node_flags=(), has_links=False, keeps_addresses=True, hosts=HOSTS):
+    def __init__(self, build, *etcd_flags, node_flags=(), has_links=False, keeps_addresses=True, hosts=HOSTS,
+                 has_standbys=False):
         """Only with addresses of its own can ConureDB serve beside an etcd that still runs."""
         self.etcd = EtcdCluster(build, "--bcrypt-cost=4", *etcd_flags, hosts=hosts)
         self.conure = Cluster(build, *node_flags, hosts=[], source="file", bootstrap="false", has_key=True)
@@ -66,7 +67,10 @@ class Stores(Service):
         for node in self.conure.nodes:
             node.settings["seeds"] = [each.url for each in self.conure.nodes]
             node.command()  # writes the configuration
-        self.target = self.conure.nodes[0]  # it gets the data
+        self.target = self.conure.nodes[0]  # the command has its configuration; without standbys, only it gets the data
+        self.standby = f"{build}/conure-launch standby --config {{name}}.yaml" if has_standbys else None
+        for node in self.conure.nodes:
+            (self.folder / node.config.name).symlink_to(node.config)
 
     def processes(self):
         return [*self.etcd.nodes, *self.conure.nodes, *self.commands]
@@ -155,6 +159,10 @@ class Stores(Service):
                 node.spawn()
         self.conure.wait_until_healthy()
 
+    def standby_pid(self, index):
+        """Once the checks have passed."""
+        return int((self.conure.nodes[index].data / "run/standby.lock").read_text())
+
     def supervise(self):
         for node in self.conure.nodes:
             with contextlib.suppress(FileNotFoundError):
@@ -169,7 +177,10 @@ class Stores(Service):
         self.commands.append(command.start())
         return command
 
-    def move(self, *flags, stop=STOP, start=START):
+    def move(self, *flags, stop=STOP, start=START, standby=None):
+        """`standby` replaces the usual hook."""
+        if hook := standby or self.standby:
+            flags = "--standby", hook, *flags
         endpoints = [f"http://{link.address}" for link in self.links] or self.etcd.urls
         return self.run(f"{self.build}/conure-launch", "restore", "--follow", ",".join(endpoints), "--stop", stop,
                         "--start", start, "--config", self.target.config, *["--user", "root"] * self.has_users, *flags)

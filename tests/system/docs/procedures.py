@@ -205,10 +205,12 @@ class Site:
             self.type(name, "rm -rf /etc/nginx && cp -r /run/servers/etc/nginx /etc && nginx", bool)
 
     def kill_move(self, words):
-        """The stop command runs while etcd is fenced, and its parent is the move."""
+        """The stop command runs while etcd is fenced. The standbys outlive the move, so they do not get its output."""
         name, endpoint = words
-        code, output = self.hosts[name].run(f"conure-launch restore --follow {endpoint} --yes --start false "
-                                            "--config /etc/conuredb/conuredb.yaml --stop 'kill -KILL $PPID'")
+        config = "--config /etc/conuredb/conuredb.yaml"
+        code, output = self.hosts[name].run(f"conure-launch restore --follow {endpoint} --yes --start false {config} "
+                                            f"--standby 'ssh {{host}} conure-launch standby {config} 2> /dev/null' "
+                                            "--stop 'kill -KILL $(cat /var/lib/conuredb/run/move.lock)'")
         if "Stopping etcd" not in output or code not in (-signal.SIGKILL, 128 + signal.SIGKILL):
             raise Failure(f"the move was not killed:\n{output}(exit code {code})")
 

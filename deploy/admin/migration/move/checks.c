@@ -1,19 +1,13 @@
 #include "deploy/admin/migration/move/checks.h"
 
-#include "common/datadir.h"
 #include "common/file.h"
 #include "common/text.h"
 #include "deploy/admin/base/findings.h"
 #include "deploy/admin/base/url.h"
-#include "deploy/admin/base/user.h"
-#include "deploy/admin/migration/from_etcd/running.h"
+#include "deploy/admin/migration/move/copy.h"
 #include "deploy/admin/migration/move/fence.h"
 #include "deploy/admin/migration/move/hooks.h"
-#include "deploy/admin/migration/move/members.h"
-#include "deploy/admin/migration/move/replica.h"
-#include "deploy/admin/node/files.h"
 #include "deploy/admin/node/place.h"
-#include "deploy/admin/node/staging.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,59 +15,21 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define PAGE "move.md"
-#define MIB (1u << 20)
-#define SPARE_BYTES (256u * MIB) /* for the log, and the changes while the copy follows */
+#define SPARE_BYTES (256u << 20) /* for the log, and the changes while the copy follows */
 
 struct checks {
     const struct config *config;
     const struct move_options *options;
     struct source *source;
     struct error error;
-    bool is_connected, has_space, has_logins;
+    bool is_connected, is_whole, has_logins, has_odd_name;
     int64_t file_bytes, used_bytes; /* of the largest member */
 };
 
 #define PROBLEM(...) finding_problem(PAGE, __VA_ARGS__)
-
-/* ---- this node ---- */
-
-/* Changes into the data directory, or into the one in which it will be created. */
-static int check_data_dir(struct checks *checks)
-{
-    const char *data_dir = checks->config->data_dir;
-    struct stat status;
-    int code = datadir_visit(data_dir, &checks->error);
-    bool exists = !code;
-    user_find(checks->config, exists, true);
-    if (code == -ENOENT)
-        code = place_enter_parent(data_dir, &checks->error);
-    if (code)
-        return code;
-    if (exists && staging_has_data())
-        PROBLEM("%s contains the data of a node" THEN "Move it away, or choose another.", data_dir);
-    else if (exists && !stat(".", &status) && status.st_uid && status.st_uid != geteuid())
-        PROBLEM("%s belongs to the user %s" THEN "Run this command as that user. If systemd starts "
-                "the node, root may instead remove the empty directory.",
-                data_dir, user_name(status.st_uid));
-    else if (access(".", W_OK) < 0)
-        PROBLEM("the user %s cannot write %s", user_name(geteuid()), data_dir);
-    else
-        finding_ok("%s has no data", data_dir);
-    return 0;
-}
-
-static void check_renewal(const struct config *config)
-{
-    if (config->tls_cert[0] && running_has_original(config->tls_cert))
-        finding_warning(
-            "%s is a copy of etcd's certificate, so renewals of that do not reach it" THEN
-            "Let what renews the original also replace this file and its key.",
-            config->tls_cert);
-}
 
 /* ---- members ---- */
 
@@ -102,14 +58,18 @@ static int check_endpoints(struct checks *checks)
 }
 
 /* Returns whether one of the URLs accepts connections. */
-static bool add_ports(struct checks *checks, const struct bytes *urls, size_t count)
+static bool add_ports(struct checks *checks, const struct bytes *urls, size_t count,
+                      struct buffer *added)
 {
     bool has_one = false;
     (void)error_set(&checks->error, 0, "it has never started");
     for (size_t i = 0; i < count; i++) {
         char url[LIMIT_URL_BYTES_MAX];
         snprintf(url, sizeof(url), "%.*s", (int)urls[i].length, urls[i].bytes);
-        has_one |= !ports_add(&checks->source->ports, url, &checks->error);
+        if (ports_add(&checks->source->ports, url, &checks->error))
+            continue;
+        buffer_append(added, url, strlen(url) + 1);
+        has_one = true;
     }
     return has_one;
 }
@@ -117,8 +77,9 @@ static bool add_ports(struct checks *checks, const struct bytes *urls, size_t co
 /* A URL such as localhost may lead to another member, which would prove nothing about this one. */
 static bool is_reachable(struct checks *checks, const struct etcd_member *member)
 {
-    if (!add_ports(checks, member->clientURLs, member->clientURLs_count) ||
-        !add_ports(checks, member->peerURLs, member->peerURLs_count))
+    if (!add_ports(checks, member->clientURLs, member->clientURLs_count,
+                   &checks->source->client_urls) ||
+        !add_ports(checks, member->peerURLs, member->peerURLs_count, &checks->source->peer_urls))
         return false;
     for (size_t i = 0; i < member->clientURLs_count; i++) {
         struct etcd_status_response status;
@@ -160,9 +121,17 @@ static void check_member(struct checks *checks, const struct etcd_member *member
                         "If it should not, remove it from etcd and from the seeds.",
                         known->name);
     checks->source->credentials.user = user;
-    if (hook_check(checks->options->stop, known, &checks->error) ||
-        hook_check(checks->options->start, known, &checks->error))
+    if (hook_check(checks->options->standby, known, &checks->error) ||
+        hook_check(checks->options->stop, known, &checks->error) ||
+        hook_check(checks->options->start, known, &checks->error)) {
         PROBLEM("%s", checks->error.text);
+        checks->has_odd_name = true;
+    }
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(((const struct source_member *)a)->name, ((const struct source_member *)b)->name);
 }
 
 static int check_etcd_members(struct checks *checks)
@@ -179,45 +148,9 @@ static int check_etcd_members(struct checks *checks)
     source->client = NULL;
     for (size_t i = 0; i < list.members_count; i++)
         check_member(checks, &list.members[i]);
+    qsort(source->members, source->members_count, sizeof(*source->members), compare_names);
     etcd_client_free(owner);
     source_use(source, first);
-    return 0;
-}
-
-/* ---- the new cluster ---- */
-
-static int check_node_settings(struct checks *checks)
-{
-    const struct config *config = checks->config;
-    if (!config->etcd_address.port)
-        PROBLEM("etcd_addr is not set, so no etcd client could connect" THEN
-                "Create each member's configuration with conure-launch from-etcd.");
-    else if (config->bootstrap && checks->source->members_count > 1)
-        finding_warning("bootstrap is true" THEN
-                        "Set it to false on the other nodes. Otherwise one "
-                        "that starts first may create an empty cluster.");
-    else
-        finding_ok("%s gets the data, and the other nodes join it", config->node_id);
-    return 0;
-}
-
-static int check_node_ports(struct checks *checks)
-{
-    struct place_port ports[PLACE_PORTS_MAX];
-    unsigned count = place_try_ports(checks->config, ports);
-    for (const struct place_port *port = ports; port < ports + count; port++) {
-        int code = port->code;
-        if (code == -EADDRINUSE && ports_include(&checks->source->ports, port->address->port))
-            finding_ok("%s %s is taken over from etcd", port->key, port->text);
-        else if (code && (code != -EADDRINUSE || checks->is_connected))
-            PROBLEM("%s %s: %s" THEN "Give this node another address.", port->key, port->text,
-                    strerror(-code));
-        else if (!code && port->address == &checks->config->etcd_address)
-            finding_warning("etcd does not use %s" THEN "Clients must already know this address.",
-                            port->text);
-        else if (!code)
-            finding_ok("%s %s is free", port->key, port->text);
-    }
     return 0;
 }
 
@@ -238,6 +171,7 @@ static int check_alarms(struct checks *checks)
         else
             PROBLEM("etcd has the alarm %s" THEN "Remove the cause." RUN "etcdctl alarm disarm",
                     list.alarms[i].alarm == ETCD_ALARM_NOSPACE ? "NOSPACE" : "CORRUPT");
+    checks->is_whole = !findings_problems();
     if (!list.alarms_count)
         finding_ok("etcd has none");
     if (!etcd_read_metric(source_client(checks->source), "etcd_server_quota_backend_bytes",
@@ -252,19 +186,12 @@ static int check_users(struct checks *checks)
 {
     struct etcd_users_response list;
     struct source_users users = {0};
-    const char *lockout;
     if (source_call(checks->source, ETCD_USER_LIST, NULL, &list, &checks->error))
         PROBLEM("%s" THEN "Use the credentials of a user with the role root.", checks->error.text);
     else if (source_users(checks->source, &users, &checks->error))
         PROBLEM("cannot notice changes of users: %s" THEN
                 "Name a client URL, not a peer URL. If this is one, upgrade etcd to 3.5.",
                 checks->error.text);
-    else if ((lockout = members_find_lockout(checks->config, users.is_enabled)))
-        PROBLEM("%s", lockout);
-    else if (users.is_enabled && checks->source->members_count > 1 &&
-             !checks->config->cluster_key_file[0])
-        PROBLEM("authentication is enabled, so other nodes can join only with a cluster key" THEN
-                "Create one with conure-launch new-key, and set cluster_key_file on all nodes.");
     else
         finding_ok("%zu; authentication is %s", list.users_count,
                    users.is_enabled ? "enabled" : "disabled");
@@ -301,22 +228,17 @@ static int check_leases(struct checks *checks)
 }
 
 /* The snapshot, the store, and the files in which the import sorts the keys. */
-static int check_space(struct checks *checks)
+static uint64_t needed_bytes(const struct checks *checks)
+{
+    return (uint64_t)(checks->file_bytes + checks->used_bytes * 3 / 2) + SPARE_BYTES;
+}
+
+/* Changes into the data directory or its parent. The node's checks report why this fails. */
+static bool enter_space(const struct checks *checks)
 {
     uint64_t free_bytes;
-    uint64_t needed = (uint64_t)(checks->file_bytes + checks->used_bytes * 3 / 2) + SPARE_BYTES;
-    int code = file_free_bytes("move.space", ".", &free_bytes);
-    if (code)
-        return error_set_errno(&checks->error, code, "cannot find the free space");
-    checks->has_space = free_bytes >= needed;
-    if (!checks->has_space)
-        PROBLEM("%" PRIu64 " MiB are free, and the move needs %" PRIu64 THEN
-                "Free some, or compact and defragment etcd.",
-                free_bytes / MIB, needed / MIB);
-    else
-        finding_ok("%" PRIu64 " MiB are free, and the move needs %" PRIu64, free_bytes / MIB,
-                   needed / MIB);
-    return 0;
+    return !place_enter_parent(checks->config->data_dir, NULL) && !access(".", W_OK) &&
+           !file_free_bytes("move.space", ".", &free_bytes) && free_bytes >= needed_bytes(checks);
 }
 
 /* Only a snapshot shows the sizes of values, users and roles. It also shows the keys: to list them, etcd
@@ -325,13 +247,17 @@ static int check_snapshot(struct checks *checks)
 {
     char directory[] = "conure-dry-run.XXXXXX", path[sizeof(directory) + sizeof("/etcd.db")];
     struct replica_state state;
-    if (!checks->options->is_dry_run || !checks->has_space)
+    struct source_file file;
+    if (!checks->options->is_dry_run || !enter_space(checks))
         return 0;
     if (!mkdtemp(directory))
         return error_set_errno(&checks->error, -errno, "cannot create a temporary directory");
     snprintf(path, sizeof(path), "%s/etcd.db", directory);
-    int code = source_save_snapshot(checks->source, path, &checks->error);
-    code = code ? code : replica_check(checks->config, path, &state, &checks->error);
+    int code = source_file_open(&file, path, &checks->error);
+    if (!code)
+        code = source_read_snapshot(checks->source, source_file_append, &file, &checks->error);
+    source_file_close(&file);
+    code = code ? code : copy_check(checks->config, path, &state, &checks->error);
     (void)unlink(path);
     (void)rmdir(directory);
     if (!code)
@@ -375,11 +301,11 @@ static int check_pause(struct checks *checks)
     if (stop && !strstr(stop, "KILL") && !strstr(stop, "-9"))
         finding_warning("after SIGTERM, etcd waits up to 7 s for open watches" THEN
                         "Let --stop send SIGKILL, which loses nothing.");
-    if (checks->source->members_count > 1 && has_lone_api_server())
+    if (!checks->options->standby && checks->source->members_count > 1 && has_lone_api_server())
         finding_warning(
             "an API server on this host knows only one member; on another host, it would "
             "wait until that node has copied all data" THEN
-            "First list all members in --etcd-servers of each API server.");
+            "Use --standby, or first list all members in --etcd-servers of each API server.");
     if (checks->has_logins)
         finding_warning("logins with a password end with the move. Patroni does not always log in "
                         "again in time, and then demotes its primary" THEN
@@ -389,40 +315,34 @@ static int check_pause(struct checks *checks)
 }
 
 unsigned checks_run(const struct config *config, const struct move_options *options,
-                    struct source *source)
+                    struct source *source, struct move_plan *ret_plan)
 {
     static const struct {
         const char *name;
         int (*run)(struct checks *checks); /* an error is a problem, too */
-        bool needs_etcd;
-        void (*shared)(const struct config *config); /* instead of run, if it needs no more */
     } table[] = {
-        {"data_dir", check_data_dir},
-        {"key", .shared = files_check_keys},
-        {"certificate", .shared = files_check_certificate},
-        {"certificate", .shared = check_renewal},
-        {"endpoints", check_endpoints},
-        {"members", check_etcd_members, true},
-        {"settings", check_node_settings},
-        {"ports", check_node_ports},
-        {"alarms", check_alarms, true},
-        {"users", check_users, true},
-        {"leases", check_leases, true},
-        {"disk", check_space, true},
-        {"snapshot", check_snapshot, true},
-        {"clients", check_pause, true},
+        {"endpoints", check_endpoints}, {"members", check_etcd_members},
+        {"alarms", check_alarms},       {"users", check_users},
+        {"leases", check_leases},       {"snapshot", check_snapshot},
+        {"clients", check_pause},
     };
     struct checks checks = {.config = config, .options = options, .source = source};
     int directory_fd = open(".", O_PATH | O_CLOEXEC);
     for (size_t i = 0; i < sizeof(table) / sizeof(*table) && !etcd_client_interrupted; i++) {
         findings_begin(table[i].name);
-        if (table[i].shared)
-            table[i].shared(config);
-        else if ((checks.is_connected || !table[i].needs_etcd) && table[i].run(&checks))
+        if ((!i || checks.is_connected) && table[i].run(&checks))
             PROBLEM("%s", checks.error.text);
     }
     if (fchdir(directory_fd) < 0)
         PROBLEM("cannot return to the working directory: %s", strerror(errno));
     (void)close(directory_fd);
+    bool has_standbys = options->standby && source->members_count && !checks.has_odd_name;
+    *ret_plan = (struct move_plan){.needed_bytes = needed_bytes(&checks),
+                                   .copies = has_standbys ? source->members_count : 1,
+                                   .members_count = source->members_count,
+                                   .has_standbys = has_standbys,
+                                   .has_users = checks.has_logins,
+                                   .is_etcd_whole = checks.is_whole};
+    memcpy(ret_plan->members, source->members, sizeof(ret_plan->members));
     return findings_problems();
 }

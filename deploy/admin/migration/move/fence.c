@@ -1,27 +1,17 @@
 #include "deploy/admin/migration/move/fence.h"
 
-#include "common/datadir.h"
 #include "common/entropy.h"
-#include "common/file.h"
 
 #include <errno.h>
 
-#define ID_PATH DATADIR_RUN_PATH "/fence"
 /* An id has 24 constant bits, 24 for the data directory, and 16 for the attempt. */
 #define ID_PREFIX UINT64_C(0x636f6e) /* "con" */
 #define ID_PREFIX_SHIFT 40
 #define ID_ATTEMPT_MASK UINT64_C(0xffff)
 
-int fence_find_id(uint64_t *ret_id, struct error *error)
+uint64_t fence_new_id(void)
 {
-    size_t length;
-    if (!file_read_whole("fence.read", ID_PATH, ret_id, sizeof(*ret_id), &length) &&
-        length == sizeof(*ret_id))
-        return 0;
-    *ret_id = ID_PREFIX << ID_PREFIX_SHIFT | entropy_number() >> (64 - ID_PREFIX_SHIFT);
-    int code = file_replace("fence.write", ID_PATH, ret_id, sizeof(*ret_id));
-    return code ? error_set_errno(error, code, "cannot write " ID_PATH " in the data directory")
-                : 0;
+    return ID_PREFIX << ID_PREFIX_SHIFT | entropy_number() >> (64 - ID_PREFIX_SHIFT);
 }
 
 /* It is random, because an earlier run may have made attempts, too. */
@@ -73,23 +63,28 @@ int fence_confirm(struct source *source, uint64_t id, struct error *error)
                      "etcd accepts writes again: another program disarms its alarms");
 }
 
+int fence_look(struct source *source, uint64_t id, struct fence_lifted *lifted, uint64_t *ret_id,
+               struct error *error)
+{
+    struct etcd_alarm_response list;
+    int code = call(source, ETCD_ALARM_GET, 0, &list, error);
+    *ret_id = 0;
+    for (size_t i = 0; !code && i < list.alarms_count; i++)
+        if (is_own(&list.alarms[i], id))
+            *ret_id = list.alarms[i].memberID;
+        else
+            lifted->has_other |= fence_is_of_a_move(&list.alarms[i]);
+    lifted->was_raised |= *ret_id != 0;
+    return code;
+}
+
 int fence_lift(struct source *source, uint64_t id, struct fence_lifted *lifted, struct error *error)
 {
     struct etcd_alarm_response list;
+    uint64_t own_id;
     int code;
-    while (!(code = call(source, ETCD_ALARM_GET, 0, &list, error))) {
-        uint64_t own_id = 0;
-        for (size_t i = 0; i < list.alarms_count; i++)
-            if (is_own(&list.alarms[i], id))
-                own_id = list.alarms[i].memberID;
-            else
-                lifted->has_other |= fence_is_of_a_move(&list.alarms[i]);
-        if (!own_id)
-            return 0;
-        lifted->was_raised = true;
-        code = call(source, ETCD_ALARM_DEACTIVATE, own_id, &list, error);
-        if (code)
-            break;
-    }
+    while (!(code = fence_look(source, id, lifted, &own_id, error)) && own_id &&
+           !(code = call(source, ETCD_ALARM_DEACTIVATE, own_id, &list, error)))
+        ;
     return code;
 }

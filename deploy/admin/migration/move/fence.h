@@ -1,8 +1,8 @@
 /* The fence is etcd's alarm CORRUPT. Raft orders it with the writes, it survives restarts, and it
  * refuses writes, grants and revocations and stops expiry. Reads, renewals and changes of users go on.
  *
- * An alarm has a member id. That of a fence has a random part that is kept in the data directory. So a
- * command lifts only a fence whose data directory it has seen, and two moves notice each other. Another
+ * An alarm has a member id. That of a fence has a random part that is kept in the data directories. So a
+ * command lifts only a fence whose data directories it has seen, and two moves notice each other. Another
  * part differs for each attempt, so that a delayed request to lift an earlier fence has no effect.
  *
  * Results are those of source.h. */
@@ -10,8 +10,7 @@
 
 #include "deploy/admin/migration/move/source.h"
 
-/* Reads the id of this data directory's fences, or creates one. */
-int fence_find_id(uint64_t *ret_id, struct error *error);
+uint64_t fence_new_id(void);
 /* The id for a further attempt. */
 uint64_t fence_next_id(uint64_t id);
 bool fence_is_of_a_move(const struct etcd_alarm_member *alarm);
@@ -23,6 +22,9 @@ int fence_confirm(struct source *source, uint64_t id, struct error *error);
 struct fence_lifted {
     bool was_raised, has_other; /* the fence of another move remains */
 };
+/* Changes nothing. *ret_id is the fence of any attempt, or 0. */
+int fence_look(struct source *source, uint64_t id, struct fence_lifted *lifted, uint64_t *ret_id,
+               struct error *error);
 /* Lifts the fences of all attempts. */
 int fence_lift(struct source *source, uint64_t id, struct fence_lifted *lifted,
                struct error *error);

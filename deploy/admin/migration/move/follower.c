@@ -1,14 +1,10 @@
 #include "deploy/admin/migration/move/follower.h"
 
 #include "common/clock.h"
-#include "common/file.h"
-#include "deploy/admin/node/staging.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-
-#define SNAPSHOT_PATH STAGING_PATH "/etcd.db"
 
 static const struct bytes zero = {(const uint8_t *)"", 1};
 
@@ -21,8 +17,21 @@ void follower_disconnect(struct follower *follower)
 void follower_close(struct follower *follower)
 {
     follower_disconnect(follower);
-    replica_close(follower->replica);
-    *follower = (struct follower){.config = follower->config, .source = follower->source};
+    replica_free(follower->replica);
+    *follower = (struct follower){.crew = follower->crew, .source = follower->source};
+}
+
+static int send_part(void *crew, struct bytes part, struct error *error)
+{
+    return crew_ask(crew, DIALOG_PART, part, error);
+}
+
+/* The replies to SYNC and FINISH are state hashes, so this compares the copies. */
+static int deliver(void *crew, enum replica_delivery delivery, struct bytes requests,
+                   struct buffer *ret_reply, struct error *error)
+{
+    return crew_agree(crew, (enum dialog_kind)(DIALOG_PASS + delivery), requests,
+                      delivery == REPLICA_PASS ? NULL : ret_reply, error);
 }
 
 int follower_load(struct follower *follower, struct error *error)
@@ -30,15 +39,16 @@ int follower_load(struct follower *follower, struct error *error)
     struct replica_state state;
     follower_close(follower);
     printf("Loading a snapshot from %s.\n", etcd_client_url(source_client(follower->source)));
-    int code = staging_begin(error);
+    int code = crew_ask(follower->crew, DIALOG_LOAD, (struct bytes){0}, error);
     code = code ? code : source_users(follower->source, &follower->users, error);
-    code = code ? code : source_save_snapshot(follower->source, SNAPSHOT_PATH, error);
-    if (!code)
-        code = replica_open(&follower->replica, follower->config, SNAPSHOT_PATH, &state, error);
-    (void)file_unlink("move.snapshot", SNAPSHOT_PATH);
-    if (!code)
-        printf("Following etcd from revision %" PRId64 ".\n", state.revision);
-    return code;
+    code = code ? code : source_read_snapshot(follower->source, send_part, follower->crew, error);
+    code = code ? code : crew_ask(follower->crew, DIALOG_IMPORT, (struct bytes){0}, error);
+    if (code)
+        return code;
+    (void)crew_reply(follower->crew, 0, &state, sizeof(state));
+    follower->replica = replica_new(state.revision, deliver, follower->crew);
+    printf("Following etcd from revision %" PRId64 ".\n", state.revision);
+    return 0;
 }
 
 /* ---- the watch ---- */

@@ -1,13 +1,14 @@
-/* Keeps the replica up to date with a watch of all keys, and with what no watch shows: leases and
+/* Keeps the copies up to date with a watch of all keys, and with what no watch shows: leases and
  * users. Results are those of source.h. After SOURCE_LOST, call follower_disconnect, and the same
  * function again; after SOURCE_AHEAD, follower_load. */
 #pragma once
 
+#include "deploy/admin/migration/move/crew.h"
 #include "deploy/admin/migration/move/replica.h"
 #include "deploy/admin/migration/move/source.h"
 
 struct follower {
-    const struct config *config;
+    struct crew *crew;
     struct source *source;
     bool is_fenced; /* set by the caller: etcd no longer changes */
     struct replica *replica;
@@ -20,7 +21,7 @@ struct follower {
     uint64_t shown_ms;
 };
 
-/* Replaces the staged directory with a new snapshot. */
+/* Replaces the copies with a new snapshot. */
 int follower_load(struct follower *follower, struct error *error);
 
 /* Applies one response, or returns -EAGAIN after `wait_ms`. */
@@ -32,7 +33,7 @@ int follower_catch_up(struct follower *follower, struct error *error);
 int follower_count_keys(struct follower *follower, struct error *error);
 int follower_reconcile_leases(struct follower *follower, struct error *error);
 int follower_compare_users(struct follower *follower, struct error *error);
-/* Verifies and completes the staged directory. The keys must have been counted. */
+/* Verifies and completes the copies. The keys must have been counted. */
 int follower_finish(struct follower *follower, struct replica_state *ret_state,
                     struct error *error);
 

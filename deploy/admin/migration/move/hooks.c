@@ -1,11 +1,14 @@
 #include "deploy/admin/migration/move/hooks.h"
 
+#include "common/datadir.h"
 #include "deploy/admin/base/program.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #define HOST "{host}"
 #define NAME "{name}"
@@ -27,10 +30,12 @@ int hook_check(const char *command, const struct source_member *member, struct e
                      member->name);
 }
 
-static pid_t spawn(const struct hook *hook, const struct source_member *member)
+/* `log_fd` is 0 for a command that talks to this process through *ret_fd. */
+static pid_t spawn(const char *command, const struct source_member *member, int directory_fd,
+                   int log_fd, int *ret_fd)
 {
     struct buffer line = {0};
-    for (const char *at = hook->command; *at;) {
+    for (const char *at = command; *at;) {
         const char *word = !strncmp(at, HOST, strlen(HOST))   ? member->host
                            : !strncmp(at, NAME, strlen(NAME)) ? member->name
                                                               : NULL;
@@ -40,21 +45,35 @@ static pid_t spawn(const struct hook *hook, const struct source_member *member)
     buffer_append(&line, "", 1);
     struct program shell = {"/bin/sh",
                             {"sh", "-c", (const char *)line.bytes},
-                            .input = "/dev/null",
-                            .shows_output = true,
+                            .input = ret_fd ? NULL : "/dev/null",
+                            .log_fd = log_fd,
                             .is_detached = true,
-                            .directory_fd = hook->directory_fd};
-    pid_t pid = program_start(shell, NULL, NULL);
+                            .directory_fd = directory_fd};
+    pid_t pid = program_start(shell, ret_fd, NULL);
     buffer_free(&line);
     return pid;
 }
 
-void hook_begin(struct hook *hook, const struct source *source)
+pid_t hook_connect(const char *command, const struct source_member *member, int *ret_fd)
 {
+    int directory_fd = open(".", O_PATH | O_CLOEXEC);
+    pid_t pid = spawn(command, member, directory_fd, 0, ret_fd);
+    (void)close(directory_fd);
+    return pid;
+}
+
+void hook_begin(struct hook *hook)
+{
+    char path[32];
     bool is_for_each = strstr(hook->command, HOST) || strstr(hook->command, NAME);
-    hook->count = is_for_each ? source->members_count : 1;
+    snprintf(path, sizeof(path), DATADIR_RUN_PATH "/%s.log", hook->flag + strlen("--"));
+    hook->log_fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (hook->log_fd < 0)
+        hook->log_fd = STDERR_FILENO;
+    hook->count = is_for_each ? hook->members_count : 1;
     for (unsigned i = 0; i < hook->count; i++) {
-        hook->pids[i] = spawn(hook, &source->members[i]);
+        hook->pids[i] =
+            spawn(hook->command, &hook->members[i], hook->directory_fd, hook->log_fd, NULL);
         if (hook->pids[i] < 0)
             fprintf(stderr, "conure-launch: cannot run %s: %s\n", hook->flag,
                     strerror(-hook->pids[i]));
@@ -63,17 +82,29 @@ void hook_begin(struct hook *hook, const struct source *source)
     }
 }
 
+static void show_output(struct hook *hook)
+{
+    char part[4096];
+    for (ssize_t got; hook->log_fd > STDERR_FILENO &&
+                      (got = pread(hook->log_fd, part, sizeof(part), hook->shown_bytes)) > 0;
+         hook->shown_bytes += got)
+        (void)fwrite(part, 1, (size_t)got, stderr);
+}
+
 bool hook_is_running(struct hook *hook)
 {
     for (unsigned i = 0; i < hook->count; i++) {
         int status = 0;
-        if (hook->pids[i] <= 0 || waitpid(hook->pids[i], &status, WNOHANG) == 0)
+        bool has_ended = hook->pids[i] > 0 && waitpid(hook->pids[i], &status, WNOHANG) != 0;
+        show_output(hook);
+        if (!has_ended)
             continue;
         hook->pids[i] = 0;
         hook->running--;
         hook->failed += status != 0;
         if (status)
-            fprintf(stderr, "conure-launch: the command of %s has failed with status %d\n",
+            fprintf(stderr, "conure-launch: %s: the command of %s has failed with status %d\n",
+                    hook->count == hook->members_count ? hook->members[i].name : "this node",
                     hook->flag, WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
     }
     return hook->running > 0;

@@ -1,23 +1,34 @@
-/* Runs the operator's commands, --stop and --start, with sh -c. One that contains {host} or {name} runs
- * for all members at once. Each process has its own session: Ctrl-C does not leave etcd half
- * stopped, and a prompt of ssh or sudo fails at once instead of waiting while etcd is fenced. */
+/* Runs the operator's commands with sh -c, after replacing {host} and {name}. Each process has its own
+ * session: Ctrl-C does not leave etcd half stopped, and a prompt of ssh or sudo fails at once instead of
+ * waiting while etcd is fenced. */
 #pragma once
 
 #include "deploy/admin/migration/move/source.h"
 
 #include <sys/types.h>
 
+/* --stop or --start. With {host} or {name}, it runs for all of `members` at once. */
 struct hook {
     const char *flag, *command;
     int directory_fd; /* its working directory */
+    const struct source_member *members;
+    unsigned members_count;
+
     pid_t pids[MOVE_MEMBERS_MAX];
     unsigned count, running, failed; /* processes */
+    int log_fd;
+    off_t shown_bytes;
 };
 
 /* Fails if the name or the host of the member would be more than a word for the shell. */
 int hook_check(const char *command, const struct source_member *member, struct error *error);
 
-void hook_begin(struct hook *hook, const struct source *source);
-/* Returns whether a process still runs. Reports failures on stderr. */
+/* For --standby. Returns as program_start. */
+pid_t hook_connect(const char *command, const struct source_member *member, int *ret_fd);
+
+/* The output goes to a file in run/ of the working directory, because a write to a lost terminal would
+ * end the command. */
+void hook_begin(struct hook *hook);
+/* Returns whether a process still runs. Shows new output and failures on stderr. */
 bool hook_is_running(struct hook *hook);
 void hook_kill(struct hook *hook);

@@ -63,13 +63,14 @@ static struct roll call_roll(const struct config *config, const char *const *nam
     cJSON_ArrayForEach(server, servers)
     {
         bool votes = !strcmp(json_get_text(server, "suffrage"), "voter");
-        bool is_connected = cJSON_IsTrue(json_get(server, "connected"));
-        roll.voters += votes;
+        bool is_connected = cJSON_IsTrue(json_get(server, "connected")) ||
+                            !strcmp(json_get_text(server, "id"), config->node_id);
+        roll.voters += votes && is_connected;
         roll.is_copying |= !votes && is_connected;
         roll_add(&roll, json_get_text(server, "id"),
-                 votes          ? "votes"
-                 : is_connected ? "receives the data"
-                                : "is not connected");
+                 !is_connected ? "is not connected"
+                 : votes       ? "votes"
+                               : "receives the data");
     }
     for (unsigned i = 0; i < count && json && roll.voters < count; i++)
         if (!is_listed(servers, names[i]))
@@ -106,7 +107,7 @@ static int wait_until_serving(const struct config *config, struct error *error)
 }
 
 int members_wait(const struct config *config, const char *const *names, unsigned count,
-                 struct members_moments *ret, struct error *error)
+                 bool has_copies, struct members_moments *ret, struct error *error)
 {
     *ret = (struct members_moments){0};
     int code = wait_until_serving(config, error);
@@ -135,6 +136,12 @@ int members_wait(const struct config *config, const char *const *names, unsigned
             print_reasons(config);
             has_explained = true;
         }
+        if (is_over && has_copies)
+            return error_set(
+                error, -ETIMEDOUT,
+                "%u of %u members vote: %.250s. Start the others, which have the data, "
+                "and read their logs",
+                roll.voters, count, roll.summary);
         if (is_over)
             return error_set(error, -ETIMEDOUT,
                              "%u of %u members vote%s: %.250s. Start the others with empty data "

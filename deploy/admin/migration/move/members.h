@@ -13,12 +13,12 @@ struct members_moments {
     uint64_t copied_ms;  /* a second member votes, so writes have two copies; 0: none does */
 };
 
-/* Waits until this node serves, and then until `count` members vote. `names` are their node ids, for
+/* Waits until this node serves, and then until `count` connected members vote. `names` are their node ids, for
  * messages only. Prints progress on stdout. Waits as long as a member receives data, and otherwise
  * for MEMBERS_QUIET_MS_MAX. Errors: -ETIMEDOUT, with who is missing and what to check. `ret` is set
- * in any case. */
+ * in any case. `has_copies`: all began with the data. */
 int members_wait(const struct config *config, const char *const *names, unsigned count,
-                 struct members_moments *ret, struct error *error);
+                 bool has_copies, struct members_moments *ret, struct error *error);
 
 /* Why the node would refuse clients that etcd admits, with advice; or NULL. For the checks before the
  * move. `has_users`: etcd's auth is enabled. */

@@ -1,27 +1,24 @@
 /* The steps of a move are the table `steps`. Two rules make it safe at whichever moment it is killed:
  *
- *   etcd is fenced from before the final revision is read until it is gone, so the copy has all
+ *   etcd is fenced from before the final revision is read until it is gone, so the copies have all
  *   acknowledged writes.
- *   The data directory is committed only after etcd is gone, and a fence is lifted only while the
- *   directory is locked and not committed. So there are never two stores that accept writes. */
-#include "deploy/admin/migration/move/move.h"
+ *   Copies are committed only under the fence, and that is lifted only if they can never serve
+ *   (retreat.c). So there are never two stores that accept writes. */
+#include "deploy/admin/migration/move/private.h"
 
 #include "common/clock.h"
 #include "common/datadir.h"
+#include "common/file.h"
 #include "deploy/admin/base/fail.h"
-#include "deploy/admin/base/findings.h"
+#include "deploy/admin/migration/move/admission.h"
 #include "deploy/admin/migration/move/checks.h"
-#include "deploy/admin/migration/move/fence.h"
-#include "deploy/admin/migration/move/follower.h"
-#include "deploy/admin/migration/move/hooks.h"
 #include "deploy/admin/migration/move/members.h"
+#include "deploy/admin/migration/move/record.h"
 #include "deploy/admin/node/admin_limits.h"
-#include "deploy/admin/node/staging.h"
-#include "deploy/launch/child.h"
 
+#include <assert.h>
 #include <curl/curl.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -29,103 +26,17 @@
 
 #define WORD "move"
 #define INPUT_POLL_MS 50u
-#define UNMOVED_TEXT "Nothing was moved: etcd serves as before.\n"
-#define MOVED_TEXT "The data is in ConureDB. Do not start etcd: start the ConureDB nodes.\n"
 
-enum { EXIT_CODE_FENCED = 3, EXIT_CODE_MOVED = 4 };
-
-struct move {
-    const struct config *config;
-    const struct move_options *options;
-    struct source source;
-    struct follower follower;
-    struct hook stop, start;
-    struct error error;
-    int lock_fd;
-    struct buffer undo; /* the command line */
-
-    struct buffer input; /* the line that is being typed */
-    bool is_ready, has_word;
-    uint64_t reviewed_ms;
-
-    uint64_t fence_id;
-    uint64_t fenced_ms;      /* when the fence was first requested; 0: there is none */
-    bool may_be_fenced_late; /* a member may still execute a request that has failed */
-    struct fence_lifted lifted;
-    uint64_t give_up_ms; /* for all attempts; 0: each step has its own limit */
-    struct replica_state final;
-};
-
-typedef int step_fn(struct move *move);
-
-/* ---- signals ---- */
-
-static volatile sig_atomic_t is_signalled;
-static volatile sig_atomic_t on_signal; /* one of: */
-enum { INTERRUPT, DEFER, LEAVE };
-
-static void handle_signal(int number)
+static int ask(struct move *move, enum dialog_kind kind)
 {
-    if (number == SIGPIPE) /* unlike SIG_IGN, a handler is not inherited */
-        return;
-    is_signalled = true;
-    etcd_client_interrupted = on_signal == INTERRUPT;
-    if (on_signal != LEAVE)
-        return;
-    (void)!write(STDOUT_FILENO, MOVED_TEXT, strlen(MOVED_TEXT));
-    _exit(EXIT_CODE_MOVED);
-}
-
-static void set_on_signal(int reaction)
-{
-    on_signal = reaction;
-    etcd_client_interrupted = reaction == INTERRUPT && is_signalled;
-}
-
-static void catch_signals(void)
-{
-    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
-    struct sigaction action = {.sa_handler = handle_signal, .sa_flags = SA_RESTART}, before;
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
-        if (numbers[i] != SIGHUP ||
-            (!sigaction(SIGHUP, NULL, &before) && before.sa_handler != SIG_IGN)) /* nohup */
-            (void)sigaction(numbers[i], &action, NULL);
-}
-
-/* ---- attempts ---- */
-
-/* Repeats a step with one member after the other. */
-static int attempt(struct move *move, step_fn *step)
-{
-    uint64_t give_up_ms = move->give_up_ms, shown_ms = 0;
-    int code;
-    while ((code = etcd_client_interrupted ? -EINTR : step(move)) == SOURCE_LOST) {
-        uint64_t now_ms = clock_monotonic_ms();
-        give_up_ms = give_up_ms ? give_up_ms : now_ms + MOVE_LOST_MS_MAX;
-        if (now_ms >= give_up_ms)
-            return -ETIMEDOUT;
-        if (!shown_ms || now_ms - shown_ms >= MOVE_REVIEW_MS) {
-            printf("Reconnecting: %s\n", move->error.text);
-            shown_ms = now_ms;
-        }
-        follower_disconnect(&move->follower);
-        source_use(&move->source, move->source.current + 1);
-        (void)usleep(MOVE_RETRY_MS * 1000);
-    }
-    return code;
-}
-
-static void limit_attempts(struct move *move, unsigned total_ms, unsigned call_ms)
-{
-    move->give_up_ms = total_ms ? clock_monotonic_ms() + total_ms : 0;
-    move->source.call_ms = call_ms;
+    return crew_ask(&move->crew, kind, (struct bytes){0}, &move->error);
 }
 
 /* ---- while etcd serves ---- */
 
 static int load(struct move *move)
 {
-    limit_attempts(move, 0, MOVE_CALL_MS_MAX);
+    attempts_limit(move, 0, MOVE_CALL_MS_MAX);
     move->is_ready = false;
     return follower_load(&move->follower, &move->error);
 }
@@ -185,7 +96,7 @@ static int follow(struct move *move)
 {
     int code = 0;
     while (!code && !(move->is_ready && move->has_word))
-        code = attempt(move, follow_for_a_tick);
+        code = attempts_run(move, follow_for_a_tick);
     return code;
 }
 
@@ -234,12 +145,12 @@ static int fence(struct move *move)
     if (!move->fenced_ms) {
         move->fenced_ms = clock_monotonic_ms();
         move->fence_id = fence_next_id(move->fence_id);
-        limit_attempts(move, MOVE_FENCED_MS_MAX, MOVE_FENCED_CALL_MS_MAX);
+        attempts_limit(move, MOVE_FENCED_MS_MAX, MOVE_FENCED_CALL_MS_MAX);
     }
-    set_on_signal(DEFER);
+    attempts_on_signal(DEFER);
     int code = fence_raise(&move->source, move->fence_id, &move->error);
     move->may_be_fenced_late |= code == SOURCE_LOST && move->source.status != -ECONNREFUSED;
-    set_on_signal(INTERRUPT);
+    attempts_on_signal(INTERRUPT);
     code = code ? code : fence_confirm(&move->source, move->fence_id, &move->error);
     code = code ? code : source_revision(&move->source, &move->final.revision, &move->error);
     move->follower.is_fenced = true;
@@ -275,59 +186,96 @@ static int verify(struct move *move)
     return code ? code : follower_compare_users(&move->follower, &move->error);
 }
 
-/* Open connections would delay a graceful stop. */
+static int commit(struct move *move)
+{
+    assert(move->fenced_ms);
+    move->stage = STAGE_IN_DOUBT;
+    int code = ask(move, DIALOG_COMMIT);
+    move->stage = code ? STAGE_IN_DOUBT : STAGE_COMMITTED;
+    return code;
+}
+
+/* The member of a lost standby would not stop. Open connections would delay a graceful stop. */
 static int stop(struct move *move)
 {
-    set_on_signal(DEFER);
+    assert(move->stage == STAGE_COMMITTED);
+    int code = ask(move, DIALOG_PRESENCE);
+    if (code)
+        return code;
+    attempts_on_signal(DEFER);
     follower_close(&move->follower);
     source_disconnect(&move->source);
-    hook_begin(&move->stop, &move->source);
-    for (uint64_t end_ms = clock_monotonic_ms() + MOVE_STOP_MS_MAX; hook_is_running(&move->stop);) {
-        if (clock_monotonic_ms() >= end_ms) {
-            hook_kill(&move->stop);
-            return error_set(&move->error, -ETIMEDOUT, "--stop has not ended within %u s",
-                             MOVE_STOP_MS_MAX / 1000);
-        }
-        (void)usleep(MOVE_POLL_MS * 1000);
+    move->has_run_stop = true;
+    return ask(move, DIALOG_STOP);
+}
+
+/* For each state, the number of standbys that are in it. */
+static struct dialog_progress ask_progress(struct move *move, enum dialog_kind kind)
+{
+    struct dialog_progress sum = {0}, one;
+    (void)ask(move, kind);
+    for (unsigned i = 0; i < move->crew.count; i++) {
+        (void)crew_reply(&move->crew, i, &one, sizeof(one));
+        sum.is_stopping += one.is_stopping;
+        sum.has_stop_failed += one.has_stop_failed;
+        sum.has_seen_end += one.has_seen_end;
+        sum.is_starting += one.is_starting;
+        sum.has_start_failed += one.has_start_failed;
     }
-    return 0;
+    return sum;
+}
+
+/* A standby starts its node when it has seen etcd's end. It may do so after it was lost. */
+static bool is_gone(struct dialog_progress progress)
+{
+    return progress.has_seen_end || file_is_present(DATADIR_ADMIN_PATH);
 }
 
 static int confirm_gone(struct move *move)
 {
-    uint64_t end_ms = clock_monotonic_ms() +
-                      (move->stop.failed ? MOVE_GONE_AFTER_FAILURE_MS_MAX : MOVE_GONE_MS_MAX);
-    int code;
-    while ((code = ports_probe(&move->source.ports, NULL, &move->error)) &&
-           clock_monotonic_ms() < end_ms)
-        (void)usleep(MOVE_POLL_MS * 1000);
-    if (!code && move->stop.failed)
-        fprintf(stderr,
-                "conure-launch: etcd is gone nevertheless. Make sure that nothing starts it "
-                "again: it would refuse writes, but serve old data\n");
-    return code;
-}
-
-static int commit(struct move *move)
-{
-    int code = staging_commit(&move->error);
-    if (!code)
-        (void)close(move->lock_fd);
-    return code;
+    uint64_t begin_ms = clock_monotonic_ms(), stopping_ms = begin_ms;
+    struct dialog_progress progress;
+    for (; !is_gone(progress = ask_progress(move, DIALOG_PROGRESS));
+         (void)usleep(MOVE_POLL_MS * 1000)) {
+        uint64_t now_ms = clock_monotonic_ms();
+        stopping_ms = progress.is_stopping ? now_ms : stopping_ms;
+        if (progress.is_stopping
+                ? now_ms - begin_ms >= MOVE_STOP_MS_MAX
+                : now_ms - stopping_ms >= (progress.has_stop_failed ? MOVE_GONE_AFTER_FAILURE_MS_MAX
+                                                                    : MOVE_GONE_MS_MAX))
+            break;
+    }
+    if (is_gone(progress) || is_gone(ask_progress(move, DIALOG_HALT)))
+        return 0;
+    if (progress.is_stopping)
+        (void)fail(EXIT_CODE_FAILURE, "--stop has not ended within %u s", MOVE_STOP_MS_MAX / 1000);
+    return ports_probe(&move->source.ports, NULL, &move->error);
 }
 
 /* The command may wait for the nodes, so it is not awaited once this node has begun to start. */
 static int start(struct move *move)
 {
-    hook_begin(&move->start, &move->source);
-    set_on_signal(LEAVE);
+    move->stage = STAGE_STARTING;
+    struct dialog_progress progress = ask_progress(move, DIALOG_GONE);
+    attempts_on_signal(LEAVE);
     uint64_t end_ms = clock_monotonic_ms() + MEMBERS_QUIET_MS_MAX;
-    while (hook_is_running(&move->start) && access(DATADIR_ADMIN_PATH, F_OK) < 0 &&
-           clock_monotonic_ms() < end_ms)
+    while (progress.is_starting && !file_is_present(DATADIR_ADMIN_PATH) &&
+           clock_monotonic_ms() < end_ms) {
         (void)usleep(MOVE_POLL_MS * 1000);
-    if (move->start.failed < move->start.count)
+        progress = ask_progress(move, DIALOG_PROGRESS);
+    }
+    if (progress.has_start_failed < move->crew.count)
         return 0;
     return error_set(&move->error, -ECHILD, "--start has failed");
+}
+
+static int await_standbys(struct move *move)
+{
+    int code;
+    for (uint64_t end_ms = clock_monotonic_ms() + MEMBERS_QUIET_MS_MAX;
+         (code = ask(move, DIALOG_READY)) && clock_monotonic_ms() < end_ms;)
+        (void)usleep(MEMBERS_SERVING_POLL_MS * 1000);
+    return code;
 }
 
 static int await_members(struct move *move)
@@ -335,18 +283,23 @@ static int await_members(struct move *move)
     const char *names[MOVE_MEMBERS_MAX];
     struct members_moments moments;
     struct error token_error;
+    bool has_copies = move->plan.has_standbys;
     for (unsigned i = 0; i < move->source.members_count; i++)
         names[i] = move->source.members[i].name;
-    int code =
-        members_wait(move->config, names, move->source.members_count, &moments, &move->error);
-    (void)hook_is_running(&move->start);
+    int code = members_wait(move->config, names, move->source.members_count, has_copies, &moments,
+                            &move->error);
+    if (code)
+        (void)crew_ask(&move->crew, DIALOG_PROGRESS, (struct bytes){0}, NULL); /* shows failures */
+    code = code ? code : await_standbys(move);
+    uint64_t serving_ms = has_copies ? clock_monotonic_ms() : moments.serving_ms;
+    move->stage = moments.serving_ms ? STAGE_SERVING : STAGE_STARTING;
     if (moments.serving_ms && members_give_token(move->config, &token_error))
         fprintf(stderr, "conure-launch: %s\n", token_error.text);
     if (code)
         return code;
     printf("Moved %" PRId64 " keys at revision %" PRId64 ". Writes paused for %" PRIu64 " ms",
-           move->final.keys, move->final.revision, moments.serving_ms - move->fenced_ms);
-    if (moments.copied_ms)
+           move->final.keys, move->final.revision, serving_ms - move->fenced_ms);
+    if (moments.copied_ms && !has_copies)
         printf(", and had one copy for %" PRIu64 " ms", moments.copied_ms - moments.serving_ms);
     printf(".\n");
     return 0;
@@ -366,9 +319,9 @@ static const struct step {
     {"Reconciling the leases.", reconcile_leases},
     {"Verifying the copy, the fence, the users and the members.", finish_copy},
     {NULL, verify},
+    {"Committing the data directory.", commit},
     {"Stopping etcd.", stop},
     {"Confirming that etcd is gone.", confirm_gone},
-    {"Committing the data directory.", commit},
     {"Starting ConureDB.", start},
     {"Waiting until all members vote.", await_members},
 };
@@ -379,145 +332,60 @@ static int run_steps(struct move *move)
     for (size_t i = 0; !code && i < sizeof(steps) / sizeof(*steps); i++) {
         if (steps[i].line && !etcd_client_interrupted)
             printf("%s\n", steps[i].line);
-        code = attempt(move, steps[i].run);
+        code = attempts_run(move, steps[i].run);
     }
     return code;
 }
 
-/* ---- the ways back ---- */
+/* ---- the beginning ---- */
 
-static int try_to_lift(struct move *move)
+/* The last move from here may still raise its fence, so this one keeps the id. But a standby must not
+ * vouch for a move in which it had no part. */
+static void choose_fence_id(struct move *move)
 {
-    return fence_lift(&move->source, move->fence_id, &move->lifted, &move->error);
+    static struct move_plan last; /* large */
+    record_read(move->config->data_dir, &last);
+    move->plan.fence_id = last.copies == move->plan.copies ? last.fence_id : fence_new_id();
+    move->fence_id = move->plan.fence_id;
 }
 
-static int lift(struct move *move)
+static unsigned check(struct move *move)
 {
-    printf("Lifting the fence.\n");
-    set_on_signal(DEFER);
-    limit_attempts(move, MOVE_LIFT_MS_MAX, MOVE_FENCED_CALL_MS_MAX);
-    int code = attempt(move, try_to_lift);
-    set_on_signal(INTERRUPT);
-    move->fenced_ms = code ? move->fenced_ms : 0;
-    return code;
-}
-
-static void print_error(const struct move *move)
-{
-    fprintf(stderr, "conure-launch: %s\n", move->error.text);
-}
-
-static int leave_moved(void)
-{
-    printf(MOVED_TEXT);
-    return EXIT_CODE_MOVED;
-}
-
-/* The staged directory stays, so that this node does not start without data. */
-static int leave_fenced(const struct move *move)
-{
-    printf("Nothing was moved, but etcd may be stopped or fenced. Start its members, and run: %s\n",
-           (const char *)move->undo.bytes);
-    return EXIT_CODE_FENCED;
-}
-
-static int give_up(struct move *move)
-{
-    bool is_whole = true;
+    printf("Checking etcd and %s.\n", move->options->standby ? "its members" : "this node");
+    unsigned problems = checks_run(move->config, move->options, &move->source, &move->plan);
     if (etcd_client_interrupted)
-        (void)error_set(&move->error, -EINTR, "interrupted");
-    print_error(move);
-    if (staging_has_data())
-        return leave_moved();
-    if (move->fenced_ms && lift(move))
-        print_error(move);
-    follower_close(&move->follower);
-    if (move->stop.count)
-        (void)ports_probe(&move->source.ports, &is_whole, NULL);
-    if (move->fenced_ms || move->may_be_fenced_late || !is_whole)
-        return leave_fenced(move);
-    staging_abandon();
-    printf(UNMOVED_TEXT);
-    return EXIT_CODE_FAILURE;
+        return problems;
+    choose_fence_id(move);
+    crew_start(&move->crew, &move->plan, move->options->standby, move->config);
+    return problems +
+           admission_check(&move->crew, &move->plan, move->config, move->options, &move->source);
 }
 
-static void add_flag(struct buffer *line, const char *flag, const char *value)
+/* The command works in the data directory of one standby, where it later asks the node. */
+static int lock(struct move *move)
 {
-    if (value)
-        buffer_printf(line, " %s %s", flag, finding_word(value));
-}
-
-/* The command depends on no variable or working directory, and has no password. */
-static int write_undo(struct move *move)
-{
-    const struct source *source = &move->source;
-    char path[PATH_MAX];
-    struct buffer text = {0};
-    int code = child_find_programs(path, &move->error);
+    static struct move_plan stored; /* large */
+    int lock_fd;                    /* closed when the process ends */
+    int code = crew_ask(&move->crew, DIALOG_LOCK, dialog_bytes_of(&move->plan), &move->error);
     if (code)
         return code;
-    buffer_printf(&move->undo, "%s/conure-launch restore --undo", finding_word(path));
-    for (unsigned i = 0; i < source->endpoints_count; i++)
-        buffer_printf(&text, "%s%s", i ? "," : "", source->endpoints[i].url);
-    buffer_append(&text, "", 1);
-    add_flag(&move->undo, "--follow", (const char *)text.bytes);
-    buffer_free(&text);
-    add_flag(&move->undo, "--data-dir", getcwd(path, sizeof(path)));
-    add_flag(&move->undo, "--cacert", source->credentials.cacert);
-    add_flag(&move->undo, "--cert", source->credentials.cert);
-    add_flag(&move->undo, "--key", source->credentials.key);
-    const char *user = source->credentials.user;
-    if (user)
-        snprintf(path, sizeof(path), "%.*s",
-                 (int)(source->credentials.password ? strlen(user) : strcspn(user, ":")), user);
-    add_flag(&move->undo, "--user", user ? path : NULL);
-    buffer_append(&move->undo, "", 1);
-    return 0;
-}
-
-static int lock(struct move *move, const char *data_dir)
-{
-    int code = datadir_enter(data_dir, &move->error);
-    code = code ? code : datadir_lock("launch", LAUNCH_LOCK_WAIT_MS, &move->lock_fd, &move->error);
-    if (!code && staging_has_data())
-        code = error_set(&move->error, -EEXIST, "%s contains the data of a node", data_dir);
-    code = code ? code : fence_find_id(&move->fence_id, &move->error);
-    code = code ? code : write_undo(move);
-    if (code)
-        print_error(move);
-    return code;
-}
-
-static int undo(struct move *move)
-{
-    bool exists = !datadir_visit(move->config->data_dir, NULL);
-    if (exists && staging_has_data())
-        return leave_moved();
-    int code = lock(move, exists ? "." : move->config->data_dir);
-    if (code)
-        return code == -EEXIST ? leave_moved() : EXIT_CODE_FAILURE;
-    if (lift(move)) {
-        print_error(move);
-        return leave_fenced(move);
-    }
-    if (move->lifted.has_other)
-        return fail(EXIT_CODE_FENCED, "etcd has the fence of a move into another data directory: "
-                                      "run --undo with that one");
-    staging_abandon();
-    printf(move->lifted.was_raised ? "The fence is lifted: etcd accepts writes.\n"
-                                   : "etcd has no fence of this node.\n");
-    return EXIT_CODE_OK;
+    record_read(move->config->data_dir, &stored);
+    if (memcmp(stored.founders.cluster_id, move->plan.founders.cluster_id,
+               sizeof(stored.founders.cluster_id)) != 0)
+        return error_set(&move->error, -EXDEV,
+                         "no standby uses %s on this machine: run this command on a member, with "
+                         "the configuration of its node",
+                         move->config->data_dir);
+    code = datadir_enter(move->config->data_dir, &move->error);
+    code = code ? code : datadir_lock("move", LAUNCH_LOCK_WAIT_MS, &lock_fd, &move->error);
+    return code ? code : retreat_describe(move);
 }
 
 static int take_over(struct move *move)
 {
-    printf("Checking etcd and this node.\n");
-    unsigned problems = checks_run(move->config, move->options, &move->source);
-    if (etcd_client_interrupted) {
-        fprintf(stderr, "conure-launch: interrupted\n");
-        printf(UNMOVED_TEXT);
-        return EXIT_CODE_FAILURE;
-    }
+    unsigned problems = check(move);
+    if (etcd_client_interrupted)
+        return retreat_give_up(move);
     if (problems) {
         printf("The checks found %u problem%s: nothing was changed.\n", problems,
                problems == 1 ? "" : "s");
@@ -526,32 +394,28 @@ static int take_over(struct move *move)
     printf("The checks found no problem.\n");
     if (move->options->is_dry_run)
         return EXIT_CODE_OK;
-    if (lock(move, move->config->data_dir))
-        return EXIT_CODE_FAILURE;
-    int code;
+    int code = lock(move);
+    if (code)
+        return retreat_give_up(move);
     while ((code = run_steps(move)) == SOURCE_AHEAD) {
         struct error reason = move->error;
-        if (move->fenced_ms && lift(move))
+        if (move->fenced_ms && retreat_lift(move))
             break;
         printf("Starting again: %s\n", reason.text);
     }
-    return code ? give_up(move) : EXIT_CODE_OK;
+    return code ? retreat_give_up(move) : EXIT_CODE_OK;
 }
 
 int move_run(const struct config *config, const struct move_options *options)
 {
     static struct move move;
-    int directory_fd = open(".", O_PATH | O_CLOEXEC);
-    move = (struct move){
-        .config = config,
-        .options = options,
-        .source = {.credentials = options->credentials,
-                   .call_ms = MOVE_CALL_MS_MAX,
-                   .ports.wait_ms = MOVE_CONNECT_MS_MAX},
-        .follower = {.config = config, .source = &move.source},
-        .stop = {.flag = "--stop", .command = options->stop, .directory_fd = directory_fd},
-        .start = {.flag = "--start", .command = options->start, .directory_fd = directory_fd},
-        .has_word = options->is_confirmed != NULL};
+    move = (struct move){.config = config,
+                         .options = options,
+                         .source = {.credentials = options->credentials,
+                                    .call_ms = MOVE_CALL_MS_MAX,
+                                    .ports.wait_ms = MOVE_CONNECT_MS_MAX},
+                         .follower = {.crew = &move.crew, .source = &move.source},
+                         .has_word = options->is_confirmed != NULL};
     for (const char *at = options->endpoints; *(at += strspn(at, ", ")); at += strcspn(at, ", "))
         (void)source_add_endpoint(&move.source,
                                   (struct bytes){(const uint8_t *)at, strcspn(at, ", ")});
@@ -559,17 +423,19 @@ int move_run(const struct config *config, const struct move_options *options)
     int code = etcd_credentials_complete(&move.source.credentials, &move.error);
     if (!move.source.endpoints_count || options->endpoints[0] == '-')
         code = error_set(&move.error, -EINVAL, "--follow needs the URL of an etcd member");
+    else if (options->standby && !options->standby[0])
+        code = error_set(&move.error, -EINVAL, "--standby is empty: name a command");
     else if (options->is_undo && options->is_dry_run)
         code = error_set(&move.error, -EINVAL, "use either --undo or --dry-run");
     else if (!has_commands && !options->is_undo && !options->is_dry_run)
         code = error_set(&move.error, -EINVAL,
                          "--follow needs --stop and --start, or --dry-run, or --undo");
-    if (code) {
-        print_error(&move);
-        return EXIT_CODE_USAGE;
-    }
+    if (code)
+        return fail(EXIT_CODE_USAGE, "%s", move.error.text);
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)curl_global_init(CURL_GLOBAL_DEFAULT);
-    catch_signals();
-    return options->is_undo ? undo(&move) : take_over(&move);
+    attempts_catch_signals();
+    int exit_code = options->is_undo ? retreat_undo(&move) : take_over(&move);
+    crew_end(&move.crew);
+    return exit_code;
 }

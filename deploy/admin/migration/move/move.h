@@ -6,7 +6,7 @@
 
 /* The values of the flags; NULL: not given. */
 struct move_options {
-    const char *endpoints, *stop, *start, *is_dry_run, *is_confirmed, *is_undo;
+    const char *endpoints, *standby, *stop, *start, *is_dry_run, *is_confirmed, *is_undo;
     struct etcd_credentials credentials;
 };
 

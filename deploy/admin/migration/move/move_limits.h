@@ -31,8 +31,18 @@
  * previous one. */
 #define MOVE_ROUND_MS 50u
 
-/* The command of --stop is then killed. */
+/* A standby shows so often that it lives. One that is silent for the second time is lost, or for the
+ * third before its first word. Until etcd is stopped, that ends the move. */
+#define MOVE_PULSE_MS 1000
+#define MOVE_SILENCE_MS_MAX 10000u
+#define MOVE_LOGIN_MS_MAX 30000u
+/* --undo waits so long for the standby of a killed move, and then kills it. */
+#define MOVE_SUCCESSION_MS 3000u
+
+/* The command of --stop is then killed, if etcd still runs. Once etcd is gone, the nodes wait for the
+ * command only for the second time, and leave it running. */
 #define MOVE_STOP_MS_MAX 30000u
+#define MOVE_STOP_AFTER_GONE_MS_MAX 1000u
 /* After that command, etcd has this long to close its ports; it needs 7 s after SIGTERM. If the
  * command has failed, there is less reason to keep clients waiting. The fence is then lifted. */
 #define MOVE_GONE_MS_MAX 10000u

@@ -1,22 +1,15 @@
 #include "deploy/admin/migration/move/replica.h"
 
+#include "common/clock.h"
 #include "common/wire.h"
-#include "deploy/admin/node/kinds.h"
-#include "deploy/admin/node/offline.h"
-#include "deploy/admin/node/staging.h"
 #include "proto/contracts/follow_pipe.h"
 
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 struct replica {
-    const struct config *config;
-    pid_t pid;
-    int fd;
+    replica_deliver_fn *deliver;
+    void *context;
     struct buffer requests; /* not sent yet */
     struct buffer data;     /* of the last reply */
     int64_t revision;       /* replica_revision */
@@ -40,100 +33,21 @@ static void add_plain(struct replica *replica, struct follow_message message)
     add(replica, message, (struct bytes){0}, (struct bytes){0});
 }
 
-static bool receive_bytes(int fd, void *into, size_t length)
+static int deliver(struct replica *replica, enum replica_delivery delivery, struct error *error)
 {
-    for (size_t at = 0; at < length;) {
-        ssize_t got = recv(fd, (char *)into + at, length - at, 0);
-        if (got == 0 || (got < 0 && errno != EINTR))
-            return false;
-        at += got > 0 ? (size_t)got : 0;
-    }
-    return true;
-}
-
-static int receive(struct replica *replica, struct error *error)
-{
-    struct follow_message reply;
-    replica->data.length = 0;
-    if (!receive_bytes(replica->fd, &reply, sizeof(reply)) ||
-        !receive_bytes(replica->fd, buffer_reserve(&replica->data, reply.data_bytes + 1),
-                       reply.data_bytes))
-        return error_set(error, -EPIPE, "conure-storaged, which writes the copy, has ended");
-    replica->data.length = reply.data_bytes;
-    if (reply.kind == FOLLOW_DONE)
+    if (!replica->requests.length)
         return 0;
-    return error_set(error, -EBADMSG, "%.*s", (int)reply.data_bytes,
-                     (const char *)replica->data.bytes);
+    int code = replica->deliver(replica->context, delivery, buffer_bytes(&replica->requests),
+                                &replica->data, error);
+    replica->requests.length = 0;
+    return code;
 }
 
-/* If storaged has ended, its last reply says why. */
-static int flush(struct replica *replica, struct error *error)
+struct replica *replica_new(int64_t revision, replica_deliver_fn *fn, void *context)
 {
-    struct buffer *requests = &replica->requests;
-    for (size_t at = 0; at < requests->length;) {
-        ssize_t sent = send(replica->fd, requests->bytes + at, requests->length - at, MSG_NOSIGNAL);
-        if (sent < 0 && errno != EINTR) {
-            (void)shutdown(replica->fd, SHUT_WR);
-            return receive(replica, error);
-        }
-        at += sent > 0 ? (size_t)sent : 0;
-    }
-    requests->length = 0;
-    return 0;
-}
-
-static int call(struct replica *replica, struct error *error)
-{
-    int code = flush(replica, error);
-    return code ? code : receive(replica, error);
-}
-
-/* ---- the snapshot ---- */
-
-static int read_snapshot(const struct config *config, const char *flag, const char *snapshot,
-                         struct replica_state *ret_state, struct error *error)
-{
-    char output[OFFLINE_OUTPUT_BYTES];
-    struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, flag, snapshot);
-    if (offline_run(task, output))
-        return error_set(error, -EBADMSG, "the snapshot of etcd cannot be imported");
-    uint64_t longest = 0;
-    if (sscanf(output, "index=%" SCNd64 " term=%*u keys=%" SCNd64 " longest_key=%" SCNu64,
-               &ret_state->revision, &ret_state->keys, &longest) < 2)
-        return error_set(error, -EPROTO, "conure-storaged belongs to another version");
-    if (longest > config->key_bytes_max)
-        return error_set(error, -ERANGE,
-                         "etcd's longest key has %" PRIu64 " bytes, and key_bytes_max is %" PRIu64
-                         ": raise it on all nodes",
-                         longest, config->key_bytes_max);
-    return 0;
-}
-
-int replica_check(const struct config *config, const char *snapshot,
-                  struct replica_state *ret_state, struct error *error)
-{
-    return read_snapshot(config, "--check-import", snapshot, ret_state, error);
-}
-
-int replica_open(struct replica **ret_replica, const struct config *config, const char *snapshot,
-                 struct replica_state *ret_state, struct error *error)
-{
-    struct replica *replica = memory_new_zeroed(1, sizeof(*replica));
-    struct program task = offline_task(config, KIND_STORAGED, STAGING_PATH, "--follow", NULL);
-    int code = read_snapshot(config, "--restore", snapshot, ret_state, error);
-    if (!code && (replica->pid = program_start(task, &replica->fd, error)) < 0)
-        code = replica->pid;
-    if (code) {
-        free(replica);
-        return code;
-    }
-    replica->config = config;
-    replica->revision = ret_state->revision;
-    add_plain(replica, (struct follow_message){
-                           .kind = FOLLOW_BEGIN,
-                           .history = {config->history_bytes_max, config->history_age_ms_max}});
-    *ret_replica = replica;
-    return 0;
+    struct replica *replica = memory_new(sizeof(*replica));
+    *replica = (struct replica){.deliver = fn, .context = context, .revision = revision};
+    return replica;
 }
 
 /* ---- events ---- */
@@ -155,7 +69,7 @@ static int add_event(struct replica *replica, const struct etcd_event *event, st
     struct follow_message message = {
         .kind = event->type == ETCD_EVENT_PUT ? FOLLOW_PUT : FOLLOW_DELETE,
         .event = {(uint64_t)kv->mod_revision, (uint64_t)kv->create_revision, (uint64_t)kv->version,
-                  (uint64_t)kv->lease}};
+                  (uint64_t)kv->lease, clock_wall_ms()}};
     add(replica, message, kv->key, kv->value);
     replica->events++;
     return 0;
@@ -169,7 +83,7 @@ int replica_apply(struct replica *replica, const struct etcd_watch_response *res
         code = add_event(replica, &response->events[i], error);
     if (response->events_count)
         commit(replica);
-    return code ? code : flush(replica, error);
+    return code ? code : deliver(replica, REPLICA_PASS, error);
 }
 
 int64_t replica_revision(const struct replica *replica)
@@ -190,7 +104,7 @@ int replica_set_leases(struct replica *replica, const struct etcd_lease_leases_r
     add(replica, (struct follow_message){.kind = FOLLOW_LEASES}, (struct bytes){0},
         (struct bytes){ids.bytes, ids.length});
     buffer_free(&ids);
-    int code = call(replica, error);
+    int code = deliver(replica, REPLICA_CALL, error);
     struct wire_reader unknown = wire_reader_of(replica->data.bytes, replica->data.length);
     while (!code && unknown.left >= sizeof(uint64_t)) {
         uint64_t id = wire_get_u64(&unknown);
@@ -200,7 +114,7 @@ int replica_set_leases(struct replica *replica, const struct etcd_lease_leases_r
             add_plain(replica,
                       (struct follow_message){.kind = FOLLOW_GRANT, .lease = {id, (uint64_t)ttl}});
     }
-    return code ? code : flush(replica, error);
+    return code ? code : deliver(replica, REPLICA_PASS, error);
 }
 
 /* ---- ending ---- */
@@ -208,33 +122,23 @@ int replica_set_leases(struct replica *replica, const struct etcd_lease_leases_r
 int replica_sync(struct replica *replica, struct error *error)
 {
     add_plain(replica, (struct follow_message){.kind = FOLLOW_SYNC});
-    return call(replica, error);
+    return deliver(replica, REPLICA_CALL, error);
 }
 
-/* raftd creates its log while storaged writes the last checkpoint. */
 int replica_finish(struct replica *replica, const struct replica_state *expected,
                    struct error *error)
 {
-    char position[64];
-    snprintf(position, sizeof(position), "%" PRId64 ":%u", expected->revision + 1, FOLLOW_TERM);
-    struct program task =
-        offline_task(replica->config, KIND_RAFTD, STAGING_PATH, "--begin-cluster", position);
+    int code = deliver(replica, REPLICA_PASS, error);
     add_plain(replica, (struct follow_message){
                            .kind = FOLLOW_FINISH,
                            .end = {(uint64_t)expected->revision, (uint64_t)expected->keys}});
-    int code = flush(replica, error);
-    if (!code && offline_run(task, NULL))
-        code = error_set(error, -EIO, "conure-raftd cannot create the log of the new cluster");
-    return code ? code : receive(replica, error);
+    return code ? code : deliver(replica, REPLICA_FINISH, error);
 }
 
-void replica_close(struct replica *replica)
+void replica_free(struct replica *replica)
 {
     if (!replica)
         return;
-    (void)shutdown(replica->fd, SHUT_RDWR); /* other children may have a copy of the descriptor */
-    (void)close(replica->fd);
-    (void)program_wait(replica->pid);
     buffer_free(&replica->requests);
     buffer_free(&replica->data);
     free(replica);

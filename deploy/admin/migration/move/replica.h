@@ -1,18 +1,17 @@
-/* An exact copy of a running etcd in the staged data directory (staging.h). It begins as a snapshot,
- * and a conure-storaged process then applies etcd's revision r as index r.
+/* Turns what etcd reports into the requests that keep a copy equal to it (copy.h). All copies get the
+ * same ones.
  *
- *   staging_begin, replica_open
+ *   replica_new
  *   replica_apply ...                    the watch of all keys from the snapshot's revision + 1
  *   replica_set_leases, replica_sync     shortly before the fence, so that little is left to do
  *   replica_apply ...                    up to the final revision
  *   replica_set_leases, replica_finish
- *   replica_close, staging_commit
  *
- * The working directory must be the data directory. All functions block, and return 0 or a negative
- * errno with a text. After an error other than that of `ask`, only replica_close may be called. */
+ * All functions block, and return 0 or a negative errno with a text. After an error other than that of
+ * `ask`, only replica_free may be called. */
 #pragma once
 
-#include "common/config/config.h"
+#include "common/buffer.h"
 #include "common/error.h"
 #include "httpd/etcd/codec/messages.h"
 
@@ -22,15 +21,17 @@ struct replica_state {
     int64_t revision, keys;
 };
 
-/* Only checks whether the snapshot can be imported, and prints all refusals on stderr. It needs no
- * data directory, and keeps its temporary files next to the snapshot. */
-int replica_check(const struct config *config, const char *snapshot,
-                  struct replica_state *ret_state, struct error *error);
+enum replica_delivery {
+    REPLICA_PASS,   /* there is no reply */
+    REPLICA_CALL,   /* the last request has one */
+    REPLICA_FINISH, /* the same, and FOLLOW_FINISH is the only request */
+};
+/* `requests` are those of proto/contracts/follow_pipe.h. `ret_reply` is replaced by the data of the reply. */
+typedef int replica_deliver_fn(void *context, enum replica_delivery delivery, struct bytes requests,
+                               struct buffer *ret_reply, struct error *error);
 
-/* Imports the snapshot, which may be deleted afterwards. Progress and refusals appear on stderr.
- * `config` must outlive the replica. */
-int replica_open(struct replica **ret_replica, const struct config *config, const char *snapshot,
-                 struct replica_state *ret_state, struct error *error);
+/* `revision` is that of the snapshot. */
+struct replica *replica_new(int64_t revision, replica_deliver_fn *fn, void *context);
 
 /* Passes on the events of a response, which has whole revisions and needs no prev_kv. It does not wait
  * until they are applied, so a later call may be the one that reports a gap, a difference from etcd
@@ -52,9 +53,9 @@ int replica_set_leases(struct replica *replica, const struct etcd_lease_leases_r
 int replica_sync(struct replica *replica, struct error *error);
 
 /* Verifies that the copy has etcd's final revision, number of keys and leases, and completes the staged
- * directory: the node is the only member of a new cluster, which continues after that revision. */
+ * directory: the node is a founder of a new cluster, which continues after that revision. */
 int replica_finish(struct replica *replica, const struct replica_state *expected,
                    struct error *error);
 
-/* Ends the process, and leaves the staged directory as it is. Accepts NULL. */
-void replica_close(struct replica *replica);
+/* Accepts NULL. */
+void replica_free(struct replica *replica);

@@ -1,7 +1,6 @@
 #include "deploy/admin/migration/move/source.h"
 
 #include "common/crc32c.h"
-#include "common/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -171,31 +170,42 @@ int source_lease_ttl(struct source *source, int64_t id, int64_t *ret_ttl, struct
     return code;
 }
 
-/* The file may share a disk with etcd's log, whose syncs must not wait for gigabytes. */
-static int save(struct etcd_stream *stream, int fd, struct error *error)
-{
-    struct file_writeback writeback = {0};
-    struct etcd_snapshot_response part;
-    for (uint64_t at = 0;; at += part.blob.length) {
-        int code = etcd_stream_next(stream, MOVE_SLOW_CALL_MS_MAX, &part, error);
-        if (code)
-            return code == -ENODATA ? 0 : source_outcome(code);
-        code = file_write_at("move.snapshot", fd, part.blob.bytes, part.blob.length, at);
-        code = code ? code : file_writeback("move.snapshot", fd, &writeback, at, part.blob.length);
-        if (code)
-            return error_set_errno(error, code, "cannot write the snapshot");
-    }
-}
-
-int source_save_snapshot(struct source *source, const char *path, struct error *error)
+int source_read_snapshot(struct source *source, source_part_fn *take, void *context,
+                         struct error *error)
 {
     struct etcd_stream *stream = NULL;
-    int fd, code = file_open("move.snapshot", path, O_WRONLY | O_CREAT, 0600, &fd);
-    if (code)
-        return error_set_errno(error, code, "cannot create %s", path);
-    code = etcd_stream_open(source_client(source), ETCD_SNAPSHOT, NULL, &stream, error);
-    code = code ? source_outcome(code) : save(stream, fd, error);
+    struct etcd_snapshot_response part;
+    int code = etcd_stream_open(source_client(source), ETCD_SNAPSHOT, NULL, &stream, error);
+    int own_code = 0;
+    while (!code && !own_code &&
+           !(code = etcd_stream_next(stream, MOVE_SLOW_CALL_MS_MAX, &part, error)))
+        own_code = take(context, part.blob, error);
     etcd_stream_free(stream);
-    file_close(fd);
-    return code;
+    return code && code != -ENODATA ? source_outcome(code) : own_code;
+}
+
+int source_file_open(struct source_file *file, const char *path, struct error *error)
+{
+    *file = (struct source_file){.fd = -1};
+    int code = file_open("move.snapshot", path, O_WRONLY | O_CREAT, 0600, &file->fd);
+    return code ? error_set_errno(error, code, "cannot create %s", path) : 0;
+}
+
+/* The file may share a disk with etcd's log, whose syncs must not wait for gigabytes. */
+int source_file_append(void *context, struct bytes part, struct error *error)
+{
+    struct source_file *file = context;
+    int code = file_write_at("move.snapshot", file->fd, part.bytes, part.length, file->length);
+    if (!code)
+        code =
+            file_writeback("move.snapshot", file->fd, &file->writeback, file->length, part.length);
+    file->length += part.length;
+    return code ? error_set_errno(error, code, "cannot write the snapshot") : 0;
+}
+
+void source_file_close(struct source_file *file)
+{
+    if (file->fd >= 0)
+        file_close(file->fd);
+    file->fd = -1;
 }

@@ -5,6 +5,7 @@
  * Functions return 0, SOURCE_LOST, or a negative errno if another attempt would fail, too. */
 #pragma once
 
+#include "common/file.h"
 #include "deploy/admin/base/ports.h"
 #include "deploy/admin/migration/etcd/client.h"
 #include "deploy/admin/migration/move/move_limits.h"
@@ -37,6 +38,7 @@ struct source {
     /* etcd is gone once all of these refuse connections. The peer ports count, too: after SIGTERM, etcd
      * closes its client port at once, but serves open connections for several seconds. */
     struct ports ports;
+    struct buffer peer_urls, client_urls; /* of these ports; each ends with a NUL */
 };
 
 /* Changes whenever a user, a password or a role does. */
@@ -66,5 +68,17 @@ int source_members(struct source *source, struct etcd_members_response *ret_list
                    uint32_t *ret_checksum, struct error *error);
 /* The TTL in seconds with which the lease was granted; 0 if it is gone. */
 int source_lease_ttl(struct source *source, int64_t id, int64_t *ret_ttl, struct error *error);
-/* Creates the file. The snapshot is as old as the member's state. */
-int source_save_snapshot(struct source *source, const char *path, struct error *error);
+/* The snapshot is as old as the member's state. */
+typedef int source_part_fn(void *context, struct bytes part, struct error *error);
+int source_read_snapshot(struct source *source, source_part_fn *take, void *context,
+                         struct error *error);
+
+/* A file for the snapshot. It is the context of source_file_append. */
+struct source_file {
+    int fd; /* -1: closed */
+    uint64_t length;
+    struct file_writeback writeback;
+};
+int source_file_open(struct source_file *file, const char *path, struct error *error);
+source_part_fn source_file_append;
+void source_file_close(struct source_file *file);

@@ -1,0 +1,231 @@
+#include "deploy/admin/migration/move/node_checks.h"
+
+#include "common/crc32c.h"
+#include "deploy/admin/base/findings.h"
+#include "deploy/admin/base/user.h"
+#include "deploy/admin/migration/from_etcd/running.h"
+#include "deploy/admin/migration/move/members.h"
+#include "deploy/admin/node/elsewhere.h"
+#include "deploy/admin/node/files.h"
+#include "deploy/admin/node/place.h"
+#include "deploy/admin/node/staging.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MIB (1u << 20)
+#define PROBLEM(...) finding_problem("move.md", __VA_ARGS__)
+
+struct node {
+    const struct config *config;
+    const struct move_plan *plan;
+    const struct source_member *member;
+    const char *urls;
+    struct ports *etcd;
+};
+
+/* A node may have another name than its member, if it has its address. */
+static void check_member(const struct node *node)
+{
+    const struct config *config = node->config;
+    bool is_own = !strcmp(config->raft_advertise_address.host, node->member->host);
+    if (!node->plan->has_standbys)
+        return;
+    for (unsigned i = 0; i < node->plan->members_count; i++)
+        if (!strcmp(config->node_id, node->plan->members[i].name))
+            is_own = !strcmp(config->node_id, node->member->name);
+    if (is_own)
+        finding_ok("the node %s replaces %s", config->node_id, node->member->name);
+    else
+        PROBLEM(
+            "--standby was run for %s, but has found the configuration of %s" THEN
+            "Let it reach each member's machine with {host}, and give each its own configuration.",
+            node->member->name, config->node_id);
+}
+
+/* Only while all of etcd serves without this data can it be a leftover. */
+static void report_data(const struct node *node)
+{
+    const char *data_dir = node->config->data_dir;
+    if (node->plan->is_etcd_whole)
+        PROBLEM("%s contains the data of a node, which etcd does not use" THEN
+                "If it is left from a rehearsal, rename the directory.",
+                data_dir);
+    else
+        PROBLEM("%s contains the data of a node, which may be the only current data" THEN
+                "Keep it. If an earlier move did not end, run its command with --undo, which says "
+                "how to go on.",
+                data_dir);
+}
+
+/* Changes into the data directory, or into the one in which it will be created. */
+static void check_data_dir(const struct node *node)
+{
+    const char *data_dir = node->config->data_dir;
+    struct error error;
+    struct stat status;
+    int code = datadir_visit(data_dir, &error);
+    bool exists = !code;
+    user_find(node->config, exists, true);
+    if (code == -ENOENT)
+        code = place_enter_parent(data_dir, &error);
+    code = code ? code : elsewhere_check_mount(node->config, &error);
+    if (code)
+        PROBLEM("%s", error.text);
+    else if (exists && datadir_lock_owner("standby"))
+        PROBLEM("another move is using %s" THEN "Let it end first.", data_dir);
+    else if (exists && datadir_lock_owner("launch"))
+        PROBLEM("a node is running in %s" THEN
+                "If it has taken over from etcd, the move is complete. "
+                "Otherwise stop it.",
+                data_dir);
+    else if (exists && staging_has_data())
+        report_data(node);
+    else if (exists && !stat(".", &status) && status.st_uid && status.st_uid != geteuid())
+        PROBLEM("%s belongs to the user %s" THEN "Run this command as that user. If systemd starts "
+                "the node, root may instead remove the empty directory.",
+                data_dir, user_name(status.st_uid));
+    else if (access(".", W_OK) < 0)
+        PROBLEM("the user %s cannot write %s", user_name(geteuid()), data_dir);
+    else
+        finding_ok("%s has no data", data_dir);
+}
+
+static void check_space(const struct node *node)
+{
+    uint64_t free_bytes, needed = node->plan->needed_bytes;
+    int code = file_free_bytes("move.space", ".", &free_bytes);
+    if (code)
+        PROBLEM("cannot find the free space: %s", strerror(-code));
+    else if (free_bytes < needed)
+        PROBLEM("%" PRIu64 " MiB are free, and the move needs %" PRIu64 THEN
+                "Free some, or compact and defragment etcd.",
+                free_bytes / MIB, needed / MIB);
+    else
+        finding_ok("%" PRIu64 " MiB are free, and the move needs %" PRIu64, free_bytes / MIB,
+                   needed / MIB);
+}
+
+static void check_renewal(const struct config *config)
+{
+    if (config->tls_cert[0] && running_has_original(config->tls_cert))
+        finding_warning(
+            "%s is a copy of etcd's certificate, so renewals of that do not reach it" THEN
+            "Let what renews the original also replace this file and its key.",
+            config->tls_cert);
+}
+
+static void check_settings(const struct node *node)
+{
+    const struct config *config = node->config;
+    bool has_joiners = node->plan->copies < node->plan->members_count;
+    if (!config->etcd_address.port)
+        PROBLEM("etcd_addr is not set, so no etcd client could connect" THEN
+                "Create each member's configuration with conure-launch from-etcd.");
+    else if (config->bootstrap && has_joiners)
+        finding_warning("bootstrap is true" THEN
+                        "Set it to false on the other nodes. Otherwise one "
+                        "that starts first may create an empty cluster.");
+    else
+        finding_ok("%s gets the data%s", config->node_id,
+                   has_joiners ? ", and the other nodes join it" : "");
+}
+
+static void check_users(const struct node *node)
+{
+    const char *lockout = members_find_lockout(node->config, node->plan->has_users);
+    if (lockout && node->plan->members_count)
+        PROBLEM("%s", lockout);
+    else if (node->plan->has_users && node->plan->members_count > 1 &&
+             !node->config->cluster_key_file[0])
+        PROBLEM("authentication is enabled, so other nodes can join only with a cluster key" THEN
+                "Create one with conure-launch new-key, and set cluster_key_file on all nodes.");
+}
+
+/* Members need not reach each other's client ports, so the peer ports prove enough. */
+static void check_etcd_ports(const struct node *node)
+{
+    struct error error;
+    const char *url = node->urls;
+    for (; *url; url += strlen(url) + 1)
+        if (ports_add(node->etcd, url, &error))
+            PROBLEM("%s" THEN "Each member must reach all peer ports, to see that etcd stops.",
+                    error.text);
+    for (url++; *url; url += strlen(url) + 1)
+        (void)ports_add(node->etcd, url, NULL);
+}
+
+static void check_ports(const struct node *node)
+{
+    struct place_port ports[PLACE_PORTS_MAX];
+    unsigned count = place_try_ports(node->config, ports);
+    for (const struct place_port *port = ports; port < ports + count; port++) {
+        int code = port->code;
+        if (code == -EADDRINUSE && ports_include(node->etcd, port->address->port))
+            finding_ok("%s %s is taken over from etcd", port->key, port->text);
+        else if (code && (code != -EADDRINUSE || node->plan->members_count))
+            PROBLEM("%s %s: %s" THEN "Give this node another address.", port->key, port->text,
+                    strerror(-code));
+        else if (!code && port->address == &node->config->etcd_address)
+            finding_warning("etcd does not use %s" THEN "Clients must already know this address.",
+                            port->text);
+        else if (!code)
+            finding_ok("%s %s is free", port->key, port->text);
+    }
+}
+
+/* A node connects with its first key. The order of the seeds does not matter to a founder. */
+static void fill_card(const struct config *config, struct dialog_card *card)
+{
+    char address[LIMIT_ADDRESS_BYTES_MAX], proof[TLS_PROOF_BYTES];
+    struct founder *founder = &card->founder;
+    struct cluster_keys keys;
+    strcpy(founder->node_id, config->node_id);
+    config_address_format(&config->raft_advertise_address, founder->raft_address,
+                          sizeof(founder->raft_address));
+    config_address_format(&config->http_advertise_address, address, sizeof(address));
+    snprintf(founder->http_url, sizeof(founder->http_url), "%s://%s",
+             config->tls_cert[0] ? "https" : "http", address);
+    for (uint32_t i = 0; i < config->seeds_count; i++)
+        card->seeds_checksum += crc32c(0, config->seeds[i], strlen(config->seeds[i]));
+    if (!config->cluster_key_file[0] || cluster_keys_open(&keys, config->cluster_key_file, NULL))
+        return;
+    if (!keys.list[0].is_none)
+        tls_prove(&keys.list[0], proof, card->key_hash);
+    cluster_keys_close(&keys);
+}
+
+void node_checks_run(const struct config *config, const struct move_plan *plan,
+                     const struct source_member *member, const char *urls, struct ports *etcd,
+                     struct dialog_card *ret_card)
+{
+    static const struct {
+        const char *name;
+        void (*run)(const struct node *node);
+        void (*shared)(const struct config *config); /* instead of run, if it needs no more */
+    } table[] = {
+        {"member", check_member},
+        {"data_dir", check_data_dir},
+        {"disk", check_space},
+        {"config", .shared = files_check_configuration},
+        {"key", .shared = files_check_keys},
+        {"certificate", .shared = files_check_certificate},
+        {"certificate", .shared = check_renewal},
+        {"settings", check_settings},
+        {"users", check_users},
+        {"ports", check_etcd_ports},
+        {"ports", check_ports},
+    };
+    const struct node node = {config, plan, member, urls, etcd};
+    for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++) {
+        findings_begin(table[i].name);
+        if (table[i].shared)
+            table[i].shared(config);
+        else
+            table[i].run(&node);
+    }
+    fill_card(config, ret_card);
+}
