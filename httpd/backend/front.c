@@ -49,13 +49,16 @@ static void run_streams(struct front *front, unsigned us_max)
 }
 
 /* Earlier requests wait: they would be refused until the tokens and the node's membership are known. A node
- * that waits for its cluster cannot get the initial token, and must answer the other nodes. */
+ * that waits for its cluster cannot get the initial token, and must answer the other nodes. So must
+ * the httpd of a restored node that is still undecided, because it asks itself as a seed. */
 static void release_if_ready(struct front *front)
 {
-    uint8_t kind = front->availability.state.kind;
-    bool expects_token = access_awaits_token(front) && kind != AVAILABILITY_WAITING;
-    if (upstream_is_up(front, UPSTREAM_RAFTD) && kind != AVAILABILITY_UNKNOWN &&
-        access_version(front) && !expects_token)
+    const struct availability_state *state = &front->availability.state;
+    bool is_known = state->kind != AVAILABILITY_UNKNOWN;
+    bool must_answer = state->kind == AVAILABILITY_WAITING ||
+                       (!is_known && state->reason.code[0] && !front->always_forwards);
+    if (upstream_is_up(front, UPSTREAM_RAFTD) && access_version(front) &&
+        (must_answer || (is_known && !access_awaits_token(front))))
         each_server(front, server_release);
 }
 

@@ -9,7 +9,9 @@
 #include "common/file.h"
 #include "common/process/listen.h"
 #include "deploy/admin/doctor/checks.h"
+#include "deploy/admin/node/elsewhere.h"
 #include "deploy/admin/node/place.h"
+#include "deploy/admin/node/staging.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -33,6 +35,10 @@ void check_directory(struct doctor *doctor)
     const char *path = doctor->config->data_dir;
     struct error error = {""};
     uid_t user = user_of_node();
+    if (doctor->is_new && !staging_has_data() && elsewhere_check(doctor->config, &error)) {
+        finding_problem("clustering.md#how-a-cluster-is-founded", "%s", error.text);
+        return;
+    }
     if (doctor->is_new) {
         finding_ok("%s: it contains no data yet, and is checked for the user %s", path,
                    user_name(user));

@@ -158,6 +158,12 @@ class Restore(Case):
         self.assertFalse((b.data / "raft/founding").exists())
         self.assertTrue(takes_writes(b.start()))
 
+    def test_it_waits_for_neither_itself_nor_a_stopped_seed(self) -> None:
+        node, _ = self.nodes(2, election_timeout="60s")
+        node.restore(self.backup)
+        self.assertTrue(takes_writes(node.start()))
+        self.assertEqual((node.data / "raft/founding").read_text(), "alone")  # the seeds have ended the wait
+
     def test_a_seed_that_hangs_does_not_keep_it_waiting(self) -> None:
         node, = self.nodes(1)
         node.restore(self.backup)
@@ -253,6 +259,7 @@ class Places(Case):
         old, node.data = node.data, self.cluster.folder / "new"
         self.refuses(launch(node), f"{old} has data of this node", "move its content")
         self.assertFalse(node.data.exists())
+        self.refuses(launch(node, "doctor"), f"{old} has data of this node")
         self.refuses(self.in_namespace(f"mount -t tmpfs none /var/lib; cp -rT {self.cluster.folder} /etc/conuredb; "
                                        "sed -i 's/^data_dir.*/data_dir: \"{state_dir}\"/' /etc/conuredb/n0.yaml",
                                        LAUNCH, "--config=/etc/conuredb/n0.yaml"), "/etc/conuredb/data has data")
