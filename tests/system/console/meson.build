@@ -2,6 +2,7 @@
 always = ['test_changes', 'test_frame']
 foreach name : [
   'test_busiest',
+  'test_certificate',
   'test_cluster',
   'test_changes',
   'test_current',
