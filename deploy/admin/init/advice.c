@@ -209,9 +209,11 @@ void advice_created(const struct advice *advice)
            "To omit the flag, set CONURE_SETTINGS to that file.\n",
            directory);
     print_client(advice);
-    printf("\nKeep %s/admin secret, and back it up: it has the CA's key and a token with all "
-           "rights.\n",
-           directory);
+    printf(
+        "\nKeep %s/admin secret, and back it up: it has the CA's key and a token with all "
+        "rights.\n"
+        "Do not import ca.pem into a browser: anyone with the key could then imitate any site.\n",
+        directory);
     print_expiry(advice);
     if (roster_count_nodes(&advice->folders->roster) < 3)
         printf("A cluster needs three nodes to tolerate a failure.\n");
@@ -235,16 +237,10 @@ static void print_not_revoked(void)
 void advice_replaced(const struct advice *advice)
 {
     advice_added(advice);
+    printf("\nSettings that you have added only on the old host are missing: add them to the new "
+           "folder.");
     printf("\nStop the old node first, and start the new one without its data.");
     print_not_revoked();
-}
-
-static unsigned count_limited(const struct roster *roster)
-{
-    unsigned count = 0;
-    for (unsigned i = 0; i < roster->count; i++)
-        count += roster->entries[i].is_limited;
-    return count;
 }
 
 void advice_removed(const struct advice *advice)
@@ -252,7 +248,7 @@ void advice_removed(const struct advice *advice)
     printf("Wrote %s/admin.\n", advice->directory);
     if (roster_count_nodes(&advice->folders->roster) < roster_count_nodes(advice->before))
         printf("A node remains a member until you run: conure-repl remove NAME\n");
-    if (count_limited(&advice->folders->roster) < count_limited(advice->before))
+    if (advice->before->has_mtls)
         printf("A limited client keeps its rights until you run: conure-repl token delete NAME\n");
     print_edits(advice);
     print_not_revoked();
@@ -299,6 +295,9 @@ void advice_print(advice_fn *fn, struct advice advice)
     buffer_append(&escaped, "", 1);
     advice.directory = (const char *)escaped.bytes;
     fn(&advice);
+    if (advice.folders->changes.length)
+        printf("\nThese files keep their other settings:\n%.*s",
+               (int)advice.folders->changes.length, (const char *)advice.folders->changes.bytes);
     if (advice.folders->batch.old[0])
         printf("The previous files are in %s/%s.\n", advice.directory, advice.folders->batch.old);
     print_needless_trust(&advice);

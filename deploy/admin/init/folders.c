@@ -4,9 +4,13 @@
 #include "common/config/token_text.h"
 #include "common/config/value.h"
 #include "common/file.h"
+#include "deploy/admin/init/merge.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
+
+#define CLUSTER_KEYS " node_id seeds etcd_trust_client_ca "
 
 const struct roster_entry folders_admin = {.name = "admin"};
 
@@ -147,11 +151,34 @@ void folders_format_config(const struct roster *roster, const struct roster_entr
                       roster_needs_trust(roster) ? "true" : "false");
 }
 
+/* `merge` has only the keys. */
+static void add_settings(struct folders *folders, const char *folder, const char *name,
+                         struct buffer *fresh, struct merge merge)
+{
+    char path[LIMIT_NODE_ID_BYTES_MAX + sizeof("/conuredb.yaml")];
+    struct buffer text = {0};
+    snprintf(path, sizeof(path), "%s/%s", folder, name);
+    buffer_append(fresh, "", 1);
+    merge.path = path;
+    merge.fresh = (const char *)fresh->bytes;
+    merge.changes = &folders->changes;
+    if (!folders->batch.code)
+        folders->batch.code = merge_file(&merge, &text, folders->batch.error);
+    add(folders, folder, name, &text);
+    buffer_free(&text);
+}
+
+/* The settings that depend on the whole roster may be from an earlier one. The addresses are right
+ * unless the node moves. */
 void folders_add_node(struct folders *folders, const struct roster_entry *node)
 {
     struct buffer config = {0};
     folders_format_config(&folders->roster, node, &config);
-    add(folders, node->name, "conuredb.yaml", &config);
+    struct merge keys = {.replaced = CLUSTER_KEYS, .outdated = ""};
+    if (node->is_moved)
+        keys = (struct merge){.replaced = CLUSTER_KEYS "raft_addr http_addr etcd_addr ",
+                              .outdated = " raft_advertise_addr http_advertise_addr "};
+    add_settings(folders, node->name, "conuredb.yaml", &config, keys);
     add(folders, node->name, "secrets/cluster.key", &folders->key);
     add(folders, node->name, "secrets/initial.token", &folders->token);
     buffer_free(&config);
@@ -166,7 +193,8 @@ void folders_add_roster(struct folders *folders)
     buffer_printf(&shell, "cacert: ca.pem\ntoken_file: admin.token\n%s",
                   folders->roster.has_mtls ? "cert: client.pem\nkey: client.key\n" : "");
     add(folders, "admin", "cluster.txt", &roster);
-    add(folders, "admin", "shell.yaml", &shell);
+    add_settings(folders, "admin", "shell.yaml", &shell,
+                 (struct merge){.replaced = " server ", .outdated = ""});
     buffer_free(&roster);
     buffer_free(&shell);
 }

@@ -15,6 +15,7 @@ struct folders {
     struct authority authority;
     time_t expires;           /* of new certificates */
     struct buffer key, token; /* the content of their files */
+    struct buffer changes;    /* lines about the settings that were changed in existing files */
 };
 
 /* The administrator is a client, but not in the roster. */
@@ -29,7 +30,7 @@ void folders_add_authority_key(struct folders *folders);
 void folders_add_roster(struct folders *folders);
 void folders_add_bundle(struct folders *folders, const struct roster_entry *entry);
 void folders_add_certificate(struct folders *folders, const struct roster_entry *entry);
-/* Adds the configuration and the secrets. */
+/* Adds the secrets, and the configuration with what the operator has added to it. */
 void folders_add_node(struct folders *folders, const struct roster_entry *node);
 
 /* Appends the lines of conuredb.yaml. */

@@ -38,7 +38,8 @@ static const char usage[] =
     "Later, one of these changes DIR. It needs DIR/admin, and keeps the previous files in "
     "DIR/old:\n"
     "  --add          add the nodes NAME=HOST, a --client or a --limited-client\n"
-    "  --replace      create the folders of the nodes NAME[=HOST] again, for new machines\n"
+    "  --replace      create the folders of the nodes NAME[=HOST] again, for new machines;\n"
+    "                 keeps what you have added to their conuredb.yaml\n"
     "  --remove       forget the nodes or clients NAME\n"
     "  --renew        create new certificates for all nodes and clients\n"
     "  --new-ca       create a new CA, and still trust the old one; --renew comes next\n"
@@ -398,6 +399,7 @@ int init_run(const struct config *config, int words_count, char **words)
     authority_free(&folders.authority);
     buffer_free(&folders.key);
     buffer_free(&folders.token);
+    buffer_free(&folders.changes);
     free(line.options);
     return !code ? EXIT_CODE_OK : code == -EINVAL ? EXIT_CODE_USAGE : EXIT_CODE_FAILURE;
 }

@@ -9,3 +9,5 @@
 #define INIT_DAY_S 86400L
 /* Certificates are valid this long before they are created, for machines whose clock is behind. */
 #define INIT_BACKDATE_S INIT_DAY_S
+/* A file with settings that init updates. A larger one is refused, because it is something else. */
+#define INIT_SETTINGS_BYTES_MAX (1u << 20)

@@ -144,7 +144,11 @@ int roster_replace_node(struct roster *roster, const char *text, struct error *e
     if (node->is_new)
         return error_set(error, -EINVAL, "%s is given twice", node->name);
     node->is_new = true;
-    return text[length] ? set_place(node, text + length + 1, error) : 0;
+    struct roster_entry before = *node;
+    int code = text[length] ? set_place(node, text + length + 1, error) : 0;
+    node->is_moved = strcmp(node->host, before.host) != 0 ||
+                     memcmp(node->ports, before.ports, sizeof(node->ports)) != 0;
+    return code;
 }
 
 int roster_add_client(struct roster *roster, const char *name, struct error *error)
@@ -299,8 +303,9 @@ int roster_read(struct roster *roster, struct error *error)
 
 void roster_format(const struct roster *roster, struct buffer *into)
 {
-    buffer_printf(into, "# The cluster, for later runs of conure-launch init.\n%s%s",
-                  roster->has_etcd ? "--etcd\n" : "", roster->has_mtls ? "--mtls\n" : "");
+    buffer_printf(
+        into, "# The cluster, for later runs of conure-launch init, which rewrite this file.\n%s%s",
+        roster->has_etcd ? "--etcd\n" : "", roster->has_mtls ? "--mtls\n" : "");
     for (unsigned i = 0; i < roster->names_count; i++)
         buffer_printf(into, "--name=%s\n", roster->names[i]);
     for (unsigned i = 0; i < roster->count; i++) {

@@ -17,6 +17,7 @@ struct roster_entry {
     char host[LIMIT_HOST_BYTES_MAX]; /* without brackets; empty: a client */
     uint16_t ports[ROSTER_PORTS];
     bool is_limited; /* a client with the rights of the token of its name */
+    bool is_moved;   /* this command has changed its host or a port */
     bool is_new;     /* this command has added or replaced it */
 };
 
