@@ -145,3 +145,11 @@ groups:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
           section: Encryption
           runbook: deploy/docs/security.md#tls
+
+      - alert: ConureClientCertificateExpires
+        expr: conure_client_certificate_expires_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: 'the certificate of a client of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          section: Client certificates
+          runbook: deploy/docs/rotation.md#client-certificates

@@ -16,6 +16,7 @@
 #include "httpd/backend/status/availability_watch.h"
 #include "httpd/backend/status/collector.h"
 #include "httpd/backend/status/diversion.h"
+#include "httpd/backend/status/expiring.h"
 #include "httpd/backend/status/figures.h"
 #include "httpd/backend/status/liveness.h"
 #include "httpd/backend/status/slow.h"
@@ -129,6 +130,7 @@ static int open_server(struct front *front, struct server *server, int listen_fd
     server->front = front;
     server->count_load = figures_count_load;
     server->authorize = access_authorize;
+    server->on_certificate = expiring_on_certificate;
     server->is_still_authorized = access_is_still_valid;
     server->on_slow = slow_log;
     server->hold = refresh_hold;
@@ -204,6 +206,7 @@ void front_close(struct front *front)
     writes_refuse_unsent(front->writes);
     loop_timer_cancel(front->loop, &front->upgrade.pause);
     loop_timer_cancel(front->loop, &front->diversion.timer);
+    loop_timer_cancel(front->loop, &front->expiring_timer);
 }
 
 void front_free(struct front *front)

@@ -92,6 +92,7 @@ struct front {
     struct collector *collector;
     struct liveness *liveness;
     struct diversion diversion;
+    struct loop_timer expiring_timer;       /* status/expiring.h */
     struct node_state node_state;           /* the newest of raftd; zeros: there is none yet */
     struct availability_reply availability; /* the newest of raftd (availability_watch.h) */
     struct rpc *availability_rpc;           /* waits in raftd until there is news */

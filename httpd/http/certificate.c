@@ -243,6 +243,11 @@ gnutls_certificate_credentials_t certificate_credentials(const struct certificat
     return certificate->credentials;
 }
 
+bool certificate_equals(const struct certificate *certificate, gnutls_x509_crt_t other)
+{
+    return gnutls_x509_crt_equals(certificate->leaf, other);
+}
+
 void certificate_release(struct certificate *certificate)
 {
     if (!certificate || --certificate->users)
@@ -271,12 +276,17 @@ int certificate_open(const struct config *config, struct error *error)
     return code || !certificate_clients_need_one() ? code : read_newest(read_authorities, error);
 }
 
-int certificate_days_left(void)
+int certificate_days_until(int64_t expires_s, int64_t now_s)
 {
-    int64_t left_s = certificate_expires_s() - (int64_t)time(NULL);
-    if (!certificate_is_used() || left_s >= CERTIFICATE_WARNING_DAYS * DAY_S)
+    int64_t left_s = expires_s - now_s;
+    if (left_s >= CERTIFICATE_WARNING_DAYS * DAY_S)
         return -1;
     return left_s > 0 ? (int)(left_s / DAY_S) : 0;
+}
+
+int certificate_days_left(void)
+{
+    return certificate_is_used() ? certificate_days_until(certificate_expires_s(), time(NULL)) : -1;
 }
 
 static void on_day(void *context)

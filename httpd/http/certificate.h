@@ -30,6 +30,8 @@ const char *certificate_expiring(void);
 /* The days until then, or -1 if there are more than CERTIFICATE_WARNING_DAYS or HTTPS is not used. */
 #define CERTIFICATE_WARNING_DAYS 14
 int certificate_days_left(void);
+/* The same for any certificate. */
+int certificate_days_until(int64_t expires_s, int64_t now_s);
 /* From now on, logs a warning once a day if the certificate expires soon. */
 void certificate_watch(struct loop *loop);
 /* Whether clients need a certificate of the authorities in tls_client_ca. */
@@ -39,4 +41,5 @@ bool certificate_clients_need_one(void);
  * files are replaced in the meantime. */
 struct certificate *certificate_take(void);
 gnutls_certificate_credentials_t certificate_credentials(const struct certificate *certificate);
+bool certificate_equals(const struct certificate *certificate, gnutls_x509_crt_t other);
 void certificate_release(struct certificate *certificate);

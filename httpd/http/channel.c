@@ -245,20 +245,26 @@ static bool read_name(gnutls_x509_crt_t certificate, char *into, size_t bytes_ma
            strlen(escaped) == length && unescape_name(escaped, into, bytes_max);
 }
 
-void channel_name_client(const struct channel *channel, char *ret_name, size_t bytes_max)
+struct channel_client channel_read_client(const struct channel *channel, char *ret_name,
+                                          size_t bytes_max)
 {
     unsigned count = 0;
+    struct channel_client client = {0};
     gnutls_x509_crt_t certificate;
     const gnutls_datum_t *chain = channel->tls && certificate_clients_need_one()
                                       ? gnutls_certificate_get_peers(channel->tls->session, &count)
                                       : NULL;
     ret_name[0] = '\0';
     if (!chain || !count || gnutls_x509_crt_init(&certificate))
-        return;
-    if (gnutls_x509_crt_import(certificate, chain, GNUTLS_X509_FMT_DER) ||
-        !read_name(certificate, ret_name, bytes_max))
-        ret_name[0] = '\0';
+        return client;
+    if (!gnutls_x509_crt_import(certificate, chain, GNUTLS_X509_FMT_DER)) {
+        client.expires_s = gnutls_x509_crt_get_expiration_time(certificate);
+        client.is_own = certificate_equals(channel->tls->certificate, certificate);
+        if (!read_name(certificate, ret_name, bytes_max))
+            ret_name[0] = '\0';
+    }
     gnutls_x509_crt_deinit(certificate);
+    return client;
 }
 
 void channel_end(struct channel *channel)

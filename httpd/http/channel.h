@@ -32,8 +32,14 @@ bool channel_greets_by_sending(const struct channel *channel);
 /* DISTRUST_NONE if the client has a certificate that this node trusts, or needs none. *ret_is_limited:
  * that certificate has only the purpose of proto/contracts/limited_purpose.h. */
 enum distrust channel_check_client(const struct channel *channel, bool *ret_is_limited);
-/* The last common name in the client's certificate, trusted or not. "": there is none, or it is longer. */
-void channel_name_client(const struct channel *channel, char *ret_name, size_t bytes_max);
+struct channel_client {
+    int64_t expires_s; /* since 1970; 0: it has no certificate */
+    bool is_own;       /* it is this node's tls_cert */
+};
+/* Reads the client's certificate, trusted or not. The name is its last common name. "": there is none, or
+ * it is longer. */
+struct channel_client channel_read_client(const struct channel *channel, char *ret_name,
+                                          size_t bytes_max);
 
 /* 0: the client has sent everything. */
 ssize_t channel_receive(struct channel *channel, void *into, size_t bytes_max);

@@ -33,8 +33,9 @@ struct connection {
     bool is_ready; /* it is in the server's list `ready` */
     enum connection_state state;
     struct admission_place place;
-    bool has_served; /* at least one request */
-    bool is_trusted; /* the client's certificate was checked */
+    bool has_served;               /* at least one request */
+    bool is_trusted;               /* the client's certificate was checked */
+    int64_t certificate_expires_s; /* of that one; 0: it is not watched */
     struct request_credentials credentials;
 
     struct channel channel;

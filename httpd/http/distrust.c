@@ -2,6 +2,7 @@
 
 #include "common/logger.h"
 #include "httpd/http/limits.h"
+#include "proto/contracts/reasons.h"
 
 #include <gnutls/gnutls.h>
 
@@ -34,6 +35,14 @@ enum distrust distrust_of(unsigned status)
 const char *distrust_reason(enum distrust cause)
 {
     return causes[cause].reason;
+}
+
+int distrust_describe(enum distrust cause, struct problem *problem)
+{
+    problem_set(problem, HTTP_FORBIDDEN, sentence_certificate_refused, distrust_reason(cause));
+    problem->code =
+        cause > DISTRUST_UNKNOWN_CA ? reason_certificate_flawed : reason_certificate_refused;
+    return HTTP_FORBIDDEN;
 }
 
 void distrust_log(enum distrust cause, const char *address, const char *name, uint64_t now_ms)

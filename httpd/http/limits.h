@@ -178,6 +178,12 @@
 #define HTTPD_WRONG_TOKENS_MS 10000u
 /* Addresses that are counted at the same time. Further ones replace the oldest. */
 #define HTTPD_WRONG_ADDRESSES_MAX 256u
+/* Clients with a certificate that expires soon (backend/status/expiring.h). Of more, those that expire first are
+ * reported. A client without a connection is forgotten after an hour, because it may have moved to
+ * another address or node. A review looks at all connections, and writes at most one line to the log. */
+#define HTTPD_EXPIRING_MAX 16u
+#define HTTPD_EXPIRING_KEEP_S 3600
+#define HTTPD_EXPIRING_REVIEW_MS 5000u
 /* Refusals that the audit log contains for each second. Further ones are only counted. */
 #define HTTPD_AUDIT_REFUSALS_MAX 20u
 /* A request that takes this long is logged (backend/status/slow.h), but only so many in each period.

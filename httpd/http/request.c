@@ -4,7 +4,6 @@
 #include "common/wire.h"
 #include "httpd/http/connection.h"
 #include "httpd/http/stream.h"
-#include "proto/contracts/reasons.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -354,13 +353,10 @@ static int refuse_client(const struct request *request, enum distrust cause,
                          struct problem *problem)
 {
     char address[INET6_ADDRSTRLEN], name[128];
-    channel_name_client(&request->connection->channel, name, sizeof(name));
+    (void)channel_read_client(&request->connection->channel, name, sizeof(name));
     distrust_log(cause, request_address(request, address), name,
                  loop_now_ms(request->server->loop));
-    problem_set(problem, HTTP_FORBIDDEN, sentence_certificate_refused, distrust_reason(cause));
-    problem->code =
-        cause > DISTRUST_UNKNOWN_CA ? reason_certificate_flawed : reason_certificate_refused;
-    return HTTP_FORBIDDEN;
+    return distrust_describe(cause, problem);
 }
 
 /* The target is not decoded yet, so only the plain spelling of the path counts. */
@@ -388,7 +384,10 @@ static int check_client(const struct request *request, struct problem *problem)
         return 0;
     if (cause)
         return refuse_client(request, cause, problem);
-    channel_name_client(&connection->channel, name, sizeof(connection->credentials.certificate));
+    struct channel_client client = channel_read_client(&connection->channel, name,
+                                                       sizeof(connection->credentials.certificate));
+    if (client.expires_s)
+        request->server->on_certificate(request, client);
     connection->credentials.name_bytes = 0;
     connection->is_trusted = true;
     return 0;

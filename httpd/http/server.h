@@ -12,6 +12,7 @@
 #include "httpd/http/admission.h"
 #include "httpd/http/budget.h"
 #include "httpd/http/busy_request.h"
+#include "httpd/http/channel.h"
 #include "httpd/http/metrics.h"
 #include "httpd/http/route.h"
 #include "httpd/http/share.h"
@@ -66,6 +67,8 @@ struct server {
     /* Finds out who the client is and whether it may use the route. Returns 0, or the status in
      * `problem`. */
     int (*authorize)(struct request *request, struct problem *problem);
+    /* For the first request of a connection whose client has a trusted certificate. */
+    void (*on_certificate)(const struct request *request, struct channel_client client);
     /* false: `authorize` must be asked again. */
     bool (*is_still_authorized)(const struct request *request);
     busy_count_fn *count_load; /* may be NULL */

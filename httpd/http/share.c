@@ -86,6 +86,7 @@ static void clear(struct share_part *part)
     __atomic_store_n(&part->is_accepting, 0, __ATOMIC_RELEASE);
     memset(&part->figures.now, 0, sizeof(part->figures.now));
     memset(part->clients, 0, sizeof(part->clients));
+    memset(part->expiring, 0, sizeof(part->expiring));
 }
 
 static enum share_kind own_kind(void)
@@ -143,6 +144,11 @@ struct share_part *share_own(void)
     if (!share)
         share_open(SHARE_HTTPD); /* in tests */
     return &share->parts[own];
+}
+
+struct share_part *share_next(const struct share_part *part)
+{
+    return next_part(part, SHARE_ALL);
 }
 
 void share_forget_ended(void)

@@ -53,6 +53,16 @@ enum share_mark {
     SHARE_MARKS
 };
 
+/* For backend/status/expiring.h. */
+struct expiring_client {
+    char name[64 + 1]; /* needs no escapes in quotes */
+    struct in6_addr address;
+    int64_t expires_s;   /* 0: the record is free */
+    int64_t connected_s; /* when it last opened a connection */
+    int64_t seen_s;      /* when it last had one */
+    int64_t logged_s;
+};
+
 struct share_part {
     struct {
         uint64_t cluster, revision;
@@ -64,6 +74,8 @@ struct share_part {
     struct share_figures figures;
     struct attempts attempts;
     struct busy busy;
+    struct expiring_client expiring[HTTPD_EXPIRING_MAX];
+    struct expiring_client renewed[HTTPD_EXPIRING_MAX]; /* such clients, with later certificates */
     struct pool_client clients[POOL_CLIENTS_MAX];
 };
 
@@ -71,6 +83,8 @@ struct share_part {
  * earlier process had when it was killed. */
 void share_open(enum share_kind kind);
 struct share_part *share_own(void);
+/* The parts of all processes, only for reading: the first one after NULL, and NULL after the last. */
+struct share_part *share_next(const struct share_part *part);
 /* Whether several predecessors of this process have ended by themselves, each soon after its start. */
 bool share_is_crash_loop(void);
 /* Clears the parts of processes that have ended without doing so, and will perhaps not be started again.

@@ -4,7 +4,9 @@
 #include "httpd/report/exposition.h"
 
 #include "httpd/api/former_names.h"
+#include "httpd/backend/auth/access.h"
 #include "httpd/backend/daemons/rpc.h"
+#include "httpd/backend/status/expiring.h"
 #include "httpd/backend/status/figures.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/metrics.h"
@@ -371,6 +373,27 @@ static void put_clients(struct buffer *into, const struct totals *totals)
                    (unsigned long long)certificate_expires_s());
 }
 
+/* A common name may be that of a token or a user, which not every client may know. Without names,
+ * there is one sample for the certificate that expires first. */
+static void put_expiring(struct buffer *into, bool has_names)
+{
+    static const char name[] = "conure_client_certificate_expires_timestamp_seconds";
+    struct expiring_client clients[HTTPD_EXPIRING_MAX];
+    unsigned count = expiring_list(clients);
+    put_head(into, name, "When a client's certificate expires, if it is in use and that is soon.");
+    for (unsigned i = 0; i < count; i++) {
+        char address[INET6_ADDRSTRLEN];
+        if (has_names)
+            buffer_printf(into, "%s{name=\"%s\",address=\"%s\"} %lld\n", name, clients[i].name,
+                          request_format_address(&clients[i].address, address),
+                          (long long)clients[i].expires_s);
+        else if (clients[i].expires_s < clients[0].expires_s)
+            clients[0] = clients[i];
+    }
+    if (count && !has_names)
+        prometheus_sample(into, name, "", (uint64_t)clients[0].expires_s);
+}
+
 /* ---- processes ---- */
 
 /* Puts one line for each daemon that has answered. */
@@ -433,7 +456,7 @@ static void put_former_names(struct buffer *into)
     buffer_free(&repeated);
 }
 
-char *exposition_render(const struct front *front, const struct node_status *node)
+char *exposition_render(const struct front *front, const struct node_status *node, bool has_names)
 {
     struct buffer text = {0};
     static struct totals totals;
@@ -454,6 +477,8 @@ char *exposition_render(const struct front *front, const struct node_status *nod
     if (node->storaged_up && front->config->backup_dir[0])
         put_figures(&text, &node->store.archive, archive_figures, COUNT(archive_figures));
     put_clients(&text, &totals);
+    if (certificate_is_used())
+        put_expiring(&text, has_names);
     put_head(&text, "conure_http_connections_max", "Limit of client connections.");
     prometheus_sample(&text, "conure_http_connections_max", "",
                       front->server.admission.regular_max);
@@ -465,7 +490,7 @@ char *exposition_render(const struct front *front, const struct node_status *nod
 
 static void answer(struct request *request, const struct node_status *node)
 {
-    char *text = exposition_render(request->front, node);
+    char *text = exposition_render(request->front, node, access_may_read_all(request));
     request_answer(request, HTTP_OK, reply_typed(text, PROMETHEUS_TYPE));
 }
 

@@ -6,6 +6,7 @@
 #include "httpd/api/former_names.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/hash_access.h"
+#include "httpd/backend/status/expiring.h"
 #include "httpd/http/certificate.h"
 #include "httpd/http/reply.h"
 #include "httpd/http/share.h"
@@ -16,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 /* ---- JSON ---- */
 
@@ -372,19 +374,35 @@ static void render_check(struct buffer *into, const char *name, const struct che
         buffer_printf(into, "[+] %s ok\n", name);
 }
 
-static char *render_checks(const struct check checks[CHECKS_COUNT], bool has_codes)
+static void render_warning(struct buffer *into, const char *name, const struct reason *reason,
+                           bool has_code)
 {
+    buffer_printf(into, "[!] %s%s%s: %s\n", name, has_code ? " " : "", has_code ? reason->code : "",
+                  reason->text);
+}
+
+/* The probe is public, so only the admin socket gets the names of clients. */
+static char *render_checks(const struct check checks[CHECKS_COUNT], const struct request *request)
+{
+    bool has_codes = uri_find(&request->uri, "codes");
+    struct expiring_client clients[HTTPD_EXPIRING_MAX];
     struct buffer text = {0};
+    struct reason expiry;
     for (unsigned i = 0; i < CHECKS_COUNT; i++)
         render_check(&text, checks[i].name, &checks[i], has_codes);
     for (unsigned i = 0; i < CHECKS_COUNT; i++)
         if (former_name(checks[i].name))
             render_check(&text, former_name(checks[i].name), &checks[i], has_codes);
     if (certificate_days_left() >= 0) {
-        struct reason expiry;
         reason_set(&expiry, BECAUSE(certificate_expires), certificate_days_left());
-        buffer_printf(&text, "[!] certificate%s%s: %s\n", has_codes ? " " : "",
-                      has_codes ? expiry.code : "", expiry.text);
+        render_warning(&text, "certificate", &expiry, has_codes);
+    }
+    for (unsigned i = request->server->is_admin ? expiring_list(clients) : 0; i--;) {
+        char address[INET6_ADDRSTRLEN];
+        reason_set(&expiry, BECAUSE(client_certificate_expires), clients[i].name,
+                   request_format_address(&clients[i].address, address),
+                   certificate_days_until(clients[i].expires_s, time(NULL)));
+        render_warning(&text, "client_certificate", &expiry, has_codes);
     }
     buffer_append(&text, "", 1);
     return (char *)text.bytes;
@@ -401,8 +419,7 @@ static void answer_ready(struct request *request, const struct node_status *node
             failed = &checks[i];
     unsigned status = failed ? HTTP_SERVICE_UNAVAILABLE : HTTP_OK;
     if (uri_find(&request->uri, "verbose")) {
-        request_answer(request, status,
-                       reply_text(render_checks(checks, uri_find(&request->uri, "codes"))));
+        request_answer(request, status, reply_text(render_checks(checks, request)));
     } else if (!failed) {
         request_answer(request, status, reply_ok());
     } else {

@@ -10,5 +10,6 @@
 #pragma once
 
 #define CLIENT_HEADER "Sec-Conure-Client"
+#define CLIENT_HEADER_SHELL "conure-repl"
 #define CLIENT_HEADER_NODE "conure-raftd"
 #define CLIENT_HEADER_PROVES CLIENT_HEADER_NODE " "

@@ -116,7 +116,7 @@ static bool exchange_prepare(struct exchange *exchange)
     exchange->headers = curl_slist_append(NULL, "Expect:"); /* do not wait for 100 Continue */
     if (!exchange->headers ||
         !curl_slist_append(exchange->headers, "Content-Type: application/octet-stream") ||
-        !curl_slist_append(exchange->headers, CLIENT_HEADER ": conure-repl"))
+        !curl_slist_append(exchange->headers, CLIENT_HEADER ": " CLIENT_HEADER_SHELL))
         return false;
     return prepare_transfer(curl, exchange->headers) &&
            prepare_transfer(exchange->probe_model, exchange->headers) &&

@@ -285,6 +285,8 @@ test('reload', find_program('operation/reload.py'), suite: 'integration', timeou
 
 test('init_cluster', find_program('operation/init_cluster.py'), suite: ['integration', 'quick'], timeout: 300,
   depends: binaries, args: [meson.project_build_root(), 'Files', 'Running', 'Settings'])
+test('client_expiry', find_program('operation/init_cluster.py'), suite: 'integration', timeout: 300,
+  depends: binaries, args: [meson.project_build_root(), 'Expiry'])
 test('init_with_previous', find_program('../release/previous_release.sh'), suite: ['nightly', 'faults'], timeout: 1800,
   depends: binaries,
   args: [meson.project_build_root(), files('operation/init_cluster.py'), meson.project_build_root(), 'Previous'])

@@ -78,6 +78,8 @@ static const struct advice
         THEN "The node creates it as soon as the cluster accepts writes."},
     for_let_it_stop = {LOG, THEN "Wait until the node has stopped."},
     for_renew = {"security.md#tls", THEN "Replace the certificate."},
+    for_renew_client = {"rotation.md#client-certificates", THEN "Give that client a new certificate, and "
+        "make it reconnect."},
     for_unknown = {NEW_NODE, ""};
 /* clang-format on */
 

@@ -258,7 +258,7 @@ WITHOUT_ROW = {
     "the node has no other member to send its clients to": "founding seed_is_rival still_a_member",
     "it concerns the whole cluster, so no node is better": "quorum_without_data awaits_token awaits_upgrade",
     "it ends by itself": "shutting_down",
-    "the node serves as usual": "certificate_expires",
+    "the node serves as usual": "certificate_expires client_certificate_expires",
     "it is another sentence for the state of a row without a leader": "election no_leader awaits_leader",
     "it is another sentence for the state of storaged_frozen": "awaits_storaged leader_without_storaged",
     "it is another sentence for the state of emptied": "learning",

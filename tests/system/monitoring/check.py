@@ -52,6 +52,7 @@ INVENTED = {
     "ConureRepaired": [("conure_repairs{%s}" % NODE, "1+0x400")],
     "ConureBackupIncomplete": [("conure_backup_timestamp_seconds{%s}" % NODE, "1+0x400")],
     "ConureCertificateExpires": [("conure_certificate_expires_timestamp_seconds{%s}" % NODE, "86400+0x400")],
+    "ConureClientCertificateExpires": [("conure_client_certificate_expires_timestamp_seconds{%s}" % NODE, "86400+0x400")],
 }
 
 

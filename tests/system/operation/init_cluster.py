@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """conure-launch init, the clusters that it describes, and the settings of the shell.
 
-usage: init_cluster.py BUILD Files Running Settings
+usage: init_cluster.py BUILD Files Running Expiry Settings
        previous_release.sh BUILD init_cluster.py BUILD Previous
 """
 import fcntl
+import http.client
 import http.server
 import json
 import os
@@ -18,6 +19,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 
 from support.lib.http_client import exchange, request
@@ -223,6 +225,51 @@ class Files(Case):
                 self.assertIn(content, (after[path], after.get(path.replace("/", f"/old/{number}/", 1))), path)
         self.assertIn('server: ["https://h:8081", "https://[fd00::3]:8081"]', (self.admin / "shell.yaml").read_text())
 
+    def test_replace_keeps_what_was_added(self):
+        self.init(*THREE, "--etcd")
+        config = self.cluster / "n1/conuredb.yaml"
+        edited = config.read_text().replace('"{state_dir}"', "/srv/db").replace('":2379"', '"10.0.0.1:2379"')
+        edited = f"---\n{edited}\n# Ask Zoë.\nhttp_hosts:\n- a.example  # the proxy\n- b.example\n\"audit\" : writes\n"
+        edited += "raft_advertise_addr: 192.0.2.1:7001\n"
+        for begin, line_break, end in ("", "\n", "\n"), ("\ufeff", "\r\n", ""), ("", "\n", "\n...\n"):
+            config.write_text(begin + edited.rstrip().replace("\n", line_break) + end, "utf-8", newline="")
+            self.assertNotIn("other settings", self.init("--replace", "n1"))
+            self.assertEqual(config.read_bytes(), edited.replace("\n", line_break).encode())
+
+        seeds = "seeds:  # all three\n  - https://10.0.0.1:8081\n# the second\n  - https://db2.example.com:8081\n"
+        config.write_text(re.sub("seeds: .*\n", seeds, edited), "utf-8", newline="\r\n")
+        self.init("--add", "--client", "kube")
+        advice = self.init("--replace", "n1=10.0.0.9")
+        self.assertIn('n1/conuredb.yaml: set etcd_addr: ":2379"', advice)
+        self.assertIn("n1/conuredb.yaml: removed raft_advertise_addr: 192.0.2.1:7001\n", advice)
+        text = config.read_bytes().decode()
+        self.assertNotRegex(text, r"10\.0\.0\.1|192\.0\.2\.1|[^\r]\n|- https")
+        for kept in ("data_dir: /srv/db", "# all three", "# the second", "- a.example  # the proxy\r\n- b.example",
+                     'raft_addr: "10.0.0.9:7001"', 'seeds: ["https://10.0.0.9:8081", ', "tls_client_ca: ", TRUST):
+            self.assertEqual(text.count(kept), 1, kept)
+        self.assertIn("/srv/db", self.run_program("conure-launch", "--config", config, "ready", code=1))
+
+    def test_replace_refuses_a_file_that_it_cannot_keep(self):
+        self.init(*THREE)
+        for content, reason, code in (
+                (b'{"node_id": "n1"}', "first column", 2), (b"--- {node_id: n1}", "first column", 2),
+                (b"  node_id: n1\n", "first column", 2), ("node_id: n1".encode("utf-16"), "UTF-8", 2),
+                (b"#" * (1 << 20) + b"\n", "cannot read n1/conuredb.yaml", 1)):
+            (self.cluster / "n1/conuredb.yaml").write_bytes(content)
+            self.refuse("cluster --replace n1", reason, code=code)
+
+    def test_other_commands_keep_what_was_added(self):
+        self.init(*THREE)
+        config, shell = self.cluster / "n1/conuredb.yaml", self.admin / "shell.yaml"
+        edited = config.read_text() + "audit: writes\n"
+        config.write_text(edited)
+        shell.write_text(shell.read_text().replace("admin.token", "~/mine.token  # not the first one"))
+        for words in "--add n4=h --client kube", "--renew", "--new-ca", "--replace n2=g", "--remove n3":
+            self.init(*words.split())
+        self.assertEqual(config.read_text(), edited)
+        self.assertIn('server: ["https://10.0.0.1:8081", "https://g:8081", "https://h:8081"]\ncacert: ca.pem\n'
+                      "token_file: ~/mine.token  # not the first one\ncert: client.pem\n", shell.read_text())
+
     def test_service_keeps_its_data_in_var(self):
         prefix = ["unshare", "--map-root-user", "--mount", "sh", "-ec"]
         mounts = "mount -t tmpfs none /etc; mount -t tmpfs none /var/lib; "
@@ -418,6 +465,62 @@ class Running(Nodes):
         self.start("n4")
         self.wait_for_voters()
         self.assertEqual(self.etcdctl("n4", "get", "failover"), "failover\nyes\n")
+
+
+class Expiry(Nodes):
+    METRIC = "conure_client_certificate_expires_timestamp_seconds"
+
+    def samples(self, token):
+        page = request(self.http["n1"], "GET /metrics", token, context=self.context(self.admin))[1]
+        return re.findall(rf"^{self.METRIC}(\S*) \d+$", page.decode(), re.M)
+
+    def context_until(self, name, end_s):
+        """Only openssl ca takes a time instead of days."""
+        key = self.admin / "client.key"
+        (self.folder / "index").touch()
+        (self.folder / "ca.conf").write_text("[own]\ndatabase=index\nserial=serial\npolicy=any\n[any]\nCN=supplied\n")
+        self.run_program("openssl", "req", "-new", "-key", key, "-subj", f"/CN={name}", "-out", "request")
+        self.run_program("openssl", "ca", "-batch", "-config", "ca.conf", "-name", "own", "-md", "sha256",
+                         "-rand_serial", "-cert", self.admin / "ca.pem", "-keyfile", self.admin / "ca.key",
+                         "-in", "request", "-outdir", ".",
+                         "-enddate", time.strftime("%Y%m%d%H%M%SZ", time.gmtime(end_s)), "-out", f"{name}.pem")
+        context = ssl.create_default_context(cafile=self.admin / "ca.pem")
+        context.load_cert_chain(self.folder / f"{name}.pem", key)
+        return context
+
+    def test_warning_lasts_from_use_to_renewal(self):
+        self.init(self.place("n1", "127.0.0.1"), "--etcd", "--mtls")
+        self.init("--add", "--limited-client", "shop", "--limited-client", "unused", "--days", "2")
+        self.init("--replace", "n1", "--days", "2")  # raftd uses this certificate, but is no client
+        self.start("n1")
+        self.wait_for_voters()
+        admin = (self.admin / "admin.token").read_text().strip()
+        scraper = self.shell("token", "create", "prometheus", "--read", "prometheus/").strip()
+        self.shell("token", "create", "shop", "--read", "shop/")
+        self.assertEqual(self.samples(admin), [])
+
+        context = self.context_until("quiet", time.time() + 14 * 86400 + 3)  # too late for a warning at its request
+        connection = http.client.HTTPSConnection(self.http["n1"], context=context)
+        self.addCleanup(connection.close)
+        connection.request("GET", "/watch?prefix=a", headers={"Authorization": f"Bearer {admin}"})
+        self.assertEqual(connection.getresponse().status, 200)
+        wait_for("shop can read", lambda: self.etcdctl_as("cluster/shop/client", "get shop/a", code=None) == "")
+
+        quiet, shop = ('{name="%s",address="127.0.0.1"}' % name for name in ("quiet", "shop"))
+        wait_for("both have a sample", lambda: sorted(self.samples(admin)) == [quiet, shop])
+        line = 'event=client_certificate_expires days_left=1 name="shop" address=127.0.0.1'
+        wait_for("the log warns", lambda: line in self.nodes["n1"].output())
+        doctor = subprocess.run([BUILD / "conure-launch", "--config", self.homes["n1"] / "conuredb.yaml", "doctor"],
+                                capture_output=True, text=True, check=False)
+        self.assertIn('"shop" at 127.0.0.1 expires in 1 days', doctor.stdout)
+        self.assertEqual(self.samples(scraper), [""])
+        self.assertNotIn(b"shop", request(self.http["n1"], "GET /readyz?verbose", context=self.context(self.admin))[1])
+
+        self.init("--renew")
+        renewed = self.context(self.cluster / "shop")
+        self.assertEqual(request(self.http["n1"], "GET /kv/shop/a", context=renewed)[0], 404)
+        wait_for("only the other one remains", lambda: self.samples(admin) == [quiet])
+        self.assertEqual(self.nodes["n1"].output().count(line), 1)
 
 
 class Previous(Nodes):

@@ -7,6 +7,7 @@ foreach path : [
   'http/test_chunks',
   'test_condition',
   'test_rpc',
+  'test_expiring',
   'test_exposition',
   'test_fields',
   'test_gather',

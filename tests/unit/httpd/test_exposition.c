@@ -39,7 +39,7 @@ static void render(void)
     strcpy(config.backup_dir, "/backups");
     node.store.archive = (struct archive_status){.is_healthy = true, .index = 5, .time_ms = 1500};
     node.store.process = (struct process){.restarts = 4, .disk_free_bytes = 5};
-    text = exposition_render(&front, &node);
+    text = exposition_render(&front, &node, true);
 }
 
 static bool has(const char *line)
@@ -95,7 +95,7 @@ START_TEST(test_exposition_without_daemons_leaves_their_figures_out)
     render();
     free(text);
     node.raftd_up = node.storaged_up = false;
-    text = exposition_render(&front, &node);
+    text = exposition_render(&front, &node, true);
     ck_assert(has("conure_daemon_up{daemon=\"raftd\"} 0"));
     ck_assert_ptr_null(strstr(text, "conure_raft_"));
     ck_assert_ptr_null(strstr(text, "conure_store_"));

@@ -244,7 +244,7 @@ static void expect_name(const char *subject, bool needs_certificate, const char 
     pair_open(&pair, SERVED);
     ck_assert_int_eq(pair_finish_greeting(&pair), 0);
     ck_assert_int_eq(channel_check_client(&pair.server, &(bool){false}), DISTRUST_NONE);
-    channel_name_client(&pair.server, name, sizeof(name));
+    (void)channel_read_client(&pair.server, name, sizeof(name));
     ck_assert_str_eq(name, expected);
     pair_close(&pair);
     ck_assert_int_eq(unlink(path) | unlink(key), 0);
