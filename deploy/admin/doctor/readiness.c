@@ -117,8 +117,13 @@ static void take_line(struct doctor *doctor, char *line, bool is_first)
     doctor->is_outside = doctor->is_outside || !strcmp(name, "membership");
     if (advice->write)
         advice->write(doctor->config, written, sizeof(written));
-    finding_problem(advice->section, "%s%s%s", name, reason,
-                    advice->write ? written : advice->text);
+    /* Some clients always have certificates that last only days, and their nodes are healthy. */
+    if (advice == &for_renew_client)
+        finding_warning("%s%s%s" THEN "See deploy/docs/%s in the manual.", name, reason,
+                        advice->text, advice->section);
+    else
+        finding_problem(advice->section, "%s%s%s", name, reason,
+                        advice->write ? written : advice->text);
 }
 
 /* A node that has just been started gets a moment to open its sockets and to ask its seeds. */

@@ -512,7 +512,7 @@ class Expiry(Nodes):
         wait_for("the log warns", lambda: line in self.nodes["n1"].output())
         doctor = subprocess.run([BUILD / "conure-launch", "--config", self.homes["n1"] / "conuredb.yaml", "doctor"],
                                 capture_output=True, text=True, check=False)
-        self.assertIn('"shop" at 127.0.0.1 expires in 1 days', doctor.stdout)
+        self.assertRegex(doctor.stdout, r'\[!\] .*"shop" at 127.0.0.1 expires in 1 days')
         self.assertEqual(self.samples(scraper), [""])
         self.assertNotIn(b"shop", request(self.http["n1"], "GET /readyz?verbose", context=self.context(self.admin))[1])
 
