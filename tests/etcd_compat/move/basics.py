@@ -92,6 +92,7 @@ def move(stores, load):
     command.hold_at("hint")
     load.each_operation()  # only the drain brings these writes
     assert command.finish() == MOVED
+    assert int(command.last(r"paused for (\d+) ms")) < 10_000, "the first election has waited for STABLE_LEADER"
 
     def put_as_app(key):
         try:

@@ -29,6 +29,7 @@ from etcd_compat.move.stores import START, STOP, Stores, eventually
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
 FAST = "--heartbeat-interval=20", "--election-timeout=200"
 STANDBY = f"{BUILD}/conure-launch standby --config {{name}}.yaml"
+NOBODY = 65534
 VALUE = b"the value in etcd"
 
 
@@ -109,6 +110,8 @@ class Refusals(Case):
 
     def test_certificates(self) -> None:
         pki = Pki(self.stores.folder, HOSTS)
+        self.refuse("standbys", "only one of n0 and n2 uses TLS",
+                    f"--tls-cert={pki.server_cert} --tls-key={pki.server_key}")
         for node in self.nodes:
             node.settings |= pki.settings() | {"seeds": [f"https://{each.http}" for each in self.nodes]}
             node.command()
@@ -158,6 +161,10 @@ class AfterTheStop(Case):
             self.check_moved(2)
         self.check_moved()
 
+        self.stores.call(self.stores.conure, "Put", key=b"first")
+        self.nodes[0].kill()
+        self.assertEqual(self.stores.call(self.stores.conure, "Range", key=b"first").count, 1)
+
     def test_stop_hangs(self) -> None:
         hang = "[ {name} != n2 ] || while [ -e n2.yaml ]; do sleep 0.1; done"
         command = self.stores.move("--yes", stop=f"{STOP}; {hang}")
@@ -173,6 +180,11 @@ class AfterTheStop(Case):
         self.assertNotIn("rename", self.check(self.stores.move("--yes"), UNCHANGED, "may be the only current data"))
         self.assertTrue(self.stores.insist(self.etcd, is_fenced))
         self.assertEqual(len(self.copies()), 3)
+
+    def give_away(self, folder: pathlib.Path, user: int) -> None:
+        """As systemd does before it starts a node."""
+        for path in [folder, *folder.rglob("*")] if os.geteuid() == 0 else []:
+            os.chown(path, user, user)
 
     def test_way_back(self) -> None:
         """One node has started, but has no quorum."""
@@ -192,7 +204,9 @@ class AfterTheStop(Case):
         self.assertEqual(len(self.copies()), 3)
         self.check(self.stores.move("--undo", standby=on_n2("false")), 0, "is lifted", "may still have a copy")
         self.assertEqual(self.copies(), ["n2"])
+        self.give_away(self.nodes[2].data, NOBODY)
         self.undo(command, 0, "etcd has no fence")
+        self.give_away(self.nodes[2].data, 0)
         self.check(self.stores.move("--yes", stop="exit 1"), UNCHANGED, "still accepts connections")
         self.check_unmoved()
 
@@ -229,6 +243,23 @@ class Slow(Case):
         os.kill(self.stores.standby_pid(2), signal.SIGSTOP)
         self.check(command, UNCHANGED, "the standby of n2 has been silent for 10 s")
         self.check_unmoved()
+
+    def test_stalled_copy(self) -> None:
+        command = self.stores.move("--yes")
+        command.hold_at("drain")
+        os.kill(int((self.nodes[2].data / "restoring/run/storaged.lock").read_text()), signal.SIGSTOP)
+        self.check(command, UNCHANGED, "the standby of n2 has not answered within 10 s")
+        self.check_unmoved()
+
+    def test_standbys_stop_waiting(self) -> None:
+        command = self.stores.move("--yes", stop="true")
+        command.hold_at("confirm")
+        command.child.kill()
+        for index in range(3):
+            pid = self.stores.standby_pid(index)
+            wait_for("the standby has ended", lambda: not os.path.exists(f"/proc/{pid}/cwd"))
+        self.assertEqual(len(self.copies()), 3)
+        self.assertEqual(list(self.stores.folder.glob("*.start")), [])
 
     def test_login_hangs(self) -> None:
         self.check(self.stores.move("--yes", standby=on_n2("sleep 1000")), UNCHANGED, "n2 has been silent for 30 s")

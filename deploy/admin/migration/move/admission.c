@@ -2,6 +2,7 @@
 
 #include "common/entropy.h"
 #include "deploy/admin/base/findings.h"
+#include "deploy/admin/base/url.h"
 
 #include <stdio.h>
 
@@ -54,6 +55,9 @@ static void compare(const struct crew *crew, const struct dialog_card *cards, un
         }
     if (memcmp(cards[0].key_hash, cards[last].key_hash, sizeof(cards->key_hash)) != 0)
         PROBLEM("%s and %s have different cluster keys" THEN "Copy one cluster_key_file to all.",
+                first, name);
+    if (url_is_https(cards[0].founder.http_url) != url_is_https(founder->http_url))
+        PROBLEM("only one of %s and %s uses TLS" THEN "Set tls_cert on all nodes, or on none.",
                 first, name);
     if (cards[0].seeds_checksum != cards[last].seeds_checksum)
         PROBLEM("%s and %s have different seeds" THEN "List all nodes in the seeds of each.", first,
