@@ -17,7 +17,7 @@ import unittest
 from typing import Any
 
 from support.lib.cluster import HOSTS
-from support.lib.node import new_secret
+from support.lib.node import Node, new_secret
 from support.lib.pki import Pki, self_signed
 from support.lib.process import frozen
 from support.lib.testing import run_tests
@@ -107,6 +107,12 @@ class Refusals(Case):
         self.assertIn("rename the directory", self.refuse("data_dir", f"{last.data} contains the data of a node"))
         self.stores.call(self.etcd, "Alarm", action="ACTIVATE", memberID=1, alarm="CORRUPT")
         self.assertNotIn("rename", self.refuse("data_dir", "may be the only current data"))
+
+    def test_seed_of_a_running_cluster(self) -> None:
+        with Node(BUILD, cluster_key_file=self.nodes[0].settings["cluster_key_file"]) as rehearsal:
+            rehearsal.put("key", "of a rehearsal")
+            self.check(self.stores.move("--yes", f"--seeds={rehearsal.url}"), UNCHANGED, "would create a second one")
+        self.check_unmoved()
 
     def test_certificates(self) -> None:
         pki = Pki(self.stores.folder, HOSTS)
