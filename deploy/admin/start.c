@@ -146,7 +146,10 @@ static int prepare(const struct config *config, int fds[KINDS_COUNT], int *ret_l
     snprintf(run_path, sizeof(run_path), "%s/" DATADIR_RUN_PATH, config->data_dir);
     if (busy && (busy != -EADDRINUSE || access(run_path, F_OK) < 0))
         return busy;
+    bool is_aside = elsewhere_is_aside(config); /* data_dir may be a relative path */
     int code = enter_and_lock(config, ret_lock_fd, error);
+    if (!code)
+        code = elsewhere_note_aside(is_aside, error);
     if (!code && busy)
         code = open_ports_after_orphans(config, fds, error);
     return code ? code : staging_repair(error);

@@ -40,6 +40,7 @@ struct formation_own {
     uint32_t voters;        /* of ORIGIN_RECOVER: in `cluster_id` */
     const char *cluster_id; /* empty: it belongs to none */
     bool is_empty;          /* as in struct seed_answer */
+    bool has_data_aside;    /* its former data lies beside data_dir, so it may only join */
     /* The seed that has belonged to a cluster with data since this node started; NULL: none. If most
      * disks are lost and the last member stops, the empty nodes must not create a new cluster. */
     const char *seen_member;

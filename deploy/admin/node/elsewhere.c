@@ -2,12 +2,14 @@
 
 #include "common/config/places.h"
 #include "common/datadir.h"
+#include "common/file.h"
 #include "common/wire.h"
 #include "deploy/admin/node/staging.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <fstab.h>
+#include <glob.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -90,4 +92,27 @@ int elsewhere_check(const struct config *config, struct error *error)
     /* The user of the service may be unable to read what root has copied there. */
     code = check_place(config, "{config_dir}/data", true, error);
     return code ? code : check_place(config, "{state_dir}", false, error);
+}
+
+bool elsewhere_is_aside(const struct config *config)
+{
+    char pattern[LIMIT_PATH_BYTES_MAX + 8];
+    glob_t found = {0};
+    bool is_aside = false;
+    int length = (int)strlen(config->data_dir);
+    while (length > 1 && config->data_dir[length - 1] == '/')
+        length--;
+    (void)snprintf(pattern, sizeof(pattern), "%.*s.old*", length, config->data_dir);
+    if (glob(pattern, GLOB_NOESCAPE, NULL, &found) == 0)
+        for (size_t i = 0; i < found.gl_pathc && !is_aside; i++)
+            is_aside = is_of_node(found.gl_pathv[i], config->node_id, true);
+    globfree(&found);
+    return is_aside;
+}
+
+int elsewhere_note_aside(bool is_aside, struct error *error)
+{
+    (void)unlink(DATADIR_ASIDE_PATH);
+    int code = is_aside ? file_replace("elsewhere.note", DATADIR_ASIDE_PATH, "", 0) : 0;
+    return code ? error_set_errno(error, code, "cannot create " DATADIR_ASIDE_PATH) : 0;
 }

@@ -267,6 +267,22 @@ class Places(Case):
         old.rename(node.data)
         self.assertEqual(node.start().get("live"), "yes")
 
+    def test_data_was_moved_aside(self) -> None:
+        first, second = self.form(2)
+        for node in first, second:
+            node.stop()
+            node.data.rename(f"{node.data}.old2")
+        for node in first.spawn(), second.spawn():
+            node.wait_until("the doubt", lambda: "former data of this node" in node.status()["unavailable_reason"])
+        first.stop()
+        shutil.rmtree(first.data)
+        self.succeeds(launch(first, "restore", self.backup))
+        self.heal(first)
+        self.assertEqual(second.get("saved"), "yes")
+        wipe(first, second)
+        shutil.rmtree(f"{first.data}.old2")
+        self.heal(first, second)  # without bootstrap_quorum: all, only the first seed decides
+
     def test_volume_is_not_mounted(self) -> None:
         node, = self.nodes(1)
         volume = self.cluster.folder / "volume"
