@@ -49,7 +49,7 @@ static const struct advice
     for_new_node = {NEW_NODE, "", LACKS_DATA},
     for_join = {NEW_NODE, NULL, LACKS_DATA, advise_join},
     for_bootstrap = {NEW_NODE, THEN "For a new cluster, set bootstrap to true, and restart the node. "
-        "Otherwise start a seed that is a member.", LACKS_DATA},
+        "Otherwise start a seed that is a member, or restore a backup.", LACKS_DATA},
     for_same_seeds = {NEW_NODE, THEN "Give all new nodes the same seeds, in the same order, and restart "
         "the changed ones.", LACKS_DATA},
     for_list_it = {MEMBERS_FILE, THEN "Add the node_id of this node to members_file on all nodes. None "

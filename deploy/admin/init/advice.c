@@ -239,6 +239,10 @@ void advice_replaced(const struct advice *advice)
     advice_added(advice);
     printf("\nSettings that you have added only on the old host are missing: add them to the new "
            "folder.");
+    if (roster_awaits_restore(&advice->folders->roster))
+        printf("\nAll nodes are replaced, so they have bootstrap: false. Before you start them, "
+               "run\nconure-launch restore on one. For an empty cluster, set it to true on the "
+               "first.");
     printf("\nStop the old node first, and start the new one without its data.");
     print_not_revoked();
 }

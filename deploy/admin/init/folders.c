@@ -137,6 +137,8 @@ void folders_format_config(const struct roster *roster, const struct roster_entr
     if (roster->has_etcd)
         append_address("etcd_addr", clients_host, node->ports[ROSTER_ETCD], into);
     append_urls(roster, "seeds", into);
+    if (roster_awaits_restore(roster))
+        buffer_printf(into, "bootstrap: false\n");
     buffer_printf(into, "bootstrap_quorum: all\n\n"
                         "cluster_key_file: \"{config_dir}/secrets/cluster.key\"\n"
                         "initial_token_file: \"{config_dir}/secrets/initial.token\"\n"

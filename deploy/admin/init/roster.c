@@ -143,6 +143,7 @@ int roster_replace_node(struct roster *roster, const char *text, struct error *e
         return fail_unknown(roster, "node", text, error);
     if (node->is_new)
         return error_set(error, -EINVAL, "%s is given twice", node->name);
+    roster->replaced_count++;
     node->is_new = true;
     struct roster_entry before = *node;
     int code = text[length] ? set_place(node, text + length + 1, error) : 0;
@@ -165,6 +166,11 @@ int roster_add_limited(struct roster *roster, const char *name, struct error *er
     if (!code)
         roster->has_mtls = roster->entries[roster->count - 1].is_limited = true;
     return code;
+}
+
+bool roster_awaits_restore(const struct roster *roster)
+{
+    return roster->replaced_count == roster_count_nodes(roster);
 }
 
 bool roster_needs_trust(const struct roster *roster)

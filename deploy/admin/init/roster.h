@@ -26,6 +26,7 @@ struct roster {
     unsigned count;
     char names[LIMIT_HTTP_HOSTS_MAX][LIMIT_HOST_BYTES_MAX]; /* in the certificate of each node */
     unsigned names_count;
+    unsigned replaced_count; /* the nodes that this command has replaced */
     bool has_etcd, has_mtls;
 };
 
@@ -43,6 +44,8 @@ int roster_remove(struct roster *roster, const char *name, struct error *error);
 int roster_check(const struct roster *roster, struct error *error);
 
 unsigned roster_count_nodes(const struct roster *roster);
+/* Whether this command has replaced all nodes, so that only a backup has the data of the cluster. */
+bool roster_awaits_restore(const struct roster *roster);
 /* Whether the nodes need etcd_trust_client_ca: only limited clients have tokens. */
 bool roster_needs_trust(const struct roster *roster);
 void roster_append_address(struct buffer *into, const char *host, uint16_t port);

@@ -118,6 +118,12 @@ class Files(Case):
                     self.assertEqual("every certificate" in self.init(*words.split()), "kube" in flags)
                 self.assertEqual(self.trusting_nodes(), {"n1", "n2", "n3"} if "kube" in flags else set())
 
+    def test_nodes_wait_for_a_restore_if_all_are_replaced(self):
+        self.init(*THREE)
+        for names, waits in (["n1", "n2"], False), (["n1", "n2", "n3"], True):
+            self.assertEqual("conure-launch restore" in self.init("--replace", *names), waits)
+            self.assertEqual("\nbootstrap: false\n" in (self.cluster / "n1/conuredb.yaml").read_text(), waits)
+
     def test_trust_begins_with_the_first_client_and_ends_with_the_last(self):
         self.init(*THREE, "--etcd", "--mtls")
         self.assertIn(f"{TRUST}  # on n3", self.init("--add", "--client", "a", "--client", "b"))
