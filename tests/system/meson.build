@@ -408,5 +408,6 @@ test('parallel_lists_nightly', parallel_lists, suite: 'nightly', timeout: 2400, 
 subdir('ailments')
 subdir('console')
 subdir('docs')
+subdir('mistakes')
 subdir('monitoring')
 subdir('robustness')

@@ -122,12 +122,16 @@ class Site:
             hosts.create_network(self.folder)
         self.hosts = {name: hosts.Host(self.folder, name, self.archive) for name in hosts.ADDRESSES}
 
+    def with_real_times(self, command):
+        for shown, real in self.moments.items():
+            command = command.replace(shown, real)
+        return command
+
     def type(self, name, command, is_expected):
         """What the command prints; with the name "nodes", on the first node where that is not the expected text."""
         if not self.hosts:
             self.boot()
-        for shown, real in self.moments.items():
-            command = command.replace(shown, real)
+        command = self.with_real_times(command)
         for each in NODES if name == "nodes" else [name]:
             printed = self.type_on(self.hosts[each], command, is_expected)
             if not is_expected(printed):
@@ -162,6 +166,16 @@ class Site:
     def renew(self, names):
         self.destroy(names)
         self.hosts.update({name: hosts.Host(self.folder, name, self.archive) for name in names})
+
+    def isolate(self, names):
+        """The hosts run on, and reach only each other. Empty hosts take their addresses."""
+        hosts.ip("link add name island up type bridge")
+        for name in names:
+            self.hosts[f"old-{name}"] = old = self.hosts[name]
+            old.name = f"old-{name}"
+            for words in f"{name} down", f"{name} name {old.name} master island", f"{old.name} up":
+                hosts.ip(f"link set {words}")
+            self.hosts[name] = hosts.Host(self.folder, name, self.archive)
 
     def keep_only(self, paths):
         """Deletes what else is in the folder of the path, on the administrator's host."""
@@ -231,7 +245,7 @@ class Site:
         self.writer = None
 
 
-EVENTS = {"destroy": Site.destroy, "new machine for": Site.renew, "keep only": Site.keep_only,
+EVENTS = {"destroy": Site.destroy, "new machine for": Site.renew, "isolate": Site.isolate, "keep only": Site.keep_only,
           "an open cluster runs on": Site.start_open_cluster, "delete": Site.delete_after,
           "etcd runs on": Site.start_etcd, "kill a fenced move on": Site.kill_move,
           "files of root fail the dry run on": Site.refuse_owner, "nginx runs on": Site.start_nginx,
