@@ -170,7 +170,7 @@ int roster_add_limited(struct roster *roster, const char *name, struct error *er
 
 bool roster_awaits_restore(const struct roster *roster)
 {
-    return roster->replaced_count == roster_count_nodes(roster);
+    return roster->replaced_count > 1 && roster->replaced_count == roster_count_nodes(roster);
 }
 
 bool roster_needs_trust(const struct roster *roster)

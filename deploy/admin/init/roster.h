@@ -44,7 +44,8 @@ int roster_remove(struct roster *roster, const char *name, struct error *error);
 int roster_check(const struct roster *roster, struct error *error);
 
 unsigned roster_count_nodes(const struct roster *roster);
-/* Whether this command has replaced all nodes, so that only a backup has the data of the cluster. */
+/* Whether this command has replaced all nodes, so that only a backup has the data of the cluster.
+ * Not if there is just one: it is also replaced to correct its address before the first start. */
 bool roster_awaits_restore(const struct roster *roster);
 /* Whether the nodes need etcd_trust_client_ca: only limited clients have tokens. */
 bool roster_needs_trust(const struct roster *roster);
