@@ -97,6 +97,7 @@ int ports_probe(const struct ports *ports, bool *ret_all_accept, struct error *e
 {
     const struct port *list = (const struct port *)ports->list.bytes;
     size_t count = ports->list.length / sizeof(*list), open_count = 0;
+    struct buffer urls = {0};
     int result = 0, *fds = memory_new_zeroed(count + 1, sizeof(*fds));
     for (size_t i = 0; i < count; i++)
         fds[i] = begin_connection(&list[i]);
@@ -104,12 +105,16 @@ int ports_probe(const struct ports *ports, bool *ret_all_accept, struct error *e
         int code = end_connection(fds[i], ports->wait_ms);
         bool is_open = !code || code == -ECONNRESET; /* closed after it has accepted */
         open_count += is_open;
-        if (is_open && !result)
-            result = error_set(error, -EISCONN, "%s still accepts connections", list[i].url);
-        else if (!is_open && code != -ECONNREFUSED)
+        if (is_open)
+            buffer_printf(&urls, "%s %s", open_count > 1 ? "," : "", list[i].url);
+        else if (code != -ECONNREFUSED)
             result = error_set(error, -ETIMEDOUT, "cannot tell whether etcd runs at %s: %s",
                                list[i].url, strerror(-code));
     }
+    if (!result && open_count)
+        result = error_set(error, -EISCONN, "etcd still accepts connections at%.*s",
+                           (int)urls.length, (const char *)urls.bytes);
+    buffer_free(&urls);
     free(fds);
     if (ret_all_accept)
         *ret_all_accept = open_count == count;

@@ -16,7 +16,7 @@ from support.lib.etcd_clients import prefix
 from support.lib.node import STABLE_LEADER
 from etcd_compat.move.command import MOVED, UNCHANGED
 from etcd_compat.move.outcome import check_moved, check_unmoved, is_fenced
-from etcd_compat.move.stores import Stores, eventually
+from etcd_compat.move.stores import PASSWORD, Stores, eventually
 from etcd_compat.move.workload import Workload
 from etcd_compat.programs import install
 
@@ -78,8 +78,9 @@ def undo(stores, load):
     command.child.kill()
     command.finish()
     assert stores.insist(stores.etcd, is_fenced)
-    for text in "The fence is lifted", "etcd has no fence":
-        again = stores.run("sh", "-c", command.undo_command())
+    as_in_the_manual = "env", "--unset=ETCDCTL_PASSWORD", f"ETCDCTL_USER=root:{PASSWORD}"
+    for text, prefix_words in ("The fence is lifted", as_in_the_manual), ("etcd has no fence", ()):
+        again = stores.run(*prefix_words, "sh", "-c", command.undo_command())
         assert again.finish() == 0 and text in again.output()
     check_unmoved(stores, load)
 

@@ -212,9 +212,10 @@ class AfterTheStop(Case):
         self.check(elsewhere, 0, "The fence is lifted", "may still have a copy")
         self.assertEqual(self.copies(), ["n2"])
         self.give_away(self.nodes[2].data, NOBODY)
-        self.undo(command, 0, "etcd has no fence")
+        self.undo(command, 0, "copies of the data were removed", "etcd has no fence")
         self.give_away(self.nodes[2].data, 0)
-        self.check(self.stores.move("--yes", stop="exit 1"), UNCHANGED, "still accepts connections")
+        self.check(self.stores.move("--yes", stop="exit 1"), UNCHANGED, "still accepts connections",
+                   *(f" http://{member.raft}" for member in self.etcd.nodes))
         self.check_unmoved()
 
 

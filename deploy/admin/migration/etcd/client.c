@@ -77,6 +77,16 @@ static int complete_path(const char **path, const char *variable, struct error *
     return 0;
 }
 
+/* The variable may have the password of the user that the flag names, as in a printed --undo. */
+static const char *choose_user(const char *flag, const char *variable)
+{
+    size_t length = flag ? strlen(flag) : 0;
+    bool has_password =
+        length && variable && !strncmp(variable, flag, length) && variable[length] == ':';
+    const char *user = flag && !has_password ? flag : variable;
+    return user && user[0] ? user : NULL;
+}
+
 int etcd_credentials_complete(struct etcd_credentials *credentials, struct error *error)
 {
     int code = complete_path(&credentials->cacert, "ETCDCTL_CACERT", error);
@@ -86,8 +96,7 @@ int etcd_credentials_complete(struct etcd_credentials *credentials, struct error
         return code;
     if (!credentials->cert != !credentials->key)
         return error_set(error, -EINVAL, "--cert and --key must be given together");
-    const char *user = credentials->user ? credentials->user : getenv("ETCDCTL_USER");
-    credentials->user = user && user[0] ? user : NULL;
+    credentials->user = choose_user(credentials->user, getenv("ETCDCTL_USER"));
     if (!credentials->password)
         credentials->password = getenv("ETCDCTL_PASSWORD");
     if (!credentials->user || credentials->password || strchr(credentials->user, ':'))

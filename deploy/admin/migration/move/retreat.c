@@ -74,6 +74,8 @@ static int leave_fenced(const struct move *move)
     if (move->stage == STAGE_COMMITTED)
         printf("The verified data is kept. To complete the move instead, stop all members of etcd, "
                "and then start the nodes.\n");
+    if (move->has_run_stop)
+        printf("If --stop has left something that keeps etcd from starting, remove that first.\n");
     printf("Nothing was moved, but etcd may be stopped or fenced. Start its members, and run: %s\n",
            (const char *)move->undo.bytes);
     return EXIT_CODE_FENCED;
@@ -162,10 +164,15 @@ static int discard_and_lift(struct move *move)
     int code = attempts_run(move, try_to_look);
     code = code ? code : survey(move, DIALOG_SEIZE, counts);
     code = code ? code : require_majority(move, counts[COPY_NONE] + counts[COPY_UNUSED]);
-    code = code ? code : survey(move, DIALOG_DISCARD, counts);
+    if (code)
+        return code;
+    unsigned unused = counts[COPY_UNUSED];
+    code = survey(move, DIALOG_DISCARD, counts);
     code = code ? code : require_majority(move, counts[COPY_NONE]);
     if (code)
         return code;
+    if (unused > counts[COPY_UNUSED] && move->options->is_undo)
+        printf("Unused copies of the data were removed.\n");
     if (move->plan.has_standbys && counts[COPY_NONE] < move->plan.copies)
         printf("A member that was not reached may still have a copy, which must not be started. To "
                "remove it later, run: %s\n",
