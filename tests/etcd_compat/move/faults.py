@@ -4,6 +4,7 @@ import argparse
 import concurrent.futures
 import contextlib
 import fnmatch
+import functools
 import os
 import random
 import shutil
@@ -16,7 +17,8 @@ import grpc
 
 from support.lib.cluster import HOSTS
 from support.lib.node import output_of
-from support.lib.process import frozen, send
+from support.lib.process import frozen, send, with_descendants
+from support.lib.timing import wait_for
 from etcd_compat.move.command import ETCD_IS_DOWN, MOVED, NODES_ARE_DOWN, STEPS, UNCHANGED
 from etcd_compat.move.outcome import check_moved, check_unmoved, is_fenced
 from etcd_compat.move.stores import START, STOP, Stores, eventually
@@ -102,6 +104,44 @@ def late_lift(case):
     (case.stores.folder / "go").touch()
 
 
+def standby_pids(case):
+    """Those of one standby, with its storaged and its hooks."""
+    return list(with_descendants(case.stores.standby_pid(case.chance.randrange(3))))
+
+
+def standby(case):
+    send(standby_pids(case), signal.SIGKILL)
+
+
+def freeze(case):
+    with frozen(*standby_pids(case)):
+        case.command.run_for(STALL_S)
+
+
+def machine(index, case):
+    """It is lost with its disk as soon as ConureDB has acknowledged a write. An empty one replaces it."""
+    stores, load, lost = case.stores, case.load, case.stores.conure.nodes[index]
+
+    def has_written():
+        case.command.run_for(0.001)
+        for address in stores.conure.addresses:
+            with contextlib.suppress(grpc.RpcError):
+                load.put_all(stores.client(address, timeout=0.3), [load.new(b"first")])
+            if load.acknowledged[-1][0] != load.acknowledged[0][0]:
+                return True
+    wait_for("the first write", has_written)
+    lost.kill()
+    send(with_descendants(stores.standby_pid(index)), signal.SIGKILL)
+    if lost is stores.target:
+        sigkill(case)
+    (stores.folder / f"{lost.name}.start").unlink(missing_ok=True)
+    shutil.rmtree(lost.data)
+    wait_for("the others have started", lambda: stores.supervise() or
+             all(node.is_running() for node in stores.conure.nodes if node is not lost))
+    load.wait()
+    stores.start_nodes()
+
+
 # Each with the steps in which it can happen. No call shows a change of users after the step "verify" has read them.
 FAULTS = {sigkill: STEPS, sigint: STEPS, member: steps_until("stop"), leader: steps_until("stop"),
           reset: steps_until("stop"), stall: steps_until("stop"), outage: ["follow", "fence", "drain", "verify"],
@@ -123,15 +163,19 @@ MISTAKES = {
 CASES = {f"{fault.__name__}-{step}": (fault, step, {}, None) for fault, steps in FAULTS.items() for step in steps}
 CASES |= {name: (None, None, *row) for name, row in MISTAKES.items()}
 CASES["late-lift"] = late_lift, "drain", {"stop": f"until [ -e go ]; do sleep 0.1; done; {STOP}"}, MOVED
+STANDBY_FAULTS = {standby: list(STEPS)[1:], freeze: ["load", "hint", "drain", "commit", "stop", "confirm"]}
+STANDBY_CASES = {f"{fault.__name__}-{step}": (fault, step, {}, None)
+                 for fault, steps in STANDBY_FAULTS.items() for step in steps}
+STANDBY_CASES |= {f"machine-n{index}": (functools.partial(machine, index), "confirm", {}, None) for index in range(3)}
 
 
 class Case:
-    def __init__(self, build, name, seed, hosts):
-        self.fault, self.step, self.commands, self.code = CASES[name]
+    def __init__(self, build, name, seed, hosts, has_standbys):
+        self.fault, self.step, self.commands, self.code = (CASES | STANDBY_CASES)[name]
         self.chance, self.password = random.Random(f"{seed} {name}"), "of app"
         has_links = self.fault in NEED_LINKS
         self.stores = Stores(build, has_links=has_links, keeps_addresses=self.chance.random() < 0.5 and not has_links,
-                             hosts=hosts)
+                             hosts=hosts, has_standbys=has_standbys)
         self.load = Workload(self.stores, self.chance.random())
         self.command = self.leader = None
 
@@ -184,7 +228,7 @@ class Case:
 def run_apart(options, name):
     """Each process has loopback addresses of its own."""
     words, began = [sys.argv[0], options.build, "--seed", str(options.seed), name], time.monotonic()
-    words += ["--ipv6"] * options.ipv6
+    words += ["--ipv6"] * options.ipv6 + ["--no-standbys"] * (not options.standbys)
     done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     result = f"FAILED: {' '.join(words)}\n{done.stdout}" if done.returncode else done.stdout.splitlines()[-1]
     print(f"{name:22}{time.monotonic() - began:5.0f} s  {result}", flush=True)
@@ -192,21 +236,24 @@ def run_apart(options, name):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, epilog=f"The cases: {' '.join(CASES)}")
+    parser = argparse.ArgumentParser(description=__doc__, epilog=f"The cases: {' '.join(CASES | STANDBY_CASES)}")
     parser.add_argument("build", type=os.path.abspath, help="the folder with the programs")
     parser.add_argument("cases", nargs="*", default=["*"], help="names, or patterns such as '*-fence' (default: all)")
     parser.add_argument("--seed", type=int, default=os.environ.get("CONURE_SEED", random.randrange(10**6)))
     parser.add_argument("--jobs", type=int, default=3, help="cases at a time (default: 3)")
     parser.add_argument("--ipv6", action="store_true", help="run all members and nodes on ::1")
+    parser.add_argument("--no-standbys", dest="standbys", action="store_false", help="move with one copy")
     options = parser.parse_intermixed_args()
-    names = [name for name in CASES if any(fnmatch.fnmatch(name, pattern) for pattern in options.cases)]
+    cases = CASES | STANDBY_CASES if options.standbys else CASES
+    names = [name for name in cases if any(fnmatch.fnmatch(name, pattern) for pattern in options.cases)]
     if not names:
         parser.error("no case has this name")
     if not shutil.which("etcd"):
         install.skip("etcd is not on the PATH; sh deploy/packages.sh etcd installs it")
     print(f"seed {options.seed}, {output_of('etcd', '--version').splitlines()[0]}", flush=True)
     if len(names) == 1:
-        return print(Case(options.build, names[0], options.seed, ["[::1]"] * 3 if options.ipv6 else HOSTS).run())
+        hosts = ["[::1]"] * 3 if options.ipv6 else HOSTS
+        return print(Case(options.build, names[0], options.seed, hosts, options.standbys).run())
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         results = list(pool.map(lambda name: run_apart(options, name), names))
     failed = [name for name, has_passed in zip(names, results) if not has_passed]

@@ -11,5 +11,7 @@ test('odd_inputs', find_program('odd_inputs.py'), suite: ['integration', 'move']
   args: [meson.project_build_root()])
 test('move_faults', find_program('faults.py'), suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
   args: [meson.project_build_root()])
+test('move_faults_one_copy', find_program('faults.py'), suite: ['nightly', 'faults'], timeout: 3600, depends: binaries,
+  args: [meson.project_build_root(), '--no-standbys'])
 test('move_patroni', find_program('patroni_move.py'), suite: ['nightly', 'programs'], timeout: 1800, depends: binaries,
   args: [meson.project_build_root()], env: downloads)

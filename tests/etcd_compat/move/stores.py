@@ -204,4 +204,6 @@ class Stores(Service):
             return self.conure
         else:
             assert code <= UNCHANGED, f"exit code {code}"
+        if "To remove it later, run" in command.output():
+            assert self.run("sh", "-c", undo).finish() == 0, "--undo has failed"
         return self.etcd
