@@ -130,6 +130,19 @@ static void print_client(const struct advice *advice)
     printf("\n");
 }
 
+static void print_changes(const struct buffer *changes)
+{
+    static const char trust[] = "etcd_trust_client_ca: true";
+    if (!changes->length)
+        return;
+    printf("\nThese files keep their other settings:\n%.*s", (int)changes->length,
+           (const char *)changes->bytes);
+    if (memmem(changes->bytes, changes->length, trust, strlen(trust)))
+        printf("Warning: with that, every certificate except a limited one has all rights on the\n"
+               "etcd port, because --client needs it. If you had turned it off, do so again, and\n"
+               "--remove those clients.\n");
+}
+
 /* Release 0.5 set the key without any --client, and it remains after the last one is removed. */
 static void print_needless_trust(const struct advice *advice)
 {
@@ -299,9 +312,7 @@ void advice_print(advice_fn *fn, struct advice advice)
     buffer_append(&escaped, "", 1);
     advice.directory = (const char *)escaped.bytes;
     fn(&advice);
-    if (advice.folders->changes.length)
-        printf("\nThese files keep their other settings:\n%.*s",
-               (int)advice.folders->changes.length, (const char *)advice.folders->changes.bytes);
+    print_changes(&advice.folders->changes);
     if (advice.folders->batch.old[0])
         printf("The previous files are in %s/%s.\n", advice.directory, advice.folders->batch.old);
     print_needless_trust(&advice);

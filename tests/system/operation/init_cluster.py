@@ -130,6 +130,13 @@ class Files(Case):
         self.assertNotIn("etcd_trust_client_ca", self.init("--remove", "a"))
         self.assertIn("etcd_trust_client_ca: false  # on n3", self.init("--remove", "b"))
 
+    def test_replace_warns_if_it_restores_the_trust(self):
+        self.init("n1=10.0.0.1", "--etcd", "--mtls", "--client", "kube")
+        self.assertNotIn("Warning: with that", self.init("--replace", "n1"))
+        config = self.cluster / "n1/conuredb.yaml"
+        config.write_text(config.read_text().replace(TRUST, "etcd_trust_client_ca: false"))
+        self.assertIn("Warning: with that, every certificate", self.init("--replace", "n1"))
+
     def test_limited_client_needs_no_trust_and_is_no_ordinary_client(self):
         self.init(*THREE, "--etcd", "--limited-client", "shop")
         self.assertEqual(self.trusting_nodes(), set())
