@@ -17,6 +17,7 @@ struct clusters {
     char id[CLUSTERS_ID_BYTES]; /* of the session's cluster; empty: unknown */
     struct url_servers seen;    /* in that cluster */
     bool is_mixed;              /* at the last check */
+    bool has_stray;             /* then, too: a server of another cluster, which does not serve */
 };
 
 /* The server with the index `failed` is not asked; there may be none. Returns false with a text if the

@@ -209,7 +209,7 @@ static int run_timed(const struct command *command, const struct invocation *inv
 static int compare_clusters(const struct command *command, const struct invocation *invocation)
 {
     static const char names[] =
-        "watch lock elect import backup status members join remove transfer";
+        "watch lock elect import export backup status members join remove transfer";
     const struct options *options = invocation->options;
     struct session *session = invocation->session;
     struct client *client = &session->client;
@@ -221,10 +221,12 @@ static int compare_clusters(const struct command *command, const struct invocati
         !(begins_session || options->watch || word_is_listed(command->name, names)))
         return EXIT_CODE_OK;
     session->is_compared = true;
-    if (clusters_check(&client->clusters, client->exchange, &options->servers, options->token,
-                       REPL_SERVERS_MAX, &error))
-        return EXIT_CODE_OK;
-    return FAIL(invocation, EXIT_CODE_FAILURE, "%s", error.text);
+    if (!clusters_check(&client->clusters, client->exchange, &options->servers, options->token,
+                        REPL_SERVERS_MAX, &error))
+        return FAIL(invocation, EXIT_CODE_FAILURE, "%s", error.text);
+    if (client->clusters.has_stray) /* it refuses keys, but would list its own members */
+        strcpy(client->preferred, client->clusters.seen.urls[0]);
+    return EXIT_CODE_OK;
 }
 
 int command_run(const struct invocation *invocation)

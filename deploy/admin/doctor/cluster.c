@@ -56,7 +56,9 @@ static void report_stranger(const struct config *config, const char *id, const c
         finding_problem(
             "troubleshooting.md#unreachable-member",
             "%s runs, but refuses this node: the log says why (member_refuses). Often the "
-            "cluster_key_file differs",
+            "cluster_key_file differs" THEN
+            "If it was restored or recovered, it is another cluster. To keep that one, start no "
+            "further old member, and move the data directory of this node away.",
             id);
     fetched_free(&ready);
 }

@@ -123,6 +123,8 @@ class Restore(Case):
         c.wait_until("it has seen the stray", lambda: "event=seeds_wrong" in c.output())
         self.assertTrue(takes_writes(c))
         self.expect_yield_to(c, b, "seed_is_rival")
+        code, members = run(f"{BUILD}/conure-repl", f"--server={c.url},{a.url},{b.url}", "members")
+        self.assertTrue(code == 0 and a.name in members and b.name in members, members)
 
         stop_all([b, c])
         c.settings["seeds"] = None
@@ -212,7 +214,7 @@ class Shell(Case):
     def test_commands(self) -> None:
         a, b, c = self.separate(3)
         self.assertEqual(run(*self.command, "get", "owner"), (0, "n0"))  # it asks no other server
-        for words in ["members"], ["watch"], ["backup", f"{self.backup}.new"]:
+        for words in ["members"], ["watch"], ["export"], ["backup", f"{self.backup}.new"]:
             self.refuses(run(*self.command, *words), "different clusters")
         a.stop()
         self.refuses(run(*self.command, "put", "owner", "mixed"), f"{b.url} and {c.url} belong to different clusters")
