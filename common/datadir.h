@@ -25,8 +25,9 @@
 #define DATADIR_FOUNDING_PATH "raft/founding" /* raftd/members/founding.h */
 #define DATADIR_SEEDS_PATH "raft/seeds"       /* raftd/members/seeds.h */
 #define DATADIR_RUN_PATH "run"
-#define DATADIR_ASIDE_PATH "run/data_aside" /* deploy/admin/node/elsewhere.h */
-#define DATADIR_RESTORING_PATH "restoring"  /* see deploy/admin/node/staging.h */
+#define DATADIR_ASIDE_PATH "run/data_aside"   /* deploy/admin/node/elsewhere.h */
+#define DATADIR_UNDONE_PATH "run/move_undone" /* the same */
+#define DATADIR_RESTORING_PATH "restoring"    /* see deploy/admin/node/staging.h */
 #define DATADIR_STORAGED_URL "ipc://run/storaged.sock"
 #define DATADIR_RAFTD_URL "ipc://run/raftd.sock"
 #define DATADIR_NOTIFY_PATH "run/notify.sock"

@@ -83,9 +83,22 @@ static int check_place(const struct config *config, const char *place, bool if_u
     return code;
 }
 
+static int check_undone_move(const struct config *config, struct error *error)
+{
+    char path[LIMIT_PATH_BYTES_MAX + sizeof(DATADIR_UNDONE_PATH)];
+    (void)snprintf(path, sizeof(path), "%s/" DATADIR_UNDONE_PATH, config->data_dir);
+    if (!file_is_present(path) || staging_has_data_in(config->data_dir))
+        return 0;
+    return error_set(error, -EPROTO,
+                     "the move to this node was undone, so etcd has the data, and needs its ports. "
+                     "Disable this service, or move again. To start without data, delete %.200s",
+                     path);
+}
+
 int elsewhere_check(const struct config *config, struct error *error)
 {
     int code = elsewhere_check_mount(config, error);
+    code = code ? code : check_undone_move(config, error);
     if (code || !config->file[0] || config->naming == NAMED_BY_FLAG ||
         staging_has_data_in(config->data_dir))
         return code;

@@ -1,9 +1,9 @@
 /* Finds out whether data_dir is empty only because the data of the node lies elsewhere. Such a node would
  * found an empty cluster, or confirm to its seeds that none exists (invariant 29).
  *
- * Nothing outside data_dir records where the data was, so only three causes can be seen: the data is in
- * another meaning of {state_dir} (common/config/places.h), on a volume that is not mounted, or was moved
- * aside as the manual does it. */
+ * Nothing outside data_dir records where the data was, so only these causes can be seen: the data is in
+ * another meaning of {state_dir} (common/config/places.h), on a volume that is not mounted, in etcd after a
+ * move that was undone (DATADIR_UNDONE_PATH), or was moved aside as the manual does it. */
 #pragma once
 
 #include "common/config/config.h"

@@ -69,6 +69,8 @@ int staging_commit(struct error *error)
         code = file_sync_directory("staging.commit", ".");
     if (!code)
         code = move_directories();
+    if (!code)
+        (void)unlink(DATADIR_UNDONE_PATH);
     return code ? error_set_errno(error, code, "cannot write the data directory") : 0;
 }
 

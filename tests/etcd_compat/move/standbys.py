@@ -21,7 +21,7 @@ from support.lib.node import Node, new_secret
 from support.lib.pki import Pki, self_signed
 from support.lib.process import frozen
 from support.lib.testing import run_tests
-from support.lib.timing import wait_for
+from support.lib.timing import PATIENCE_S, wait_for
 from etcd_compat.move.command import ETCD_IS_DOWN, MOVED, NODES_ARE_DOWN, UNCHANGED, Command
 from etcd_compat.move.outcome import is_fenced
 from etcd_compat.move.stores import START, STOP, Stores, eventually
@@ -196,7 +196,7 @@ class AfterTheStop(Case):
         """One node has started, but has no quorum."""
         command = self.stores.move("--yes", start="echo no such unit; exit 5")
         self.check(command, NODES_ARE_DOWN, "no such unit", "n2: the command of --start has failed with status 5")
-        self.undo(command, NODES_ARE_DOWN, "start the ConureDB nodes")
+        self.undo(command, NODES_ARE_DOWN, "first stop any other member of etcd", "start the ConureDB nodes")
         first = self.nodes[0]
         first.spawn()
         first.wait_until("it runs", lambda: list(first.data.glob("raft/*.log")) and first.admin_socket.exists())
@@ -211,6 +211,10 @@ class AfterTheStop(Case):
         elsewhere = self.stores.move("--undo", f"--config={self.nodes[1].config}", standby=on_n2("false"))
         self.check(elsewhere, 0, "The fence is lifted", "may still have a copy")
         self.assertEqual(self.copies(), ["n2"])
+        self.etcd.kill(0)  # as at a boot, at which the node's service may be first
+        self.assertNotEqual(first.spawn().child.wait(PATIENCE_S), 0)
+        self.assertIn("the move to this node was undone", first.output())
+        self.stores.start_etcd()
         self.give_away(self.nodes[2].data, NOBODY)
         self.undo(command, 0, "copies of the data were removed", "etcd has no fence")
         self.give_away(self.nodes[2].data, 0)

@@ -12,6 +12,7 @@
 
 #define HOST "{host}"
 #define NAME "{name}"
+#define LOG_PATH_BYTES 32u
 
 static bool is_word(const char *text)
 {
@@ -62,11 +63,23 @@ pid_t hook_connect(const char *command, const struct source_member *member, int 
     return pid;
 }
 
+static void find_log(const char *flag, char into[LOG_PATH_BYTES])
+{
+    snprintf(into, LOG_PATH_BYTES, DATADIR_RUN_PATH "/%s.log", flag + strlen("--"));
+}
+
+bool hook_has_run(const char *flag)
+{
+    char path[LOG_PATH_BYTES];
+    find_log(flag, path);
+    return access(path, F_OK) == 0;
+}
+
 void hook_begin(struct hook *hook)
 {
-    char path[32];
+    char path[LOG_PATH_BYTES];
     bool is_for_each = strstr(hook->command, HOST) || strstr(hook->command, NAME);
-    snprintf(path, sizeof(path), DATADIR_RUN_PATH "/%s.log", hook->flag + strlen("--"));
+    find_log(hook->flag, path);
     hook->log_fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (hook->log_fd < 0)
         hook->log_fd = STDERR_FILENO;

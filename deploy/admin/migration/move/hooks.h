@@ -32,3 +32,5 @@ void hook_begin(struct hook *hook);
 /* Returns whether a process still runs. Shows new output and failures on stderr. */
 bool hook_is_running(struct hook *hook);
 void hook_kill(struct hook *hook);
+/* Whether any move has begun the command of this flag in this data directory. */
+bool hook_has_run(const char *flag);

@@ -62,8 +62,8 @@ static void print_error(const struct move *move)
 static int leave_moved(const struct move *move)
 {
     if (move->stage != STAGE_SERVING)
-        printf("Only if the nodes cannot be made to serve, return to etcd: stop them, start its "
-               "members, and run: %s\n",
+        printf("Only if the nodes cannot be made to serve, return to etcd: stop and disable them, "
+               "start its members, and run: %s\n",
                (const char *)move->undo.bytes);
     printf(MOVED_TEXT);
     return EXIT_CODE_MOVED;
@@ -244,8 +244,12 @@ int retreat_undo(struct move *move)
     if (gather(move))
         return fail(EXIT_CODE_FAILURE, "%s", move->error.text);
     int code = survey(move, DIALOG_EXAMINE, counts);
-    if (move->stage == STAGE_COMMITTED && is_etcd_gone(&move->source))
+    if (move->stage == STAGE_COMMITTED && is_etcd_gone(&move->source)) {
+        printf(
+            "No node has served, and etcd does not run at the addresses of --follow. To complete "
+            "the move, first stop any other member of etcd.\n");
         return leave_moved(move);
+    }
     code = code ? code : discard_and_lift(move);
     if (code) {
         print_error(move);

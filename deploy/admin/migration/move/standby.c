@@ -374,11 +374,20 @@ static int on_examine(void)
     return code && code != -ENOENT && own.state == COPY_UNKNOWN ? code : reply_state();
 }
 
+/* --start may have enabled a service. At the next boot, its node would take etcd's ports. */
+static int bar_node(void)
+{
+    int code =
+        hook_has_run("--start") ? file_replace("undone.write", DATADIR_UNDONE_PATH, "", 0) : 0;
+    return code ? error_set_errno(&own.error, code, "cannot create " DATADIR_UNDONE_PATH) : 0;
+}
+
 static int on_discard(void)
 {
     if (own.state != COPY_UNUSED || own.launch_lock_fd < 0)
         return reply_state();
-    int code = staging_revoke(&own.error);
+    int code = bar_node();
+    code = code ? code : staging_revoke(&own.error);
     own.state = code ? COPY_UNKNOWN : COPY_NONE;
     return code ? code : reply_state();
 }
