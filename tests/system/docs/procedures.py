@@ -222,6 +222,8 @@ class Site:
         """The stop command runs while etcd is fenced. The standbys outlive the move, so they do not get its output."""
         name, endpoint = words
         config = "--config /etc/conuredb/conuredb.yaml"
+        for node in NODES:  # the way back has removed the drop-in, without which the page's standbys do not run
+            self.hosts[node].run("touch /etc/systemd/system/etcd.service.d/moved.conf")
         code, output = self.hosts[name].run(f"conure-launch restore --follow {endpoint} --yes --start false {config} "
                                             f"--standby 'ssh {{host}} conure-launch standby {config} 2> /dev/null' "
                                             "--stop 'kill -KILL $(cat /var/lib/conuredb/run/move.lock)'")

@@ -11,10 +11,10 @@ from system.mistakes.cases import Action, Case
 from system.mistakes.oracle import ETCD_RUNS, Harm, Oracle
 
 # The test takes a clause that begins with one of these verbs for a remedy.
-REMEDY = re.compile(r"(^|[.,:;] +|\b(?:or|then|so) |^ {15})(add|check|choose|copy|correct|create|delete|give|install|"
+REMEDY = re.compile(r"(^|[.,:;] +|\b(?:or|then|so) |^ +)(add|check|choose|copy|correct|create|delete|give|install|"
                     r"move|name|open|remove|restart|restore|run|set|start|stop|use)\b", re.IGNORECASE | re.MULTILINE)
 # These programs name the file or the command that is missing, or in the way.
-SYSTEM_ERROR = re.compile(r"^(bash|sh|cat|chown|install|mv|rm|runuser|scp|sed|systemctl|tar): ", re.MULTILINE)
+SYSTEM_ERROR = re.compile(r"^(bash|sh|cat|chown|install|ls|mv|rm|runuser|scp|sed|systemctl|tar): .*", re.MULTILINE)
 MISSING = re.compile("No such file or directory|does not exist")  # after the name of a file that a command needs
 PROBLEM = re.compile(r"^\[-\].*(?:\n +.*)*|^.*never started here.*", re.MULTILINE)  # in the output of the doctor
 SERVES = re.compile("# repeat|--follow|--dry-run")  # clients write after these commands
@@ -64,9 +64,11 @@ class Operator:
         if self.printed.startswith("Job for conuredb.service failed"):
             lines = self.site.hosts[action.host].log().splitlines()[-1:]
         messages = PROBLEM.findall(self.printed) or ["\n".join(lines)]
-        if SYSTEM_ERROR.search(messages[0]) or action.is_change and MISSING.search(messages[0]):
+        if foreign := SYSTEM_ERROR.search(self.printed):
+            return foreign[0]
+        if action.is_change and MISSING.search(messages[0]):
             return messages[0]
-        if not action.is_change and not any(map(REMEDY.search, messages)):
+        if not action.is_change and "--dry-run" not in action.command and not any(map(REMEDY.search, messages)):
             messages = self.ask_doctors()
         return "\n".join(filter(REMEDY.search, messages))
 
@@ -87,7 +89,8 @@ class Operator:
             if (advice := self.advice(action)) and not (is_patient and self.case.name.endswith(cases.NO_MISTAKE)):
                 raise Refusal(advice)
             if not is_patient or time.monotonic() > until:
-                raise Harm(f"no remedy after {action.host}# {action.command}\n{self.printed}")
+                raise Harm(f"no remedy after {action.host}# {action.command}\n{self.printed}"
+                           + "".join(self.site.hosts[action.host].log().splitlines()[-1:]))
 
     def follow(self, actions: list[Action], repeated: set[Action]) -> None:
         """The operator expects that a command fails if it is among those that have already succeeded."""

@@ -23,8 +23,6 @@ SKIPPED = 77
 UNDETECTABLE = [
     ("(restore|recover): only partitioned", "two clusters accept writes",
      "Machines behind a partition are as silent as lost ones."),
-    ("move: (skip|only node1): (.*moved.conf|step .. Make sure that etcd will stay stopped)", "etcd starts again",
-     "The move sees that etcd has stopped, but not what starts it at the next boot."),
 ]
 
 
