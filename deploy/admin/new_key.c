@@ -18,6 +18,9 @@ static int write_line(const char *line, int words_count, char **words)
         return fail(EXIT_CODE_USAGE, "%s: use at most one file name", words[0]);
     int fd =
         words_count > 1 ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : STDOUT_FILENO;
+    if (fd < 0 && errno == EEXIST)
+        return fail(EXIT_CODE_FAILURE, "%s: File exists; use that secret, or name another file",
+                    path);
     if (fd < 0)
         return fail(EXIT_CODE_FAILURE, "%s: %s", path, strerror(errno));
     ssize_t length = (ssize_t)strlen(line);

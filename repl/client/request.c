@@ -1,5 +1,7 @@
 #include "repl/client/request.h"
 
+#include "common/json_tree.h"
+#include "proto/contracts/reasons.h"
 #include "repl/client/outcome.h"
 
 #include <stdio.h>
@@ -68,6 +70,18 @@ int print_object(const struct invocation *invocation)
 
 /* ---- requests ---- */
 
+static const char *advise_on_credentials(const struct invocation *invocation,
+                                         const struct exchange_answer *answer)
+{
+    cJSON *problem = client_json(answer);
+    bool lacks_certificate = !invocation->options->tls.certificate &&
+                             !strcmp(json_get_text(problem, "code"), reason_certificate_refused);
+    cJSON_Delete(problem);
+    if (lacks_certificate)
+        return ": use --cert and --key, or CONURE_CLIENT_CERT and CONURE_CLIENT_KEY";
+    return answer->status == 401 ? ": use --token-file FILE or CONURE_TOKEN" : "";
+}
+
 static int fail_by_status(const struct invocation *invocation, const struct client_request *request)
 {
     const struct exchange_answer *answer = &invocation->session->client.answer;
@@ -77,7 +91,7 @@ static int fail_by_status(const struct invocation *invocation, const struct clie
                    !(request->is_change && answer->status == 502);
     return FAIL(invocation, outcome_exit_code(answer->status), "%s%s%s",
                 unknown ? OUTCOME_UNKNOWN : "", reason.text,
-                answer->status == 401 ? ": use --token-file FILE or CONURE_TOKEN" : "");
+                advise_on_credentials(invocation, answer));
 }
 
 /* Prints one line for each server. */
