@@ -61,7 +61,10 @@ static void report_rights(const struct named_file *file, uid_t owner, const char
         finding_problem(file->section, "%s %s: %s" RUN "chmod %s %s", file->key, file->path, flaw,
                         mode, word);
     else
-        finding_problem(file->section, "%s %s: %s" RUN_AS_ROOT "chown %s %s && chmod %s %s",
+        finding_problem(file->section,
+                        "%s %s: %s" THEN
+                        "If another program uses it, give the node a copy instead." RUN_AS_ROOT
+                        "chown %s %s && chmod %s %s",
                         file->key, file->path, flaw, user_name(geteuid()), word, mode, word);
 }
 

@@ -177,7 +177,7 @@ class AfterTheStop(Case):
         self.assertNotIn("one copy", self.check(command, MOVED, "n2: etcd is gone, but --stop has not ended"))
         self.check_moved()
         output = self.check(self.stores.move("--yes"), UNCHANGED, "the move is complete")
-        self.assertNotIn("rename", output)
+        self.assertNotRegex(output, "rename|another address")
 
         for node in self.nodes:
             node.kill()

@@ -161,6 +161,8 @@ static void check_etcd_ports(const struct node *node)
 static void check_ports(const struct node *node)
 {
     struct place_port ports[PLACE_PORTS_MAX];
+    if (datadir_lock_owner("launch"))
+        return; /* they are that node's, which check_data_dir has reported */
     unsigned count = place_try_ports(node->config, ports);
     for (const struct place_port *port = ports; port < ports + count; port++) {
         int code = port->code;
