@@ -11,7 +11,7 @@ static const char *const good[] = {
 
 #define USE                                                                                        \
     "use init, status, start, stop, restart, reload, ready, doctor, restore, recover, from-etcd, " \
-    "to-etcd, new-key, new-token or self-test"
+    "standby, to-etcd, new-key, new-token or self-test"
 
 static const struct {
     const char *line, *reason;
