@@ -3,8 +3,8 @@
 
 usage: move_pause.py [--megabytes 1000] [--runs 5] [--no-standbys] BUILD
 
-Each member has two clients that know no other. One opens a connection for each request. The other is a gRPC client with
-the default settings, which waits about a second before it connects again.
+Each member has two clients that know no other. One opens a connection for each request. The other is a gRPC client whose
+calls wait for a connection, as in etcd's Go client. After a refusal, it connects again in about a second.
 """
 import argparse
 import concurrent.futures
@@ -41,6 +41,13 @@ def write(put: Callable[[], object], moments: list[float], has_ended: threading.
             moments.append(time.monotonic())
 
 
+def grpc_put(address: str) -> Callable[[], object]:
+    """Without wait_for_ready, Python's gRPC advances a new connection only every few seconds, also to etcd."""
+    client = Grpc(address)
+    client.options["wait_for_ready"] = True
+    return functools.partial(client.call, "Put", key=b"probe")
+
+
 def longest_gap(moments: list[float], since: float) -> float:
     return max(later - earlier for earlier, later in zip(moments, moments[1:]) if later > since)
 
@@ -48,7 +55,7 @@ def longest_gap(moments: list[float], since: float) -> float:
 def move(stores: Stores) -> None:
     members, has_ended = stores.etcd.nodes, threading.Event()
     puts = [functools.partial(each.v3, "kv/put", key=b"probe") for each in members]
-    puts += [functools.partial(Grpc(each.etcd).call, "Put", key=b"probe") for each in members]
+    puts += [grpc_put(each.etcd) for each in members]
     moments: list[list[float]] = [[] for _ in puts]
     with concurrent.futures.ThreadPoolExecutor(len(puts)) as pool, contextlib.ExitStack() as stack:
         stack.callback(has_ended.set)
