@@ -204,7 +204,8 @@ class SeveralStores(Three):
         self.assertNotIn("event=leadership_transferred", leader.output())
 
     def test_recover_does_not_take_a_damaged_survivor_silently(self):
-        self.follower.stop()
+        for node in self.follower, self.third, self.leader:
+            node.stop()
         self.assertTrue(files.flip_text(files.store_of(self.follower), TEXT + b"..."))
         command = [f"{BUILD}/conure-launch", "recover", f"--data-dir={self.follower.data}",
                    f"--node-id={self.follower.name}"]
