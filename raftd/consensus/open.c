@@ -7,6 +7,7 @@
 #include "common/file.h"
 #include "common/logger.h"
 #include "proto/contracts/applied_file.h"
+#include "proto/contracts/follow_pipe.h"
 #include "proto/status/status.h"
 
 #include <assert.h>
@@ -56,7 +57,8 @@ static int start_core(struct consensus *consensus, struct error *error)
                             &consensus->membership, error);
     if (code)
         return code;
-    start.is_new = !consensus->membership.index && consensus->membership.count > 1;
+    start.is_new = !consensus->membership.index && consensus->membership.count > 1 &&
+                   start.hard_state.term <= FOLLOW_TERM;
     membership_to_core(&before, &start.configuration_before);
     membership_to_core(&consensus->membership, &start.configuration);
     raft_init(&consensus->raft, &start);
