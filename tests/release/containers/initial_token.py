@@ -120,6 +120,7 @@ class InitialToken(Case):
         old.shell("backup", self.folder / "open")
         kept = old.shell("token", "create", "kept", "--all")
         old.shell("backup", self.folder / "closed")
+        old.stop()
         for backup, token, name in ("open", self.token, "initial"), ("closed", kept, "kept"):
             node = self.node(f"from-{backup}", seeds=old.url)
             self.assertEqual(launch(node, "restore", self.folder / backup).returncode, 0)
