@@ -79,8 +79,8 @@ static void check_data_dir(const struct node *node)
         PROBLEM("another move is using %s" THEN "Let it end first.", data_dir);
     else if (exists && datadir_lock_owner("launch"))
         PROBLEM("a node is running in %s" THEN
-                "If it has taken over from etcd, the move is complete. "
-                "Otherwise stop it.",
+                "If it has taken over from etcd, the move is complete, so leave it running. "
+                "If not, stop it.",
                 data_dir);
     else if (exists && staging_has_data())
         report_data(node);
