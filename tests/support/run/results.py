@@ -17,6 +17,7 @@ EXCUSED = re.compile("|".join([
     "cannot evict pages",
     "AddressSanitizer",
     "not those of etcd 3.4",  # on Debian 13
+    "etcd 3.4 cannot bump the revision",  # on Debian 12
 ]))
 
 
