@@ -3,8 +3,8 @@
 
 usage: move_pause.py [--megabytes 1000] [--runs 5] [--no-standbys] BUILD
 
-Each member has two clients that know no other. One opens a connection for each request. The other is a gRPC client whose
-calls wait for a connection, as in etcd's Go client. After a refusal, it connects again in about a second.
+Each member has two clients that know no other. One opens a connection for each request. The other is a gRPC client
+whose calls wait for a connection, as in etcd's Go client. After a refusal, it connects again in about a second.
 """
 import argparse
 import concurrent.futures
