@@ -1,0 +1,243 @@
+#include "tests/search/cluster/clients/client.h"
+
+#include "common/text.h"
+#include "tests/search/cluster/ledger.h"
+#include "tests/search/cluster/plan.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static const struct kind {
+    const char *name;
+    void (*round)(struct client *client);
+    unsigned least, most; /* clients of this kind */
+    bool needs_tokens;
+} kinds[] = {
+    {"keys", keys_round, 1, 5},
+    {"watch", watches_round, 0, 3},
+    {"lease", leases_round, 0, 4},
+    {"lock", locks_round, 0, 3},
+    {"observer", observer_round, 1, 1},
+    {"token", tokens_round, 0, 2, true},
+    {"stranger", stranger_round, 1, 2, true},
+};
+
+const char *token_for_all;
+uint64_t clients_pause_until_us;
+unsigned requests_count;
+static struct task *tasks[32];
+static unsigned tasks_count;
+static bool is_stopping;
+static const struct node *broken_node;
+static uint64_t calm_us = NEVER;
+
+/* ---- all clients ---- */
+
+struct client *client_new(const char *kind)
+{
+    static unsigned count;
+    struct client *client = memory_new_zeroed(1, sizeof(*client));
+    snprintf(client->name, sizeof(client->name), "%s%u", kind, count++);
+    client->token = token_for_all;
+    client->node = random_node();
+    return client;
+}
+
+void client_pause(void)
+{
+    pause_us(random_below(one_in(3) ? 2 * MS : plan.request_pause_us));
+    while (now_us < clients_pause_until_us)
+        pause_us(100 * MS);
+}
+
+static void *run_client(void *context)
+{
+    const struct kind *kind = context;
+    for (struct client *client = client_new(kind->name); !is_stopping; client_pause())
+        kind->round(client);
+    return NULL;
+}
+
+void clients_start(void)
+{
+    for (const struct kind *kind = kinds; kind < kinds + COUNT(kinds); kind++)
+        for (uint64_t i = kind->least + random_below(kind->most - kind->least + 1); i; i--)
+            if (plan.has_tokens || !kind->needs_tokens)
+                tasks[tasks_count++] = task_start(NULL, run_client, (void *)kind);
+}
+
+void clients_begin_calm(const struct node *broken)
+{
+    trace("story", "all nodes but n%u must serve", broken->number);
+    broken_node = broken;
+    calm_us = now_us;
+}
+
+void clients_stop(void)
+{
+    is_stopping = true;
+    while (tasks_count)
+        task_join(tasks[--tasks_count]);
+    calm_us = NEVER;
+}
+
+bool must_serve(const struct node *node, uint64_t since_us)
+{
+    return since_us >= calm_us && node != broken_node;
+}
+
+bool is_broken(const struct node *node, uint64_t since_us)
+{
+    return since_us >= calm_us && node == broken_node;
+}
+
+uint64_t calm_since_us(void)
+{
+    return calm_us;
+}
+
+/* ---- requests ---- */
+
+static int result_of(const struct client *client, const char *expected, bool is_etcd, bool is_whole)
+{
+    int status = client->http.status;
+    char text[16];
+    snprintf(text, sizeof(text), "%d", status);
+    if (!status || !is_whole)
+        return client->http.was_sent ? UNKNOWN : NOT_DONE;
+    if (strstr(expected, text))
+        return status;
+    REQUIRE(status == 307 || status == 429 || status == 503 || status == 504 ||
+                (status == 500 && all_excuses & WAS_DAMAGED),
+            "%s expects %s, but n%u responds with %d %s", client->name, expected,
+            client->http.machine->number, status, body_of(client));
+    return status == 504 || status == 500 || (is_etcd && status == 503) ? UNKNOWN : NOT_DONE;
+}
+
+static void note_sending(struct client *client)
+{
+    client->node = client->pinned ? client->pinned : one_in(2) ? client->node : random_node();
+    client->sent_us = now_us;
+    client->sent_revision = ledger_revision();
+    client->shown_revision = client->node->shown_revision;
+    client->epoch = client->node->epoch;
+    requests_count++;
+}
+
+__attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
+                                                          const char *expected, bool is_stream,
+                                                          const char *format, va_list values)
+{
+    struct http *http = &client->http;
+    char *text, *request;
+    REQUIRE(vasprintf(&text, format, values) > 0, "no memory");
+    int line = (int)strcspn(text, "\n");
+    bool is_etcd = !strncmp(text, "POST /v3/", 9) || !strncmp(text, "GET /health", 11);
+    bool has_token = client->token && !client->is_admin, is_patient = !client->patience_us;
+    REQUIRE(asprintf(&request, "%.*s%s%s%s", line, text,
+                     has_token ? "\nAuthorization: Bearer " : "", has_token ? client->token : "",
+                     text + line) > 0,
+            "no memory");
+    uint64_t until_us = now_us + (is_patient ? PATIENCE_US : client->patience_us);
+    client->patience_us = 0;
+    note_sending(client);
+    trace(client->name, "-> n%u %.200s", client->node->number, text);
+    http_begin(http, client->node->machine,
+               client->is_admin ? "admin"
+               : is_etcd        ? "etcd"
+                                : "http",
+               request, until_us);
+    bool stays_open = is_stream && http->status == 200;
+    while (!stays_open && http_continue(http, until_us))
+        continue;
+    if (!stays_open)
+        http_close(http);
+    trace(client->name, "<- n%u %d %.400s", http->machine->number, http->status, body_of(client));
+    cJSON_Delete(client->json);
+    client->json = cJSON_Parse(body_of(client));
+    int result = result_of(client, expected, is_etcd, stays_open || http->is_complete);
+    REQUIRE(result > 0 || client->is_admin || !must_serve(client->node, client->sent_us) ||
+                (!is_patient && now_us >= until_us),
+            "n%u does not serve %s with a healthy quorum: %.*s: %d %s", client->node->number,
+            client->name, line, text, http->status, body_of(client));
+    free(text);
+    free(request);
+    return result;
+}
+
+int ask(struct client *client, const char *expected, const char *format, ...)
+{
+    va_list values;
+    va_start(values, format);
+    int result = exchange(client, expected, false, format, values);
+    va_end(values);
+    return result;
+}
+
+int ask_stream(struct client *client, const char *expected, const char *format, ...)
+{
+    va_list values;
+    va_start(values, format);
+    int result = exchange(client, expected, true, format, values);
+    va_end(values);
+    return result;
+}
+
+bool client_sees_new_epoch(const struct client *client)
+{
+    return client->epoch != client->node->epoch;
+}
+
+void client_note_revision(const struct client *client, uint64_t revision)
+{
+    struct node *node = client->node;
+    if (client->http.machine == node->machine && !client_sees_new_epoch(client) && !node->is_full &&
+        revision > node->shown_revision)
+        node->shown_revision = revision;
+}
+
+/* ---- responses ---- */
+
+char *body_of(const struct client *client)
+{
+    return (char *)client->http.body.bytes;
+}
+
+uint64_t number_of(const cJSON *object, const char *name)
+{
+    const char *text = json_get_text_or(object, name, NULL);
+    return text ? strtoull(text, NULL, 10) : (uint64_t)json_get_number(object, name, 0);
+}
+
+uint64_t etcd_revision_of(const cJSON *response)
+{
+    return number_of(json_get(response, "header"), "revision");
+}
+
+static struct buffer *next_scratch(void)
+{
+    static struct buffer buffers[8];
+    static unsigned count;
+    struct buffer *buffer = &buffers[count++ % COUNT(buffers)];
+    buffer->length = 0;
+    return buffer;
+}
+
+const char *base64(const char *text)
+{
+    struct buffer *buffer = next_scratch();
+    base64_append(buffer, (const uint8_t *)text, strlen(text));
+    buffer_append(buffer, "", 1);
+    return (char *)buffer->bytes;
+}
+
+const char *text_of_base64(const cJSON *object, const char *name)
+{
+    struct buffer *buffer = next_scratch();
+    const char *text = json_get_text(object, name);
+    buffer_append(buffer, text, strlen(text) + 1);
+    REQUIRE(base64_decode(buffer->bytes, strlen(text), &buffer->length), "%s is not base64", name);
+    buffer->bytes[buffer->length] = '\0';
+    return (char *)buffer->bytes;
+}

@@ -1,0 +1,92 @@
+/* The clients. Each is a task that repeats the round of its kind, and checks each response as it arrives.
+ * They use the HTTP API, and etcd's API through its JSON gateway. */
+#pragma once
+
+#include "common/json_tree.h"
+#include "tests/search/cluster/machine/http.h"
+#include "tests/search/cluster/nodes.h"
+
+/* Results of `ask` besides the expected statuses. */
+#define NOT_DONE (-1) /* the request had no effect, and never will */
+#define UNKNOWN (-2)
+
+#define PATIENCE_US (8 * SECOND) /* longer than any node needs to respond */
+
+struct client {
+    char name[16];
+    const char *token;    /* NULL: none */
+    bool is_admin;        /* it uses the admin socket, and is not owed a success */
+    struct node *pinned;  /* gets all requests; NULL: any node */
+    uint64_t patience_us; /* for the next request only */
+    /* The last request, and what was true when it was sent: */
+    struct node *node;
+    uint64_t sent_us, sent_revision, shown_revision;
+    unsigned epoch;
+    struct http http;
+    cJSON *json; /* the body, if it is JSON */
+};
+
+extern const char *token_for_all;
+extern uint64_t clients_pause_until_us;
+extern unsigned requests_count;
+
+struct client *client_new(const char *kind);
+void clients_start(void);
+/* From now on, all nodes but this one must serve. */
+void clients_begin_calm(const struct node *broken);
+/* Returns when each has finished its round. */
+void clients_stop(void);
+
+/* Whether the node has had to serve since then. */
+bool must_serve(const struct node *node, uint64_t since_us);
+/* Whether this is the node that stays broken, and has had the time to notice that since then. */
+bool is_broken(const struct node *node, uint64_t since_us);
+uint64_t calm_since_us(void);
+
+/* Sends a request in the form of http_begin, to etcd's port if its path begins with /v3/. Any status that is
+ * not `expected`, as in "200 404", must mean that the node is unavailable. */
+int ask(struct client *client, const char *expected, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* The same, but returns after the head if the status is 200. The caller closes `http`. */
+int ask_stream(struct client *client, const char *expected, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+void client_pause(void);
+bool client_sees_new_epoch(const struct client *client);
+/* The node has shown this revision in its response, so it must not show an older one again. */
+void client_note_revision(const struct client *client, uint64_t revision);
+
+char *body_of(const struct client *client);
+/* etcd writes numbers as strings, and omits 0. */
+uint64_t number_of(const cJSON *object, const char *name);
+uint64_t etcd_revision_of(const cJSON *response);
+/* Both results are valid until the caller waits. */
+const char *base64(const char *text);
+const char *text_of_base64(const cJSON *object, const char *name);
+
+/* keys.c */
+void keys_round(struct client *client);
+bool keys_list(struct client *client, bool is_stale);
+/* Whether the history may lack the state at this revision, and the changes that follow it. */
+bool may_be_gone(uint64_t revision, bool is_etcd);
+
+/* leases.c */
+struct lease {
+    uint64_t id, ttl_us;
+    uint64_t until_us; /* it does not expire before */
+    bool is_etcd;
+    bool is_in_doubt; /* a request may still be on its way */
+};
+void leases_round(struct client *client);
+bool lease_grant(struct client *client, struct lease *lease);
+/* Both return 200, 404, NOT_DONE or UNKNOWN. */
+int lease_renew(struct client *client, struct lease *lease);
+int lease_revoke(struct client *client, struct lease *lease);
+
+/* locks.c, observer.c, tokens.c, watches.c */
+void locks_round(struct client *client);
+void observer_round(struct client *client);
+/* Asks for the status of a node, and checks it against all earlier ones. */
+bool observe_status(struct client *client);
+void tokens_round(struct client *client);
+void stranger_round(struct client *client);
+void watches_round(struct client *client);

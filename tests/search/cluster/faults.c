@@ -1,0 +1,370 @@
+#include "tests/search/cluster/faults.h"
+
+#include "common/datadir.h"
+#include "tests/search/cluster/clients/client.h"
+#include "tests/search/cluster/machine/network.h"
+#include "tests/search/cluster/operator.h"
+#include "tests/search/cluster/plan.h"
+
+#include <fcntl.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#define PAGE_BYTES 4096u
+
+/* One fault at one node. Its function begins it, waits while it lasts, and ends it. */
+struct injection {
+    const struct fault *fault;
+    struct node *node, *other;
+    struct process *process;
+    uint64_t until_us;
+};
+
+struct fault {
+    const char *name;
+    void (*run)(struct injection *);
+    bool can_last; /* it leaves the other nodes healthy */
+};
+
+unsigned faults_count;
+static unsigned running_count;
+static bool is_ending, is_changing_members, have_members_changed;
+static struct node *damaged_node;
+
+/* Waits for at most `us`. False: the fault is over. */
+static bool lasts(const struct injection *injection, uint64_t us)
+{
+    if (!is_ending)
+        wait_on(&is_ending,
+                us == NEVER ? injection->until_us : MIN(now_us + us, injection->until_us));
+    return !is_ending && now_us < injection->until_us;
+}
+
+static void await_end(const struct injection *injection)
+{
+    (void)lasts(injection, NEVER);
+}
+
+/* ---- daemons and machines ---- */
+
+static void kill_daemon(struct injection *injection)
+{
+    process_kill(injection->process);
+}
+
+static void terminate_daemon(struct injection *injection)
+{
+    process_terminate(injection->process);
+}
+
+static void crash_in_loop(struct injection *injection)
+{
+    do
+        process_kill(injection->process);
+    while (lasts(injection, random_scale(300 * MS, 2 * SECOND)));
+}
+
+/* It also catches the process with which the watchdog replaces the first. */
+static void freeze_daemon(struct injection *injection)
+{
+    do
+        process_freeze(injection->process, true);
+    while (lasts(injection, 500 * MS));
+    process_freeze(injection->process, false);
+}
+
+static void freeze_machine(struct injection *injection)
+{
+    struct process *processes = injection->node->machine->processes;
+    do
+        for (enum daemon daemon = 0; daemon < DAEMONS; daemon++)
+            process_freeze(&processes[daemon], true);
+    while (lasts(injection, 500 * MS));
+    for (enum daemon daemon = 0; daemon < DAEMONS; daemon++)
+        process_freeze(&processes[daemon], false);
+}
+
+static void stop_node(struct injection *injection)
+{
+    (void)node_stop(injection->node, now_us + 3 * SECOND);
+    await_end(injection);
+    injection->node->stops--;
+}
+
+static void cut_power(struct injection *injection)
+{
+    node_cut_power(injection->node);
+    await_end(injection);
+    node_restore_power(injection->node);
+}
+
+static void cut_all_power(struct injection *injection)
+{
+    for (unsigned i = 0; i < plan.nodes; i++)
+        node_cut_power(&nodes[i]);
+    for (unsigned i = 0; i < plan.nodes; i++) {
+        (void)lasts(injection, random_below(SECOND));
+        node_restore_power(&nodes[(injection->node->number + i) % plan.nodes]);
+    }
+}
+
+static void shift_clock(struct injection *injection)
+{
+    int64_t us = (int64_t)random_scale(SECOND, 400 * 86400 * SECOND) * (one_in(2) ? 1 : -1);
+    node_excuse(injection->node, HAD_WRONG_CLOCK);
+    injection->node->machine->clock_error_us += us;
+    await_end(injection);
+    injection->node->machine->clock_error_us -= us;
+}
+
+/* ---- the network ---- */
+
+static void cut_links(struct injection *injection, bool outward, bool inward, bool only_other)
+{
+    unsigned own = injection->node->number;
+    for (int step = 1; step >= -1; step -= 2) {
+        for (unsigned i = 0; i < plan.nodes; i++)
+            if (i != own && (!only_other || i == injection->other->number)) {
+                links[own][i].cuts += outward ? (unsigned)step : 0;
+                links[i][own].cuts += inward ? (unsigned)step : 0;
+            }
+        if (step > 0)
+            await_end(injection);
+    }
+}
+
+static void isolate(struct injection *injection)
+{
+    cut_links(injection, true, true, false);
+}
+
+static void cut_one_way(struct injection *injection)
+{
+    bool is_outward = one_in(2);
+    cut_links(injection, is_outward, !is_outward, one_in(2));
+}
+
+static void cut_pair(struct injection *injection)
+{
+    cut_links(injection, true, true, true);
+}
+
+static void delay_links(struct injection *injection)
+{
+    struct link *row = links[injection->node->number];
+    uint64_t us = random_scale(10 * MS, 2 * plan.election_us);
+    for (unsigned i = 0; i < plan.nodes; i++)
+        row[i].delay_us += i == injection->node->number ? 0 : us;
+    await_end(injection);
+    for (unsigned i = 0; i < plan.nodes; i++)
+        row[i].delay_us -= i == injection->node->number ? 0 : us;
+}
+
+/* ---- disks ---- */
+
+static void slow_disk(struct injection *injection)
+{
+    uint64_t us = random_scale(50 * MS, 4 * SECOND);
+    injection->node->machine->disk.sync_us += us;
+    await_end(injection);
+    injection->node->machine->disk.sync_us -= us;
+}
+
+static void hang_disk(struct injection *injection)
+{
+    struct disk *disk = &injection->node->machine->disk;
+    disk->is_hung = true;
+    await_end(injection);
+    disk->is_hung = false;
+    wake(disk);
+}
+
+static void fail_disk(struct injection *injection)
+{
+    node_excuse(injection->node, WAS_DEAD);
+    injection->node->machine->disk.is_dead = true;
+    await_end(injection);
+    injection->node->machine->disk.is_dead = false;
+}
+
+static void fill_disk(struct injection *injection)
+{
+    struct node *node = injection->node;
+    node_excuse(node, WAS_FULL);
+    node_begin_epoch(node);
+    node->is_full = true;
+    node->machine->disk.free_bytes = one_in(2) ? 0 : random_scale(4096, 32 << 20);
+    await_end(injection);
+    node->machine->disk.free_bytes = DISK_BYTES;
+    node->is_full = false;
+    node_begin_epoch(node);
+}
+
+/* Always on the same node, because nothing tells when all damage has been found. */
+static void damage_store(struct injection *injection)
+{
+    damaged_node = damaged_node ? damaged_node : injection->node;
+    int fd = openat(damaged_node->machine->disk.folder_fd, DATADIR_TREE_PATH, O_RDWR);
+    uint8_t page[PAGE_BYTES];
+    trace("fault", "damages n%u", damaged_node->number);
+    node_excuse(damaged_node, WAS_DAMAGED);
+    for (unsigned i = 0; i < 8; i++) {
+        off_t at = (off_t)(random_scale(2, 256) * PAGE_BYTES);
+        if (pread(fd, page, sizeof(page), at) != sizeof(page))
+            continue;
+        page[random_below(PAGE_BYTES)] ^= 1;
+        REQUIRE(pwrite(fd, page, sizeof(page), at) > 0, "cannot damage a page");
+    }
+    (void)close(fd);
+}
+
+/* ---- members; one change at a time, because two could destroy the quorum for good ---- */
+
+static void change_members(struct injection *injection, void (*change)(struct node *))
+{
+    if (is_changing_members)
+        return;
+    is_changing_members = true;
+    if (operator_finds_all_ready() && !is_ending) {
+        have_members_changed = true;
+        change(injection->node);
+        while (!is_ending && !operator_await_all_ready(now_us + SECOND))
+            continue;
+    }
+    is_changing_members = false;
+}
+
+static void lose_volume(struct injection *injection)
+{
+    change_members(injection, node_replace_disk);
+}
+
+static void remove_member(struct injection *injection)
+{
+    if (!plan.has_members_file)
+        change_members(injection, operator_remove);
+}
+
+static void transfer_leadership(struct injection *injection)
+{
+    operator_transfer(injection->other);
+}
+
+static void pause_clients(struct injection *injection)
+{
+    clients_pause_until_us = injection->until_us;
+}
+
+static const struct fault faults[] = {
+    {"kill", kill_daemon},
+    {"terminate", terminate_daemon},
+    {"crash loop", crash_in_loop, true},
+    {"freeze", freeze_daemon, true},
+    {"freeze machine", freeze_machine, true},
+    {"stop node", stop_node, true},
+    {"power loss", cut_power, true},
+    {"power loss of all", cut_all_power},
+    {"clock jump", shift_clock, true},
+    {"isolate", isolate, true},
+    {"cut one way", cut_one_way, true},
+    {"cut pair", cut_pair},
+    {"delay", delay_links},
+    {"slow disk", slow_disk, true},
+    {"hung disk", hang_disk, true},
+    {"dead disk", fail_disk, true},
+    {"full disk", fill_disk, true},
+    {"damage", damage_store},
+    {"lost volume", lose_volume},
+    {"remove", remove_member},
+    {"transfer", transfer_leadership},
+    {"quiet time", pause_clients},
+};
+
+/* ---- the injector ---- */
+
+static bool is_active[NODES_MAX][COUNT(faults)];
+
+static void *run_injection(void *context)
+{
+    struct injection *injection = context;
+    injection->fault->run(injection);
+    trace("fault", "ends: %s at n%u", injection->fault->name, injection->node->number);
+    is_active[injection->node->number][injection->fault - faults] = false;
+    running_count--;
+    wake(&running_count);
+    return NULL;
+}
+
+static void inject(const struct fault *fault, struct node *node, uint64_t until_us)
+{
+    if (is_active[node->number][fault - faults])
+        return;
+    struct injection *injection = memory_new(sizeof(*injection));
+    *injection = (struct injection){.fault = fault, .node = node, .until_us = until_us};
+    injection->other = &nodes[(node->number + 1 + random_below(plan.nodes - 1)) % plan.nodes];
+    injection->process = &node->machine->processes[random_below(one_in(2) ? DAEMONS : HTTPD)];
+    trace("fault", "begins: %s at n%u (%s; n%u)", fault->name, node->number,
+          injection->process->name, injection->other->number);
+    is_active[node->number][fault - faults] = true;
+    faults_count++;
+    running_count++;
+    task_start(NULL, run_injection, injection);
+}
+
+static struct node *choose_node(void)
+{
+    return one_in(3) ? latest_leader : random_node();
+}
+
+void faults_end(void)
+{
+    is_ending = true;
+    clients_pause_until_us = 0;
+    wake(&is_ending);
+    while (running_count)
+        wait_on(&running_count, NEVER);
+    is_ending = false;
+}
+
+void faults_inject(uint64_t until_us)
+{
+    const struct fault *chosen[12];
+    uint64_t count = random_scale(2, COUNT(chosen)),
+             longest_us = random_scale(2 * SECOND, 16 * SECOND);
+    for (unsigned i = 0; i < count; i++)
+        chosen[i] = &faults[random_below(COUNT(faults))];
+    while (now_us < until_us) {
+        uint64_t us = one_in(3) ? random_scale(10 * MS, longest_us) : random_below(longest_us);
+        inject(chosen[random_below(count)], choose_node(), now_us + us);
+        wait_on(one_in(2) ? &logged_event : NULL, now_us + random_below(plan.fault_pause_us));
+        pause_us(random_scale(1, 20 * MS));
+    }
+    faults_end();
+}
+
+bool faults_have_changed_members(void)
+{
+    return have_members_changed;
+}
+
+struct node *faults_break_one_node(void)
+{
+    struct node *node = damaged_node ? damaged_node : one_in(2) ? latest_leader : random_node();
+    const struct fault *fault;
+    do
+        fault = &faults[random_below(COUNT(faults))];
+    while (!fault->can_last);
+    inject(fault, node, NEVER);
+    return node;
+}
+
+void faults_cause_disaster(void)
+{
+    struct node *survivor = &nodes[random_below(plan.has_members_file ? plan.nodes : SEEDS_COUNT)];
+    trace("fault", "begins: disaster, except at n%u", survivor->number);
+    faults_count++;
+    node_cut_power(survivor);
+    for (struct node *node = nodes; node < nodes + plan.nodes; node++)
+        if (node != survivor)
+            node_replace_disk(node);
+}

@@ -1,0 +1,16 @@
+/* The faults of a run. Each seed uses its own subset of the table in faults.c. */
+#pragma once
+
+#include "tests/search/cluster/nodes.h"
+
+extern unsigned faults_count;
+
+/* Injects faults until then. Afterwards, they all end. */
+void faults_inject(uint64_t until_us);
+/* Whether the members may have changed, so that the operator must complete the cluster first. */
+bool faults_have_changed_members(void);
+/* Gives one node a fault that lasts until faults_end, and returns the node. */
+struct node *faults_break_one_node(void);
+void faults_end(void);
+/* All nodes but one lose their data while that one is unreachable. */
+void faults_cause_disaster(void);

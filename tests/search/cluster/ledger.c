@@ -1,0 +1,138 @@
+#include "tests/search/cluster/ledger.h"
+
+#include "tests/search/cluster/machine/process.h"
+#include "tests/search/cluster/plan.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define CHANGES_MAX 200000u
+
+static struct write writes[CHANGES_MAX];
+static struct version versions[CHANGES_MAX];
+static size_t writes_count, versions_count;
+
+/* ---- writes ---- */
+
+/* The value begins with the number of the write. */
+struct write *write_new(unsigned keys)
+{
+    struct buffer value = {0};
+    REQUIRE(writes_count < CHANGES_MAX, "too many writes");
+    buffer_printf(&value, "%zu-", writes_count);
+    for (uint64_t i = random_scale(1, plan.value_bytes); i; i--)
+        buffer_append(&value, &(char){(char)('a' + (i * writes_count) % 26)}, 1);
+    buffer_append(&value, "", 1);
+    writes[writes_count] = (struct write){(char *)value.bytes, keys, .expected = ANY_REVISION};
+    return &writes[writes_count++];
+}
+
+void write_refuse(struct write *write)
+{
+    REQUIRE(!write->revision, "%.12s is refused, but has revision %lu", write->value,
+            write->revision);
+    write->is_refused = true;
+}
+
+static void apply_write(const struct version *version)
+{
+    size_t number = strtoul(version->value, NULL, 10);
+    REQUIRE(number < writes_count && !strcmp(writes[number].value, version->value),
+            "%s gets a value that no client has written", version->key);
+    struct write *write = &writes[number];
+    const struct version *before = ledger_at(version->key, ANY_REVISION);
+    REQUIRE(!write->is_refused, "%.12s is applied although it was refused", write->value);
+    REQUIRE(write->applied < write->keys &&
+                (!write->applied || write->revision == version->revision),
+            "%.12s is applied at %lu and at %lu", write->value, write->revision, version->revision);
+    REQUIRE(write->applied || write->expected == ANY_REVISION ||
+                write->expected == (before->kind == WATCH_PUT ? before->revision : 0),
+            "%.12s is applied although its condition does not hold", write->value);
+    write->revision = version->revision;
+    write->applied++;
+}
+
+void ledger_check_writes(void)
+{
+    for (const struct write *write = writes; write < writes + writes_count; write++)
+        REQUIRE(!write->applied || write->applied == write->keys, "%.12s is half applied",
+                write->value);
+}
+
+/* ---- changes ---- */
+
+static bool is_text(struct bytes bytes, const char *text)
+{
+    return !bytes_compare(bytes, bytes_of_text(text));
+}
+
+static char *text_of(struct bytes bytes)
+{
+    return strndup(bytes.length ? (const char *)bytes.bytes : "", bytes.length);
+}
+
+void ledger_note(uint64_t revision, unsigned ordinal, enum watch_kind kind, struct bytes key,
+                 struct bytes value)
+{
+    size_t position = ledger_after(revision - 1) + ordinal;
+    struct version *version = &versions[position];
+    if (position < versions_count) {
+        REQUIRE(version->revision == revision && version->kind == kind &&
+                    is_text(key, version->key) && is_text(value, version->value),
+                "%s applies another change at revision %lu", running_process()->name, revision);
+        return;
+    }
+    REQUIRE(position < CHANGES_MAX, "too many changes");
+    *version = (struct version){revision, now_us, kind, text_of(key), text_of(value)};
+    trace(running_process()->name, "applies %lu: %s = %.12s", revision, version->key,
+          kind == WATCH_PUT ? version->value : "(absent)");
+    if (value.length) /* the keys of etcd's locks have none */
+        apply_write(version);
+    versions_count++;
+}
+
+uint64_t ledger_revision(void)
+{
+    return versions_count ? versions[versions_count - 1].revision : 0;
+}
+
+size_t ledger_after(uint64_t revision)
+{
+    size_t low = 0, high = versions_count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (versions[middle].revision > revision)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return low;
+}
+
+const struct version *ledger_get(size_t position)
+{
+    return position < versions_count ? &versions[position] : NULL;
+}
+
+const struct version *ledger_at(const char *key, uint64_t revision)
+{
+    static const struct version never_written = {.kind = WATCH_DELETE};
+    for (size_t position = ledger_after(revision); position--;)
+        if (!strcmp(versions[position].key, key))
+            return &versions[position];
+    return &never_written;
+}
+
+void ledger_check_read(const char *key, const char *value, uint64_t key_revision, uint64_t first,
+                       uint64_t last)
+{
+    for (const struct version *each = ledger_at(key, last);;
+         each = ledger_at(key, each->revision - 1)) {
+        if (each->kind == WATCH_PUT
+                ? value && each->revision == key_revision && !strcmp(value, each->value)
+                : !value)
+            return;
+        REQUIRE(each->revision > first, "%s is read as %.12s of revision %lu, but changed at %lu",
+                key, value ? value : "absent", key_revision, each->revision);
+    }
+}

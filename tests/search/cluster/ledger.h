@@ -1,0 +1,47 @@
+/* The changes of all keys in the order of their revisions, as the first storaged has applied each.
+ *
+ * It replaces the search for a linearization: if each response agrees with this one order, at a revision that
+ * was current between its request and itself, the history is linearizable. So a wrong response is found when
+ * it arrives. The ledger trusts no node: all must report the same changes, and each must be a client's write. */
+#pragma once
+
+#include "common/buffer.h"
+#include "proto/reads/watch.h"
+
+#define ANY_REVISION UINT64_MAX
+
+/* A value that one client writes once, to one key or to several atomically. */
+struct write {
+    char *value;
+    unsigned keys;
+    uint64_t expected; /* the revision that a compare-and-swap requires; 0: the key is absent */
+    bool is_refused;   /* the client was told that it will never be applied */
+    uint64_t revision; /* 0: it is not applied yet */
+    unsigned applied;  /* keys */
+};
+
+struct version {
+    uint64_t revision, applied_us;
+    enum watch_kind kind;
+    const char *key, *value;
+};
+
+struct write *write_new(unsigned keys);
+void write_refuse(struct write *write);
+
+void ledger_note(uint64_t revision, unsigned ordinal, enum watch_kind kind, struct bytes key,
+                 struct bytes value);
+/* Each write must be applied to all its keys, or to none. */
+void ledger_check_writes(void);
+
+/* The revision of the newest change. */
+uint64_t ledger_revision(void);
+/* The position of the first change after this revision. */
+size_t ledger_after(uint64_t revision);
+/* NULL after the newest change. */
+const struct version *ledger_get(size_t position);
+/* The last change of the key up to the revision. Without any, it is a deletion at revision 0. */
+const struct version *ledger_at(const char *key, uint64_t revision);
+/* The key must have had this value at some revision from `first` to `last`. NULL: it was absent. */
+void ledger_check_read(const char *key, const char *value, uint64_t key_revision, uint64_t first,
+                       uint64_t last);

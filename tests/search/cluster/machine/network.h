@@ -1,0 +1,65 @@
+/* Byte streams that behave like TCP: a link that is cut delays bytes, and loses none. nng, the sockets of the
+ * front ends and the clients all use them. */
+#pragma once
+
+#include "common/buffer.h"
+#include "tests/search/cluster/machine/process.h"
+
+#define STREAM_WAITS (-1)
+#define STREAM_RESET (-2)
+
+/* One direction between two machines, or the inside of one. */
+struct link {
+    uint64_t delay_us; /* from half of this to all of it */
+    uint64_t bytes_per_ms;
+    unsigned cuts;
+};
+extern struct link links[NODES_MAX + 1][NODES_MAX + 1]; /* from, to */
+
+/* Who is told about each change of a stream or listener. The function must not wait. */
+struct observer {
+    void (*fn)(void *context);
+    void *context;
+};
+
+struct stream {
+    struct machine *machine;
+    struct process *owner; /* NULL: a client, or not accepted yet */
+    struct stream *peer;
+    struct observer observer;
+    bool is_connected, has_ended, is_reset; /* by the peer */
+    bool is_shut, is_closed;
+    char address[48];
+    STAILQ_HEAD(, packet) sent;
+    struct timer timer;
+    uint64_t busy_until_us, retry_us;
+    size_t unread_bytes; /* of those that it has sent */
+    struct buffer received;
+    LIST_ENTRY(stream) link;
+    STAILQ_ENTRY(stream) in_backlog;
+};
+
+struct listener {
+    struct machine *machine;
+    struct process *owner; /* NULL: the launcher */
+    struct observer observer;
+    char address[48];
+    STAILQ_HEAD(, stream) backlog;
+    LIST_ENTRY(listener) link;
+};
+
+struct listener *listener_open(struct machine *machine, struct process *owner, const char *address);
+struct stream *listener_accept(struct listener *listener);
+void listener_close(struct listener *listener);
+
+/* From the running process, or else from a client. A refused stream is reset before it is connected. */
+struct stream *stream_connect(struct machine *to, const char *address);
+size_t stream_room(const struct stream *stream);
+/* Both return a number of bytes, STREAM_WAITS or STREAM_RESET. Reading returns 0 at the end. */
+long stream_write(struct stream *stream, const void *bytes, size_t length);
+long stream_read(struct stream *stream, void *into, size_t length);
+void stream_shut(struct stream *stream);
+void stream_close(struct stream *stream);
+
+/* Closes the streams and listeners of `owner`. Without power, the machine tells no peer. */
+void network_forget(const struct machine *machine, const struct process *owner);

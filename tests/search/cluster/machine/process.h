@@ -1,0 +1,62 @@
+/* Machines and their processes. A process is a private copy of a daemon's shared library, and so has its own
+ * global variables. It runs the real `main`; the linker redirects its calls to the system (meson.build). */
+#pragma once
+
+#include "tests/search/cluster/machine/disk.h"
+#include "tests/search/cluster/machine/scheduler.h"
+
+/* Defines what a daemon calls instead of the function `name`. */
+#define REPLACE(type, name, ...)                                                                   \
+    type __wrap_##name(__VA_ARGS__);                                                               \
+    type __wrap_##name(__VA_ARGS__)
+
+#define NODES_MAX 5u
+#define PROCESS_ID 1000 /* of every process, so the daemons accept each other without file locks */
+#define EXIT_KILLED (-1)
+
+enum daemon { STORAGED, RAFTD, HTTPD, ETCDD, DAEMONS };
+
+struct process {
+    struct machine *machine;
+    enum daemon daemon;
+    char name[16], path[48];
+    void *library;
+    bool is_running, is_ready, is_frozen, is_terminated;
+    int exit_code;
+    uint64_t heard_us;         /* its last message to the watchdog */
+    struct listener *listener; /* for clients; the launcher owns it */
+    LIST_HEAD(, mapping) mappings;
+};
+
+struct machine {
+    unsigned number;
+    bool has_power;
+    uint64_t boot_us;
+    int64_t clock_error_us; /* of the wall clock */
+    int shared_fd;          /* the memory that the front ends share */
+    char config_path[64];
+    struct disk disk;
+    struct process processes[DAEMONS];
+};
+
+extern struct machine machines[NODES_MAX + 1];
+#define CLIENT_MACHINE (&machines[NODES_MAX])
+extern void (*on_log_line)(const struct process *process, const char *line);
+
+/* Copies the libraries in `folder` for all machines. Once, before the first run. */
+void machines_prepare(const char *folder);
+/* Creates a temporary folder for the files of this run, and returns its path. */
+const char *machines_begin(void);
+/* Removes that folder, and exits. */
+_Noreturn void machines_exit(int code);
+void machine_boot(struct machine *machine);
+/* Its connections fall silent, and its disk loses some of what was not synced. */
+void machine_lose_power(struct machine *machine);
+/* Makes its data directory the working directory. */
+void machine_enter(const struct machine *machine);
+
+/* The end of a process wakes the channel of its machine. */
+void process_start(struct process *process);
+void process_kill(struct process *process);
+void process_terminate(struct process *process);
+void process_freeze(struct process *process, bool is_frozen);

@@ -1,0 +1,128 @@
+/* conure-sim-cluster runs one seed after the other, each in a process of its own. See README.md. */
+#include "tests/search/cluster/machine/process.h"
+#include "tests/search/cluster/story.h"
+
+#include <err.h>
+#include <getopt.h>
+#include <libgen.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define USAGE                                                                                      \
+    "usage: conure-sim-cluster [--seed N] [--seeds COUNT] [--twice] [--keep-going] [--verbose]"
+#define CPU_SECONDS_MAX 300 /* of a run; more means that a daemon is in an endless loop */
+
+static struct {
+    uint64_t seed, seeds;
+    bool is_twice, keeps_going;
+} options = {.seed = 1, .seeds = 1};
+
+static uint64_t parse_number(const char *text)
+{
+    char *end;
+    uint64_t number = strtoull(text, &end, 10);
+    if (*end || *text < '0' || *text > '9')
+        errx(2, "%s is not a number", text);
+    return number;
+}
+
+static void parse_options(int argc, char **argv)
+{
+    static const struct option names[] = {
+        {"seed", required_argument, NULL, 's'}, {"seeds", required_argument, NULL, 'n'},
+        {"twice", no_argument, NULL, 't'},      {"keep-going", no_argument, NULL, 'k'},
+        {"verbose", no_argument, NULL, 'v'},    {NULL},
+    };
+    int option;
+    while ((option = getopt_long(argc, argv, "", names, NULL)) > 0 && option != '?') {
+        options.seed = option == 's' ? parse_number(optarg) : options.seed;
+        options.seeds = option == 'n' ? parse_number(optarg) : options.seeds;
+        options.is_twice |= option == 't';
+        options.keeps_going |= option == 'k';
+        is_verbose |= option == 'v';
+    }
+    if (option == '?' || optind < argc || !options.seeds)
+        errx(2, USAGE);
+    if (is_verbose && (options.seeds > 1 || options.is_twice))
+        errx(2, "--verbose shows one run, so it excludes --seeds and --twice");
+}
+
+static void on_signal(int number)
+{
+    violation("%s", strsignal(number));
+}
+
+static _Noreturn void run_here(uint64_t seed, struct outcome *ret_outcome)
+{
+    static char stack[1 << 16];
+    struct rlimit files;
+    (void)sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof(stack)}, NULL);
+    const struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_ONSTACK};
+    static const int numbers[] = {SIGABRT, SIGBUS, SIGFPE, SIGINT, SIGSEGV, SIGTERM, SIGXCPU};
+    for (unsigned i = 0; i < COUNT(numbers); i++)
+        (void)sigaction(numbers[i], &action, NULL);
+    (void)setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_SECONDS_MAX, CPU_SECONDS_MAX + 1});
+    if (!getrlimit(RLIMIT_NOFILE, &files))
+        (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+    (void)clearenv(); /* the daemons would read their settings from it */
+    story_run(seed, ret_outcome);
+}
+
+static bool run_in_child(uint64_t seed, struct outcome *ret_outcome)
+{
+    int status;
+    pid_t child = fork();
+    if (!child)
+        run_here(seed, ret_outcome);
+    if (child < 0 || waitpid(child, &status, 0) < 0)
+        err(2, "cannot run a child");
+    return !status;
+}
+
+static bool passes(uint64_t seed, struct outcome outcomes[2])
+{
+    if (!run_in_child(seed, &outcomes[0]) ||
+        (options.is_twice && !run_in_child(seed, &outcomes[1])))
+        return false;
+    if (!options.is_twice || outcomes[0].digest == outcomes[1].digest)
+        return true;
+    printf("VIOLATION two runs differ; compare their logs\n");
+    return false;
+}
+
+int main(int argc, char **argv)
+{
+    struct outcome total = {0},
+                   *outcomes = mmap(NULL, 2 * sizeof(*outcomes), PROT_READ | PROT_WRITE,
+                                    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    uint64_t passed = 0, failed = 0;
+    char *program = realpath("/proc/self/exe", NULL);
+    parse_options(argc, argv);
+    setlinebuf(stdout);
+    machines_prepare(dirname(strdupa(program)));
+    if (is_verbose) /* without a child, for gdb */
+        run_here(options.seed, outcomes);
+    while (passed + failed < options.seeds && (!failed || options.keeps_going)) {
+        uint64_t seed = options.seed + passed + failed;
+        if (passes(seed, outcomes)) {
+            passed++;
+            total.simulated_us += outcomes->simulated_us;
+            total.faults += outcomes->faults;
+            total.requests += outcomes->requests;
+        } else {
+            failed++;
+            printf("repeat: %s --seed %lu --verbose\n", program, seed);
+        }
+    }
+    printf(
+        "%lu seeds passed, with %lu simulated seconds, %lu faults and %lu requests; %lu failed\n",
+        passed, total.simulated_us / SECOND, total.faults, total.requests, failed);
+    free(program);
+    return failed > 0;
+}

@@ -1,0 +1,53 @@
+# See README.md. The functions whose calls go to machine/ instead:
+replaced = [
+  # process.c
+  '_exit', 'exit', 'mmap64', 'munmap',
+  # system.c
+  'clock_gettime', 'time', 'nanosleep', 'getrandom', 'pthread_create', 'pthread_join', 'pthread_mutex_lock',
+  'pthread_mutex_unlock', 'pthread_cond_wait', 'pthread_cond_broadcast', 'sem_wait', 'sem_post', 'atexit',
+  'bus_descriptor_dup', 'datadir_lock_time_ms', 'flock', 'getpid', 'memory_limit_bytes', 'sandbox_enter', 'setrlimit64',
+  'sigaction', 'sigprocmask', 'inherit_shared_fd', 'getrlimit64', 'getrusage', 'mincore', 'inherit_notify',
+  # descriptors.c
+  'close', 'fcntl64', 'epoll_create1', 'epoll_ctl', 'epoll_wait', 'epoll_pwait2', 'poll', 'eventfd', 'signalfd', 'read',
+  'write', 'inherit_listen_fd', 'listener_open_local', 'accept4', 'getsockopt', 'recv', 'sendmsg', 'shutdown',
+  # disk.c
+  'statvfs64',
+  # witness.c
+  'history_add',
+]
+
+simulated = {'implicit_include_directories': false}
+# A shared library, because libgcc.a has a __wrap_pthread_create that would otherwise be linked.
+machine_lib = shared_library('machine', 'machine/curl.c', 'machine/descriptors.c', 'machine/disk.c', 'machine/http.c',
+  'machine/network.c', 'machine/nng.c', 'machine/process.c', 'machine/scheduler.c', 'machine/system.c',
+  c_args: '-Wno-unused-parameter', dependencies: [common_dep, dl, curl.partial_dependency(compile_args: true)],
+  link_args: '-Wl,--exclude-libs=ALL', kwargs: simulated) # a daemon must not use its copy of common/
+
+# Besides main.c, only the sources that enforce a limit of small_limits.h are compiled again. They precede the libraries.
+modules = []
+foreach name, more : {
+  'storaged': ['storaged/history/recent.c', 'storaged/serve/snapshots.c', 'tests/search/cluster/witness.c'],
+  'raftd': ['raftd/consensus/log.c', 'raftd/disk/log_files.c', 'raftd/disk/log_load.c', 'raftd/disk/log_truncate.c',
+    'raftd/disk/log_write.c', 'raftd/disk/writer.c', 'raftd/replication/feed.c', 'raftd/replication/replicate.c'],
+  'httpd': ['httpd/backend/reads/changes.c'],
+  'etcdd': ['httpd/backend/reads/changes.c'],
+}
+  main = {'etcdd': 'httpd/etcd/main.c'}.get(name, name / 'main.c')
+  sources = []
+  foreach source : more + main
+    sources += '../../..' / source
+  endforeach
+  modules += shared_module(name, sources, name_prefix: '', link_with: machine_lib,
+    dependencies: {'storaged': storaged_dep, 'raftd': raftd_dep, 'httpd': httpd_dep, 'etcdd': etcd_dep}[name],
+    c_args: ['-DSMALL_' + name.to_upper(), '-include', meson.current_source_dir() / 'small_limits.h'],
+    link_args: '-Wl,-Bsymbolic,--wrap=' + ',--wrap='.join(replaced), kwargs: simulated)
+endforeach
+
+sim_cluster = executable('conure-sim-cluster', 'faults.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'story.c',
+  'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c', 'clients/tokens.c',
+  'clients/watches.c', link_with: machine_lib, link_depends: modules, dependencies: [common_dep, cjson],
+  export_dynamic: true, kwargs: simulated)
+
+test('sim_cluster', sim_cluster, args: ['--seeds', '10'], suite: 'sim', timeout: 300, priority: 30)
+test('sim_cluster_same_seed_same_run', sim_cluster, args: ['--seeds', '2', '--twice'],
+  suite: ['sim', 'short_search'], timeout: 120)

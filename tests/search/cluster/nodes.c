@@ -1,0 +1,162 @@
+#include "tests/search/cluster/nodes.h"
+
+#include "common/error.h"
+#include "deploy/launch/launch_limits.h"
+#include "tests/search/cluster/machine/network.h"
+#include "tests/search/cluster/plan.h"
+
+#include <stdlib.h>
+
+/* Any other error in the log is a violation. */
+static const struct {
+    const char *event;
+    unsigned excuses;
+} errors[] = {
+    {"checkpoint_failed", WAS_DEAD | WAS_DAMAGED},
+    {"disk_failed", WAS_DEAD | WAS_FULL},
+    {"disk_full", WAS_FULL},
+    {"displaced", WAS_REPLACED},
+    {"entry_not_applied", WAS_DAMAGED},
+    {"file_growth_failed", WAS_DEAD | WAS_FULL},
+    {"page_damaged", WAS_DAMAGED},
+    {"scrub_found_damage", WAS_DAMAGED},
+    {"snapshot_too_large", WAS_FULL},
+    {"start_failed", WAS_DEAD | WAS_FULL},
+    {"store_replacement_failed", WAS_DEAD},
+    {"store_unusable", WAS_DAMAGED},
+};
+
+struct node nodes[NODES_MAX], *latest_leader;
+unsigned all_excuses;
+const char logged_event;
+static const char *disks_folder;
+
+static void check_log_line(const struct process *process, const char *line)
+{
+    struct node *node = &nodes[process->machine->number];
+    const char *event = strstr(line, " event=");
+    REQUIRE(event, "%s logs no event: %s", process->name, line);
+    event += strlen(" event=");
+    bool is_error = strstr(line, " level=error ");
+    trace(process->name, "%s%s", is_error ? "ERROR " : "", event);
+    for (unsigned i = 0; i < COUNT(errors); i++)
+        if (node->excuses & errors[i].excuses && strstr(event, errors[i].event) == event)
+            is_error = false;
+    REQUIRE(!is_error, "%s logs an error: %s", process->name, event);
+    if (strstr(event, "role=leader"))
+        latest_leader = node;
+    if (process->daemon <= RAFTD && one_in(30))
+        wake(&logged_event);
+}
+
+/* ---- the launcher ---- */
+
+static void check_exit(const struct node *node, const struct process *process)
+{
+    int code = process->exit_code;
+    REQUIRE(code == EXIT_KILLED || (code == EXIT_CODE_OK && process->is_terminated) ||
+                (code == EXIT_CODE_FAILURE && node->excuses & (WAS_DEAD | WAS_FULL | WAS_DAMAGED)),
+            "%s exits with %d", process->name, code);
+}
+
+static void *supervise(void *context)
+{
+    struct process *process = context;
+    const struct node *node = &nodes[process->machine->number];
+    for (uint64_t backoff_ms = LAUNCH_BACKOFF_MS_MIN;;) {
+        do
+            pause_us(backoff_ms * MS - random_below(backoff_ms * MS / 4));
+        while (node->stops || node->power_cuts);
+        uint64_t started_us = now_us;
+        process_start(process);
+        while (process->is_running) {
+            wait_on(process->machine, now_us + SECOND);
+            if (process->is_ready && now_us > process->heard_us + LAUNCH_WATCHDOG_MS * MS)
+                process_kill(process);
+        }
+        check_exit(node, process);
+        backoff_ms = now_us > started_us + LAUNCH_BACKOFF_RESET_MS * MS
+                         ? LAUNCH_BACKOFF_MS_MIN
+                         : MIN(2 * backoff_ms, LAUNCH_BACKOFF_READY_MS_MAX);
+    }
+    return NULL;
+}
+
+bool node_stop(struct node *node, uint64_t until_us)
+{
+    bool has_stopped = true;
+    node->stops++;
+    for (enum daemon daemon = DAEMONS; daemon--;) {
+        struct process *process = &node->machine->processes[daemon];
+        process_terminate(process);
+        while (process->is_running && now_us < until_us)
+            wait_on(node->machine, until_us);
+        has_stopped = has_stopped && !process->is_running;
+        process_kill(process);
+    }
+    return has_stopped;
+}
+
+/* ---- machines ---- */
+
+void node_excuse(struct node *node, enum excuse excuse)
+{
+    node->excuses |= excuse;
+    all_excuses |= excuse;
+}
+
+void node_begin_epoch(struct node *node)
+{
+    node->shown_revision = 0;
+    node->epoch++;
+}
+
+void node_cut_power(struct node *node)
+{
+    if (!node->power_cuts++)
+        machine_lose_power(node->machine);
+    node_begin_epoch(node);
+}
+
+void node_restore_power(struct node *node)
+{
+    struct machine *machine = node->machine;
+    if (--node->power_cuts)
+        return;
+    machine_boot(machine);
+    machine->processes[HTTPD].listener = listener_open(machine, NULL, "http");
+    machine->processes[ETCDD].listener = listener_open(machine, NULL, "etcd");
+}
+
+static void start_with_new_disk(struct node *node)
+{
+    disk_format(&node->machine->disk, disks_folder);
+    plan_write_config(node->number);
+    node_restore_power(node);
+}
+
+void node_replace_disk(struct node *node)
+{
+    node_excuse(node, WAS_REPLACED);
+    node_cut_power(node);
+    start_with_new_disk(node);
+}
+
+struct node *random_node(void)
+{
+    return &nodes[random_below(plan.nodes)];
+}
+
+void nodes_start(const char *folder)
+{
+    disks_folder = folder;
+    on_log_line = check_log_line;
+    latest_leader = nodes;
+    setenv("WATCHDOG_USEC", "10000000", true);
+    for (unsigned i = 0; i < plan.nodes; i++) {
+        nodes[i] = (struct node){.number = i, .machine = &machines[i], .power_cuts = 1};
+        start_with_new_disk(&nodes[i]);
+        for (enum daemon daemon = 0; daemon < DAEMONS; daemon++)
+            task_start(NULL, supervise, &machines[i].processes[daemon]);
+    }
+}

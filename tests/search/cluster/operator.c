@@ -1,0 +1,103 @@
+#include "tests/search/cluster/operator.h"
+
+#include "tests/search/cluster/clients/client.h"
+#include "tests/search/cluster/ledger.h"
+#include "tests/search/cluster/plan.h"
+
+#include <stdio.h>
+
+#define RETRY_US (250 * MS)
+
+/* Several tasks act as the operator at once, so each needs its own client. */
+static struct client *operator_at(struct node *node)
+{
+    struct client *client = client_new("operator");
+    client->is_admin = true;
+    client->pinned = node;
+    return client;
+}
+
+static bool has_membership(struct client *client, const char *membership)
+{
+    return ask(client, "200", "GET /status") == 200 &&
+           !strcmp(json_get_text(client->json, "membership"), membership);
+}
+
+bool operator_finds_all_ready(void)
+{
+    struct client *client = operator_at(nodes);
+    for (; client->pinned < nodes + plan.nodes; client->pinned++)
+        if (!has_membership(client, "member") || number_of(client->json, "members") != plan.nodes ||
+            ask(client, "200", "GET /readyz") != 200)
+            return false;
+    return true;
+}
+
+bool operator_await_all_ready(uint64_t until_us)
+{
+    for (struct client *client = operator_at(nodes); now_us < until_us; pause_us(RETRY_US)) {
+        if (operator_finds_all_ready())
+            return true;
+        client->pinned = random_node();
+        if (has_membership(client, "removed") && !client_sees_new_epoch(client))
+            node_replace_disk(client->pinned);
+    }
+    return false;
+}
+
+void operator_set_up(void)
+{
+    struct client *client = operator_at(nodes);
+    REQUIRE(ask(client, "200", "PUT /kv/secret\n\n%s", write_new(1)->value) == 200,
+            "no first write");
+    for (uint64_t i = one_in(2) ? random_below(100) : 0; i; i--)
+        (void)ask(client, "200", "PUT /kv/old/%lu\n\n%s", i, write_new(1)->value);
+    if (!plan.has_tokens)
+        return;
+    REQUIRE(
+        ask(client, "200", "POST /tokens\n\n%s",
+            "{\"id\":\"all\",\"read\":[\"\"],\"write\":[\"\"],\"cluster\":true,\"tokens\":true}") ==
+            200,
+        "no first token");
+    token_for_all = memory_copy_string(json_get_text(client->json, "token"));
+    for (; client->pinned < nodes + plan.nodes; client->pinned++) /* each has then applied it */
+        REQUIRE(ask(client, "200", "GET /kv/secret") == 200, "no first read");
+}
+
+void operator_remove(struct node *node)
+{
+    (void)ask(operator_at(random_node()), "200 409", "POST /remove\n\n{\"ID\":\"n%u\"}",
+              node->number);
+}
+
+void operator_transfer(const struct node *node)
+{
+    (void)ask(operator_at(random_node()), "200 404 409", "POST /transfer\n\n{\"ID\":\"n%u\"}",
+              node->number);
+}
+
+/* The observer's check compares the hashes of nodes at the same index. */
+static bool have_same_index(struct client *client)
+{
+    uint64_t index = 0;
+    for (client->pinned = nodes; client->pinned < nodes + plan.nodes; client->pinned++) {
+        if (!observe_status(client) || (index && index != number_of(client->json, "applied_index")))
+            return false;
+        index = number_of(client->json, "applied_index");
+    }
+    return true;
+}
+
+void operator_check_final_state(uint64_t until_us)
+{
+    struct client *client = operator_at(nodes);
+    while (ask(client, "200", "GET /leases") != 200 || !strstr(body_of(client), "{\"count\":0,")) {
+        REQUIRE(now_us < until_us, "leases outlive their clients: %s", body_of(client));
+        pause_us(RETRY_US);
+    }
+    for (; !have_same_index(client); pause_us(RETRY_US))
+        REQUIRE(now_us < until_us, "the nodes do not reach the same index");
+    for (client->pinned = nodes; client->pinned < nodes + plan.nodes; client->pinned++)
+        REQUIRE(keys_list(client, true), "n%u cannot list its keys", client->pinned->number);
+    ledger_check_writes();
+}

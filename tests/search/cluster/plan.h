@@ -1,0 +1,23 @@
+/* The settings of one run, which its seed chooses. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define SEEDS_COUNT 3u /* the first nodes */
+
+extern struct plan {
+    unsigned nodes;
+    bool has_key, has_tokens, has_members_file, redirects;
+    uint64_t election_us;
+    uint64_t history_bytes, history_age_us; /* 0: the default */
+    uint64_t delay_us, sync_us;             /* of a sound link and disk */
+    uint64_t value_bytes;                   /* at most */
+    uint64_t request_pause_us, fault_pause_us;
+} plan;
+
+void plan_choose(void);
+/* Applies the plan to the machines, and writes their configuration into the folder. */
+void plan_configure(const char *folder);
+/* The file of one node. It names the data directory, so write it again for a new one. */
+void plan_write_config(unsigned node);

@@ -1,0 +1,35 @@
+/* Precedes the sources that meson.build compiles again, so that a few thousand writes need several batches,
+ * segments and snapshots. Each seed chooses its own values (plan.c). */
+#pragma once
+
+#include "common/limits.h"
+
+extern struct small_limits {
+    unsigned batch_records, log_kept_entries, log_memory_bytes, snapshot_chunk_bytes;
+    unsigned recent_changes, watch_cache_chunks;
+} small_limits;
+
+#if defined(SMALL_RAFTD)
+#include "raftd/disk/segment.h"
+#undef SEGMENT_BYTES
+#define SEGMENT_BYTES (64u << 10)
+#undef LIMIT_BATCH_RECORDS_MAX
+#define LIMIT_BATCH_RECORDS_MAX small_limits.batch_records
+#undef LIMIT_LOG_KEPT_ENTRIES
+#define LIMIT_LOG_KEPT_ENTRIES small_limits.log_kept_entries
+#undef LIMIT_LOG_MEMORY_BYTES
+#define LIMIT_LOG_MEMORY_BYTES small_limits.log_memory_bytes
+
+#elif defined(SMALL_STORAGED)
+#include "storaged/history/recent.h"
+#include "storaged/serve/snapshots.h"
+#undef HISTORY_CHANGES_MAX
+#define HISTORY_CHANGES_MAX small_limits.recent_changes
+#undef SNAPSHOTS_CHUNK_BYTES
+#define SNAPSHOTS_CHUNK_BYTES small_limits.snapshot_chunk_bytes
+
+#elif defined(SMALL_HTTPD) || defined(SMALL_ETCDD)
+#include "httpd/http/limits.h"
+#undef HTTPD_WATCH_CACHE_CHUNKS_MAX
+#define HTTPD_WATCH_CACHE_CHUNKS_MAX small_limits.watch_cache_chunks
+#endif
