@@ -25,6 +25,7 @@ struct checkpointer {
     struct loop_timer compact_timer;
     struct fetch compact_fetch;
     uint64_t began_us;
+    uint64_t tokens_index;    /* store_tokens_index when the last checkpoint began */
     bool is_releasing_memory; /* the timer belongs to checkpointer_release_memory */
     bool is_written; /* the last checkpoint is on disk; its frames may not be released yet */
     bool is_paused, is_finishing;
@@ -45,6 +46,7 @@ static void checkpointer_begin(void *context)
         return;
     loop_timer_cancel(checkpointer->loop, &checkpointer->timer);
     checkpointer->began_us = clock_monotonic_us();
+    checkpointer->tokens_index = store_tokens_index(checkpointer->store);
     checkpointer->is_written = checkpointer->is_releasing_memory = false;
     worker_submit(checkpointer->options.worker, &checkpointer->write);
 }
@@ -68,7 +70,8 @@ void checkpointer_check(struct checkpointer *checkpointer)
     if (checkpointer->is_paused || store_checkpoint_is_open(checkpointer->store) ||
         !store_has_changes(checkpointer->store))
         return;
-    if (store_wants_checkpoint(checkpointer->store))
+    if (store_wants_checkpoint(checkpointer->store) ||
+        store_tokens_index(checkpointer->store) > checkpointer->tokens_index)
         checkpointer_begin(checkpointer);
     else if (store_shrink_state(checkpointer->store) == STORE_SHRINK_RUNNING)
         checkpointer_wait_for(checkpointer, SHRINK_WAIT_MS);
@@ -190,6 +193,7 @@ void checkpointer_resume(struct checkpointer *checkpointer, bool is_replaced)
     if (is_replaced) {
         checkpointer_cancel_timers(checkpointer);
         checkpointer->is_written = checkpointer->is_releasing_memory = false;
+        checkpointer->tokens_index = store_tokens_index(checkpointer->store);
     }
     bool waits = store_checkpoint_is_open(checkpointer->store) && !checkpointer->is_written;
     if (waits && !checkpointer->write.is_submitted && !loop_timer_is_set(&checkpointer->timer))
@@ -205,6 +209,7 @@ struct checkpointer *checkpointer_new(const struct checkpointer_options *options
     checkpointer->options = *options;
     checkpointer->loop = options->loop;
     checkpointer->store = options->store;
+    checkpointer->tokens_index = store_tokens_index(options->store);
     checkpointer->write = (struct worker_job){
         .run = checkpointer_run, .done = checkpointer_on_written, .context = checkpointer};
     checkpointer->compact_fetch = (struct fetch){.scout = checkpointer_scout,

@@ -1,9 +1,10 @@
 /* Decides when the store writes a checkpoint; the worker thread writes it. Owner: storaged.
  *
  * A checkpoint begins when enough pages have changed (STORE_CHECKPOINT_BYTES_*), when a change is
- * CHECKPOINT_WAIT_MS old, and when the process exits. The content of the file that was opened counts
- * as a change, because it may not be durable. After a checkpoint, the file may be compacted in small
- * steps. Without changes, there is no timer. The worker thread uses only the frozen
+ * CHECKPOINT_WAIT_MS old, and when the process exits. It also begins at once after a change of tokens or
+ * users, because a node serves stale reads from its last checkpoint after a power loss. The content of
+ * the file that was opened counts as a change, because it may not be durable. After a checkpoint, the file
+ * may be compacted in small steps. Without changes, there is no timer. The worker thread uses only the frozen
  * transaction (store_checkpoint_write). */
 #pragma once
 

@@ -6,6 +6,7 @@
 #include "proto/commands/once.h"
 #include "proto/commands/token.h"
 #include "proto/commands/txn.h"
+#include "storaged/store/checkpointer.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/private.h"
 #include "storaged/store/shown_hash.h"
@@ -331,8 +332,33 @@ START_TEST(test_tokens_give_the_released_state_hash)
 }
 END_TEST
 
-UNIT_MAIN("tokens", test_tokens_deleted_ones_change_nothing, test_tokens_survive_a_restart,
-          test_tokens_protect_leases, test_tokens_protect_each_key_of_a_lease,
-          test_tokens_are_not_needed_by_the_cluster, test_tokens_are_sent_when_they_change,
-          test_tokens_give_the_released_state_hash,
+/* After a power loss, a node admits clients by its last checkpoint. */
+START_TEST(test_tokens_are_checkpointed_at_once)
+{
+    struct loop *loop;
+    struct worker *worker;
+    enter_folder();
+    struct store *store = open_store();
+    ck_assert_int_eq(loop_new(&loop), 0);
+    ck_assert_int_eq(worker_new(&worker, loop), 0);
+    struct checkpointer *checkpointer = checkpointer_new(
+        &(struct checkpointer_options){.loop = loop, .worker = worker, .store = store});
+    ck_assert_uint_eq(put_by(store, 0, "key", 0, 0), PROTO_STATUS_OK);
+    checkpointer_check(checkpointer);
+    ck_assert(!store_checkpoint_is_open(store));
+    ck_assert_uint_ne(create(store, TOKEN_ADMIN, "first", ""), 0);
+    checkpointer_check(checkpointer);
+    ck_assert(store_checkpoint_is_open(store));
+    ck_assert_int_eq(checkpointer_finish(checkpointer), 0);
+    worker_free(worker);
+    store_close(store);
+    loop_free(loop);
+    leave_folder();
+}
+END_TEST
+
+UNIT_MAIN("tokens", test_tokens_are_checkpointed_at_once, test_tokens_deleted_ones_change_nothing,
+          test_tokens_survive_a_restart, test_tokens_protect_leases,
+          test_tokens_protect_each_key_of_a_lease, test_tokens_are_not_needed_by_the_cluster,
+          test_tokens_are_sent_when_they_change, test_tokens_give_the_released_state_hash,
           test_tokens_give_the_state_hash_a_key_after_an_upgrade)
