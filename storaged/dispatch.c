@@ -11,6 +11,7 @@
 #include "storaged/store/shown_hash.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 typedef int storaged_handler(struct storaged *storaged, struct bus_request *request);
@@ -18,8 +19,9 @@ typedef int storaged_handler(struct storaged *storaged, struct bus_request *requ
 /* ---- handlers: return 0, or -EPROTO if the body cannot be decoded ---- */
 
 /* An entry cannot be applied. Skipping it would be wrong (invariant 4), and trying again would not
- * help. The entry may be half applied, so the process exits, also if the store can be repaired. */
-static void storaged_stop_at_entry(struct storaged *storaged, int code)
+ * help. The entry may be half applied, so the process exits, also if the store can be repaired. It does not
+ * finish the turn, in which a read or a checkpoint would see that state (invariant 5). */
+static _Noreturn void storaged_stop_at_entry(struct storaged *storaged, int code)
 {
     char reason[600];
     unsigned long long index = store_applied_index(storaged->store) + 1;
@@ -33,8 +35,7 @@ static void storaged_stop_at_entry(struct storaged *storaged, int code)
                      is_repairable ? "" : " remedy=\"" DAMAGE_REMEDY_ALONE "\"");
     if (is_repairable)
         damage_leave_unusable(store_damage(storaged->store));
-    storaged->damaged = true;
-    loop_stop(storaged->loop, is_repairable ? EXIT_CODE_FAILURE : EXIT_CODE_PERMANENT);
+    exit(is_repairable ? EXIT_CODE_FAILURE : EXIT_CODE_PERMANENT);
 }
 
 static void storaged_add_result(struct storaged *storaged, const struct apply_entry *entry,
@@ -97,8 +98,7 @@ static bool storaged_reserve(struct storaged *storaged, uint64_t bytes, uint64_t
     int code = store_reserve(storaged->store, bytes, entries);
     if (code && !pager_lacks_space(code)) {
         logger_error("file_growth_failed", "reason=\"%s\"", strerror(-code));
-        storaged->damaged = true;
-        loop_stop(storaged->loop, EXIT_CODE_FAILURE);
+        exit(EXIT_CODE_FAILURE);
     }
     return code == 0;
 }
@@ -141,15 +141,12 @@ static int storaged_on_apply(struct storaged *storaged, struct bus_request *requ
     size_t results_at = storaged->reply.length;
     if (!is_next) {
         head->status = PROTO_STATUS_GAP;
-    } else if (storaged->damaged || store_is_full(storaged->store) ||
-               !storaged_reserve(storaged, bytes, list.left)) {
+    } else if (store_is_full(storaged->store) || !storaged_reserve(storaged, bytes, list.left)) {
         head->status = PROTO_STATUS_BUSY;
     } else if (pager_lacks_space(code = storaged_apply_list(storaged, apply.first_index, &list))) {
         head->status = PROTO_STATUS_BUSY;
     } else if (code) {
-        storaged_stop_at_entry(storaged, code);
-        /* No reply: the changes are lost with this process, and raftd sends the entries again. */
-        return 0;
+        storaged_stop_at_entry(storaged, code); /* raftd sends the entries to the next process */
     }
     catch_up_on_applied(&storaged->catch_up);
     token_calls_on_applied(storaged->token_calls);
@@ -246,7 +243,7 @@ void storaged_on_install_ended(void *context, bool is_installed)
         token_calls_on_installed(storaged->token_calls);
     }
     /* Not at the end of the turn, because new entries may follow in this one. */
-    if (is_installed && !storaged->damaged)
+    if (is_installed)
         wait_queue_on_applied(storaged->wait_queue);
     if (storaged->must_report_status)
         storaged_send_status(storaged, &storaged->status_route,
@@ -452,8 +449,6 @@ static void storaged_at_turn_end(void *context)
     }
     views_expire(store_pager(storaged->store), loop_now_ms(storaged->loop));
     pager_expire_verified(store_pager(storaged->store), loop_now_ms(storaged->loop));
-    if (storaged->damaged)
-        return; /* an entry may be half applied and must not get into a checkpoint (invariant 5) */
     if (storaged->has_applied) {
         storaged->has_applied = false;
         wait_queue_on_applied(storaged->wait_queue);

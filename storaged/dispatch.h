@@ -63,7 +63,6 @@ struct storaged {
     /* raftd gets its STORE_STATUS reply (`status_route`) when the install has ended */
     bool must_report_status;
     struct bus_route status_route;
-    bool damaged; /* an entry could not be applied, and the process is about to exit */
 };
 
 /* Listens on DATADIR_STORAGED_URL. All other members of `storaged` must be set. Errors as in

@@ -254,7 +254,7 @@ static int run(struct storaged *storaged)
     inherit_notify("STOPPING=1");
     storaged_stop_listening(storaged);
     if (exit_code != EXIT_CODE_OK)
-        return exit_code; /* an entry may be half applied, so nothing is written */
+        return exit_code; /* the disk has failed, so nothing more is written */
     install_free(storaged->install);
     int code = checkpointer_finish(storaged->checkpointer);
     if (code) {
