@@ -92,6 +92,7 @@ void consensus_note_replicated(const struct consensus *consensus)
         (void)file_unlink("raft.replicated", DATADIR_REPLICATED_PATH);
     else if (!file_open("raft.replicated", DATADIR_REPLICATED_PATH, O_WRONLY | O_CREAT, 0600, &fd))
         file_close(fd);
+    (void)file_sync_name("raft.replicated", DATADIR_REPLICATED_PATH);
 }
 
 const char *consensus_log_damage(const struct consensus *consensus)
