@@ -174,6 +174,10 @@ static void log_on_spare(void *context, enum writer_spare spare)
 {
     struct log *log = context;
     log->spare = spare;
+    if (spare == WRITER_SPARE_FAILED) {
+        log->has_failed = true;
+        log->options.on_failed(log->options.context, -EIO);
+    }
     if (spare != WRITER_SPARE_NO_SPACE)
         return;
     loop_timer_set(log->options.loop, &log->spare_timer,

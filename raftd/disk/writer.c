@@ -157,6 +157,14 @@ static int fill_more(struct writer *writer)
 }
 _Static_assert(SEGMENT_BYTES % FILL_STEPS == 0, "the last step ends with the file");
 
+/* A sync that lacks space fails with EIO, too (file_code_of_sync), but the spare has nothing to lose. */
+static bool is_disk_broken(int code)
+{
+    uint64_t free_bytes;
+    return code == -EIO && (file_free_bytes("log.space", ".", &free_bytes) ||
+                            free_bytes >= LIMIT_DISK_RESERVE_BYTES);
+}
+
 static void writer_make_spare(struct writer *writer)
 {
     writer->wants_spare = false;
@@ -175,10 +183,10 @@ static void writer_make_spare(struct writer *writer)
     } else if (must_fill) {
         code = fill_more(writer);
     }
-    bool is_filled = writer->filled_bytes == SEGMENT_BYTES;
+    bool is_filled = writer->filled_bytes == SEGMENT_BYTES, has_failed = is_disk_broken(code);
     (void)pthread_mutex_lock(&writer->mutex);
     if (code)
-        writer->spare = WRITER_SPARE_NO_SPACE;
+        writer->spare = has_failed ? WRITER_SPARE_FAILED : WRITER_SPARE_NO_SPACE;
     else
         writer->spare = is_filled ? WRITER_SPARE_READY : WRITER_SPARE_RESERVED;
     writer->wants_spare = writer->wants_spare || (!code && !is_filled && must_fill);

@@ -37,6 +37,7 @@ enum writer_spare {
     WRITER_SPARE_RESERVED, /* its blocks are allocated */
     WRITER_SPARE_READY,    /* and written: with zeros, or by its use as a segment */
     WRITER_SPARE_NO_SPACE, /* the disk had no space for it */
+    WRITER_SPARE_FAILED,   /* with EIO (invariant 7) */
 };
 /* Called from the event loop after each attempt to prepare the spare. */
 typedef void writer_spare_fn(void *context, enum writer_spare spare);

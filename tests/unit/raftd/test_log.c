@@ -1,5 +1,5 @@
-#include "tests/unit/raftd/log_harness.h"
 #include "tests/unit/power.h"
+#include "tests/unit/raftd/log_harness.h"
 
 START_TEST(test_log_entries_are_read_back_from_memory_and_after_reopen)
 {
@@ -503,8 +503,24 @@ START_TEST(test_log_failed_sync_is_not_retried)
     leave_folder();
 }
 END_TEST
+
+START_TEST(test_log_does_not_take_a_failed_spare_for_a_full_disk)
+{
+    enter_folder();
+    ck_assert_int_eq(setenv("CONURE_FAULT", "log.create:1=EIO", 1), 0);
+    failure_wanted = -EIO;
+    ck_assert_int_eq(open_log(0, 0), 0);
+    uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
+    while (!failure && !log_is_disk_full(log_open_now) && clock_monotonic_ms() < until_ms)
+        loop_turn(loop, 50);
+    ck_assert_int_eq(failure, -EIO);
+    log_close(log_open_now);
+    leave_folder();
+}
+END_TEST
 #define FAULT_TESTS                                                                                \
-    , test_log_waits_while_the_disk_is_full, test_log_waits_if_a_write_needs_space,                \
+    , test_log_does_not_take_a_failed_spare_for_a_full_disk,                                       \
+        test_log_waits_while_the_disk_is_full, test_log_waits_if_a_write_needs_space,              \
         test_log_failed_sync_is_not_retried
 #else
 #define FAULT_TESTS
