@@ -9,6 +9,15 @@
 #include "raftd/status/samples.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
+
+#define STEADY_AGE_MS 3000u
+#define STEADY_GAP_MS (2 * NODE_SAMPLE_MS + 1000u) /* one restart may spoil one sample */
+
+/* When the last sample of a steady httpd has arrived. */
+struct steady {
+    uint64_t member, arrived_ms;
+};
 
 /* A member that has received all samples of this node. */
 struct informed {
@@ -21,6 +30,8 @@ struct nodes {
     struct raftd *raftd;
     struct samples *samples;
     struct informed informed[RAFT_MEMBERS_MAX]; /* in the order of the membership */
+    struct steady steady[RAFT_MEMBERS_MAX];     /* the same */
+    uint64_t started_ms;
     struct buffer message, status;
     uint32_t key_budget;
 };
@@ -104,6 +115,27 @@ uint32_t nodes_key_budget(const struct nodes *nodes)
     return nodes->key_budget;
 }
 
+/* ---- the httpd of each member ---- */
+
+static void note_httpd(struct nodes *nodes, uint64_t member, const struct node_sample *sample)
+{
+    const struct membership *members = consensus_membership(nodes->raftd->consensus);
+    uint32_t position = membership_find(members, member);
+    /* The difference is large, too, if the clock was set back. */
+    if (position < members->count &&
+        sample->time_ms - sample->started_ms[NODE_HTTPD] >= STEADY_AGE_MS)
+        nodes->steady[position] = (struct steady){member, loop_now_ms(nodes->raftd->loop)};
+}
+
+bool nodes_has_steady_httpd(const struct nodes *nodes, uint64_t member)
+{
+    uint64_t arrived_ms = nodes->started_ms;
+    for (unsigned i = 0; i < RAFT_MEMBERS_MAX; i++)
+        if (nodes->steady[i].member == member)
+            arrived_ms = MAX(arrived_ms, nodes->steady[i].arrived_ms);
+    return loop_now_ms(nodes->raftd->loop) <= arrived_ms + STEADY_GAP_MS;
+}
+
 /* ---- to the other members ---- */
 
 /* Sends the newest sample, or all of them. */
@@ -133,6 +165,7 @@ void nodes_on_own(struct nodes *nodes, struct node_sample *sample)
     if (!self)
         return; /* this node belongs to no cluster */
     complete(nodes, sample);
+    note_httpd(nodes, self, sample);
     samples_add(nodes->samples, self, sample, clock_wall_ms());
     update_key_budget(nodes);
     for (uint32_t i = 0; i < members->count; i++)
@@ -145,6 +178,8 @@ void nodes_on_samples(struct nodes *nodes, uint64_t from, struct message_list sa
 {
     struct node_sample sample;
     while (node_samples_next(&samples, &sample)) {
+        if (!samples.left) /* the others may be old */
+            note_httpd(nodes, from, &sample);
         samples_add(nodes->samples, from, &sample, clock_wall_ms());
         samples_mark(nodes->samples, sample.applied_index, loop_now_ms(nodes->raftd->loop));
     }
@@ -188,6 +223,7 @@ struct nodes *nodes_new(struct raftd *raftd)
 {
     struct nodes *nodes = memory_new_zeroed(1, sizeof(*nodes));
     nodes->raftd = raftd;
+    nodes->started_ms = loop_now_ms(raftd->loop);
     nodes->key_budget = KEY_BUDGET_MAX;
     nodes->samples = samples_new();
     return nodes;

@@ -235,6 +235,24 @@ static void transfer_if_unable(struct raftd *raftd, uint16_t health)
                                                   : "this node cannot store keys");
 }
 
+/* Followers that do not forward send their clients to the leader's httpd, so that must work. */
+static void transfer_if_without_httpd(struct raftd *raftd)
+{
+    uint64_t now_ms = loop_now_ms(raftd->loop);
+    if (!consensus_is_leader(raftd->consensus) ||
+        raftd->config->follower_mode == FOLLOWER_FORWARD || now_ms < raftd->next_transfer_ms ||
+        nodes_has_steady_httpd(raftd->nodes, consensus_raft(raftd->consensus)->self))
+        return;
+    uint64_t successor = changes_successor(raftd->changes);
+    raftd->next_transfer_ms = now_ms + RAFTD_TRANSFER_PAUSE_MS;
+    if (successor && can_take_over(raftd, successor) &&
+        state_check_is_healthy(raftd->state_check, successor) &&
+        nodes_has_steady_httpd(raftd->nodes, successor) &&
+        consensus_transfer(raftd->consensus, successor) == RAFT_DONE)
+        logger_warning("leadership_transferred",
+                       "reason=\"httpd is down, hangs or crashes in a loop\"");
+}
+
 /* If the log needs space itself, it keeps its files. */
 static void give_back_space(struct raftd *raftd)
 {
@@ -260,6 +278,7 @@ void raftd_flush(struct raftd *raftd)
     uint16_t files = repair_flush(&raftd->repair) ? PROTO_STATUS_DAMAGED : health;
     fitness_flush(raftd, files);
     transfer_if_unable(raftd, files);
+    transfer_if_without_httpd(raftd);
     changes_flush(raftd->changes);
     founding_flush(&raftd->founding);
     raftd->key_budget = key_budget_of(raftd, health);
