@@ -141,12 +141,12 @@ static void isolate(struct injection *injection)
 static void cut_one_way(struct injection *injection)
 {
     bool is_outward = one_in(2);
-    cut_links(injection, is_outward, !is_outward, one_in(2));
+    cut_links(injection, is_outward, !is_outward, false);
 }
 
 static void cut_pair(struct injection *injection)
 {
-    cut_links(injection, true, true, true);
+    cut_links(injection, true, one_in(2), true);
 }
 
 static void delay_links(struct injection *injection)

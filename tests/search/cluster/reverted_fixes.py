@@ -140,4 +140,15 @@ REVERTED = [
         ("storaged/serve/damage.c", "return file_is_present(DATADIR_REPLICATED_PATH);", "return false;"),
         ("raftd/replication/repair.c", "return feed_damage(repair->feed);", "return NULL;"),
     ]),
+    # ---- what this simulator has found ----
+    ("a node is open again after a power loss", "32d5a98b", "safety", [
+        ("storaged/store/checkpointer.c",
+         "store_tokens_index(checkpointer->store) > checkpointer->tokens_index", "false"),
+    ]),
+    ("a member forgets in a power loss that it can be repaired", "47b03d2d", "liveness", [
+        ("raftd/consensus/log.c", '(void)file_sync_name("raft.replicated", DATADIR_REPLICATED_PATH);', ""),
+    ]),
+    ("followers redirect to a leader without httpd", "9a8fe740", "liveness", [
+        ("raftd/raftd.c", "transfer_if_without_httpd(raftd);", ""),
+    ]),
 ]

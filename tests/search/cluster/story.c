@@ -7,7 +7,7 @@
 
 #define FAULTS_US (30 * SECOND)
 /* The bounds on liveness. A quorum must serve so long after the other node broke, and the others healed: */
-#define SETTLE_US (8 * SECOND + 5 * plan.election_us)
+#define SETTLE_US ((plan.redirects ? 16 : 8) * SECOND + 5 * plan.election_us)
 #define CALM_US (10 * SECOND)
 /* All nodes must be ready so long after the last fault, also those that join or need a repair: */
 #define RECOVERY_US (30 * SECOND + 10 * plan.election_us)

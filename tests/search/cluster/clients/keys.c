@@ -192,11 +192,12 @@ static void list(struct client *client)
 
 /* ---- the history ---- */
 
-/* A full disk drops history, and passes that on in snapshots. Half of the age allows for inexact times. */
+/* A full disk drops history, and passes that on in snapshots. A damaged page of it counts as gone.
+ * Half of the age allows for inexact times. */
 bool may_be_gone(uint64_t revision, bool is_etcd)
 {
     const struct version *next = ledger_get(ledger_after(revision));
-    return plan.history_bytes || all_excuses & WAS_FULL ||
+    return plan.history_bytes || all_excuses & (WAS_FULL | WAS_DAMAGED) ||
            (is_etcd && revision < compacted_revision) ||
            (plan.history_age_us && next &&
             (all_excuses & HAD_WRONG_CLOCK || now_us > next->applied_us + plan.history_age_us / 2));

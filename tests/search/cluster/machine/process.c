@@ -165,6 +165,7 @@ void process_start(struct process *process)
     REQUIRE(process->library, "%s", dlerror());
     *(const struct file_layer **)dlsym(process->library, "file_layer") = &disk_layer;
     process->is_running = true;
+    process->started_wall_us = now_us + (uint64_t)process->machine->clock_error_us;
     process->is_terminated = false;
     task_start(process, run_main, process);
 }

@@ -23,6 +23,7 @@ struct process {
     void *library;
     bool is_running, is_ready, is_frozen, is_terminated;
     int exit_code;
+    uint64_t started_wall_us;
     uint64_t heard_us;         /* its last message to the watchdog */
     struct listener *listener; /* for clients; the launcher owns it */
     LIST_HEAD(, mapping) mappings;

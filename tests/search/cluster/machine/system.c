@@ -20,6 +20,15 @@ REPLACE(int, clock_gettime, clockid_t id, struct timespec *ret_time)
     return 0;
 }
 
+/* When the daemon of this name has started. */
+REPLACE(uint64_t, datadir_lock_time_ms, const char *name)
+{
+    const struct process *process = running_process()->machine->processes;
+    while (!strstr(process->name, name))
+        process++;
+    return (WALL_START_US + process->started_wall_us) / MS;
+}
+
 REPLACE(time_t, time, void)
 {
     struct timespec time;
@@ -108,7 +117,6 @@ REPLACE(int, sem_post, int *count)
 
 CONSTANT(int, atexit, 0)
 CONSTANT(int, bus_descriptor_dup, -1) /* the bus then receives through nng */
-CONSTANT(uint64_t, datadir_lock_time_ms, WALL_START_US / MS)
 CONSTANT(int, flock, 0)
 CONSTANT(int, getpid, PROCESS_ID)
 CONSTANT(uint64_t, memory_limit_bytes, 1u << 30)
