@@ -21,7 +21,8 @@ simulated = {'implicit_include_directories': false}
 machine_lib = shared_library('machine', 'machine/curl.c', 'machine/descriptors.c', 'machine/disk.c', 'machine/http.c',
   'machine/network.c', 'machine/nng.c', 'machine/process.c', 'machine/scheduler.c', 'machine/system.c',
   c_args: '-Wno-unused-parameter', dependencies: [common_dep, dl, curl.partial_dependency(compile_args: true)],
-  link_args: '-Wl,--exclude-libs=ALL', kwargs: simulated) # a daemon must not use its copy of common/
+  link_args: '-Wl,--exclude-libs=ALL', # a daemon must not use this copy of common/
+  override_options: ['b_lundef=false'], kwargs: simulated)
 
 # Besides main.c, only the sources that enforce a limit of small_limits.h are compiled again. They precede the libraries.
 modules = []

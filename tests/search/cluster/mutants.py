@@ -56,7 +56,7 @@ def first_violation(mutated, options):
         if not found:
             break
         if not run(options.simulator, "--seed", found[2], check=False).returncode:
-            return found[2], found[1].split("VIOLATION ")[-1]
+            return found[2], found[1].split("VIOLATION")[-1].strip()
         first = int(found[2]) + 1
     raise RuntimeError(f"survives {options.seeds} seeds")
 

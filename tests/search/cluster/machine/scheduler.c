@@ -88,12 +88,13 @@ void trace(const char *who, const char *format, ...)
 
 void violation(const char *format, ...)
 {
+    char line[1024];
     va_list values;
     va_start(values, format);
-    dprintf(STDOUT_FILENO, "%10.6f VIOLATION ", (double)now_us / SECOND);
-    vdprintf(STDOUT_FILENO, format, values);
-    dprintf(STDOUT_FILENO, "\n");
+    vsnprintf(line, sizeof(line), format, values);
     va_end(values);
+    is_verbose = true;
+    trace("VIOLATION", "%s", line);
     machines_exit(1);
 }
 
