@@ -53,6 +53,14 @@ static void parse_options(int argc, char **argv)
         errx(2, "--verbose shows one run, so it excludes --seeds and --twice");
 }
 
+/* A report of a sanitizer becomes a violation, with its time. */
+const char *__asan_default_options(void);
+const char *__ubsan_default_options(void) __attribute__((alias("__asan_default_options")));
+const char *__asan_default_options(void)
+{
+    return "abort_on_error=1:print_stacktrace=1";
+}
+
 static void on_signal(int number)
 {
     violation("%s", strsignal(number));

@@ -109,8 +109,9 @@ static void *endpoint_new(const char *url)
     return endpoint;
 }
 
-static void endpoint_free(struct endpoint *endpoint)
+static void endpoint_free(void *object)
 {
+    struct endpoint *endpoint = object;
     if (!endpoint)
         return;
     endpoint_close(endpoint);
@@ -172,16 +173,16 @@ int nng_aio_set_iov(nng_aio *aio, unsigned count, const nng_iov *parts) { aio->p
 void nng_stream_send(nng_stream *stream, nng_aio *aio) { begin(&stream->endpoint, SEND, aio); }
 void nng_stream_recv(nng_stream *stream, nng_aio *aio) { begin(&stream->endpoint, RECEIVE, aio); }
 void nng_stream_close(nng_stream *stream) { endpoint_close(&stream->endpoint); }
-void nng_stream_free(nng_stream *stream) { endpoint_free(&stream->endpoint); }
+void nng_stream_free(nng_stream *stream) { endpoint_free(stream); }
 
 int nng_stream_dialer_alloc(nng_stream_dialer **dialer, const char *url) { return !(*dialer = endpoint_new(url)); }
 int nng_stream_dialer_set_bool(nng_stream_dialer *dialer, const char *name, bool value) { return 0; }
 void nng_stream_dialer_close(nng_stream_dialer *dialer) { endpoint_close(&dialer->endpoint); }
-void nng_stream_dialer_free(nng_stream_dialer *dialer) { endpoint_free(&dialer->endpoint); }
+void nng_stream_dialer_free(nng_stream_dialer *dialer) { endpoint_free(dialer); }
 
 int nng_stream_listener_alloc(nng_stream_listener **listener, const char *url) { return !(*listener = endpoint_new(url)); }
 int nng_stream_listener_set_bool(nng_stream_listener *listener, const char *name, bool value) { return 0; }
 void nng_stream_listener_accept(nng_stream_listener *listener, nng_aio *aio) { begin(&listener->endpoint, ACCEPT, aio); }
 void nng_stream_listener_close(nng_stream_listener *listener) { endpoint_close(&listener->endpoint); }
-void nng_stream_listener_free(nng_stream_listener *listener) { endpoint_free(&listener->endpoint); }
+void nng_stream_listener_free(nng_stream_listener *listener) { endpoint_free(listener); }
 /* clang-format on */
