@@ -30,7 +30,7 @@ struct nodes {
     struct raftd *raftd;
     struct samples *samples;
     struct informed informed[RAFT_MEMBERS_MAX]; /* in the order of the membership */
-    struct steady steady[RAFT_MEMBERS_MAX];     /* the same */
+    struct steady steady[RAFT_MEMBERS_MAX];
     uint64_t started_ms;
     struct buffer message, status;
     uint32_t key_budget;
@@ -119,12 +119,13 @@ uint32_t nodes_key_budget(const struct nodes *nodes)
 
 static void note_httpd(struct nodes *nodes, uint64_t member, const struct node_sample *sample)
 {
-    const struct membership *members = consensus_membership(nodes->raftd->consensus);
-    uint32_t position = membership_find(members, member);
+    struct steady *place = nodes->steady; /* the member's own, or else the oldest */
+    for (unsigned i = 1; i < RAFT_MEMBERS_MAX && place->member != member; i++)
+        if (nodes->steady[i].member == member || nodes->steady[i].arrived_ms < place->arrived_ms)
+            place = &nodes->steady[i];
     /* The difference is large, too, if the clock was set back. */
-    if (position < members->count &&
-        sample->time_ms - sample->started_ms[NODE_HTTPD] >= STEADY_AGE_MS)
-        nodes->steady[position] = (struct steady){member, loop_now_ms(nodes->raftd->loop)};
+    if (sample->time_ms - sample->started_ms[NODE_HTTPD] >= STEADY_AGE_MS)
+        *place = (struct steady){member, loop_now_ms(nodes->raftd->loop)};
 }
 
 bool nodes_has_steady_httpd(const struct nodes *nodes, uint64_t member)

@@ -83,7 +83,34 @@ START_TEST(test_leader_hands_over_if_only_its_disk_is_late)
 }
 END_TEST
 
+static void receive_steady_sample(uint64_t from)
+{
+    struct buffer message = {0};
+    struct message_list samples;
+    node_samples_begin(&message);
+    node_samples_add(&message, &(struct node_sample){.time_ms = 60000});
+    struct wire_reader body = wire_reader_of(message.bytes, message.length);
+    ck_assert_int_eq(node_samples_decode(&body, &samples), 0);
+    nodes_on_samples(raftd.nodes, from, samples);
+    buffer_free(&message);
+}
+
+/* A removal moves each later member to the position of another one. */
+START_TEST(test_steady_httpd_is_remembered_when_members_change)
+{
+    world_start(4);
+    world_advance(10 * NODE_SAMPLE_MS);
+    ck_assert(!nodes_has_steady_httpd(raftd.nodes, 3));
+    receive_steady_sample(3);
+    ck_assert_uint_eq(status_of(call_remove(OTHER)), PROTO_STATUS_OK);
+    receive_steady_sample(4);
+    ck_assert(nodes_has_steady_httpd(raftd.nodes, 3));
+    world_stop();
+}
+END_TEST
+
 UNIT_MAIN("fitness", test_lone_node_has_no_others_and_probes_nothing,
           test_others_may_serve_unless_they_have_just_denied_it,
           test_lag_is_measured_against_the_others, test_other_state_is_an_ailment,
-          test_leader_hands_over_if_only_its_disk_is_late)
+          test_leader_hands_over_if_only_its_disk_is_late,
+          test_steady_httpd_is_remembered_when_members_change)
