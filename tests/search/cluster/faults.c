@@ -287,6 +287,8 @@ static bool is_active[NODES_MAX][COUNT(faults)];
 static void *run_injection(void *context)
 {
     struct injection *injection = context;
+    trace("fault", "begins: %s at n%u (%s; n%u)", injection->fault->name, injection->node->number,
+          injection->process->name, injection->other->number);
     injection->fault->run(injection);
     trace("fault", "ends: %s at n%u", injection->fault->name, injection->node->number);
     is_active[injection->node->number][injection->fault - faults] = false;
@@ -295,20 +297,27 @@ static void *run_injection(void *context)
     return NULL;
 }
 
-static void inject(const struct fault *fault, struct node *node, uint64_t until_us)
+/* NULL: the node has this fault already. */
+static struct injection *inject(const struct fault *fault, struct node *node, uint64_t until_us)
 {
     if (is_active[node->number][fault - faults])
-        return;
+        return NULL;
     struct injection *injection = memory_new(sizeof(*injection));
     *injection = (struct injection){.fault = fault, .node = node, .until_us = until_us};
     injection->other = &nodes[(node->number + 1 + random_below(plan.nodes - 1)) % plan.nodes];
     injection->process = &node->machine->processes[random_below(one_in(2) ? DAEMONS : HTTPD)];
-    trace("fault", "begins: %s at n%u (%s; n%u)", fault->name, node->number,
-          injection->process->name, injection->other->number);
     is_active[node->number][fault - faults] = true;
     faults_count++;
     running_count++;
     task_start(NULL, run_injection, injection);
+    return injection;
+}
+
+void faults_begin(const char *name, struct node *node, enum daemon daemon)
+{
+    for (const struct fault *fault = faults; fault < faults + COUNT(faults); fault++)
+        if (!strcmp(fault->name, name))
+            inject(fault, node, NEVER)->process = &node->machine->processes[daemon];
 }
 
 static struct node *choose_node(void)

@@ -7,10 +7,14 @@ extern unsigned faults_count;
 
 /* Injects faults until then. Afterwards, they all end. */
 void faults_inject(uint64_t until_us);
+/* Begins the fault with this name in the table. It lasts until faults_end. */
+void faults_begin(const char *name, struct node *node, enum daemon daemon);
 /* Whether the members may have changed, so that the operator must complete the cluster first. */
 bool faults_have_changed_members(void);
 /* Gives one node a fault that lasts until faults_end, and returns the node. */
 struct node *faults_break_one_node(void);
 void faults_end(void);
+/* drills.c: instead of faults_inject, one fault after the other. */
+void drills_run(void);
 /* All nodes but one lose their data while that one is unreachable. */
 void faults_cause_disaster(void);

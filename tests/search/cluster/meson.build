@@ -45,9 +45,9 @@ foreach name, more : {
     link_args: '-Wl,-Bsymbolic,--wrap=' + ',--wrap='.join(replaced), kwargs: simulated)
 endforeach
 
-sim_cluster = executable('conure-sim-cluster', 'faults.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c', 'story.c',
-  'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c', 'clients/tokens.c',
-  'clients/watches.c', link_with: machine_lib, link_depends: modules, dependencies: [common_dep, cjson],
+sim_cluster = executable('conure-sim-cluster', 'drills.c', 'faults.c', 'ledger.c', 'main.c', 'nodes.c', 'operator.c', 'plan.c',
+  'story.c', 'clients/client.c', 'clients/keys.c', 'clients/leases.c', 'clients/locks.c', 'clients/observer.c',
+  'clients/tokens.c', 'clients/watches.c', link_with: machine_lib, link_depends: modules, dependencies: [common_dep, cjson],
   export_dynamic: true, kwargs: simulated)
 
 test('sim_cluster', sim_cluster, args: ['--seeds', '10'], suite: 'sim', timeout: 300, priority: 30)

@@ -66,7 +66,10 @@ static void *tell_story(void *context)
     found_cluster();
     clients_start();
     pause_us(SECOND);
-    faults_inject(now_us + FAULTS_US);
+    if (one_in(8))
+        drills_run();
+    else
+        faults_inject(now_us + FAULTS_US);
     keep_one_node_broken();
     require_all_ready("the last fault");
     operator_check_final_state(now_us + RECOVERY_US);

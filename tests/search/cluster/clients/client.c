@@ -156,6 +156,8 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
     trace(client->name, "<- n%u %d %.400s", http->machine->number, http->status, body_of(client));
     cJSON_Delete(client->json);
     client->json = cJSON_Parse(body_of(client));
+    REQUIRE(plan.redirects || http->machine == client->node->machine, "n%u redirects",
+            client->node->number);
     int result = result_of(client, expected, is_etcd, stays_open || http->is_complete);
     REQUIRE(result > 0 || client->is_admin || !must_serve(client->node, client->sent_us) ||
                 (!is_patient && now_us >= until_us),

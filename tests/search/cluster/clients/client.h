@@ -65,7 +65,7 @@ const char *text_of_base64(const cJSON *object, const char *name);
 
 /* keys.c */
 void keys_round(struct client *client);
-bool keys_list(struct client *client, bool is_stale);
+bool keys_list(struct client *client, bool is_stale, uint64_t at_revision /* 0: now */);
 /* Whether the history may lack the state at this revision, and the changes that follow it. */
 bool may_be_gone(uint64_t revision, bool is_etcd);
 
@@ -87,6 +87,8 @@ void locks_round(struct client *client);
 void observer_round(struct client *client);
 /* Asks for the status of a node, and checks it against all earlier ones. */
 bool observe_status(struct client *client);
+/* Writes the key "probe". Returns its value, or NULL if that was not acknowledged. */
+const char *write_probe(struct client *client, bool is_etcd);
 void tokens_round(struct client *client);
 void stranger_round(struct client *client);
 void watches_round(struct client *client);

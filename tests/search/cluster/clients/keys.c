@@ -155,6 +155,12 @@ static void get(struct client *client)
     if (one_in(2)) {
         if (ask(client, "200 404", "GET /kv/%s%s", key, is_stale ? "?stale=true" : "") > 0)
             check_http_get(client, key, floor_of(client, is_stale), ANY_REVISION);
+        if (is_stale && client->http.status == 200)
+            check_revision(client, header_revision(client, "X-Conure-Applied-Index: "), true);
+    } else if (one_in(4)) { /* etcd's clients take a revision from the header of any response */
+        if (ask(client, "200", "POST /v3/%s\n\n{}",
+                one_in(2) ? "maintenance/status" : "cluster/member/list") == 200)
+            check_revision(client, etcd_revision_of(client->json), true);
     } else if (ask(client, "200", "POST /v3/kv/range\n\n{\"key\":\"%s\",\"serializable\":%s}",
                    base64(key), is_stale ? "true" : "false") == 200) {
         check_revision(client, etcd_revision_of(client->json), is_stale);
@@ -162,17 +168,24 @@ static void get(struct client *client)
     }
 }
 
-bool keys_list(struct client *client, bool is_stale)
+bool keys_list(struct client *client, bool is_stale, uint64_t at_revision)
 {
-    cJSON *lines[COUNT(keys) + 1];
+    cJSON *lines[COUNT(keys) + 1] = {0};
     unsigned count = 0, used = 0;
-    if (ask(client, "200", "GET /kv?prefix=r/%s", is_stale ? "&stale=true" : "") != 200)
+    int result = ask(client, "200 410", "GET /kv?prefix=r/&%s=%lu", at_revision ? "at" : "stale",
+                     at_revision ? at_revision : is_stale);
+    REQUIRE(result != 410 || (at_revision && may_be_gone(at_revision, false)), "a list is gone");
+    if (result != 200)
         return false;
     for (const char *at = body_of(client); count < COUNT(lines) && *at == '{'; at++)
         lines[count++] = cJSON_ParseWithOpts(at, &at, false);
     REQUIRE(count && json_get(lines[count - 1], "count"), "a list has no summary");
     uint64_t revision = number_of(lines[count - 1], "revision");
-    check_revision(client, revision, is_stale);
+    if (at_revision) /* each node serves it, whatever its follower_mode */
+        REQUIRE(revision == at_revision && client->http.machine == client->node->machine,
+                "n%u does not list revision %lu", client->node->number, at_revision);
+    else
+        check_revision(client, revision, is_stale);
     for (unsigned i = 0; i < COUNT(keys); i++) {
         const cJSON *line =
             !strcmp(json_get_text(lines[used], "key"), keys[i]) ? lines[used++] : NULL;
@@ -185,9 +198,14 @@ bool keys_list(struct client *client, bool is_stale)
     return true;
 }
 
+static uint64_t earlier_revision(void)
+{
+    return ledger_revision() - random_scale(1, ledger_revision()) + 1;
+}
+
 static void list(struct client *client)
 {
-    (void)keys_list(client, one_in(2));
+    (void)keys_list(client, one_in(2), one_in(3) ? earlier_revision() : 0);
 }
 
 /* ---- the history ---- */
@@ -201,11 +219,6 @@ bool may_be_gone(uint64_t revision, bool is_etcd)
            (is_etcd && revision < compacted_revision) ||
            (plan.history_age_us && next &&
             (all_excuses & HAD_WRONG_CLOCK || now_us > next->applied_us + plan.history_age_us / 2));
-}
-
-static uint64_t earlier_revision(void)
-{
-    return ledger_revision() - random_scale(1, ledger_revision()) + 1;
 }
 
 static void get_earlier(struct client *client)

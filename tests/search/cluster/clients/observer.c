@@ -39,13 +39,15 @@ static bool is_ready(struct client *client, bool is_etcd)
     return ask(client, "200", is_etcd ? "GET /health" : "GET /readyz") == 200;
 }
 
-static bool takes_write(struct client *client, bool is_etcd)
+const char *write_probe(struct client *client, bool is_etcd)
 {
     const char *value = write_new(1)->value;
     return (is_etcd
                 ? ask(client, "200", "POST /v3/kv/put\n\n{\"key\":\"cHJvYmU=\",\"value\":\"%s\"}",
                       base64(value))
-                : ask(client, "200", "PUT /kv/probe\n\n%s", value)) == 200;
+                : ask(client, "200", "PUT /kv/probe\n\n%s", value)) == 200
+               ? value
+               : NULL;
 }
 
 void observer_round(struct client *client)
@@ -57,6 +59,6 @@ void observer_round(struct client *client)
     if (!is_ready(client, is_etcd) || !is_broken(client->node, client->sent_us))
         return;
     unsigned failures = 0;
-    while (!takes_write(client, is_etcd) && is_ready(client, is_etcd))
+    while (!write_probe(client, is_etcd) && is_ready(client, is_etcd))
         REQUIRE(++failures < 2, "n%u cannot serve, but stays ready", client->node->number);
 }
