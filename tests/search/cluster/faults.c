@@ -218,7 +218,7 @@ static void damage_store(struct injection *injection)
     (void)close(fd);
 }
 
-/* ---- members; one change at a time, because two could destroy the quorum for good ---- */
+/* ---- members; one change at a time, because two could destroy the quorum permanently ---- */
 
 static void change_members(struct injection *injection, void (*change)(struct node *))
 {
