@@ -48,6 +48,7 @@ struct renewals {
     struct barrier barrier;  /* the last one, with the answer of this process */
     uint64_t before_barrier; /* the number of the last renewal that it waits for */
     bool is_asked;
+    bool is_new; /* the barrier has arrived in this turn */
 };
 
 /* ---- the end ---- */
@@ -234,12 +235,15 @@ unsigned renewals_count(const struct renewals *renewals)
 
 void renewals_on_barrier(struct renewals *renewals, uint64_t number)
 {
-    if (number != renewals->barrier.number)
+    if (number != renewals->barrier.number) {
         renewals->barrier = (struct barrier){number, BARRIER_ASKED};
+        renewals->is_new = true;
+    }
     renewals->is_asked = true;
 }
 
-/* Renewals that have arrived in the same turn as the barrier count as earlier. */
+/* Renewals that are read until the end of the turn after the barrier count as earlier, because a
+ * connection is first read in the turn after the one that accepts it. */
 static void answer_barrier(struct renewals *renewals)
 {
     const struct renewal *oldest = TAILQ_FIRST(&renewals->open);
@@ -257,8 +261,11 @@ void renewals_at_turn_end(struct renewals *renewals)
 {
     send_waiting(renewals, &renewals->second);
     send_waiting(renewals, &renewals->first);
-    if (renewals->is_asked || renewals->barrier.state == BARRIER_WAITING)
+    if (renewals->is_new)
+        loop_again(renewals->front->loop);
+    else if (renewals->is_asked || renewals->barrier.state == BARRIER_WAITING)
         answer_barrier(renewals);
+    renewals->is_new = false;
 }
 
 /* ---- life ---- */

@@ -1,6 +1,7 @@
 /* /leases: the messages that raftd receives, and the answers. */
 #include "tests/unit/httpd/fixture.h"
 
+#include "httpd/backend/writes/renewals.h"
 #include "httpd/backend/writes/writes.h"
 #include "tests/unit/unit.h"
 
@@ -306,6 +307,22 @@ START_TEST(test_barrier_waits_only_for_earlier_renewals)
 }
 END_TEST
 
+/* The barrier arrives in the turn that accepts the connection, for example after a stall. */
+START_TEST(test_barrier_waits_for_a_renewal_on_a_new_connection)
+{
+    fixture_open(&fixture, FOLLOWER_REDIRECT);
+    expect("POST /leases/5", 200, "{\"id\":5,");
+    fixture.silent = true;
+    int fd = fixture_begin(&fixture, renewal);
+    renewals_on_barrier(fixture.front.renewals, 1);
+    while (fixture.barrier.number != 1)
+        fixture_turn(&fixture, 1);
+    ck_assert_int_eq(fixture.barrier.state, BARRIER_WAITING);
+    close(fd);
+    fixture_close(&fixture);
+}
+END_TEST
+
 UNIT_MAIN("leases", test_leases_are_created, test_leases_wait_for_the_version_of_a_new_node,
           test_leases_are_refused_by_a_node_without_a_cluster, test_leases_are_deleted,
           test_leases_are_renewed_and_shown, test_leases_errors_have_their_status,
@@ -313,4 +330,5 @@ UNIT_MAIN("leases", test_leases_are_created, test_leases_wait_for_the_version_of
           test_leases_of_many_clients_wait_for_each_other,
           test_leases_without_an_answer_are_unknown, test_renewals_that_wait_share_a_call,
           test_renewal_with_a_saved_deadline_is_sent_again,
-          test_barrier_waits_only_for_earlier_renewals)
+          test_barrier_waits_only_for_earlier_renewals,
+          test_barrier_waits_for_a_renewal_on_a_new_connection)
