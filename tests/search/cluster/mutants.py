@@ -14,6 +14,7 @@ import re
 import subprocess
 import sys
 
+from lease_mutants import LEASE_MUTANTS
 from reverted_fixes import REVERTED
 
 TARGET = "tests/search/cluster/conure-sim-cluster"
@@ -82,7 +83,8 @@ def main():
     parser.add_argument("names", nargs="*", default=[""])
     parser.add_argument("--seeds", type=int, default=1000)
     options = parser.parse_intermixed_args()
-    mutants = [(name, patches) for name, *_, patches in REVERTED if any(part in name for part in options.names)]
+    mutants = [(name, patches) for name, *_, patches in [*REVERTED, *LEASE_MUTANTS]
+               if any(part in name for part in options.names)]
     if not mutants:
         parser.error("no mutant has such a name")
     copy = pathlib.Path(options.simulator).parent / "mutants"

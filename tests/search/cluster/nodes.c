@@ -43,8 +43,11 @@ static void check_log_line(const struct process *process, const char *line)
         if (node->excuses & errors[i].excuses && strstr(event, errors[i].event) == event)
             is_error = false;
     REQUIRE(!is_error, "%s logs an error: %s", process->name, event);
-    if (strstr(event, "role=leader"))
-        latest_leader = node;
+    static uint64_t latest_term; /* votes may arrive late */
+    const char *led = strstr(event, "role=leader term=");
+    uint64_t term = led ? strtoull(led + strlen("role=leader term="), NULL, 10) : 0;
+    latest_leader = term > latest_term ? node : latest_leader;
+    latest_term = MAX(latest_term, term);
     if (process->daemon <= RAFTD && one_in(30))
         wake(&logged_event);
 }

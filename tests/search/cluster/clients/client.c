@@ -16,7 +16,8 @@ static const struct kind {
 } kinds[] = {
     {"keys", keys_round, 1, 5},
     {"watch", watches_round, 0, 3},
-    {"lease", leases_round, 0, 4},
+    {"lease", leases_round, 0, 8},
+    {"long", long_lease_round, 0, 2},
     {"lock", locks_round, 0, 3},
     {"observer", observer_round, 1, 1},
     {"token", tokens_round, 0, 2, true},
@@ -61,6 +62,7 @@ static void *run_client(void *context)
 
 void clients_start(void)
 {
+    task_start(NULL, leases_note_hangs, NULL);
     for (const struct kind *kind = kinds; kind < kinds + COUNT(kinds); kind++)
         for (uint64_t i = kind->least + random_below(kind->most - kind->least + 1); i; i--)
             if (plan.has_tokens || !kind->needs_tokens)

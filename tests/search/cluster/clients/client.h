@@ -77,6 +77,9 @@ struct lease {
     bool is_in_doubt; /* a request may still be on its way */
 };
 void leases_round(struct client *client);
+void long_lease_round(struct client *client);
+/* A task that runs for ever. */
+void *leases_note_hangs(void *unused);
 bool lease_grant(struct client *client, struct lease *lease);
 /* Both return 200, 404, NOT_DONE or UNKNOWN. */
 int lease_renew(struct client *client, struct lease *lease);

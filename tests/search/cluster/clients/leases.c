@@ -1,4 +1,10 @@
-/* A lease never expires early (invariant 23), and not much too late while a quorum is healthy. */
+/* The expiry guarantees of the manual (invariant 23):
+ *
+ *  - A lease does not expire before its TTL has passed since its last successful renewal was sent, even if it
+ *    has the id of an earlier one. Time in which the leader hangs does not count, except for its beginning.
+ *  - A renewal that reaches a working node in time finds its lease, even if it has to wait there.
+ *  - The time that has elapsed carries over leader changes and restarts.
+ *  - While a quorum is healthy, a lease does not expire much too late. After its end, it cannot be renewed. */
 #include "tests/search/cluster/clients/client.h"
 #include "tests/search/cluster/ledger.h"
 #include "tests/search/cluster/plan.h"
@@ -7,56 +13,107 @@
 #include <sys/param.h>
 
 #define LATE_US_MAX (SECOND + 2 * plan.election_us)
+#define ARRIVAL_US MS             /* for a client to connect, and to send a request */
+#define GAIN_US_MAX (10 * SECOND) /* from new leaders */
+#define KEY_BYTES 16u
+#define SAVED_TTL_S 11u /* the deadlines of shorter leases are not saved */
 
-static int note_result(struct client *client, struct lease *lease, int result)
+static uint64_t hang_began_us, hang_lasted_until_us; /* the last one of a leader */
+
+/* ---- the promise ---- */
+
+void *leases_note_hangs(void *unused)
 {
-    REQUIRE(result != 404 || now_us >= lease->until_us, "%s loses the lease %lu %lu us early",
-            client->name, lease->id, lease->until_us - now_us);
+    for (;; pause_us(20 * MS)) {
+        const struct node *leader = latest_leader;
+        const struct process *processes = leader->machine->processes;
+        const bool *hangs = &processes[processes[RAFTD].is_frozen ? RAFTD : STORAGED].is_frozen;
+        for (uint64_t began_us = now_us; *hangs && leader == latest_leader;
+             wait_on(hangs, now_us + 20 * MS)) {
+            hang_began_us = began_us;
+            hang_lasted_until_us = now_us;
+        }
+    }
+    return unused;
+}
+
+/* The leader notices a hang within a quarter of the TTL and a quarter of a second. */
+static uint64_t earliest_end_us(const struct lease *lease)
+{
+    uint64_t stopped_us =
+        MAX(hang_began_us + lease->ttl_us / 4 + 260 * MS, lease->until_us - lease->ttl_us);
+    bool is_extended = stopped_us < MIN(lease->until_us, hang_lasted_until_us);
+    return lease->until_us + (is_extended ? hang_lasted_until_us - stopped_us : 0);
+}
+
+static void check_end(const struct lease *lease, uint64_t end_us)
+{
+    REQUIRE(end_us >= earliest_end_us(lease), "the lease %lu ends %lu us early", lease->id,
+            earliest_end_us(lease) - end_us);
+}
+
+static int note_result(struct lease *lease, int result)
+{
+    if (result == 404)
+        check_end(lease, now_us);
     lease->is_in_doubt |= result == UNKNOWN;
     return result;
 }
 
+/* ---- requests ---- */
+
 /* An etcd client chooses the id, unless the lease has one. */
-bool lease_grant(struct client *client, struct lease *lease)
+static bool grant(struct client *client, struct lease *lease, uint64_t ttl_s, const char *expected)
 {
-    uint64_t id = lease->id ? lease->id : 1 + random_below(1ull << 40), ttl_s = 1 + random_below(3);
-    int result = lease->is_etcd ? ask(client, "200",
+    uint64_t id = lease->id ? lease->id : 1 + random_below(1ull << 40);
+    int result = lease->is_etcd ? ask(client, expected,
                                       "POST /v3/lease/grant\n\n{\"ID\":%lu,\"TTL\":%lu}", id, ttl_s)
-                                : ask(client, "200", "POST /leases?ttl=%lu", ttl_s);
-    lease->id = number_of(client->json, lease->is_etcd ? "ID" : "id");
+                                : ask(client, expected, "POST /leases?ttl=%lu", ttl_s);
+    lease->id = lease->is_etcd ? id : number_of(client->json, "id");
     lease->ttl_us = ttl_s * SECOND;
     lease->until_us = client->sent_us + lease->ttl_us;
     return result == 200;
 }
 
+bool lease_grant(struct client *client, struct lease *lease)
+{
+    return grant(client, lease, 1 + random_below(3), "200");
+}
+
 int lease_renew(struct client *client, struct lease *lease)
 {
+    bool is_in_time = now_us + ARRIVAL_US <= lease->until_us && must_serve(latest_leader, now_us);
     int result = lease->is_etcd
                      ? ask(client, "200", "POST /v3/lease/keepalive\n\n{\"ID\":%lu}", lease->id)
                      : ask(client, "200 404", "POST /leases/%lu", lease->id);
     const cJSON *response = json_get(client->json, "result");
     if (lease->is_etcd && result == 200)
         result = !response ? UNKNOWN : json_get(response, "TTL") ? 200 : 404;
+    REQUIRE(result != 404 || !is_in_time || !must_serve(client->node, client->sent_us) ||
+                client->http.machine != client->node->machine,
+            "the lease %lu expires while its renewal waits", lease->id);
     if (result == 200)
         lease->until_us = client->sent_us + lease->ttl_us;
-    return note_result(client, lease, result);
+    return note_result(lease, result);
 }
 
 int lease_revoke(struct client *client, struct lease *lease)
 {
     return note_result(
-        client, lease,
-        lease->is_etcd ? ask(client, "200 404", "POST /v3/lease/revoke\n\n{\"ID\":%lu}", lease->id)
-                       : ask(client, "200 404", "DELETE /leases/%lu", lease->id));
+        lease, lease->is_etcd
+                   ? ask(client, "200 404", "POST /v3/lease/revoke\n\n{\"ID\":%lu}", lease->id)
+                   : ask(client, "200 404", "DELETE /leases/%lu", lease->id));
 }
+
+/* ---- short leases ---- */
 
 /* The ledger shows when the key of the lease was deleted. */
 static bool has_expired(const struct lease *lease, const char *key)
 {
     const struct version *version = ledger_at(key, ANY_REVISION);
     bool is_deleted = version->revision && version->kind != WATCH_PUT;
-    REQUIRE(!is_deleted || version->applied_us >= lease->until_us, "%s expires %lu us early", key,
-            lease->until_us - version->applied_us);
+    if (is_deleted)
+        check_end(lease, version->applied_us);
     return is_deleted;
 }
 
@@ -68,31 +125,55 @@ static void pause_within(const struct lease *lease)
     pause_us(one_in(2) ? random_below(lease->ttl_us) : near_us - MIN(near_us, 10 * MS));
 }
 
+/* It is too short to count as a failure. */
+static void *hiccup(void *process)
+{
+    process_freeze(process, true);
+    pause_us(random_below(50 * MS + 4 * plan.delay_us));
+    process_freeze(process, false);
+    return NULL;
+}
+
+static int renew_at_last_moment(struct client *client, struct lease *lease)
+{
+    pause_us(lease->until_us - MIN(now_us + ARRIVAL_US, lease->until_us));
+    client->pinned = random_node();
+    enum daemon daemon = one_in(2) ? RAFTD : lease->is_etcd ? ETCDD : HTTPD;
+    if (must_serve(client->pinned, now_us))
+        task_start(NULL, hiccup, &client->pinned->machine->processes[daemon]);
+    int result = lease_renew(client, lease);
+    client->pinned = NULL;
+    return result;
+}
+
+/* Leases hardly age under a leader whose disk is slow. */
 static void await_expiry(const struct lease *lease, const char *key)
 {
     uint64_t since_us = now_us, until_us = now_us + lease->ttl_us + LATE_US_MAX;
+    const struct disk *disk = &latest_leader->machine->disk;
     while (!has_expired(lease, key) && now_us < until_us)
         pause_us(100 * MS);
-    REQUIRE(has_expired(lease, key) || lease->is_in_doubt || since_us < calm_since_us(),
+    REQUIRE(has_expired(lease, key) || lease->is_in_doubt || since_us < calm_since_us() ||
+                disk->sync_us > plan.sync_us,
             "%s outlives its lease with a healthy quorum", key);
 }
 
-/* Returns whether the id is free again, and no request for it is on its way. */
-static bool use_lease(struct client *client, struct lease *lease)
+static void use_lease(struct client *client, struct lease *lease, char key[static KEY_BYTES])
 {
     struct write *write = write_new(1);
-    char key[16];
-    snprintf(key, sizeof(key), "l/%.8s", write->value);
+    snprintf(key, KEY_BYTES, "l/%.8s", write->value);
     int result =
         lease->is_etcd
             ? ask(client, "200 404",
                   "POST /v3/kv/put\n\n{\"key\":\"%s\",\"value\":\"%s\",\"lease\":%lu}", base64(key),
                   base64(write->value), lease->id)
             : ask(client, "200 404", "PUT /kv/%s?lease=%lu\n\n%s", key, lease->id, write->value);
-    bool has_key = note_result(client, lease, result) == 200;
+    bool has_key = note_result(lease, result) == 200;
     while (result != 404 && !one_in(3)) {
-        pause_within(lease);
-        result = lease_renew(client, lease);
+        bool is_last_moment = one_in(3);
+        if (!is_last_moment)
+            pause_within(lease);
+        result = (is_last_moment ? renew_at_last_moment : lease_renew)(client, lease);
         (void)has_expired(lease, key);
     }
     if (has_key && one_in(3))
@@ -100,15 +181,79 @@ static bool use_lease(struct client *client, struct lease *lease)
     else
         pause_within(lease);
     (void)has_expired(lease, key);
-    result = lease_revoke(client, lease);
-    if (result > 0 && has_key)
+}
+
+/* Another client, which grants the same id while the revocation is on its way. */
+struct successor {
+    struct client *client;
+    struct lease lease;
+    bool is_granted;
+};
+
+static void *succeed(void *context)
+{
+    struct successor *successor = context;
+    pause_us(random_scale(1, MS + 4 * plan.delay_us));
+    successor->is_granted = grant(successor->client, &successor->lease, 3, "200 400");
+    return NULL;
+}
+
+/* Revokes the lease. True: it has become a new one with that id, which no earlier request can reach. */
+static bool replace_lease(struct client *client, struct lease *lease, const char *key)
+{
+    struct successor next = {client_new("successor"), {.id = lease->id, .is_etcd = true}};
+    struct task *task = lease->is_etcd && one_in(2) ? task_start(NULL, succeed, &next) : NULL;
+    int result = lease_revoke(client, lease);
+    if (result > 0)
         ledger_check_read(key, NULL, 0, ledger_revision(), ANY_REVISION);
-    return result > 0 && !lease->is_in_doubt;
+    if (task)
+        task_join(task);
+    if (result < 0 || lease->is_in_doubt)
+        return false;
+    if (task) {
+        *lease = next.lease;
+        return next.is_granted &&
+               etcd_revision_of(client->json) < etcd_revision_of(next.client->json);
+    }
+    lease->until_us = 0;
+    REQUIRE(one_in(2) || lease_renew(client, lease) != 200, "the lease %lu exists after its end",
+            lease->id);
+    return lease->is_etcd && !lease->is_in_doubt && lease_grant(client, lease);
 }
 
 void leases_round(struct client *client)
 {
     struct lease lease = {.is_etcd = !one_in(3)};
-    while (lease_grant(client, &lease) && use_lease(client, &lease) && lease.is_etcd && !one_in(3))
-        continue;
+    char key[KEY_BYTES];
+    if (!grant(client, &lease, one_in(20) ? SAVED_TTL_S : 1 + random_below(3), "200"))
+        return;
+    do
+        use_lease(client, &lease, key);
+    while (replace_lease(client, &lease, key) && !one_in(4));
+}
+
+/* ---- a lease that outlasts the faults ---- */
+
+/* Without free space, and after a renewal, a new leader may add more time. */
+void long_lease_round(struct client *client)
+{
+    struct lease lease = {.is_etcd = true};
+    bool renews = one_in(2);
+    if (client->sent_us) /* a later grant could arrive after its revocation */
+        return;
+    bool exists = grant(client, &lease, 300, "200");
+    for (uint64_t least_us = lease.ttl_us; now_us < calm_since_us(); pause_us(SECOND)) {
+        if (exists && renews && one_in(8))
+            (void)lease_renew(client, &lease);
+        if (!exists || ask(client, "200", "GET /leases/%lu", lease.id) != 200)
+            continue;
+        uint64_t left_us = (uint64_t)(json_get_number(client->json, "remaining_s", 0) * SECOND);
+        check_end(&lease, now_us + left_us + 2 * MS); /* it is rounded */
+        REQUIRE(left_us <= least_us + GAIN_US_MAX || renews || all_excuses & WAS_FULL,
+                "the lease %lu gains %lu us", lease.id, left_us - least_us);
+        least_us = MIN(least_us, left_us);
+    }
+    lease.until_us = 0;
+    while (lease_revoke(client, &lease) < 0)
+        client_pause();
 }

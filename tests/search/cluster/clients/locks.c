@@ -1,12 +1,14 @@
 /* Each API has one lock, for which these clients compete. It has one holder at a time, whose fencing token is
- * higher than that of all earlier ones. A client that has left gets no lock. */
+ * higher than that of all earlier ones. A client that has left gets no lock, and one that keeps trying does. */
 #include "tests/search/cluster/clients/client.h"
 #include "tests/search/cluster/ledger.h"
 #include "tests/search/cluster/plan.h"
 
 #include <stdio.h>
 
-#define CLEANUP_US (300 * MS + 8 * plan.delay_us + 4 * plan.sync_us)
+/* A leader whose disk is slow may stay the leader. */
+#define CLEANUP_US (300 * MS + 8 * plan.delay_us + 4 * latest_leader->machine->disk.sync_us)
+#define ATTEMPTS_MAX 40u /* at nodes that must serve */
 
 static struct holder {
     const struct client *client;
@@ -26,20 +28,33 @@ static void hold(const struct client *client, const struct lease *lease, uint64_
     *holder = (struct holder){client, fence, lease->until_us};
 }
 
+static void check_owner(struct client *client, const struct lease *lease, uint64_t fence)
+{
+    if (lease->is_etcd || ask(client, "200", "GET /locks/lock") != 200 || now_us >= lease->until_us)
+        return;
+    const cJSON *owner = json_get(client->json, "owner");
+    REQUIRE(number_of(owner, "lease") == lease->id && number_of(owner, "fence") == fence,
+            "%s holds the lock with the fence %lu, but it is %s", client->name, fence,
+            body_of(client));
+}
+
 static void work_and_release(struct client *client, struct lease *lease, uint64_t fence)
 {
     int result = 200;
     for (hold(client, lease, fence); result != 404 && !one_in(3); client_pause())
         if ((result = lease_renew(client, lease)) == 200)
             hold(client, lease, fence);
+    check_owner(client, lease, fence);
     if (one_in(8)) /* it dies */
         return;
     if (holders[lease->is_etcd].fence == fence)
         holders[lease->is_etcd].until_us = 0;
-    if (lease->is_etcd)
-        (void)lease_revoke(client, lease);
-    else
+    if (!lease->is_etcd) {
         (void)ask(client, "200 404", "DELETE /locks/lock?lease=%lu", lease->id);
+        lease->until_us = 0;
+    }
+    if (lease->is_etcd || one_in(2)) /* a second release changes nothing */
+        (void)lease_revoke(client, lease);
 }
 
 /* Waits until the node should have removed a client that has left. False: that cannot be required, for example
@@ -62,7 +77,8 @@ static bool is_lasting_owner(struct client *client, const char *label)
     return true;
 }
 
-static void lock_with_http(struct client *client)
+/* Both return whether the client got the lock. */
+static bool lock_with_http(struct client *client)
 {
     struct lease lease = {.ttl_us = (1 + random_below(3)) * SECOND};
     char label[32], header[64] = "";
@@ -82,15 +98,16 @@ static void lock_with_http(struct client *client)
         work_and_release(client, &lease, number_of(client->json, "fence"));
     else if (result == UNKNOWN && !retries && await_cleanup(client))
         REQUIRE(!is_lasting_owner(client, label), "%s has left, but holds the lock", client->name);
+    return result == 200;
 }
 
 /* The revision of the lock's key is the fencing token. */
-static void lock_with_etcd(struct client *client)
+static bool lock_with_etcd(struct client *client)
 {
     struct lease lease = {.is_etcd = true};
     char key[32];
     if (!lease_grant(client, &lease))
-        return;
+        return false;
     snprintf(key, sizeof(key), "lock/%lx", lease.id);
     client->patience_us = one_in(3) ? random_scale(MS, SECOND) : 3 * SECOND;
     int result = ask(client, "200 404 500", "POST /v3/lock/lock\n\n{\"name\":\"%s\",\"lease\":%lu}",
@@ -103,9 +120,14 @@ static void lock_with_etcd(struct client *client)
     else if (result == UNKNOWN && await_cleanup(client))
         REQUIRE(ledger_at(key, ANY_REVISION)->kind != WATCH_PUT, "%s has left, but %s stays",
                 client->name, key);
+    return result == 200;
 }
 
 void locks_round(struct client *client)
 {
-    (one_in(2) ? lock_with_etcd : lock_with_http)(client);
+    bool (*lock)(struct client *) = one_in(2) ? lock_with_etcd : lock_with_http;
+    for (unsigned attempts = 0; !lock(client) && now_us >= calm_since_us(); client_pause()) {
+        attempts += must_serve(client->node, client->sent_us);
+        REQUIRE(attempts < ATTEMPTS_MAX, "%s never gets the lock", client->name);
+    }
 }
