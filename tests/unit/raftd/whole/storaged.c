@@ -1,4 +1,4 @@
-/* A storaged that stores nothing, and whose leases never expire. */
+/* A storaged that stores nothing, and reports no expiry by itself. */
 #include "tests/unit/raftd/whole/world.h"
 
 #include "common/datadir.h"
@@ -37,17 +37,25 @@ static void apply(uint16_t type, struct wire_reader body, struct buffer *reply)
 
 static void answer(const struct bus_request *request)
 {
+    struct wire_reader body = request->body;
     struct buffer reply = {0};
     if (request->type == PROTO_APPLY || request->type == PROTO_APPLY_AND_ANSWER) {
-        apply(request->type, request->body, &reply);
+        apply(request->type, body, &reply);
         bus_reply(&request->route, PROTO_APPLIED, &reply);
     } else if (request->type == PROTO_STORE_STATUS) {
         store_status_encode(&reply, &(struct store_status){.applied_index = storaged.applied_index,
                                                            .applied_term = storaged.applied_term});
         bus_reply(&request->route, PROTO_STORE_STATUS_OK, &reply);
     } else if (request->type == PROTO_LEASE_USE) {
-        lease_ok_begin(&reply, &(struct lease_reply){.status = PROTO_STATUS_OK});
+        ck_assert_int_eq(lease_use_decode(&body, &storaged.use), 0);
+        lease_ok_begin(&reply, &(struct lease_reply){.status = storaged.lease_status});
         bus_reply(&request->route, PROTO_LEASE_USED, &reply);
+    } else if (request->type == PROTO_LEASE_POLL) {
+        ck_assert_int_eq(lease_poll_decode(&body, &storaged.poll), 0);
+        storaged.poll_route = request->route;
+    } else if (request->type == PROTO_LEASE_DUE) {
+        ck_assert_int_eq(lease_due_decode(&body, &storaged.passed_ms), 0);
+        storaged.due_route = request->route;
     }
     buffer_free(&reply);
 }
@@ -84,7 +92,7 @@ void storaged_resume(void)
 static int on_hello(void *context, struct wire_reader *body, uint32_t *ret_peer,
                     struct buffer *welcome, struct error *error)
 {
-    struct hello own = hello_of(PROTO_ROLE_STORAGED, 7, config.node_id);
+    struct hello own = hello_of(PROTO_ROLE_STORAGED, 7 + storaged.restarts, config.node_id);
     *ret_peer = 0;
     hello_encode(welcome, &own);
     return 0;
@@ -95,7 +103,7 @@ void storaged_start(void)
     struct error error = {""};
     struct bus_server_options options = {.loop = raftd.loop,
                                          .url = DATADIR_STORAGED_URL,
-                                         .epoch = 7,
+                                         .epoch = 7 + storaged.restarts,
                                          .on_hello = on_hello,
                                          .on_request = on_request};
     ck_assert_msg(!bus_server_new(&server, &options, &error), "%s", error.text);

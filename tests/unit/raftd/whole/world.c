@@ -214,13 +214,19 @@ struct call *call_propose(unsigned count, size_t bytes)
     return send_call(PROTO_PROPOSE, &body);
 }
 
+struct call *call_command(struct buffer *command)
+{
+    struct buffer body = {0};
+    propose_begin(&body);
+    propose_take(&body, command, false);
+    return send_call(PROTO_PROPOSE, &body);
+}
+
 struct call *call_propose_work(uint32_t steps)
 {
-    struct buffer body = {0}, command = {0};
-    propose_begin(&body);
+    struct buffer command = {0};
     envelope_encode(&command, &(struct envelope){.work_limit = steps});
-    propose_take(&body, &command, false);
-    return send_call(PROTO_PROPOSE, &body);
+    return call_command(&command);
 }
 
 struct call *call_read(void)
@@ -232,6 +238,13 @@ struct call *call_lease(void)
 {
     struct buffer body = {0};
     lease_encode(&body, &(struct lease_request){.action = LEASE_SHOW, .id = 1});
+    return send_call(PROTO_LEASE, &body);
+}
+
+struct call *call_renew(void)
+{
+    struct buffer body = {0};
+    lease_encode(&body, &(struct lease_request){.action = LEASE_RENEW, .id = 1});
     return send_call(PROTO_LEASE, &body);
 }
 

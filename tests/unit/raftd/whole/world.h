@@ -4,6 +4,7 @@
 
 #include "tests/unit/unit.h"
 
+#include "proto/commands/lease.h"
 #include "proto/message.h"
 #include "raftd/raftd.h"
 
@@ -45,8 +46,11 @@ struct call {
 struct call *call_propose(unsigned count, size_t bytes);
 /* One command that declares so many steps. */
 struct call *call_propose_work(uint32_t steps);
+/* Frees the command. */
+struct call *call_command(struct buffer *command);
 struct call *call_read(void);
 struct call *call_lease(void);
+struct call *call_renew(void);
 /* The id is "n" and the number. */
 struct call *call_join(unsigned number);
 struct call *call_remove(unsigned number);
@@ -64,6 +68,13 @@ extern struct storaged {
     uint64_t applied_index, applied_term;
     unsigned calls[PROTO_NUMBERS_END];
     size_t batch_records_max, batch_bytes_max;
+    unsigned restarts;     /* the next storaged_start adds them to its epoch */
+    uint16_t lease_status; /* of its replies to LEASE_USE */
+    /* The last calls. The test replies to LEASE_POLL and LEASE_DUE. */
+    struct lease_use use;
+    struct lease_poll poll;
+    uint64_t passed_ms;
+    struct bus_route poll_route, due_route;
 } storaged;
 void storaged_start(void);
 void storaged_stop(void);
