@@ -26,9 +26,7 @@ void client_set_turn(struct cluster *cluster, uint32_t number, uint64_t in_ms)
 static void client_ask(struct cluster *cluster, uint32_t number)
 {
     struct client *client = &cluster->clients[number];
-    bool is_put =
-        cluster->promises ? promises_call(cluster, number) : chance_is(&cluster->chance, 500);
-    enum operation_kind kind = is_put ? OPERATION_PUT : OPERATION_GET;
+    enum operation_kind kind = chance_is(&cluster->chance, 500) ? OPERATION_PUT : OPERATION_GET;
     client->is_busy = true;
     client->operation = operations_call(
         &cluster->history, kind, (uint32_t)chance_below(&cluster->chance, MODEL_KEYS),

@@ -96,11 +96,6 @@ static void run_scheduled(struct cluster *cluster, const struct scheduled *sched
         [BYTES_ARRIVED] = node_on_bytes_arrived,
         [CRASH_NOTICED] = node_on_crash_noticed,
         [CHANGE] = node_on_change,
-        [RAFTD_TURN] = node_on_raftd_turn,
-        [STORAGED_TURN] = node_on_storaged_turn,
-        [FRONT_CALL] = node_on_front_call,
-        [MEMBER_BARRIER] = node_on_barrier,
-        [SAME_ID] = node_on_same_id,
     };
     struct node *node = &cluster->nodes[scheduled->node];
     if (scheduled->kind == CLIENT_TURN) {
@@ -162,28 +157,11 @@ struct stability {
     uint64_t since_ms; /* 0: not yet */
     uint64_t elections;
     bool is_disturbed;
-    uint64_t healed_ms, transfer_ms;
 };
-
-/* Changes the leader again and again until all leases have expired. */
-static bool have_leases_ended(struct cluster *cluster, struct stability *stability)
-{
-    uint64_t transfers = cluster->result->transfers;
-    if (promises_have_ended(cluster, cluster->now_ms - stability->healed_ms))
-        return true;
-    bool can_save = cluster->saves_deadlines && !cluster->is_slow;
-    for (uint32_t i = 0; i < NODES; i++)
-        can_save = can_save && !cluster->nodes[i].loses_large_messages;
-    if (can_save && cluster->now_ms >= stability->transfer_ms)
-        fault_transfer(cluster);
-    if (cluster->result->transfers != transfers)
-        stability->transfer_ms = cluster->now_ms + LEADERSHIP_MS;
-    return false;
-}
 
 static bool is_stable(struct cluster *cluster, struct stability *stability)
 {
-    if (!stability->since_ms && have_leases_ended(cluster, stability) && has_converged(cluster))
+    if (!stability->since_ms && has_converged(cluster))
         stability->since_ms = cluster->now_ms;
     if (!stability->since_ms || cluster->now_ms < stability->since_ms + STABLE_AFTER_MS) {
         stability->elections = cluster->result->elections;
@@ -195,8 +173,7 @@ static bool is_stable(struct cluster *cluster, struct stability *stability)
                         (unsigned long long)(cluster->now_ms - stability->since_ms));
     }
     return stability->since_ms &&
-           cluster->now_ms >= stability->since_ms + STABLE_AFTER_MS + STABLE_MS &&
-           promises_have_ended(cluster, cluster->now_ms - stability->since_ms);
+           cluster->now_ms >= stability->since_ms + STABLE_AFTER_MS + STABLE_MS;
 }
 
 static void run(struct cluster *cluster, uint64_t events_min)
@@ -211,12 +188,8 @@ static void run(struct cluster *cluster, uint64_t events_min)
         run_scheduled(cluster, &scheduled);
         if (cluster->result->events >= events_min && !converge_until_ms) {
             heal_all(cluster);
-            stability.healed_ms = cluster->now_ms;
             converge_until_ms = cluster->now_ms + CONVERGE_MS_MAX;
         }
-        if (!converge_until_ms && cluster->promises && daemons_are_stuck(cluster) &&
-            chance_is(&cluster->chance, 30))
-            fault_cause(cluster, fault_transfer);
         if (converge_until_ms && is_stable(cluster, &stability))
             break;
         if (converge_until_ms && !stability.since_ms && cluster->now_ms > converge_until_ms)
@@ -224,8 +197,7 @@ static void run(struct cluster *cluster, uint64_t events_min)
                             CONVERGE_MS_MAX);
     }
     struct operations_finding finding;
-    bool is_linearizable =
-        cluster->promises || operations_are_linearizable(&cluster->history, MODEL_KEYS, &finding);
+    bool is_linearizable = operations_are_linearizable(&cluster->history, MODEL_KEYS, &finding);
     if (cluster->is_verbose)
         for (uint32_t i = 0; i < cluster->history.count; i++) {
             const struct operation *operation = &cluster->history.operations[i];
@@ -244,7 +216,6 @@ static void cluster_free(struct cluster *cluster)
         free(cluster->heap[i].packet);
     for (uint32_t i = 0; i < NODES; i++) {
         node_forget_memory(&cluster->nodes[i]);
-        daemons_end(&cluster->nodes[i]);
         model_log_free(&cluster->nodes[i].disk);
         model_log_free(&cluster->nodes[i].log);
     }
@@ -256,7 +227,6 @@ static void cluster_free(struct cluster *cluster)
     free(cluster->committed_hashes);
     model_log_free(&cluster->committed);
     operations_free(&cluster->history);
-    promises_free(cluster);
     free(cluster);
 }
 
@@ -268,8 +238,6 @@ void cluster_run(uint64_t seed, const struct cluster_options *options, struct cl
     cluster->chance.state = seed;
     cluster->result = ret;
     cluster->is_verbose = options->is_verbose;
-    if (options->has_leases)
-        promises_begin(cluster);
     if (setjmp(cluster->escape) == 0)
         run(cluster, options->events_min);
     cluster_free(cluster);

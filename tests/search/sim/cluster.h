@@ -10,13 +10,11 @@ struct cluster_result {
     uint64_t trace; /* hash of everything that happened */
     uint64_t commits, reads, elections, crashes, snapshots, changes, transfers;
     uint64_t restores, replacements; /* disks restored from older copies, and members replaced */
-    uint64_t leases, expired;
-    char violation[256]; /* "": none */
+    char violation[256];             /* "": none */
 };
 
 struct cluster_options {
     uint64_t events_min; /* then all faults end, and the cluster must recover */
-    bool has_leases;     /* clients use leases and locks (promises.c) instead of keys */
     bool is_verbose;
 };
 

@@ -27,7 +27,6 @@
 #define FUTILE_ELECTIONS_MAX 1u /* in a row, of a node whose entries are lost */
 /* Virtual time in which the cluster must recover after all faults. */
 #define CONVERGE_MS_MAX 60000u
-#define LEADERSHIP_MS 500u    /* less than any lease lives */
 #define STABLE_AFTER_MS 2500u /* then everything that had begun before has ended */
 #define STABLE_MS 2000u       /* and for so long there must be no election */
 
@@ -44,11 +43,6 @@ enum scheduled_kind {
     BYTES_ARRIVED,
     CRASH_NOTICED,
     CHANGE,
-    RAFTD_TURN,
-    STORAGED_TURN,
-    FRONT_CALL,
-    MEMBER_BARRIER,
-    SAME_ID,
 };
 
 struct packet {
@@ -110,8 +104,6 @@ struct node {
     uint64_t hanging_ms; /* it is the leader, and its disk does nothing */
     struct waiting puts[WAITING_MAX], reads[WAITING_MAX];
     bool stream_is_open[NODES];
-    uint64_t unreachable_ms; /* when a leader could last have taken it for failed */
-    struct daemons *daemons; /* NULL: without leases */
 };
 
 struct client {
@@ -142,8 +134,6 @@ struct cluster {
     struct operations history;
     uint64_t values;
     struct raft_update update;
-    bool saves_deadlines;      /* of leases; otherwise, all are too short */
-    struct promises *promises; /* NULL: clients put and get keys, and there are no leases */
 
     /* What is known to be committed, for the checks. */
     struct model_log committed;
@@ -206,10 +196,6 @@ void node_restore_older_copy(struct cluster *cluster, struct node *node);
 /* A member that has lost entries gets a new number: its successor begins with an empty disk. */
 uint64_t node_successor(const struct node *node);
 void node_replace(struct cluster *cluster, uint64_t number);
-/* A follower forwards a request to its leader, and says in which term it is. False: this node must
- * handle it. */
-bool node_forward(struct cluster *cluster, const struct node *node,
-                  const struct scheduled *scheduled);
 /* The node may crash here. */
 void node_crash_point(struct cluster *cluster, struct node *node);
 /* Prints the state of the node if --verbose is given. */
@@ -239,65 +225,7 @@ void fault_one(struct cluster *cluster);
 void fault_heal(struct cluster *cluster);
 /* A follower wrongly concludes that its leader has crashed. */
 void fault_false_alarm(struct cluster *cluster);
-void fault_transfer(struct cluster *cluster);
-/* Causes this fault, during which a node may crash. */
-void fault_cause(struct cluster *cluster, void (*cause)(struct cluster *cluster));
 void faults_choose_weights(struct cluster *cluster);
-
-/* daemons.c: they do nothing in a run without leases. */
-void daemons_start(struct cluster *cluster, struct node *node);
-void daemons_end(struct node *node);
-/* Whether a report about an expired lease is on its way. */
-bool daemons_are_stuck(const struct cluster *cluster);
-/* Further entries are committed, or a snapshot has been installed. */
-void daemons_feed(struct node *node);
-void daemons_install(struct node *node);
-/* For raftd/requests/leases.c. */
-void daemons_on_lease(struct node *node, uint32_t operation, uint64_t forwarder, uint64_t term);
-void daemons_on_read(struct node *node, uint64_t read, uint64_t index);
-void daemons_on_leadership_lost(struct node *node);
-void daemons_flush(struct node *node);
-/* Whether the command of a client may be appended now. */
-bool daemons_admit(struct node *node, const struct model_command *command);
-/* A renewal arrives at the front end of the node. */
-void front_renew(struct node *node, uint32_t operation, uint64_t id);
-node_fn node_on_raftd_turn, node_on_storaged_turn, node_on_front_call, node_on_barrier;
-
-/* promises.c */
-struct buffer;
-struct store;
-void promises_begin(struct cluster *cluster);
-void promises_free(struct cluster *cluster);
-/* A LEASE_POLLED. True: a lease in it has expired, and clients now try to renew this one. */
-bool promises_on_report(struct cluster *cluster, const struct buffer *body);
-/* Clients revoke the reported lease at this node, and grant its id again before or just after raftd
- * receives the report, which takes `delay_ms`. */
-void promises_reuse_id(struct cluster *cluster, const struct node *node, uint64_t delay_ms);
-node_fn node_on_same_id;
-/* The storaged of the leader of this term has had no turn since then. */
-void promises_on_stall(struct cluster *cluster, uint64_t since_ms, uint64_t term);
-/* Chooses the next request, which has the same number as the next operation in the history. True:
- * it is a command, false: it is a LEASE, whose body promises_lease appends. */
-bool promises_call(struct cluster *cluster, uint32_t client);
-const struct model_entry *promises_command(const struct cluster *cluster, uint32_t operation);
-void promises_lease(const struct cluster *cluster, uint32_t operation, struct buffer *into);
-/* The request has reached a node. Returns the id of the lease if the front end renews it in a batch;
- * otherwise 0, and it is sent in LEASE. */
-uint64_t promises_on_arrival(struct cluster *cluster, uint32_t operation, const struct node *node);
-void promises_on_status(struct cluster *cluster, uint32_t operation, uint16_t status);
-/* The reply to a LEASE. */
-void promises_on_reply(struct cluster *cluster, uint32_t operation, const struct buffer *body);
-void promises_on_refusal(struct cluster *cluster, uint32_t operation);
-/* An entry with a command for the store. */
-struct model_entry promises_entry(struct cluster *cluster, const uint8_t *bytes, size_t length);
-/* storaged has asked the leader of this term to propose the command, which the leader has
- * accepted. */
-void promises_on_proposed(struct cluster *cluster, const struct model_command *command,
-                          uint64_t term);
-/* A store has applied the entry. */
-void promises_check(struct cluster *cluster, struct store *store, uint64_t index);
-/* There are no leases any more. All faults and requests ended so long ago. */
-bool promises_have_ended(struct cluster *cluster, uint64_t idle_ms);
 
 /* checks.c */
 bool has_on_disk(const struct node *node, uint64_t index, uint64_t term);

@@ -187,7 +187,7 @@ void node_on_change(struct cluster *cluster, struct node *leader, const struct s
         }
 }
 
-void fault_transfer(struct cluster *cluster)
+static void fault_transfer(struct cluster *cluster)
 {
     struct node *leader = cluster_leader(cluster);
     if (!leader)
@@ -277,9 +277,6 @@ void faults_choose_weights(struct cluster *cluster)
 {
     static const uint64_t pauses_ms[] = {15, 50, 150, 500};
     cluster->fault_pause_ms_max = pauses_ms[chance_below(&cluster->chance, 4)];
-    if (cluster->promises) /* leases live long, so a leader must exist most of the time */
-        cluster->fault_pause_ms_max *= 10;
-    cluster->saves_deadlines = cluster->promises && chance_is(&cluster->chance, 600);
     cluster->changes_members_early = chance_is(&cluster->chance, 300);
     cluster->entries_of_a_message_max =
         chance_is(&cluster->chance, 500) ? ENTRIES_OF_A_MESSAGE_MAX : 1;
@@ -287,9 +284,6 @@ void faults_choose_weights(struct cluster *cluster)
         cluster->weights[i] = (unsigned)chance_below(&cluster->chance, 8);
     for (unsigned i = 0; i < 4; i++)
         cluster->weights[i] += 2; /* restarts, crashes and repairs always happen */
-    for (unsigned i = 0; cluster->promises && i < FAULTS_COUNT; i++)
-        if (faults[i] == fault_transfer) /* the next leader often has led before */
-            cluster->weights[i] += 20;
 }
 
 static void fault(struct cluster *cluster)
@@ -305,13 +299,8 @@ static void fault(struct cluster *cluster)
 
 void fault_one(struct cluster *cluster)
 {
-    fault_cause(cluster, fault);
-}
-
-void fault_cause(struct cluster *cluster, void (*cause)(struct cluster *cluster))
-{
     if (setjmp(cluster->crash) == 0)
-        cause(cluster);
+        fault(cluster);
     else
         node_crash(cluster, cluster->crashing);
 }

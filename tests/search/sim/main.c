@@ -1,17 +1,13 @@
-/* conure-sim [--leases] [--seed N] [--seeds N] [--events N] [--twice] [--count] [--trace]
- * [--verbose]
+/* conure-sim [--seed N] [--seeds N] [--events N] [--twice] [--count] [--trace] [--verbose]
  *
  * Runs one cluster for each seed, and exits with 1 at the first violation. The same seed repeats
  * it. --trace prints a hash of all events in each run. It must be the same before and after a
  * change that does not change the behaviour. */
 #include "tests/search/sim/cluster.h"
 
-#include "common/logger.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 struct options {
     uint64_t seed, seeds;
@@ -36,8 +32,6 @@ static int parse(struct options *options, int argc, char **argv)
             options->trace = true;
         else if (!strcmp(argv[i], "--verbose"))
             options->cluster.is_verbose = true;
-        else if (!strcmp(argv[i], "--leases"))
-            options->cluster.has_leases = true;
         else
             return -1;
     }
@@ -67,8 +61,6 @@ static int run_seed(const struct options *options, uint64_t seed, struct cluster
     total->transfers += result.transfers;
     total->restores += result.restores;
     total->replacements += result.replacements;
-    total->leases += result.leases;
-    total->expired += result.expired;
     if (options->trace)
         printf("seed %llu trace %016llx\n", (unsigned long long)seed,
                (unsigned long long)result.trace);
@@ -81,18 +73,13 @@ static int run_seed(const struct options *options, uint64_t seed, struct cluster
 
 int main(int argc, char **argv)
 {
-    (void)setenv("CONURE_LOG", "warning", 0);
-    logger_start("sim");
     struct options options = {.seed = 1, .seeds = 100, .cluster.events_min = 10000};
     struct cluster_result total = {0};
     if (parse(&options, argc, argv) || !options.seeds) {
-        fprintf(stderr,
-                "usage: conure-sim [--leases] [--seed N] [--seeds N] [--events N] [--twice] "
-                "[--count] [--trace] [--verbose]\n");
+        fprintf(stderr, "usage: conure-sim [--seed N] [--seeds N] [--events N] [--twice] "
+                        "[--count] [--trace] [--verbose]\n");
         return 2;
     }
-    if (options.cluster.has_leases && chdir("/dev/shm"))
-        fprintf(stderr, "there is no /dev/shm: the files of storaged are on the disk\n");
     printf("seeds %llu to %llu\n", (unsigned long long)options.seed,
            (unsigned long long)(options.seed + options.seeds - 1));
     fflush(stdout);
@@ -101,13 +88,11 @@ int main(int argc, char **argv)
             return 1;
     printf("no violation in %llu histories: ", (unsigned long long)options.seeds);
     printf("events %llu, commits %llu, reads %llu, elections %llu, crashes %llu, "
-           "snapshots %llu, changes %llu, transfers %llu, restores %llu, replacements %llu, "
-           "leases %llu, expired %llu\n",
+           "snapshots %llu, changes %llu, transfers %llu, restores %llu, replacements %llu\n",
            (unsigned long long)total.events, (unsigned long long)total.commits,
            (unsigned long long)total.reads, (unsigned long long)total.elections,
            (unsigned long long)total.crashes, (unsigned long long)total.snapshots,
            (unsigned long long)total.changes, (unsigned long long)total.transfers,
-           (unsigned long long)total.restores, (unsigned long long)total.replacements,
-           (unsigned long long)total.leases, (unsigned long long)total.expired);
+           (unsigned long long)total.restores, (unsigned long long)total.replacements);
     return 0;
 }

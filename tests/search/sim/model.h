@@ -3,17 +3,7 @@
 
 #include "raftd/core/raft.h"
 
-#include <stddef.h>
-
 #define MODEL_KEYS 3u
-
-/* A command for the real store. */
-struct model_command {
-    struct model_command *next;
-    uint64_t proposed_ms;
-    size_t length;
-    uint8_t bytes[];
-};
 
 struct model_entry {
     uint64_t term;
@@ -22,8 +12,6 @@ struct model_entry {
     uint64_t value; /* unique */
     const struct raft_configuration *configuration;
     uint64_t committed_in; /* the term in which it was committed */
-    const struct model_command *command;
-    uint64_t state_hash; /* of the real store after this entry; 0: not known */
 };
 
 /* The entries after a base, and the configuration as of the base. */

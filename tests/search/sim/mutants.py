@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds the simulator and the code that it runs with deliberate bugs, one at a time. The simulator must find each.
 
-usage: mutants.py SOURCE_ROOT WORK_DIR LIBRARY... [--only raft|leases] [--seeds N]
+usage: mutants.py SOURCE_ROOT WORK_DIR LIBRARY... [--seeds N]
 
 For each bug, it copies the sources, changes a line, and runs seeds until there is a violation or a failed
 assertion. Prints how many seeds this took. Exits with 1 if a bug is not found, if its line does not exist any
@@ -18,8 +18,7 @@ import subprocess
 import sys
 
 # The files that are copied and changed. The libraries contain the other ones.
-MUTATED = ["raftd/core/*.[ch]", "raftd/requests/leases.c", "storaged/serve/expiry.c", "storaged/store/leases.c", "storaged/store/locks.c",
-           "storaged/serve/lease_times.c", "raftd/requests/lease_barrier.c", "httpd/backend/writes/renewals.c", "tests/search/sim/*.[ch]"]
+MUTATED = ["raftd/core/*.[ch]", "tests/search/sim/*.[ch]"]
 
 # Known mistakes in implementations of Raft, and the rules of the paper. There is a bug for each.
 HAZARDS = {
@@ -54,18 +53,6 @@ HAZARDS = {
     "elections": "(paper 5.2, 5.4.1: who may win)",
     "terms": "(paper 5.1: what a term means)",
     "log matching": "(paper 5.3: logs agree)",
-}
-# The same for leases and locks. The simulator finds these bugs with --leases.
-LEASE_HAZARDS = {
-    "early": "a lease expires early after a change of the leader",
-    "late": "each leader restarts the time of a lease",
-    "stall": "a lease expires while it cannot be renewed",
-    "renewal": "a renewal races with a revocation",
-    "queue": "a lease expires while its renewal waits, or renewals wait for writes",
-    "same id": "a late expiry deletes a new lease with the same id",
-    "revoked twice": "a lease that is revoked twice",
-    "fence": "a repeated fence number, or two owners of a lock",
-    "flood": "commands are repeated faster than they are applied",
 }
 
 # (name, hazard, [(text that exists exactly once in the sources, regardless of line breaks, what replaces it)])
@@ -424,100 +411,6 @@ MUTANTS = [
          "                                        .operation = client->operation});\n"
          "    if (client->is_busy)\n"),
     ]),
-    ("a call of an earlier leadership ends a lease", "early", [
-        ("bool is_current = call->term == leases->asked_term;", "bool is_current = true;"),
-    ]),
-    ("a new leadership continues the countdowns of the one before", "early", [
-        ("    expiry_reset(expiry);\n"
-         "    expiry->leadership = leadership;\n",
-         "    if (expiry->leadership) {\n"
-         "        expiry->leadership = leadership;\n"
-         "        return;\n"
-         "    }\n"
-         "    expiry->leadership = leadership;\n"),
-    ]),
-    ("a leader renews a lease without a majority", "renewal", [
-        ("        outcome = consensus_read(leases->options.consensus, pending->read, request->forwarder, request->term);\n",
-         "        outcome = consensus_is_leader(leases->options.consensus) ? RAFT_DONE : RAFT_NOT_LEADER;\n"
-         "        if (outcome == RAFT_DONE)\n"
-         "            (void)leases_on_index(leases, pending->read,\n"
-         "                                  consensus_raft(leases->options.consensus)->commit_index);\n"),
-    ]),
-    ("a renewal does not wait until earlier entries are applied", "renewal", [
-        ("use(pending, index_for(pending, index));", "use(pending, 0);"),
-    ]),
-    ("a renewal waits only for committed entries after a restart of storaged", "renewal", [
-        ("action == LEASE_RENEW && has_restarted ?", "false ?"),
-    ]),
-    ("a renewal waits for the whole log", "queue", [
-        ("if (action == LEASE_END || action == LEASE_LEAVE)", "if (action != LEASE_SHOW)"),
-    ]),
-    ("a lease expires without a barrier", "queue", [
-        ("countdown->due_ms > times->passed_ms;", "false;"),
-    ]),
-    ("a barrier does not wait for the followers", "queue", [
-        ("is_awaited = !leader && name && name != raft->self;", "is_awaited = false;"),
-    ]),
-    ("a barrier ends with the first answer", "queue", [
-        ("&& answer->state == BARRIER_PASSED)", ")"),
-    ]),
-    ("a front end passes the barrier when its renewals are sent", "queue", [
-        ("bool has_passed = !oldest ||", "bool has_passed = !oldest || oldest->is_sent ||"),
-    ]),
-    ("an expiry is proposed although its id was granted again", "same id", [
-        ("if (!id || !was_named(leases, id)) {", "if (true) {"),
-    ]),
-    ("an id can be granted while storaged is asked about it", "same id", [
-        ("if (id == leases->doubted_id) return false;", ""),
-    ]),
-    ("a doubted expiry is proposed whatever storaged says", "same id", [
-        ("&& wire_get_u16(body) == PROTO_STATUS_NOT_FOUND)", ")"),
-    ]),
-    ("a lease is renewed after its expiration was reported", "renewal", [
-        ("|| lease_times_is_expired(expiry->times, lease->id);",
-         "|| false;"),
-    ]),
-    ("a renewal leaves the saved deadline", "early", [
-        ("return !lease->deadline_ms;", "return true;"),
-    ]),
-    ("a renewal ignores a deadline that is being saved", "early", [
-        ("if (wire_load_u64(times->sent.bytes + at) == lease->id)", "if (false)"),
-    ]),
-    ("a leader loads deadlines before it has applied its log", "early", [
-        (".index_min = leases->poll_index,", ".index_min = 0,"),
-    ]),
-    ("the lease clock is that of the leader's machine", "early", [
-        ("times->offset_ms = times->clock.time_ms - now_ms(times);", "times->offset_ms = 0;"),
-    ]),
-    ("the next leader ignores saved deadlines", "late", [
-        ("if (!lease->deadline_ms || leases_clock(times->store, &clock))", "if (true)"),
-    ]),
-    ("the clock runs while storaged hangs", "stall", [
-        ("latest_ms == UINT64_MAX ? UINT64_MAX : latest_ms + POLL_LATE_MS;", "UINT64_MAX;"),
-    ]),
-    ("the second revocation of an owner's lease passes the lock on again", "revoked twice", [
-        ("    int code = lease_get(store, revoke->id, &lease);\n",
-         "    int code = lease_get(store, revoke->id, &lease);\n"
-         "    if (code == STORE_NOT_FOUND)\n"
-         "        return locks_on_lease_deleted(store, revoke->id, index);\n"),
-        ("    code = system_remove(store, system_bytes(&key));\n"
-         "    if (!code)\n"
-         "        code = system_remove(store, system_bytes(&position));\n",
-         "    (void)key;\n"
-         "    code = system_remove(store, system_bytes(&position));\n"
-         "    code = code < 0 ? code : 0;\n"),
-    ]),
-    ("the next owner gets the fence number of the one before", "fence", [
-        ("promote_next(store, name_of(&membership), index);",
-         "promote_next(store, name_of(&membership), membership.fence);"),
-    ]),
-    ("a client that stops waiting passes the lock on", "fence", [
-        ("    if (!code && membership.fence)\n",
-         "    if (!code)\n"),
-    ]),
-    ("expirations are proposed again while they are replicated", "flood", [
-        ("leases->poll_index = raft->terms.last_index;", "leases->poll_index = raft->commit_index;"),
-    ]),
 ]
 
 
@@ -531,7 +424,7 @@ def run(command, **more):
 
 
 def compile_all(sources, roots, folder, flags=()):
-    """Objects by the name of their source, with its folder, because several folders have a disk.c or a leases.c."""
+    """Objects by the name of their source, with its folder."""
     objects = {}
     for source in sources:
         name = os.path.join(*source.split(os.sep)[-2:])
@@ -559,9 +452,9 @@ def link(objects, libraries, folder):
     return binary
 
 
-def first_violation(command, seeds):
+def first_violation(binary, seeds):
     """The first seed with a violation, counted from 1, and its text; (None, "") if there is none."""
-    done = run([*command, "--seeds", str(seeds), "--count"], timeout=800)
+    done = run([binary, "--seeds", str(seeds), "--count"], timeout=800)
     if done.returncode == 0:
         return None, ""
     lines = [line for line in done.stdout.splitlines() if line]
@@ -589,7 +482,7 @@ def apply_bug(patches, files):
 
 def first_violation_with(mutant, objects, options, folder):
     """`objects` are those of the unchanged sources."""
-    _, hazard, patches = mutant
+    _, _, patches = mutant
     shutil.rmtree(folder, ignore_errors=True)
     for file in mutated_files(options.root):
         copy = os.path.join(folder, os.path.relpath(file, options.root))
@@ -601,9 +494,7 @@ def first_violation_with(mutant, objects, options, folder):
             changed = sources_of(mutated_files(folder))
         objects = objects | compile_all(sorted(changed), [folder, options.root], folder)
         binary = link(objects, options.libraries, folder)
-        if hazard in LEASE_HAZARDS:
-            return first_violation([binary, "--leases"], options.seeds // 3) # such a run takes three times as long
-        return first_violation([binary], options.seeds)
+        return first_violation(binary, options.seeds)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
@@ -624,35 +515,31 @@ def parse():
     parser.add_argument("work")
     parser.add_argument("libraries", nargs="+")
     parser.add_argument("--seeds", type=int, default=9000)
-    parser.add_argument("--only", choices=["raft", "leases"])
     return parser.parse_args()
 
 
 def main():
     options = parse()
-    hazards = {"raft": HAZARDS, "leases": LEASE_HAZARDS}.get(options.only, HAZARDS | LEASE_HAZARDS)
-    mutants = [mutant for mutant in MUTANTS if mutant[1] in hazards]
-    clean = [("nothing", hazard, []) for hazard in (list(HAZARDS)[0], list(LEASE_HAZARDS)[0]) if hazard in hazards]
     os.makedirs(options.work, exist_ok=True)
     objects = compile_all([*sources_of(mutated_files(options.root)),
                            os.path.join(options.root, "tests/support/lib/operations.c")], [options.root], options.work)
     print(f"seeds until the bug was found (at most {options.seeds}), the bug, the violation")
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         jobs = [pool.submit(judge, mutant, objects, options, os.path.join(options.work, str(i)))
-                for i, mutant in enumerate(clean + mutants)]
+                for i, mutant in enumerate([("nothing", None, []), *MUTANTS])]
         seeds = []
         for job in jobs:
             seed, line = job.result()
             seeds.append(seed)
             print(line, flush=True)
     print("\nhazard: seeds until its bugs were found")
-    results = list(zip([mutant[1] for mutant in mutants], seeds[len(clean):]))
-    for hazard, title in hazards.items():
+    results = list(zip([mutant[1] for mutant in MUTANTS], seeds[1:]))
+    for hazard, title in HAZARDS.items():
         print(f"  {title}: {', '.join(str(seed) for of, seed in results if of == hazard) or 'NO BUG'}")
     caught = sum(seed is not None for _, seed in results)
-    is_silent = all(job.result()[1].startswith("SURVIVES") for job in jobs[:len(clean)])
-    print(f"{caught} of {len(mutants)} bugs found; without a bug: {'no' if is_silent else 'A'} violation")
-    sys.exit(0 if caught == len(mutants) and is_silent and set(hazards) == {of for of, _ in results} else 1)
+    is_silent = jobs[0].result()[1].startswith("SURVIVES")
+    print(f"{caught} of {len(MUTANTS)} bugs found; without a bug: {'no' if is_silent else 'A'} violation")
+    sys.exit(0 if caught == len(MUTANTS) and is_silent and set(HAZARDS) == {of for of, _ in results} else 1)
 
 
 if __name__ == "__main__":

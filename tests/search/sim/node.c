@@ -69,7 +69,6 @@ void node_crash(struct cluster *cluster, struct node *node)
     }
     node_trace(cluster, node, "crashes");
     node_forget_memory(node);
-    daemons_end(node);
     report_crash(cluster, node);
     node->is_running = node->is_paused = node->is_disk_stalled = false;
     node->crash_in = 0;
@@ -102,7 +101,6 @@ static void node_start(struct cluster *cluster, struct node *node)
     else
         begin.configuration_before = begin.configuration;
     raft_init(&node->raft, &begin);
-    daemons_start(cluster, node);
     node_trace(cluster, node, "starts");
 }
 
@@ -173,7 +171,6 @@ void node_run(struct cluster *cluster, struct node *node, node_fn *fn,
         fn(cluster, node, scheduled);
         if (node->raft.role == RAFT_LEADER)
             node_replicate(cluster, node);
-        daemons_flush(node);
     } else {
         node_crash(cluster, cluster->crashing);
     }
@@ -196,6 +193,7 @@ static void replace_member(struct cluster *cluster, struct node *leader)
 
 void node_on_tick(struct cluster *cluster, struct node *node, const struct scheduled *scheduled)
 {
+    (void)scheduled;
     node_step(cluster, node, (struct raft_event){.type = RAFT_ON_TICK, .elapsed_ms = TICK_MS},
               NULL);
     check_disk(cluster, node);
@@ -204,7 +202,6 @@ void node_on_tick(struct cluster *cluster, struct node *node, const struct sched
     check_losses(cluster, node);
     if (node->raft.role == RAFT_LEADER)
         replace_member(cluster, node);
-    node_on_storaged_turn(cluster, node, scheduled);
 }
 
 void node_on_disk_done(struct cluster *cluster, struct node *node,
@@ -233,7 +230,6 @@ static void install(struct cluster *cluster, struct node *node, const struct pac
     node_crash_point(cluster, node);
     node_forget_memory(node);
     node->checkpoint = node->store = *store;
-    daemons_install(node);
     model_log_reset(&node->log, store->applied_index, store->applied_term, &store->configuration);
     model_log_reset(&node->disk, store->applied_index, store->applied_term, &store->configuration);
     node->incarnation++; /* unfinished writes are void */
@@ -318,8 +314,9 @@ static struct waiting *waiting_slot(struct waiting *list)
     return NULL;
 }
 
-bool node_forward(struct cluster *cluster, const struct node *node,
-                  const struct scheduled *scheduled)
+/* A follower forwards a read to its leader, and says in which term it is. */
+static bool forward_read(struct cluster *cluster, const struct node *node,
+                         const struct scheduled *scheduled)
 {
     const struct node *leader = cluster_node(cluster, node->raft.leader);
     struct scheduled forwarded = *scheduled;
@@ -336,23 +333,8 @@ void node_on_request(struct cluster *cluster, struct node *node, const struct sc
 {
     const struct operation *operation = &cluster->history.operations[scheduled->operation];
     bool is_put = operation->kind == OPERATION_PUT;
-    uint64_t renewed =
-        cluster->promises ? promises_on_arrival(cluster, scheduled->operation, node) : 0;
-    if (renewed) {
-        front_renew(node, scheduled->operation, renewed);
+    if (!is_put && forward_read(cluster, node, scheduled))
         return;
-    }
-    if ((!is_put || cluster->promises) && node_forward(cluster, node, scheduled))
-        return;
-    if (is_put && cluster->promises &&
-        !daemons_admit(node, promises_command(cluster, scheduled->operation)->command)) {
-        promises_on_refusal(cluster, scheduled->operation);
-        return;
-    }
-    if (!is_put && cluster->promises) {
-        daemons_on_lease(node, scheduled->operation, scheduled->value, scheduled->index);
-        return;
-    }
     struct waiting *waiting = waiting_slot(is_put ? node->puts : node->reads);
     if (!waiting)
         return;
@@ -361,8 +343,6 @@ void node_on_request(struct cluster *cluster, struct node *node, const struct sc
     if (is_put) {
         struct model_entry command = {
             .kind = RAFT_COMMAND, .key = operation->key, .value = operation->value};
-        if (cluster->promises)
-            command = *promises_command(cluster, scheduled->operation);
         waiting->id = node->raft.terms.last_index + 1;
         waiting->term = node->raft.hard_state.term;
         node_step_with(cluster, node, (struct raft_event){.type = RAFT_ON_PROPOSE, .count = 1},

@@ -132,26 +132,19 @@ static void carry_out(struct cluster *cluster, struct node *node, const struct p
     }
     if (node->raft.role == RAFT_LEADER && copy.role_changed)
         on_new_leader(cluster, node);
-    if (copy.role_changed && node->raft.role != RAFT_LEADER) {
+    if (copy.role_changed && node->raft.role != RAFT_LEADER)
         refuse_reads(cluster, node);
-        daemons_on_leadership_lost(node);
-    }
     check_commit(cluster, node, commit_before);
     for (uint32_t i = 0; i < copy.messages_count; i++) {
         node_crash_point(cluster, node);
         check_message(cluster, node, &copy.messages[i]);
         network_send(cluster, node, packet_new(&copy.messages[i]));
     }
-    for (uint32_t i = 0; i < copy.reads_count; i++) {
-        daemons_on_read(node, copy.reads[i], copy.read_index);
+    for (uint32_t i = 0; i < copy.reads_count; i++)
         for (uint32_t j = 0; j < WAITING_MAX; j++)
             if (node->reads[j].used && node->reads[j].id == copy.reads[i])
                 node->reads[j].index = copy.read_index;
-    }
-    bool has_entries = node->store.applied_index < copy.apply_index;
     apply(cluster, node, copy.apply_index);
-    if (has_entries)
-        daemons_feed(node);
 }
 
 void node_step_with(struct cluster *cluster, struct node *node, struct raft_event event,
