@@ -36,7 +36,6 @@ whole = [
   'clients/test_history',
   'clients/test_https',
   'clients/test_import',
-  'clients/test_lease_faults',
   'clients/test_lease_rights',
   'clients/test_node',
   'clients/test_processes',
@@ -140,7 +139,6 @@ long_cases = {
     'cluster/test_snapshot_join': ['test_snapshot_join_interrupted_anywhere_succeeds_later'],
     'clients/test_counters': [],
     'clients/test_guard': ['test_guard_lets_only_one_job_run_under_random_faults'],
-    'clients/test_locks': ['test_locks_have_one_owner_while_nodes_are_killed', 'test_locks_have_one_owner_with_forwarding'],
     'clients/test_repeats': [],
     'clients/test_watch': ['test_watch_sees_every_change_once'],
     'clients/test_watch_liveness': ['test_idle_shell_reports_nothing'],
@@ -159,7 +157,6 @@ long_cases = {
   },
   'load': {
     'clients/test_history': ['test_history_is_the_same_on_every_node'],
-    'clients/test_lease_faults': [],
     'clients/test_scan': ['test_scan_of_all_keys_delays_no_write'],
     'clients/test_slow': ['test_slow_connections_are_closed_and_do_not_delay_others'],
     'clients/test_tokens': ['test_tokens_deleted_ones_write_nothing', 'test_tokens_wrong_ones_do_not_slow_down_other_clients'],
@@ -361,11 +358,6 @@ foreach name : ['Attributes', 'Obstacles', 'Commands', 'Container']
     timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
-foreach name : ['Elapsed', 'Stalls']
-  test('lease_times_' + name.to_lower(), find_program('clients/lease_times.py'), args: name, suite: 'integration',
-    timeout: 300, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
-endforeach
-
 request_log = find_program('operation/request_log.py')
 foreach name : ['Audit', 'Readers', 'Slow']
   test('request_log_' + name.to_lower(), request_log, args: name, suite: 'integration', timeout: 300, depends: binaries,
@@ -373,7 +365,7 @@ foreach name : ['Audit', 'Readers', 'Slow']
 endforeach
 
 renewals = find_program('clients/renewals.py')
-foreach name : ['Distant.test_both', 'Queues', 'SameId']
+foreach name : ['Distant.test_both', 'Streams']
   test('renewals_' + name.split('.')[0].to_lower(), renewals, args: name, suite: 'integration', timeout: 300, depends: binaries,
     env: {'CONURE_BIN': meson.project_build_root()})
 endforeach

@@ -13,7 +13,6 @@ bounded_cases = {
   'unit/storaged/serve/test_scans': ['test_scans_chunks_are_short'],
   'system/clients/test_guard': ['test_guard_ends_a_program_that_was_paused_for_too_long'],
   'system/clients/test_https': ['test_https_answers_without_a_body_at_once'],
-  'system/clients/test_lease_faults': ['test_lease_faults_never_end_a_lease_early'],
   'system/clients/test_locks': ['test_locks_move_quickly_to_the_next_client'],
   'system/cluster/test_failover': ['test_failover_does_not_wait_for_an_election_timeout',
     'test_failover_of_a_leader_whose_large_packets_are_lost'],

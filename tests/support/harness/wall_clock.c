@@ -58,8 +58,3 @@ long long wall_clock_error_s(const struct node *node)
     ck_assert_msg(logged_at && strptime(logged_at, "time=%Y-%m-%dT%H:%M:%S", &logged), "%s", line);
     return llabs(timegm(&logged) - time(NULL));
 }
-
-void wall_clock_check(const struct node *node)
-{
-    ck_assert_int_gt(wall_clock_error_s(node), 1800);
-}

@@ -15,5 +15,3 @@ void wall_clock_set(const struct node *node, int error_s);
 void wall_clock_spare_others(void);
 /* How wrong the time in the last line of the node's log is. */
 long long wall_clock_error_s(const struct node *node);
-/* Fails the test if the last line in the log of the node has the correct time. */
-void wall_clock_check(const struct node *node);

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Leases that are renewed in time do not expire, and an expiry ends only the lease that was due.
+"""Leases that are renewed in time do not expire under load, and a stream of gRPC keeps the order of its renewals.
 
 usage: CONURE_BIN=BUILD renewals.py [CLASS[.TEST]]
 
@@ -7,9 +7,7 @@ With CONURE_NIGHTLY=1, the class Distant renews 10,000 leases for five minutes t
 """
 import asyncio
 import collections
-import concurrent.futures
 import contextlib
-import http.client
 import json
 import os
 import statistics
@@ -18,14 +16,12 @@ import time
 import unittest
 from typing import Coroutine
 
-from lease_times import Case, grant, lease
 from support.lib.cluster import Cluster, one_host
 from support.lib.node import Node
 from support.lib.ports import port_of
-from support.lib.process import frozen
 from support.lib.renewal_load import GrpcClient, HttpClient, Stream, grpc_message, slow_link
 from support.lib.testing import run_tests
-from support.lib.timing import PATIENCE_S, exceeds, wait_for
+from support.lib.timing import PATIENCE_S, exceeds
 
 IS_NIGHTLY = os.environ.get("CONURE_NIGHTLY") == "1"
 LEASES, SECONDS = (10000, 300) if IS_NIGHTLY else (1500, 9)
@@ -37,12 +33,12 @@ def leases_of(node: Node) -> set[int]:
     return {int(each["ID"]) for each in node.v3("lease/leases").get("leases", [])}
 
 
-def distant_nodes(test: unittest.TestCase, count: int) -> list[Node]:
+def distant_nodes(test: unittest.TestCase) -> list[Node]:
     """Their syncs are slow, too."""
     build = os.environ["CONURE_BIN"]
     slow_sync = {"LD_PRELOAD": f"{build}/tests/support/harness/slow_sync_preload.so",
                  "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
-    cluster = Cluster(build, "--follower-mode=forward", hosts=one_host(count), environment=slow_sync)
+    cluster = Cluster(build, "--follower-mode=forward", hosts=one_host(3), environment=slow_sync)
     for node in cluster.nodes:
         node.settings["raft_advertise_addr"] = f"127.0.0.1:{test.enterContext(slow_link(port_of(node.raft), DELAY_S))}"
     return test.enterContext(cluster).nodes
@@ -143,7 +139,7 @@ class Distant(unittest.TestCase):
     """Three nodes, 100 ms apart, whose syncs take 20 ms, with six writers."""
 
     def check(self, *apis: str) -> None:
-        load = Load(distant_nodes(self, 3), list(apis))
+        load = Load(distant_nodes(self), list(apis))
         found = asyncio.run(asyncio.wait_for(load.run(), SECONDS + PATIENCE_S))
         renewed = set(load.sent_at) - (set() if IS_NIGHTLY else load.neglected)
         print(f"{len(renewed - found)} of {len(renewed)} leases expired; renewals and writes: {dict(load.counts)}; "
@@ -169,40 +165,9 @@ class Distant(unittest.TestCase):
         self.check("etcd")
 
 
-class Queues(Case):
-    def renew_in_frozen(self, leader: Node, node: Node, daemon: str) -> bool | None:
-        """The renewal arrives before the deadline, and is read after it. None: the machine was too slow."""
-        began = time.monotonic()
-        path = grant(leader, "1s")
-        address, target, body = ((node.etcd, "/v3/lease/keepalive", json.dumps({"ID": path[1:]})) if daemon == "etcdd"
-                                 else (node.http, "/leases" + path, None))
-        with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE_S)) as connection:
-            connection.request("GET", "/health" if daemon == "etcdd" else "/healthz")
-            connection.getresponse().read()
-            time.sleep(max(0, began + 0.7 - time.monotonic()))  # so that the node does not count as failed
-            with frozen(node.pid(daemon)):
-                connection.request("POST", target, body)
-                is_in_time = time.monotonic() - began < 1
-                time.sleep(max(0, began + 1.4 - time.monotonic()))  # the length of the fault
-            if not is_in_time or time.monotonic() - began > 1.7:
-                return None
-            return b"ttl" in connection.getresponse().read().lower()
-
-    def test_a_renewal_that_waits_at_any_node_keeps_its_lease(self) -> None:
-        leader, follower, _ = self.nodes(3)
-        for node, daemon in (leader, "httpd"), (follower, "etcdd"), (follower, "raftd"):
-            outcome = wait_for("an attempt in time",
-                               lambda: {self.renew_in_frozen(leader, node, daemon)} - {None})
-            self.assertEqual(outcome, {True}, daemon)
-
-    def test_hung_processes_do_not_keep_a_lease(self) -> None:
-        leader, first, second = self.nodes(3)
-        with frozen(leader.pid("etcdd")), frozen(first.pid("httpd")), frozen(second.pid("raftd")):
-            path = grant(leader, "1s")
-            wait_for("expiry", lambda: not lease(leader, path))
-
+class Streams(unittest.TestCase):
     def test_responses_of_one_stream_have_the_order_of_its_messages(self) -> None:
-        node, = self.nodes(1)
+        node, = self.enterContext(Cluster(os.environ["CONURE_BIN"], hosts=one_host(1))).nodes
         numbers = [1 + i % 3 for i in range(40000)]  # more than a stream may have in flight
 
         async def renew() -> bytes:
@@ -214,42 +179,6 @@ class Queues(Case):
             at += 5 + data[at + 4]
             self.assertTrue(data.endswith({1: b"\x10\x01\x18d", 2: b"\x10\x02", 3: b"\x10\x03\x18x"}[number], 0, at))
         self.assertEqual(at, len(data))
-
-
-class SameId(Case):
-    def test_a_late_expiry_spares_the_new_lease(self) -> None:
-        node, _ = distant_nodes(self, 2)
-        granted = asyncio.run(asyncio.wait_for(self.replace_all(node), PATIENCE_S))
-        path = grant(node, "1s")
-        wait_for("a later expiry", lambda: not lease(node, path))
-        self.assertTrue(granted)
-        self.assertEqual(set(granted) - leases_of(node), set())
-
-    async def replace_all(self, node: Node) -> list[int]:
-        """Leases are replaced at many moments around their expiry, while each commit takes long."""
-        async def replace(number: int) -> bool:
-            await client.grant(number, 1)
-            await asyncio.sleep(0.7 + number / 100)
-            revoke = client.call("LeaseRevoke", grpc_message(number))
-            return (await asyncio.gather(revoke, client.grant(number, 3600)))[1]
-        with contextlib.closing(GrpcClient(node.etcd)) as client:
-            numbers = range(1, 201)
-            return [number for number, ok in zip(numbers, await asyncio.gather(*map(replace, numbers))) if ok]
-
-    def test_attempts_to_grant_its_id_do_not_keep_a_lease(self) -> None:
-        node, = self.nodes(1)
-        node.v3("lease/grant", ID=7, TTL=1)
-
-        def grant_again(_: int) -> None:
-            until = time.monotonic() + PATIENCE_S
-            while not winners and time.monotonic() < until:
-                with contextlib.suppress(OSError):  # the lease exists
-                    winners.append(node.v3("lease/grant", ID=7, TTL=3600))
-        winners: list[dict] = []
-        with concurrent.futures.ThreadPoolExecutor(4) as pool:
-            list(pool.map(grant_again, range(4)))
-        self.assertEqual(len(winners), 1)
-        self.assertEqual(lease(node, "/7")["ttl_s"], 3600)
 
 
 if __name__ == "__main__":

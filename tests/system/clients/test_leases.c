@@ -1,5 +1,5 @@
 /* Keys that expire, and leases: on one node, and on three that redirect or forward requests to the
- * leader. Every request goes to another node than the one before. test_lease_faults.c has the
+ * leader. Every request goes to another node than the one before. tests/search/cluster has the
  * faults. */
 #include "tests/unit/unit.h"
 

@@ -1,66 +1,17 @@
-/* Locks on real nodes. Each client sends its fence number with every write to a resource, which
- * refuses numbers that are lower than the highest one so far. Daemons and leaders are killed in the
- * meantime, and the wall clocks change. */
+/* Locks on real nodes, and the commands of the shell that use them. tests/search/cluster has the faults. */
 #include "tests/unit/unit.h"
 
 #include "tests/support/harness/cluster.h"
-#include "tests/support/harness/wall_clock.h"
 
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #define NODES 3u
-#define CLIENTS 20u
-#define LOCKS 3u
-#define KILLS 6u
-#define KILLS_NIGHTLY 36u
-#define TTL_MS 2000u
-#define TURN_MS_MAX 60000u /* in which each client gets a lock again, even while nodes are killed */
 
 static struct cluster cluster;
-
-/* ---- the resource that a lock protects ---- */
-
-static struct resource {
-    pthread_mutex_t mutex;
-    uint64_t fence;  /* the highest so far */
-    unsigned client; /* that had this fence number first */
-    unsigned owners, refused;
-} resources[LOCKS];
-
-/* Returns false if the fence number is too low. */
-static bool resource_write(struct resource *resource, unsigned client, uint64_t fence)
-{
-    pthread_mutex_lock(&resource->mutex);
-    bool is_accepted = fence >= resource->fence;
-    if (fence > resource->fence) {
-        resource->fence = fence;
-        resource->client = client;
-        resource->owners++;
-    }
-    resource->refused += !is_accepted;
-    bool is_repeated = is_accepted && resource->client != client;
-    pthread_mutex_unlock(&resource->mutex);
-    ck_assert_msg(!is_repeated, "two clients have the fence number %llu",
-                  (unsigned long long)fence);
-    return is_accepted;
-}
-
-/* ---- clients ---- */
-
-struct competitor {
-    pthread_t thread;
-    unsigned number;
-    struct session session;
-    atomic_uint turns;
-};
-
-static struct competitor competitors[CLIENTS];
-static atomic_bool stop;
 
 struct held_lock {
     uint64_t fence, lease;
@@ -97,115 +48,6 @@ static int release(struct session *session, unsigned via, const char *name, uint
     snprintf(target, sizeof(target), "/locks/%s?lease=%llu", name, (unsigned long long)lease);
     return ask(session, via, "DELETE", target).status;
 }
-
-static void *compete(void *context)
-{
-    struct competitor *self = context;
-    struct held_lock lock;
-    for (unsigned i = self->number; !atomic_load(&stop); i++) {
-        char name[16];
-        snprintf(name, sizeof(name), "lock%u", i % LOCKS);
-        if (!acquire(&self->session, i % NODES, name, TTL_MS, &lock)) {
-            usleep(20000);
-            continue;
-        }
-        for (unsigned j = 0; j < 3; j++, usleep(1000))
-            if (!resource_write(&resources[i % LOCKS], self->number, lock.fence))
-                break;
-        atomic_fetch_add(&self->turns, 1);
-        if (i % 16) {
-            (void)release(&self->session, i % NODES, name, lock.lease);
-            continue;
-        }
-        usleep(2 * TTL_MS *
-               1000); /* the client is paused, and does not know that it lost the lock */
-        (void)resource_write(&resources[i % LOCKS], self->number, lock.fence);
-    }
-    return NULL;
-}
-
-static void start_all(void)
-{
-    for (unsigned i = 0; i < LOCKS; i++)
-        pthread_mutex_init(&resources[i].mutex, NULL);
-    for (unsigned i = 0; i < CLIENTS; i++) {
-        competitors[i].number = i;
-        session_open(&competitors[i].session, cluster.nodes, &cluster.count, 70000);
-        ck_assert_int_eq(pthread_create(&competitors[i].thread, NULL, compete, &competitors[i]), 0);
-    }
-}
-
-/* Each lock has had many owners, and a late write was refused. */
-static bool has_enough_turns(void)
-{
-    unsigned refused = 0, busy = 0;
-    for (unsigned i = 0; i < LOCKS; i++) {
-        pthread_mutex_lock(&resources[i].mutex);
-        busy += resources[i].owners > CLIENTS;
-        refused += resources[i].refused;
-        pthread_mutex_unlock(&resources[i].mutex);
-    }
-    return busy == LOCKS && refused;
-}
-
-static void end_all(void)
-{
-    CLUSTER_WAIT(&cluster, has_enough_turns(), TURN_MS_MAX);
-    atomic_store(&stop, true);
-    for (unsigned i = 0; i < CLIENTS; i++) {
-        ck_assert_int_eq(pthread_join(competitors[i].thread, NULL), 0);
-        session_close(&competitors[i].session);
-    }
-    for (unsigned i = 0; i < LOCKS; i++)
-        fprintf(stderr, "lock%u: %u owners, %u late writes refused\n", i, resources[i].owners,
-                resources[i].refused);
-}
-
-/* Every client gets a lock again. */
-static void wait_for_all(void)
-{
-    unsigned before[CLIENTS];
-    for (unsigned i = 0; i < CLIENTS; i++)
-        before[i] = atomic_load(&competitors[i].turns);
-    for (unsigned i = 0; i < CLIENTS; i++)
-        CLUSTER_WAIT(&cluster, atomic_load(&competitors[i].turns) > before[i], TURN_MS_MAX);
-}
-
-static void run_kills(const char *more)
-{
-    static const char *const daemons[] = {"storaged", "raftd", "httpd"};
-    unsigned kills = getenv("CONURE_NIGHTLY") ? KILLS_NIGHTLY : KILLS;
-    wall_clock_prepare();
-    cluster_make(&cluster, &(struct cluster_options){.count = NODES, .more = more});
-    start_all();
-    for (unsigned i = 0; i < kills; i++) {
-        unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);
-        wall_clock_change();
-        if (i % 4 == 3)
-            node_kill_daemons(&cluster.nodes[leader]);
-        else
-            cluster_kill_daemon(&cluster, i % 2 ? leader : (leader + 1) % NODES, daemons[i % 3]);
-        usleep(500000);
-        if (i % 4 == 3)
-            wait_for_all();
-    }
-    wait_for_all();
-    end_all();
-    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
-    cluster_free(&cluster);
-}
-
-START_TEST(test_locks_have_one_owner_while_nodes_are_killed)
-{
-    run_kills(NULL);
-}
-END_TEST
-
-START_TEST(test_locks_have_one_owner_with_forwarding)
-{
-    run_kills("follower_mode: forward\n");
-}
-END_TEST
 
 /* ---- how fast a lock moves to the next client ---- */
 
@@ -527,10 +369,7 @@ START_TEST(test_locks_elect_starts_the_program_again)
 }
 END_TEST
 
-UNIT_MAIN_WITHIN(getenv("CONURE_NIGHTLY") ? 3600 : 140, "locks",
-                 test_locks_move_quickly_to_the_next_client,
+UNIT_MAIN_WITHIN(140, "locks", test_locks_move_quickly_to_the_next_client,
                  test_locks_keep_the_order_when_connections_and_leaders_change,
                  test_locks_are_listed_by_every_node, test_locks_are_held_while_a_program_runs,
-                 test_locks_tell_others_who_owns_them, test_locks_elect_starts_the_program_again,
-                 test_locks_have_one_owner_while_nodes_are_killed,
-                 test_locks_have_one_owner_with_forwarding)
+                 test_locks_tell_others_who_owns_them, test_locks_elect_starts_the_program_again)
