@@ -192,8 +192,8 @@ static void lose_quorum(struct node *node)
         faults_begin(i ? "stop node" : "kill", &nodes[(node->number + i) % plan.nodes],
                      one_in(2) ? RAFTD : STORAGED);
     }
-    pause_us(5 * plan.election_us); /* until requests no longer wait for a leader */
-    expect_outage(watch, now_us - 5 * plan.election_us, " no leader", without_quorum);
+    pause_us(WATCH_ENDS_US); /* earlier, requests may wait for a leader, and new watches begin */
+    expect_outage(watch, now_us - WATCH_ENDS_US, " no leader", without_quorum);
     for (enum daemon daemon = 0; daemon < DAEMONS; daemon++)
         process_kill(&node->machine->processes[daemon]);
     pause_us(8 * SECOND);
