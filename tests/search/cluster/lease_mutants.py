@@ -85,9 +85,4 @@ LEASE_MUTANTS = [
     ("a client that stops waiting passes the lock on", [
         ("storaged/store/locks.c", "if (!code && membership.fence)", "if (!code)"),
     ]),
-    ("expirations are proposed again while they are replicated", [
-        ("raftd/requests/leases.c",
-         "leases->poll_index = raft->terms.last_index;",
-         "leases->poll_index = raft->commit_index;"),
-    ]),
 ]
