@@ -14,14 +14,10 @@ static const struct kind {
     unsigned least, most; /* clients of this kind */
     bool needs_tokens;
 } kinds[] = {
-    {"keys", keys_round, 1, 5},
-    {"watch", watches_round, 0, 3},
-    {"lease", leases_round, 0, 8},
-    {"long", long_lease_round, 0, 2},
-    {"lock", locks_round, 0, 3},
-    {"observer", observer_round, 1, 1},
-    {"token", tokens_round, 0, 2, true},
-    {"stranger", stranger_round, 1, 2, true},
+    {"keys", keys_round, 1, 5},          {"watch", watches_round, 0, 3},
+    {"lease", leases_round, 0, 8},       {"long", long_lease_round, 0, 2},
+    {"lock", locks_round, 0, 3},         {"observer", observer_round, 1, 1},
+    {"token", tokens_round, 0, 2, true}, {"stranger", stranger_round, 1, 2, true},
 };
 
 const char *token_for_all;

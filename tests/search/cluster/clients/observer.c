@@ -2,6 +2,7 @@
  * each index (invariants 11 and 29). A node that cannot serve is not ready (invariant 28). */
 #include "tests/search/cluster/clients/client.h"
 #include "tests/search/cluster/ledger.h"
+#include "tests/search/cluster/plan.h"
 
 #define TERMS_MAX 4096u
 #define INDEXES_MAX 200000u
@@ -36,7 +37,7 @@ bool observe_status(struct client *client)
 static bool is_ready(struct client *client, bool is_etcd)
 {
     client->patience_us = SECOND;
-    return ask(client, "200", is_etcd ? "GET /health" : "GET /readyz") == 200;
+    return ask(client, "200 503", is_etcd ? "GET /health" : "GET /readyz") == 200;
 }
 
 const char *write_probe(struct client *client, bool is_etcd)
@@ -56,7 +57,13 @@ void observer_round(struct client *client)
     client->pinned = random_node();
     client->patience_us = SECOND;
     (void)observe_status(client);
-    if (!is_ready(client, is_etcd) || !is_broken(client->node, client->sent_us))
+    bool was_ready = is_ready(client, is_etcd);
+    if (!was_ready && must_serve(client->node, client->sent_us)) {
+        pause_us(plan.election_us); /* a leader with a slow disk may hand over at any time */
+        REQUIRE(is_ready(client, is_etcd), "n%u is not ready with a healthy quorum",
+                client->node->number);
+    }
+    if (!was_ready || !is_broken(client->node, client->sent_us))
         return;
     unsigned failures = 0;
     while (!write_probe(client, is_etcd) && is_ready(client, is_etcd))

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #define LAG_US_MAX (SECOND + plan.election_us) /* on a node that must serve */
+#define SICK_LAG_US_MAX (4 * SECOND + 2 * plan.election_us)
 
 static const struct range {
     const char *prefix, *etcd_fields;
@@ -145,6 +146,21 @@ static int open_stream(struct watcher *watch)
                       watch->has_start ? "\nLast-Event-ID: " : "", watch->id);
 }
 
+/* Even the broken node must deliver the changes or end the watch, unless its front end does not run. */
+static void check_lag(struct watcher *watch)
+{
+    const struct client *client = watch->client;
+    const struct stream *server = client->http.stream->peer;
+    const struct version *next = watch->has_start ? next_change(watch) : NULL;
+    if (!next || server->is_closed || server->owner->is_frozen)
+        return;
+    uint64_t since_us = MAX(MAX(next->applied_us, client->sent_us), calm_since_us());
+    REQUIRE(
+        now_us < since_us ||
+            now_us - since_us < (must_serve(client->node, since_us) ? LAG_US_MAX : SICK_LAG_US_MAX),
+        "%s stalls at n%u before revision %lu", client->name, client->node->number, next->revision);
+}
+
 static void follow_stream(struct watcher *watch, uint64_t until_us)
 {
     struct client *client = watch->client;
@@ -158,12 +174,7 @@ static void follow_stream(struct watcher *watch, uint64_t until_us)
                     client->node->number, client->name);
             return;
         }
-        const struct version *next = watch->has_start ? next_change(watch) : NULL;
-        REQUIRE(!next || !must_serve(client->node, now_us - LAG_US_MAX) ||
-                    client->http.stream->peer->is_closed ||
-                    now_us < MAX(next->applied_us, client->sent_us) + LAG_US_MAX,
-                "%s stalls at n%u before revision %lu", client->name, client->node->number,
-                next->revision);
+        check_lag(watch);
     }
 }
 
@@ -177,7 +188,8 @@ void watches_round(struct client *client)
         if (result == 410)
             on_gone(&watch);
         if (result == 200)
-            follow_stream(&watch, now_us + random_scale(100 * MS, 10 * SECOND));
+            follow_stream(&watch,
+                          now_us + (one_in(4) ? 10 * SECOND : random_scale(100 * MS, 10 * SECOND)));
         http_close(&client->http);
         client_pause();
     } while (!watch.is_gone && !one_in(4) && calm_since_us() == NEVER);
