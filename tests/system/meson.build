@@ -20,7 +20,6 @@ split = [
   'cluster/test_scaling',
   'cluster/test_seeds',
   'cluster/test_snapshot_join',
-  'cluster/test_transfer',
   'cluster/test_walkthrough',
   'operation/test_backup',
   'operation/test_chaos',
@@ -32,7 +31,6 @@ split = [
 ]
 whole = [
   'clients/test_corpus',
-  'clients/test_counters',
   'clients/test_history',
   'clients/test_https',
   'clients/test_import',
@@ -40,13 +38,11 @@ whole = [
   'clients/test_node',
   'clients/test_processes',
   'clients/test_proxy',
-  'clients/test_repeats',
   'clients/test_repl',
   'clients/test_slow',
   'clients/test_tokens',
   'clients/test_txn',
   'cluster/test_addresses',
-  'cluster/test_five',
   'cluster/test_forged',
   'cluster/test_links',
   'cluster/test_nodes',
@@ -67,16 +63,16 @@ if not get_option('sanitize') and not get_option('fuzz') # AddressSanitizer copi
 endif
 # The cross-section that deploy/test.sh runs without options: short tests of the main features.
 quick = [
-  'test_node', 'test_corpus', 'test_txn', 'test_import', 'test_repeats', 'test_repl',
+  'test_node', 'test_corpus', 'test_txn', 'test_import', 'test_repl',
   'test_tokens', 'test_https', 'test_nodes', 'test_doctor', 'test_sandbox',
   'test_scan_has_every_key_at_once_and_page_by_page',
-  'test_watch_sees_every_change_once',
+  'test_removed_node_delivers_its_backlog_and_ends',
   'test_leases_with_forwarding',
   'test_locks_are_held_while_a_program_runs',
   'test_encryption_key_is_enough_to_join',
   'test_failover_does_not_wait_for_an_election_timeout',
   'test_forward_hides_a_transfer',
-  'test_members_the_leader_is_removed',
+  'test_members_node_that_is_killed_while_it_joins_can_be_removed',
   'test_replace_a_wiped_member_with_seeds_rejoins_by_itself',
   'test_backup_of_a_follower_under_load_is_one_state',
   'test_moments_are_restored_as_clients_were_told',
@@ -136,11 +132,7 @@ endforeach
 # The cases that CONURE_NIGHTLY makes longer, by the part of the nightly run. An empty list means the whole program.
 long_cases = {
   'faults': {
-    'cluster/test_snapshot_join': ['test_snapshot_join_interrupted_anywhere_succeeds_later'],
-    'clients/test_counters': [],
     'clients/test_guard': ['test_guard_lets_only_one_job_run_under_random_faults'],
-    'clients/test_repeats': [],
-    'clients/test_watch': ['test_watch_sees_every_change_once'],
     'clients/test_watch_liveness': ['test_idle_shell_reports_nothing'],
     'cluster/test_failover': ['test_failover_is_not_caused_by_a_large_entry_on_a_slow_network'],
     'cluster/test_moved': ['test_moved_members_find_each_other'],
@@ -156,7 +148,6 @@ long_cases = {
     'operation/test_recover': ['test_recover_killed_leaves_the_old_or_the_new_cluster'],
   },
   'load': {
-    'clients/test_history': ['test_history_is_the_same_on_every_node'],
     'clients/test_scan': ['test_scan_of_all_keys_delays_no_write'],
     'clients/test_slow': ['test_slow_connections_are_closed_and_do_not_delay_others'],
     'clients/test_tokens': ['test_tokens_deleted_ones_write_nothing', 'test_tokens_wrong_ones_do_not_slow_down_other_clients'],

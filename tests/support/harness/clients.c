@@ -49,7 +49,7 @@ struct clients {
     const struct cluster *cluster;
     struct clients_options options;
     uint64_t began_ns;
-    atomic_uint nodes;                             /* the nodes that get requests */
+    unsigned nodes;                                /* the nodes that get requests */
     struct client_thread threads[CLIENTS_MAX + 1]; /* one more for the test itself */
     pthread_mutex_t mutex;                         /* protects the fields below */
     struct operations history;
@@ -208,8 +208,7 @@ static void choose_node(struct client_thread *client, const struct answer *answe
     if (was_served && client->clients->options.only_leader)
         client->node = client->session.answered_by;
     else
-        client->node =
-            (unsigned)chance_below(&client->chance, atomic_load(&client->clients->nodes));
+        client->node = (unsigned)chance_below(&client->chance, client->clients->nodes);
 }
 
 static void carry_out(struct client_thread *client, struct operation operation, const char *etag)
@@ -310,7 +309,7 @@ static void open_client(struct clients *clients, unsigned number)
     client->clients = clients;
     client->number = number;
     client->chance.state = clients->options.seed + number * 7919u;
-    client->node = number % atomic_load(&clients->nodes);
+    client->node = number % clients->nodes;
     memset(client->known, 0xff, sizeof(client->known));
     unsigned timeout_ms = clients->options.timeout_ms * (number % 4 == 0 ? LONG_TIMEOUT_FACTOR : 1);
     session_open(&client->session, clients->cluster->nodes, &clients->cluster->count, timeout_ms);
@@ -322,7 +321,7 @@ struct clients *clients_start(const struct cluster *cluster, const struct client
     clients->cluster = cluster;
     clients->options = *options;
     struct clients_options *o = &clients->options;
-    atomic_store(&clients->nodes, o->nodes ? o->nodes : cluster->count);
+    clients->nodes = o->nodes ? o->nodes : cluster->count;
     o->count = o->count ? o->count : 16;
     o->keys = o->keys ? o->keys : 8;
     o->key_ms = o->key_ms ? o->key_ms : 2000;
@@ -339,11 +338,6 @@ struct clients *clients_start(const struct cluster *cluster, const struct client
             pthread_create(&clients->threads[i].thread, NULL, run_client, &clients->threads[i]), 0);
     }
     return clients;
-}
-
-void clients_use_nodes(struct clients *clients, unsigned nodes)
-{
-    atomic_store(&clients->nodes, nodes);
 }
 
 void clients_stop(struct clients *clients)

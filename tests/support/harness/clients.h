@@ -30,8 +30,6 @@ struct clients_options {
 struct clients;
 
 struct clients *clients_start(const struct cluster *cluster, const struct clients_options *options);
-/* From now on, the first `nodes` nodes get requests, because one more is a member. */
-void clients_use_nodes(struct clients *clients, unsigned nodes);
 /* Stops the clients. */
 void clients_stop(struct clients *clients);
 /* Call after clients_stop, with a healthy cluster: reads each key once more, to find out which of

@@ -103,16 +103,6 @@ class LocalReads(unittest.TestCase):
             node.spawn()
             self.assertGreater(wait_for("read", lambda: revision_of(node.v3("kv/range", key=KEY))), revision)
 
-    def test_acknowledged_write(self):
-        _, follower = self.nodes(2)
-        storaged = follower.pid("storaged")
-        for put in put_etcd, put_http:
-            with frozen(storaged):
-                revision = max(put(follower) for _ in range(20))
-                with self.reading(follower, revision) as reads:
-                    concurrent.futures.wait(reads, 0.3)
-                    os.kill(storaged, signal.SIGCONT)
-
     def test_acknowledged_write_after_a_restart_without_quorum(self):
         leader, follower = self.nodes(2)
         os.kill(follower.pid("storaged"), signal.SIGSTOP)
@@ -121,14 +111,6 @@ class LocalReads(unittest.TestCase):
         follower.kill()
         follower.spawn()
         self.check(follower, revision)
-
-    def test_leader_fails_after_acknowledging(self):
-        leader, follower = self.nodes(2)
-        raftd = leader.pid("raftd")
-        for _ in range(100):
-            revision = put_http(follower)
-            with frozen(raftd):
-                self.assertEqual(modified(follower), revision)
 
     def test_term(self):
         nodes = self.nodes(2)

@@ -100,6 +100,7 @@ class Daemons(Base):
 
     def test_quorum_loss(self) -> None:
         """Silent members may be behind a partition. Members that refuse connections are down."""
+        before = len(self.node.output())
         with frozen(*self.leader.pids(), *self.other.pids()):
             wait_until_diverting(self.node)
             self.check_not_ready(self.node)
@@ -113,6 +114,16 @@ class Daemons(Base):
         self.node.wait_until("it takes clients back", lambda: self.node.output().count("event=clients_taken_back") >= 2)
         with self.assertRaisesRegex(grpc.RpcError, "no leader"):
             Grpc(self.node.etcd).call("Put", key=b"k")
+
+        def logged(text: str) -> int:
+            return self.node.output()[before:].count(text)
+
+        self.node.wait_until("it logs the loss", lambda: logged("event=majority_lost"))
+        self.assertTrue(logged("1 of 3 members is reachable, 2 are needed; start the others"))
+        self.assertLessEqual(logged("role=pre_candidate"), 2)  # not for each election that it begins
+        self.other.spawn()
+        self.node.wait_until("it logs the return", lambda: logged("event=majority_back"))
+        self.assertEqual((logged("event=majority_lost"), logged("event=majority_back")), (1, 1))
 
 
 class Disks(Base):

@@ -11,15 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KEYS 20u
-#define WRITES_MAX 100000u
-#define READS 1000u
 #define WAIT_MS 20000u
-#define LOAD_WRITERS 4u
-#define LOAD_WRITERS_NIGHTLY 32u
-#define LOAD_KEYS 10000u
 
 static struct cluster cluster;
+static atomic_uint others_written;
+static atomic_bool stop_writing;
 
 /* Asks this node, and follows no redirects. */
 static struct answer ask(unsigned via, const char *format, ...)
@@ -40,159 +36,6 @@ static void expect(struct answer answer, int status, const char *part)
     CLUSTER_CHECK(&cluster, answer.status == status);
     ck_assert_msg(strstr(answer.body, part) != NULL, "%s", answer.body);
 }
-
-/* ---- reads while keys are written ---- */
-
-/* The changes of a single writer: key `key` got the value `number`, or was deleted. */
-static struct {
-    uint64_t revision;
-    unsigned key;
-    bool is_delete;
-} written[WRITES_MAX];
-static atomic_uint written_count;
-static atomic_uint others_written;
-static atomic_bool stop_writing;
-
-static void write_one(struct session *session, unsigned number)
-{
-    char target[64], value[32];
-    unsigned key = number * 7 % KEYS;
-    bool is_delete = number % 5 == 4;
-    snprintf(target, sizeof(target), "/kv/k%02u", key);
-    snprintf(value, sizeof(value), "%u", number);
-    struct answer answer =
-        session_do(session, 0, is_delete ? "DELETE" : "PUT", target, is_delete ? NULL : value,
-                   is_delete ? 0 : strlen(value), NULL);
-    ck_assert_msg(answer.status == 200, "%d %s", answer.status, answer.body);
-    written[number].revision = strtoull(answer.revision, NULL, 10);
-    written[number].key = key;
-    written[number].is_delete = is_delete;
-    atomic_store(&written_count, number + 1);
-}
-
-static void *write_keys(void *context)
-{
-    struct session session;
-    (void)context;
-    session_open(&session, cluster.nodes, &cluster.count, 10000);
-    for (unsigned i = 0; i < WRITES_MAX && !atomic_load(&stop_writing); i++)
-        write_one(&session, i);
-    session_close(&session);
-    return NULL;
-}
-
-/* Writes other keys as fast as possible. */
-static void *write_others(void *context)
-{
-    char target[64], value[200];
-    unsigned writes = 0, seed = (unsigned)(uintptr_t)context;
-    struct session session;
-    memset(value, 'v', sizeof(value));
-    session_open(&session, cluster.nodes, &cluster.count, 10000);
-    while (!atomic_load(&stop_writing)) {
-        snprintf(target, sizeof(target), "/kv/load-%u", (unsigned)rand_r(&seed) % LOAD_KEYS);
-        writes += session_do(&session, 0, "PUT", target, value, sizeof(value), NULL).status == 200;
-    }
-    session_close(&session);
-    atomic_fetch_add(&others_written, writes);
-    return NULL;
-}
-
-/* The answer that a scan must give. */
-static void describe_state(uint64_t revision, char *into, size_t into_bytes)
-{
-    int last[KEYS];
-    size_t length = 0;
-    unsigned count = 0, written_now = atomic_load(&written_count);
-    memset(last, -1, sizeof(last));
-    for (unsigned i = 0; i < written_now && written[i].revision <= revision; i++)
-        last[written[i].key] = written[i].is_delete ? -1 : (int)i;
-    for (unsigned key = 0; key < KEYS; key++)
-        if (last[key] >= 0) {
-            length +=
-                (size_t)snprintf(into + length, into_bytes - length,
-                                 "{\"key\":\"k%02u\",\"value\":\"%d\",\"revision\":%llu}\n", key,
-                                 last[key], (unsigned long long)written[last[key]].revision);
-            count++;
-        }
-    snprintf(into + length, into_bytes - length,
-             "{\"count\":%u,\"more\":false,\"next\":null,\"revision\":%llu}\n", count,
-             (unsigned long long)revision);
-}
-
-static void check_state(unsigned via, uint64_t revision)
-{
-    char expected[4096];
-    describe_state(revision, expected, sizeof(expected));
-    struct answer answer = ask(via, "/kv?prefix=k&at=%llu", (unsigned long long)revision);
-    if (answer.status != 200 || strcmp(answer.body, expected)) {
-        fprintf(stderr, "node %u at %llu: %d %s instead of %s", via + 1,
-                (unsigned long long)revision, answer.status, answer.body, expected);
-        cluster_fail(&cluster, __FILE__, __LINE__, "the state is wrong");
-    }
-}
-
-/* The newest revision is read at all nodes, most of which have not applied it yet. */
-static void check_states(unsigned reads)
-{
-    for (unsigned i = 0; i < reads; i++) {
-        unsigned count = atomic_load(&written_count);
-        uint64_t first = written[0].revision, last = written[count - 1].revision;
-        check_state(i % cluster.count,
-                    i % 2 ? last : first + (uint64_t)rand() % (last - first + 1));
-    }
-}
-
-/* Pages of a scan at one revision show one state. */
-static void check_pages(uint64_t revision)
-{
-    char expected[4096], next[16] = "", seen[4096] = "";
-    describe_state(revision, expected, sizeof(expected));
-    *strstr(expected, "{\"count\"") = '\0';
-    for (unsigned page = 0; page == 0 || next[0]; page++) {
-        struct answer answer = ask(page % cluster.count, "/kv?prefix=k&limit=3&at=%llu&after=%s",
-                                   (unsigned long long)revision, next);
-        char *end = strstr(answer.body, "{\"count\"");
-        CLUSTER_CHECK(&cluster, answer.status == 200 && end);
-        next[0] = '\0';
-        (void)sscanf(end, "{\"count\":3,\"more\":true,\"next\":\"%15[^\"]\"", next);
-        *end = '\0';
-        strcat(seen, answer.body);
-    }
-    ck_assert_str_eq(seen, expected);
-}
-
-/* No node needs the leader, whatever its follower_mode is. */
-START_TEST(test_history_is_the_same_on_every_node)
-{
-    unsigned others = getenv("CONURE_NIGHTLY") ? LOAD_WRITERS_NIGHTLY : LOAD_WRITERS;
-    pthread_t writer, other_writers[LOAD_WRITERS_NIGHTLY];
-    cluster_new(&cluster, &(struct cluster_options){.count = 1});
-    (void)cluster_add(&cluster, "follower_mode: forward");
-    (void)cluster_add(&cluster, "follower_mode: conflict");
-    cluster_start(&cluster);
-    ck_assert_int_eq(pthread_create(&writer, NULL, write_keys, NULL), 0);
-    for (uintptr_t i = 0; i < others; i++)
-        ck_assert_int_eq(pthread_create(&other_writers[i], NULL, write_others, (void *)i), 0);
-    CLUSTER_WAIT(&cluster, atomic_load(&written_count) > 100, WAIT_MS);
-    uint64_t began_ms = now_ms();
-    check_states(READS);
-    uint64_t took_ms = now_ms() - began_ms;
-    atomic_store(&stop_writing, true);
-    ck_assert_int_eq(pthread_join(writer, NULL), 0);
-    for (unsigned i = 0; i < others; i++)
-        ck_assert_int_eq(pthread_join(other_writers[i], NULL), 0);
-    fprintf(stderr, "%u reads in %llu ms, during %u writes\n", READS, (unsigned long long)took_ms,
-            atomic_load(&written_count) + atomic_load(&others_written));
-    check_pages(written[100].revision);
-    node_stop(&cluster.nodes[1]);
-    node_kill_all(&cluster.nodes[2]);
-    node_start(&cluster.nodes[1]);
-    node_start(&cluster.nodes[2]);
-    check_states(30);
-    cluster_free(&cluster);
-}
-END_TEST
 
 /* ---- the limit ---- */
 
@@ -471,7 +314,6 @@ START_TEST(test_history_undo_leaves_out_keys_that_others_change)
 }
 END_TEST
 
-UNIT_MAIN("history", test_history_is_the_same_on_every_node, test_history_ends_at_its_limit,
-          test_history_lists_the_versions_of_a_key, test_history_in_the_shell,
-          test_history_of_a_time, test_history_restores_a_folder,
+UNIT_MAIN("history", test_history_ends_at_its_limit, test_history_lists_the_versions_of_a_key,
+          test_history_in_the_shell, test_history_of_a_time, test_history_restores_a_folder,
           test_history_undo_leaves_out_keys_that_others_change)

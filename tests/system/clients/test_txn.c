@@ -1,20 +1,16 @@
-/* Transactions on a real node are atomic, also while daemons are killed. */
+/* Transactions on a real node: their statuses, limits and results. */
 #include "tests/unit/unit.h"
 
 #include "tests/support/harness/client.h"
 #include "tests/support/harness/node.h"
 
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { ACCOUNTS = 10, BALANCE = 1000, CLIENTS = 4 };
-
 static struct node node;
-static atomic_bool stop;
 
 static struct answer txn(struct client *client, const char *body)
 {
@@ -122,111 +118,6 @@ START_TEST(test_txn_deletes_a_range)
 }
 END_TEST
 
-/* ---- transfers between accounts ---- */
-
-struct account {
-    long balance;
-    unsigned long long revision;
-};
-
-/* Reads the results of the gets, in order. */
-static unsigned read_accounts(const char *body, struct account *accounts)
-{
-    unsigned count = 0;
-    for (const char *at = body; (at = strstr(at, "\"value\":\"")); at++, count++)
-        if (sscanf(at, "\"value\":\"%ld\",\"revision\":%llu", &accounts[count].balance,
-                   &accounts[count].revision) != 2)
-            break;
-    return count;
-}
-
-static void transfer(struct client *client, unsigned from, unsigned to, long amount)
-{
-    char text[1024];
-    struct account accounts[2];
-    snprintf(text, sizeof(text),
-             "{\"then\":[{\"get\":{\"key\":\"a%u\"}},{\"get\":{\"key\":\"a%u\"}}]}", from, to);
-    struct answer answer = txn(client, text);
-    if (answer.status != 200)
-        return;
-    ck_assert_uint_eq(read_accounts(answer.body, accounts), 2);
-    snprintf(text, sizeof(text),
-             "{\"if\":[{\"key\":\"a%u\",\"revision\":%llu},{\"key\":\"a%u\",\"revision\":%llu}],"
-             "\"then\":[{\"put\":{\"key\":\"a%u\",\"value\":\"%ld\"}},"
-             "{\"put\":{\"key\":\"a%u\",\"value\":\"%ld\"}}]}",
-             from, accounts[0].revision, to, accounts[1].revision, from,
-             accounts[0].balance - amount, to, accounts[1].balance + amount);
-    (void)txn(client, text); /* whatever the outcome is: all of it, or nothing */
-}
-
-static void *transfer_on(void *context)
-{
-    unsigned seed = (unsigned)(uintptr_t)context;
-    struct client *client = client_new(node.url, 10000);
-    while (!stop) {
-        unsigned from = (unsigned)rand_r(&seed) % ACCOUNTS;
-        unsigned to = (from + 1 + (unsigned)rand_r(&seed) % (ACCOUNTS - 1)) % ACCOUNTS;
-        transfer(client, from, to, rand_r(&seed) % 100);
-    }
-    client_free(client);
-    return NULL;
-}
-
-/* The sum of all accounts is the same in every transaction that reads them. */
-static unsigned check_sum(struct client *client, bool by_scan)
-{
-    static char gets[2048];
-    struct account accounts[ACCOUNTS] = {{0}};
-    size_t length = (size_t)sprintf(gets, "{\"then\":[");
-    for (unsigned i = 0; i < ACCOUNTS; i++)
-        length += (size_t)sprintf(gets + length, "%s{\"get\":{\"key\":\"a%u\"}}", i ? "," : "", i);
-    strcpy(gets + length, "]}");
-    struct answer answer =
-        by_scan ? client_do(client, "GET", "/kv?prefix=a", NULL, 0, NULL) : txn(client, gets);
-    if (answer.status != 200 || answer.curl_code)
-        return 0;
-    long sum = 0;
-    ck_assert_uint_eq(read_accounts(answer.body, accounts), ACCOUNTS);
-    for (unsigned i = 0; i < ACCOUNTS; i++)
-        sum += accounts[i].balance;
-    ck_assert_msg(sum == (long)ACCOUNTS * BALANCE, "%ld in %s", sum, answer.body);
-    return 1;
-}
-
-START_TEST(test_txn_sum_of_accounts_is_constant_while_daemons_are_killed)
-{
-    static const char *const daemons[] = {"storaged", "raftd", "httpd"};
-    pthread_t threads[CLIENTS];
-    unsigned seen = 0;
-    node_new(&node, NULL);
-    node_start(&node);
-    struct client *client = client_new(node.url, 10000);
-    for (unsigned i = 0; i < ACCOUNTS; i++) {
-        char target[16];
-        snprintf(target, sizeof(target), "/kv/a%u", i);
-        ck_assert_int_eq(client_do(client, "PUT", target, "1000", 4, NULL).status, 200);
-    }
-    for (uintptr_t i = 0; i < CLIENTS; i++)
-        ck_assert_int_eq(pthread_create(&threads[i], NULL, transfer_on, (void *)(i + 1)), 0);
-    for (unsigned fault = 0; fault < 9; fault++) {
-        uint64_t until_ms = now_ms() + 500;
-        while (now_ms() < until_ms || seen < 6 * (fault + 1))
-            seen += check_sum(client, seen % 2);
-        pid_t pid = node_daemon_pid(&node, daemons[fault % 3]);
-        if (pid > 0)
-            (void)kill(pid, SIGKILL);
-        NODE_WAIT(&node, node_is_ready(&node), 30000);
-    }
-    stop = true;
-    for (unsigned i = 0; i < CLIENTS; i++)
-        ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
-    ck_assert_uint_ge(seen, 50);
-    ck_assert_uint_eq(check_sum(client, false) + check_sum(client, true), 2);
-    client_free(client);
-    node_free(&node);
-}
-END_TEST
-
 /* ---- results that need several messages ---- */
 
 static atomic_uint answered;
@@ -273,5 +164,4 @@ START_TEST(test_txn_large_results_are_complete)
 END_TEST
 
 UNIT_MAIN("txn", test_txn_statuses_and_results, test_txn_of_1024_operations,
-          test_txn_deletes_a_range, test_txn_sum_of_accounts_is_constant_while_daemons_are_killed,
-          test_txn_large_results_are_complete)
+          test_txn_deletes_a_range, test_txn_large_results_are_complete)

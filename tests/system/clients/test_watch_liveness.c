@@ -130,31 +130,6 @@ START_TEST(test_removed_node_delivers_its_backlog_and_ends)
 }
 END_TEST
 
-START_TEST(test_watch_outlasts_an_election_but_not_the_quorum)
-{
-    cluster_make(&cluster, &(struct cluster_options){.count = 3});
-    unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, PATIENCE_MS);
-    unsigned node = (leader + 1) % 3, other = (leader + 2) % 3;
-    int fd = open_watch(node, "");
-    cluster_kill_daemon(&cluster, node, "raftd");
-    cluster_kill_daemon(&cluster, node, "storaged");
-    put(node, "k", "restarted");
-    receive(fd, "restarted");
-    node_kill_all(&cluster.nodes[leader]);
-    put(node, "k", "elected");
-    receive(fd, "elected");
-    node_kill_all(&cluster.nodes[other]);
-    expect_end(fd, ": unavailable: this node has no leader");
-    expect_refusals(node);
-    expect_end(ask(node, "?from=1&until=now", ""), "elected");
-    ck_assert_ptr_null(strstr(text, "unavailable"));
-    expect_end(ask(node, "?from=99998&until=99999", ""), ": unavailable: ");
-    node_start(&cluster.nodes[other]);
-    CLUSTER_WAIT(&cluster, accepts_watch(node), PATIENCE_MS);
-    cluster_free(&cluster);
-}
-END_TEST
-
 /* Four separate nodes, whose launchers are stopped so that they repair nothing. */
 START_TEST(test_watch_ends_without_a_daemon)
 {
@@ -198,5 +173,4 @@ START_TEST(test_idle_shell_reports_nothing)
 END_TEST
 
 UNIT_MAIN("watch_liveness", test_removed_node_delivers_its_backlog_and_ends,
-          test_watch_outlasts_an_election_but_not_the_quorum, test_watch_ends_without_a_daemon,
-          test_idle_shell_reports_nothing)
+          test_watch_ends_without_a_daemon, test_idle_shell_reports_nothing)

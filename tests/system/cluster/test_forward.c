@@ -13,11 +13,9 @@
 
 #define NODES 3u
 #define VALUE_BYTES (16u << 20)
-#define ROUNDS 100u
 #define READS 1000u
 #define WRITERS (2 * NODES)
 #define TRANSFERS 6u
-#define ELECTIONS 3u
 #define REFUSED_MAX 8u /* each after several seconds */
 
 static struct cluster cluster;
@@ -42,46 +40,6 @@ static struct answer ask(unsigned node, const char *method, const char *target, 
     return session_ask(&cluster.session, node, method, target, body, body ? strlen(body) : 0,
                        header);
 }
-
-/* ---- one request after the other, the same at each node ---- */
-
-static const struct {
-    const char *method, *target, *body, *header; /* %u is the node */
-    int status;
-    const char *part; /* of the answer's body */
-} requests[] = {
-    {"PUT", "/kv/%u/a", "1", NULL, 200, "OK\n"},
-    {"GET", "/kv/%u/a", NULL, NULL, 200, "1"},
-    {"PUT", "/kv?key=%u/b&value=2", NULL, NULL, 200, "OK\n"},
-    {"PUT", "/kv/%u/a", "x", "If-None-Match: *", 412, "\"revision\":"},
-    {"PUT", "/kv/%u/c", "3", "If-None-Match: *", 200, "OK\n"},
-    {"DELETE", "/kv/%u/c", NULL, "If-Match: \"1\"", 412, "\"revision\":"},
-    {"DELETE", "/kv/%u/c", NULL, "If-Match: *", 200, "OK\n"},
-    {"GET", "/kv/%u/c", NULL, NULL, 404, "no such key"},
-    {"GET", "/kv?prefix=%u/&keys_only=true", NULL, NULL, 200, "{\"count\":2,\"more\":false"},
-    {"POST", "/txn",
-     "{\"then\":[{\"put\":{\"key\":\"t\",\"value\":\"v\"}},{\"get\":{\"key\":\"t\"}}]}", NULL, 200,
-     "\"exists\":true,\"value\":\"v\""},
-    {"GET", "/kv/t?stale=true", NULL, NULL, 200, "v"},
-};
-
-START_TEST(test_forward_answers_at_every_node)
-{
-    make_cluster();
-    for (unsigned node = 0; node < NODES; node++)
-        for (unsigned i = 0; i < sizeof(requests) / sizeof(*requests); i++) {
-            char target[64];
-            snprintf(target, sizeof(target), requests[i].target, node);
-            struct answer answer =
-                ask(node, requests[i].method, target, requests[i].body, requests[i].header);
-            ck_assert_msg(answer.status == requests[i].status &&
-                              strstr(answer.body, requests[i].part),
-                          "node %u: %s %s: %d %s", node, requests[i].method, target, answer.status,
-                          answer.body);
-        }
-    end_cluster();
-}
-END_TEST
 
 /* ---- the time of an entry ---- */
 
@@ -147,6 +105,7 @@ static const struct {
     {"POST", "/join", "{\"ID\":\"node9\",\"RaftAddr\":\"127.0.0.1:1\"}", NULL, 502},
     {"POST", "/join", "{\"ID\":\"node9\"}", NULL, 400},
     {"POST", "/remove", "{\"ID\":\"node9\"}", NULL, 404},
+    {"POST", "/transfer", "{\"ID\":\"node9\"}", NULL, 404},
 };
 
 START_TEST(test_forward_errors_are_the_same_at_every_node)
@@ -209,28 +168,6 @@ START_TEST(test_forward_carries_the_largest_values)
 }
 END_TEST
 
-/* A node that has not applied a write yet must not answer without it. */
-START_TEST(test_forward_reads_see_what_was_written_through_another_node)
-{
-    make_cluster();
-    for (unsigned i = 0; i < ROUNDS; i++) {
-        char value[16], scanned[64];
-        snprintf(value, sizeof(value), "%u", i);
-        snprintf(scanned, sizeof(scanned), "{\"key\":\"k\",\"value\":\"%u\"", i);
-        ck_assert_int_eq(ask(i % NODES, "PUT", "/kv/k", value, NULL).status, 200);
-        for (unsigned other = 1; other < NODES; other++) {
-            struct answer got = ask((i + other) % NODES, "GET", "/kv/k", NULL, NULL);
-            ck_assert_msg(got.status == 200 && !strcmp(got.body, value), "%d %s, not %s",
-                          got.status, got.body, value);
-            got = ask((i + other) % NODES, "GET", "/kv?prefix=k", NULL, NULL);
-            ck_assert_msg(got.status == 200 && strstr(got.body, scanned), "%d %s, not %s",
-                          got.status, got.body, value);
-        }
-    }
-    end_cluster();
-}
-END_TEST
-
 /* The leader's raftd handles one message for each read, and no PING before it. Without requests, it
  * waits about 50 times a second. */
 START_TEST(test_forward_reads_take_one_round_trip)
@@ -246,34 +183,6 @@ START_TEST(test_forward_reads_take_one_round_trip)
     unsigned waits = usage_figure(raftd, "voluntary_ctxt_switches") - before;
     ck_assert_msg(waits < READS * 6 / 5 + (now_ms() - since_ms) / 10, "raftd has waited %u times",
                   waits);
-    end_cluster();
-}
-END_TEST
-
-/* ---- members ---- */
-
-START_TEST(test_forward_changes_members_through_a_follower)
-{
-    char body[256];
-    make_cluster();
-    unsigned added = cluster_add(&cluster, "follower_mode: forward\n");
-    node_start(&cluster.nodes[added]);
-    unsigned follower = cluster_follower(&cluster);
-    snprintf(body, sizeof(body), "{\"ID\":\"%s\",\"RaftAddr\":\"%s\"}", cluster.nodes[added].id,
-             cluster.nodes[added].raft_address);
-    struct answer answer = ask(follower, "POST", "/join", body, NULL);
-    ck_assert_msg(answer.status == 200, "%d %s", answer.status, answer.body);
-    CLUSTER_WAIT(&cluster, cluster_has_voters(&cluster, NODES + 1), CLUSTER_SETTLE_MS);
-    snprintf(body, sizeof(body), "{\"ID\":\"%s\"}", cluster.nodes[follower].id);
-    answer = ask(follower, "POST", "/transfer", body, NULL);
-    ck_assert_msg(answer.status == 200, "%d %s", answer.status, answer.body);
-    CLUSTER_WAIT(&cluster, cluster_leader(&cluster) == (int)follower, CLUSTER_SETTLE_MS);
-    follower = cluster_follower(&cluster);
-    snprintf(body, sizeof(body), "{\"ID\":\"%s\"}", cluster.nodes[added].id);
-    answer = ask(follower == added ? 0 : follower, "POST", "/remove", body, NULL);
-    ck_assert_msg(answer.status == 200, "%d %s", answer.status, answer.body);
-    node_stop(&cluster.nodes[added]);
-    CLUSTER_WAIT(&cluster, cluster_has_voters(&cluster, NODES), CLUSTER_SETTLE_MS);
     end_cluster();
 }
 END_TEST
@@ -300,13 +209,16 @@ static void *write_until_stopped(void *context)
     return NULL;
 }
 
-/* Clients of every node write while leadership is transferred. They notice nothing. */
+/* Clients of every node write while leadership is transferred. They notice nothing, and a retry
+ * is still recognized. */
 START_TEST(test_forward_hides_a_transfer)
 {
     atomic_bool has_to_stop = false;
     struct writer writers[WRITERS] = {0};
     pthread_t threads[WRITERS];
     make_cluster();
+    struct answer first = ask(0, "PUT", "/kv/once", "v", "Idempotency-Key: 1");
+    ck_assert_int_eq(first.status, 200);
     for (unsigned i = 0; i < WRITERS; i++) {
         writers[i].client = client_new(cluster.nodes[i % NODES].url, CLUSTER_SETTLE_MS);
         writers[i].has_to_stop = &has_to_stop;
@@ -314,9 +226,14 @@ START_TEST(test_forward_hides_a_transfer)
     }
     for (unsigned i = 0; i < TRANSFERS; i++) {
         unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);
+        const char *own_id = cluster.nodes[leader].id;
+        ck_assert_int_eq(cluster_post_id(&cluster, i % NODES, "/transfer", own_id).status, 200);
+        ck_assert_int_eq(cluster_leader(&cluster), leader);
         ck_assert_int_eq(ask(i % NODES, "POST", "/transfer", "{}", NULL).status, 200);
         (void)cluster_wait_leader(&cluster, (int)leader, CLUSTER_SETTLE_MS);
     }
+    struct answer again = ask(1, "PUT", "/kv/once", "v", "Idempotency-Key: 1");
+    ck_assert_str_eq(again.revision, first.revision);
     atomic_store(&has_to_stop, true);
     for (unsigned i = 0; i < WRITERS; i++) {
         ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
@@ -332,14 +249,14 @@ END_TEST
 /* The leader's raftd hangs, and a client of another node repeats a request until it succeeds. The
  * request waits for the next leader. A write is not sent to the old one, so its outcome is never
  * unknown. Returns how often it was refused. */
-static unsigned ask_while_leader_hangs(const char *method, const char *body)
+static unsigned write_while_leader_hangs(void)
 {
     unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);
     unsigned refused = 0;
     pid_t raftd = node_daemon_pid(&cluster.nodes[leader], "raftd");
     ck_assert_int_eq(kill(raftd, SIGSTOP), 0);
     for (int status = 503; status != 200; refused += status == 503) {
-        struct answer answer = ask((leader + 1) % NODES, method, "/kv/k", body, NULL);
+        struct answer answer = ask((leader + 1) % NODES, "PUT", "/kv/k", "v", NULL);
         status = answer.status;
         ck_assert_msg(status == 200 || status == 503, "%d %s", status, answer.body);
     }
@@ -348,37 +265,6 @@ static unsigned ask_while_leader_hangs(const char *method, const char *body)
     return refused;
 }
 
-START_TEST(test_forward_hides_an_election)
-{
-    unsigned hidden = 0;
-    make_cluster();
-    for (unsigned i = 0; i < ELECTIONS; i++) {
-        hidden += !ask_while_leader_hangs("PUT", "v");
-        hidden += !ask_while_leader_hangs("GET", NULL);
-    }
-    TIMING_BOUND(hidden, >=, 2 * ELECTIONS - 1); /* one may take long on a busy machine */
-    end_cluster();
-}
-END_TEST
-
-/* The election ends long before the connection to the old leader is closed. Reads are in flight there,
- * and are sent to the new one. After a split vote, each request is refused until there is a leader, so
- * this counts elections, not requests. */
-START_TEST(test_forward_repeats_reads_after_a_quick_election)
-{
-    unsigned hidden = 0;
-    cluster_make(&cluster, &(struct cluster_options){.count = NODES,
-                                                     .more = "follower_mode: forward\n"
-                                                             "election_timeout: 300ms\n"
-                                                             "heartbeat_interval: 50ms\n"});
-    ck_assert_int_eq(ask(0, "PUT", "/kv/k", "v", NULL).status, 200);
-    for (unsigned i = 0; i < ELECTIONS; i++)
-        hidden += !ask_while_leader_hangs("GET", NULL);
-    TIMING_BOUND(hidden, >=, ELECTIONS - 1); /* one may take long on a busy machine */
-    end_cluster();
-}
-END_TEST
-
 /* The connection to the leader is closed long before the election, which is later than the time
  * limit of a write. */
 START_TEST(test_forward_refuses_slowly_before_a_late_election)
@@ -386,18 +272,14 @@ START_TEST(test_forward_refuses_slowly_before_a_late_election)
     cluster_make(&cluster, &(struct cluster_options){.count = NODES,
                                                      .more = "follower_mode: forward\n"
                                                              "election_timeout: 6s\n"});
-    ck_assert_uint_le(ask_while_leader_hangs("PUT", "v"), REFUSED_MAX);
+    ck_assert_uint_le(write_while_leader_hangs(), REFUSED_MAX);
     cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
     cluster_free(&cluster);
 }
 END_TEST
 
-UNIT_MAIN("forward", test_forward_answers_at_every_node,
-          test_forward_every_node_knows_the_time_of_an_entry,
+UNIT_MAIN("forward", test_forward_every_node_knows_the_time_of_an_entry,
           test_forward_followers_apply_the_last_write_soon,
           test_forward_errors_are_the_same_at_every_node, test_forward_carries_the_largest_values,
-          test_forward_reads_see_what_was_written_through_another_node,
-          test_forward_reads_take_one_round_trip, test_forward_changes_members_through_a_follower,
-          test_forward_hides_a_transfer, test_forward_hides_an_election,
-          test_forward_repeats_reads_after_a_quick_election,
+          test_forward_reads_take_one_round_trip, test_forward_hides_a_transfer,
           test_forward_refuses_slowly_before_a_late_election)

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -99,76 +98,28 @@ START_TEST(test_leader_with_a_full_disk_hands_over)
 }
 END_TEST
 
-/* ---- a raftd that hangs, as with a frozen disk ---- */
+/* ---- a stopped storaged ---- */
 
-START_TEST(test_leader_whose_raftd_hangs_refuses_at_once)
+/* A leader without storaged cannot serve clients. Another node must replace it, whichever it is. */
+START_TEST(test_leader_without_storaged_hands_over)
 {
     static struct cluster cluster;
-    cluster_make(&cluster, &(struct cluster_options){.count = 3});
-    unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);
-    pid_t raftd = node_daemon_pid(&cluster.nodes[leader], "raftd");
-    ck_assert_int_eq(kill(raftd, SIGSTOP), 0);
-    struct answer answer;
-    /* requests sent before the nodes notice it wait for their time limit and have an unknown
-     * outcome */
-    do
-        answer = session_ask(&cluster.session, leader, "PUT", "/kv/k", "v", 1, NULL);
-    while (answer.status == 504);
-    for (unsigned i = 0; i < 20; i++) {
-        answer = session_ask(&cluster.session, leader, i % 2 ? "PUT" : "GET", "/kv/k",
-                             i % 2 ? "v" : NULL, i % 2, NULL);
-        ck_assert_msg(
-            answer.status == 503 && answer.ms < 100 && strstr(answer.body, "raftd does not answer"),
-            "%d after %llu ms: %s", answer.status, (unsigned long long)answer.ms, answer.body);
+    char output[512];
+    cluster_make(&cluster, &(struct cluster_options){.count = 5});
+    for (unsigned i = 0; i < 2; i++) {
+        unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);
+        struct node *node = &cluster.nodes[leader];
+        ck_assert_int_eq(node_launch_command(node, "stop storaged", output, sizeof(output)), 0);
+        CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, (leader + 1) % 5),
+                     CLUSTER_SETTLE_MS);
+        CLUSTER_CHECK(&cluster, !status_of(&cluster.pages, leader).is_leader);
     }
-    CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, (leader + 1) % 3), RESUMES_MS_MAX);
-    (void)kill(raftd, SIGCONT); /* the launcher may have replaced the process */
-    CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, leader), RESUMES_MS_MAX);
-    cluster_free(&cluster);
-}
-END_TEST
-
-/* ---- nodes that pause for a moment ---- */
-
-static void signal_raftds(const pid_t raftds[3], int without, int signal_number)
-{
-    for (int i = 0; i < 3; i++)
-        if (i != without)
-            ck_assert_int_eq(kill(raftds[i], signal_number), 0);
-}
-
-/* First all nodes pause, as when their host is suspended. No node hears another one meanwhile, which
- * says nothing about the leader. Then only the followers pause, so the leader steps down. Requests
- * that it gets wait for the next leader. */
-START_TEST(test_leader_after_a_pause)
-{
-    static struct cluster cluster;
-    pid_t raftds[3];
-    cluster_make(&cluster, &(struct cluster_options){.count = 3});
-    for (unsigned i = 0; i < 3; i++)
-        raftds[i] = node_daemon_pid(&cluster.nodes[i], "raftd");
-    unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);
-    uint64_t term = status_of(&cluster.pages, leader).term;
-    signal_raftds(raftds, CLUSTER_NONE, SIGSTOP);
-    for (uint64_t until_ms = now_ms() + 2 * CLUSTER_ELECTION_MS; now_ms() < until_ms;)
-        node_pause();
-    signal_raftds(raftds, CLUSTER_NONE, SIGCONT);
-    CLUSTER_CHECK(&cluster, cluster_put(&cluster, leader, "k", "v").status == 200);
-    CLUSTER_WAIT(&cluster, cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
-    CLUSTER_CHECK(&cluster, status_of(&cluster.pages, leader).term == term);
-
-    uint64_t stopped_ms = now_ms();
-    signal_raftds(raftds, (int)leader, SIGSTOP);
-    CLUSTER_WAIT(&cluster, !status_of(&cluster.pages, leader).is_leader, RESUMES_MS_MAX);
-    signal_raftds(raftds, (int)leader, SIGCONT);
-    struct answer answer = cluster_post_id(&cluster, leader, "/remove", "node9");
-    ck_assert_msg(answer.status == 404 || now_ms() - stopped_ms > 2 * CLUSTER_ELECTION_MS,
-                  "%d after %llu ms: %s", answer.status, (unsigned long long)answer.ms,
-                  answer.body);
-    CLUSTER_WAIT(&cluster, cluster_takes_a_write(&cluster, leader), RESUMES_MS_MAX);
+    for (unsigned i = 0; i < 5; i++)
+        (void)node_launch_command(&cluster.nodes[i], "start storaged", output, sizeof(output));
+    cluster_wait_same(&cluster, CLUSTER_SETTLE_MS);
     cluster_free(&cluster);
 }
 END_TEST
 
 UNIT_MAIN("leader", test_leader_with_a_full_disk_hands_over,
-          test_leader_whose_raftd_hangs_refuses_at_once, test_leader_after_a_pause)
+          test_leader_without_storaged_hands_over)

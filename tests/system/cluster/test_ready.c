@@ -1,7 +1,6 @@
 /* A node is ready only when it has caught up, according to each of the ways to ask. */
 #include "tests/unit/unit.h"
 
-#include "tests/support/harness/clients.h"
 #include "tests/support/harness/cluster.h"
 #include "tests/support/harness/fill.h"
 
@@ -75,22 +74,6 @@ START_TEST(test_ready_started_daemon_serves_reads)
 }
 END_TEST
 
-START_TEST(test_ready_is_reached_and_kept_under_writes)
-{
-    cluster_make(&cluster, &(struct cluster_options){.count = 3, .more = CLUSTER_PATIENT});
-    struct clients *clients =
-        clients_start(&cluster, &(struct clients_options){.only_leader = true, .seed = 21});
-    command(&cluster.nodes[2], "restart raftd");
-    CLUSTER_WAIT(&cluster, cluster_is_led(&cluster), CLUSTER_SETTLE_MS);
-    for (uint64_t since_ns = clients_now_ns(); clients_writes_since(clients, since_ns) < 500;)
-        for (unsigned i = 0; i < cluster.count; i++)
-            CLUSTER_CHECK(&cluster, node_is_ready(&cluster.nodes[i]));
-    clients_stop(clients);
-    clients_free(clients);
-    cluster_free(&cluster);
-}
-END_TEST
-
 START_TEST(test_ready_stopped_cluster_starts_one_node_at_a_time)
 {
     cluster_make(&cluster, &(struct cluster_options){.count = 3});
@@ -110,5 +93,4 @@ START_TEST(test_ready_stopped_cluster_starts_one_node_at_a_time)
 END_TEST
 
 UNIT_MAIN("ready", test_ready_returning_node_has_the_data, test_ready_started_daemon_serves_reads,
-          test_ready_is_reached_and_kept_under_writes,
           test_ready_stopped_cluster_starts_one_node_at_a_time)

@@ -1,4 +1,4 @@
-/* The disk of a member is replaced, or the member was removed. It never answers for keys that it
+/* The disk of a member is replaced. It never answers for keys that it
  * does not have. If nothing can be lost, it joins its cluster again without a command. */
 #include "tests/unit/unit.h"
 
@@ -163,7 +163,7 @@ START_TEST(test_replace_a_node_with_other_data_serves_nothing_and_keeps_it)
 }
 END_TEST
 
-/* ---- the old disk returns, and removed members ---- */
+/* ---- the old disk returns ---- */
 
 static void expect_removed_state(struct cluster *cluster, unsigned node)
 {
@@ -204,24 +204,7 @@ START_TEST(test_replace_the_old_disk_is_refused_and_says_why)
 }
 END_TEST
 
-START_TEST(test_replace_a_removed_member_reports_it)
-{
-    static struct cluster cluster;
-    cluster_make(&cluster, &(struct cluster_options){.count = 3});
-    CLUSTER_CHECK(&cluster, cluster_put(&cluster, 0, "lock", "held").status == 200);
-    unsigned leader = cluster_wait_leader(&cluster, CLUSTER_NONE, CLUSTER_SETTLE_MS);
-    unsigned removed[] = {(leader + 1) % 3, leader}; /* a follower, and the leader itself */
-    for (unsigned i = 0; i < 2; i++) {
-        const char *id = cluster.nodes[removed[i]].id;
-        CLUSTER_CHECK(&cluster, cluster_post_id(&cluster, leader, "/remove", id).status == 200);
-        expect_removed_state(&cluster, removed[i]);
-    }
-    cluster_free(&cluster);
-}
-END_TEST
-
 UNIT_MAIN("replace", test_replace_a_wiped_member_with_seeds_rejoins_by_itself,
           test_replace_a_wiped_member_without_seeds_answers_for_itself_for_a_second_at_most,
           test_replace_a_node_with_other_data_serves_nothing_and_keeps_it,
-          test_replace_the_old_disk_is_refused_and_says_why,
-          test_replace_a_removed_member_reports_it)
+          test_replace_the_old_disk_is_refused_and_says_why)

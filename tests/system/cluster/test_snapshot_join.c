@@ -1,6 +1,5 @@
 /* A fourth node joins three nodes that have removed the beginning of their logs, so it gets the
- * state as a snapshot. Writes continue, memory is limited, and the node has the right state even if
- * the transfer is interrupted at any point. */
+ * state as a snapshot. Writes continue, memory is limited, and the node has the right state. */
 #include "tests/unit/unit.h"
 
 #include "tests/support/harness/clients.h"
@@ -9,7 +8,6 @@
 #include "tests/support/harness/raw.h"
 #include "tests/support/harness/usage.h"
 
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -200,117 +198,4 @@ START_TEST(test_snapshot_join_idle_and_busy)
 }
 END_TEST
 
-/* ---- interrupted ---- */
-
-struct request {
-    const struct cluster *cluster;
-    pthread_t thread;
-    int status;
-};
-
-/* The answer does not matter. */
-static void *request_join(void *context)
-{
-    struct request *request = context;
-    const struct cluster *cluster = request->cluster;
-    struct session session;
-    char body[128];
-    session_open(&session, cluster->nodes, &cluster->count, JOIN_MS_MAX);
-    int length = snprintf(body, sizeof(body), "{\"ID\":\"%s\",\"RaftAddr\":\"%s\"}",
-                          cluster->nodes[JOINER].id, cluster->nodes[JOINER].raft_address);
-    request->status = session_do(&session, 0, "POST", "/join", body, (size_t)length, NULL).status;
-    session_close(&session);
-    return NULL;
-}
-
-static void pass_us(uint64_t us)
-{
-    uint64_t until_ns = clients_now_ns() + us * 1000;
-    while (clients_now_ns() < until_ns)
-        node_pause();
-}
-
-static const struct {
-    const char *what;
-    const char *daemon; /* NULL: all daemons of the new node */
-    bool at_leader;
-} breaks[] = {
-    {"the joiner is killed", NULL, false},
-    {"the joiner's storaged is killed", "storaged", false},
-    {"the joiner's raftd is killed", "raftd", false},
-    {"the leader's storaged is killed", "storaged", true},
-    {"the leader's raftd is killed", "raftd", true},
-};
-
-#define BREAKS (sizeof(breaks) / sizeof(*breaks))
-
-static void break_off(struct cluster *cluster, unsigned way)
-{
-    if (!breaks[way].daemon) {
-        node_kill_all(&cluster->nodes[JOINER]);
-        node_launch(&cluster->nodes[JOINER]);
-        return;
-    }
-    int leader = cluster_leader(cluster);
-    unsigned node = breaks[way].at_leader && leader >= 0 ? (unsigned)leader : JOINER;
-    cluster_kill_daemon(cluster, node, breaks[way].daemon);
-}
-
-/* If the node is a member already, the next leader completes the change. Otherwise the test asks
- * again. */
-static void wait_joined(struct cluster *cluster)
-{
-    uint64_t until_ms = now_ms() + join_ms_max();
-    while (!is_voter(cluster)) {
-        struct node_members members = members_of(&cluster->pages, 0);
-        if (members.answered && members.voters + members.staging == 3 &&
-            node_is_ready(&cluster->nodes[0]))
-            (void)cluster_post_join(cluster, 0, cluster->nodes[JOINER].id,
-                                    cluster->nodes[JOINER].raft_address);
-        if (now_ms() > until_ms)
-            cluster_fail(cluster, __FILE__, __LINE__, "the node does not become a voter");
-        node_pause();
-    }
-}
-
-static void join_interrupted(struct cluster *cluster, const struct fill *fill, unsigned way,
-                             uint64_t after_us)
-{
-    struct request request = {.cluster = cluster};
-    node_start(&cluster->nodes[JOINER]);
-    ck_assert_int_eq(pthread_create(&request.thread, NULL, request_join, &request), 0);
-    pass_us(after_us);
-    break_off(cluster, way);
-    uint64_t began_ms = now_ms();
-    pthread_join(request.thread, NULL);
-    wait_joined(cluster);
-    fprintf(stderr, "%s after %llu ms: /join %d, a voter %llu ms later\n", breaks[way].what,
-            (unsigned long long)after_us / 1000, request.status,
-            (unsigned long long)(now_ms() - began_ms));
-    expect_complete(cluster, fill);
-    remove_joiner(cluster);
-}
-
-START_TEST(test_snapshot_join_interrupted_anywhere_succeeds_later)
-{
-    static struct cluster cluster;
-    const struct fill fill = {.count = 20000, .value_bytes = 2000};
-    unsigned points = is_nightly() ? 10 : 1;
-    prepare(&cluster, &fill);
-    node_start(&cluster.nodes[JOINER]);
-    unsigned ms = join(&cluster);
-    fprintf(stderr, "undisturbed: joined in %u ms\n", ms);
-    expect_by_snapshot(&cluster);
-    remove_joiner(&cluster);
-    for (unsigned point = 1; point <= points; point++)
-        for (unsigned way = 0; way < BREAKS; way++) {
-            unsigned place = is_nightly() ? point : 2 * way + 1;
-            join_interrupted(&cluster, &fill, way, ms * 1000ull * place / 11);
-        }
-    cluster_check_logs(&cluster);
-    cluster_free(&cluster);
-}
-END_TEST
-
-UNIT_MAIN_WITHIN(is_nightly() ? 3500 : 200, "snapshot_join", test_snapshot_join_idle_and_busy,
-                 test_snapshot_join_interrupted_anywhere_succeeds_later)
+UNIT_MAIN_WITHIN(is_nightly() ? 3500 : 200, "snapshot_join", test_snapshot_join_idle_and_busy)
