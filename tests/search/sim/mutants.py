@@ -353,11 +353,11 @@ MUTANTS = [
          "    }\n"),
     ]),
     ("followers wait although the process of the leader has ended", "dead leader", [
-        ("    raft->timeout_base_ms = 1 + raft->timing.election_ms / QUICK_ELECTION_DIVISOR;\n",
+        ("    raft->timeout_base_ms = quick_timeout_ms(raft->timing);\n",
          ""),
     ]),
     ("a single follower that loses its leader begins a new term", "dead leader", [
-        ("    raft->timeout_base_ms = 1 + raft->timing.election_ms / QUICK_ELECTION_DIVISOR;\n"
+        ("    raft->timeout_base_ms = quick_timeout_ms(raft->timing);\n"
          "    become_follower(raft, raft->hard_state.term, 0, update);\n",
          "    raft_on_timeout_now(raft, event, update);\n"),
     ]),
