@@ -13,25 +13,28 @@
 
 void consensus_on_removed(struct consensus *consensus, const struct peer_removed *removed)
 {
-    bool is_newer = removed->configuration_index > consensus->membership.index;
+    bool is_current = removed->configuration_index >= consensus->membership.index;
     /* Otherwise it comes from an old leader. */
-    if (is_newer && removed->term >= consensus->hard_state.raft.term)
+    if (is_current && removed->term >= consensus->hard_state.raft.term)
         consensus->removed_index = removed->configuration_index;
 }
 
-/* The newest configuration is committed and does not contain this node, but the one before did. */
-static bool saw_own_removal(const struct raft *raft)
+/* The newest configuration is committed and does not contain this node, but the one before did. The node
+ * may have missed the commit, and learn of it from the leader's report. */
+static bool saw_own_removal(const struct consensus *consensus)
 {
-    return raft->configuration.members_count && raft->configuration.index <= raft->commit_index &&
+    const struct raft *raft = &consensus->raft;
+    uint64_t index = raft->configuration.index;
+    return raft->configuration.members_count &&
+           (index <= raft->commit_index || index == consensus->removed_index) &&
            !raft_progress(raft, raft->self) &&
            raft_is_voter(&raft->configuration_before, raft->self);
 }
 
 bool consensus_is_removed(const struct consensus *consensus)
 {
-    const struct raft *raft = &consensus->raft;
     return consensus->phase == PHASE_RUNNING && !consensus_has_leader(consensus) &&
-           (consensus->removed_index > consensus->membership.index || saw_own_removal(raft));
+           (consensus->removed_index > consensus->membership.index || saw_own_removal(consensus));
 }
 
 /* ---- an invitation ---- */

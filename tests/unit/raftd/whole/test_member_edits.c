@@ -126,6 +126,24 @@ START_TEST(test_removed_node_keeps_its_member_id)
 }
 END_TEST
 
+START_TEST(test_removed_node_that_missed_the_commit_learns_of_it)
+{
+    world_start(3);
+    struct membership changed = *current();
+    membership_remove(&changed, 0);
+    members.are_silent = true;
+    ck_assert_int_eq(consensus_propose_members(raftd.consensus, &changed), RAFT_DONE);
+    world_advance(4 * ELECTION_MS);
+    ck_assert_uint_eq(current()->count, 2);
+    ck_assert(!consensus_is_removed(raftd.consensus));
+    struct peer_removed removed = {.term = core()->hard_state.term + 1,
+                                   .configuration_index = current()->index};
+    consensus_on_removed(raftd.consensus, &removed);
+    ck_assert(consensus_is_removed(raftd.consensus));
+    world_stop();
+}
+END_TEST
+
 /* The front ends connect, and answer with these facts, before storaged has reported its status. */
 START_TEST(test_restarted_node_knows_its_members_at_once)
 {
@@ -152,4 +170,6 @@ END_TEST
 
 UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_keeps_the_quorum,
           test_unstarted_members_reserve_places, test_encoding_of_traits_never_changes,
-          test_removed_node_keeps_its_member_id, test_restarted_node_knows_its_members_at_once)
+          test_removed_node_keeps_its_member_id,
+          test_removed_node_that_missed_the_commit_learns_of_it,
+          test_restarted_node_knows_its_members_at_once)
