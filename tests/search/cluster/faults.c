@@ -204,6 +204,8 @@ static void fill_disk(struct injection *injection)
 static void damage_store(struct injection *injection)
 {
     damaged_node = damaged_node ? damaged_node : injection->node;
+    if (faccessat(damaged_node->machine->disk.folder_fd, DATADIR_REPLICATED_PATH, F_OK, 0))
+        return; /* it has not joined yet, so nobody would repair it */
     int fd = openat(damaged_node->machine->disk.folder_fd, DATADIR_TREE_PATH, O_RDWR);
     uint8_t page[PAGE_BYTES];
     trace("fault", "damages n%u", damaged_node->number);

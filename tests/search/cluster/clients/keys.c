@@ -158,9 +158,14 @@ static void get(struct client *client)
         if (is_stale && client->http.status == 200)
             check_revision(client, header_revision(client, "X-Conure-Applied-Index: "), true);
     } else if (one_in(4)) { /* etcd's clients take a revision from the header of any response */
+        bool is_status =
+            one_in(2); /* the other header may be older, if storaged does not respond */
         if (ask(client, "200", "POST /v3/%s\n\n{}",
-                one_in(2) ? "maintenance/status" : "cluster/member/list") == 200)
+                is_status ? "maintenance/status" : "cluster/member/list") != 200)
+            return;
+        if (is_status || must_serve(client->node, client->sent_us))
             check_revision(client, etcd_revision_of(client->json), true);
+        client_note_revision(client, etcd_revision_of(client->json));
     } else if (ask(client, "200", "POST /v3/kv/range\n\n{\"key\":\"%s\",\"serializable\":%s}",
                    base64(key), is_stale ? "true" : "false") == 200) {
         check_revision(client, etcd_revision_of(client->json), is_stale);
