@@ -403,14 +403,23 @@ static void client_end_attempt(struct bus_client *client, bool is_cancelled)
     client->dialer = NULL;
 }
 
+static void client_on_attempt_failed(struct bus_client *client, int code)
+{
+    bool is_proven =
+        !client->proven[0] || !strcmp(client->proven, client->addresses.urls[client->address]);
+    client_note_failure(client, code);
+    client_dial_next(client);
+    if (is_proven && client->options.on_dial_failed)
+        client->options.on_dial_failed(client->options.context, code);
+}
+
 /* The attempt has already waited long enough, so the next one follows without a longer pause. */
 static void client_on_dial_timeout(void *context)
 {
     struct bus_client *client = context;
-    client_note_failure(client, -ETIMEDOUT);
     client->dial_pause_ms = LIMIT_RECONNECT_MS_MIN;
     client_end_attempt(client, true);
-    client_dial_next(client);
+    client_on_attempt_failed(client, -ETIMEDOUT);
 }
 
 static uint64_t client_attempt_ms(const struct bus_client *client)
@@ -531,12 +540,7 @@ static void client_on_dialled(struct bus_client *client)
         client_on_connected(client, connection);
         return;
     }
-    bool is_proven =
-        !client->proven[0] || !strcmp(client->proven, client->addresses.urls[client->address]);
-    client_note_failure(client, code);
-    client_dial_next(client);
-    if (is_proven && client->options.on_dial_failed)
-        client->options.on_dial_failed(client->options.context, code);
+    client_on_attempt_failed(client, code);
 }
 
 static void client_on_wakeup(void *context)

@@ -82,6 +82,14 @@ void on_down(void *context)
     downs++;
 }
 
+int last_dial_failure;
+
+static void on_dial_failed(void *context, int code)
+{
+    (void)context;
+    last_dial_failure = code;
+}
+
 void on_reply(void *context, enum bus_end end, uint16_t type, struct wire_reader *body)
 {
     (void)context;
@@ -122,6 +130,7 @@ void start_client(void)
                                          .on_refused = on_refused,
                                          .on_up = on_up,
                                          .on_down = on_down,
+                                         .on_dial_failed = on_dial_failed,
                                          .on_cast = on_cast};
     ck_assert_msg(bus_client_new(&client, &options, &error) == 0, "%s", error.text);
 }

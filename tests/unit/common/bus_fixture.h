@@ -29,6 +29,7 @@ extern void (*on_cast)(void *context, uint16_t type,
 extern unsigned ups, downs, replied, timed_out, gone, requests, parted, refused;
 extern char last_refusal[BUS_REFUSAL_BYTES_MAX];
 extern char last_reply[16];
+extern int last_dial_failure;
 
 /* Evaluates the condition no more once it was true, because it may have side effects. */
 #define WAIT_FOR(condition) WAIT_UNTIL(condition, loop_turn(loop, 50))

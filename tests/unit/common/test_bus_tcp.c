@@ -84,6 +84,7 @@ START_TEST(test_bus_tcp_dial_code_tells_why_connecting_failed)
     }
     start_client();
     WAIT_FOR(bus_client_dial_code(client) == -ETIMEDOUT);
+    ck_assert_int_eq(last_dial_failure, -ETIMEDOUT);
     for (unsigned i = 0; i < 4; i++)
         close(fds[i]);
     close(listener);
