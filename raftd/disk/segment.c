@@ -80,7 +80,12 @@ void segment_free(struct segment *segment)
     free(segment);
 }
 
-int segment_clear(int fd, uint64_t begin, uint64_t end)
+static int code_of_sync(int code, bool is_needed)
+{
+    return is_needed || !file_lacks_space(code) ? file_code_of_sync(code) : code;
+}
+
+static int write_zeros(int fd, uint64_t begin, uint64_t end, bool is_needed)
 {
     uint8_t *zeros = memory_new_zeroed(1, ZERO_BYTES);
     struct file_writeback writeback = {0};
@@ -89,10 +94,15 @@ int segment_clear(int fd, uint64_t begin, uint64_t end)
         uint64_t chunk = end - at < ZERO_BYTES ? end - at : ZERO_BYTES;
         code = file_write_at("log.create", fd, zeros, chunk, at);
         if (!code)
-            code = file_code_of_sync(file_writeback("log.create", fd, &writeback, at, chunk));
+            code = code_of_sync(file_writeback("log.create", fd, &writeback, at, chunk), is_needed);
     }
     free(zeros);
-    return code || begin == end ? code : file_code_of_sync(file_sync("log.create", fd));
+    return code || begin == end ? code : code_of_sync(file_sync("log.create", fd), is_needed);
+}
+
+int segment_clear(int fd, uint64_t begin, uint64_t end)
+{
+    return write_zeros(fd, begin, end, true);
 }
 
 /* Allocates all blocks, or none if the disk is too full for all of them. An existing file keeps its
@@ -128,13 +138,13 @@ int segment_reserve(const char *path, uint64_t bytes)
     return code;
 }
 
-int segment_fill(const char *path, uint64_t begin, uint64_t end)
+int segment_fill(const char *path, uint64_t begin, uint64_t end, bool is_needed)
 {
     int fd;
     int code = file_open("log.create", path, O_RDWR, 0, &fd);
     if (code)
         return code;
-    code = segment_clear(fd, begin, end);
+    code = write_zeros(fd, begin, end, is_needed);
     file_close(fd);
     return code;
 }
@@ -142,5 +152,5 @@ int segment_fill(const char *path, uint64_t begin, uint64_t end)
 int segment_prepare(const char *path, uint64_t bytes)
 {
     int code = segment_reserve(path, bytes);
-    return code ? code : segment_fill(path, 0, bytes);
+    return code ? code : segment_fill(path, 0, bytes, true);
 }

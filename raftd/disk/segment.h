@@ -69,8 +69,9 @@ void segment_free(struct segment *segment);
 /* Allocates the blocks of a file of `bytes` at `path`. An existing file keeps its blocks. If the
  * disk is full, nothing has changed (-ENOSPC). */
 int segment_reserve(const char *path, uint64_t bytes);
-/* Fills this part of the file with zeros, and syncs it. */
-int segment_fill(const char *path, uint64_t begin, uint64_t end);
+/* Fills this part of the file with zeros, and syncs it. If the file is not needed yet, a sync that lacks
+ * space reports that, instead of EIO. */
+int segment_fill(const char *path, uint64_t begin, uint64_t end, bool is_needed);
 /* Allocates the blocks, and fills them. */
 int segment_prepare(const char *path, uint64_t bytes);
 /* Replaces everything from `begin` to `end` by zeros, and syncs the file. */

@@ -81,7 +81,7 @@ static int writer_open_segment(struct writer *writer, struct writer_job *job)
         code = segment_prepare(SPARE_PATH, job->file_bytes);
     else if (spare != WRITER_SPARE_READY && !use_recycled(writer))
         code = spare == WRITER_SPARE_RESERVED
-                   ? segment_fill(SPARE_PATH, writer->filled_bytes, SEGMENT_BYTES)
+                   ? segment_fill(SPARE_PATH, writer->filled_bytes, SEGMENT_BYTES, true)
                    : segment_prepare(SPARE_PATH, SEGMENT_BYTES);
     if (!code && job->previous_fd >= 0)
         code = segment_clear(job->previous_fd, job->previous_end, job->previous_bytes);
@@ -153,17 +153,9 @@ static int fill_more(struct writer *writer)
 {
     uint64_t begin = writer->filled_bytes;
     writer->filled_bytes += SEGMENT_BYTES / FILL_STEPS;
-    return segment_fill(SPARE_PATH, begin, writer->filled_bytes);
+    return segment_fill(SPARE_PATH, begin, writer->filled_bytes, false);
 }
 _Static_assert(SEGMENT_BYTES % FILL_STEPS == 0, "the last step ends with the file");
-
-/* A sync that lacks space fails with EIO, too (file_code_of_sync), but the spare has nothing to lose. */
-static bool is_disk_broken(int code)
-{
-    uint64_t free_bytes;
-    return code == -EIO && (file_free_bytes("log.space", ".", &free_bytes) ||
-                            free_bytes >= LIMIT_DISK_RESERVE_BYTES);
-}
 
 static void writer_make_spare(struct writer *writer)
 {
@@ -183,10 +175,10 @@ static void writer_make_spare(struct writer *writer)
     } else if (must_fill) {
         code = fill_more(writer);
     }
-    bool is_filled = writer->filled_bytes == SEGMENT_BYTES, has_failed = is_disk_broken(code);
+    bool is_filled = writer->filled_bytes == SEGMENT_BYTES;
     (void)pthread_mutex_lock(&writer->mutex);
     if (code)
-        writer->spare = has_failed ? WRITER_SPARE_FAILED : WRITER_SPARE_NO_SPACE;
+        writer->spare = code == -EIO ? WRITER_SPARE_FAILED : WRITER_SPARE_NO_SPACE;
     else
         writer->spare = is_filled ? WRITER_SPARE_READY : WRITER_SPARE_RESERVED;
     writer->wants_spare = writer->wants_spare || (!code && !is_filled && must_fill);
