@@ -235,6 +235,20 @@ static void transfer_if_unable(struct raftd *raftd, uint16_t health)
                                                   : "this node cannot store keys");
 }
 
+/* 0: there is none. */
+static uint64_t successor_with_httpd(const struct raftd *raftd)
+{
+    const struct membership *members = consensus_membership(raftd->consensus);
+    for (uint32_t i = 0; i < members->count; i++) {
+        uint64_t member = members->numbers[i];
+        if (changes_may_succeed(raftd->changes, i) && can_take_over(raftd, member) &&
+            state_check_is_healthy(raftd->state_check, member) &&
+            nodes_has_steady_httpd(raftd->nodes, member))
+            return member;
+    }
+    return 0;
+}
+
 /* Followers that do not forward send their clients to the leader's httpd, so that must work. */
 static void transfer_if_without_httpd(struct raftd *raftd)
 {
@@ -243,12 +257,9 @@ static void transfer_if_without_httpd(struct raftd *raftd)
         raftd->config->follower_mode == FOLLOWER_FORWARD || now_ms < raftd->next_transfer_ms ||
         nodes_has_steady_httpd(raftd->nodes, consensus_raft(raftd->consensus)->self))
         return;
-    uint64_t successor = changes_successor(raftd->changes);
+    uint64_t successor = successor_with_httpd(raftd);
     raftd->next_transfer_ms = now_ms + RAFTD_TRANSFER_PAUSE_MS;
-    if (successor && can_take_over(raftd, successor) &&
-        state_check_is_healthy(raftd->state_check, successor) &&
-        nodes_has_steady_httpd(raftd->nodes, successor) &&
-        consensus_transfer(raftd->consensus, successor) == RAFT_DONE)
+    if (successor && consensus_transfer(raftd->consensus, successor) == RAFT_DONE)
         logger_warning("leadership_transferred",
                        "reason=\"httpd is down, hangs or crashes in a loop\"");
 }

@@ -234,6 +234,15 @@ static bool is_better_leader(const struct changes *changes, uint32_t a, uint32_t
     return one_stores == other_stores ? one->match > other->match : one_stores;
 }
 
+bool changes_may_succeed(const struct changes *changes, uint32_t position)
+{
+    const struct raft *raft = consensus_raft(changes->options.consensus);
+    const struct progress *progress = &raft->progress[position];
+    return raft->configuration.members[position].voter && progress->member != raft->self &&
+           progress->silence_ms < raft->timing.election_ms && !progress->has_lost_entries &&
+           peers_counters(changes->options.peers, progress->member).is_connected;
+}
+
 uint64_t changes_successor(const struct changes *changes)
 {
     const struct raft *raft = consensus_raft(changes->options.consensus);
@@ -242,11 +251,8 @@ uint64_t changes_successor(const struct changes *changes)
     uint32_t best = count;
     for (uint32_t i = 1; i <= count; i++) {
         uint32_t position = (own + i) % count;
-        const struct progress *progress = &raft->progress[position];
-        bool may = raft->configuration.members[position].voter && progress->member != raft->self &&
-                   progress->silence_ms < raft->timing.election_ms && !progress->has_lost_entries &&
-                   peers_counters(changes->options.peers, progress->member).is_connected;
-        if (may && (best == count || is_better_leader(changes, position, best)))
+        if (changes_may_succeed(changes, position) &&
+            (best == count || is_better_leader(changes, position, best)))
             best = position;
     }
     return best < count ? membership->numbers[best] : 0;

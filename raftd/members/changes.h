@@ -81,6 +81,8 @@ void changes_on_etcd_port(struct changes *changes, uint64_t number, uint16_t por
 uint16_t changes_require(struct changes *changes, const struct propose_head *head);
 /* Continues the current change, or begins the next one. Call at turn end. */
 void changes_flush(struct changes *changes);
+/* On the leader: whether the member at this position is another voter that answers. */
+bool changes_may_succeed(const struct changes *changes, uint32_t position);
 /* The best next leader: a voter that can store keys, with the newest log. If there are several, the
  * next one in the list of members, so that all of them take turns. 0: no other voter answers. */
 uint64_t changes_successor(const struct changes *changes);

@@ -95,6 +95,20 @@ static void receive_steady_sample(uint64_t from)
     buffer_free(&message);
 }
 
+START_TEST(test_leader_without_httpd_hands_over_to_a_member_with_one)
+{
+    world_start(3);
+    config.follower_mode = FOLLOWER_REDIRECT;
+    report(PROTO_STATUS_OK, 0, 4 * NODE_SAMPLE_MS);
+    ck_assert_uint_eq(core()->transfer_to, 0);
+    receive_steady_sample(3);
+    for (unsigned i = 0; i < 10 && !core()->transfer_to; i++)
+        report(PROTO_STATUS_OK, 0, STEP_MS);
+    ck_assert_uint_eq(core()->transfer_to, 3);
+    world_stop();
+}
+END_TEST
+
 /* A removal moves each later member to the position of another one. */
 START_TEST(test_steady_httpd_is_remembered_when_members_change)
 {
@@ -113,4 +127,5 @@ UNIT_MAIN("fitness", test_lone_node_has_no_others_and_probes_nothing,
           test_others_may_serve_unless_they_have_just_denied_it,
           test_lag_is_measured_against_the_others, test_other_state_is_an_ailment,
           test_leader_hands_over_if_only_its_disk_is_late,
+          test_leader_without_httpd_hands_over_to_a_member_with_one,
           test_steady_httpd_is_remembered_when_members_change)
