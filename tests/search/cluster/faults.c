@@ -18,6 +18,7 @@ struct injection {
     struct node *node, *other;
     struct process *process;
     uint64_t until_us;
+    bool is_skipped;
 };
 
 struct fault {
@@ -204,12 +205,16 @@ static void fill_disk(struct injection *injection)
 static void damage_store(struct injection *injection)
 {
     damaged_node = damaged_node ? damaged_node : injection->node;
-    if (faccessat(damaged_node->machine->disk.folder_fd, DATADIR_REPLICATED_PATH, F_OK, 0))
+    injection->is_skipped =
+        faccessat(damaged_node->machine->disk.folder_fd, DATADIR_REPLICATED_PATH, F_OK, 0);
+    if (injection->is_skipped)
         return; /* it has not joined yet, so nobody would repair it */
     int fd = openat(damaged_node->machine->disk.folder_fd, DATADIR_TREE_PATH, O_RDWR);
     uint8_t page[PAGE_BYTES];
     trace("fault", "damages n%u", damaged_node->number);
     node_excuse(damaged_node, WAS_DAMAGED);
+    /* The operator allows further repairs. */
+    (void)unlinkat(damaged_node->machine->disk.folder_fd, DATADIR_REPAIRS_PATH, 0);
     for (unsigned i = 0; i < 8; i++) {
         off_t at = (off_t)(random_scale(2, 256) * PAGE_BYTES);
         if (pread(fd, page, sizeof(page), at) != sizeof(page))
@@ -224,10 +229,12 @@ static void damage_store(struct injection *injection)
 
 static void change_members(struct injection *injection, void (*change)(struct node *))
 {
-    if (is_changing_members)
+    injection->is_skipped = true;
+    if (is_changing_members || (change == operator_remove && plan.has_members_file))
         return;
     is_changing_members = true;
     if (operator_finds_all_ready() && !is_ending) {
+        injection->is_skipped = false;
         have_members_changed = true;
         change(injection->node);
         while (!is_ending && !operator_await_all_ready(now_us + SECOND))
@@ -243,8 +250,7 @@ static void lose_volume(struct injection *injection)
 
 static void remove_member(struct injection *injection)
 {
-    if (!plan.has_members_file)
-        change_members(injection, operator_remove);
+    change_members(injection, operator_remove);
 }
 
 static void transfer_leadership(struct injection *injection)
@@ -292,7 +298,9 @@ static void *run_injection(void *context)
     trace("fault", "begins: %s at n%u (%s; n%u)", injection->fault->name, injection->node->number,
           injection->process->name, injection->other->number);
     injection->fault->run(injection);
-    trace("fault", "ends: %s at n%u", injection->fault->name, injection->node->number);
+    trace("fault", "%s: %s at n%u", injection->is_skipped ? "skipped" : "ends",
+          injection->fault->name, injection->node->number);
+    faults_count += !injection->is_skipped;
     is_active[injection->node->number][injection->fault - faults] = false;
     running_count--;
     wake(&running_count);
@@ -309,7 +317,6 @@ static struct injection *inject(const struct fault *fault, struct node *node, ui
     injection->other = &nodes[(node->number + 1 + random_below(plan.nodes - 1)) % plan.nodes];
     injection->process = &node->machine->processes[random_below(one_in(2) ? DAEMONS : HTTPD)];
     is_active[node->number][fault - faults] = true;
-    faults_count++;
     running_count++;
     task_start(NULL, run_injection, injection);
     return injection;
@@ -317,9 +324,10 @@ static struct injection *inject(const struct fault *fault, struct node *node, ui
 
 void faults_begin(const char *name, struct node *node, enum daemon daemon)
 {
-    for (const struct fault *fault = faults; fault < faults + COUNT(faults); fault++)
-        if (!strcmp(fault->name, name))
-            inject(fault, node, NEVER)->process = &node->machine->processes[daemon];
+    const struct fault *fault = faults;
+    while (strcmp(fault->name, name) != 0)
+        REQUIRE(++fault < faults + COUNT(faults), "there is no fault %s", name);
+    inject(fault, node, NEVER)->process = &node->machine->processes[daemon];
 }
 
 static struct node *choose_node(void)

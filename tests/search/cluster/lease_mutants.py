@@ -3,6 +3,8 @@
 Races that the simulator seldom reaches have unit tests instead: test_lease_races.c and test_lease_times.c.
 """
 
+LEASE_VIOLATION = "lease|lock|l/"
+
 # (name, [(file, before, after)])
 LEASE_MUTANTS = [
     ("a new leadership continues the countdowns of the one before", [

@@ -52,6 +52,20 @@ static void apply_write(const struct version *version)
     write->applied++;
 }
 
+void ledger_allow_deletion(const char *key, int count)
+{
+    static struct {
+        const char *key;
+        int count;
+    } allowed[16];
+    unsigned i = 0;
+    while (allowed[i].key && strcmp(allowed[i].key, key) != 0)
+        REQUIRE(++i < COUNT(allowed), "too many keys are deleted");
+    allowed[i].key = key;
+    allowed[i].count += count;
+    REQUIRE(allowed[i].count >= 0, "%s is deleted more often than clients have asked for", key);
+}
+
 void ledger_check_writes(void)
 {
     for (const struct write *write = writes; write < writes + writes_count; write++)
@@ -88,6 +102,8 @@ void ledger_note(uint64_t revision, unsigned ordinal, enum watch_kind kind, stru
           kind == WATCH_PUT ? version->value : "(absent)");
     if (value.length) /* the keys of etcd's locks have none */
         apply_write(version);
+    else if (kind != WATCH_PUT && version->key[0] != 'l')
+        ledger_allow_deletion(version->key, -1);
     versions_count++;
 }
 

@@ -2,7 +2,7 @@
  *
  * It replaces the search for a linearization: if each response agrees with this one order, at a revision that
  * was current between its request and itself, the history is linearizable. So a wrong response is found when
- * it arrives. The ledger trusts no node: all must report the same changes, and each must be a client's write. */
+ * it arrives. The ledger trusts no node: all must report the same changes, and each must be one that a client has asked for. */
 #pragma once
 
 #include "common/buffer.h"
@@ -28,6 +28,10 @@ struct version {
 
 struct write *write_new(unsigned keys);
 void write_refuse(struct write *write);
+
+/* A client may delete the key once more, or with -1 once less. Keys that begin with "l" need no such request,
+ * because they belong to leases and locks. */
+void ledger_allow_deletion(const char *key, int count);
 
 void ledger_note(uint64_t revision, unsigned ordinal, enum watch_kind kind, struct bytes key,
                  struct bytes value);

@@ -3,6 +3,8 @@
 #include "tests/search/cluster/story.h"
 
 #include <err.h>
+#include <errno.h>
+#include <execinfo.h>
 #include <getopt.h>
 #include <libgen.h>
 #include <signal.h>
@@ -10,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -26,8 +29,9 @@ static struct {
 static uint64_t parse_number(const char *text)
 {
     char *end;
+    errno = 0;
     uint64_t number = strtoull(text, &end, 10);
-    if (*end || *text < '0' || *text > '9')
+    if (errno || *end || *text < '0' || *text > '9')
         errx(2, "%s is not a number", text);
     return number;
 }
@@ -35,9 +39,13 @@ static uint64_t parse_number(const char *text)
 static void parse_options(int argc, char **argv)
 {
     static const struct option names[] = {
-        {"seed", required_argument, NULL, 's'}, {"seeds", required_argument, NULL, 'n'},
-        {"twice", no_argument, NULL, 't'},      {"keep-going", no_argument, NULL, 'k'},
-        {"verbose", no_argument, NULL, 'v'},    {NULL},
+        {"seed", required_argument, NULL, 's'},
+        {"seeds", required_argument, NULL, 'n'},
+        {"twice", no_argument, NULL, 't'},
+        {"keep-going", no_argument, NULL, 'k'},
+        {"verbose", no_argument, NULL, 'v'},
+        {"help", no_argument, NULL, 'h'},
+        {NULL},
     };
     int option;
     while ((option = getopt_long(argc, argv, "", names, NULL)) > 0 && option != '?') {
@@ -46,6 +54,8 @@ static void parse_options(int argc, char **argv)
         options.is_twice |= option == 't';
         options.keeps_going |= option == 'k';
         is_verbose |= option == 'v';
+        if (option == 'h')
+            exit(puts(USAGE) < 0);
     }
     if (option == '?' || optind < argc || !options.seeds)
         errx(2, USAGE);
@@ -61,20 +71,39 @@ const char *__asan_default_options(void)
     return "abort_on_error=1:print_stacktrace=1";
 }
 
-static void on_signal(int number)
+static void on_crash(int number)
 {
-    violation("%s", strsignal(number));
+    void *frames[32];
+    backtrace_symbols_fd(frames, is_verbose ? backtrace(frames, COUNT(frames)) : 0, STDOUT_FILENO);
+    violation("%s: %s", running_process() ? running_process()->name : "the simulator",
+              strsignal(number));
+}
+
+static void on_stop(int number)
+{
+    machines_exit(128 + number);
+}
+
+static void handle_signals(void)
+{
+    static char stack[1 << 16];
+    static const struct {
+        int number;
+        void (*handler)(int);
+    } signals[] = {{SIGABRT, on_crash}, {SIGBUS, on_crash},  {SIGFPE, on_crash},
+                   {SIGSEGV, on_crash}, {SIGXCPU, on_crash}, {SIGHUP, on_stop},
+                   {SIGINT, on_stop},   {SIGPIPE, on_stop},  {SIGTERM, on_stop}};
+    (void)sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof(stack)}, NULL);
+    for (unsigned i = 0; i < COUNT(signals); i++) {
+        struct sigaction action = {.sa_handler = signals[i].handler, .sa_flags = SA_ONSTACK};
+        (void)sigaction(signals[i].number, &action, NULL);
+    }
 }
 
 static _Noreturn void run_here(uint64_t seed, struct outcome *ret_outcome)
 {
-    static char stack[1 << 16];
     struct rlimit files;
-    (void)sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof(stack)}, NULL);
-    const struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_ONSTACK};
-    static const int numbers[] = {SIGABRT, SIGBUS, SIGFPE, SIGINT, SIGSEGV, SIGTERM, SIGXCPU};
-    for (unsigned i = 0; i < COUNT(numbers); i++)
-        (void)sigaction(numbers[i], &action, NULL);
+    handle_signals();
     (void)setrlimit(RLIMIT_CPU, &(struct rlimit){CPU_SECONDS_MAX, CPU_SECONDS_MAX + 1});
     if (!getrlimit(RLIMIT_NOFILE, &files))
         (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
@@ -86,7 +115,7 @@ static bool run_in_child(uint64_t seed, struct outcome *ret_outcome)
 {
     int status;
     pid_t child = fork();
-    if (!child)
+    if (!child && !prctl(PR_SET_PDEATHSIG, SIGTERM))
         run_here(seed, ret_outcome);
     if (child < 0 || waitpid(child, &status, 0) < 0)
         err(2, "cannot run a child");

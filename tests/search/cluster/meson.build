@@ -54,5 +54,5 @@ test('sim_cluster', sim_cluster, args: ['--seeds', '60'], suite: 'sim', timeout:
 test('sim_cluster_same_seed_same_run', sim_cluster, args: ['--seed', '61', '--seeds', '2', '--twice'],
   suite: ['sim', 'short_search'], timeout: 120)
 test('sim_cluster_nightly', fresh_seed, args: [sim_cluster, '--seeds', '600'], suite: ['nightly', 'models'], timeout: 3600)
-test('sim_cluster_mutants', find_program('mutants.py'), args: [meson.project_source_root(), sim_cluster],
-  suite: ['nightly', 'mutants'], timeout: 7200)
+test('sim_cluster_mutants', find_program('mutants.py'), depends: sim_cluster,
+  args: [meson.project_source_root(), meson.current_build_dir() / 'mutants'], suite: ['nightly', 'mutants'], timeout: 7200)

@@ -1,20 +1,20 @@
 #!/usr/bin/env python3
 """Builds the daemons with deliberate bugs, one at a time. The simulator must find each.
 
-usage: mutants.py SOURCE_ROOT SIMULATOR [--seeds N] [PART_OF_A_NAME...]
+usage: mutants.py SOURCE_ROOT WORK_DIR [--seeds N] [PART_OF_A_NAME...]
 
-It builds a copy of the sources beside SIMULATOR, and prints how many seeds each bug needed. A seed counts only if
-SIMULATOR, which has no bug, passes it. Exits with 1 if a bug survives, or if its text no longer exists.
+It builds a copy of the sources in WORK_DIR, and prints how many seeds each bug needed. A bug changes the whole
+run, so only a violation of the expected kind counts; others are printed.
+Exits with 1 if a bug survives, or if its text no longer exists.
 """
 
 import argparse
-import os
 import pathlib
 import re
 import subprocess
 import sys
 
-from lease_mutants import LEASE_MUTANTS
+from lease_mutants import LEASE_MUTANTS, LEASE_VIOLATION
 from reverted_fixes import REVERTED
 
 TARGET = "tests/search/cluster/conure-sim-cluster"
@@ -48,7 +48,7 @@ def apply_patch(file, before, after):
     file.write_text(text)
 
 
-def first_violation(mutated, options):
+def first_violation(mutated, expected, options):
     """Returns the seed and its violation."""
     first = 1
     while first <= options.seeds:
@@ -56,19 +56,21 @@ def first_violation(mutated, options):
         found = re.search(r"(.*)\nrepeat: .* --seed (\d+)", output)
         if not found:
             break
-        if not run(options.simulator, "--seed", found[2], check=False).returncode:
-            return found[2], found[1].split("VIOLATION")[-1].strip()
+        violation = found[1].split("VIOLATION")[-1].strip()
+        if re.search(expected, violation):
+            return found[2], violation
+        print(f"        another violation at seed {found[2]}: {violation[:160]}", flush=True)
         first = int(found[2]) + 1
     raise RuntimeError(f"survives {options.seeds} seeds")
 
 
-def is_found(name, patches, copy, options):
+def is_found(name, expected, patches, copy, options):
     try:
         copy_sources(options.root, copy)
         for file, before, after in patches:
             apply_patch(copy / file, before, after)
         run("ninja", "-C", copy / "build", TARGET)
-        seed, violation = first_violation(copy / "build" / TARGET, options)
+        seed, violation = first_violation(copy / "build" / TARGET, expected, options)
     except RuntimeError as error:
         print(f"FAILED  {name}: {error}", flush=True)
         return False
@@ -79,19 +81,20 @@ def is_found(name, patches, copy, options):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("root", type=pathlib.Path)
-    parser.add_argument("simulator", type=os.path.abspath)
+    parser.add_argument("work", type=pathlib.Path)
     parser.add_argument("names", nargs="*", default=[""])
     parser.add_argument("--seeds", type=int, default=1000)
     options = parser.parse_intermixed_args()
-    mutants = [(name, patches) for name, *_, patches in [*REVERTED, *LEASE_MUTANTS]
-               if any(part in name for part in options.names)]
+    mutants = [(name, expected, patches) for name, _, expected, patches in REVERTED]
+    mutants += [(name, LEASE_VIOLATION, patches) for name, patches in LEASE_MUTANTS]
+    mutants = [mutant for mutant in mutants if any(part in mutant[0] for part in options.names)]
     if not mutants:
         parser.error("no mutant has such a name")
-    copy = pathlib.Path(options.simulator).parent / "mutants"
+    copy = options.work.resolve()
     copy_sources(options.root, copy)
     if not (copy / "build/build.ninja").exists():
         run("meson", "setup", "-Ddebug=false", "-Doptimization=1", copy / "build", copy)
-    found = sum(is_found(name, patches, copy, options) for name, patches in mutants)
+    found = sum(is_found(*mutant, copy, options) for mutant in mutants)
     print(f"{found} of {len(mutants)} bugs found")
     sys.exit(found < len(mutants))
 

@@ -110,11 +110,16 @@ static void erase(struct client *client)
 {
     const char *key = random_key();
     bool is_etcd = one_in(2);
+    ledger_allow_deletion(key, 1);
     int result =
         is_etcd ? ask(client, "200", "POST /v3/kv/deleterange\n\n{\"key\":\"%s\"}", base64(key))
                 : ask(client, "200", "DELETE /kv/%s", key);
     if (result == 200)
         ledger_check_read(key, NULL, 0, client->sent_revision, ANY_REVISION);
+    uint64_t revision =
+        is_etcd ? etcd_revision_of(client->json) : header_revision(client, "X-Conure-Revision: ");
+    if (result == NOT_DONE || (result == 200 && ledger_at(key, revision)->revision != revision))
+        ledger_allow_deletion(key, -1);
 }
 
 /* ---- reads ---- */
@@ -158,8 +163,8 @@ static void get(struct client *client)
         if (is_stale && client->http.status == 200)
             check_revision(client, header_revision(client, "X-Conure-Applied-Index: "), true);
     } else if (one_in(4)) { /* etcd's clients take a revision from the header of any response */
-        bool is_status =
-            one_in(2); /* the other header may be older, if storaged does not respond */
+        /* The list's header may be older, if storaged does not respond. */
+        bool is_status = one_in(2);
         if (ask(client, "200", "POST /v3/%s\n\n{}",
                 is_status ? "maintenance/status" : "cluster/member/list") != 200)
             return;

@@ -139,7 +139,7 @@ static long disk_write_at(int fd, const struct iovec *parts, int parts_count, ui
     uint64_t new_bytes = MAX((uint64_t)status_of(fd).st_size, offset + bytes);
     int code = note_change(fd, new_bytes, offset, bytes, false);
     if (!code)
-        REQUIRE(pwritev(fd, parts, parts_count, (off_t)offset) == (long)bytes, "cannot write: %m");
+        REQUIRE(pwritev(fd, parts, parts_count, (off_t)offset) == (long)bytes, "/dev/shm is full");
     return code ? code : (long)bytes;
 }
 

@@ -22,6 +22,7 @@
 #endif
 
 #define STACK_BYTES (2u << 20)
+#define RUN_US_MAX (1800 * SECOND)
 
 struct task {
     struct timer timer; /* without a function */
@@ -139,7 +140,7 @@ static struct task *next_task(void)
     for (;;) {
         struct timer *timer = TAILQ_FIRST(&timers);
         struct task *task = (struct task *)timer;
-        REQUIRE(timer, "all tasks wait forever");
+        REQUIRE(timer && timer->due_us < RUN_US_MAX, "the run does not end");
         now_us = timer->due_us > now_us ? timer->due_us : now_us;
         digest_add(now_us);
         timer_set(timer, NEVER);
