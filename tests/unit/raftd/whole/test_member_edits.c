@@ -1,8 +1,10 @@
 /* MEMBER_EDIT: unstarted members, learners, and the ids of members. */
 #include "tests/unit/raftd/whole/world.h"
 
+#include "common/file.h"
 #include "raftd/members/quorum_check.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -144,6 +146,29 @@ START_TEST(test_removed_node_that_missed_the_commit_learns_of_it)
 }
 END_TEST
 
+static bool is_replicated_file_synced;
+
+/* A sync of raft/ for the hard state would do, too, but may come much later. */
+static int sync_and_note(int fd)
+{
+    is_replicated_file_synced = !faccessat(fd, "replicated", F_OK, 0);
+    return file_layer_system.sync_full(fd);
+}
+
+/* Without this file, a damaged member would stop instead of asking for a repair. */
+START_TEST(test_second_voter_is_noted_durably)
+{
+    static struct file_layer layer;
+    layer = file_layer_system;
+    layer.sync_full = sync_and_note;
+    file_layer = &layer;
+    world_start(1);
+    EXPECT_OK(call_join(OTHER));
+    ck_assert(membership_server(current(), OTHER)->voter && is_replicated_file_synced);
+    world_stop();
+}
+END_TEST
+
 /* The front ends connect, and answer with these facts, before storaged has reported its status. */
 START_TEST(test_restarted_node_knows_its_members_at_once)
 {
@@ -170,6 +195,6 @@ END_TEST
 
 UNIT_MAIN("member_edits", test_learner_waits_for_its_promotion, test_promotion_keeps_the_quorum,
           test_unstarted_members_reserve_places, test_encoding_of_traits_never_changes,
-          test_removed_node_keeps_its_member_id,
+          test_second_voter_is_noted_durably, test_removed_node_keeps_its_member_id,
           test_removed_node_that_missed_the_commit_learns_of_it,
           test_restarted_node_knows_its_members_at_once)

@@ -4,6 +4,8 @@
 #include "proto/commands/lock.h"
 #include "storaged/store/leases.h"
 
+#include <sys/wait.h>
+
 #define LEASES 120u
 #define REFUSED UINT32_MAX
 
@@ -174,4 +176,41 @@ START_TEST(test_damaged_page_changes_no_reply)
 }
 END_TEST
 
-UNIT_MAIN("damaged_pages", test_damaged_page_changes_no_reply)
+/* Returns after the turn of the event loop that has met the damage. */
+static void apply_to_damaged_store(void)
+{
+    struct buffer body = {0}, command = {0};
+    caller_open_as(&caller, PROTO_ROLE_RAFTD);
+    struct store *store = caller_store(&caller);
+    fill(store);
+    for (uint64_t page = 0; page < pager_pages(store_pager(store)); page++)
+        flip_bit(page);
+    command_encode(&command,
+                   &(struct command){.operation = COMMAND_PUT, .key = value, .key_bytes = 1});
+    apply_begin(&body, &(struct apply_head){store_applied_index(store) + 1});
+    apply_add(&body, &(struct apply_entry){.term = 1,
+                                           .kind = ENTRY_COMMAND,
+                                           .data = command.bytes,
+                                           .data_bytes = command.length});
+    ck_assert_int_eq(atexit(leave_folder), 0);
+    caller_send(&caller, PROTO_APPLY, &body);
+    loop_again(caller.harness.storaged.loop);
+    HARNESS_UNTIL(&caller.harness, store_damage(store)[0]);
+}
+
+/* The entry may be half applied, so no read or checkpoint may follow in the same turn. */
+START_TEST(test_entry_that_needs_a_damaged_page_ends_the_process_at_once)
+{
+    int status;
+    pid_t child = fork(); /* nng does not survive a fork, so only the child uses it */
+    if (!child) {
+        apply_to_damaged_store();
+        _exit(0);
+    }
+    ck_assert_int_eq(waitpid(child, &status, 0), child);
+    ck_assert_int_eq(status, W_EXITCODE(EXIT_CODE_PERMANENT, 0));
+}
+END_TEST
+
+UNIT_MAIN("damaged_pages", test_entry_that_needs_a_damaged_page_ends_the_process_at_once,
+          test_damaged_page_changes_no_reply)
