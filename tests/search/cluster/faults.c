@@ -379,7 +379,9 @@ struct node *faults_break_one_node(void)
 
 void faults_cause_disaster(void)
 {
-    struct node *survivor = &nodes[random_below(plan.has_members_file ? plan.nodes : SEEDS_COUNT)];
+    /* Only members_file tells the seeds of a further member. */
+    struct node *survivor =
+        &nodes[plan.has_members_file ? plan.nodes - 1 : random_below(SEEDS_COUNT)];
     trace("fault", "begins: disaster, except at n%u", survivor->number);
     faults_count++;
     node_cut_power(survivor);

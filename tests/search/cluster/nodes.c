@@ -20,6 +20,7 @@ static const struct {
     {"file_growth_failed", WAS_DEAD | WAS_FULL},
     {"page_damaged", WAS_DAMAGED},
     {"scrub_found_damage", WAS_DAMAGED},
+    {"seeds_wrong", WAS_REPLACED}, /* a new leader takes the old member for running at first */
     {"snapshot_too_large", WAS_FULL},
     {"start_failed", WAS_DEAD | WAS_FULL},
     {"store_replacement_failed", WAS_DEAD},
@@ -48,6 +49,10 @@ static void check_log_line(const struct process *process, const char *line)
     uint64_t term = led ? strtoull(led + strlen("role=leader term="), NULL, 10) : 0;
     latest_leader = term > latest_term ? node : latest_leader;
     latest_term = MAX(latest_term, term);
+    if (strstr(event, "disk_full ") == event || strstr(event, "disk_has_space ") == event)
+        node->reports_full = strstr(event, "disk_full ");
+    if (process->daemon == RAFTD && strstr(event, "ready ") == event)
+        node->reports_full = false;
     if (process->daemon <= RAFTD && one_in(30))
         wake(&logged_event);
 }

@@ -14,7 +14,7 @@ struct node {
     /* The newest revision that it has shown a client. Invariants 20 and 21 end with an epoch. */
     uint64_t shown_revision;
     unsigned epoch;
-    bool is_full;
+    bool is_full, reports_full; /* its disk; raftd learns of new space later */
 };
 
 extern struct node nodes[NODES_MAX];

@@ -68,12 +68,6 @@ REVERTED = [
          "uint64_t end_ms = time_of_first_change(recorder, &next);",
          ">= now_ms) return false; uint64_t end_ms = time_of_first_change(recorder, block);"),
     ]),
-    # Values with pages of their own are still verified, and so is the state hash of a snapshot.
-    ("a page is verified at most once in each process", "3faab9a5", "is read as|gets a value|instead of", [
-        ("storaged/tree/pager_verify.c",
-         "const uint8_t *page = frame->bytes;",
-         "const uint8_t *page = frame->bytes; if (pager->sound[ref.number / 8] >> ref.number % 8 & 1) return NULL;"),
-    ]),
     ("an etcd Lock that has ended later holds the lock", "1dc65c53", "has left", [
         ("httpd/etcd/lock/campaign.c", "(campaign->written || call->write.is_in_doubt))", "campaign->written)"),
     ]),

@@ -137,6 +137,7 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
                      has_token ? "\nAuthorization: Bearer " : "", has_token ? client->token : "",
                      text + line) > 0,
             "no memory");
+    const struct node *leader = latest_leader;
     uint64_t until_us = now_us + (is_patient ? PATIENCE_US : client->patience_us);
     client->patience_us = 0;
     note_sending(client);
@@ -157,8 +158,10 @@ __attribute__((format(printf, 4, 0))) static int exchange(struct client *client,
     REQUIRE(plan.redirects || http->machine == client->node->machine, "n%u redirects",
             client->node->number);
     int result = result_of(client, expected, is_etcd, stays_open || http->is_complete);
-    REQUIRE(result > 0 || client->is_admin || !must_serve(client->node, client->sent_us) ||
-                (!is_patient && now_us >= until_us),
+    /* A leader whose disk is barely too slow may hand over at any time. */
+    bool met_handover = leader != latest_leader && leader->machine->disk.sync_us > plan.sync_us;
+    REQUIRE(result > 0 || client->is_admin || met_handover ||
+                !must_serve(client->node, client->sent_us) || (!is_patient && now_us >= until_us),
             "n%u does not serve %s with a healthy quorum: %.*s: %d %s", client->node->number,
             client->name, line, text, http->status, body_of(client));
     free(text);
@@ -193,7 +196,7 @@ void client_note_revision(const struct client *client, uint64_t revision)
 {
     struct node *node = client->node;
     if (client->http.machine == node->machine && !client_sees_new_epoch(client) && !node->is_full &&
-        revision > node->shown_revision)
+        !node->reports_full && revision > node->shown_revision)
         node->shown_revision = revision;
 }
 
