@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define CHANGES_MAX 200000u
 
@@ -23,7 +24,8 @@ struct write *write_new(unsigned keys)
     for (uint64_t i = random_scale(1, plan.value_bytes); i; i--)
         buffer_append(&value, &(char){(char)('a' + (i * writes_count) % 26)}, 1);
     buffer_append(&value, "", 1);
-    writes[writes_count] = (struct write){(char *)value.bytes, keys, .expected = ANY_REVISION};
+    writes[writes_count] =
+        (struct write){(char *)value.bytes, keys, now_us, .expected = ANY_REVISION};
     return &writes[writes_count++];
 }
 
@@ -34,7 +36,7 @@ void write_refuse(struct write *write)
     write->is_refused = true;
 }
 
-static void apply_write(const struct version *version)
+static void apply_write(struct version *version)
 {
     size_t number = strtoul(version->value, NULL, 10);
     REQUIRE(number < writes_count && !strcmp(writes[number].value, version->value),
@@ -50,6 +52,7 @@ static void apply_write(const struct version *version)
             "%.12s is applied although its condition does not hold", write->value);
     write->revision = version->revision;
     write->applied++;
+    version->proposed_us = MAX(version->proposed_us, write->created_us);
 }
 
 void ledger_allow_deletion(const char *key, int count)
@@ -98,6 +101,7 @@ void ledger_note(uint64_t revision, unsigned ordinal, enum watch_kind kind, stru
     }
     REQUIRE(position < CHANGES_MAX, "too many changes");
     *version = (struct version){revision, now_us, kind, text_of(key), text_of(value)};
+    version->proposed_us = position ? version[-1].proposed_us : 0;
     trace(running_process()->name, "applies %lu: %s = %.12s", revision, version->key,
           kind == WATCH_PUT ? version->value : "(absent)");
     if (value.length) /* the keys of etcd's locks have none */

@@ -14,6 +14,7 @@
 struct write {
     char *value;
     unsigned keys;
+    uint64_t created_us;
     uint64_t expected; /* the revision that a compare-and-swap requires; 0: the key is absent */
     bool is_refused;   /* the client was told that it will never be applied */
     uint64_t revision; /* 0: it is not applied yet */
@@ -24,6 +25,7 @@ struct version {
     uint64_t revision, applied_us;
     enum watch_kind kind;
     const char *key, *value;
+    uint64_t proposed_us; /* the leader has dated it no earlier */
 };
 
 struct write *write_new(unsigned keys);

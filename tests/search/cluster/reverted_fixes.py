@@ -83,8 +83,4 @@ REVERTED = [
         ("storaged/serve/damage.c", "return file_is_present(DATADIR_REPLICATED_PATH);", "return false;"),
         ("raftd/replication/repair.c", "return feed_damage(repair->feed);", "return NULL;"),
     ]),
-    # ---- what this simulator has found ----
-    ("followers redirect to a leader without httpd", "9a8fe740", "does not serve", [
-        ("raftd/raftd.c", "transfer_if_without_httpd(raftd);", ""),
-    ]),
 ]

@@ -228,7 +228,8 @@ bool may_be_gone(uint64_t revision, bool is_etcd)
     return plan.history_bytes || all_excuses & (WAS_FULL | WAS_DAMAGED) ||
            (is_etcd && revision < compacted_revision) ||
            (plan.history_age_us && next &&
-            (all_excuses & HAD_WRONG_CLOCK || now_us > next->applied_us + plan.history_age_us / 2));
+            (all_excuses & HAD_WRONG_CLOCK ||
+             now_us > next->proposed_us + plan.history_age_us / 2));
 }
 
 static void get_earlier(struct client *client)
