@@ -130,10 +130,12 @@ static void process_end(struct process *process, int exit_code)
     network_forget(process->machine, process);
     descriptors_forget(process);
     disk_forget(process);
-    for (struct mapping *mapping; (mapping = LIST_FIRST(&process->mappings)); free(mapping)) {
-        (void)munmap(mapping->address, mapping->bytes);
-        LIST_REMOVE(mapping, link);
+    for (struct mapping *each = LIST_FIRST(&process->mappings), *next; each; each = next) {
+        next = LIST_NEXT(each, link);
+        (void)munmap(each->address, each->bytes);
+        free(each);
     }
+    LIST_INIT(&process->mappings);
     wake(process->machine);
 }
 
