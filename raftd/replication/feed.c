@@ -2,6 +2,7 @@
 
 #include "common/buffer.h"
 #include "common/datadir.h"
+#include "common/file.h"
 #include "common/limits.h"
 #include "common/logger.h"
 #include "proto/convert/convert.h"
@@ -118,6 +119,15 @@ static void feed_note(struct feed *feed, uint64_t applied_index, uint64_t durabl
                        loop_now_ms(feed->options.loop) + DURABLE_POLL_MS, feed_ask, feed);
 }
 
+/* A store whose newest checkpoint is damaged opens the one before, and the log may begin after that. */
+static bool needs_entries_before_log(const struct feed *feed, uint64_t applied_index)
+{
+    const struct log *log = consensus_log(feed->options.consensus);
+    return log && applied_index + 1 < log_first_index(log) &&
+           !consensus_hard_state(feed->options.consensus)->install.is_pending &&
+           file_is_present(DATADIR_REPLICATED_PATH);
+}
+
 /* Returns false if storaged must not receive entries now. */
 static bool feed_begin(struct feed *feed, const struct store_status *status)
 {
@@ -127,6 +137,10 @@ static bool feed_begin(struct feed *feed, const struct store_status *status)
     /* The stand-in for an unusable store has no entries, but does not contradict the log. */
     const struct hard_state *state = consensus_hard_state(feed->options.consensus);
     feed->is_unusable = status->health == PROTO_STATUS_DAMAGED && !status->applied_index;
+    if (!feed->is_unusable && needs_entries_before_log(feed, status->applied_index)) {
+        feed->is_unusable = true;
+        strcpy(feed->damage.text, DATADIR_TREE_PATH " is older than the first entry of the log");
+    }
     int code = consensus_on_store_status(
         feed->options.consensus, feed->is_unusable ? state->compacted_index : status->applied_index,
         feed->is_unusable ? state->compacted_term : status->applied_term, &next, &error);

@@ -228,6 +228,21 @@ class Log(Three):
         self.third.kill()
         self.leader.put("needs", "the repaired node")
 
+    def test_store_that_is_older_than_the_log(self):
+        """The first repair lets the log begin later. A store also goes back if its last checkpoint is damaged."""
+        node = self.follower
+        node.stop()
+        older = files.store_of(node).read_bytes()
+        self.damage_log(node)
+        self.leader.put("later", "value")
+        node.spawn()
+        self.wait_until_repaired(node)
+        node.stop()
+        files.store_of(node).write_bytes(older)
+        node.spawn()
+        self.wait_until_repaired(node, 2)
+        self.assertIn("is older than the first entry of the log", node.output())
+
     def test_scrub_finds_it(self):
         self.damage_log(self.leader)
         self.assertIn("damaged: raft/", scrub(self.leader))
