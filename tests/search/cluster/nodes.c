@@ -70,11 +70,13 @@ static void check_exit(const struct node *node, const struct process *process)
 static void *supervise(void *context)
 {
     struct process *process = context;
-    const struct node *node = &nodes[process->machine->number];
+    struct node *node = &nodes[process->machine->number];
     for (uint64_t backoff_ms = LAUNCH_BACKOFF_MS_MIN;;) {
         do
             pause_us(backoff_ms * MS - random_below(backoff_ms * MS / 4));
         while (node->stops || node->power_cuts);
+        if (process->daemon == STORAGED && node->excuses & WAS_DAMAGED)
+            node_begin_epoch(node); /* it may open the checkpoint before the last one */
         uint64_t started_us = now_us;
         process_start(process);
         while (process->is_running) {

@@ -98,6 +98,7 @@ void operator_check_final_state(uint64_t until_us)
     for (; !have_same_index(client); pause_us(RETRY_US))
         REQUIRE(now_us < until_us, "the nodes do not reach the same index");
     for (client->pinned = nodes; client->pinned < nodes + plan.nodes; client->pinned++)
-        REQUIRE(keys_list(client, true, 0), "n%u cannot list its keys", client->pinned->number);
+        for (; !keys_list(client, true, 0); pause_us(RETRY_US)) /* it may find damage only now */
+            REQUIRE(now_us < until_us, "n%u cannot list its keys", client->pinned->number);
     ledger_check_writes();
 }
