@@ -50,7 +50,9 @@ sim_cluster = executable('conure-sim-cluster', 'drills.c', 'faults.c', 'ledger.c
   'clients/tokens.c', 'clients/watches.c', link_with: machine_lib, link_depends: modules, dependencies: [common_dep, cjson],
   export_dynamic: true, kwargs: simulated)
 
-test('sim_cluster', sim_cluster, args: ['--seeds', '60'], suite: 'sim', timeout: 600, priority: 30)
+foreach first : ['1', '31']
+  test('sim_cluster_from_' + first, sim_cluster, args: ['--seed', first, '--seeds', '30'], suite: 'sim', timeout: 300, priority: 30)
+endforeach
 test('sim_cluster_same_seed_same_run', sim_cluster, args: ['--seed', '61', '--seeds', '2', '--twice'],
   suite: ['sim', 'short_search'], timeout: 120)
 test('sim_cluster_nightly', fresh_seed, args: [sim_cluster, '--seeds', '600'], suite: ['nightly', 'models'], timeout: 3600)

@@ -507,7 +507,7 @@ END_TEST
 START_TEST(test_log_does_not_take_a_failed_spare_for_a_full_disk)
 {
     enter_folder();
-    ck_assert_int_eq(setenv("CONURE_FAULT", "log.create:1=EIO", 1), 0);
+    ck_assert_int_eq(setenv("CONURE_FAULT", "log.create:1+=EIO", 1), 0);
     failure_wanted = -EIO;
     ck_assert_int_eq(open_log(0, 0), 0);
     uint64_t until_ms = clock_monotonic_ms() + TIMING_PATIENCE_MS;
