@@ -57,6 +57,7 @@ void changes_end(struct changes *changes, uint16_t status, const char *format, .
     (void)vsnprintf(reason, sizeof(reason), format, arguments);
     va_end(arguments);
     loop_timer_cancel(changes->options.loop, &changes->deadline);
+    peers_invite_free(changes->options.peers); /* only a leader may invite (founding.h) */
     changes->stage = STAGE_IDLE;
     if (changes->has_caller)
         changes_answer(changes, &changes->route, status, reason);

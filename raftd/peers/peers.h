@@ -191,6 +191,8 @@ void peers_flush(struct peers *peers);
 typedef void peers_invited_fn(void *context, const struct invited *invited);
 int peers_invite(struct peers *peers, const char *address, const struct invite *invite,
                  uint64_t deadline_ms, peers_invited_fn *fn, void *context);
+/* Ends the invitation, if there is one, without a call of its `fn`. */
+void peers_invite_free(struct peers *peers);
 
 struct peers_counters {
     bool is_connected; /* both connections to the member are open */

@@ -95,8 +95,6 @@ struct invitation {
     void *context;
 };
 
-void peers_invite_free(struct peers *peers);
-
 /* ---- encryption (keys.c) ---- */
 
 /* Notices from now on when the keys change. */

@@ -127,6 +127,7 @@ class Restore(Case):
         self.assertTrue(code == 0 and a.name in members and b.name in members, members)
 
         stop_all([b, c])
+        a.wait_until("it does not lead, so it invites nobody", lambda: not a.is_leader())
         c.settings["seeds"] = None
         c.start()
         self.expect_yield_to(c, b, "still_a_member")

@@ -96,9 +96,15 @@ REPLACE(int, peers_invite, struct peers *peers, const char *address, const struc
     memcpy(invited.node_id, invite->node_id, sizeof(invited.node_id));
     snprintf(invited.http_url, sizeof(invited.http_url), "http://h%0*d:1", (int)members.url_bytes,
              0);
-    on_invited = fn;
+    on_invited = members.ignores_invitations ? NULL : fn;
     inviter = context;
+    members.is_inviting = members.ignores_invitations;
     return 0;
+}
+
+REPLACE(void, peers_invite_free, struct peers *peers)
+{
+    members.is_inviting = false;
 }
 
 REPLACE(int, peers_call, struct peers *peers, uint64_t number, uint16_t type,

@@ -173,8 +173,22 @@ START_TEST(test_quorum_check_refuses_a_replacement)
 }
 END_TEST
 
-UNIT_MAIN("member_limits", test_health_of_more_members_than_fit_at_once,
-          test_time_of_a_claim_by_another_cluster, test_number_of_members,
-          test_size_of_the_configuration, test_lag_of_a_learner_and_time_of_a_join,
-          test_time_of_a_change, test_remembered_hashes, test_quorum_check_postpones_a_promotion,
-          test_quorum_check_refuses_a_replacement)
+/* A restored node would take it for the sign of a working cluster, and stop serving. */
+START_TEST(test_invitation_ends_with_the_leadership)
+{
+    world_start(3);
+    members.ignores_invitations = true;
+    ck_assert_uint_eq(status_of(call_join(4)), PENDING);
+    ck_assert(members.is_inviting);
+    members_lead(core()->hard_state.term + 1);
+    world_settle();
+    ck_assert(!members.is_inviting);
+    world_stop();
+}
+END_TEST
+
+UNIT_MAIN("member_limits", test_invitation_ends_with_the_leadership,
+          test_health_of_more_members_than_fit_at_once, test_time_of_a_claim_by_another_cluster,
+          test_number_of_members, test_size_of_the_configuration,
+          test_lag_of_a_learner_and_time_of_a_join, test_time_of_a_change, test_remembered_hashes,
+          test_quorum_check_postpones_a_promotion, test_quorum_check_refuses_a_replacement)

@@ -91,6 +91,8 @@ extern struct members {
     bool is_full;          /* there is no space for a call to them */
     uint16_t version;
     size_t url_bytes; /* of invited nodes */
+    bool is_inviting; /* an invitation has been neither answered nor ended */
+    bool ignores_invitations;
     unsigned appends; /* with entries */
     size_t batch_records_max, batch_bytes_max;
     unsigned forwards;
