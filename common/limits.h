@@ -23,6 +23,11 @@
 #define LIMIT_VALUE_BYTES_DEFAULT (1u << 20)
 #define LIMIT_ETCD_VALUE_BYTES_DEFAULT (1536u << 10)
 
+/* The upper limit of `quota`, because conure.db cannot be larger. */
+#define LIMIT_QUOTA_BYTES_CAP (1ull << 40)
+/* From this part of the quota on, the log and the doctor warn. */
+#define LIMIT_QUOTA_WARNING_PERCENT 80u
+
 /* The default of `history`, and the upper limits of `history` and `history_max_age`. */
 #define LIMIT_HISTORY_BYTES_DEFAULT (64u << 20)
 #define LIMIT_HISTORY_BYTES_CAP (64ull << 30)

@@ -1,5 +1,6 @@
 #include "common/text.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -328,4 +329,16 @@ void json_append_bytes(struct buffer *into, const char *name, const void *bytes,
 {
     struct json_bytes member = json_bytes_begin(into, name, bytes, length);
     (void)json_bytes_more(&member, into, length);
+}
+
+struct size_text size_text(double bytes, bool with_sign)
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+    struct size_text size;
+    unsigned unit = 0;
+    for (; fabs(bytes) >= 1000 && unit < 4; unit++)
+        bytes /= 1024;
+    (void)snprintf(size.text, sizeof(size.text), "%s%.*f %s", with_sign && bytes > 0 ? "+" : "",
+                   unit > 0, bytes, units[unit]);
+    return size;
 }

@@ -66,3 +66,9 @@ struct json_bytes json_bytes_begin(struct buffer *into, const char *name, const 
 /* Encodes about `bytes_max` further bytes, at least one. The result has up to six times as many
  * bytes. */
 bool json_bytes_more(struct json_bytes *member, struct buffer *into, size_t bytes_max);
+
+/* For example "54.7 KiB". With `with_sign`, a positive size begins with "+". */
+struct size_text {
+    char text[32];
+};
+struct size_text size_text(double bytes, bool with_sign);

@@ -21,6 +21,7 @@ proto_sources = files(
   'raft/members.c',
   'raft/peer.c',
   'raft/propose.c',
+  'raft/quota.c',
   'raft/renewal.c',
   'raft/snapshot.c',
   'reads/backup.c',

@@ -72,7 +72,7 @@ const char *proto_status_name(unsigned status)
         "ok",          "not_found",   "condition_failed", "too_large", "busy",     "not_leader",
         "unavailable", "unknown",     "bad_request",      "damaged",   "again",    "timeout",
         "gap",         "not_greeted", "stale_epoch",      "no_space",  "refused",  "unreachable",
-        "no_lease",    "key_reused",  "leases_full",      "forbidden", "no_token",
+        "no_lease",    "key_reused",  "leases_full",      "forbidden", "no_token", "over_quota",
     };
     return status < sizeof(names) / sizeof(*names) ? names[status] : "invalid";
 }

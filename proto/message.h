@@ -70,7 +70,8 @@ enum proto_status {
     PROTO_STATUS_KEY_REUSED = 19,  /* the idempotency key belongs to another command (once.h) */
     PROTO_STATUS_LEASES_FULL = 20, /* there are LIMIT_LEASES_MAX leases; nothing was changed */
     PROTO_STATUS_FORBIDDEN = 21,   /* the client's token lacks a right; nothing was changed */
-    PROTO_STATUS_NO_TOKEN = 22, /* the client's token was deleted, or it has none but needs one */
+    PROTO_STATUS_NO_TOKEN = 22,   /* the client's token was deleted, or it has none but needs one */
+    PROTO_STATUS_OVER_QUOTA = 23, /* the store may not grow (raft/quota.h); nothing was changed */
 };
-#define PROTO_STATUS_MAX PROTO_STATUS_NO_TOKEN
+#define PROTO_STATUS_MAX PROTO_STATUS_OVER_QUOTA
 const char *proto_status_name(unsigned status);

@@ -20,11 +20,14 @@ static int raftd_on_propose(struct raftd *raftd, struct request *request)
     size_t body_bytes = request->body.left;
     struct propose_head head;
     struct message_list list;
-    if (propose_decode_any(request->type, &request->body, &head, &list) || list.left == 0)
+    struct wire_reader body = request->body;
+    if (propose_decode_any(request->type, &body, &head, &list) || list.left == 0)
         return -EPROTO;
+    if (quota_checks_take(raftd->quota_checks, request))
+        return 0;
     if (!leases_admit(raftd->leases, list))
         return REQUEST_RETRY;
-    writes_propose(&raftd->writes, &request->route, &head, list, body_bytes);
+    writes_propose(&raftd->writes, &request->route, &head, list, body_bytes, request->verdicts);
     replicate_on_appended(raftd->replicate, body_bytes);
     return 0;
 }
@@ -250,7 +253,8 @@ static void raftd_at_turn_end(void *context)
     raftd_flush(raftd);
     node_state_flush(&raftd->node_state, raftd->server, node_state_of(raftd));
     if (raftd->writes.is_draining && proposals_is_empty(raftd->proposals) &&
-        router_is_idle(raftd->router) && !consensus_raft(raftd->consensus)->transfer_to)
+        router_is_idle(raftd->router) && quota_checks_are_idle(raftd->quota_checks) &&
+        !consensus_raft(raftd->consensus)->transfer_to)
         loop_stop(raftd->loop, EXIT_CODE_OK);
 }
 

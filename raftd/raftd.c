@@ -161,6 +161,8 @@ static void open_requests(struct raftd *raftd)
     raftd->leases = leases_new(&leases);
     raftd->lease_barrier = lease_barrier_new(&barrier);
     raftd->router = router_new(&router);
+    raftd->quota_checks = quota_checks_new(&(struct quota_checks_options){
+        raftd->loop, &raftd->writes, router_on_checked, raftd->router});
 }
 
 int raftd_open(struct raftd *raftd, struct error *error)
@@ -282,6 +284,7 @@ static uint32_t key_budget_of(const struct raftd *raftd, uint16_t health)
 void raftd_flush(struct raftd *raftd)
 {
     router_flush(raftd->router);
+    quota_checks_flush(raftd->quota_checks);
     uint16_t health = feed_health(raftd->feed);
     if (health == PROTO_STATUS_NO_SPACE)
         give_back_space(raftd);
@@ -350,6 +353,7 @@ void raftd_close(struct raftd *raftd)
     consensus_close(raftd->consensus);
     proposals_free(raftd->proposals);
     reads_free(raftd->reads);
+    quota_checks_free(raftd->quota_checks);
     router_free(raftd->router);
     lease_barrier_free(raftd->lease_barrier);
     leases_free(raftd->leases);

@@ -18,6 +18,7 @@
  *   catch_up       whether this node is ready                   (catch_up.h)
  *   fitness        whether it and the others can serve now      (fitness.h)
  *   writes, reads, leases   serve the requests for the leader   (requests/)
+ *   quota_checks   lets storaged judge commands at the quota    (quota_checks.h)
  *   lease_barrier  keeps leases alive while renewals wait       (lease_barrier.h)
  *   router         holds, forwards and retries requests         (router.h)
  *   nodes          how all nodes are doing                      (nodes.h)
@@ -53,6 +54,7 @@
 #include "raftd/replication/snapshot_out.h"
 #include "raftd/requests/lease_barrier.h"
 #include "raftd/requests/leases.h"
+#include "raftd/requests/quota_checks.h"
 #include "raftd/requests/reads.h"
 #include "raftd/requests/router.h"
 #include "raftd/scrub.h"
@@ -77,6 +79,7 @@ struct raftd {
     struct proposals *proposals;
     struct reads *reads;
     struct writes writes;
+    struct quota_checks *quota_checks;
     struct router *router;
     struct request_queue returned; /* by reads and leases, to the router */
     struct leases *leases;

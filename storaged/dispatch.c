@@ -8,6 +8,7 @@
 #include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
+#include "proto/raft/quota.h"
 #include "storaged/store/shown_hash.h"
 
 #include <errno.h>
@@ -192,6 +193,7 @@ static void storaged_send_status(struct storaged *storaged, const struct bus_rou
     else
         strcpy(status.archive.reason, "backup_dir is not set");
     status.history = store_history_status(storaged->store);
+    status.quota = quota_status_of(&storaged->quota);
     if (wanted.wants_metrics)
         process_describe(DATADIR_STORE_PATH, &status.process);
     store_status_encode(&storaged->reply, &status);
@@ -240,6 +242,7 @@ void storaged_on_install_ended(void *context, bool is_installed)
             loop_stop(storaged->loop, EXIT_CODE_FAILURE); /* the next start reports the reason */
         catch_up_on_installed(&storaged->catch_up);
         expiry_reset(storaged->expiry);
+        quota_start(&storaged->quota, storaged->quota.bytes);
         token_calls_on_installed(storaged->token_calls);
     }
     /* Not at the end of the turn, because new entries may follow in this one. */
@@ -255,6 +258,11 @@ void storaged_on_install_ended(void *context, bool is_installed)
 static int storaged_on_scrub_step(struct storaged *storaged, struct bus_request *request)
 {
     return scrub_steps_on_request(&storaged->scrub_steps, request);
+}
+
+static int storaged_on_quota_check(struct storaged *storaged, struct bus_request *request)
+{
+    return quota_on_check(&storaged->quota, request);
 }
 
 /* ---- the table of handlers ---- */
@@ -315,6 +323,7 @@ static storaged_handler *const handlers[PROTO_NUMBERS_END] = {
     [PROTO_EXPORT] = pass_to_exports_on_request,
     [PROTO_EXPORT_CLOSE] = pass_to_exports_on_close,
     [PROTO_SCRUB_STEP] = storaged_on_scrub_step,
+    [PROTO_QUOTA_CHECK] = storaged_on_quota_check,
 };
 
 bool storaged_handles(uint16_t type)
@@ -443,6 +452,10 @@ static void storaged_at_turn_end(void *context)
     if (damage_is_new(&storaged->damage, storaged->store) && storaged->server)
         (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_STORE_DAMAGED,
                               store_damaged_message(&storaged->damage.found));
+    if (quota_update(&storaged->quota, catch_up_is_pending(&storaged->catch_up)) &&
+        storaged->server)
+        (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_QUOTA_STATE,
+                              quota_state_message(storaged->quota.needs_checks));
     if (storaged->has_deferred_fronts && !must_defer_fronts(storaged)) {
         storaged->has_deferred_fronts = false;
         bus_server_greet_deferred(storaged->server);

@@ -15,6 +15,7 @@
 #include "storaged/serve/exports.h"
 #include "storaged/serve/install.h"
 #include "storaged/serve/lock_waits.h"
+#include "storaged/serve/quota.h"
 #include "storaged/serve/reads.h"
 #include "storaged/serve/scans.h"
 #include "storaged/serve/scrub_steps.h"
@@ -48,6 +49,7 @@ struct storaged {
     struct lock_waits *lock_waits;
     struct token_calls *token_calls;
     struct scrub_steps scrub_steps;
+    struct quota quota;
     struct archive_options archive_options;
     struct archive *archive; /* NULL: backup_dir is not set, or the store is unusable */
     struct damage damage;

@@ -240,6 +240,7 @@ static int start(struct storaged *storaged, const struct config *config, struct 
     if (code)
         return error_set_errno(error, code, "cannot start the worker threads");
     catch_up_open(&storaged->catch_up, storaged->store);
+    quota_start(&storaged->quota, config->quota_bytes);
     code = start_archive(storaged, config);
     return code ? error_set_errno(error, code, "cannot start the thread of the backup")
                 : storaged_listen(storaged, error);

@@ -33,6 +33,10 @@ int storaged_create_parts(struct storaged *storaged,
     storaged->exports = exports_new(storaged->loop, storaged->store);
     storaged->scrub_steps =
         (struct scrub_steps){.worker = storaged->worker, .store = storaged->store};
+    storaged->quota = (struct quota){.loop = storaged->loop,
+                                     .store = storaged->store,
+                                     .steps = storaged->steps,
+                                     .wait_queue = storaged->wait_queue};
     storaged->install =
         install_new(&(struct install_options){.loop = storaged->loop,
                                               .worker = storaged->worker,
@@ -60,6 +64,7 @@ void storaged_free_parts(struct storaged *storaged)
     old_changes_free(storaged->old_changes);
     evaluations_free(storaged->evaluations);
     reads_free(storaged->reads);
+    quota_stop(&storaged->quota);
     steps_free(storaged->steps);
     fetcher_free(storaged->fetcher);
     store_close(storaged->store);

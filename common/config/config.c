@@ -85,6 +85,8 @@ const struct config_key config_keys[] = {
      "maximum key size"},
     {"value_bytes_max", SCOPE_FRONTS, KIND_SIZE, AT(value_bytes_max), NULL, 1,
      LIMIT_VALUE_BYTES_CAP, "maximum value size (default: 1MiB, with etcd_addr 1536KiB)"},
+    {"quota", SCOPE_STORAGED, KIND_SIZE, AT(quota_bytes), "0", 0, LIMIT_QUOTA_BYTES_CAP,
+     "size of all keys and values at which growth is refused; 0: unlimited"},
     {"history", SCOPE_STORAGED, KIND_SIZE, AT(history_bytes_max), NULL, 0, LIMIT_HISTORY_BYTES_CAP,
      "space for old revisions; 0 keeps none (default: 64MiB, with etcd_addr up to 2GiB "
      "until compacted)"},

@@ -56,6 +56,7 @@ struct config {
     uint64_t heartbeat_interval_ms;
     uint64_t key_bytes_max;
     uint64_t value_bytes_max;
+    uint64_t quota_bytes; /* 0: none */
     uint64_t history_bytes_max;
     uint64_t history_age_ms_max;           /* 0: unlimited */
     char backup_dir[LIMIT_PATH_BYTES_MAX]; /* empty: no continuous backup */

@@ -105,6 +105,31 @@ groups:
           section: If the disk is full
           runbook: deploy/docs/troubleshooting.md#disk-full
 
+      - alert: ConureQuotaAlmostReached
+        expr: conure_store_quota_used_bytes / conure_store_quota_bytes >= 0.8 < 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota'
+          section: If the quota is reached
+          runbook: deploy/docs/quota.md#when-the-quota-is-reached
+
+      - alert: ConureQuotaReached
+        expr: conure_store_quota_used_bytes >= conure_store_quota_bytes
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has reached its quota, so new keys are refused'
+          section: If the quota is reached
+          runbook: deploy/docs/quota.md#when-the-quota-is-reached
+
+      - alert: ConureQuotaDiffers
+        expr: max by (job) (conure_store_quota_bytes) != min by (job) (conure_store_quota_bytes)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the nodes of {{ $labels.job }} have different quotas, so a failover changes the limit'
+          section: If the quota is reached
+          runbook: deploy/docs/quota.md#set-a-quota
+
       - alert: ConureHistoryDropped
         expr: increase(conure_store_history_dropped_bytes_total[10m]) > 0
         labels: {severity: warning}

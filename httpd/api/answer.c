@@ -41,6 +41,9 @@ static const struct {
      OVERRUN_READ_TIME},
     {PROTO_STATUS_NO_SPACE, HTTP_SERVICE_UNAVAILABLE,
      "the disk is full; nothing was changed. Reads still work", OVERRUN_DISK_SPACE},
+    {PROTO_STATUS_OVER_QUOTA, HTTP_INSUFFICIENT_STORAGE,
+     "the store has reached its quota; nothing was changed. Delete keys, or raise the quota",
+     OVERRUN_QUOTA},
 };
 
 _Static_assert(LIMIT_LEASES_MAX == 10000000, "the text names the limit");

@@ -97,14 +97,17 @@ static void on_status(struct request *request, const struct node_status *node)
         return;
     }
     call->response.alarms = call->alarms;
-    add_alarm(call, node->store.health == PROTO_STATUS_NO_SPACE || count_refusals(),
+    bool is_at_quota = quota_is_reached(&node->store.quota);
+    add_alarm(call, node->store.health == PROTO_STATUS_NO_SPACE || is_at_quota || count_refusals(),
               ETCD_ALARM_NOSPACE);
     bool is_full = call->response.alarms_count;
     add_alarm(call, node->store.health == PROTO_STATUS_DAMAGED, ETCD_ALARM_CORRUPT);
-    if (message->action == ETCD_ALARM_DEACTIVATE && is_full)
-        try_write(call);
-    else
+    if (message->action != ETCD_ALARM_DEACTIVATE || !is_full)
         answer(call);
+    else if (is_at_quota)
+        call_fail_status(&call->call, PROTO_STATUS_OVER_QUOTA);
+    else
+        try_write(call);
 }
 
 static void free_call(struct call *base)

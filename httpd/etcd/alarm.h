@@ -3,6 +3,7 @@
  * | alarm   | is on                                                                                |
  * |---------|--------------------------------------------------------------------------------------|
  * | NOSPACE | while the disk is full, and after a client of etcd was refused, until it is disarmed |
+ * | NOSPACE | while the quota is reached                                                           |
  * | CORRUPT | while the store is damaged                                                           |
  *
  * With etcd, a full store refuses writes until the alarm is disarmed. Here it accepts them as soon as it

@@ -23,6 +23,8 @@ static const char *member_label(const char *name, uint64_t id, char into[LABEL_B
 static uint64_t quota_bytes(const struct node_status *node)
 {
     uint64_t space = node->store.process.disk_free_bytes;
+    if (node->store.quota.bytes)
+        return node->store.quota.bytes;
     return node->store.file_bytes +
            (space > LIMIT_DISK_RESERVE_BYTES ? space - LIMIT_DISK_RESERVE_BYTES : 0);
 }
@@ -51,8 +53,9 @@ static void put_numbers(struct buffer *into, const struct node_status *node,
          raft->applied_index},
         {"etcd_server_proposals_failed_total", "counter",
          "Writes that found no leader or timed out.", true, etcdd->failed_writes},
-        {"etcd_server_quota_backend_bytes", "gauge", "Size of conure.db that would fill the disk.",
-         node->storaged_up, quota_bytes(node)},
+        {"etcd_server_quota_backend_bytes", "gauge",
+         "The quota, or else the size of conure.db that would fill the disk.", node->storaged_up,
+         quota_bytes(node)},
         {"etcd_mvcc_db_total_size_in_bytes", "gauge", "Size of conure.db.", node->storaged_up,
          node->store.file_bytes},
         {"etcd_debugging_mvcc_keys_total", "gauge", "Number of keys.", node->storaged_up,

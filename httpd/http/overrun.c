@@ -36,6 +36,7 @@ static const struct {
     [OVERRUN_BACKUPS] = {"backups", "too many backups are being downloaded"},
     [OVERRUN_BACKLOG] = {"backlog", "raftd or storaged has too much work in progress"},
     [OVERRUN_DISK_SPACE] = {"disk_space", "the disk is full"},
+    [OVERRUN_QUOTA] = {"quota", "the keys and values have reached the quota"},
     [OVERRUN_READ_TIME] = {"read_time", "the read has timed out"},
     [OVERRUN_WRITE_TIME] = {"write_time", "the write has timed out"},
 };

@@ -105,6 +105,13 @@ static const struct figure store_figures[] = {
      AT(store_status, history_bytes)},
     {"conure_store_oldest_revision", "Oldest revision that can still be read.",
      AT(store_status, oldest_revision)},
+    {"conure_store_quota_bytes", "The setting quota; 0: there is none.",
+     AT(store_status, quota.bytes)},
+};
+
+static const struct figure quota_figures[] = {
+    {"conure_store_quota_used_bytes", "Size of all current keys and values.",
+     AT(quota_status, used_bytes)},
 };
 
 static const struct figure history_figures[] = {
@@ -474,6 +481,8 @@ char *exposition_render(const struct front *front, const struct node_status *nod
     }
     if (node->storaged_up && front->config->etcd_address.port)
         put_figures(&text, &node->store.history, history_figures, COUNT(history_figures));
+    if (node->store.quota.is_counted)
+        put_figures(&text, &node->store.quota, quota_figures, COUNT(quota_figures));
     if (node->storaged_up && front->config->backup_dir[0])
         put_figures(&text, &node->store.archive, archive_figures, COUNT(archive_figures));
     put_clients(&text, &totals);

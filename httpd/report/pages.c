@@ -84,6 +84,10 @@ static void status_add_store(cJSON *object, const struct store_status *store, bo
     json_add_number(object, "file_bytes", store->file_bytes);
     json_add_number(object, "history_bytes", store->history_bytes);
     json_add_number(object, "oldest_revision", store->oldest_revision);
+    if (store->quota.bytes)
+        json_add_number(object, "quota_bytes", store->quota.bytes);
+    if (store->quota.is_counted)
+        json_add_number(object, "quota_used_bytes", store->quota.used_bytes);
     if (shows_hash)
         cJSON_AddStringToObject(object, "state_hash", hash);
 }

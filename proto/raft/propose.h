@@ -30,6 +30,7 @@ struct propose_record {
     const uint8_t *command; /* command.h */
     size_t command_bytes;
 };
+extern const struct format propose_record_format;
 RECORDS_FORMAT(propose, propose_record)
 /* Adds an encoded command to a PROPOSE, and frees its buffer. */
 void propose_take(struct buffer *into, struct buffer *command, bool may_use_reserve);
@@ -55,6 +56,10 @@ struct result_record {
     size_t result_bytes;
 };
 LIST_FORMAT(result, result_head, result_record)
+/* RESULT is frozen, and has no status OVER_QUOTA. That is sent as NO_SPACE with a result, which release
+ * 0.5 ignores. These two convert any status without a result of storaged in both directions. */
+void result_add_refusal(struct buffer *into, uint16_t status);
+uint16_t result_refusal(const struct result_record *record);
 
 struct read_index_reply {
     uint16_t status; /* OK, NOT_LEADER, UNAVAILABLE, BUSY */

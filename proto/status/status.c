@@ -28,7 +28,9 @@ const struct format store_status_format = {
             MEMBER(store_status, archive.time_ms), MEMBER(store_status, archive.reason),
             MEMBER(store_status, history.compacted_revision),
             MEMBER(store_status, history.limit_bytes), MEMBER(store_status, history.dropped_bytes),
-            PROCESS(store_status))};
+            PROCESS(store_status), SINCE(9), MEMBER(store_status, free_bytes),
+            MEMBER(store_status, quota.bytes), MEMBER(store_status, quota.used_bytes),
+            MEMBER(store_status, quota.is_counted), MEMBER(store_status, quota.needs_checks))};
 
 /* ---- raftd ---- */
 

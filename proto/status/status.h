@@ -137,6 +137,19 @@ struct history_status {
     uint64_t dropped_bytes;      /* since this start */
 };
 
+/* Zeros without a quota. */
+struct quota_status {
+    uint64_t bytes;
+    uint64_t used_bytes; /* by all keys and values; a lower bound until they are counted */
+    bool is_counted;
+    bool needs_checks; /* proto/raft/quota.h */
+};
+
+static inline bool quota_is_reached(const struct quota_status *quota)
+{
+    return quota->bytes && quota->used_bytes >= quota->bytes;
+}
+
 #define ARCHIVE_REASON_BYTES_MAX 512u
 
 /* The continuous backup. */
@@ -156,6 +169,7 @@ struct store_status {
     uint64_t durable_index;
     uint64_t keys;
     uint64_t file_bytes;
+    uint64_t free_bytes;  /* within the file */
     uint64_t dirty_bytes; /* not yet written by a checkpoint */
     uint64_t checkpoints; /* since this start */
     uint64_t history_bytes;
@@ -163,6 +177,7 @@ struct store_status {
     uint8_t state_hash[16];   /* as clients see it (storaged/store/shown_hash.h) */
     struct archive_status archive;
     struct history_status history;
+    struct quota_status quota;
     struct process process;
 };
 MESSAGE_FORMAT(store_status, store_status)

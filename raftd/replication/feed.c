@@ -8,6 +8,7 @@
 #include "proto/convert/convert.h"
 #include "proto/message.h"
 #include "proto/raft/apply.h"
+#include "proto/raft/quota.h"
 #include "proto/raft/snapshot.h"
 #include "proto/status/status.h"
 
@@ -53,6 +54,7 @@ struct feed {
     uint16_t store_health;                 /* a PROTO_STATUS, as reported last */
     struct store_damaged damage;
     bool is_unusable, is_held;
+    bool needs_quota_checks;
     struct feed_call calls[FEED_CALLS_MAX];
     unsigned calls_count;
     struct hello storaged; /* its last greeting; zeros: there was none */
@@ -85,10 +87,13 @@ static void feed_on_cast(void *context, uint16_t type, struct wire_reader *body)
 {
     struct feed *feed = context;
     struct store_damaged damage;
+    uint64_t needs_checks;
     if (type == PROTO_APPLYING)
         feed_on_answer(feed);
     else if (type == PROTO_STORE_DAMAGED && !store_damaged_decode(body, &damage))
         feed->damage = damage;
+    else if (type == PROTO_QUOTA_STATE && !quota_state_decode(body, &needs_checks))
+        feed->needs_quota_checks = needs_checks;
 }
 
 /* ---- storaged's status ---- */
@@ -200,6 +205,7 @@ static void feed_on_status(void *context, enum bus_end end, uint16_t type, struc
         return;
     }
     feed->has_bad_status = false;
+    feed->needs_quota_checks = status.quota.needs_checks;
     if (feed->state == FEED_ASKING && !feed_begin(feed, &status))
         return;
     if (status.health == PROTO_STATUS_DAMAGED && !feed->damage.text[0])
@@ -604,6 +610,11 @@ uint16_t feed_health(const struct feed *feed)
 {
     const struct log *log = consensus_log(feed->options.consensus);
     return log && log_is_disk_full(log) ? PROTO_STATUS_NO_SPACE : feed->store_health;
+}
+
+bool feed_needs_quota_checks(const struct feed *feed)
+{
+    return feed->needs_quota_checks;
 }
 
 const char *feed_damage(const struct feed *feed)

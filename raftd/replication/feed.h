@@ -86,6 +86,8 @@ void feed_probe(struct feed *feed);
 /* Whether this node can store keys (a PROTO_STATUS): the health of storaged, and the space for the
  * log. */
 uint16_t feed_health(const struct feed *feed);
+/* Whether the quota may be reached (proto/raft/quota.h). */
+bool feed_needs_quota_checks(const struct feed *feed);
 /* The damage that storaged has found, also before a restart; NULL: none since feed_on_installed. */
 const char *feed_damage(const struct feed *feed);
 void feed_on_installed(struct feed *feed);

@@ -72,15 +72,22 @@ bool proposals_is_empty(const struct proposals *proposals)
     return TAILQ_EMPTY(&proposals->waiting);
 }
 
-void proposals_refuse(const struct bus_route *route, uint32_t count, uint16_t status,
-                      const struct leader_hint *hint)
+/* A command that has a refusal of its own keeps it. */
+static void refuse_all(const struct bus_route *route, uint32_t count, const uint8_t *refusals,
+                       uint16_t status, const struct leader_hint *hint)
 {
     struct buffer result = {0};
     result_begin(&result, &(struct result_head){*hint});
     for (uint32_t i = 0; i < count; i++)
-        result_add(&result, &(struct result_record){.status = status});
+        result_add_refusal(&result, refusals && refusals[i] ? refusals[i] : status);
     bus_reply(route, PROTO_RESULT, &result);
     buffer_free(&result);
+}
+
+void proposals_refuse(const struct bus_route *route, uint32_t count, uint16_t status,
+                      const struct leader_hint *hint)
+{
+    refuse_all(route, count, NULL, status, hint);
 }
 
 static uint16_t status_of_outcome(enum raft_outcome outcome, const struct leader_hint *hint)
@@ -128,7 +135,8 @@ static struct backlog_batch batch_of(const struct proposals *proposals,
 /* Puts the accepted commands into `commands`, which has space for the whole batch. */
 static struct proposal *proposal_new(struct proposals *proposals, const struct bus_route *route,
                                      struct message_list list, size_t body_bytes,
-                                     struct bytes *commands, uint32_t *ret_accepted)
+                                     const uint8_t *verdicts, struct bytes *commands,
+                                     uint32_t *ret_accepted)
 {
     struct proposal *proposal = memory_new_zeroed(1, sizeof(*proposal) + list.left);
     struct backlog_batch batch = batch_of(proposals, route);
@@ -141,7 +149,9 @@ static struct proposal *proposal_new(struct proposals *proposals, const struct b
     *ret_accepted = 0;
     for (uint32_t i = 0; propose_next(&list, &record); i++) {
         struct bytes command = {record.command, record.command_bytes};
-        if (growth != PROTO_STATUS_OK && !record.may_use_reserve)
+        if (verdicts && verdicts[i] != PROTO_STATUS_OK)
+            proposal->refusals[i] = verdicts[i];
+        else if (growth != PROTO_STATUS_OK && !record.may_use_reserve)
             proposal->refusals[i] = (uint8_t)growth;
         else if (is_leader && !backlog_admit(&proposals->backlog, &batch, command))
             proposal->refusals[i] = PROTO_STATUS_BUSY;
@@ -185,16 +195,16 @@ static uint16_t proposals_propose(struct proposals *proposals, struct proposal *
 }
 
 void proposals_propose_batch(struct proposals *proposals, const struct bus_route *route,
-                             struct message_list list, size_t body_bytes,
+                             struct message_list list, size_t body_bytes, const uint8_t *verdicts,
                              const struct leader_hint *hint)
 {
     struct bytes *commands = memory_new(list.left * sizeof(*commands));
     uint32_t accepted;
     struct proposal *proposal =
-        proposal_new(proposals, route, list, body_bytes, commands, &accepted);
+        proposal_new(proposals, route, list, body_bytes, verdicts, commands, &accepted);
     uint16_t status = proposals_propose(proposals, proposal, commands, accepted, hint);
     if (status != PROTO_STATUS_OK) {
-        proposals_refuse(route, list.left, status, hint);
+        refuse_all(route, list.left, proposal->refusals, status, hint);
         proposal_free(proposals, proposal);
     }
     free(commands);
@@ -205,8 +215,7 @@ void proposals_propose_batch(struct proposals *proposals, const struct bus_route
 static void proposal_end_refused(struct proposal *proposal)
 {
     while (proposal->count_ended < proposal->count && proposal->refusals[proposal->count_ended])
-        result_add(&proposal->result,
-                   &(struct result_record){.status = proposal->refusals[proposal->count_ended++]});
+        result_add_refusal(&proposal->result, proposal->refusals[proposal->count_ended++]);
 }
 
 static void proposal_end_one(struct proposal *proposal, const struct result_record *record)

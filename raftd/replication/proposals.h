@@ -16,9 +16,9 @@ void proposals_free(struct proposals *proposals);
 
 /* Proposes the commands of a decoded PROPOSE, or refuses the whole batch with one status. On a full
  * disk, only commands that may use the disk reserve are accepted. Single commands may also be refused
- * for their work (backlog.h). */
+ * for their work (backlog.h), or by the `verdicts` of QUOTA_CHECKED, unless these are NULL. */
 void proposals_propose_batch(struct proposals *proposals, const struct bus_route *route,
-                             struct message_list list, size_t body_bytes,
+                             struct message_list list, size_t body_bytes, const uint8_t *verdicts,
                              const struct leader_hint *hint);
 /* Refuses a PROPOSE. None of its commands was or will be applied. */
 void proposals_refuse(const struct bus_route *route, uint32_t count, uint16_t status,

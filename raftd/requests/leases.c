@@ -94,7 +94,7 @@ static bool propose(struct leases *leases, const struct buffer *message)
     if (propose_decode(&body, &commands) || !commands.left || !leases_admit(leases, commands))
         return false;
     struct propose_head head = head_of(commands);
-    writes_propose(leases->options.writes, &nobody, &head, commands, message->length);
+    writes_propose(leases->options.writes, &nobody, &head, commands, message->length, NULL);
     return raft->terms.last_index > last_index;
 }
 

@@ -13,6 +13,7 @@ struct request *request_keep(struct request *request, uint64_t term)
     buffer_free(&request->message);
     *kept = *request;
     kept->message = message;
+    kept->verdicts = NULL;
     kept->body = wire_reader_of(message.bytes + message.length - body.left, body.left);
     return kept;
 }

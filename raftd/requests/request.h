@@ -14,6 +14,7 @@ struct request {
     uint16_t type;
     struct wire_reader body;
     uint64_t forwarder, term; /* the member that has forwarded it, and its term then; or 0 */
+    const uint8_t *verdicts;  /* of the quota, one for each command; NULL: it was not checked */
 
     /* Only the router uses the rest. */
     struct router *router;

@@ -255,7 +255,30 @@ void router_on_request(struct router *router, const struct bus_request *call)
 }
 
 /* A leader that is stopping, transfers leadership, or has lost its storaged accepts no commands.
- * There will be another leader soon. */
+ * There will be another leader soon. A forwarder relies on the term of its entries. */
+static bool accepts_commands(const struct router *router, const struct request *request)
+{
+    return writes_are_accepted(router->options.writes) && !router->raft->transfer_to &&
+           (!request->forwarder || request->term == router->raft->hard_state.term);
+}
+
+static void serve_as_leader(struct router *router, struct request *request)
+{
+    if (consensus_is_leader(router->options.consensus) &&
+        (!propose_is(request->type) || accepts_commands(router, request)))
+        serve(router, request);
+    else
+        take_back(router, request);
+}
+
+void router_on_checked(void *router, struct request request)
+{
+    if (request.verdicts)
+        serve_as_leader(router, &request);
+    else
+        take_back(router, &request);
+}
+
 int router_on_forward(struct router *router, uint64_t from, struct bus_request *call)
 {
     struct peer_forward message;
@@ -268,14 +291,7 @@ int router_on_forward(struct router *router, uint64_t from, struct bus_request *
                               .body = wire_reader_of(message.body, message.body_bytes),
                               .forwarder = from,
                               .term = message.term};
-    bool accepts_commands = writes_are_accepted(router->options.writes) &&
-                            !router->raft->transfer_to &&
-                            message.term == router->raft->hard_state.term;
-    if (consensus_is_leader(router->options.consensus) &&
-        (accepts_commands || !propose_is(message.type)))
-        serve(router, &request);
-    else
-        take_back(router, &request);
+    serve_as_leader(router, &request);
     return 0;
 }
 

@@ -54,6 +54,8 @@ void router_free(struct router *router);
 void router_on_request(struct router *router, const struct bus_request *call);
 /* FORWARD from the member `from`. 0 or -EPROTO. */
 int router_on_forward(struct router *router, uint64_t from, struct bus_request *call);
+/* The callback of quota_checks.h. */
+void router_on_checked(void *router, struct request request);
 /* The role or the leader has changed. Call after the handlers have returned their requests. */
 void router_on_role(struct router *router);
 /* Routes the returned and the held requests again. Call at turn end. */

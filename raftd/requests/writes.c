@@ -10,14 +10,15 @@ bool writes_are_accepted(const struct writes *writes)
 }
 
 void writes_propose(const struct writes *writes, const struct bus_route *route,
-                    const struct propose_head *head, struct message_list list, size_t body_bytes)
+                    const struct propose_head *head, struct message_list list, size_t body_bytes,
+                    const uint8_t *verdicts)
 {
     struct leader_hint hint;
     uint16_t status = writes_are_accepted(writes) ? changes_require(writes->changes, head)
                                                   : PROTO_STATUS_UNAVAILABLE;
     consensus_fill_hint(writes->consensus, &hint);
     if (status == PROTO_STATUS_OK)
-        proposals_propose_batch(writes->proposals, route, list, body_bytes, &hint);
+        proposals_propose_batch(writes->proposals, route, list, body_bytes, verdicts, &hint);
     else
         proposals_refuse(route, list.left, status, &hint);
 }

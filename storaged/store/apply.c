@@ -8,6 +8,7 @@
 #include "proto/reads/watch.h"
 #include "storaged/store/leases.h"
 #include "storaged/store/lineage.h"
+#include "storaged/store/live_size.h"
 #include "storaged/store/scouts.h"
 #include "storaged/store/tokens.h"
 
@@ -135,6 +136,8 @@ int apply_key_command(struct apply *apply, const struct command *command,
     if (code)
         return code;
     store->keys = store->keys - existed + put;
+    live_size_on_change(store, key, existed ? key.length + old.value.length : 0,
+                        put ? key.length + command->value_bytes : 0);
     result->revision = put ? apply->index : 0;
     code = change_lease(apply, command, &change);
     history_add(store->history, &change, (struct bytes){command->value, command->value_bytes});

@@ -79,6 +79,7 @@ void store_fill_status(struct store *store, struct store_status *status)
         .durable_index = store->durable_index,
         .keys = store->keys,
         .file_bytes = pager_pages(store->pager) * PAGE_BYTES,
+        .free_bytes = pager_freemap(store->pager)->unused_count * PAGE_BYTES,
         .dirty_bytes = store_unwritten_bytes(store),
         .checkpoints = store->checkpoints,
         .history_bytes = recorder_bytes(&store->recorder),

@@ -32,6 +32,18 @@ static int find_oldest(struct store *store, uint64_t index, struct system_key *r
     return 0;
 }
 
+static bool has_result(struct store *store, const struct once *once)
+{
+    struct system_key key = system_key_of('I', NULL, &(struct bytes){once->key, once->key_bytes});
+    return !system_get(store, system_bytes(&key), &(struct tree_record){0});
+}
+
+bool once_is_repeated(struct store *store, struct bytes command)
+{
+    struct once once;
+    return !once_decode(command.bytes, command.length, &once) && has_result(store, &once);
+}
+
 /* ---- applying ---- */
 
 /* Appends the result of the contained command, which is not that of the entry. */
@@ -112,10 +124,7 @@ static int apply_once(struct apply *apply, const struct once *once)
 
 static uint64_t scout_once(struct apply *apply, const struct once *once)
 {
-    if (apply->once_depth++ == ONCE_DEPTH_MAX)
-        return 0;
-    struct system_key key = system_key_of('I', NULL, &(struct bytes){once->key, once->key_bytes});
-    if (!system_get(apply->store, system_bytes(&key), &(struct tree_record){0}))
+    if (apply->once_depth++ == ONCE_DEPTH_MAX || has_result(apply->store, once))
         return 0;
     return scout_dispatch(apply, (struct bytes){once->command, once->command_bytes});
 }

@@ -20,3 +20,5 @@
 
 /* Whether there is a result that FORGET with this index would delete. */
 bool once_has_older(struct store *store, uint64_t index);
+/* Whether the command is a ONCE that has a stored result, and so will change nothing. */
+bool once_is_repeated(struct store *store, struct bytes command);

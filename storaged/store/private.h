@@ -10,6 +10,14 @@
 
 #define STORE_TRAILED_TREES 3u
 
+/* live_size.h */
+struct live_size {
+    uint64_t bytes; /* of the keys up to `last` */
+    bool is_complete;
+    size_t last_bytes;
+    uint8_t last[LIMIT_STORED_KEY_BYTES_MAX];
+};
+
 struct store {
     struct pager *pager;
     struct tree trees[TREES_COUNT];
@@ -68,6 +76,7 @@ struct store {
     struct compact compact;
     bool moved;              /* compaction has advanced since the last checkpoint began */
     unsigned shrink_commits; /* remaining checkpoints that only make the file shorter */
+    struct live_size live_size;
 };
 
 /* After the configuration has changed: begins to write what the release before cannot read, if no

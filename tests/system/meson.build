@@ -215,6 +215,9 @@ foreach name : ['Commands', 'Slow', 'Waiting', 'Lookups']
     depends: binaries, args: [meson.project_build_root(), name])
 endforeach
 
+test('quota', find_program('operation/quota.py'), suite: 'integration', timeout: 300, depends: binaries,
+  args: [meson.project_build_root()])
+
 foreach name : ['Restore', 'Recover', 'Shell', 'Places']
   test('founding_' + name.to_lower(), find_program('cluster/founding.py'), suite: 'integration', timeout: 300,
     depends: binaries, args: [meson.project_build_root(), name])

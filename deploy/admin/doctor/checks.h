@@ -26,6 +26,7 @@ void check_ports(struct doctor *doctor);
 void check_machine(struct doctor *doctor);
 void check_names(struct doctor *doctor);
 void check_node(struct doctor *doctor);
+void check_quota(struct doctor *doctor);
 void check_scrub(struct doctor *doctor);
 void check_backup(struct doctor *doctor);
 void check_clients(struct doctor *doctor);

@@ -83,6 +83,7 @@ int doctor_run(const struct config *config, int words_count, char **words)
         {"identity", .shared = files_check_identity},
         {"names", check_names},
         {"node", check_node},
+        {"quota", check_quota},
         {"scrub", check_scrub},
         {"backup", check_backup},
         {"clients", check_clients},

@@ -162,7 +162,7 @@ static void write_answer(struct request *request, const struct result_record *re
     else if (record->status == PROTO_STATUS_BAD_REQUEST && request->write->head.is_optional)
         fail(request, PROTO_STATUS_UNAVAILABLE, hint); /* the leader has an older configuration */
     else if (record->status != PROTO_STATUS_OK)
-        fail(request, record->status, hint);
+        fail(request, result_refusal(record), hint);
     else if (has_limit && status_in(record) == PROTO_STATUS_AGAIN)
         send_with_higher_limit(request);
     else if (request->head.idempotency_key)

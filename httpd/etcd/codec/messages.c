@@ -206,7 +206,7 @@ SCHEMA(status_response, HEADER(status_response), TEXT(status_response, 2, versio
        FIELD(status_response, 5, raftIndex), FIELD(status_response, 6, raftTerm),
        FIELD(status_response, 7, raftAppliedIndex), LIST_OF_TEXTS(status_response, 8, errors),
        FIELD(status_response, 9, dbSizeInUse), FIELD(status_response, 10, isLearner),
-       TEXT(status_response, 11, storageVersion));
+       TEXT(status_response, 11, storageVersion), FIELD(status_response, 12, dbSizeQuota));
 
 SCHEMA(hash_kv_request, FIELD(hash_kv_request, 1, revision));
 

@@ -339,6 +339,7 @@ struct etcd_status_response {
     int64_t dbSizeInUse;
     bool isLearner;
     struct bytes storageVersion;
+    int64_t dbSizeQuota;
 };
 extern const struct schema etcd_status_response_schema;
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #define PREFIX "etcdserver: "
+#define NO_SPACE PREFIX "mvcc: database space exceeded"
 #define TOO_MANY PREFIX "too many requests"
 #define TIMED_OUT PREFIX "request timed out"
 
@@ -58,9 +59,8 @@ static const struct etcd_error timed_out = {ETCD_UNAVAILABLE, TIMED_OUT},
                                busy = {ETCD_RESOURCE_EXHAUSTED, TOO_MANY, OVERRUN_BACKLOG},
                                too_many_leases = {ETCD_RESOURCE_EXHAUSTED, TOO_MANY,
                                                   OVERRUN_LEASES},
-                               no_space = {ETCD_RESOURCE_EXHAUSTED,
-                                           PREFIX "mvcc: database space exceeded",
-                                           OVERRUN_DISK_SPACE},
+                               no_space = {ETCD_RESOURCE_EXHAUSTED, NO_SPACE, OVERRUN_DISK_SPACE},
+                               over_quota = {ETCD_RESOURCE_EXHAUSTED, NO_SPACE, OVERRUN_QUOTA},
                                damaged = {ETCD_DATA_LOSS, PREFIX "corrupt cluster"},
                                unexpected = {ETCD_INTERNAL, PREFIX "unexpected error"};
 
@@ -76,6 +76,7 @@ static const struct etcd_error *const of_status[PROTO_STATUS_MAX + 1] = {
     [PROTO_STATUS_DAMAGED] = &damaged,
     [PROTO_STATUS_GAP] = &etcd_compacted,
     [PROTO_STATUS_NO_SPACE] = &no_space,
+    [PROTO_STATUS_OVER_QUOTA] = &over_quota,
     [PROTO_STATUS_NO_LEASE] = &etcd_no_lease,
     [PROTO_STATUS_LEASES_FULL] = &too_many_leases,
     [PROTO_STATUS_FORBIDDEN] = &etcd_no_permission,

@@ -10,7 +10,6 @@
 #include "repl/client/table.h"
 
 #include <inttypes.h>
-#include <math.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -104,22 +103,6 @@ static int request_usage(struct usage *usage, struct word prefix)
 }
 
 /* ---- the table ---- */
-
-struct size_text {
-    char text[32];
-};
-
-static struct size_text size_text(double bytes, bool with_sign)
-{
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-    struct size_text size;
-    unsigned unit = 0;
-    for (; fabs(bytes) >= 1000 && unit < 4; unit++)
-        bytes /= 1024;
-    (void)snprintf(size.text, sizeof(size.text), "%s%.*f %s", with_sign && bytes > 0 ? "+" : "",
-                   unit > 0, bytes, units[unit]);
-    return size;
-}
 
 static void add_figures(struct table *table, const cJSON *last, const cJSON *row,
                         struct json_text author)

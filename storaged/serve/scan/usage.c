@@ -230,15 +230,14 @@ static struct usage_sum sum_other(const struct usage *usage)
                               total.old_keys - listed.old_keys, total.old_bytes - listed.old_bytes};
 }
 
-static void explain_file(struct store *store, const struct view *view,
-                         struct usage_summary *summary)
+static void explain_file(struct store *store, struct usage_summary *summary)
 {
     struct store_status status;
     store_fill_status(store, &status);
-    uint64_t used = freemap_used(pager_freemap(view_pager(view))) * PAGE_BYTES;
+    uint64_t used = status.file_bytes - status.free_bytes;
     summary->file_bytes = status.file_bytes;
     summary->history_bytes = status.history_bytes < used ? status.history_bytes : used;
-    summary->free_bytes = status.file_bytes - used;
+    summary->free_bytes = status.free_bytes;
 }
 
 static int name_author(const struct view *view, struct author_count author, struct usage_row *row)
@@ -273,7 +272,7 @@ static int finish(struct scan *scan, struct buffer *chunk)
                                     .other = sum_other(usage),
                                     .omitted = usage->offered - usage->rows_count,
                                     .since = usage->wanted.is_growth ? scan->range.span.at : 0};
-    explain_file(scan->store, view, &summary);
+    explain_file(scan->store, &summary);
     int code = name_author(view, author_tally_winner(&usage->levels[0].authors), &summary.total);
     usage_summary_encode(&value, &summary);
     add_record(chunk, (struct bytes){(const uint8_t *)"*", 1}, &value);

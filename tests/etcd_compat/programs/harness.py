@@ -53,7 +53,7 @@ def equal(found, expected):
     assert found == expected, f"{found!r} instead of {expected!r}"
 
 
-def main(test, *needs, mtls=False):
+def main(test, *needs, mtls=False, **settings):
     """test(store, folder) yields the name of each step when it has ended. The needs are from install.py."""
     parser = argparse.ArgumentParser(description=sys.modules["__main__"].__doc__)
     parser.add_argument("build", type=os.path.abspath, help="the folder with the programs")
@@ -65,7 +65,7 @@ def main(test, *needs, mtls=False):
     cluster = EtcdCluster if options.etcd else Cluster
     with tempfile.TemporaryDirectory(prefix="conure-programs-") as folder:
         pki = Pki(folder, HOSTS, NAMES) if mtls else None
-        with cluster(options.build, pki=pki) as store:
+        with cluster(options.build, pki=pki, **settings) as store:
             began = time.monotonic()
             for step in test(store, folder):
                 print(f"{cluster.name} {time.monotonic() - began:6.1f} s  {step}", flush=True)

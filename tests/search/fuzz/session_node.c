@@ -247,6 +247,7 @@ static const struct {
     {"ipc", PROTO_LEASE_POLL, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_LEASE_USE, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_LEASE_LIST_USE, PROTO_REFUSED, says_nothing},
+    {"ipc", PROTO_QUOTA_CHECK, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_SCRUB_STEP, PROTO_REFUSED, says_nothing},
     {"ipc", PROTO_SNAPSHOT_CLOSE, PROTO_SNAPSHOT_CLOSED, says_nothing},
     {"ipc", PROTO_INSTALL_BEGIN, PROTO_INSTALL_OK, storaged_begins_install},

@@ -89,7 +89,7 @@ AlarmResponse 1:header:ResponseHeader 2:alarms:AlarmMember*
 StatusRequest
 StatusResponse 1:header:ResponseHeader 2:version:string 3:dbSize:int64 4:leader:uint64 5:raftIndex:uint64 \
 6:raftTerm:uint64 7:raftAppliedIndex:uint64 8:errors:string* 9:dbSizeInUse:int64 10:isLearner:bool \
-11:storageVersion:string
+11:storageVersion:string 12:dbSizeQuota:int64
 DefragmentRequest
 DefragmentResponse 1:header:ResponseHeader
 HashRequest

@@ -19,6 +19,7 @@
 #include "proto/raft/members.h"
 #include "proto/raft/peer.h"
 #include "proto/raft/propose.h"
+#include "proto/raft/quota.h"
 #include "proto/raft/renewal.h"
 #include "proto/raft/snapshot.h"
 #include "proto/reads/backup.h"

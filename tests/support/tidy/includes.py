@@ -107,7 +107,7 @@ GROUPED = ["httpd/backend"]
 SHARED = "the shared front end"
 FRONT_PARTS = [(("httpd/http/", "httpd/feed/", "httpd/backend/"), SHARED), ("httpd/etcd/", "etcdd"), ("httpd/", "httpd")]
 # In these folders, a module may only include those before it. So no handler can call raftd's router.
-LAYERS = {"raftd/requests": ["request", "writes", "reads", "leases", "lease_barrier", "router"]}
+LAYERS = {"raftd/requests": ["request", "writes", "quota_checks", "reads", "leases", "lease_barrier", "router"]}
 # Of the files that ALLOWED admits, only this one may include the folder. The doctor is a command, not a library.
 SOLE_USERS = {"deploy/admin/doctor": "deploy/admin/main.c"}
 # Files of one folder that include each other in a cycle can only be understood together.

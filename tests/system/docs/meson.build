@@ -18,6 +18,7 @@ foreach name, document : {
   'limits': 'deploy/docs/limits.md',
   'monitoring': 'deploy/docs/monitoring.md',
   'production': 'deploy/docs/production.md',
+  'quota': 'deploy/docs/quota.md',
   'rotation': 'deploy/docs/rotation.md',
   'security': 'deploy/docs/security.md',
   'tour': 'deploy/docs/tour.md',

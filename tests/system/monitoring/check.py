@@ -48,6 +48,12 @@ INVENTED = {
                            for bound, values in (("0.1", "0+0x400"), ("2.5", "0+9x400"), ("+Inf", "0+9x400"))],
     "ConureHistoryDropped": [("conure_store_history_dropped_bytes_total{%s}" % NODE, "0+0x300 4096+0x100"),
                              ('conure_store_history_dropped_bytes_total{instance="long-ago"}', "0 4096+0x400")],
+    "ConureQuotaAlmostReached": [("conure_store_quota_used_bytes{%s}" % NODE, "80+0x400"),
+                                 ("conure_store_quota_bytes{%s}" % NODE, "100+0x400")],
+    "ConureQuotaReached": [("conure_store_quota_used_bytes{%s}" % NODE, "100+0x400"),
+                           ("conure_store_quota_bytes{%s}" % NODE, "100+0x400")],
+    "ConureQuotaDiffers": [("conure_store_quota_bytes{%s}" % NODE, "100+0x400"),
+                           ('conure_store_quota_bytes{instance="node2",job="conuredb"}', "0+0x400")],
     "ConureDataDiffers": [("conure_raft_state_hash_mismatch_index{%s}" % NODE, "7+0x400")],
     "ConureRepaired": [("conure_repairs{%s}" % NODE, "1+0x400")],
     "ConureBackupIncomplete": [("conure_backup_timestamp_seconds{%s}" % NODE, "1+0x400")],
@@ -57,10 +63,10 @@ INVENTED = {
 
 
 def metrics_of_a_node(build):
-    """The page /metrics, with TLS, etcd_addr and a continuous backup, because some metrics exist only then."""
+    """The page /metrics, with TLS, etcd_addr, a quota and a continuous backup, because some metrics exist only then."""
     with tempfile.TemporaryDirectory() as folder:
         os.mkdir(f"{folder}/backup")
-        with Node(build, backup_dir=f"{folder}/backup", **self_signed(folder)) as node:
+        with Node(build, backup_dir=f"{folder}/backup", quota="1GiB", **self_signed(folder)) as node:
             def complete_page():
                 text = node.ask("GET", "/metrics")
                 return all(f"conure_{part}_" in text for part in ("store", "raft", "backup")) and text

@@ -55,6 +55,7 @@ etcd_client_cert_auth: "false"
 election_timeout: "2500ms"
 etcd_progress_interval: "5s"
 history_max_age: "8h"
+quota: "2GiB"
 """
 
 
@@ -214,6 +215,12 @@ class Files(Case):
             self.assertEqual(keys(f"--auto-compaction-retention={given}").get("history_max_age"), expected)
         for given in "1h30", "-1h", "h", "1e3s", "1d", "9" * 30 + "h":
             self.check("--auto-compaction-retention", f"--auto-compaction-retention={given}")
+
+    def test_quota(self):
+        for given, expected in {"8589934592": "8589934592", "0": "2GiB", "-1": "0", str(2 ** 63 - 1): "0"}.items():
+            self.assertEqual(keys(f"--quota-backend-bytes={given}")["quota"], expected)
+        for given in "8GB", "-", "1.5":
+            self.check("--quota-backend-bytes", f"--quota-backend-bytes={given}")
 
     def test_any_address_includes_both_families(self):
         for host in "0.0.0.0", "[::]":

@@ -45,6 +45,7 @@ class Reload(unittest.TestCase):
             "node_id": "other", "insecure": "true", "follower_mode": "forward", "bootstrap": "false",
             "bootstrap_quorum": "all", "http_processes": 2, "etcd_processes": 2, "election_timeout": "7s",
             "heartbeat_interval": "70ms", "history": "7MiB", "history_max_age": "7d", "backup_size": "7GiB",
+            "quota": "7GiB",
             "scrub_interval": "7d",
             **dict.fromkeys(("raft_addr", "http_addr", "etcd_addr", "raft_advertise_addr", "http_advertise_addr"),
                             self.unused),

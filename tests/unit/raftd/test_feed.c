@@ -285,7 +285,7 @@ static void on_httpd_request(void *context, struct bus_request *request)
     size_t bytes = request->body.left;
     (void)context;
     ck_assert_int_eq(propose_decode(&request->body, &list), 0);
-    proposals_propose_batch(proposals, &request->route, list, bytes, &no_hint);
+    proposals_propose_batch(proposals, &request->route, list, bytes, NULL, &no_hint);
 }
 
 static int on_raftd_welcome(void *context, struct wire_reader *body, uint64_t *ret_epoch)

@@ -36,6 +36,7 @@ names = [
   'tree/test_pager',
   'history/test_past',
   'history/test_past_pages',
+  'serve/test_quota',
   'serve/test_random_scans',
   'serve/test_records',
   'tree/test_rot',

@@ -442,6 +442,21 @@ static void put_duration(struct conversion *conversion, const char *name, const 
     put(conversion, name, key, exact > 0 ? text : NULL);
 }
 
+/* etcd has a quota even without the setting. A negative number turns it off. */
+static void put_quota(struct conversion *conversion)
+{
+    static const char name[] = "quota-backend-bytes";
+    const char *value = take(conversion, name, "0");
+    bool is_negative = value[0] == '-';
+    uint64_t bytes;
+    if (!read_number(value + is_negative, &bytes))
+        fail(conversion, name, value, "use a number of bytes");
+    else if (!bytes)
+        put(conversion, name, "quota", "2GiB");
+    else
+        put(conversion, name, "quota", is_negative || bytes > LIMIT_QUOTA_BYTES_CAP ? "0" : value);
+}
+
 static void put_numbers(struct conversion *conversion)
 {
     const char *size = take(conversion, "max-request-bytes", "");
@@ -469,6 +484,7 @@ void convert_all(struct conversion *conversion)
     put(conversion, "data-dir", "data_dir", "/var/lib/conuredb");
     put_network(conversion, &members);
     put_numbers(conversion);
+    put_quota(conversion);
     for (size_t i = 0; i < conversion->settings->count; i++) {
         const struct setting *setting = &conversion->settings->list[i];
         const struct reason *reason = reason_of(setting->name);

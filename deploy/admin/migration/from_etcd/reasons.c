@@ -34,7 +34,6 @@ static const struct reason reasons[] = {
     {"initial-cluster-state", FINE, "a new node joins if its seeds have a cluster"},
     {"initial-cluster-token", FINE, "each cluster gets a random id"},
     {"force-new-cluster", CHECK, "use conure-launch recover after quorum loss"},
-    {"quota-backend-bytes", FINE, "there is no quota; writes are refused while the disk is full"},
     {"auto-compaction-retention", CHECK, "history is limited by size or age, not by revisions; set history or history_max_age"},
     {"max-txn-ops", CHECK, "the limit is 1,024 operations, nested ones included"},
     {"max-concurrent-streams max-learners grpc-* raft-*-timeout socket-*", FINE, "connections and members have fixed limits and timeouts"},

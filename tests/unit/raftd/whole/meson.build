@@ -10,7 +10,7 @@ whole_world = static_library('raftd_world', 'members.c', 'storaged.c', 'world.c'
   c_args: '-Wno-unused-parameter',
   dependencies: [raftd_dep, check], implicit_include_directories: false)
 foreach name : ['test_backlog', 'test_backup_times', 'test_fitness', 'test_forwarding', 'test_lease_races', 'test_log_limits',
-  'test_member_edits', 'test_member_limits', 'test_request_limits']
+  'test_member_edits', 'test_member_limits', 'test_quota_checks', 'test_request_limits']
   whole_test = executable('raftd_' + name, name + '.c', link_whole: whole_world, link_args: whole_wraps,
     dependencies: [raftd_dep, check], implicit_include_directories: false)
   test(name, whole_test, suite: ['unit', 'raftd'], timeout: 300)

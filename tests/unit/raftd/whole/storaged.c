@@ -43,9 +43,18 @@ static void answer(const struct bus_request *request)
         apply(request->type, body, &reply);
         bus_reply(&request->route, PROTO_APPLIED, &reply);
     } else if (request->type == PROTO_STORE_STATUS) {
-        store_status_encode(&reply, &(struct store_status){.applied_index = storaged.applied_index,
-                                                           .applied_term = storaged.applied_term});
+        store_status_encode(&reply,
+                            &(struct store_status){.applied_index = storaged.applied_index,
+                                                   .applied_term = storaged.applied_term,
+                                                   .quota.needs_checks = storaged.needs_checks});
         bus_reply(&request->route, PROTO_STORE_STATUS_OK, &reply);
+    } else if (request->type == PROTO_QUOTA_CHECK) {
+        uint8_t verdicts[LIMIT_BATCH_RECORDS_MAX];
+        struct message_list list;
+        ck_assert_int_eq(quota_check_decode(&body, &storaged.check, &list), 0);
+        memset(verdicts, storaged.verdict, list.left);
+        quota_checked_encode(&reply, &(struct quota_checked){verdicts, list.left});
+        bus_reply(&request->route, PROTO_QUOTA_CHECKED, &reply);
     } else if (request->type == PROTO_LEASE_USE) {
         ck_assert_int_eq(lease_use_decode(&body, &storaged.use), 0);
         lease_ok_begin(&reply, &(struct lease_reply){.status = storaged.lease_status});

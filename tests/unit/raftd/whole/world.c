@@ -181,7 +181,7 @@ static void on_reply(void *context, enum bus_end end, uint16_t type, struct wire
     if (type == PROTO_RESULT) {
         ck_assert_int_eq(result_decode(body, &head, &list), 0);
         while (result_next(&list, &record))
-            call->status = record.status;
+            call->status = result_refusal(&record);
     } else if (type == PROTO_MEMBERS_OK) {
         ck_assert_int_eq(members_ok_decode(body, &reply), 0);
         call->status = reply.status;

@@ -6,6 +6,7 @@
 
 #include "proto/commands/lease.h"
 #include "proto/message.h"
+#include "proto/raft/quota.h"
 #include "raftd/raftd.h"
 
 #include <sys/param.h>
@@ -70,9 +71,12 @@ extern struct storaged {
     size_t batch_records_max, batch_bytes_max;
     unsigned restarts;     /* the next storaged_start adds them to its epoch */
     uint16_t lease_status; /* of its replies to LEASE_USE */
+    bool needs_checks;     /* in its status */
+    uint8_t verdict;       /* for each command of a QUOTA_CHECK */
     /* The last calls. The test replies to LEASE_POLL and LEASE_DUE. */
     struct lease_use use;
     struct lease_poll poll;
+    struct quota_check check;
     uint64_t passed_ms;
     struct bus_route poll_route, due_route;
 } storaged;

@@ -1,0 +1,149 @@
+#include "storaged/serve/quota.h"
+
+#include "common/logger.h"
+#include "proto/message.h"
+#include "proto/raft/quota.h"
+#include "storaged/store/growth.h"
+#include "storaged/store/live_size.h"
+
+#include <errno.h>
+
+#define SIZES "used_bytes=%llu quota_bytes=%llu"
+#define REMEDY                                                                                     \
+    " remedy=\"conure-launch doctor or conure-repl du --since 1h names the prefix that has "       \
+    "grown: delete keys, or raise quota on all nodes\""
+
+/* ---- the size ---- */
+
+static bool count_step(void *store)
+{
+    return live_size_step(store);
+}
+
+static void scout_step(void *store)
+{
+    live_size_scout(store);
+}
+
+void quota_start(struct quota *quota, uint64_t bytes)
+{
+    quota_stop(quota);
+    quota->bytes = bytes;
+    if (bytes)
+        steps_begin(quota->steps, &quota->count, count_step, scout_step, quota->store);
+}
+
+void quota_stop(struct quota *quota)
+{
+    steps_remove(quota->steps, &quota->count);
+    loop_timer_cancel(quota->loop, &quota->log_timer);
+}
+
+/* If damage has ended the count, only the keys before it are limited. */
+static bool may_be_reached(const struct quota *quota)
+{
+    uint64_t used =
+        quota->count.is_queued ? live_size_bound(quota->store) : live_size_bytes(quota->store);
+    return quota->bytes && used >= quota->bytes;
+}
+
+struct quota_status quota_status_of(const struct quota *quota)
+{
+    return (struct quota_status){quota->bytes, live_size_bytes(quota->store),
+                                 live_size_is_complete(quota->store), quota->needs_checks};
+}
+
+static void log_level(struct quota *quota)
+{
+    enum { LOW, NEAR, REACHED };
+    unsigned long long used = live_size_bytes(quota->store), bytes = quota->bytes;
+    bool is_near = used * 100 >= bytes * LIMIT_QUOTA_WARNING_PERCENT;
+    unsigned level = used >= bytes ? REACHED : is_near;
+    uint64_t now_ms = loop_now_ms(quota->loop);
+    if (level == quota->logged_level)
+        return;
+    if (level < quota->logged_level && now_ms < quota->logged_ms + QUOTA_LOG_MS) {
+        loop_again_at(quota->loop, &quota->log_timer, quota->logged_ms + QUOTA_LOG_MS);
+        return;
+    }
+    if (level < quota->logged_level)
+        logger_info("quota_has_space", SIZES, used, bytes);
+    else if (level == NEAR)
+        logger_warning("quota_almost_reached", SIZES REMEDY, used, bytes);
+    else
+        logger_error("quota_reached", SIZES REMEDY, used, bytes);
+    quota->logged_level = level;
+    quota->logged_ms = now_ms;
+}
+
+bool quota_update(struct quota *quota, bool is_replaying)
+{
+    bool needed_checks = quota->needs_checks;
+    if (!quota->bytes)
+        return false;
+    if (!quota->count.is_queued)
+        log_level(quota);
+    quota->needs_checks = is_replaying || may_be_reached(quota);
+    return quota->needs_checks != needed_checks;
+}
+
+/* ---- commands ---- */
+
+static uint8_t verdict_of(const struct quota *quota, struct bytes command)
+{
+    if (!may_be_reached(quota))
+        return PROTO_STATUS_OK;
+    uint64_t used = live_size_bytes(quota->store);
+    bool has_room = used < quota->bytes + quota->bytes / QUOTA_ROOM_SHARE;
+    struct growth growth = growth_of(quota->store, command);
+    if (!growth.adds_key && growth.bytes <= QUOTA_UPDATE_BYTES_MAX &&
+        (has_room || !growth.adds_kib))
+        return PROTO_STATUS_OK;
+    return used >= quota->bytes ? PROTO_STATUS_OVER_QUOTA : PROTO_STATUS_BUSY;
+}
+
+/* Returns the number of commands. */
+static size_t judge(const struct quota *quota, struct wire_reader body,
+                    uint8_t verdicts[LIMIT_BATCH_RECORDS_MAX])
+{
+    struct pager *pager = store_pager(quota->store);
+    uint64_t kept = pager_verified_pages(pager);
+    struct message_list list;
+    struct propose_record record;
+    size_t count = 0;
+    (void)quota_check_decode(&body, &(struct quota_check){0}, &list);
+    while (quota_check_next(&list, &record)) {
+        verdicts[count++] = verdict_of(quota, (struct bytes){record.command, record.command_bytes});
+        pager_trim_verified(pager, kept);
+    }
+    return count;
+}
+
+static void scout_check(void *quota, struct bus_request request)
+{
+    uint8_t verdicts[LIMIT_BATCH_RECORDS_MAX];
+    (void)judge(quota, request.body, verdicts);
+}
+
+static void answer_check(void *quota, struct bus_request *request, bool in_time)
+{
+    uint8_t verdicts[LIMIT_BATCH_RECORDS_MAX];
+    struct quota_checked reply = {verdicts, in_time ? judge(quota, request->body, verdicts) : 0};
+    bus_reply(&request->route, PROTO_QUOTA_CHECKED, quota_checked_message(&reply));
+}
+
+int quota_on_check(struct quota *quota, struct bus_request *request)
+{
+    struct wire_reader body = request->body;
+    struct quota_check check;
+    struct message_list list;
+    if (quota_check_decode(&body, &check, &list) || list.left > LIMIT_BATCH_RECORDS_MAX)
+        return -EPROTO;
+    wait_queue_add(quota->wait_queue, *request,
+                   &(struct wait_options){.index_min = check.index_min,
+                                          .wait_ms = QUOTA_CHECK_WAIT_MS,
+                                          .fn = answer_check,
+                                          .scout = scout_check,
+                                          .context = quota});
+    return 0;
+}
