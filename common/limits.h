@@ -23,7 +23,9 @@
 #define LIMIT_VALUE_BYTES_DEFAULT (1u << 20)
 #define LIMIT_ETCD_VALUE_BYTES_DEFAULT (1536u << 10)
 
-/* The upper limit of `quota`, because conure.db cannot be larger. */
+/* The limits of `quota`, unless it is 0. A smaller number probably lacks its unit, and conure.db cannot be
+ * larger. */
+#define LIMIT_QUOTA_BYTES_MIN (64u << 10)
 #define LIMIT_QUOTA_BYTES_CAP (1ull << 40)
 /* From this part of the quota on, the log and the doctor warn. */
 #define LIMIT_QUOTA_WARNING_PERCENT 80u

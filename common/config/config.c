@@ -464,6 +464,10 @@ static int check_etcd_address(const struct config *config, struct error *error)
 
 static int config_check(const struct config *config, struct error *error)
 {
+    if (config->quota_bytes && config->quota_bytes < LIMIT_QUOTA_BYTES_MIN)
+        return error_set(error, -EINVAL,
+                         "quota must be 0, or at least %uKiB: add a unit, as in 8GiB",
+                         LIMIT_QUOTA_BYTES_MIN >> 10);
     if (config->election_timeout_ms < 2 * config->heartbeat_interval_ms)
         return error_set(
             error, -EINVAL,

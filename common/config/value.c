@@ -55,7 +55,7 @@ int config_parse_time_ms(const char *text, uint64_t *ret_ms, struct error *error
 int config_parse_size(const char *text, uint64_t *ret_bytes, struct error *error)
 {
     if (parse_scaled(text, size_units, ret_bytes))
-        return error_set(error, -EINVAL, "use a size such as 1024, 64KiB or 1MiB");
+        return error_set(error, -EINVAL, "use a size such as 1024, 64KiB, 1MiB or 2GiB");
     return 0;
 }
 

@@ -7,11 +7,12 @@
 #include "storaged/store/live_size.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #define SIZES "used_bytes=%llu quota_bytes=%llu"
 #define REMEDY                                                                                     \
-    " remedy=\"conure-launch doctor or conure-repl du --since 1h names the prefix that has "       \
-    "grown: delete keys, or raise quota on all nodes\""
+    " remedy=\"conure-launch doctor names the prefix that has grown: delete keys, or raise quota " \
+    "on all nodes\""
 
 /* ---- the size ---- */
 
@@ -29,6 +30,7 @@ void quota_start(struct quota *quota, uint64_t bytes)
 {
     quota_stop(quota);
     quota->bytes = bytes;
+    quota->room_from = 0;
     if (bytes)
         steps_begin(quota->steps, &quota->count, count_step, scout_step, quota->store);
 }
@@ -83,21 +85,26 @@ bool quota_update(struct quota *quota, bool is_replaying)
         return false;
     if (!quota->count.is_queued)
         log_level(quota);
+    uint64_t used = live_size_bytes(quota->store);
+    quota->room_from = used < quota->bytes ? 0 : MIN(quota->room_from, used);
     quota->needs_checks = is_replaying || may_be_reached(quota);
     return quota->needs_checks != needed_checks;
 }
 
 /* ---- commands ---- */
 
+static bool fits_room(const struct quota *quota, uint64_t used, struct growth growth)
+{
+    uint64_t room = quota->bytes / QUOTA_ROOM_SHARE / (growth.adds_kib ? 2 : 1);
+    if (growth.adds_key || growth.bytes > QUOTA_UPDATE_BYTES_MAX)
+        return false;
+    return !growth.bytes || !quota->room_from || used < quota->room_from + room;
+}
+
 static uint8_t verdict_of(const struct quota *quota, struct bytes command)
 {
-    if (!may_be_reached(quota))
-        return PROTO_STATUS_OK;
     uint64_t used = live_size_bytes(quota->store);
-    bool has_room = used < quota->bytes + quota->bytes / QUOTA_ROOM_SHARE;
-    struct growth growth = growth_of(quota->store, command);
-    if (!growth.adds_key && growth.bytes <= QUOTA_UPDATE_BYTES_MAX &&
-        (has_room || !growth.adds_kib))
+    if (!may_be_reached(quota) || fits_room(quota, used, growth_of(quota->store, command)))
         return PROTO_STATUS_OK;
     return used >= quota->bytes ? PROTO_STATUS_OVER_QUOTA : PROTO_STATUS_BUSY;
 }
@@ -125,9 +132,12 @@ static void scout_check(void *quota, struct bus_request request)
     (void)judge(quota, request.body, verdicts);
 }
 
-static void answer_check(void *quota, struct bus_request *request, bool in_time)
+static void answer_check(void *context, struct bus_request *request, bool in_time)
 {
+    struct quota *quota = context;
     uint8_t verdicts[LIMIT_BATCH_RECORDS_MAX];
+    if (in_time && !quota->room_from && !quota->count.is_queued && may_be_reached(quota))
+        quota->room_from = live_size_bytes(quota->store);
     struct quota_checked reply = {verdicts, in_time ? judge(quota, request->body, verdicts) : 0};
     bus_reply(&request->route, PROTO_QUOTA_CHECKED, quota_checked_message(&reply));
 }

@@ -1,8 +1,10 @@
 /* Decides which commands the quota allows (proto/raft/quota.h). Owner: storaged.
  *
  * At the quota, no key may be added. But existing values may still grow a little, because Kubernetes
- * renews its leader leases, and marks objects as deleted, with updates. When these have used up their
- * room too, a value may only fill its last KiB. That ends all growth, but hardly any such update. */
+ * renews its leader leases, and marks objects as deleted, with updates. Their room begins at the size
+ * that the first check finds, which is above the quota if many writes were in flight, or the quota was
+ * lowered. In its second half, a value may only fill its last KiB. That stops a client that keeps
+ * appending, but hardly any of those updates. */
 #pragma once
 
 #include "storaged/serve/steps.h"
@@ -19,8 +21,9 @@ struct quota {
     struct steps *steps;
     struct wait_queue *wait_queue;
 
-    uint64_t bytes;    /* 0: there is none */
-    bool needs_checks; /* as of the last quota_update */
+    uint64_t bytes;     /* 0: there is none */
+    bool needs_checks;  /* as of the last quota_update */
+    uint64_t room_from; /* 0: there was no check since the quota was reached */
     struct steps_work count;
     unsigned logged_level;
     uint64_t logged_ms;

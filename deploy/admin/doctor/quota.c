@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define HOUR_MS 3600000u
 #define USAGE_MS_MAX 60000 /* the node reads all keys */
@@ -15,21 +16,26 @@ static const char *name_of(const cJSON *row)
     return json_get_text_or(row, "folder", json_get_text(row, "key"));
 }
 
-/* Of the rows of GET /usage, the longest prefix that has more than half as much as the first one. */
-static cJSON *find_main_row(const char *lines, const char *figure)
+/* Of the rows of GET /usage, the longest prefix that has more than half as much as the first one. NULL if
+ * it has less than a quarter of the total, which is in the last line, or less than `least`. */
+static cJSON *find_main_row(const char *lines, const char *figure, double least)
 {
     cJSON *found = NULL, *row;
-    double most = 0;
+    double most = 0, total = 0;
     while ((row = cJSON_ParseWithOpts(lines, &lines, false))) {
         double bytes = json_get_number(row, figure, 0);
         bool is_inside =
             name_of(row)[0] && !strncmp(name_of(row), name_of(found), strlen(name_of(found)));
         bool is_better = is_inside && bytes > most / 2;
-        most = bytes > most ? bytes : most;
+        most = MAX(most, bytes);
+        total = json_get_number(json_get(row, "total"), figure, 0);
         cJSON_Delete(is_better ? found : row);
         found = is_better ? row : found;
     }
-    return found;
+    if (json_get_number(found, figure, 0) >= MAX(total / 4, least))
+        return found;
+    cJSON_Delete(found);
+    return NULL;
 }
 
 static void append_quoted(struct buffer *into, const char *before, const char *text)
@@ -49,7 +55,10 @@ static bool append_prefix(const struct config *config, const char *since, const 
                    since ? since : "");
     struct fetched usage =
         fetch(config, (struct fetch_call){.path = path, .wait_ms = USAGE_MS_MAX});
-    cJSON *row = usage.status == 200 ? find_main_row((const char *)usage.body.bytes, figure) : NULL;
+    const char *lines = (const char *)usage.body.bytes;
+    /* cJSON would cut a name at its NUL, and so name a wider prefix. */
+    bool is_usable = usage.status == 200 && !strstr(lines, "\\u0000");
+    cJSON *row = is_usable ? find_main_row(lines, figure, (double)config->quota_bytes / 100) : NULL;
     if (row) {
         append_quoted(into, title, name_of(row));
         buffer_printf(into, ", %s", size_text(json_get_number(row, figure, 0), since).text);
@@ -78,12 +87,16 @@ static void report_use(const struct config *config, const cJSON *status, double 
 {
     double used = json_get_number(status, "quota_used_bytes", 0);
     bool is_near = used * 100 >= quota * LIMIT_QUOTA_WARNING_PERCENT;
+    const char *effect = cJSON_IsTrue(json_get(status, "is_leader"))
+                             ? ", so new keys are refused"
+                             : ", so a leader with this quota refuses new keys";
     struct buffer text = {0};
     buffer_printf(&text, "keys and values use %s of %s%s", size_text(used, false).text,
-                  size_text(quota, false).text, used >= quota ? ", so new keys are refused" : "");
+                  size_text(quota, false).text, used >= quota ? effect : "");
     if (is_near) {
         append_prefixes(config, status, &text);
-        buffer_printf(&text, THEN "Delete keys, or raise quota on all nodes.");
+        buffer_printf(&text,
+                      THEN "conure-repl du shows more. Delete keys, or raise quota on all nodes.");
     }
     buffer_append(&text, "", 1);
     if (used >= quota)
@@ -110,7 +123,8 @@ void check_quota(struct doctor *doctor)
     if (json_get(status.json, "quota_used_bytes"))
         report_use(config, status.json, quota);
     else if (!has_changed)
-        finding_ok("%s", config->quota_bytes ? "not known until the node has counted its keys"
-                                             : "quota is not set, so the store may fill the disk");
+        finding_ok("%s", config->quota_bytes
+                             ? "not known until the node has counted its keys"
+                             : "not set, so the store may fill the disk while this node leads");
     fetched_free(&status);
 }

@@ -217,7 +217,7 @@ class Files(Case):
             self.check("--auto-compaction-retention", f"--auto-compaction-retention={given}")
 
     def test_quota(self):
-        for given, expected in {"8589934592": "8589934592", "0": "2GiB", "-1": "0", str(2 ** 63 - 1): "0"}.items():
+        for given, expected in {8 << 30: "8589934592", 0: "2GiB", -1: "0", 1: "64KiB", 2 ** 63 - 1: "1024GiB"}.items():
             self.assertEqual(keys(f"--quota-backend-bytes={given}")["quota"], expected)
         for given in "8GB", "-", "1.5":
             self.check("--quota-backend-bytes", f"--quota-backend-bytes={given}")

@@ -89,10 +89,23 @@ class OneNode(unittest.TestCase):
     def test_updates_have_limited_room(self):
         node = self.node
         self.assertEqual((put(node, "leader", 500), put(node, "list", 0)), (200, 200))
-        fill(node)
-        self.assertEqual([put(node, "list", size) for size in (4000, 8000, 9999, 12000, 12288, 12289)],
-                         [200] * 5 + [507])
+        fill(node, size=3 * QUOTA)
+        self.assertEqual([put(node, "list", size) for size in (4000, 4999, 6000, 6144, 6145)], [200] * 4 + [507])
         self.assertEqual([put(node, "leader", size) for size in (499, 520, 1025)], [200, 200, 507])
+
+    def test_many_small_values_cannot_outgrow_the_room(self):
+        node = self.node
+        for key in range(20):
+            put(node, key, 1)
+        fill(node)
+        self.assertEqual([put(node, key, 1001) for key in range(20)], [200] * 10 + [507] * 10)
+        self.assertEqual((put(node, 19, 1), used(node)), (200, QUOTA * 11 // 10))
+
+    def test_the_doctor_blames_no_small_folder(self):
+        put(self.node, "innocent/a", QUOTA // 10)
+        for key in range(20):
+            put(self.node, f"job{key}/x", QUOTA // 20)
+        self.assertRegex(self.doctor().stdout, "new keys are refused\n +conure-repl du")
 
     def test_history_does_not_count(self):
         for _ in range(30):

@@ -211,6 +211,8 @@ static const struct {
     {"barrier_timeout: 1ms\n", "allowed are 10ms to 10m"},
     {"value_bytes_max: 17MiB\n", "allowed are 1 to 16777216 bytes"},
     {"history: -1\n", ":1: history: invalid value \"-1\": use a size"},
+    {"quota: 65535\n", "quota must be 0, or at least 64KiB"},
+    {"quota: 1025GiB\n", "allowed are 0 to 1099511627776 bytes"},
     {"history_max_age: 0s\n", "allowed are 1s to 366d"},
     {"history_max_age: 367d\n", "allowed are 1s to 366d"},
     {"raft_addr: 127.0.0.1\n", ":1: raft_addr: invalid value \"127.0.0.1\": use host:port"},

@@ -453,8 +453,13 @@ static void put_quota(struct conversion *conversion)
         fail(conversion, name, value, "use a number of bytes");
     else if (!bytes)
         put(conversion, name, "quota", "2GiB");
+    else if (is_negative)
+        put(conversion, name, "quota", "0");
     else
-        put(conversion, name, "quota", is_negative || bytes > LIMIT_QUOTA_BYTES_CAP ? "0" : value);
+        put(conversion, name, "quota",
+            bytes < LIMIT_QUOTA_BYTES_MIN   ? "64KiB"
+            : bytes > LIMIT_QUOTA_BYTES_CAP ? "1024GiB"
+                                            : value);
 }
 
 static void put_numbers(struct conversion *conversion)
