@@ -5,6 +5,16 @@
 #include <isa-l/crc.h>
 #include <limits.h>
 
+/* ISA-L's AVX-512 code leaves the upper halves of the vector registers in use. On some of Intel's
+ * processors, every later switch between our SSE code and the C library's AVX code then takes over a
+ * hundred cycles. */
+#ifdef __x86_64__
+__attribute__((target("avx"))) static void clear_upper_halves(void)
+{
+    __builtin_ia32_vzeroupper();
+}
+#endif
+
 uint32_t crc32c(uint32_t crc, const void *bytes, size_t length)
 {
     unsigned char *at = (unsigned char *)(uintptr_t)
@@ -16,5 +26,9 @@ uint32_t crc32c(uint32_t crc, const void *bytes, size_t length)
         at += part;
         length -= (size_t)part;
     }
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("avx"))
+        clear_upper_halves();
+#endif
     return ~state;
 }

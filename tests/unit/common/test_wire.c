@@ -3,6 +3,10 @@
 #include "common/crc32c.h"
 #include "common/wire.h"
 
+#ifdef __x86_64__
+#include <cpuid.h>
+#endif
+
 START_TEST(test_wire_fields_round_trip)
 {
     struct buffer buffer = {0};
@@ -88,7 +92,35 @@ START_TEST(test_crc32c_known_values)
 }
 END_TEST
 
-UNIT_MAIN("wire", test_wire_fields_round_trip, test_wire_short_input_fails_and_stays_failed,
-          test_wire_trailing_input_is_not_finished,
+/* False if the processor cannot tell. Only those of Intel have the penalty. */
+static bool uses_upper_halves(void)
+{
+    unsigned in_use = 0;
+#ifdef __x86_64__
+    enum { HAS_XGETBV_1 = 4, UPPER_HALVES = 4 | 64 };
+    unsigned features, other;
+    if (__builtin_cpu_is("intel") && __builtin_cpu_supports("avx") &&
+        __get_cpuid_count(0xd, 1, &features, &other, &other, &other) && features & HAS_XGETBV_1)
+        __asm__ volatile("xgetbv" : "=a"(in_use), "=d"(other) : "c"(1));
+    in_use &= UPPER_HALVES;
+#endif
+    return in_use;
+}
+
+/* After a context switch, the processor may report registers as used that are not. */
+START_TEST(test_crc32c_leaves_the_vector_registers_clean)
+{
+    static const uint8_t page[4096] = {1};
+    unsigned unclean = 0;
+    for (unsigned i = 0; i < 100; i++) {
+        (void)crc32c(0, page, sizeof(page));
+        unclean += uses_upper_halves();
+    }
+    ck_assert_uint_lt(unclean, 50);
+}
+END_TEST
+
+UNIT_MAIN("wire", test_crc32c_leaves_the_vector_registers_clean, test_wire_fields_round_trip,
+          test_wire_short_input_fails_and_stays_failed, test_wire_trailing_input_is_not_finished,
           test_wire_blob_longer_than_its_limit_or_the_body_fails,
           test_wire_text_with_nul_or_too_long_fails, test_crc32c_known_values)
