@@ -15,7 +15,7 @@ SETUPS = {"cluster": {"nodes": 3, "tls": True, "objects": 50_000},
           "cold": {"nodes": 1, "tls": False, "objects": 200_000},
           "mixed": {"nodes": 1, "tls": False, "objects": 0}}
 PUBLISHED = ["cluster", "small", "cold"]
-NOT_IN_SMALL = ("keys only", "count", "first key", "grant, put, revoke", "contended lock")  # far ahead at any size
+NOT_IN_SMALL = ("count", "first key", "grant, put, revoke", "contended lock")  # far ahead at any size
 LEAST = {"rounds": 5, "seconds": 2, "cold_seconds": 15, "warm_seconds": 5}
 UNCHANGED = ("nodes", "tls", "objects", "only", "history_mb")  # options that a published run does not have
 
@@ -30,9 +30,14 @@ def spread(values: list[float]) -> Spread:
     return Spread(statistics.median(values), min(values), max(values))
 
 
-def ratios(row: Row, peer: str = "etcd") -> list[float]:
-    """ConureDB's throughput divided by the peer's, in each round."""
-    ours, theirs = (row["stores"][store]["per_second"] for store in ("conure", peer))
+def order(stores: list[Any], number: int) -> list[Any]:
+    """Each round begins with another store. The direction alternates, so that none always follows the same one."""
+    return [stores[(number + turn * (-1) ** number) % len(stores)] for turn in range(len(stores))]
+
+
+def ratios(row: Row, peer: str = "etcd", figure: str = "per_second") -> list[float]:
+    """ConureDB's figure divided by the peer's, in each round."""
+    ours, theirs = (row["stores"][store][figure] for store in ("conure", peer))
     return [a / b for a, b in zip(ours, theirs)]
 
 

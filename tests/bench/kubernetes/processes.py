@@ -11,7 +11,7 @@ from typing import Any, Optional
 from support.lib import timing
 from support.lib.cluster import HOSTS, Cluster, EtcdCluster
 from support.lib.http_client import request
-from support.lib.node import EtcdNode, Member
+from support.lib.node import EtcdNode, Member, Node
 from support.lib.pki import Pki
 from support.lib.timing import wait_for
 
@@ -46,6 +46,13 @@ def warm(store: Cluster) -> None:
             with open(path, "rb") as file:
                 while os.sendfile(nowhere.fileno(), file.fileno(), None, 1 << 30):
                     pass
+
+
+def wait_until_written(store: Cluster) -> None:
+    """ConureDB writes its last changes to the tree some seconds later, which would be in another store's turn."""
+    for node in store.nodes:
+        if isinstance(node, Node):  # older releases know the metric only by this name
+            node.wait_until("a checkpoint", lambda: node.figures()["conure_store_dirty_bytes"] == 0)
 
 
 def make_pki(folder: pathlib.Path) -> Pki:

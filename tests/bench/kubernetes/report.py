@@ -48,4 +48,5 @@ def comparison(run: Run, peer: str) -> Iterator[str]:
         if all("per_second" in row["stores"].get(store, {}) for store in ("conure", peer)):
             median, _, high = method.spread(ratios := method.ratios(row, peer))
             verdict = "SLOWER in every round" if high < 1 else "slower in most rounds" if median < 1 else ""
-            yield f"    {row['setup']:9}{row['workload']:28}{cell(ratios):22}{verdict}".rstrip()
+            cpu = f"CPU {cell(method.ratios(row, peer, 'cpu_us'))}" if "cpu_us" in row["stores"][peer] else ""
+            yield f"    {row['setup']:9}{row['workload']:28}{cell(ratios):22}{cpu:26}{verdict}".rstrip()

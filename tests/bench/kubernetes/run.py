@@ -40,21 +40,30 @@ def say(text: str) -> None:
     print("[{:2}:{:02}]".format(*divmod(round(time.monotonic() - START), 60)), text, flush=True)
 
 
-def in_turns(stores: list[Cluster], rounds: int, measure: Callable[[Cluster], dict[str, Figures]]) -> list[Row]:
-    """Each round begins with another store. `measure` returns the figures of one or more workloads."""
-    rows: dict[str, Figures] = {}
-    failed = set()
-    for number in range(rounds):
-        first = number % len(stores)
-        for store in (each for each in stores[first:] + stores[:first] if each not in failed):
+class Rounds:
+    """Collects the figures of all rounds. It knows stores by name, so each round can have new ones."""
+
+    def __init__(self) -> None:
+        self.workloads: dict[str, dict[str, Figures]] = {}
+        self.failed: set[str] = set()
+
+    def add(self, workload: str, store: str, figures: Figures) -> None:
+        columns = self.workloads.setdefault(workload, {}).setdefault(store, {})
+        if "error" in figures:
+            columns["error"] = figures["error"]
+            self.failed.add(store)
+            say(f"{workload}: {store} has failed: {figures['error']}")
+        for name in filter(figures.__contains__, report.COLUMNS | report.COSTS):
+            columns.setdefault(name, []).append(float(f"{figures[name]:.4g}"))
+
+    def take_turns(self, stores: list[Cluster], measure: Callable[[Cluster], dict[str, Figures]]) -> None:
+        """`measure` returns the figures of one or more workloads. A store that has failed gets no further turn."""
+        for store in (each for each in stores if each.name not in self.failed):
             for workload, figures in measure(store).items():
-                columns = rows.setdefault(workload, {each.name: {} for each in stores})[store.name]
-                if "error" in figures:
-                    columns["error"] = figures["error"]
-                    failed.add(store)
-                for name in filter(figures.__contains__, report.COLUMNS | report.COSTS):
-                    columns.setdefault(name, []).append(float(f"{figures[name]:.4g}"))
-    return [{"workload": workload, "stores": columns} for workload, columns in rows.items()]
+                self.add(workload, store.name, figures)
+
+    def rows(self) -> list[Row]:
+        return [{"workload": workload, "stores": stores} for workload, stores in self.workloads.items()]
 
 
 class Benchmark:
@@ -88,26 +97,40 @@ class Benchmark:
         if "error" in contents:
             return {"error": f"filling: {contents['error']}"}
         processes.warm(store)
-        figures = self.client.run(store, "measure", workload=workload, seconds=self.options.seconds,
-                                  patience=self.options.patience, **contents)
-        if "error" not in figures:
-            figures["cpu_us"] = figures["cpu_s"] * 1e6 / figures["operations"]
-        return figures
+        for seconds in 0, self.options.seconds:  # the first request of each client warms up the new processes
+            figures = self.client.run(store, "measure", workload=workload, seconds=seconds,
+                                      patience=self.options.patience, **contents)
+            if "error" in figures:
+                return figures
+        return figures | {"cpu_us": figures["cpu_s"] * 1e6 / figures["operations"]}
+
+    @contextlib.contextmanager
+    def filled(self, names: list[str], setup: Figures) -> Iterator[dict[Cluster, Figures]]:
+        """New stores, and what each contains."""
+        with contextlib.ExitStack() as stack:
+            contents, sizes = {}, {"objects": setup["objects"], "overwrites": self.overwrites}
+            for name in names:
+                store = stack.enter_context(self.running(name, setup))
+                revisions = store.REVISIONS if name == "ceiling" else self.client.run(store, "fill", **sizes)
+                contents[store] = sizes | revisions
+            for store in (each for each in contents if "error" not in contents[each]):
+                processes.wait_until_written(store)
+            yield contents
 
     def closed_loop(self, setup: Figures) -> Iterator[Row]:
-        with contextlib.ExitStack() as stack:
-            filled, sizes = {}, {"objects": setup["objects"], "overwrites": self.overwrites}
-            for name in self.options.stores + ["previous"] * bool(self.options.previous):
-                if name != "ceiling" or (setup["nodes"] == 1 and not self.overwrites):
-                    store = stack.enter_context(self.running(name, setup))
-                    revisions = store.REVISIONS if name == "ceiling" else self.client.run(store, "fill", **sizes)
-                    filled[store] = sizes | revisions
-            for workload in self.workloads:
-                name = workload["name"]
-                if setup["setup"] != "small" or self.options.only or name not in method.NOT_IN_SMALL:
-                    stores = [each for each in filled if each.name != "ceiling" or "contended" not in workload["tags"]]
-                    yield from in_turns(stores, self.options.rounds,
-                                        lambda store: {name: self.measure(store, filled[store], name)})
+        """Each round has new processes and files, because their speed differs from one start to the next."""
+        names = [name for name in self.options.stores + ["previous"] * bool(self.options.previous)
+                 if name != "ceiling" or (setup["nodes"] == 1 and not self.overwrites)]
+        left_out = method.NOT_IN_SMALL if setup["setup"] == "small" and not self.options.only else ()
+        workloads = [(each["name"], each["tags"], Rounds()) for each in self.workloads if each["name"] not in left_out]
+        for number in range(self.options.rounds):
+            with self.filled(method.order(names, number), setup) as contents:
+                say(f"round {number + 1}")
+                for name, tags, rounds in workloads:
+                    rounds.take_turns([each for each in contents if each.name != "ceiling" or "contended" not in tags],
+                                      lambda store: {name: self.measure(store, contents[store], name)})
+        for *_, rounds in workloads:
+            yield from rounds.rows()
 
     def after_reboot(self, store: Cluster, objects: int) -> dict[str, Figures]:
         """One cold start, and then the same load with a warm page cache."""
@@ -140,7 +163,11 @@ class Benchmark:
                 node.flags = [flag for flag in node.flags if flag not in FILLING.get(name, [])]
                 node.start().stop()  # etcd deletes its old log when it starts
                 say(f"{name} is filled")
-            yield from in_turns(stores, self.options.rounds, lambda store: self.after_reboot(store, setup["objects"]))
+            rounds = Rounds()
+            for number in range(self.options.rounds):
+                rounds.take_turns(method.order(stores, number),
+                                  lambda store: self.after_reboot(store, setup["objects"]))
+            yield from rounds.rows()
 
     def step(self, store: Cluster, size: int) -> Figures:
         figures = self.client.run(store, "mixed", nodes=size, seconds=0)
@@ -273,7 +300,8 @@ def main() -> int:
     run = json.loads(options.results.read_text()) if options.results else measure(options)
     for peer in ("etcd", "ceiling", "previous"):
         if lines := list(report.comparison(run, peer)):
-            print(f"\nThroughput divided by that of {peer} {run['about'].get(peer, '')}".rstrip(), *lines, sep="\n")
+            print(f"\nThroughput and CPU time per request, divided by those of {peer} {run['about'].get(peer, '')}",
+                  *lines, sep="\n")
     problems = [error for row in run["rows"] for error in method.errors(row)]
     if options.publish:
         problems = page.publish(run, ROOT)

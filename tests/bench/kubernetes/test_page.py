@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """Checks the statistics and the writer of the performance page with made-up figures. It starts no server."""
+import argparse
+import contextlib
 import json
 import pathlib
 import shutil
@@ -10,7 +12,7 @@ import xml.etree.ElementTree
 import method
 import page
 import report
-from run import ROOT, in_turns
+from run import ROOT, Benchmark
 
 
 def row(setup, workload, ours, theirs=(100, 200, 100, 100, 100)):
@@ -34,16 +36,34 @@ class Statistics(unittest.TestCase):
                          ["0", "0.46", "1.00", "10.0", "12.3", "1,000", "22,600"])
 
     def test_turns(self):
-        """The first store changes, every round counts, and a failure is not repeated until it passes."""
-        stores, turns = [type("Store", (), {"name": name})() for name in "abc"], []
+        """Each round has new stores in another order and counts, and a failure is not repeated until it passes."""
+        turns = {"get": [], "keys only": []}
 
-        def measure(store):
-            turns.append(store.name)
-            return {"get": {"error": "late"} if len(turns) == 5 else {"per_second": len(turns)}}
-        found, = in_turns(stores, 4, measure)
-        self.assertEqual("".join(turns), "abc" "bca" "ab" "ab")
-        self.assertEqual(found["stores"], {"a": {"per_second": [1, 6, 7, 9]}, "b": {"per_second": [2, 4, 8, 10]},
+        class WithoutServers(Benchmark):
+            def __init__(self):
+                self.options = argparse.Namespace(stores=[*"abc"], previous=None, only="", rounds=4)
+                self.workloads = [{"name": name, "tags": ""} for name in (*turns, "count")]
+
+            def filled(self, names, _):
+                return contextlib.nullcontext({type("Store", (), {"name": name})(): {} for name in names})
+
+            def measure(self, store, _, workload):
+                turns[workload].append(store)
+                turn = len(turns[workload])
+                return {"error": "late"} if (workload, turn) == ("get", 6) else {"per_second": turn}
+        found, _ = WithoutServers().closed_loop({"setup": "small"})
+        self.assertEqual(["".join(store.name for store in each) for each in turns.values()],
+                         ["abc" "bac" "ab" "ab", "abc" "bac" "cab" "acb"])
+        self.assertEqual(len(set(turns["keys only"])), 12)
+        self.assertEqual(found["stores"], {"a": {"per_second": [1, 5, 7, 9]}, "b": {"per_second": [2, 4, 8, 10]},
                                            "c": {"per_second": [3], "error": "late"}})
+
+    def test_comparison_with_another_build(self):
+        stores = {"conure": {"per_second": [8, 9], "cpu_us": [30, 20]},
+                  "previous": {"per_second": [10, 10], "cpu_us": [20, 20]}}
+        line, = report.comparison({"rows": [{"setup": "small", "workload": "get", "stores": stores}]}, "previous")
+        self.assertEqual(" ".join(line.split()),
+                         "small get 0.85 (0.80–0.90) CPU 1.25 (1.00–1.50) SLOWER in every round")
 
 
 class Writer(unittest.TestCase):
