@@ -8,7 +8,7 @@ import subprocess
 import time
 from typing import Any, Optional
 
-from support.lib import timing
+from support.lib import http_client, timing
 from support.lib.cluster import HOSTS, Cluster, EtcdCluster
 from support.lib.http_client import request
 from support.lib.node import EtcdNode, Member, Node
@@ -39,10 +39,14 @@ def available_mib() -> float:
     return int(pathlib.Path("/proc/meminfo").read_text().split("MemAvailable:")[1].split()[0]) / 1024
 
 
+def database_files(store: Cluster) -> list[pathlib.Path]:
+    return list(store.folder.glob("n*/*/**/*db"))
+
+
 def warm(store: Cluster) -> None:
     """Reads its database files into the page cache, from which some virtual machines evict idle pages."""
     with open(os.devnull, "wb") as nowhere:
-        for path in pathlib.Path(store.folder).glob("n*/*/**/*db"):
+        for path in database_files(store):
             with open(path, "rb") as file:
                 while os.sendfile(nowhere.fileno(), file.fileno(), None, 1 << 30):
                     pass
@@ -78,6 +82,9 @@ class GrpcEtcdNode(EtcdNode):
     def command(self) -> list[Any]:
         return [*super().command(), f"--listen-client-http-urls={self.url}"]
 
+    def figures(self) -> Figures:
+        return http_client.figures(request(self.http, "GET /metrics", context=self.context)[1].decode())
+
     def is_ready(self) -> bool:
         return request(self.http, "GET /health", context=self.context)[0] == 200
 
@@ -93,7 +100,7 @@ class Etcd(EtcdCluster):
             node.wait_until_ready()
 
 
-KINDS = {"conure": Cluster, "etcd": Etcd, "ceiling": Ceiling, "previous": Cluster}
+KINDS = {"conure": Cluster, "etcd": Etcd, "ceiling": Ceiling, "previous": Cluster, "short": Cluster}
 
 
 def make_store(name: str, nodes: int, program: Optional[pathlib.Path], build: Any, *flags: str,
@@ -120,6 +127,12 @@ def kill_largest(candidates: set[Cluster]) -> Cluster:
     for node in largest.nodes:
         node.kill()
     return largest
+
+
+def access(store: Cluster) -> Figures:
+    """The part of a command with which the client connects."""
+    tls = {"ca": store.pki.ca, "cert": store.pki.cert, "key": store.pki.key} if store.pki else {}
+    return {"endpoints": store.urls, **tls}
 
 
 class Client:
@@ -166,11 +179,10 @@ class Client:
 
     def run(self, store: Cluster, do: str, **command: Any) -> Figures:
         """The result of a command, with the CPU time and the peak memory of all processes of the store."""
-        tls = {"ca": store.pki.ca, "cert": store.pki.cert, "key": store.pki.key} if store.pki else {}
         self.stores.add(store)
         try:
             recover(store)
-            figures = self.observe(store, {"do": do, "endpoints": store.urls, **tls, **command})
+            figures = self.observe(store, {"do": do, **access(store), **command})
         except (OSError, RuntimeError, ValueError) as error:
             self.close()
             figures = {"error": str(error)}

@@ -8,7 +8,10 @@ from method import Row, Run
 
 COLUMNS = {"ready_s": "ready after {} s", "listed_s": "listed after {} s", "per_second": "{}/s", "p99_ms": "p99 {} ms",
            "max_ms": "longest {} ms"}
-COSTS = {"cpu_us": "CPU {} µs", "anonymous_mib": "anonymous {} MiB", "read_mb": "read {} MB"}
+COSTS = {"cpu_us": "CPU {} µs", "anonymous_mib": "anonymous {} MiB", "read_mb": "read {} MB",
+         "cpu_percent": "CPU {}%", "wakeups": "{} wake-ups/s", "pss_mib": "PSS {} MiB", "daily_gb": "writes {} GB/day",
+         "flushes": "{} flushes/s", "data_mb": "data {} MB", "size_mb": "file {} MB",
+         "file_mb": "with preallocation {} MB"}
 
 
 def number(value: float) -> str:

@@ -2,7 +2,8 @@
 """Compares ConureDB with etcd under Kubernetes' requests. See ../README.md.
 
 Each run replaces INTO/kubernetes.json, which has every round. With --publish, it also writes the performance page.
-The exit code is 1 if a round has failed. Needs golang-go and golang-etcd-server-dev, and root for the setup "cold".
+The exit code is 1 if a round has failed.
+Needs golang-go and golang-etcd-server-dev, and root for the setups "cold" and "quiet".
 """
 import argparse
 import contextlib
@@ -14,9 +15,10 @@ import re
 import sys
 import tempfile
 import time
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterable, Iterator
 
 import cold
+import footprint
 import method
 import page
 import processes
@@ -30,7 +32,7 @@ from etcd_compat.programs import debian_etcd
 ROOT = processes.HERE.parents[2]
 LIMIT_MS = 100  # for the p99 of writes and of watch delivery in the mixed workload
 RESOLUTION = 1.15
-ETCD_QUOTA = 16 << 30
+ETCD_FLAGS = [f"--quota-backend-bytes={16 << 30}", "--log-level=error"]  # or it would log each slow request
 # The objects arrive in transactions of 50. As with kubeadm, etcd then takes a snapshot after 10,000 of them.
 FILLING = {"etcd": ["--snapshot-count=200"]}
 START = time.monotonic()
@@ -43,9 +45,11 @@ def say(text: str) -> None:
 class Rounds:
     """Collects the figures of all rounds. It knows stores by name, so each round can have new ones."""
 
-    def __init__(self) -> None:
+    def __init__(self, samples: Iterable[footprint.Sample] = ()) -> None:
         self.workloads: dict[str, dict[str, Figures]] = {}
         self.failed: set[str] = set()
+        for sample in samples:
+            self.add(*sample)
 
     def add(self, workload: str, store: str, figures: Figures) -> None:
         columns = self.workloads.setdefault(workload, {}).setdefault(store, {})
@@ -69,6 +73,7 @@ class Rounds:
 class Benchmark:
     def __init__(self, options: argparse.Namespace, folder: pathlib.Path, throttled: list[str]) -> None:
         self.options, self.folder, self.throttled = options, folder, throttled
+        self.databases = [name for name in options.stores if name != "ceiling"]
         self.programs = {"etcd": options.etcd}
         if "ceiling" in options.stores:
             self.programs["ceiling"] = processes.build_go("ceiling", folder)
@@ -82,13 +87,17 @@ class Benchmark:
 
     @contextlib.contextmanager
     def running(self, name: str, setup: Figures, *more: str) -> Iterator[Cluster]:
-        """The flags only let the stores hold the data."""
+        """ConureDB's flags only let it hold the data."""
         history = [f"--history={2 * self.options.history_mb + 2048}MiB"] if self.overwrites else []
-        flags = {"etcd": [f"--quota-backend-bytes={ETCD_QUOTA}"], "ceiling": [str(setup["objects"])]}.get(name, history)
+        flags = {"etcd": ETCD_FLAGS, "ceiling": [str(setup["objects"])]}.get(name, history)
         build = self.options.previous if name == "previous" else self.options.build
-        with processes.make_store(name, setup["nodes"], self.programs.get(name), build, *flags, *more,
-                                  parent=self.folder, pki=self.pki if setup["tls"] else None) as store:
-            yield store
+        store = processes.make_store(name, setup["nodes"], self.programs.get(name), build, *flags, *more,
+                                     parent=self.folder, pki=self.pki if setup["tls"] else None)
+        with contextlib.ExitStack() as stack:
+            if setup["setup"] == "quiet":
+                for node in store.nodes:
+                    node.data = stack.enter_context(footprint.disk(self.folder)) / node.name
+            yield stack.enter_context(store)
             self.client.close()  # or it would try to reconnect during later setups
             for node in store.nodes:
                 node.kill()  # after SIGTERM, etcd's leader would look for a successor
@@ -153,7 +162,7 @@ class Benchmark:
         """Only the store that has its turn runs."""
         with contextlib.ExitStack() as stack:
             stores = []
-            for name in (name for name in self.options.stores if name != "ceiling"):
+            for name in self.databases:
                 stores.append(store := stack.enter_context(self.running(name, setup, *FILLING.get(name, []))))
                 if error := self.client.run(store, "scatter", objects=setup["objects"]).get("error"):
                     raise RuntimeError(f"filling {name}: {error}")
@@ -168,6 +177,23 @@ class Benchmark:
                 rounds.take_turns(method.order(stores, number),
                                   lambda store: self.after_reboot(store, setup["objects"]))
             yield from rounds.rows()
+
+    def quiet(self, setup: Figures) -> Iterator[Row]:
+        with contextlib.ExitStack() as stack:
+            stores = [stack.enter_context(self.running(name, setup)) for name in self.databases]
+            yield from Rounds(footprint.quiet(self.client, stores, setup["objects"], self.options.rounds,
+                                              self.options.quiet_seconds)).rows()
+
+    def files(self, setup: Figures) -> Iterator[Row]:
+        """etcd is last, so that ConureDB's files shrink meanwhile."""
+        flags = {"short": [f"--history={method.SHORT_HISTORY}"]} if "conure" in self.databases else {}
+        with contextlib.ExitStack() as stack:
+            contents = {}
+            for name in *flags, *sorted(self.databases):
+                for size in method.VALUE_BYTES:
+                    store = stack.enter_context(self.running(name, setup, *flags.get(name, [])))
+                    contents[store] = {"bytes": size, "objects": min(setup["objects"], method.DATA_BYTES // size)}
+            yield from Rounds(footprint.files(self.client, contents)).rows()
 
     def step(self, store: Cluster, size: int) -> Figures:
         figures = self.client.run(store, "mixed", nodes=size, seconds=0)
@@ -202,10 +228,9 @@ class Benchmark:
     def mixed(self, setup: Figures) -> Iterator[Row]:
         """One store after the other, because an overloaded one stays busy after its step."""
         found = {}
-        for name in self.options.stores:
-            if name != "ceiling":
-                with self.running(name, setup) as store:
-                    found[name] = self.search(store)
+        for name in self.databases:
+            with self.running(name, setup) as store:
+                found[name] = self.search(store)
         yield {"workload": "mixed", "stores": found}
 
     def rows(self) -> Iterator[Row]:
@@ -214,8 +239,8 @@ class Benchmark:
         for name in options.setups:
             setup = {"setup": name} | method.SETUPS[name] | {key: to for key, to in changes.items() if to is not None}
             say(f"{name}: {page.title(setup)}")
-            measure = {"cold": self.reboots, "mixed": self.mixed}.get(name, self.closed_loop)
-            with contextlib.closing(measure(setup)) as rows:
+            special = {"cold": self.reboots, "quiet": self.quiet, "files": self.files, "mixed": self.mixed}
+            with contextlib.closing(special.get(name, self.closed_loop)(setup)) as rows:
                 yield from (setup | row for row in rows)
 
 
@@ -241,18 +266,20 @@ def parse() -> argparse.Namespace:
     add("--seconds", type=float, help="for each workload, store and round (%(default)s)")
     add("--cold-seconds", type=float, help="the least time under load after a cold start (%(default)s)")
     add("--warm-seconds", type=float, help="for the same load with a warm page cache (%(default)s)")
+    add("--quiet-seconds", type=float, default=10, help="for each round of slow writes; idle, half (%(default)s)")
     add("--patience", type=float, default=300, help="further seconds after which a round has failed (300)")
     add("--cluster", nargs=3, type=int, default=[250, 4000, 256000], metavar=("LEAST", "FIRST", "MOST"),
         help="simulated nodes in the search of the setup mixed (250 4000 256000)")
     add("--step-seconds", type=float, default=8, help="for each size in that search (8)")
     parser.set_defaults(**method.LEAST)
     options = parser.parse_args()
-    if min(options.rounds, options.step_seconds, options.cold_seconds, options.warm_seconds, *options.cluster) <= 0:
+    if min(options.rounds, options.step_seconds, options.cold_seconds, options.warm_seconds, options.quiet_seconds,
+           *options.cluster) <= 0:
         parser.error("rounds, durations and --cluster must be positive")
     if options.objects is not None and options.objects < 10:
         parser.error("--objects must be at least 10")
-    if "cold" in options.setups and options.nodes == 3:
-        parser.error("the setup cold has one node: choose other --setups")
+    if {"cold", "files"} & set(options.setups) and options.nodes == 3:
+        parser.error("the setups cold and files have one node: choose other --setups")
     if options.publish and (departures := list(method.departures(vars(options)))):
         parser.error(f"--publish needs the method of the page, but {', and '.join(departures)}")
     return options

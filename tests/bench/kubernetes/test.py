@@ -6,6 +6,8 @@ usage: test.py BUILD
 import base64
 import contextlib
 import json
+import math
+import os
 import pathlib
 import shutil
 import subprocess
@@ -13,6 +15,7 @@ import sys
 import tempfile
 import time
 
+import footprint
 import processes
 from support.lib.http_client import fetch
 
@@ -34,6 +37,30 @@ def test_setups(build: str, folder: pathlib.Path) -> None:
     mixed, = run("--setups mixed --cluster 100 100 200 --step-seconds 0.5")
     assert all(step["events"] == 3 * step["writes"] > 0 for step in mixed["stores"]["conure"]["steps"]
                if "overload" not in step), mixed
+    files = {row["workload"]: row["stores"] for row in run("--setups files")}
+    fresh, deleted = files["20,000 bytes, fresh"], files["20,000 bytes, 90% deleted"]
+    assert (fresh["short"]["data_mb"], deleted["short"]["data_mb"]) == ([22.04], [2.204]), files
+    assert 2.2 < deleted["short"]["size_mb"][0] <= deleted["short"]["file_mb"][0] < 11, "the file has shrunk"
+    assert min(fresh["short"]["size_mb"] + deleted["conure"]["size_mb"]) > 22, "the history keeps deleted values"
+
+
+def test_disk_writes(build: str, folder: pathlib.Path) -> None:
+    if os.geteuid() or not pathlib.Path("/dev/loop-control").exists():
+        print("skipped: counting disk writes needs root and loop devices")
+        return
+    footprint.LATE_S = math.inf
+    store = processes.make_store("conure", 1, None, build, parent=folder)
+    with contextlib.closing(processes.Client(processes.build_go("load", folder))) as client, \
+            footprint.disk(folder) as disk:
+        store.nodes[0].data = disk / "data"
+        with store:
+            before = footprint.counters(store)
+            samples = list(footprint.quiet(client, [store], OBJECTS, 2, 0.4))
+            grown = footprint.counters(store) - before
+    assert [workload for workload, *_ in samples] == ["idle"] * 2 + ["ten writes a second"] * 2, samples
+    assert all(each["pss_mib"] > each["anonymous_mib"] > 1 for *_, each in samples), samples
+    copies = grown["daily_gb"] * 1e9 / footprint.DAY_S / (OBJECTS * 5000)
+    assert 2 < copies < 20 and min(grown["flushes"], grown["wakeups"]) >= 10, (copies, grown)  # the log and the tree
 
 
 def test_updates_beside_lists(build: str, folder: pathlib.Path) -> None:
@@ -71,6 +98,6 @@ if __name__ == "__main__":
     if not shutil.which("go") or not pathlib.Path(processes.GO["GOPATH"], "src/go.etcd.io/etcd").exists():
         print("skipped: golang-go or golang-etcd-server-dev is not installed")
         sys.exit(SKIPPED)
-    for test in (test_setups, test_updates_beside_lists, test_failures):
+    for test in (test_setups, test_disk_writes, test_updates_beside_lists, test_failures):
         with tempfile.TemporaryDirectory(prefix="conure-bench-") as name:
             test(sys.argv[1], pathlib.Path(name))

@@ -29,6 +29,7 @@ type command struct {
 	Started       float64 // when the store's process started, in seconds since 1970
 	Workload      string
 	Nodes         int // of the simulated cluster
+	Bytes         int // of each value
 	contents
 }
 
