@@ -3,6 +3,7 @@
 #include "common/datadir.h"
 #include "common/limits.h"
 #include "common/logger.h"
+#include "common/process/heap.h"
 #include "common/process/inherit.h"
 #include "common/process/watchdog.h"
 
@@ -64,6 +65,7 @@ static void report_ready(void *loop)
 void daemon_ready(struct loop *loop)
 {
     report_ready(loop);
+    heap_trim_after_bursts(loop);
 }
 
 int daemon_fail(int code, const struct error *error)

@@ -23,7 +23,8 @@ void daemon_begin(const char *name);
 int daemon_open(const char *name, const char *data_dir, loop_signal_fn *on_stop, void *context,
                 struct loop **ret_loop, struct error *error);
 
-/* Tells the launcher that the daemon is ready, and from now on that its loop still runs. */
+/* Tells the launcher that the daemon is ready, and from now on that its loop still runs. Also
+ * starts the trimming of the heap (heap.h). */
 void daemon_ready(struct loop *loop);
 
 /* Logs why the process cannot start. `code` is a negative errno. Returns the exit code. */

@@ -19,6 +19,9 @@ foreach name : [
 endforeach
 test('test_memory_limit', executable('test_memory_limit', 'test_memory_limit.c', dependencies: [bus_dep, check],
   link_args: '-Wl,--wrap=fopen64', implicit_include_directories: false), suite: ['unit', 'common'])
+test('test_heap', executable('test_heap', 'test_heap.c', dependencies: [bus_dep, check],
+  link_args: '-Wl,--wrap=clock_monotonic_ms,--wrap=clock,--wrap=malloc_trim', implicit_include_directories: false),
+  suite: ['unit', 'common'])
 bus_fixture = static_library('bus_fixture', 'bus_fixture.c', dependencies: [bus_dep, check], implicit_include_directories: false)
 bus_tls_test = executable('test_bus_tls', 'test_bus_tls.c', link_with: bus_fixture,
   dependencies: [bus_dep, tls_dep, gnutls, check], implicit_include_directories: false)

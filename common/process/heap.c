@@ -1,0 +1,29 @@
+#include "common/process/heap.h"
+
+#include <malloc.h>
+#include <sys/param.h>
+#include <time.h>
+
+static struct {
+    struct loop_timer timer;
+    unsigned long cpu_time, busiest; /* in the units of clock(), which may wrap around */
+    unsigned quiet_periods;
+} heap;
+
+static void end_period(void *loop)
+{
+    unsigned long spent = (unsigned long)clock() - heap.cpu_time;
+    heap.cpu_time += spent;
+    heap.busiest = MAX(heap.busiest, spent);
+    heap.quiet_periods = spent < heap.busiest / 2 ? heap.quiet_periods + 1 : 0;
+    if (heap.quiet_periods == HEAP_QUIET_PERIODS) {
+        (void)malloc_trim(0);
+        heap.busiest = 0;
+    }
+    heap_trim_after_bursts(loop);
+}
+
+void heap_trim_after_bursts(struct loop *loop)
+{
+    loop_timer_set(loop, &heap.timer, loop_now_ms(loop) + HEAP_PERIOD_MS, end_period, loop);
+}
