@@ -10,10 +10,9 @@
 
 #define STEP_LEAVES 64u
 #define COMPACT_PAUSE_MS 2u
-#define SHRINK_WAIT_MS 20u    /* after the last step of a compaction for which a snapshot waits */
-#define MEMORY_KEEP_MS 30000u /* after the last checkpoint, because new memory costs time */
-#define RELEASE_PAGES 512u    /* memory returned to the system in one step */
-#define STEP_PAGES 2048u /* frames released in one turn of the event loop; takes 0.1 to 0.2 ms */
+#define SHRINK_WAIT_MS 20u  /* after the last step of a compaction for which a snapshot waits */
+#define RELEASE_PAGES 512u  /* memory returned to the system in one step */
+#define STEP_PAGES 2048u    /* frames released in one turn of the event loop; takes 0.1 to 0.2 ms */
 
 struct checkpointer {
     struct checkpointer_options options;
@@ -22,12 +21,12 @@ struct checkpointer {
     struct worker_job write;
     int code; /* result of the last write */
     struct loop_timer timer;
+    struct loop_timer memory_timer;
     struct loop_timer compact_timer;
     struct fetch compact_fetch;
     uint64_t began_us;
-    uint64_t tokens_index;    /* store_tokens_index when the last checkpoint began */
-    bool is_releasing_memory; /* the timer belongs to checkpointer_release_memory */
-    bool is_written; /* the last checkpoint is on disk; its frames may not be released yet */
+    uint64_t tokens_index; /* store_tokens_index when the last checkpoint began */
+    bool is_written;       /* the last checkpoint is on disk; its frames may not be released yet */
     bool is_paused, is_finishing;
 };
 
@@ -47,7 +46,7 @@ static void checkpointer_begin(void *context)
     loop_timer_cancel(checkpointer->loop, &checkpointer->timer);
     checkpointer->began_us = clock_monotonic_us();
     checkpointer->tokens_index = store_tokens_index(checkpointer->store);
-    checkpointer->is_written = checkpointer->is_releasing_memory = false;
+    checkpointer->is_written = false;
     worker_submit(checkpointer->options.worker, &checkpointer->write);
 }
 
@@ -60,7 +59,6 @@ static void checkpointer_retry(void *context)
 
 static void checkpointer_wait_for(struct checkpointer *checkpointer, unsigned ms)
 {
-    checkpointer->is_releasing_memory = false;
     loop_timer_set(checkpointer->loop, &checkpointer->timer, loop_now_ms(checkpointer->loop) + ms,
                    checkpointer_begin, checkpointer);
 }
@@ -75,26 +73,21 @@ void checkpointer_check(struct checkpointer *checkpointer)
         checkpointer_begin(checkpointer);
     else if (store_shrink_state(checkpointer->store) == STORE_SHRINK_RUNNING)
         checkpointer_wait_for(checkpointer, SHRINK_WAIT_MS);
-    else if (!loop_timer_is_set(&checkpointer->timer) || checkpointer->is_releasing_memory)
+    else if (!loop_timer_is_set(&checkpointer->timer))
         checkpointer_wait_for(checkpointer, CHECKPOINT_WAIT_MS);
 }
 
-static void checkpointer_release_memory(void *context);
-
-static void checkpointer_release_memory_in(struct checkpointer *checkpointer, unsigned ms)
-{
-    checkpointer->is_releasing_memory = true;
-    loop_timer_set(checkpointer->loop, &checkpointer->timer, loop_now_ms(checkpointer->loop) + ms,
-                   checkpointer_release_memory, checkpointer);
-}
-
-/* Returns the memory of the last frames to the system in small steps. */
+/* Returns the memory that no frame has needed for a whole period to the system, in small steps. */
 static void checkpointer_release_memory(void *context)
 {
     struct checkpointer *checkpointer = context;
-    checkpointer->is_releasing_memory = false;
-    if (!pager_release_memory(store_pager(checkpointer->store), RELEASE_PAGES))
-        checkpointer_release_memory_in(checkpointer, 1);
+    struct pager *pager = store_pager(checkpointer->store);
+    bool is_done = pager_release_memory(pager, RELEASE_PAGES);
+    if (is_done)
+        pager_mark_memory(pager);
+    loop_timer_set(checkpointer->loop, &checkpointer->memory_timer,
+                   loop_now_ms(checkpointer->loop) + (is_done ? CHECKPOINT_MEMORY_KEEP_MS : 1),
+                   checkpointer_release_memory, checkpointer);
 }
 
 static void checkpointer_compact(void *context);
@@ -109,8 +102,7 @@ static void checkpointer_compact_now(void *context)
     struct checkpointer *checkpointer = context;
     if (store_compact_step(checkpointer->store, STEP_LEAVES))
         loop_timer_set(checkpointer->loop, &checkpointer->compact_timer,
-                       loop_now_ms(checkpointer->loop) + COMPACT_PAUSE_MS, checkpointer_compact,
-                       checkpointer);
+                       loop_now_ms(checkpointer->loop) + COMPACT_PAUSE_MS, checkpointer_compact, checkpointer);
     checkpointer_check(checkpointer);
 }
 
@@ -135,8 +127,6 @@ static void checkpointer_end(void *context)
         return;
     }
     checkpointer_compact(checkpointer);
-    if (!loop_timer_is_set(&checkpointer->timer) && !store_checkpoint_is_open(checkpointer->store))
-        checkpointer_release_memory_in(checkpointer, MEMORY_KEEP_MS);
 }
 
 static void checkpointer_on_success(struct checkpointer *checkpointer)
@@ -192,7 +182,7 @@ void checkpointer_resume(struct checkpointer *checkpointer, bool is_replaced)
     checkpointer->is_paused = false;
     if (is_replaced) {
         checkpointer_cancel_timers(checkpointer);
-        checkpointer->is_written = checkpointer->is_releasing_memory = false;
+        checkpointer->is_written = false;
         checkpointer->tokens_index = store_tokens_index(checkpointer->store);
     }
     bool waits = store_checkpoint_is_open(checkpointer->store) && !checkpointer->is_written;
@@ -216,6 +206,7 @@ struct checkpointer *checkpointer_new(const struct checkpointer_options *options
                                                  .on_ready = checkpointer_compact_now,
                                                  .context = checkpointer,
                                                  .is_bulk = true};
+    checkpointer_release_memory(checkpointer);
     checkpointer_check(checkpointer);
     return checkpointer;
 }
@@ -248,6 +239,7 @@ int checkpointer_finish(struct checkpointer *checkpointer)
     worker_drain(checkpointer->options.worker);
     int code = checkpointer_write_last(checkpointer);
     checkpointer_cancel_timers(checkpointer);
+    loop_timer_cancel(checkpointer->loop, &checkpointer->memory_timer);
     free(checkpointer);
     return code;
 }

@@ -4,8 +4,8 @@
  * CHECKPOINT_WAIT_MS old, and when the process exits. It also begins at once after a change of tokens or
  * users, because a node serves stale reads from its last checkpoint after a power loss. The content of
  * the file that was opened counts as a change, because it may not be durable. After a checkpoint, the file
- * may be compacted in small steps. Without changes, there is no timer. The worker thread uses only the frozen
- * transaction (store_checkpoint_write). */
+ * may be compacted in small steps. The worker thread uses only the frozen transaction
+ * (store_checkpoint_write). */
 #pragma once
 
 #include "common/loop.h"
@@ -15,6 +15,8 @@
 /* Limits how many entries raftd must replay after a crash, and how much of the log it must keep. */
 #define CHECKPOINT_WAIT_MS 5000u
 #define CHECKPOINT_RETRY_MS 1000u /* after a checkpoint that did not fit the disk */
+/* Unused memory of frames is kept for one or two such periods, each of several checkpoints. */
+#define CHECKPOINT_MEMORY_KEEP_MS 30000u
 
 struct checkpointer;
 

@@ -1,8 +1,10 @@
 /* Memory of frames. Single pages come from slabs of one MiB, each of which is a memory mapping of
  * its own. The memory of a commit can therefore be returned to the system in small steps, slab by
  * slab. With malloc, returning it would take tens of milliseconds (malloc_trim) and lock the heap.
- * An empty slab is kept for the next pages until pager_release_memory. Runs are allocated with
- * malloc. */
+ * Runs are allocated with malloc.
+ *
+ * Empty slabs are kept for the next pages, because new memory costs page faults. Only those are
+ * returned that were not needed since pager_mark_memory. */
 #include "storaged/tree/pager_private.h"
 
 #include "common/buffer.h"
@@ -76,6 +78,8 @@ static struct slab *slab_choose(struct pager *pager)
     struct slab *slab = pager->slabs_free;
     if (slab)
         pager->slabs_free = slab->next;
+    else if ((slab = pager->slabs_idle))
+        pager->slabs_idle = slab->next;
     else if (pager_is_in_memory(pager) || pager->has_huge_pages)
         slab = slab_new_pair(pager);
     else
@@ -127,13 +131,25 @@ void frame_release(struct pager *pager, struct frame *frame)
     pager->slabs_free = slab;
 }
 
-bool pager_release_memory(struct pager *pager, size_t pages)
+void pager_mark_memory(struct pager *pager)
 {
-    while (pager->slabs_free && pages > 0) {
+    while (pager->slabs_free) {
         struct slab *slab = pager->slabs_free;
         pager->slabs_free = slab->next;
+        slab->next = pager->slabs_idle;
+        pager->slabs_idle = slab;
+    }
+    if (pager->memory)
+        pager_mark_memory(pager->memory);
+}
+
+bool pager_release_memory(struct pager *pager, size_t pages)
+{
+    while (pager->slabs_idle && pages > 0) {
+        struct slab *slab = pager->slabs_idle;
+        pager->slabs_idle = slab->next;
         (void)munmap(slab, sizeof(*slab));
         pages -= pages < SLAB_FRAMES ? pages : SLAB_FRAMES;
     }
-    return !pager->slabs_free && (!pager->memory || pager_release_memory(pager->memory, pages));
+    return !pager->slabs_idle && (!pager->memory || pager_release_memory(pager->memory, pages));
 }

@@ -150,7 +150,9 @@ int pager_write(struct pager *pager);
  * `pages` per call, so that the event loop is not blocked for long. Returns true after the last
  * step. The transaction counts as committed from the first step on, as frozen until the last. */
 bool pager_thaw(struct pager *pager, size_t pages);
-/* Returns about `pages` pages of unused memory to the system. Returns true if none is left. */
+/* Marks the memory that no frame uses now. It loses the mark when it is needed again. */
+void pager_mark_memory(struct pager *pager);
+/* Returns about `pages` pages of marked memory to the system. Returns true if none is left. */
 bool pager_release_memory(struct pager *pager, size_t pages);
 /* A tight file is kept as short as possible, because another file needs the disk: it has hardly
  * any reserve, and few free pages cause a compaction. */

@@ -309,6 +309,7 @@ void pager_close(struct pager *pager)
     frames_free(pager, &pager->verified.stack);
     frames_free(pager, &pager->made);
     frames_free(pager, &pager->frozen.made);
+    pager_mark_memory(pager);
     (void)pager_release_memory(pager, SIZE_MAX);
     pager_unmap(pager);
     if (!pager_is_in_memory(pager))

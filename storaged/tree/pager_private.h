@@ -100,6 +100,7 @@ struct pager {
     bool has_new_pages;      /* since the transaction number changed */
     struct slab *slabs;      /* those with free frames */
     struct slab *slabs_free; /* those without used frames, kept for the next pages */
+    struct slab *slabs_idle; /* the same, but not needed since pager_mark_memory */
     uint64_t dirty_bytes;
     struct frozen frozen;
     struct view *views; /* newest first */
