@@ -3,13 +3,24 @@
  *
  * The separator between two leaves is the shortest prefix of the right leaf's first key that is
  * greater than the left leaf's last key. The first record of a branch has an empty key. Merges
- * always move the right page into the left one, so that this stays true. */
+ * always move the right page into the left one, so that this stays true.
+ *
+ * A page that is less than a quarter full merges with any neighbour that has space. While the tree
+ * shrinks, leaves also merge early, which keeps the file small after scattered deletes. If puts and
+ * deletes alternate, such leaves would only be split again. An early merge never waits for the
+ * disk, because no scout fetches neighbours. */
 #include "storaged/tree/tree_private.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <sys/param.h>
 
 #define MERGE_BELOW_BYTES (PAGE_CONTENT_BYTES / 4)
+/* A leaf looks at its neighbours only when it shrinks past a multiple of this, or is empty. */
+#define MERGE_STEP_BYTES (PAGE_CONTENT_BYTES / 8)
+#define EARLY_BELOW_BYTES (5 * MERGE_STEP_BYTES)
+/* The tree counts as shrinking while its `shrinkage` is more than half of this. */
+#define SHRINKAGE_MAX (64 << 10)
 
 /* ---- splitting ---- */
 
@@ -218,19 +229,24 @@ void tree_make_space(struct tree *tree, struct tree_path *path, unsigned level, 
 
 /* Moves the records of the page after `slot` into the page at `slot` if they fit. The parent is
  * writable. Returns 0 if it did, 1 if they do not fit, or -EBADMSG. */
-static int merge_with_right(struct tree *tree, uint8_t *parent, unsigned slot, enum page_type type)
+static int merge_with_right(struct tree *tree, uint8_t *parent, unsigned slot, enum page_type type,
+                            bool is_early)
 {
     struct page_ref left_ref = branch_child(parent, slot),
                     right_ref = branch_child(parent, slot + 1);
+    if (is_early &&
+        (pager_needs_disk(tree->pager, left_ref) || pager_needs_disk(tree->pager, right_ref)))
+        return 1;
     const uint8_t *left = pager_read(tree->pager, left_ref, type);
     const uint8_t *right = pager_read(tree->pager, right_ref, type);
-    if (!left || !right || !pager_may_drop(tree->pager, left_ref, 1) ||
-        !pager_may_drop(tree->pager, right_ref, 1))
+    if (!left || !right)
         return -EBADMSG;
     struct bytes separator = node_key(parent, slot + 1);
     size_t more = type == PAGE_BRANCH ? separator.length : 0;
     if (node_used_bytes(left) + node_used_bytes(right) + more > PAGE_CONTENT_BYTES)
         return 1;
+    if (!pager_may_drop(tree->pager, left_ref, 1) || !pager_may_drop(tree->pager, right_ref, 1))
+        return -EBADMSG;
     uint8_t *into = pager_copy(tree->pager, &left_ref, type);
     assert(into);
     branch_set_child(parent, slot, left_ref);
@@ -254,14 +270,15 @@ static int merge_level(struct tree *tree, struct tree_path *path, unsigned level
     const uint8_t *page = pager_read(tree->pager, path->refs[level], type);
     uint8_t *parent = pager_copy(tree->pager, &path->refs[level - 1], PAGE_BRANCH);
     assert(page && parent);
-    if (node_used_bytes(page) >= MERGE_BELOW_BYTES)
+    bool is_early = node_used_bytes(page) >= MERGE_BELOW_BYTES;
+    if (is_early && type == PAGE_BRANCH)
         return 1;
     unsigned slot = path->slots[level - 1];
     int code = 1;
     if (slot + 1 < node_count(parent))
-        code = merge_with_right(tree, parent, slot, type);
+        code = merge_with_right(tree, parent, slot, type, is_early);
     if (code == 1 && slot > 0)
-        code = merge_with_right(tree, parent, slot - 1, type);
+        code = merge_with_right(tree, parent, slot - 1, type, is_early);
     return code;
 }
 
@@ -282,6 +299,21 @@ static int tree_shrink(struct tree *tree)
         pager_drop(tree->pager, old, 1);
     }
     return 0;
+}
+
+bool tree_note_resize(struct tree *tree, const struct tree_path *path, const uint8_t *leaf,
+                      size_t old_bytes, size_t new_bytes)
+{
+    int32_t shrinkage = tree->shrinkage + (int32_t)old_bytes - (int32_t)new_bytes;
+    tree->shrinkage = MAX(0, MIN(shrinkage, SHRINKAGE_MAX));
+    if (new_bytes >= old_bytes)
+        return false;
+    /* A range delete is about to remove the other records too. */
+    bool is_swept = tree->trails && !path->slots[tree->depth - 1];
+    size_t below =
+        shrinkage > SHRINKAGE_MAX / 2 && !is_swept ? EARLY_BELOW_BYTES : MERGE_BELOW_BYTES;
+    size_t before = node_used_bytes(leaf), after = before - old_bytes + new_bytes;
+    return !after || (after < below && after / MERGE_STEP_BYTES < before / MERGE_STEP_BYTES);
 }
 
 int tree_merge_path(struct tree *tree, struct tree_path *path)

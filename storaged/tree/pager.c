@@ -112,6 +112,13 @@ const uint8_t *pager_read(struct pager *pager, struct page_ref ref, enum page_ty
     return page;
 }
 
+bool pager_needs_disk(struct pager *pager, struct page_ref ref)
+{
+    bool is_mapped;
+    (void)pager_find(pager, ref, &is_mapped);
+    return is_mapped && !pager_find_verified(pager, ref) && !pager_is_cached(pager, ref.number, 1);
+}
+
 /* Whether the plain run is within the file or, if it has not been committed yet, in a frame. */
 static bool value_exists(struct pager *pager, struct page_ref ref, uint32_t pages)
 {

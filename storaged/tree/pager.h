@@ -65,6 +65,8 @@ void pager_trim_verified(struct pager *pager, uint64_t kept_pages);
 /* For the event loop, when no page is in use. Also releases all of them every PAGER_VERIFIED_MS, so
  * that the damage of a page is noticed even if it is read all the time. */
 void pager_expire_verified(struct pager *pager, uint64_t now_ms);
+/* Whether pager_read would have to wait for the disk to get this branch or leaf. */
+bool pager_needs_disk(struct pager *pager, struct page_ref ref);
 /* Whether these pages of the file can be read without the disk. */
 bool pager_is_cached(const struct pager *pager, uint64_t number, uint64_t pages);
 /* Tells the processor that this page will be read next, so that it loads the beginning in

@@ -335,16 +335,18 @@ static int record_drop_run(struct tree *tree, const uint8_t *at)
 /* Removes the old record of the key, if there is one, and reserves `bytes` for the new one. NULL: a
  * page is damaged. */
 static uint8_t *reserve_record(struct tree *tree, struct tree_path *path, struct bytes key,
-                               size_t bytes)
+                               size_t bytes, bool *ret_wants_merge)
 {
     uint8_t *leaf = tree_own_path(tree, path);
     if (!leaf)
         return NULL;
     unsigned slot = path->slots[tree->depth - 1];
+    size_t old_bytes = path->found ? node_record_bytes(leaf, slot) + SLOT_BYTES : 0;
+    *ret_wants_merge = tree_note_resize(tree, path, leaf, old_bytes, bytes + SLOT_BYTES);
     if (path->found) {
         if (record_drop_run(tree, node_record(leaf, slot)))
             return NULL;
-        if (node_record_bytes(leaf, slot) == bytes)
+        if (old_bytes == bytes + SLOT_BYTES)
             return leaf + (node_record(leaf, slot) - leaf);
         node_remove(leaf, slot);
     }
@@ -367,11 +369,15 @@ int tree_put(struct tree *tree, struct tree_path *path, const struct tree_record
     struct tree_record stored = *record;
     if (record->is_overflow && !record->run.number)
         stored.run = tree_make_run(tree, &stored);
-    uint8_t *at = reserve_record(tree, path, record->key, record_bytes(record));
+    bool wants_merge = false;
+    uint8_t *at = reserve_record(tree, path, record->key, record_bytes(record), &wants_merge);
     if (!at)
         return -EBADMSG;
     record_write(at, &stored, stored.run);
-    return 0;
+    if (!wants_merge)
+        return 0;
+    int code = tree_merge_path(tree, path);
+    return code ? code : tree_search(tree, record->key, path);
 }
 
 /* From now on, the reference counts as an inline value. */
@@ -396,6 +402,8 @@ int tree_remove(struct tree *tree, struct tree_path *path)
     unsigned slot = path->slots[tree->depth - 1];
     if (record_drop_run(tree, node_record(leaf, slot)))
         return -EBADMSG;
+    bool wants_merge =
+        tree_note_resize(tree, path, leaf, node_record_bytes(leaf, slot) + SLOT_BYTES, 0);
     node_remove(leaf, slot);
-    return tree_merge_path(tree, path);
+    return wants_merge ? tree_merge_path(tree, path) : 0;
 }

@@ -2,8 +2,8 @@
  * storaged.
  *
  * Keys are 1 to 1024 bytes and are compared with memcmp. Large values are stored in overflow runs
- * (page.h). A page is split if a record does not fit, and merged with a neighbour if it is less
- * than a quarter full and both fit one page.
+ * (page.h). A page is split if a record does not fit, and merged with a neighbour if it has
+ * shrunk and both fit one page (balance.c).
  *
  * Every function returns -EBADMSG if it finds a damaged page; pager_damage says which one. A change
  * may then be incomplete in memory, so the process must exit. The file is still as the last commit
@@ -31,6 +31,7 @@ struct tree {
     struct tree_trails *trails; /* NULL: every search begins at the root */
     struct page_ref root;       /* number 0: the tree has no records and no pages */
     uint32_t depth;             /* 1: the root is a leaf */
+    int32_t shrinkage;          /* recently removed bytes minus added ones (balance.c) */
 };
 
 struct tree tree_of(struct pager *pager, const struct tree_root *root);

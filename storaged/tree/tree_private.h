@@ -32,6 +32,10 @@ bool tree_may_drop_run(struct tree *tree, const uint8_t *at, const struct tree_r
  * fit, call this again with `may_share` false. */
 void tree_make_space(struct tree *tree, struct tree_path *path, unsigned level, struct bytes key,
                      bool may_share);
-/* Merges pages of the path that have become small, after a record of its leaf was removed.
- * -EBADMSG. */
+/* The record at the end of the path is about to change its size, which includes its slot; 0: it does
+ * not exist. Returns whether tree_merge_path must follow the change. */
+bool tree_note_resize(struct tree *tree, const struct tree_path *path, const uint8_t *leaf,
+                      size_t old_bytes, size_t new_bytes);
+/* Merges the leaf of a writable path with a neighbour if they fit, and then the branches that have
+ * become small. Afterwards the path is invalid. -EBADMSG. */
 int tree_merge_path(struct tree *tree, struct tree_path *path);

@@ -113,6 +113,8 @@ foreach name : programs.keys()
 endforeach
 test('test_archive_model_nightly', programs['test_archive_model'], suite: ['nightly', 'models'], timeout: 1800,
   env: {'CK_TIMEOUT_MULTIPLIER': '30', 'CONURE_NIGHTLY': '1'})
+test('test_balance', executable('storaged_test_balance', 'tree/test_balance.c', dependencies: [storaged_dep, check],
+  link_args: '-Wl,--wrap=pager_is_cached', implicit_include_directories: false), suite: ['unit', 'storaged'], timeout: 120)
 test('test_frames', executable('storaged_test_frames', 'tree/test_frames.c', dependencies: [storaged_dep, check],
   link_args: '-Wl,--wrap=clock_monotonic_ms,--wrap=munmap', implicit_include_directories: false), suite: ['unit', 'storaged'], timeout: 120)
 read_work = executable('storaged_test_read_work', 'serve/test_read_work.c', dependencies: [storaged_dep, check],
