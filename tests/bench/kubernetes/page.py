@@ -18,6 +18,10 @@ COLD = (("cold", "ready_s", "from the start until ready, s"),
         *((phase, name, title) for phase in ("cold", "warm") for name, title in (
             ("per_second", "objects listed per second"), ("p99_ms", "p99 of updates, ms"),
             ("max_ms", "slowest update, ms"))))
+QUIET = tuple((phase, name, title) for phase in ("idle", "ten writes a second") for name, title in (
+    ("cpu_percent", "CPU, % of a core"), ("wakeups", "wake-ups per second"), ("pss_mib", "memory, MiB"),
+    ("daily_gb", "written to disk, GB per day"), ("flushes", "disk flushes per second")))
+PHASES = {"cold": COLD, "quiet": QUIET}
 
 
 def rows_of(run: Run, *setups: str) -> list[Row]:
@@ -53,15 +57,37 @@ def warm_table(rows: list[Row]) -> str:
          *cells(row, "p99_ms")] for row in rows])
 
 
-def cold_figures(run: Run) -> list[tuple[Row, str, str]]:
-    phases = {row["workload"]: row for row in rows_of(run, "cold")}
-    return [(phases[phase], name, f"{phase}: {text}") for phase, name, text in COLD]
+def cpu_table(rows: list[Row]) -> str:
+    return table(f"{title(rows[0])}:", ["workload", "ConureDB, µs", "etcd, µs", "ConureDB / etcd"], [
+        [row["workload"], *cells(row, "cpu_us"), cell(method.ratios(row, figure="cpu_us")).replace(" ", "<br>")]
+        for row in rows])
+
+
+def phase_figures(run: Run, setup: str) -> list[tuple[Row, str, str]]:
+    phases = {row["workload"]: row for row in rows_of(run, setup)}
+    return [(phases[phase], name, f"{phase}: {text}") for phase, name, text in PHASES[setup]]
+
+
+def phase_table(run: Run, setup: str) -> str:
+    return table(f"{title(rows_of(run, setup)[0])}:", ["figure", "ConureDB", "etcd"], [
+        [text, *(cell(row["stores"][store][name]) for store in STORES)]
+        for row, name, text in phase_figures(run, setup)])
+
+
+def files_table(rows: list[Row]) -> str:
+    def line(row: Row) -> list[str]:
+        theirs, *ours = (median(row, store, "size_mb") for store in ("etcd", "conure", "short"))
+        return [row["workload"], number(median(row, "etcd", "data_mb")), number(theirs),
+                *(f"{number(size)} ({number(size / theirs)}×)" for size in ours)]
+    head = ["values", "live keys and values", "etcd", "ConureDB", f"with `history: {method.SHORT_HISTORY}`"]
+    return table("Sizes in MB, and as a multiple of etcd's:", head, [*map(line, rows)])
 
 
 def losses(run: Run) -> Iterator[list[str]]:
-    figures = [(row, name, f"{row['workload']} ({title(row)}): {text}") for row in rows_of(run, *WARM)
-               for name, text in (("per_second", "requests per second"), ("p99_ms", "p99, ms"))]
-    for row, name, text in figures + cold_figures(run):
+    warm = [(row, name, f"{row['workload']} ({title(row)}): {text}") for row in rows_of(run, *WARM) for name, text in (
+        ("per_second", "requests per second"), ("p99_ms", "p99, ms"), ("cpu_us", "CPU time per request, µs"))]
+    files = [(row, "size_mb", f"values of {row['workload']}: file, MB") for row in rows_of(run, "files")]
+    for row, name, text in warm + phase_figures(run, "cold") + phase_figures(run, "quiet") + files:
         pairs = list(zip(*(row["stores"][store][name] for store in STORES)))
         if lost := sum(ours < theirs if name == "per_second" else ours > theirs for ours, theirs in pairs):
             yield [text, f"{lost} of {len(pairs)}", *(number(median(row, store, name)) for store in STORES)]
@@ -69,7 +95,7 @@ def losses(run: Run) -> Iterator[list[str]]:
 
 def summary(run: Run) -> str:
     rows = rows_of(run, *WARM)
-    weakest, cold = min(rows, key=ratio), cold_figures(run)[0][0]
+    weakest, cold = min(rows, key=ratio), phase_figures(run, "cold")[0][0]
     cluster, small = (number(statistics.median(map(ratio, rows_of(run, setup)))) for setup in WARM)
     listed, slow = ([number(median(cold, store, name)) for store in STORES] for name in ("listed_s", "p99_ms"))
     return (f"- Median throughput of the workloads: {cluster} times etcd {run['about']['etcd']} on three nodes with "
@@ -84,12 +110,13 @@ def parts(run: Run) -> dict[str, dict[str, str]]:
     about, options, lost = run["about"], run["about"]["options"], list(losses(run))
     return {README: {"summary": summary(run)}, PAGE: {
         "run": f"ConureDB {about['conure']} and etcd {about['etcd']}, on {about['machine']}.\n"
-               f"Each workload has {options['rounds']} rounds of at least {options['seconds']:g} s. `{DATA}` has "
-               "every round.",
+               f"Each workload has {options['rounds']} rounds of at least {options['seconds']:g} s, and the reboot "
+               f"has {options['cold_rounds']}. `{DATA}` has every round.",
         "chart": f"![Throughput relative to etcd, on a logarithmic scale]({pathlib.Path(CHART).name})",
         **{setup: warm_table(rows_of(run, setup)) for setup in WARM},
-        "cold": table(f"{title(rows_of(run, 'cold')[0])}:", ["figure", "ConureDB", "etcd"], [
-            [text, *(cell(row["stores"][store][name]) for store in STORES)] for row, name, text in cold_figures(run)]),
+        "cpu": "\n\n".join(cpu_table(rows_of(run, setup)) for setup in WARM),
+        **{setup: phase_table(run, setup) for setup in PHASES},
+        "files": files_table(rows_of(run, "files")),
         "losses": table("In these figures of the tables above, etcd was better in at least one round:",
                         ["figure", "rounds that etcd won", "ConureDB, median", "etcd, median"], lost)
         if lost else "In the tables above, etcd was not better in any round."}}

@@ -173,7 +173,7 @@ class Benchmark:
                 node.start().stop()  # etcd deletes its old log when it starts
                 say(f"{name} is filled")
             rounds = Rounds()
-            for number in range(self.options.rounds):
+            for number in range(self.options.cold_rounds):
                 rounds.take_turns(method.order(stores, number),
                                   lambda store: self.after_reboot(store, setup["objects"]))
             yield from rounds.rows()
@@ -264,9 +264,10 @@ def parse() -> argparse.Namespace:
     add("--only", default="", help="the workloads whose names contain this text")
     add("--rounds", type=int, help="(%(default)s)")
     add("--seconds", type=float, help="for each workload, store and round (%(default)s)")
+    add("--cold-rounds", type=int, help="instead of --rounds in the setup cold (%(default)s)")
     add("--cold-seconds", type=float, help="the least time under load after a cold start (%(default)s)")
     add("--warm-seconds", type=float, help="for the same load with a warm page cache (%(default)s)")
-    add("--quiet-seconds", type=float, default=10, help="for each round of slow writes; idle, half (%(default)s)")
+    add("--quiet-seconds", type=float, help="for each round of slow writes; idle, half (%(default)s)")
     add("--patience", type=float, default=300, help="further seconds after which a round has failed (300)")
     add("--cluster", nargs=3, type=int, default=[250, 4000, 256000], metavar=("LEAST", "FIRST", "MOST"),
         help="simulated nodes in the search of the setup mixed (250 4000 256000)")
@@ -274,7 +275,7 @@ def parse() -> argparse.Namespace:
     parser.set_defaults(**method.LEAST)
     options = parser.parse_args()
     if min(options.rounds, options.step_seconds, options.cold_seconds, options.warm_seconds, options.quiet_seconds,
-           *options.cluster) <= 0:
+           options.cold_rounds, *options.cluster) <= 0:
         parser.error("rounds, durations and --cluster must be positive")
     if options.objects is not None and options.objects < 10:
         parser.error("--objects must be at least 10")

@@ -17,9 +17,14 @@ from run import ROOT, Benchmark
 
 def row(setup, workload, ours, theirs=(100, 200, 100, 100, 100)):
     slow = {"conure": 2, "etcd": 30}
-    stores = {store: dict.fromkeys(report.COLUMNS, [slow[store]] * 5) | {"per_second": [*rounds]}
+    stores = {store: dict.fromkeys(report.COLUMNS | report.COSTS, [slow[store]] * 5) | {"per_second": [*rounds]}
               for store, rounds in (("conure", ours), ("etcd", theirs))}
     return {"setup": setup, **method.SETUPS[setup], "workload": workload, "stores": stores}
+
+
+def file_row(workload, **sizes):
+    stores = {store: {"data_mb": [3], "size_mb": [size]} for store, size in sizes.items()}
+    return {"setup": "files", **method.SETUPS["files"], "workload": workload, "stores": stores}
 
 
 def made_up():
@@ -27,7 +32,9 @@ def made_up():
     return {"about": {"conure": "1.0", "etcd": "3.5", "machine": "2 cores", "minutes": 1, "options": options},
             "rows": [row("cluster", "get", [300, 300, 90, 5000, 400]), row("small", "get", [200, 400, 200, 200, 200]),
                      row("small", "count", [900] * 5), row("small", "list", [30, 80, 50, 110, 20]),
-                     row("cold", "cold", [900] * 5), row("cold", "warm", [900] * 5)]}
+                     row("cold", "cold", [900] * 5), row("cold", "warm", [900] * 5),
+                     row("quiet", "idle", []), row("quiet", "ten writes a second", []),
+                     file_row("100 bytes, fresh", conure=4, short=4, etcd=5)]}
 
 
 class Statistics(unittest.TestCase):
@@ -92,6 +99,20 @@ class Writer(unittest.TestCase):
         page.publish(self.made_up, self.root)
         self.assertEqual(self.files(), files)
 
+    def test_costs_and_their_losses(self):
+        get, *_, idle, writing, _ = (each["stores"]["conure"] for each in self.made_up["rows"])
+        get["cpu_us"], idle["pss_mib"], writing["daily_gb"] = [15, 15, 60, 6, 15], [40] * 5, [8, 8, 8, 31, 32]
+        self.made_up["rows"].append(file_row("100 bytes, 90% deleted", conure=40, short=3, etcd=4))
+        lines = page.render(self.made_up, self.root)[page.PAGE].splitlines()
+        for line in ("| get | 15.0<br>(6.00–60.0) | 30.0<br>(30.0–30.0) | 0.50<br>(0.20–2.00) |",
+                     "| idle: memory, MiB | 40.0 (40.0–40.0) | 30.0 (30.0–30.0) |",
+                     "| 100 bytes, 90% deleted | 3.00 | 4.00 | 40.0 (10.0×) | 3.00 (0.75×) |",
+                     "| get (3 nodes, TLS, 50,000 objects): CPU time per request, µs | 1 of 5 | 15.0 | 30.0 |",
+                     "| idle: memory, MiB | 5 of 5 | 40.0 | 30.0 |",
+                     "| ten writes a second: written to disk, GB per day | 2 of 5 | 8.00 | 30.0 |",
+                     "| values of 100 bytes, 90% deleted: file, MB | 1 of 1 | 40.0 | 4.00 |"):
+            self.assertIn(line, lines)
+
     def test_chart_shows_a_loss(self):
         *_, panel = xml.etree.ElementTree.fromstring(page.render(self.made_up, self.root)[page.CHART])
         equal = int(panel.find("{*}rect").get("width"))
@@ -100,7 +121,8 @@ class Writer(unittest.TestCase):
     def test_refusals(self):
         before = self.files()
         options = [{"rounds": 4}, {"seconds": 1.9}, {"cold_seconds": 14}, {"objects": 100}, {"only": "get"},
-                   {"tls": "off"}, {"setups": ["small"]}, {"stores": ["conure"]}]
+                   {"tls": "off"}, {"setups": ["small"]}, {"stores": ["conure"]}, {"cold_rounds": 2},
+                   {"quiet_seconds": 9}]
         changes = [*(lambda run, each=each: run["about"]["options"].update(each) for each in options),
                    lambda run: run["about"].pop("minutes"),
                    lambda run: run["rows"][1]["stores"]["etcd"].update(error="timed out")]
