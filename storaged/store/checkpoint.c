@@ -222,10 +222,17 @@ int store_reserve(struct store *store, uint64_t bytes, uint64_t entries)
     return code;
 }
 
+/* Each checkpoint writes the whole free map, which must remain a small part of it. */
+static bool has_moved_enough(const struct store *store)
+{
+    return store->moved_bytes >= STORE_MOVED_BYTES_SOFT &&
+           store->moved_bytes >= 16 * freemap_bytes(pager_pages(store->pager));
+}
+
 bool store_wants_checkpoint(const struct store *store)
 {
     uint64_t limit = store_checkpoint_bytes(freemap_used(pager_freemap(store->pager)));
-    return store_waits_for_pages(store) || store->needs_space ||
+    return store_waits_for_pages(store) || store->needs_space || has_moved_enough(store) ||
            pager_dirty_bytes(store->pager) >= store_dirty_bytes_max(store, limit, 4);
 }
 
@@ -320,8 +327,10 @@ bool store_compact_step(struct store *store, unsigned leaves_max)
         code = trim_history(store, leaves_max);
     if (code == 1)
         code = migrate_origins(store, leaves_max);
-    if (code == 1)
+    if (code == 1) {
         code = compact_step(&store->compact, store->trees, leaves_max);
+        store->moved_bytes += MAX(pager_dirty_bytes(store->pager), before) - before;
+    }
     /* A round must also continue through leaves that can stay where they are. */
     store->moved = store->moved || code == 0 || pager_dirty_bytes(store->pager) != before;
     return code == 0;
@@ -425,6 +434,7 @@ bool store_checkpoint_begin(struct store *store)
         store->shrink_commits--;
     }
     store->moved = store->needs_space = false;
+    store->moved_bytes = 0;
     store_limit_memtable(store);
     pager_freeze(store->pager, &meta);
     store->freezing_index = store->applied_index;

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #define STEP_LEAVES 64u
-#define COMPACT_PAUSE_MS 2u
+#define COMPACT_PAUSE_MS 2u /* from the end of a step */
 #define SHRINK_WAIT_MS 20u  /* after the last step of a compaction for which a snapshot waits */
 #define RELEASE_PAGES 512u  /* memory returned to the system in one step */
 #define STEP_PAGES 2048u    /* frames released in one turn of the event loop; takes 0.1 to 0.2 ms */
@@ -102,7 +102,7 @@ static void checkpointer_compact_now(void *context)
     struct checkpointer *checkpointer = context;
     if (store_compact_step(checkpointer->store, STEP_LEAVES))
         loop_timer_set(checkpointer->loop, &checkpointer->compact_timer,
-                       loop_now_ms(checkpointer->loop) + COMPACT_PAUSE_MS, checkpointer_compact, checkpointer);
+                       clock_monotonic_ms() + COMPACT_PAUSE_MS, checkpointer_compact, checkpointer);
     checkpointer_check(checkpointer);
 }
 

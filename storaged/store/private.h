@@ -75,6 +75,7 @@ struct store {
     bool is_half_applied;     /* the last entry failed, so the state in memory is invalid */
     struct compact compact;
     bool moved;              /* compaction has advanced since the last checkpoint began */
+    uint64_t moved_bytes;    /* of the pages that it has copied since then */
     unsigned shrink_commits; /* remaining checkpoints that only make the file shorter */
     struct live_size live_size;
 };

@@ -31,6 +31,9 @@
 #define STORE_FULL_SHARE 4u
 #define STORE_FULL_BYTES_MIN (2 * STORE_CHECKPOINT_BYTES_MIN)
 #define STORE_FULL_BYTES_MAX (2 * STORE_CHECKPOINT_BYTES_MAX)
+/* A checkpoint also begins when a compaction has moved this much, so that the moved pages need little
+ * memory and do not make new entries wait. */
+#define STORE_MOVED_BYTES_SOFT (8u << 20)
 uint64_t store_checkpoint_bytes(uint64_t pages_used);
 uint64_t store_full_bytes(uint64_t pages_used);
 /* In a store of this size, the latest changes are collected in memory (memtable.h), up to

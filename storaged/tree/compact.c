@@ -10,7 +10,6 @@
 #define SPARE_PAGES_MIN 256u /* less than one MiB is not worth a round */
 #define ROUND_COMMITS 3u     /* until the moved pages are free and the file is truncated */
 #define WAIT_COMMITS_MAX 4096u
-#define STEP_PAGES_MAX 512u /* pages moved in one step; a single leaf can have many long runs */
 
 enum leaf_outcome {
     LEAF_WAS_LAST = 1, /* in key order */
@@ -31,11 +30,14 @@ static uint64_t path_misplaced(const struct tree *tree, const struct tree_path *
     return count;
 }
 
-/* Counts pages of the leaf's overflow runs that should move. A damaged run stays where it is. */
-static uint64_t runs_misplaced(struct tree *tree, const uint8_t *leaf, uint64_t below)
+/* Counts pages of the leaf's overflow runs that should move, from `first` up to *ret_end, where a
+ * step has enough of them. A damaged run stays where it is. */
+static uint64_t runs_misplaced(struct tree *tree, const uint8_t *leaf, uint64_t below,
+                               unsigned first, unsigned *ret_end)
 {
     uint64_t count = 0;
-    for (unsigned slot = 0; slot < node_count(leaf); slot++) {
+    unsigned slot = first;
+    for (; slot < node_count(leaf) && count < COMPACT_STEP_PAGES_SOFT; slot++) {
         struct tree_record record;
         const uint8_t *at = node_record(leaf, slot);
         record_decode(at, &record);
@@ -43,13 +45,15 @@ static uint64_t runs_misplaced(struct tree *tree, const uint8_t *leaf, uint64_t 
             tree_load_value(tree, at, &record) == 0)
             count += record_run_pages(&record);
     }
+    *ret_end = slot;
     return count;
 }
 
 /* Moves the overflow runs of a writable leaf. */
-static void runs_move(struct tree *tree, uint8_t *leaf, uint64_t below)
+static void runs_move(struct tree *tree, uint8_t *leaf, uint64_t below, unsigned first,
+                      unsigned end)
 {
-    for (unsigned slot = 0; slot < node_count(leaf); slot++) {
+    for (unsigned slot = first; slot < end; slot++) {
         struct tree_record record;
         uint8_t *at = leaf + (node_record(leaf, slot) - leaf);
         record_decode(at, &record);
@@ -70,6 +74,13 @@ static void runs_move(struct tree *tree, uint8_t *leaf, uint64_t below)
     }
 }
 
+static int continue_at(struct bytes key, uint8_t *ret_next, size_t *ret_next_bytes)
+{
+    memcpy(ret_next, key.bytes, key.length);
+    *ret_next_bytes = key.length;
+    return 0;
+}
+
 /* Returns the first key after the last page of the path: the next separator to the right. */
 static int path_next_leaf(struct tree *tree, const struct tree_path *path, uint8_t *ret_next,
                           size_t *ret_next_bytes)
@@ -80,16 +91,13 @@ static int path_next_leaf(struct tree *tree, const struct tree_path *path, uint8
             return -EBADMSG;
         if (path->slots[level] + 1 >= node_count(page))
             continue;
-        struct bytes key = node_key(page, path->slots[level] + 1);
-        memcpy(ret_next, key.bytes, key.length);
-        *ret_next_bytes = key.length;
-        return 0;
+        return continue_at(node_key(page, path->slots[level] + 1), ret_next, ret_next_bytes);
     }
     return LEAF_WAS_LAST;
 }
 
 /* Moves the leaf of the key `from`, the pages above it and its overflow runs, as far as their page
- * numbers are at least `below`. *ret_next gets the first key of the next leaf. Returns 0, a
+ * numbers are at least `below`. *ret_next gets the key with which to continue. Returns 0, a
  * leaf_outcome, or -EBADMSG, in which case nothing has moved. */
 static int leaf_move(struct tree *tree, struct bytes from, uint64_t below, uint64_t *moved,
                      uint8_t *ret_next, size_t *ret_next_bytes)
@@ -101,17 +109,20 @@ static int leaf_move(struct tree *tree, struct bytes from, uint64_t below, uint6
         return -EBADMSG;
     const uint8_t *leaf = pager_read(tree->pager, path.refs[tree->depth - 1], PAGE_LEAF);
     assert(leaf);
-    uint64_t runs = runs_misplaced(tree, leaf, below);
+    unsigned first = path.slots[tree->depth - 1], end;
+    uint64_t runs = runs_misplaced(tree, leaf, below, first, &end);
     uint64_t misplaced = path_misplaced(tree, &path, below) + runs;
     if (misplaced) {
         uint8_t *own = tree_own_path(tree, &path);
         if (!own)
             return -EBADMSG;
         if (runs)
-            runs_move(tree, own, below);
+            runs_move(tree, own, below, first, end);
         *moved += misplaced;
         if (path.refs[tree->depth - 1].number >= below)
             return LEAF_STAYS;
+        if (end < node_count(own))
+            return continue_at(node_key(own, end), ret_next, ret_next_bytes);
     }
     return path_next_leaf(tree, &path, ret_next, ret_next_bytes);
 }
@@ -146,7 +157,7 @@ static uint64_t compact_goal(const struct pager *pager)
     uint64_t share = pager_is_tight(pager) ? COMPACT_TIGHT_SHARE : COMPACT_SHARE;
     if (map->spare_count < used / share + SPARE_PAGES_MIN)
         return 0;
-    return used + used / 64 + SPARE_PAGES_MIN / 2; /* with some extra space */
+    return used + used / 64 + SPARE_PAGES_MIN / 8; /* with some extra space */
 }
 
 static bool compact_begin(struct compact *compact, struct pager *pager)
@@ -178,6 +189,19 @@ void compact_retry(struct compact *compact)
     compact->pages_before = compact->next_build = 0;
 }
 
+/* Returns the key, in `buffer`, that is so many leaves after `key`. Empty: a leaf is missing, or the
+ * tree ends before. */
+static struct bytes key_after_leaves(struct tree tree, struct bytes key, unsigned leaves,
+                                     uint8_t *buffer)
+{
+    struct tree_path path;
+    for (; leaves > 0; leaves--, key.bytes = buffer)
+        if (!tree.root.number || tree_search(&tree, key, &path) ||
+            path_next_leaf(&tree, &path, buffer, &key.length))
+            return (struct bytes){NULL, 0};
+    return key;
+}
+
 void compact_scout(const struct compact *compact, const struct tree trees[TREES_COUNT],
                    unsigned leaves_max)
 {
@@ -186,10 +210,16 @@ void compact_scout(const struct compact *compact, const struct tree trees[TREES_
     struct scout_range next = {.from = {compact->key, is_active ? compact->key_bytes : 0},
                                .direction = FORWARD,
                                .records = UINT64_MAX,
-                               .bytes = (leaves_max + STEP_PAGES_MAX) * (uint64_t)PAGE_BYTES,
+                               .bytes = (leaves_max + 2 * COMPACT_STEP_PAGES_SOFT) *
+                                        (uint64_t)PAGE_BYTES,
                                .values_from = is_active ? compact->below : compact_goal(pager)};
-    if (is_active || (next.values_from && pager_build(pager) >= compact->next_build))
-        scout_range(&trees[is_active ? compact->tree : TREE_KEYS], next);
+    if (!is_active && (!next.values_from || pager_build(pager) < compact->next_build))
+        return;
+    /* If no values move, `bytes` alone would cover the leaves of many steps. */
+    const struct tree *tree = &trees[is_active ? compact->tree : TREE_KEYS];
+    uint8_t until[LIMIT_STORED_KEY_BYTES_MAX];
+    next.until = key_after_leaves(*tree, next.from, leaves_max, until);
+    scout_range(tree, next);
 }
 
 int compact_step(struct compact *compact, struct tree trees[TREES_COUNT], unsigned leaves_max)
@@ -198,7 +228,7 @@ int compact_step(struct compact *compact, struct tree trees[TREES_COUNT], unsign
     if (!compact->active && !compact_begin(compact, pager))
         return COMPACT_IDLE;
     pager_prefer_front(pager);
-    uint64_t moved_max = compact->moved_pages + STEP_PAGES_MAX;
+    uint64_t moved_max = compact->moved_pages + COMPACT_STEP_PAGES_SOFT;
     while (leaves_max-- > 0 && compact->moved_pages < moved_max) {
         struct bytes from = {compact->key, compact->key_bytes};
         int code = leaf_move(&trees[compact->tree], from, compact->below, &compact->moved_pages,

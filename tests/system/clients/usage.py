@@ -22,7 +22,6 @@ import urllib.parse
 
 from support.lib.node import Node
 from support.lib.testing import run_tests
-from support.lib.timing import wait_for
 
 BUILD = sys.argv[1] if len(sys.argv) > 1 else sys.exit(__doc__)
 SEED = int(os.environ.get("CONURE_SEED", random.randrange(1 << 32)))
@@ -284,16 +283,6 @@ class TenMillion(Case):
                 total += next(int(line.split()[1]) for line in status if line.startswith("RssAnon"))
         return total
 
-    def cpu_ticks(self):
-        with open(f"/proc/{self.node.pid('storaged')}/stat") as stat:
-            return sum(map(int, stat.read().rsplit(")", 1)[1].split()[11:13]))
-
-    def is_at_rest(self):
-        """Compaction follows a checkpoint, so storaged must be idle for longer than the 5 s between two."""
-        before = self.cpu_ticks()
-        time.sleep(6)
-        return self.cpu_ticks() - before <= 2
-
     def fill(self, first, end):
         """Each key has a folder of its own."""
         for begin in range(first, end, 1000):
@@ -328,7 +317,6 @@ class TenMillion(Case):
         new = 300_000
         revision = self.fill(0, self.KEYS - new)
         self.fill(self.KEYS - new, self.KEYS)
-        wait_for("the end of the compaction, whose memory and delays are not those of du", self.is_at_rest)
         self.measure("without du")
         last = self.measure("du", "--depth=3")[-1]
         self.assertEqual((last["total"], last["omitted"]),

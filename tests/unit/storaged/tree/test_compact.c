@@ -1,5 +1,10 @@
 #include "tests/unit/storaged/fixture.h"
 
+#include "storaged/store/private.h"
+#include "storaged/tree/scout.h"
+
+#include <endian.h>
+
 static double file_pages(void)
 {
     struct stat status;
@@ -163,7 +168,56 @@ START_TEST(test_compact_useless_rounds_delay_the_next_one)
 }
 END_TEST
 
-UNIT_MAIN("compact", test_compact_file_shrinks_after_mass_deletes,
+/* Leaves the first half of the file free, and checks each step and checkpoint that fills it. */
+static void check_bounds(uint32_t keys, size_t bytes, unsigned step_pages_max)
+{
+    enum { LEAVES = 8 };
+    struct scout scout = {0};
+    without_memtable();
+    enter_folder();
+    struct store *store = open_store_without_history();
+    for (uint32_t i = 0; i < keys; i++)
+        (void)put(store, &(uint32_t){htobe32(i)}, sizeof(i), value, bytes);
+    checkpoint(store);
+    uint64_t full = pager_pages(store->pager), step_bytes = (uint64_t)step_pages_max * PAGE_BYTES;
+    for (uint32_t i = 0; i < keys / 2; i++)
+        (void)del(store, &(uint32_t){htobe32(i)}, sizeof(i));
+    for (checkpoint(store); store_has_changes(store); checkpoint(store)) {
+        for (bool has_more = true; has_more;) {
+            uint64_t before = pager_dirty_bytes(store->pager);
+            scout_begin(&scout, store->pager, UINT32_MAX);
+            store_scout_compact_step(store, LEAVES);
+            scout_end(&scout, store->pager);
+            if (!scout.missing.length)
+                ck_assert_uint_le(scout.pages, step_pages_max);
+            scout_forget(&scout);
+            has_more = store_compact_step(store, LEAVES);
+            ck_assert_uint_le(pager_dirty_bytes(store->pager), before + step_bytes);
+        }
+        ck_assert_uint_le(pager_dirty_bytes(store->pager), STORE_MOVED_BYTES_SOFT + step_bytes);
+    }
+    ck_assert_uint_le(pager_pages(store->pager), full / 2 + full / 64 + 64);
+    buffer_free(&scout.missing);
+    store_close(store);
+    check_clean();
+    leave_folder();
+}
+
+START_TEST(test_compact_scouts_only_the_leaves_of_a_step)
+{
+    check_bounds(40000, 200, 20);
+}
+END_TEST
+
+START_TEST(test_compact_moves_large_values_in_small_steps_and_checkpoints)
+{
+    check_bounds(500, sizeof(value), 2 * COMPACT_STEP_PAGES_SOFT + 50);
+}
+END_TEST
+
+UNIT_MAIN("compact", test_compact_scouts_only_the_leaves_of_a_step,
+          test_compact_moves_large_values_in_small_steps_and_checkpoints,
+          test_compact_file_shrinks_after_mass_deletes,
           test_compact_finishes_a_round_of_many_commits,
           test_compact_does_not_disturb_writes_and_views,
           test_compact_useless_rounds_delay_the_next_one)
