@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks three rows of the differences in deploy/docs/etcd.md: revisions, watch responses and leader changes.
+"""Checks four rows of the differences in deploy/docs/etcd.md: revisions, watch responses, defrag and leader changes.
 
 usage: etcd_differences.py BUILD|--etcd [CLASS[.TEST] ...]
 
@@ -44,6 +44,19 @@ class Differences(unittest.TestCase):
             counts.append(len(next(responses).events))
         responses.cancel()
         self.assertEqual(counts, [3] if IS_ETCD else [1, 1, 1])
+
+    def test_defrag_keeps_the_history(self) -> None:
+        """Cron jobs that were written for etcd compact and defragment. Undo must survive them."""
+        cluster = self.start(*STABLE_LEADER)
+        client = Grpc(cluster.addresses[0])
+        old = client.call("Put", key=b"a", value=b"old").header.revision
+        deleted = client.call("DeleteRange", key=b"a").header.revision
+        client.call("Defragment")
+        self.assertEqual(client.call("Range", key=b"a", revision=old).kvs[0].value, b"old")
+        client.call("Compaction", revision=deleted)
+        client.call("Defragment")
+        if not IS_ETCD:
+            self.assertIn("old", cluster.nodes[0].ask("GET", f"/kv/a?at={old}"))
 
     def test_read_during_a_leader_change(self) -> None:
         cluster = self.start("--election-timeout=5s")
