@@ -62,6 +62,9 @@ const uint8_t *pager_read_value(struct pager *pager, struct page_ref ref, size_t
  * This releases the pages that were read since, if they are more than PAGER_VERIFIED_PAGES_SOFT. */
 uint64_t pager_verified_pages(const struct pager *pager);
 void pager_trim_verified(struct pager *pager, uint64_t kept_pages);
+/* Releases this value now if it is the plain run that was read last. So the values of a list pass through
+ * one frame, which stays in the processor's cache, and do not displace branches and leaves. */
+void pager_release_value(struct pager *pager, const uint8_t *value);
 /* For the event loop, when no page is in use. Also releases all of them every PAGER_VERIFIED_MS, so
  * that the damage of a page is noticed even if it is read all the time. */
 void pager_expire_verified(struct pager *pager, uint64_t now_ms);

@@ -21,11 +21,12 @@ static struct frame **bucket_of(struct pager *pager, uint64_t number)
     return &pager->verified.buckets[number % PAGER_VERIFIED_PAGES_SOFT];
 }
 
-static struct frame *copy_from_map(struct pager *pager, uint64_t number, uint32_t pages)
+static struct frame *copy_from_map(struct pager *pager, uint64_t number, size_t bytes)
 {
-    struct frame *frame = frame_new(pager, number, pages);
+    struct frame *frame =
+        frame_new(pager, number, (uint32_t)((bytes + PAGE_BYTES - 1) / PAGE_BYTES));
     frame->plain_transaction = 0;
-    memcpy(frame->bytes, pager->map + number * PAGE_BYTES, (size_t)pages * PAGE_BYTES);
+    memcpy(frame->bytes, pager->map + number * PAGE_BYTES, bytes);
     return frame;
 }
 
@@ -53,6 +54,14 @@ void pager_release_verified(struct pager *pager, uint64_t kept_pages)
         verified->pages -= frame->pages;
         frame_release(pager, frame);
     }
+}
+
+void pager_release_value(struct pager *pager, const uint8_t *value)
+{
+    const struct frame_list *stack = &pager->verified.stack;
+    const struct frame *last = stack->count ? stack->frames[stack->count - 1] : NULL;
+    if (last && last->bytes == value)
+        pager_release_verified(pager, pager->verified.pages - last->pages);
 }
 
 uint64_t pager_verified_pages(const struct pager *pager)
@@ -119,7 +128,7 @@ const uint8_t *pager_verify(struct pager *pager, struct page_ref ref)
         return NULL;
     if (pages > 1 && !page_is_sealed(mapped, pages)) /* a wrong length may exceed the memory */
         return pager_set_damage(pager, ref.number, "its checksum does not match");
-    struct frame *frame = copy_from_map(pager, ref.number, pages);
+    struct frame *frame = copy_from_map(pager, ref.number, (size_t)pages * PAGE_BYTES);
     return keep_unless(pager, frame, flaw_of(pager, frame, ref));
 }
 
@@ -132,7 +141,7 @@ const uint8_t *pager_verify_value(struct pager *pager, struct page_ref ref, size
         if (frame->number == ref.number && frame->plain_transaction == ref.transaction &&
             frame->pages == pages)
             return frame->bytes;
-    frame = copy_from_map(pager, ref.number, pages);
+    frame = copy_from_map(pager, ref.number, bytes);
     frame->plain_transaction = ref.transaction;
     bool matches = record_value_hash((struct bytes){frame->bytes, bytes}) == hash;
     return keep_unless(pager, frame,

@@ -43,6 +43,8 @@ static int add(struct scan *scan, struct tree_record *record, struct buffer *chu
         code = lineage_read(&records->lineages, record, &line.lineage);
     if (!code)
         scan_chunk_add(chunk, &line);
+    if (loads_values(records))
+        pager_release_value(view_pager(scan->view), record->value.bytes);
     return code;
 }
 

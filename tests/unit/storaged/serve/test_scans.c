@@ -397,7 +397,22 @@ START_TEST(test_scans_chunks_are_short)
 }
 END_TEST
 
-UNIT_MAIN("scans", test_scans_return_the_records_in_their_range,
+START_TEST(test_scans_keep_no_copies_of_large_values)
+{
+    caller_open(&caller);
+    struct pager *pager = store_pager(caller_store(&caller));
+    pager_begin_plain_runs(pager);
+    for (unsigned i = 0; i < KEYS; i += 211)
+        put_one(i);
+    checkpoint(caller_store(&caller));
+    (void)check_scan(&(struct wanted){.until = KEYS, .after = -1}, NULL);
+    ck_assert_uint_lt(pager_verified_pages(pager), value_bytes_of(0) / PAGE_BYTES);
+    caller_close(&caller);
+}
+END_TEST
+
+UNIT_MAIN("scans", test_scans_keep_no_copies_of_large_values,
+          test_scans_return_the_records_in_their_range,
           test_scans_show_one_moment_while_writes_continue, test_scans_of_one_chunk_keep_no_view,
           test_scans_wait_for_their_index, test_scans_closed_or_replaced_are_not_found,
           test_scans_of_sizes_go_on_while_they_make_progress, test_scans_chunks_are_short)
