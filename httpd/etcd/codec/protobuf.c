@@ -165,7 +165,7 @@ static size_t members_bytes(const struct field *field, const struct field *end,
                             const void *message);
 
 /* Without the tag, and without the length of bytes, texts and messages. */
-static size_t content_bytes(const struct field *field, const void *value)
+static inline size_t content_bytes(const struct field *field, const void *value)
 {
     if (field->kind == FIELD_MESSAGE)
         return members_bytes(field->message->fields, NULL, value);
@@ -203,13 +203,15 @@ static uint8_t *put_varint(uint8_t *at, uint64_t number)
 static uint8_t *put_members(uint8_t *at, const struct field *field, const struct field *end,
                             const void *message);
 
-static uint8_t *put_value(uint8_t *at, const struct field *field, const void *value)
+/* `content` is the result of content_bytes. */
+static inline uint8_t *put_value(uint8_t *at, const struct field *field, const void *value,
+                                 size_t content)
 {
     const struct bytes *bytes = value;
     at = put_varint(at, field->number << 3 | wire_type_of(field));
     if (wire_type_of(field) == WIRE_VARINT)
         return put_varint(at, field_load(field, value));
-    at = put_varint(at, content_bytes(field, value));
+    at = put_varint(at, content);
     if (field->kind == FIELD_MESSAGE)
         return put_members(at, field->message->fields, NULL, value);
     if (bytes->length)
@@ -223,7 +225,7 @@ static uint8_t *put_members(uint8_t *at, const struct field *field, const struct
     for (; field != end && field->number; field++) {
         struct field_values values = field_values(field, message);
         for (; values.count > 0; values.count--, values.at += field->size)
-            at = put_value(at, field, values.at);
+            at = put_value(at, field, values.at, content_bytes(field, values.at));
     }
     return at;
 }
@@ -238,8 +240,9 @@ void protobuf_put_members(const struct field *field, const struct field *end, co
 
 void protobuf_put_record(const struct field *list, const void *record, struct buffer *into)
 {
-    uint8_t *at = buffer_reserve(into, value_bytes(list, record));
-    into->length = (size_t)(put_value(at, list, record) - into->bytes);
+    size_t content = content_bytes(list, record);
+    uint8_t *at = buffer_reserve(into, PROTOBUF_PREFIX_BYTES_MAX + content);
+    into->length = (size_t)(put_value(at, list, record, content) - into->bytes);
     assert(into->length <= into->capacity);
 }
 
