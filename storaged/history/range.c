@@ -304,6 +304,16 @@ static uint64_t scout_old_values(struct range range, struct overlay *overlay,
     return code == -EBADMSG ? 0 : records;
 }
 
+/* If so, cursor_count reads every record. */
+static bool has_recent_key(const struct view *view, const struct scout_range *ahead)
+{
+    struct tree_position recent = position_in(&view_state(view)->recent);
+    struct tree_record record;
+    return !position_seek(&recent, ahead->from, CURSOR_AT_OR_AFTER) &&
+           !position_peek(&recent, &record) &&
+           (!ahead->until.length || node_compare(record.key, ahead->until) < 0);
+}
+
 bool range_scout(const struct range *range, const struct view *view,
                  const struct range_cache *cache, bool is_open, struct scout_range *ahead)
 {
@@ -320,6 +330,7 @@ bool range_scout(const struct range *range, const struct view *view,
     ahead->folder_records = ahead->records * RANGE_FOLDER_COST / LIMIT_SCAN_CHUNK_RECORDS_MAX;
     if (is_open && !scout_range_from(range->cursor.tree, ahead->direction, ahead))
         return false;
+    ahead->only_counts = ahead->only_counts && !has_recent_key(view, ahead);
     uint64_t records = overlay && ahead->bytes ? scout_old_values(*range, overlay, view, ahead) : 0;
     ahead->records = records ? records : scout_range(&view_state(view)->trees[range->tree], *ahead);
     return true;

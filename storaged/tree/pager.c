@@ -260,8 +260,7 @@ static struct frame *make_frame(struct pager *pager, uint32_t pages, struct page
     assert(!pager->frames[number]);
     frame->plain_transaction = 0;
     pager->frames[number] = frame->bytes;
-    for (uint32_t i = 0; i < pages; i++)
-        pager_set_sound(pager, number + i, false);
+    memset(pager->sound + number, 0, pages);
     frames_add(&pager->made, frame);
     pager->has_new_pages = true;
     pager->dirty_bytes += (uint64_t)pages * PAGE_BYTES;

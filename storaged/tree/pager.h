@@ -68,6 +68,8 @@ void pager_release_value(struct pager *pager, const uint8_t *value);
 /* For the event loop, when no page is in use. Also releases all of them every PAGER_VERIFIED_MS, so
  * that the damage of a page is noticed even if it is read all the time. */
 void pager_expire_verified(struct pager *pager, uint64_t now_ms);
+/* The number of records that a leaf had when this process wrote or verified it; 0: read it. */
+unsigned pager_known_records(const struct pager *pager, struct page_ref leaf);
 /* Whether pager_read would have to wait for the disk to get this branch or leaf. */
 bool pager_needs_disk(struct pager *pager, struct page_ref ref);
 /* Whether these pages of the file can be read without the disk. */

@@ -297,7 +297,8 @@ static bool thaw_frames(struct pager *pager, size_t *pages)
         struct frame *frame = made->frames[--made->count];
         *pages -= frame->pages < *pages ? frame->pages : *pages;
         pager->frames[frame->number] = NULL;
-        pager_set_sound(pager, frame->number, !frame->plain_transaction);
+        if (!frame->plain_transaction)
+            pager_set_sound(pager, frame);
         frame_release(pager, frame);
     }
     return made->count == 0;

@@ -74,7 +74,7 @@ void pager_map_numbers(struct pager *pager)
 {
     pager->numbers_count = file_bytes_within(address_bytes()) / PAGE_BYTES;
     pager->frames = map_numbers(pager->numbers_count * sizeof(*pager->frames));
-    pager->sound = map_numbers(freemap_bytes(pager->numbers_count));
+    pager->sound = map_numbers(pager->numbers_count);
 }
 
 int pager_map_file(struct pager *pager)
@@ -97,7 +97,7 @@ void pager_unmap(struct pager *pager)
     if (!pager->frames)
         return;
     (void)munmap(pager->frames, pager->numbers_count * sizeof(*pager->frames));
-    (void)munmap(pager->sound, freemap_bytes(pager->numbers_count));
+    (void)munmap(pager->sound, pager->numbers_count);
 }
 
 /* The kernel's pages may be larger than ours. */

@@ -95,7 +95,9 @@ struct pager {
     bool free_map_lost;
     struct freemap freemap;
     uint8_t **frames; /* by page number: the bytes of the frame */
-    uint8_t *sound;   /* a bit for each page: if its checksum matches, it passes node_is_sound */
+    /* A byte for each page. Not 0: if its checksum matches, it passes node_is_sound. Above 1, it is a
+     * leaf with one record less than that. */
+    uint8_t *sound;
     struct frame_list made;
     bool has_new_pages;      /* since the transaction number changed */
     struct slab *slabs;      /* those with free frames */
@@ -140,7 +142,7 @@ const uint8_t *pager_verify_value(struct pager *pager, struct page_ref ref, size
 /* An earlier result of pager_verify. NULL: there is none, or it was released. */
 const uint8_t *pager_find_verified(struct pager *pager, struct page_ref ref);
 void pager_release_verified(struct pager *pager, uint64_t kept_pages);
-void pager_set_sound(struct pager *pager, uint64_t number, bool is_sound);
+void pager_set_sound(struct pager *pager, const struct frame *frame);
 
 /* pager_map.c */
 int pager_map_file(struct pager *pager);

@@ -86,10 +86,16 @@ void pager_expire_verified(struct pager *pager, uint64_t now_ms)
 
 /* ---- verifying ---- */
 
-void pager_set_sound(struct pager *pager, uint64_t number, bool is_sound)
+void pager_set_sound(struct pager *pager, const struct frame *frame)
 {
-    uint8_t *bits = &pager->sound[number / 8];
-    *bits = (uint8_t)((*bits & ~(1u << number % 8)) | (unsigned)is_sound << number % 8);
+    unsigned records = page_type(frame->bytes) == PAGE_LEAF ? node_count(frame->bytes) : 0;
+    pager->sound[frame->number] = (uint8_t)(records < UINT8_MAX ? records + 1 : 1);
+}
+
+unsigned pager_known_records(const struct pager *pager, struct page_ref leaf)
+{
+    unsigned known = leaf.number < pager->freemap.pages ? pager->sound[leaf.number] : 0;
+    return known ? known - 1 : 0;
 }
 
 /* The layout takes much longer to check than the checksum, and cannot change while that matches. */
@@ -103,11 +109,11 @@ static const char *flaw_of(struct pager *pager, const struct frame *frame, struc
     if (page_transaction(page) != ref.transaction)
         return "its transaction differs from the reference to it";
     bool is_node = page_type(page) == PAGE_BRANCH || page_type(page) == PAGE_LEAF;
-    if (!is_node || pager->sound[ref.number / 8] >> ref.number % 8 & 1)
+    if (!is_node || pager->sound[ref.number])
         return NULL;
     if (!node_is_sound(page))
         return "its records are not valid";
-    pager_set_sound(pager, ref.number, true);
+    pager_set_sound(pager, frame);
     return NULL;
 }
 

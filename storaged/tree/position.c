@@ -140,6 +140,26 @@ int position_peek(struct tree_position *position, struct tree_record *ret_record
     return position_get(position, ret_record, tree_peek);
 }
 
+/* Counts the following leaves of the same branch without reading them, as long as the pager knows them
+ * and they end before `until`. position_next_leaf must follow. */
+static void pass_known_leaves(struct tree_position *position, struct bytes until,
+                              uint64_t records_max, uint64_t *counted)
+{
+    unsigned level = position->tree.depth - 2;
+    const uint8_t *branch = position->tree.depth > 1 ? position_page(position, level) : NULL;
+    if (!branch)
+        return;
+    unsigned *slot = &position->path.slots[level];
+    unsigned last = until.length ? branch_search(branch, until) : node_count(branch);
+    for (; *slot + 1 < last && *counted < records_max; ++*slot) {
+        unsigned records =
+            pager_known_records(position->tree.pager, branch_child(branch, *slot + 1));
+        if (!records)
+            return;
+        *counted += records;
+    }
+}
+
 int position_count(struct tree_position *position, struct bytes until, uint64_t records_max,
                    uint64_t *count)
 {
@@ -157,6 +177,8 @@ int position_count(struct tree_position *position, struct bytes until, uint64_t 
         if (until.length && node_compare(node_key(page, to - 1), until) >= 0)
             end = leaf_search(page, until, &found);
         counted += end > from ? end - from : 0;
+        if (end == to && position->only_counts)
+            pass_known_leaves(position, until, records_max, &counted);
         code = end < to ? CURSOR_END : position_next_leaf(position, FORWARD);
     }
     *count += counted;

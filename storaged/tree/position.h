@@ -20,6 +20,7 @@ struct tree_position {
     struct tree tree;
     struct tree_path path; /* the last slot is that of the record */
     bool is_on_record;
+    bool only_counts; /* position_count passes leaves that the pager knows, without reading them */
 };
 
 static inline struct tree_position position_in(const struct tree *tree)

@@ -170,6 +170,20 @@ static void scout_leaf(struct pager *pager, const uint8_t *leaf, struct scout_ra
             scout_value(pager, node_record(leaf, slot), range);
 }
 
+/* Returns the next leaf of the branch that position_count reads after the one before `slot`. */
+static unsigned pass_known_leaves(const struct pager *pager, const uint8_t *branch, unsigned slot,
+                                  struct scout_range *range)
+{
+    unsigned last = range->until.length ? branch_search(branch, range->until) : node_count(branch);
+    for (; slot < last; slot++) {
+        unsigned records = pager_known_records(pager, branch_child(branch, slot));
+        if (!records || records >= range->records)
+            break;
+        spend(range, records, 0);
+    }
+    return slot;
+}
+
 /* Returns whether the last leaf was read. The work ends only at a key beyond the range, which may be in
  * the next leaf. */
 static bool scout_page(const struct tree *tree, struct page_ref ref, unsigned level,
@@ -203,7 +217,9 @@ static bool scout_page(const struct tree *tree, struct page_ref ref, unsigned le
         unsigned next = next_slot(slot, range);
         if (!was_read && next < count && is_beyond(range, node_key(page, MAX(slot, next))))
             range->records = 0;
-        slot = next;
+        slot = range->only_counts && level + 2 == tree->depth
+                   ? pass_known_leaves(tree->pager, page, next, range)
+                   : next;
     }
     return was_read;
 }

@@ -52,6 +52,7 @@ struct scout_range {
     size_t delimiter_from;
     uint64_t folder_records; /* a folder counts as so many, and at least as one */
     bool is_on_from;         /* a BACKWARD range includes `from`, as the other ones always do */
+    bool only_counts;        /* as in struct tree_position */
     uint64_t passed;         /* only for scout.c */
 };
 

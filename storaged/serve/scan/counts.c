@@ -52,6 +52,7 @@ static int counts_step(struct scan *scan, struct buffer *chunk)
     struct range *range = &scan->range;
     uint64_t keys = keys_by_leaves(scan);
     int code = scan_open_range(scan);
+    range->cursor.tree.only_counts = true;
     if (!code)
         code = keys ? cursor_count(&range->cursor, bound_bytes(&range->span.end), keys, &scan->keys)
                     : scan_walk(scan, note_last, chunk);
@@ -66,7 +67,7 @@ static int counts_step(struct scan *scan, struct buffer *chunk)
 
 static void counts_scout(const struct scan *scan, const struct view *view)
 {
-    struct scout_range reach = {.records = keys_by_leaves(scan)};
+    struct scout_range reach = {.records = keys_by_leaves(scan), .only_counts = true};
     if (!reach.records)
         reach = scan_walk_reach(scan, false);
     (void)scan_scout_range(scan, view, &reach);

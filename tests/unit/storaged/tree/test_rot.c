@@ -277,7 +277,52 @@ START_TEST(test_rot_long_walks_release_their_pages)
 }
 END_TEST
 
-UNIT_MAIN("rot", test_rot_value_in_use_stays_and_is_verified_again_later,
+static uint64_t count_between(struct store *store, uint32_t from, uint32_t until)
+{
+    struct tree_position at = position_in(&store_trees(store)[TREE_KEYS]);
+    uint32_t ends[] = {htobe32(from), htobe32(until)};
+    uint64_t count = 0;
+    at.only_counts = true;
+    int code = position_seek(&at, (struct bytes){(uint8_t *)&ends[0], 4}, CURSOR_AT_OR_AFTER);
+    while (!code)
+        code = position_count(&at, (struct bytes){(uint8_t *)&ends[1], 4}, 1000, &count);
+    ck_assert_int_eq(code, CURSOR_END);
+    return count;
+}
+
+/* Later rounds reuse the page numbers for leaves with other records. */
+START_TEST(test_rot_counts_read_few_leaves_and_stay_exact)
+{
+    enum { COUNT = 4000 };
+    static bool exists[COUNT];
+    without_memtable();
+    enter_folder();
+    struct store *store = open_store_without_history();
+    for (uint64_t round = 1; round <= 12; round++) {
+        for (uint32_t i = 0; i < COUNT; i++) {
+            uint32_t key = htobe32(i);
+            exists[i] = random_next() % 3;
+            (void)(exists[i] ? put(store, &key, 4, value, 500) : del(store, &key, 4));
+        }
+        for (unsigned i = 0; i < 100; i++) {
+            uint32_t from = (uint32_t)(random_next() % COUNT), expected = 0;
+            uint32_t until = (uint32_t)(random_next() % COUNT);
+            for (uint32_t at = from; at < until; at++)
+                expected += exists[at];
+            ck_assert_uint_eq(count_between(store, from, until), expected);
+            if (i == 50)
+                checkpoint(store);
+        }
+        pager_expire_verified(store_pager(store), round * PAGER_VERIFIED_MS);
+        (void)count_between(store, 0, COUNT);
+        ck_assert_uint_lt(pager_verified_pages(store_pager(store)), 40);
+    }
+    close_and_leave(store);
+}
+END_TEST
+
+UNIT_MAIN("rot", test_rot_counts_read_few_leaves_and_stay_exact,
+          test_rot_value_in_use_stays_and_is_verified_again_later,
           test_rot_leaf_is_copied_only_as_it_was_verified,
           test_rot_leaf_that_this_process_wrote_gets_no_new_checksum,
           test_rot_ends_no_stream_successfully, test_rot_lost_write_never_returns_the_old_value,
