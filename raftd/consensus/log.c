@@ -12,6 +12,10 @@
 #include <string.h>
 #include <sys/param.h>
 
+/* With less free space, no entries are kept for absent members. Otherwise they could take the space
+ * of the history (LIMIT_DISK_HISTORY_BYTES) before the next checkpoint. */
+#define ABSENT_FREE_BYTES_MIN (512u << 20)
+
 /* ---- opening, and what the log reports ---- */
 
 static void on_durable(void *context, uint64_t index, uint64_t term)
@@ -104,9 +108,11 @@ const char *consensus_log_damage(const struct consensus *consensus)
 
 /* ---- compacting ---- */
 
-/* Followers that answer still need the entries after this index. Sending entries costs less than
- * sending a snapshot, so they are kept up to a limit in bytes (index_to_compact). */
-static uint64_t index_followers_have(const struct consensus *consensus, uint64_t durable_index)
+/* Followers still need the entries after this index; one that has never answered this leader may
+ * need all. Sending entries costs less than sending a snapshot, so they are kept up to a limit in
+ * bytes (index_to_compact). While nobody lags, the log stays short, because a start reads it all. */
+static uint64_t index_followers_have(const struct consensus *consensus, uint64_t durable_index,
+                                     bool with_absent)
 {
     const struct raft *raft = &consensus->raft;
     uint64_t index =
@@ -114,26 +120,22 @@ static uint64_t index_followers_have(const struct consensus *consensus, uint64_t
     for (uint32_t i = 0; raft->role == RAFT_LEADER && i < raft->configuration.members_count; i++) {
         const struct progress *progress = &raft->progress[i];
         bool is_answering = progress->silence_ms < raft->timing.election_ms && progress->match;
-        if (progress->member != raft->self && is_answering && progress->match < index)
-            index = progress->match;
+        if (progress->member != raft->self && (is_answering || with_absent))
+            index = MIN(index, progress->match);
     }
     return index;
-}
-
-/* New entries need the space more than followers need old ones. */
-static bool is_disk_tight(void)
-{
-    uint64_t free_bytes;
-    return !file_free_bytes("log.space", ".", &free_bytes) && free_bytes < LIMIT_DISK_TIGHT_BYTES;
 }
 
 /* The last entry that may be removed: at most the durable index of storaged (invariant 6). */
 static uint64_t index_to_compact(const struct consensus *consensus, uint64_t durable_index)
 {
-    if (log_is_disk_full(consensus->log) || is_disk_tight())
-        return durable_index;
+    uint64_t free_bytes = UINT64_MAX;
+    (void)file_free_bytes("log.space", ".", &free_bytes);
+    if (log_is_disk_full(consensus->log) || free_bytes < LIMIT_DISK_TIGHT_BYTES)
+        return durable_index; /* new entries need the space more than followers need old ones */
     uint64_t by_bytes = log_index_over_bytes(consensus->log, LIMIT_LOG_KEPT_BYTES);
-    uint64_t by_count = index_followers_have(consensus, durable_index);
+    uint64_t by_count =
+        index_followers_have(consensus, durable_index, free_bytes >= ABSENT_FREE_BYTES_MIN);
     uint64_t index = MAX(by_bytes, by_count);
     if (index > consensus->keep_after_index) {
         by_bytes = log_index_over_bytes(consensus->log, consensus->keep_bytes);

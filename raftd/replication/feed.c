@@ -115,7 +115,8 @@ static void feed_note(struct feed *feed, uint64_t applied_index, uint64_t durabl
     struct log *log = consensus_log(feed->options.consensus);
     if (log)
         log_release(log, applied_index);
-    if (durable_index != feed->durable_index) {
+    /* On a full disk, no checkpoint may follow until the log has given up its old entries. */
+    if (durable_index != feed->durable_index || health == PROTO_STATUS_NO_SPACE) {
         feed->durable_index = durable_index;
         consensus_on_store_durable(feed->options.consensus, durable_index);
     }

@@ -122,6 +122,9 @@ START_TEST(test_upgrade_nodes_one_at_a_time_and_back)
     struct clients *clients = start(&cluster);
     uint64_t began_ns = clients_now_ns();
     fill_put(&cluster, &fill);
+    for (unsigned i = 0; i < NODES; i++) /* a leader keeps its log while a member is down */
+        CLUSTER_WAIT(&cluster, stats_figure(&cluster.pages, i, "first_log_index") > 1,
+                     CLUSTER_SETTLE_MS);
     ck_assert_uint_eq(cluster_add(&cluster, NULL), JOINER);
     for (unsigned i = 0; i < NODES; i++) {
         replace_node(&cluster, i, this_release());

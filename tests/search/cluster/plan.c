@@ -30,6 +30,8 @@ void plan_choose(void)
     plan.fault_pause_us = random_scale(700 * MS, 6 * SECOND);
     small_limits.batch_records = (unsigned)random_scale(4, LIMIT_BATCH_RECORDS_MAX);
     small_limits.log_kept_entries = (unsigned)random_scale(8, LIMIT_LOG_KEPT_ENTRIES);
+    /* Either limit may be the smaller one, so that many absent members still need a snapshot. */
+    small_limits.log_kept_bytes = small_limits.log_kept_entries * 512;
     small_limits.log_memory_bytes = (unsigned)random_scale(1024, 1 << 20);
     small_limits.snapshot_chunk_bytes = (unsigned)random_scale(4096, 256 << 10);
     small_limits.recent_changes = 8u << random_below(10);

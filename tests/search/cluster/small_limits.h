@@ -5,8 +5,8 @@
 #include "common/limits.h"
 
 extern struct small_limits {
-    unsigned batch_records, log_kept_entries, log_memory_bytes, snapshot_chunk_bytes;
-    unsigned recent_changes, watch_cache_chunks;
+    unsigned batch_records, log_kept_entries, log_kept_bytes, log_memory_bytes;
+    unsigned snapshot_chunk_bytes, recent_changes, watch_cache_chunks;
 } small_limits;
 
 #if defined(SMALL_RAFTD)
@@ -17,6 +17,8 @@ extern struct small_limits {
 #define LIMIT_BATCH_RECORDS_MAX small_limits.batch_records
 #undef LIMIT_LOG_KEPT_ENTRIES
 #define LIMIT_LOG_KEPT_ENTRIES small_limits.log_kept_entries
+#undef LIMIT_LOG_KEPT_BYTES
+#define LIMIT_LOG_KEPT_BYTES small_limits.log_kept_bytes
 #undef LIMIT_LOG_MEMORY_BYTES
 #define LIMIT_LOG_MEMORY_BYTES small_limits.log_memory_bytes
 

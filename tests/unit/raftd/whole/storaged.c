@@ -46,6 +46,8 @@ static void answer(const struct bus_request *request)
         store_status_encode(&reply,
                             &(struct store_status){.applied_index = storaged.applied_index,
                                                    .applied_term = storaged.applied_term,
+                                                   .durable_index = storaged.durable_index,
+                                                   .health = storaged.health,
                                                    .quota.needs_checks = storaged.needs_checks});
         bus_reply(&request->route, PROTO_STORE_STATUS_OK, &reply);
     } else if (request->type == PROTO_QUOTA_CHECK) {

@@ -109,6 +109,59 @@ START_TEST(test_tight_disk_keeps_no_entries_for_followers)
 }
 END_TEST
 
+/* Only the absent member needs the first segment then. */
+static void write_without_a_member(void)
+{
+    world_start(3);
+    members.down = 1u << OTHER;
+    world_advance(2 * (uint64_t)ELECTION_MS);
+    grow_beyond(SEGMENT_BYTES);
+    for (unsigned i = 0; i < 5; i++)
+        ck_assert_uint_eq(status_of(call_propose(LIMIT_LOG_KEPT_ENTRIES / 4, 1)), PROTO_STATUS_OK);
+    compact(UINT64_MAX);
+    ck_assert_uint_eq(log_first_index(own_log()), 1);
+}
+
+START_TEST(test_entries_stay_until_an_absent_member_has_them)
+{
+    write_without_a_member();
+    members.down = 0;
+    world_advance(4 * (uint64_t)ELECTION_MS);
+    ck_assert_uint_eq(raft_progress(core(), OTHER)->match, log_last_index(own_log()));
+    compact(UINT64_MAX);
+    expect_bytes(SEGMENT_BYTES);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_entries_for_an_absent_member_are_limited_and_leave_space_for_the_history)
+{
+    write_without_a_member();
+    disk_free_bytes = LIMIT_DISK_HISTORY_BYTES + LIMIT_LOG_KEPT_BYTES;
+    compact(UINT64_MAX);
+    expect_bytes(SEGMENT_BYTES);
+    disk_free_bytes = UINT64_MAX;
+    grow_beyond(LIMIT_LOG_KEPT_BYTES);
+    compact(UINT64_MAX);
+    expect_bytes(LIMIT_LOG_KEPT_BYTES);
+    world_stop();
+}
+END_TEST
+
+START_TEST(test_full_disk_removes_entries_without_a_checkpoint)
+{
+    write_without_a_member();
+    storaged.durable_index = storaged.applied_index - 1;
+    world_advance(2000);
+    ck_assert_uint_eq(log_first_index(own_log()), 1);
+    disk_free_bytes = 0;
+    storaged.health = PROTO_STATUS_NO_SPACE;
+    world_advance(2000);
+    expect_bytes(SEGMENT_BYTES);
+    world_stop();
+}
+END_TEST
+
 /* As on a follower, LIMIT_UNCOMMITTED_BYTES_MAX does not apply to these entries. */
 START_TEST(test_entries_in_memory)
 {
@@ -151,4 +204,6 @@ END_TEST
 
 UNIT_MAIN("log_limits", test_kept_entries, test_kept_bytes_and_recycled_segments,
           test_tight_disk_keeps_no_entries_for_followers, test_entries_in_memory,
-          test_size_of_a_state_file)
+          test_entries_stay_until_an_absent_member_has_them,
+          test_entries_for_an_absent_member_are_limited_and_leave_space_for_the_history,
+          test_full_disk_removes_entries_without_a_checkpoint, test_size_of_a_state_file)

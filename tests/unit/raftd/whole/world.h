@@ -67,6 +67,8 @@ extern struct storaged {
     bool hangs; /* calls wait until storaged_resume */
     size_t result_bytes;
     uint64_t applied_index, applied_term;
+    uint64_t durable_index; /* these two are only in its status */
+    uint16_t health;
     unsigned calls[PROTO_NUMBERS_END];
     size_t batch_records_max, batch_bytes_max;
     unsigned restarts;     /* the next storaged_start adds them to its epoch */
