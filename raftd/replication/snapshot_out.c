@@ -12,6 +12,11 @@
 #include <sys/param.h>
 #include <sys/queue.h>
 
+struct sent_chunk {
+    size_t bytes;
+    uint64_t sent_ms;
+};
+
 /* One transfer. It is freed when it is over and its last call has ended. */
 struct stream {
     struct snapshot_out *out;
@@ -24,8 +29,10 @@ struct stream {
     struct install_end end; /* index, term, keys, hash; the configuration is `configuration` */
     uint8_t configuration[LIMIT_CONFIGURATION_BYTES_MAX];
     uint32_t chunks_read, chunks_sent, chunks_accepted;
-    size_t chunk_bytes[SNAPSHOT_OUT_WINDOW]; /* of those in flight, at number % WINDOW */
-    size_t window_bytes;                     /* their sum */
+    struct sent_chunk in_flight[SNAPSHOT_OUT_WINDOW_MAX]; /* at number % WINDOW_MAX */
+    size_t window_bytes;                                  /* their sum */
+    unsigned window;
+    uint64_t shortest_ms; /* of the member's response times */
     bool is_reading, has_last;
     uint64_t records, bytes, began_ms; /* for the log */
 };
@@ -205,13 +212,25 @@ static void on_end_accepted(void *context, enum bus_end end, uint16_t type,
     stream_unref(stream);
 }
 
+static void stream_adapt_window(struct stream *stream, uint64_t response_ms)
+{
+    uint16_t version = peers_version(stream->out->options.peers, stream->member);
+    stream->shortest_ms = MIN(stream->shortest_ms, response_ms);
+    if (response_ms < 2 * stream->shortest_ms && version >= SNAPSHOT_OUT_WINDOW_SINCE)
+        stream->window = MIN(stream->window + 1, SNAPSHOT_OUT_WINDOW_MAX);
+    else
+        stream->window = MAX(stream->window - 1, SNAPSHOT_OUT_WINDOW_MIN);
+}
+
 static void on_chunk_accepted(void *context, enum bus_end end, uint16_t type,
                               struct wire_reader *body)
 {
     struct stream *stream = context;
     if (stream_accepted(stream, end, type, body)) {
-        stream->window_bytes -=
-            stream->chunk_bytes[stream->chunks_accepted++ % SNAPSHOT_OUT_WINDOW];
+        const struct sent_chunk *chunk =
+            &stream->in_flight[stream->chunks_accepted++ % SNAPSHOT_OUT_WINDOW_MAX];
+        stream->window_bytes -= chunk->bytes;
+        stream_adapt_window(stream, stream_now_ms(stream) - chunk->sent_ms);
         stream_pump(stream);
     }
     stream_unref(stream);
@@ -222,7 +241,8 @@ static void stream_forward(struct stream *stream, const struct snapshot_part *pa
     struct install_chunk chunk = {stream->chunks_sent, part->chunk, part->chunk_bytes};
     struct buffer body = {0};
     install_chunk_encode(&body, &chunk);
-    stream->chunk_bytes[stream->chunks_sent % SNAPSHOT_OUT_WINDOW] = part->chunk_bytes;
+    stream->in_flight[stream->chunks_sent % SNAPSHOT_OUT_WINDOW_MAX] =
+        (struct sent_chunk){part->chunk_bytes, stream_now_ms(stream)};
     stream->window_bytes += part->chunk_bytes;
     stream->records += snapshot_chunk_count(part->chunk, part->chunk_bytes);
     stream->bytes += part->chunk_bytes;
@@ -282,8 +302,8 @@ static void stream_end(struct stream *stream)
 
 static bool stream_may_send(const struct stream *stream)
 {
-    return stream->chunks_sent - stream->chunks_accepted < SNAPSHOT_OUT_WINDOW &&
-           stream->window_bytes < SNAPSHOT_OUT_WINDOW_BYTES;
+    return stream->chunks_sent - stream->chunks_accepted < stream->window &&
+           stream->window_bytes < (size_t)stream->window * SNAPSHOT_OUT_CHUNK_BYTES;
 }
 
 static void stream_pump(struct stream *stream)
@@ -304,6 +324,8 @@ static void on_begin_accepted(void *context, enum bus_end end, uint16_t type,
     struct stream *stream = context;
     if (stream_accepted(stream, end, type, body)) {
         stream_log(stream, "snapshot_begin", "");
+        stream->window = SNAPSHOT_OUT_WINDOW_MIN;
+        stream->shortest_ms = stream_now_ms(stream) - stream->began_ms;
         stream_pump(stream);
     }
     stream_unref(stream);

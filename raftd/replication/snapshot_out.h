@@ -23,12 +23,17 @@
 #include "raftd/replication/feed.h"
 #include "raftd/replication/snapshot_in.h"
 
-/* At most so many chunks are in flight. No chunk is read while so many bytes are in flight, so that
- * a chunk with a large value is sent alone and does not share its time limit with others. */
-#define SNAPSHOT_OUT_WINDOW 4u
-#define SNAPSHOT_OUT_WINDOW_BYTES (1u << 20)
-/* The time for one chunk, as in the receiver's storaged. A window needs 0.2 Mbit/s for this, and the
- * largest value 2.3. The connection to a member that has failed ends by itself (peers/link.c). */
+/* The window is the number of chunks that may be in flight. It grows while the member accepts them
+ * within twice its shortest response time, so that distance does not limit the rate. It shrinks if
+ * they queue for a slow link or disk, where more would only delay heartbeats and miss time limits. */
+#define SNAPSHOT_OUT_WINDOW_MIN 4u
+#define SNAPSHOT_OUT_WINDOW_MAX 32u  /* below INSTALL_STEPS_MAX of the receiver's storaged */
+#define SNAPSHOT_OUT_WINDOW_SINCE 9u /* a member of an earlier version only gets the minimum */
+/* The window also holds only so many bytes for each chunk, so that nothing follows a chunk with a
+ * large value and shares its time limit. */
+#define SNAPSHOT_OUT_CHUNK_BYTES (256u << 10)
+/* The time for one chunk, as in the receiver's storaged. The smallest window needs 0.2 Mbit/s for this,
+ * and the largest value 2.3. The connection to a member that has failed ends by itself (peers/link.c). */
 #define SNAPSHOT_OUT_CHUNK_MS_MAX 60000u
 #define SNAPSHOT_OUT_END_MS_MAX SNAPSHOT_IN_END_MS_MAX
 #define SNAPSHOT_OUT_IDLE_MS_MAX 900000u /* storaged ends a view that is not read for so long */

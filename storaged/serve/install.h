@@ -32,8 +32,8 @@
 #define INSTALL_TEMPORARY_PATH DATADIR_TREE_PATH BULK_SUFFIX
 #define INSTALL_MS_MAX 60000u /* without a message; then the sender has given up, too */
 /* Messages that the worker has not handled yet, each with a copy of its body. The next one is
- * refused. The sender has at most 4 chunks on their way. */
-#define INSTALL_STEPS_MAX 8u
+ * refused. The sender has at most 32 chunks on their way, with 8 MiB before the last one. */
+#define INSTALL_STEPS_MAX 36u
 
 struct install;
 

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* Tests snapshot_out.c alone: this file replaces storaged, the member and the core. Every call can
  * be refused, lost, late, or answered with an invalid message. */
@@ -14,8 +15,8 @@
 #define MEMBER 9u
 #define VIEW 5u
 #define INDEX 100u
-#define CHUNKS_MAX 40u
-#define PENDING_MAX 16u
+#define CHUNKS_MAX 200u
+#define PENDING_MAX (SNAPSHOT_OUT_WINDOW_MAX + 4)
 
 enum fault { FAULT_NONE, NOT_SENT, TIMED_OUT, GONE, WRONG_TYPE, CUT_SHORT, BAD_STATUS, FAULTS };
 
@@ -29,7 +30,7 @@ static struct pending {
     void *context;
     bool to_member;
     uint16_t type;
-    uint64_t order;
+    uint64_t order, sent_ms;
     enum fault fault;
     struct buffer body;
 } pending[PENDING_MAX];
@@ -39,7 +40,8 @@ static struct {
     enum fault fault;
     unsigned chunks;
     size_t chunk_bytes[CHUNKS_MAX];
-    unsigned chunks_read, chunks_given, window;
+    unsigned chunks_read, chunks_given, window, window_allowed;
+    uint16_t version; /* of the member */
     size_t window_bytes, window_bytes_max;
     unsigned opened, closed, begun, ended, sent_ok, sent_failed;
     bool failed; /* as reported to consensus */
@@ -84,6 +86,13 @@ void consensus_snapshot_sent(struct consensus *consensus, uint64_t member, uint6
     world.failed = world.failed || !ok;
 }
 
+uint16_t peers_version(const struct peers *peers, uint64_t number)
+{
+    (void)peers;
+    ck_assert_uint_eq(number, MEMBER);
+    return world.version;
+}
+
 static int call(bool to_member, uint16_t type, const struct buffer *body, bus_reply_fn *fn,
                 void *context)
 {
@@ -99,6 +108,7 @@ static int call(bool to_member, uint16_t type, const struct buffer *body, bus_re
                               .to_member = to_member,
                               .type = type,
                               .order = world.calls,
+                              .sent_ms = now_ms,
                               .fault = fault};
     buffer_append(&place->body, body->bytes, body->length);
     return 0;
@@ -150,7 +160,7 @@ static void member_takes_chunk(struct wire_reader *body)
     world.window_bytes += want.length;
     if (world.window_bytes > world.window_bytes_max)
         world.window_bytes_max = world.window_bytes;
-    ck_assert_uint_le(++world.window, SNAPSHOT_OUT_WINDOW);
+    ck_assert_uint_le(++world.window, world.window_allowed);
     buffer_free(&want);
 }
 
@@ -277,6 +287,8 @@ static void begin(unsigned chunks, size_t chunk_bytes)
 {
     memset(&world, 0, sizeof(world));
     world.chunks = chunks;
+    world.version = MESSAGES_VERSION;
+    world.window_allowed = SNAPSHOT_OUT_WINDOW_MIN;
     for (unsigned i = 0; i < chunks; i++)
         world.chunk_bytes[i] = chunk_bytes;
     ck_assert_int_eq(loop_new(&loop), 0);
@@ -322,14 +334,54 @@ END_TEST
 
 START_TEST(test_snapshot_out_sends_large_chunks_alone)
 {
-    begin(CHUNKS_MAX, 300000);
+    begin(40, 300000);
     world.chunk_bytes[3] = world.chunk_bytes[4] = 17u << 20;
     world.chunk_bytes[20] = 17u << 20;
     snapshot_out_begin(out, MEMBER);
     run(true);
     ck_assert_uint_eq(world.sent_ok, 1);
-    ck_assert_uint_lt(world.window_bytes_max, (17u << 20) + SNAPSHOT_OUT_WINDOW_BYTES);
+    ck_assert_uint_lt(world.window_bytes_max, (17u << 20) + (1u << 20));
     end();
+}
+END_TEST
+
+/* Runs until so many chunks were sent. The link or disk needs `chunk_ms` for one after the other. */
+static void run_at_distance(uint64_t round_trip_ms, uint64_t chunk_ms, unsigned chunks)
+{
+    snapshot_out_begin(out, MEMBER);
+    while (world.chunks_given < chunks) {
+        struct pending *place = oldest(!oldest(false));
+        if (place->to_member)
+            now_ms = MAX(now_ms, place->sent_ms + round_trip_ms);
+        now_ms += place->type == PROTO_SNAPSHOT_CHUNK_TO ? chunk_ms : 0;
+        answer(place);
+    }
+}
+
+START_TEST(test_snapshot_out_window_grows_with_distance_and_shrinks_in_a_queue)
+{
+    begin(CHUNKS_MAX, 100);
+    world.window_allowed = SNAPSHOT_OUT_WINDOW_MAX;
+    run_at_distance(50, 1, CHUNKS_MAX / 2);
+    ck_assert_uint_eq(world.window, SNAPSHOT_OUT_WINDOW_MAX);
+    run_at_distance(50, 250, CHUNKS_MAX / 2 + 1);
+    world.window_allowed = SNAPSHOT_OUT_WINDOW_MIN;
+    run_at_distance(50, 250, CHUNKS_MAX);
+    run(false);
+    ck_assert_uint_eq(world.sent_ok, 1);
+    end();
+}
+END_TEST
+
+START_TEST(test_snapshot_out_window_stays_small_for_a_slow_or_older_member)
+{
+    for (unsigned is_older = 0; is_older < 2; is_older++) {
+        begin(CHUNKS_MAX, 100);
+        world.version = is_older ? SNAPSHOT_OUT_WINDOW_SINCE - 1 : MESSAGES_VERSION;
+        run_at_distance(50, is_older ? 1 : 250, CHUNKS_MAX);
+        ck_assert_uint_eq(world.window, SNAPSHOT_OUT_WINDOW_MIN);
+        end();
+    }
 }
 END_TEST
 
@@ -457,6 +509,8 @@ END_TEST
 UNIT_MAIN("snapshot_out", test_snapshot_out_pause_concerns_only_one_member,
           test_snapshot_out_pause_and_kept_entries_end, test_snapshot_out_sends_everything_in_order,
           test_snapshot_out_sends_large_chunks_alone,
+          test_snapshot_out_window_grows_with_distance_and_shrinks_in_a_queue,
+          test_snapshot_out_window_stays_small_for_a_slow_or_older_member,
           test_snapshot_out_keeps_the_log_until_the_member_has_caught_up,
           test_snapshot_out_any_failure_ends_the_transfer_once,
           test_snapshot_out_sends_nothing_after_it_was_stopped)

@@ -387,12 +387,13 @@ END_TEST
 /* Several chunks are sent without waiting, as raftd does, and then more than the worker accepts. */
 START_TEST(test_install_accepts_several_chunks_and_refuses_too_many)
 {
-    struct capture *capture = make_capture(20000, 11);
+    enum { WINDOW = 32 }; /* SNAPSHOT_OUT_WINDOW_MAX */
+    struct capture *capture = make_capture(80000, 11);
     static struct answer answers[CAPTURE_CHUNKS_MAX];
     unsigned refused = 0, taken = 0;
-    ck_assert_uint_gt(capture->count, 4);
+    ck_assert_uint_gt(capture->count, WINDOW);
     harness_up(10);
-    for (unsigned window = 4; window <= 2 * INSTALL_STEPS_MAX; window += 12) {
+    for (unsigned window = WINDOW; window <= 2 * INSTALL_STEPS_MAX; window *= 2) {
         ASSERT_OK(harness_begin(&harness, capture->end.index, capture->end.term));
         unsigned sent = 0;
         for (; sent < window; sent++) { /* in one turn of the event loop */
@@ -407,8 +408,8 @@ START_TEST(test_install_accepts_several_chunks_and_refuses_too_many)
             taken += reply.status == PROTO_STATUS_OK;
             refused += reply.status != PROTO_STATUS_OK;
         }
-        if (window == 4)
-            ck_assert_uint_eq(taken, 4);
+        if (window == WINDOW)
+            ck_assert_uint_eq(taken, window);
     }
     ck_assert_uint_gt(refused, 0);
     harness_install(&harness, capture);
