@@ -88,6 +88,7 @@ storaged_sources = files(
   'store/locks.c',
   'store/mirror.c',
   'store/once.c',
+  'store/pace.c',
   'store/result_views.c',
   'store/scouts.c',
   'store/shown_hash.c',

@@ -2,15 +2,18 @@
  * fetch, so that can be cancelled at any time. */
 #include "storaged/store/fetcher.h"
 
+#include "common/clock.h"
 #include "common/logger.h"
 #include "common/memory_limit.h"
 #include "common/worker.h"
+#include "storaged/store/pace.h"
 #include "storaged/tree/page_loader.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/resource.h>
+#include <time.h>
 
 /* One load. Others, and the fsync of the log, may wait for so many bytes at the disk. */
 #define LOAD_PAGES_SOFT ((1u << 20) / PAGE_BYTES)
@@ -25,6 +28,7 @@ struct fetch_lane {
     struct worker *worker;
     struct worker_job job;
     struct page_load load;
+    int64_t pause_us, load_us; /* before the load, and how long that took */
     TAILQ_HEAD(, fetch) queue;
     struct fetch *loading; /* the first one of the queue; NULL: it was cancelled */
 };
@@ -40,6 +44,7 @@ struct fetcher {
     unsigned futile_loads;
     long page_faults; /* of the loop's thread that needed the disk, at `checked_ms` */
     uint64_t warm_pages, started_ms;
+    struct pace pace; /* of the warm-up */
     fetch_fn *on_progress;
     void *context;
 };
@@ -94,9 +99,20 @@ bool fetcher_has_pages(struct fetcher *fetcher, fetch_fn *scout, void *context)
 
 static int run_load(void *context)
 {
-    const struct fetch_lane *lane = context;
+    struct fetch_lane *lane = context;
+    if (lane->pause_us)
+        (void)nanosleep(&(struct timespec){.tv_nsec = lane->pause_us * 1000}, NULL);
+    uint64_t began_us = clock_monotonic_us();
     page_load_run(&lane->load);
+    lane->load_us = (int64_t)(clock_monotonic_us() - began_us);
     return 0;
+}
+
+static void submit_load(struct fetch_lane *lane)
+{
+    const struct fetcher *fetcher = lane->fetcher;
+    lane->pause_us = lane == &fetcher->lanes[LANE_URGENT] ? 0 : fetcher->pace.pause_us;
+    worker_submit(lane->worker, &lane->job);
 }
 
 static void load_next(struct fetch_lane *lane)
@@ -114,7 +130,7 @@ static void load_next(struct fetch_lane *lane)
     }
     fetch->runs.length = left * sizeof(*runs);
     lane->loading = fetch;
-    worker_submit(lane->worker, &lane->job);
+    submit_load(lane);
 }
 
 static void enqueue(struct fetch_lane *lane, struct fetch *fetch)
@@ -206,9 +222,13 @@ static void warm_up(void *context, int code)
     if (!fetcher->is_started)
         return;
     if (page_load_of_next_part(store_pager(fetcher->store), &fetcher->warm_pages, cache_pages(),
-                               &lane->load))
-        worker_submit(lane->worker, &lane->job);
-    else if (fetcher->warm_pages > WARM_UP_LOGGED_PAGES)
+                               &lane->load)) {
+        pace_note(&fetcher->pace, lane->load_us);
+        submit_load(lane);
+        return;
+    }
+    fetcher->pace = (struct pace){0};
+    if (fetcher->warm_pages > WARM_UP_LOGGED_PAGES)
         logger_info("store_warmed_up", "bytes=%llu ms=%llu",
                     (unsigned long long)fetcher->warm_pages * PAGE_BYTES,
                     (unsigned long long)(loop_now_ms(fetcher->loop) - fetcher->started_ms));

@@ -14,7 +14,8 @@
  * If loads have no effect, as on ZFS, which reads into a cache of its own, nothing is scouted or loaded
  * for FETCHER_PAUSE_MS.
  *
- * The warm-up reads the file in sequence after a start, if most of it fits the cache. */
+ * The warm-up reads the file in sequence after a start, if most of it fits the cache. Until it ends,
+ * it also sets the pace of bulk work (pace.h). */
 #pragma once
 
 #include "common/loop.h"

@@ -31,6 +31,7 @@ names = [
   'test_node',
   'store/test_once',
   'store/test_origins',
+  'store/test_pace',
   'tree/test_key_filter',
   'tree/test_memtable',
   'tree/test_pager',
@@ -127,7 +128,8 @@ test('test_read_work_nightly', read_work, suite: ['nightly', 'models'], timeout:
 cache_model_wraps = '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_is_cached,--wrap=scout_begin,' \
   + '--wrap=page_load_of,--wrap=getrusage,--wrap=memory_limit_bytes'
 test('test_fetcher', executable('storaged_test_fetcher', 'store/test_fetcher.c', dependencies: [storaged_dep, check],
-  link_args: cache_model_wraps + ',--wrap=loop_now_ms,--wrap=page_load_run,--wrap=page_load_of_next_part',
+  link_args: cache_model_wraps + ',--wrap=loop_now_ms,--wrap=page_load_run,--wrap=page_load_of_next_part'
+    + ',--wrap=pace_note,--wrap=nanosleep',
   implicit_include_directories: false), suite: ['unit', 'storaged', 'threads'], timeout: 120)
 test('test_scout_work', executable('storaged_test_scout_work', 'serve/test_scout_work.c', dependencies: [storaged_dep, check],
   link_args: '-Wl,--wrap=pager_read,--wrap=pager_read_value,--wrap=pager_is_cached,--wrap=steps_begin',

@@ -2,6 +2,7 @@
 #include "tests/unit/storaged/cache_model.h"
 
 #include "storaged/store/fetcher.h"
+#include "storaged/store/pace.h"
 #include "storaged/store/private.h"
 #include "tests/support/lib/timing.h"
 
@@ -14,7 +15,9 @@ static struct loop *loop;
 static struct fetcher *fetcher;
 static uint64_t memory_bytes, skipped_ms;
 static unsigned warm_up_parts;
-static _Atomic uint64_t loaded_pages;
+static _Atomic uint64_t loaded_pages, paused_fetches, paused_parts;
+static _Thread_local bool has_paused;
+static bool is_warming_up;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 WRAP(uint64_t, memory_limit_bytes, void)
@@ -33,16 +36,31 @@ WRAP(void, page_load_run, const struct page_load *load)
 {
     for (unsigned i = 0; i < load->count; i++)
         loaded_pages += load->runs[i].pages;
+    *(load->count ? &paused_fetches : &paused_parts) += has_paused;
+    has_paused = false;
     __real_page_load_run(load);
 }
 
-/* The warm-up ends at once. */
-WRAP(bool, page_load_of_next_part, const struct pager *pager, const uint64_t *at, uint64_t end,
-     const struct page_load *ret_load)
+WRAP(void, pace_note, struct pace *pace, int64_t load_us)
 {
-    (void)pager, (void)at, (void)end, (void)ret_load;
+    (void)load_us;
+    pace->pause_us = 100;
+}
+
+WRAP(int, nanosleep, const struct timespec *time, struct timespec *left)
+{
+    has_paused = true;
+    return __real_nanosleep(time, left);
+}
+
+/* The parts of the warm-up are empty. */
+WRAP(bool, page_load_of_next_part, const struct pager *pager, const uint64_t *at, uint64_t end,
+     struct page_load *ret_load)
+{
+    (void)pager, (void)at, (void)end;
+    *ret_load = (struct page_load){.fd = -1};
     warm_up_parts++;
-    return false;
+    return is_warming_up;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
@@ -95,6 +113,7 @@ static void read_leaves(void)
 struct keys {
     struct fetch fetch;
     unsigned first, count, distance;
+    bool is_bulk;
 };
 
 static void scout_keys(void *context)
@@ -108,7 +127,8 @@ static void scout_keys(void *context)
 
 static bool must_wait(struct keys *keys)
 {
-    keys->fetch = (struct fetch){.scout = scout_keys, .on_ready = ignore, .context = keys};
+    keys->fetch = (struct fetch){
+        .scout = scout_keys, .on_ready = ignore, .context = keys, .is_bulk = keys->is_bulk};
     return fetch_must_wait(fetcher, &keys->fetch);
 }
 
@@ -202,6 +222,30 @@ START_TEST(test_fetcher_warms_up_only_if_half_of_the_file_fits)
 }
 END_TEST
 
+static bool fetch_pauses(unsigned first, bool is_bulk)
+{
+    struct keys keys = {.first = first, .count = 20, .distance = 10, .is_bulk = is_bulk};
+    paused_fetches = 0;
+    ck_assert(must_wait(&keys));
+    await(&keys);
+    return paused_fetches;
+}
+
+START_TEST(test_fetcher_paces_only_the_warm_up_and_bulk_work_beside_it)
+{
+    is_warming_up = true;
+    open_large(1024 * MIB);
+    WAIT_UNTIL(paused_parts, loop_turn(loop, 20));
+    ck_assert(fetch_pauses(0, true));
+    ck_assert(!fetch_pauses(1, false));
+    is_warming_up = false;
+    warm_up_parts = 0;
+    WAIT_UNTIL(warm_up_parts, loop_turn(loop, 20));
+    ck_assert(!fetch_pauses(2, true));
+    close_all();
+}
+END_TEST
+
 /* ---- loads without effect ---- */
 
 static void fetch_until_the_pause(void)
@@ -264,6 +308,7 @@ UNIT_MAIN("fetcher", test_fetcher_loads_all_that_fits_the_memory,
           test_fetcher_counts_the_pages_between_joined_runs,
           test_fetcher_shares_the_memory_between_fetches,
           test_fetcher_warms_up_only_if_half_of_the_file_fits,
+          test_fetcher_paces_only_the_warm_up_and_bulk_work_beside_it,
           test_fetcher_pauses_while_loads_have_no_effect,
           test_fetcher_abandons_the_rest_of_a_fetch_for_the_pause,
           test_fetcher_goes_on_if_some_loads_have_an_effect)
