@@ -5,6 +5,11 @@
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
+
+/* So many of a kind keep storaged and raftd busy. More only give them smaller batches, and storaged
+ * sends every change to each one that has a watcher. */
+#define DEFAULT_FRONTS_MAX 4u
 
 const struct kind kinds[KINDS_COUNT] = {
     {.name = "storaged",
@@ -69,6 +74,11 @@ const struct kind *kinds_find(const char *name)
 }
 
 /* storaged and raftd need the second core. */
+unsigned kinds_default_fronts(unsigned cores)
+{
+    return cores <= 2 ? 1 : MIN(cores, DEFAULT_FRONTS_MAX);
+}
+
 unsigned kinds_wanted(const struct kind *kind, const struct config *config)
 {
     uint64_t processes;
@@ -77,8 +87,5 @@ unsigned kinds_wanted(const struct kind *kind, const struct config *config)
     if (!kinds_address(kind, config))
         return 0;
     memcpy(&processes, (const char *)config + kind->processes_at, sizeof(processes));
-    if (processes)
-        return (unsigned)processes;
-    unsigned cores = count_cores();
-    return cores <= 2 ? 1 : cores < LIMIT_FRONTS_MAX ? cores : LIMIT_FRONTS_MAX;
+    return processes ? (unsigned)processes : kinds_default_fronts(count_cores());
 }

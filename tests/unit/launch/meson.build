@@ -1,5 +1,6 @@
 launch_tests = {
   'test_backoff': [launch_dep],
+  'test_kinds': [admin_dep],
   'test_listener': [admin_dep],
   'test_node': [admin_dep, 'fake_daemon.c'],
   'test_relay': [launch_dep],
