@@ -94,7 +94,8 @@ class BeyondMemory(unittest.TestCase):
         return sum(major_faults(node.pid("storaged")) for node in self.cluster.nodes)
 
     def run_load(self, read_iops, rate, seconds, backup_seconds):
-        """Updates go on until the lists and the backup have ended. Returns its bytes, and the failures."""
+        """Updates go on until the lists and the backup have ended, and none may fail.
+        Returns the bytes of the backup, and the failures of the lists."""
         for limits in self.limits:
             limits.throttle(self.cluster.folder, "read", read_iops, 125_000_000)
             limits.throttle(self.cluster.folder, "write", 3000, 125_000_000)
@@ -117,7 +118,8 @@ class BeyondMemory(unittest.TestCase):
             print(node.name, collections.Counter(re.findall(r"level=(?:warning|error) .*?event=(\w+)", node.output())))
         size, took = backup.result()
         print(f"{size / 1e6:.0f} MB of the backup in {took:.0f} s", flush=True)
-        return size, failed + failed_pages
+        self.assertEqual(failed, [], "failed updates")
+        return size, failed_pages
 
     def test_cloud_disk(self):
         size, failed = self.run_load(3000, rate=100, seconds=60, backup_seconds=900)
@@ -125,7 +127,7 @@ class BeyondMemory(unittest.TestCase):
         self.assertGreater(size, OBJECTS * len(VALUE))
 
     def test_slow_disk(self):
-        """Requests may time out, but waiting must not look like a hang."""
+        """Pages of lists may time out, but waiting must not look like a hang."""
         _, failed = self.run_load(100, rate=5, seconds=40, backup_seconds=40)
         self.assertLessEqual(set(failed), {"etcdserver: request timed out"})
 
