@@ -116,7 +116,8 @@
 #define LIMIT_CONFIGURATION_BYTES_MAX 3840u
 
 /* Entries that remain in the log although storaged has stored them durably, for followers that lag
- * a little. Segments with older entries are deleted; the smaller of the two limits applies. */
+ * a little. Segments with older entries are deleted; the smaller of the two limits applies. For a member
+ * that lacks entries, the leader applies only the limit in bytes. */
 #define LIMIT_LOG_KEPT_ENTRIES 10000u
 #define LIMIT_LOG_KEPT_BYTES (128u << 20)
 /* Entries that storaged has not applied yet are kept in memory up to this size. Further ones are
