@@ -30,7 +30,7 @@ void quota_start(struct quota *quota, uint64_t bytes)
 {
     quota_stop(quota);
     quota->bytes = bytes;
-    quota->room_from = 0;
+    quota->headroom_from = 0;
     if (bytes)
         steps_begin(quota->steps, &quota->count, count_step, scout_step, quota->store);
 }
@@ -51,6 +51,8 @@ static bool may_be_reached(const struct quota *quota)
 
 struct quota_status quota_status_of(const struct quota *quota)
 {
+    if (!quota->bytes)
+        return (struct quota_status){0};
     return (struct quota_status){quota->bytes, live_size_bytes(quota->store),
                                  live_size_is_complete(quota->store), quota->needs_checks};
 }
@@ -86,25 +88,25 @@ bool quota_update(struct quota *quota, bool is_replaying)
     if (!quota->count.is_queued)
         log_level(quota);
     uint64_t used = live_size_bytes(quota->store);
-    quota->room_from = used < quota->bytes ? 0 : MIN(quota->room_from, used);
+    quota->headroom_from = used < quota->bytes ? 0 : MIN(quota->headroom_from, used);
     quota->needs_checks = is_replaying || may_be_reached(quota);
     return quota->needs_checks != needed_checks;
 }
 
 /* ---- commands ---- */
 
-static bool fits_room(const struct quota *quota, uint64_t used, struct growth growth)
+static bool fits_headroom(const struct quota *quota, uint64_t used, struct growth growth)
 {
-    uint64_t room = quota->bytes / QUOTA_ROOM_SHARE / (growth.adds_kib ? 2 : 1);
+    uint64_t headroom = quota->bytes / QUOTA_HEADROOM_SHARE / (growth.adds_kib ? 2 : 1);
     if (growth.adds_key || growth.bytes > QUOTA_UPDATE_BYTES_MAX)
         return false;
-    return !growth.bytes || !quota->room_from || used < quota->room_from + room;
+    return !growth.bytes || !quota->headroom_from || used < quota->headroom_from + headroom;
 }
 
 static uint8_t verdict_of(const struct quota *quota, struct bytes command)
 {
     uint64_t used = live_size_bytes(quota->store);
-    if (!may_be_reached(quota) || fits_room(quota, used, growth_of(quota->store, command)))
+    if (!may_be_reached(quota) || fits_headroom(quota, used, growth_of(quota->store, command)))
         return PROTO_STATUS_OK;
     return used >= quota->bytes ? PROTO_STATUS_OVER_QUOTA : PROTO_STATUS_BUSY;
 }
@@ -136,8 +138,8 @@ static void answer_check(void *context, struct bus_request *request, bool in_tim
 {
     struct quota *quota = context;
     uint8_t verdicts[LIMIT_BATCH_RECORDS_MAX];
-    if (in_time && !quota->room_from && !quota->count.is_queued && may_be_reached(quota))
-        quota->room_from = live_size_bytes(quota->store);
+    if (in_time && !quota->headroom_from && !quota->count.is_queued && may_be_reached(quota))
+        quota->headroom_from = live_size_bytes(quota->store);
     struct quota_checked reply = {verdicts, in_time ? judge(quota, request->body, verdicts) : 0};
     bus_reply(&request->route, PROTO_QUOTA_CHECKED, quota_checked_message(&reply));
 }

@@ -1,7 +1,7 @@
 /* Decides which commands the quota allows (proto/raft/quota.h). Owner: storaged.
  *
  * At the quota, no key may be added. But existing values may still grow a little, because Kubernetes
- * renews its leader leases, and marks objects as deleted, with updates. Their room begins at the size
+ * renews its leader leases, and marks objects as deleted, with updates. Their headroom begins at the size
  * that the first check finds, which is above the quota if many writes were in flight, or the quota was
  * lowered. In its second half, a value may only fill its last KiB. That stops a client that keeps
  * appending, but hardly any of those updates. */
@@ -11,7 +11,7 @@
 #include "storaged/serve/wait_queue.h"
 
 #define QUOTA_UPDATE_BYTES_MAX 4096u /* that one command may add at the quota */
-#define QUOTA_ROOM_SHARE 10u         /* the room is this fraction of the quota */
+#define QUOTA_HEADROOM_SHARE 10u     /* the headroom is this fraction of the quota */
 #define QUOTA_LOG_MS 10000u          /* a lower level is logged only so long after a line */
 
 /* The caller sets the first four members; the others are zeros. */
@@ -21,9 +21,9 @@ struct quota {
     struct steps *steps;
     struct wait_queue *wait_queue;
 
-    uint64_t bytes;     /* 0: there is none */
-    bool needs_checks;  /* as of the last quota_update */
-    uint64_t room_from; /* 0: there was no check since the quota was reached */
+    uint64_t bytes;         /* 0: there is none */
+    bool needs_checks;      /* as of the last quota_update */
+    uint64_t headroom_from; /* 0: there was no check since the quota was reached */
     struct steps_work count;
     unsigned logged_level;
     uint64_t logged_ms;

@@ -86,14 +86,14 @@ class OneNode(unittest.TestCase):
         self.etcd.call("DeleteRange", **prefix(b"ol"))
         self.assertEqual(put(node, "new", 1), 200)
 
-    def test_updates_have_limited_room(self):
+    def test_updates_have_limited_headroom(self):
         node = self.node
         self.assertEqual((put(node, "leader", 500), put(node, "list", 0)), (200, 200))
         fill(node, size=3 * QUOTA)
         self.assertEqual([put(node, "list", size) for size in (4000, 4999, 6000, 6144, 6145)], [200] * 4 + [507])
         self.assertEqual([put(node, "leader", size) for size in (499, 520, 1025)], [200, 200, 507])
 
-    def test_many_small_values_cannot_outgrow_the_room(self):
+    def test_many_small_values_cannot_outgrow_the_headroom(self):
         node = self.node
         for key in range(20):
             put(node, key, 1)
