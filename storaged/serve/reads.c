@@ -70,6 +70,9 @@ static void read_old_key(struct reads *reads, const struct read_key *key)
         (fetcher_is_cold(reads->fetcher) || !old_keys_read(&reads->old_keys, key, &record)))
         record.status = PROTO_STATUS_GAP;
     read_ok_add(&reads->reply, &record);
+    /* Verifying a short value again costs less than verifying the leaves that it would displace. */
+    if (record.value_bytes <= 2 * PAGE_BYTES)
+        pager_release_value(store_pager(reads->store), record.value);
 }
 
 /* Reads up to MEMTABLE_LOADS_MAX current keys, and an old one that follows them. Returns false if

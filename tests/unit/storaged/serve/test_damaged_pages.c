@@ -212,5 +212,36 @@ START_TEST(test_entry_that_needs_a_damaged_page_ends_the_process_at_once)
 }
 END_TEST
 
-UNIT_MAIN("damaged_pages", test_entry_that_needs_a_damaged_page_ends_the_process_at_once,
+START_TEST(test_gets_of_old_revisions_keep_no_copies_of_short_runs)
+{
+    enum { COUNT = 40, BYTES = 5000 };
+    struct buffer body = {0};
+    struct message_list records;
+    struct read_record record;
+    caller_open(&caller);
+    struct store *store = caller_store(&caller);
+    pager_begin_plain_runs(store_pager(store));
+    read_begin(&body, &(struct read_head){0});
+    for (unsigned i = 0; i < COUNT; i++) {
+        uint8_t key = (uint8_t)(i / 2);
+        fill_value(value, BYTES, i);
+        uint64_t revision = put(store, &key, 1, value, BYTES).revision;
+        read_add(&body, &(struct read_key){.key = &key, .key_bytes = 1, .at = revision});
+    }
+    checkpoint(store);
+    struct wire_reader reply = caller_call(&caller, PROTO_READ, &body, PROTO_READ_OK);
+    ck_assert_int_eq(read_ok_decode(&reply, &(struct read_ok_head){0}, &records), 0);
+    for (unsigned i = 0; i < COUNT; i++) {
+        fill_value(value, BYTES, i);
+        ck_assert(read_ok_next(&records, &record) && record.value_bytes == BYTES);
+        ck_assert_mem_eq(record.value, value, BYTES);
+    }
+    ck_assert_uint_lt(pager_verified_pages(store_pager(store)), COUNT / 4);
+    buffer_free(&body);
+    caller_close(&caller);
+}
+END_TEST
+
+UNIT_MAIN("damaged_pages", test_gets_of_old_revisions_keep_no_copies_of_short_runs,
+          test_entry_that_needs_a_damaged_page_ends_the_process_at_once,
           test_damaged_page_changes_no_reply)
