@@ -104,6 +104,14 @@ static bool storaged_reserve(struct storaged *storaged, uint64_t bytes, uint64_t
     return code == 0;
 }
 
+static void update_quota(struct storaged *storaged)
+{
+    if (quota_update(&storaged->quota, catch_up_is_pending(&storaged->catch_up)) &&
+        storaged->server)
+        (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_QUOTA_STATE,
+                              quota_state_message(storaged->quota.needs_checks));
+}
+
 /* Decodes APPLY, or APPLY_AND_ANSWER, which also has calls. */
 static int decode_apply(struct bus_request *request, struct apply_and_answer_head *ret_head,
                         struct message_list *ret_calls, struct message_list *ret_list)
@@ -151,6 +159,7 @@ static int storaged_on_apply(struct storaged *storaged, struct bus_request *requ
     }
     catch_up_on_applied(&storaged->catch_up);
     token_calls_on_applied(storaged->token_calls);
+    update_quota(storaged); /* raftd should know before a client can send its next write */
     store_fill_applied(storaged->store, head);
     if (head->status == PROTO_STATUS_BUSY && head->health == PROTO_STATUS_NO_SPACE)
         catch_up_skip(&storaged->catch_up, "the disk is full");
@@ -452,10 +461,7 @@ static void storaged_at_turn_end(void *context)
     if (damage_is_new(&storaged->damage, storaged->store) && storaged->server)
         (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_STORE_DAMAGED,
                               store_damaged_message(&storaged->damage.found));
-    if (quota_update(&storaged->quota, catch_up_is_pending(&storaged->catch_up)) &&
-        storaged->server)
-        (void)bus_server_cast(storaged->server, storaged->raftd_name, PROTO_QUOTA_STATE,
-                              quota_state_message(storaged->quota.needs_checks));
+    update_quota(storaged);
     if (storaged->has_deferred_fronts && !must_defer_fronts(storaged)) {
         storaged->has_deferred_fronts = false;
         bus_server_greet_deferred(storaged->server);

@@ -33,7 +33,7 @@ struct quota {
 /* Begins to count the keys, unless `bytes` is 0. Call it again after the store was replaced. */
 void quota_start(struct quota *quota, uint64_t bytes);
 void quota_stop(struct quota *quota);
-/* Call at turn end. `is_replaying`: the store is older than before the restart (catch_up.h). Returns
+/* Call after entries, and at turn end. `is_replaying`: the store is older than before the restart (catch_up.h). Returns
  * whether needs_checks has changed. */
 bool quota_update(struct quota *quota, bool is_replaying);
 struct quota_status quota_status_of(const struct quota *quota);
