@@ -425,9 +425,11 @@ bool store_checkpoint_begin(struct store *store)
     memcpy(meta.configuration, store->configuration, store->configuration_bytes);
     bool has_work = store->compact.active || lineage_is_migrating(store) ||
                     !memtable_is_settled(&store->memtable);
+    /* On a full disk, each step is followed by checkpoints that only make its pages usable. */
+    bool advances = store->moved || store_waits_for_pages(store);
     if (store->applied_index > store->durable_index)
         store->shrink_commits = SHRINK_COMMITS;
-    else if (store->shrink_commits > 0 && !(has_work && store->moved)) {
+    else if (store->shrink_commits > 0 && !(has_work && advances)) {
         /* The writes that made earlier rounds useless have stopped. */
         if (store->shrink_commits == SHRINK_COMMITS)
             compact_retry(&store->compact);
