@@ -1,4 +1,4 @@
-# The manual is deploy/docs/kubernetes.md.
+# The manual is deploy/docs/helm.md.
 
 # The number of pods, 1 to 16. Three tolerate one failure, and five tolerate two. A change restarts no pod.
 replicas: 3

@@ -173,7 +173,7 @@ def lose_majority(db, count):
 
 
 def recover(db, count):
-    """As in deploy/docs/kubernetes.md, from the last pod."""
+    """As in deploy/docs/helm.md, from the last pod."""
     db.upgrade("maintenance=true")
     kubectl("delete", "pods", db.selector)
     wait("a pod without a node", lambda: "sleep" in db.execute(count - 1, "cat", "/proc/1/cmdline"))
@@ -261,7 +261,7 @@ def from_one_pod():
         "storageClassName": "local", "capacity": {"storage": "20Gi"}, "accessModes": ["ReadWriteOnce"],
         "hostPath": {"path": str(pathlib.Path("of-root").resolve())},
         "claimRef": {"namespace": NAMESPACE, "name": "data-conure3-0"}}})
-    example, = re.findall(r"```yaml\n(extraInitContainers:.*?)```", (SOURCE / "deploy/docs/kubernetes.md").read_text(),
+    example, = re.findall(r"```yaml\n(extraInitContainers:.*?)```", (SOURCE / "deploy/docs/helm.md").read_text(),
                           re.S)
     pathlib.Path("values.yaml").write_text(re.sub(r"image: \S+", "image: localhost/conuredb:test", example) + """
 extraEnv: [{name: COLOR, value: blue}]

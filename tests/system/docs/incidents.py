@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Plays the incidents of deploy/docs/usage.md on three nodes with mTLS, and runs the page's commands.
+"""Plays the incidents of deploy/docs/incidents.md on three nodes with mTLS, and runs the page's commands.
 
 usage: incidents.py [--no-console] [--print] BUILD DOCUMENT
 

@@ -4,7 +4,7 @@ foreach name, document : {
   'api': 'deploy/docs/api.md',
   'api_cluster': 'deploy/docs/api-cluster.md',
   'api_leases': 'deploy/docs/api-leases.md',
-  'api_usage': 'deploy/docs/api-usage.md',
+  'api_sizes': 'deploy/docs/api-sizes.md',
   'api_watches': 'deploy/docs/api-watches.md',
   'backup_restore': 'deploy/docs/backup-restore.md',
   'clustering': 'deploy/docs/clustering.md',
@@ -27,7 +27,7 @@ foreach name, document : {
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
     timeout: 120, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])
 endforeach
-incidents_args = [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/usage.md']
+incidents_args = [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/incidents.md']
 test('docs_incidents', find_program('incidents.py'), suite: 'integration', timeout: 300, depends: binaries,
   args: ['--no-console', incidents_args])
 test('docs_incidents_console', find_program('incidents.py'), suite: ['nightly', 'faults'], timeout: 900, depends: binaries,
