@@ -6,8 +6,9 @@ usage: examples.py [--rewrite] [--archive FILE] BUILD DOCUMENT
 An example is a block that begins with ```console. Lines that begin with "$ " are commands, which continue in the
 next line after a backslash, or after <<'EOF' up to the line EOF. A command NAME=$(...) sets a variable for the commands
 after it. The lines after a command are its expected output, in which "..." matches any text. The commands run in order,
-in a new folder, with the programs of BUILD as ./build, and with a node on the default ports. Further processes may run
-in the background.
+in a new folder, with the programs of BUILD on the PATH and as ./build, and with a node on the default ports. Further
+processes may run in the background. In a block that begins with ```console varying, figures and the widths of columns
+may differ, so that a page can show real revisions, times and sizes.
 
 A command with the name of a host in its prompt, such as "node1# ", belongs to a procedure, and runs on that host
 (README.md). The hosts install the programs of BUILD, or with --archive that archive.
@@ -34,6 +35,7 @@ START_SECONDS_MAX = 120
 PATIENT_ETCDCTL = 'etcdctl() { command etcdctl --dial-timeout=25s --command-timeout=25s "$@"; }\n'
 PROMPT = re.compile(r"(\$|[a-z]\w*[$#]) (.*)")
 EVENT = re.compile(r" *<!-- test: (.*) -->")
+FIGURE = r"\d[\d.]*(?: (?:[KMG]i)?B)?"
 Example = collections.namedtuple("Example", "prompt command lines")  # an event has no prompt, and other text no command
 
 
@@ -52,9 +54,10 @@ def run_inside():
 
 def run(command, folder):
     """What the command prints. The output goes to a file, because a process in the background keeps it open."""
+    environment = os.environ | {"HOME": folder, "PATH": f"{folder}/build:{os.environ['PATH']}"}
     with open(os.path.join(folder, ".output"), "w+b") as output:
         try:
-            subprocess.run(["bash", "-c", PATIENT_ETCDCTL + command], cwd=folder, env={**os.environ, "HOME": folder},
+            subprocess.run(["bash", "-c", PATIENT_ETCDCTL + command], cwd=folder, env=environment,
                            stdout=output, stderr=output, stdin=subprocess.DEVNULL, timeout=COMMAND_SECONDS_MAX,
                            check=False)
         except subprocess.TimeoutExpired:
@@ -75,6 +78,14 @@ def run_example(command, folder):
 def matches(expected, printed):
     parts = [re.escape(part) for part in expected.strip().split("...")]
     return re.fullmatch(".*".join(parts), printed.strip(), re.DOTALL) is not None
+
+
+def without_figures(text):
+    return "\n".join(" ".join(re.sub(FIGURE, "0", line).split()) for line in text.strip().splitlines())
+
+
+def matches_varying(expected, printed):
+    return matches(without_figures(expected), without_figures(printed))
 
 
 def start_node(build, folder):
@@ -116,10 +127,11 @@ def check(build, document, rewrite, folder, site=None):
     parts = split(document)
     if any(part.prompt == "$" for part in parts):
         start_node(build, folder)
-    failed, count, text = 0, 0, []
+    failed, count, text, compare = 0, 0, [], matches
     for prompt, command, lines in parts:
         if prompt is None:
             text += lines
+            compare = matches_varying if lines[:1] == ["```console varying\n"] else matches
             if command == "set up":
                 site.reset()
                 failed += check(build, os.path.join(os.path.dirname(document), "production.md"), False, folder, site)
@@ -130,9 +142,9 @@ def check(build, document, rewrite, folder, site=None):
         if prompt == "$":
             printed = run_example(command, folder)
         else:
-            printed = site.type(prompt[:-1], command, lambda output: matches(expected, output))
+            printed = site.type(prompt[:-1], command, lambda output: compare(expected, output))
         count += 1
-        is_same = matches(expected, printed)
+        is_same = compare(expected, printed)
         if not is_same and not rewrite:
             failed += 1
             print(f"{document}: {prompt} {command}\n--- expected\n{expected}--- printed\n{printed}")

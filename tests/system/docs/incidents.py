@@ -24,14 +24,13 @@ from support.lib.node import STABLE_LEADER
 from support.lib.pki import Pki
 from support.lib.timing import PATIENCE_S
 
-FIGURE = r"\d[\d.]*(?: (?:[KMG]i)?B)?"
 AN_HOUR_AGO = "--since 1h"
 
 
 def matches(expected, printed):
     """Figures and the widths of columns may differ. Only a line "..." stands for other lines, so the order counts."""
     def lines_of(text):
-        return [" ".join(re.sub(FIGURE, "0", line).split()) for line in text.strip().splitlines()]
+        return examples.without_figures(text).splitlines()
     pattern = "".join("(.*\n)*" if line == "..." else re.escape(line) + "\n" for line in lines_of(expected))
     return re.fullmatch(pattern, "".join(line + "\n" for line in lines_of(printed))) is not None
 
