@@ -110,7 +110,7 @@ class Daemons(Base):
             self.assertIn("no leader", output_of(*etcdctl([self.node], "endpoint", "status")))
             self.assertEqual(self.node.ask("GET", "/kv/k?stale=true"), "old")
             self.leader.kill()
-        self.other.kill()
+            self.other.kill()  # while it is frozen, or the quorum would return for a moment
         self.node.wait_until("it takes clients back", lambda: self.node.output().count("event=clients_taken_back") >= 2)
         with self.assertRaisesRegex(grpc.RpcError, "no leader"):
             Grpc(self.node.etcd).call("Put", key=b"k")
