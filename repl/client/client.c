@@ -23,6 +23,8 @@ struct attempt {
     bool has_next;        /* another server can get the request if this one hangs */
     uint64_t patience_ms; /* as in probes.h */
     bool has_left;        /* in this round, a server was left that may only be slow */
+    bool awaits_start;    /* as in struct client */
+    bool is_starting;     /* a server did not listen, and the request waits for it */
     bool is_refused;      /* a server answered that it cannot apply the request now */
     bool is_unknown;      /* a write may have been applied */
     bool is_mixed;        /* the servers belong to different clusters */
@@ -143,6 +145,8 @@ static enum outcome attempt_exchange(struct attempt *attempt, const char *url, b
         exchange_run(attempt->client->exchange, &one, &attempt->client->answer, attempt->error);
     if (attempt->client->answer.is_silent && attempt->request->servers->count > 1)
         attempt->has_left = true;
+    if (attempt->client->answer.is_absent && attempt->awaits_start)
+        attempt->is_starting = true;
     if (outcome != OUTCOME_ANSWERED || attempt->client->answer.status != 502 ||
         attempt->request->is_change)
         return outcome;
@@ -278,14 +282,23 @@ static enum outcome attempt_servers(struct attempt *attempt, enum client_result 
     return outcome;
 }
 
-/* If no other server could serve the request, those that were left get more time. */
+/* False if no time is left or a signal interrupted the pause. A silent server was a pause already. */
+static bool pause_attempt(const struct attempt *attempt)
+{
+    struct timespec pause = {.tv_nsec = REPL_RETRY_MS * 1000000L};
+    return clock_monotonic_ms() + REPL_RETRY_MS < attempt->until_ms &&
+           (attempt->has_left || !nanosleep(&pause, NULL));
+}
+
+/* If no other server could serve the request, those that were left or may be starting get more time. */
 static enum client_result attempt_rounds(struct attempt *attempt)
 {
     uint64_t until_ms = attempt->until_ms; /* a stream moves that of the attempt */
     enum client_result result;
     do
         (void)attempt_servers(attempt, &result);
-    while (attempt->has_left && attempt->client->failures_count && clock_monotonic_ms() < until_ms);
+    while (attempt->client->failures_count && clock_monotonic_ms() < until_ms &&
+           (attempt->has_left || (attempt->is_starting && pause_attempt(attempt))));
     return result;
 }
 
@@ -293,20 +306,12 @@ static enum client_result attempt_rounds(struct attempt *attempt)
 static bool should_repeat(const struct attempt *attempt, enum outcome outcome)
 {
     long status = attempt->client->answer.status;
-    if (attempt->has_left && attempt->client->failures_count)
+    if ((attempt->has_left || attempt->is_starting) && attempt->client->failures_count)
         return true;
     if (outcome == OUTCOME_ANSWERED)
         return status == 503 || status == 504;
     return outcome == OUTCOME_BROKEN ||
            (outcome == OUTCOME_NOT_SENT && (attempt->is_unknown || attempt->is_refused));
-}
-
-/* False if no time is left or a signal interrupted the pause. A silent server was a pause already. */
-static bool pause_attempt(const struct attempt *attempt)
-{
-    struct timespec pause = {.tv_nsec = REPL_RETRY_MS * 1000000L};
-    return clock_monotonic_ms() + REPL_RETRY_MS < attempt->until_ms &&
-           (attempt->has_left || !nanosleep(&pause, NULL));
 }
 
 void client_make_key(char header[CLIENT_KEY_BYTES])
@@ -351,6 +356,8 @@ static struct attempt begin_attempt(struct client *client, const struct client_r
 {
     for (unsigned i = 0; i < request->servers->count; i++)
         client->failures[i].text[0] = '\0';
+    bool awaits_start = client->awaits_start;
+    client->awaits_start = false;
     return (struct attempt){.client = client,
                             .request = request,
                             .path = path,
@@ -358,6 +365,7 @@ static struct attempt begin_attempt(struct client *client, const struct client_r
                             .until_ms = clock_monotonic_ms() + request->timeout_ms,
                             .failed = REPL_SERVERS_MAX,
                             .patience_ms = REPL_PATIENCE_MS,
+                            .awaits_start = awaits_start,
                             .error = error};
 }
 
@@ -367,9 +375,10 @@ unsigned client_find_server(struct client *client, const struct url_servers *ser
     struct error error;
     struct client_request request = {
         .method = "GET", .is_change = true, .servers = servers, .timeout_ms = timeout_ms};
+    if (servers->count == 1)
+        return 0;
     struct attempt attempt = begin_attempt(client, &request, "/livez", &error);
-    if (servers->count > 1)
-        (void)attempt_rounds(&attempt);
+    (void)attempt_rounds(&attempt);
     return first_server(client, servers);
 }
 

@@ -15,6 +15,7 @@ struct client {
      * because a server that hangs can use up the time of a call. */
     char preferred[LIMIT_URL_BYTES_MAX];
     char used[LIMIT_URL_BYTES_MAX]; /* the last of several servers to answer; empty: none */
+    bool awaits_start; /* only the next call: it waits for servers that do not listen yet */
     struct clusters clusters;
     struct exchange_answer answer; /* of the last call */
     /* If the last call failed on every server: the reason for each of them. */

@@ -191,6 +191,8 @@ static bool exchange_set(struct exchange *exchange, const struct exchange_attemp
     const char *socket = request->servers->socket[0] ? request->servers->socket : NULL;
     return !curl_easy_setopt(curl, CURLOPT_URL, attempt->url) &&
            !curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, socket) &&
+           !curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, request->is_unchecked ? 0L : 1L) &&
+           !curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, request->is_unchecked ? 0L : 2L) &&
            !curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers) &&
            exchange_set_body(curl, request) &&
            !curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, request->method) &&
@@ -311,13 +313,18 @@ static CURLcode exchange_perform(struct exchange *exchange, const struct exchang
     return is_set ? exchange_transfer(exchange, attempt) : CURLE_OUT_OF_MEMORY;
 }
 
-/* Why the socket in a data directory cannot be used. libcurl would speak of port 80. */
-static const char *socket_reason(CURL *curl)
+static bool is_forbidden(CURL *curl)
 {
     long error = 0;
     (void)curl_easy_getinfo(curl, CURLINFO_OS_ERRNO, &error);
-    return error == EACCES ? "only the user of the node and root may use it: try sudo"
-                           : "no node is running there";
+    return error == EACCES;
+}
+
+/* Why the socket in a data directory cannot be used. libcurl would speak of port 80. */
+static const char *socket_reason(CURL *curl)
+{
+    return is_forbidden(curl) ? "only the user of the node and root may use it: try sudo"
+                              : "no node is running there";
 }
 
 enum outcome exchange_run(struct exchange *exchange, const struct exchange_attempt *attempt,
@@ -334,6 +341,7 @@ enum outcome exchange_run(struct exchange *exchange, const struct exchange_attem
     buffer_clear(&answer->body, 1u << 20);
     CURLcode code = exchange_perform(exchange, attempt);
     enum outcome outcome = exchange_outcome(exchange, code);
+    answer->is_absent = code == CURLE_COULDNT_CONNECT && !is_forbidden(exchange->curl);
     if (outcome == OUTCOME_ANSWERED) {
         (void)curl_easy_getinfo(exchange->curl, CURLINFO_RESPONSE_CODE, &answer->status);
         return outcome;

@@ -37,6 +37,7 @@ struct client_request {
     uint64_t silence_ms; /* ends an attempt after the request was sent; 0: the default */
     bool is_watch;       /* asks for frequent heartbeats */
     bool is_large;       /* the answer has up to REPL_LARGE_ANSWER_BYTES_MAX */
+    bool is_unchecked;   /* accepts every certificate; never with a token */
     /* Additional lines "Name: value"; NULL or "": none. The first may change between attempts. That of a
      * write is its Idempotency-Key, or NULL for a new one. */
     const char *header, *condition;
@@ -68,6 +69,7 @@ struct exchange_answer {
     char revision[32];                 /* from ETag; "" if there is none */
     bool
         is_silent; /* there is no answer, because the shell has stopped waiting before the timeout */
+    bool is_absent; /* there is none, because nothing listens at the address */
 };
 
 /* Returns NULL if libcurl cannot be set up. */

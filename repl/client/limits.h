@@ -18,6 +18,8 @@
 #define REPL_TIMEOUT_MS 10000u
 /* The same for a change of members or leader, which may take a node LIMIT_MEMBERS_MS_MAX. */
 #define REPL_CHANGE_TIMEOUT_MS 75000u
+/* The same for wait: nodes can start, and join one after the other. */
+#define REPL_WAIT_TIMEOUT_MS 120000u
 /* --timeout: larger values are refused. */
 #define REPL_TIMEOUT_MS_MAX 3600000u
 /* Tab: after this time, nothing is completed, so that the user can type again. */
@@ -48,6 +50,9 @@
 /* If the leader does not answer members in this time, or in --timeout if that is given, the table
  * shows what another node knows. */
 #define REPL_LEADER_TIMEOUT_MS 3000u
+/* wait repeats a refused token, which a new cluster may not have created yet. With this pause, it stays
+ * below the rate at which a node blocks the address. */
+#define REPL_TOKEN_RETRY_MS 1000u
 
 /* The default of --ttl for locks: a new leader is elected in a fraction of this time. */
 #define REPL_LOCK_TTL_MS 10000u

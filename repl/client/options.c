@@ -157,8 +157,8 @@ static const struct option_row table[] = {
     {"--token-file", NULL, "FILE", "token for authentication (default: CONURE_TOKEN)",
      options_read_token, .scope = OPTION_GENERAL},
     {"--timeout", NULL, "DURATION",
-     "timeout of a command "
-     "(default 10s; for join, remove and transfer 75s)",
+     "timeout of a command (default 10s; join, remove and transfer 75s; wait 2m); "
+     "if it is given, the shell also waits for a node that does not listen yet",
      set_timeout, .scope = OPTION_GENERAL},
     {"--cacert", NULL, "FILE",
      "TLS: CAs that verify the nodes "
@@ -370,5 +370,9 @@ int options_parse(struct options *options, struct word *words, unsigned *count, 
     if (options->token_servers && !url_servers_contain(options->token_servers, &options->servers))
         options->token[0] = '\0';
     *count = kept;
+    bool waits = options->timeout_ms || (kept && word_is(&words[0], "wait"));
+    if (options->servers.is_missing && !waits)
+        return error_set_errno(error, -ENOENT, "--data-dir: cannot use %s",
+                               options->servers.socket);
     return 0;
 }

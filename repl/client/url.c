@@ -5,6 +5,7 @@
 
 #include <curl/curl.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -131,9 +132,12 @@ int url_use_socket(const char *path, struct url_servers *ret_servers, struct err
 {
     struct url_servers servers = {.urls = {"http://localhost"}, .count = 1};
     struct stat status;
-    if (stat(path, &status) < 0)
+    servers.is_missing = stat(path, &status) < 0;
+    if (servers.is_missing && (errno != ENOENT || !path[0]))
         return error_set_errno(error, -errno, "cannot use it");
-    const char *name = S_ISDIR(status.st_mode) ? "/" DATADIR_ADMIN_PATH : "";
+    bool is_directory =
+        servers.is_missing ? fnmatch("*.sock", path, 0) != 0 : S_ISDIR(status.st_mode);
+    const char *name = is_directory ? "/" DATADIR_ADMIN_PATH : "";
     if (snprintf(servers.socket, sizeof(servers.socket), "%s%s", path, name) >=
         (int)sizeof(servers.socket))
         return error_set(error, -EINVAL, "the path is too long; change to the directory and use .");

@@ -23,6 +23,7 @@ struct url_servers {
     char urls[REPL_SERVERS_MAX][LIMIT_URL_BYTES_MAX]; /* without a slash at the end */
     unsigned count;
     char socket[URL_SOCKET_BYTES]; /* the Unix socket of the only server; "": the URLs are used */
+    bool is_missing;               /* the path that url_use_socket got did not exist yet */
 };
 
 /* Parses "URL[,URL...]". The scheme defaults to http and the host to localhost, so host:port and

@@ -75,6 +75,8 @@ static const struct command table[] = {
     {"status", "", "show the status of a node", "--json", 0, 0, command_status, false},
     {"members", "", "list the members of the cluster and how far each one lags", "--json", 0, 0,
      command_members, false},
+    {"wait", "[N]", "wait until all members are connected, caught up and ready, and N vote",
+     "--json", 0, 1, command_wait, false},
     {"top", "", "show the load and the state of all nodes, until q or Ctrl-C", "", 0, 0,
      command_top, false},
     {"join", "ID ADDR", "add the node ID with the raft address ADDR to the cluster", "--json", 2, 2,
@@ -197,6 +199,7 @@ static int command_help(const struct invocation *invocation)
 static int run_timed(const struct command *command, const struct invocation *invocation)
 {
     uint64_t began_us = clock_monotonic_us();
+    invocation->session->client.awaits_start = invocation->options->timeout_ms != 0;
     int exit_code = command->fn(invocation);
     if (invocation->options->timing) {
         (void)fflush(stdout);
@@ -209,7 +212,7 @@ static int run_timed(const struct command *command, const struct invocation *inv
 static int compare_clusters(const struct command *command, const struct invocation *invocation)
 {
     static const char names[] =
-        "watch lock elect import export backup status members join remove transfer";
+        "watch lock elect import export backup status members wait join remove transfer";
     const struct options *options = invocation->options;
     struct session *session = invocation->session;
     struct client *client = &session->client;

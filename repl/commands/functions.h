@@ -23,6 +23,7 @@ command_fn command_locks;                            /* locks/locks.c */
 command_fn command_token;                            /* cluster/token.c */
 command_fn command_backup;                           /* cluster/backup.c */
 command_fn command_scrub;                            /* cluster/scrub.c */
+command_fn command_wait;                             /* cluster/wait.c */
 command_fn command_status, command_members;          /* cluster/members.c */
 command_fn command_change; /* cluster/members.c: join, remove, transfer and the like */
 command_fn command_top;    /* top/top.c */
