@@ -19,17 +19,22 @@
 static void show_help(void)
 {
     struct buffer text = {0};
-    help_append_options(&text);
-    buffer_printf(&text, "\ncommands:\n");
-    command_append_help(&text);
+    help_append_subjects(&text);
+    buffer_printf(&text, "\ncommon options:\n");
+    help_append_options("--settings --server --data-dir --token-file --cacert --timeout --version",
+                        &text);
     printf(
         "usage: conure-repl [options] [command ...]\n"
         "The shell of ConureDB. Without a command, it is interactive on a terminal; otherwise it "
         "runs a script\nfrom standard input, with one command in each line. Lines that begin with "
-        "# are comments.\n\noptions:\n");
+        "# are comments.\n\ncommands:\n");
     (void)display_write(&text);
     buffer_free(&text);
-    printf("\nOperands on the command line are used unchanged unless -e is given.\n"
+    printf("\nmore help:\n"
+           "  help                 what each command does\n"
+           "  help COMMAND         its operands and options, such as --json\n"
+           "  help options         all options, including those for mTLS\n"
+           "\nOperands on the command line are used unchanged unless -e is given.\n"
            "Exit codes: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 precondition failed, "
            "5 unavailable or\noutcome unknown. A script returns the code of its last command that "
            "failed.\n");

@@ -177,6 +177,11 @@ static void show_help(const struct config_program *program)
 {
     printf("usage: %s [flags]%s%s\n%s\n\nflags:\n", program->name, program->operands ? " " : "",
            program->operands ? program->operands : "", program->purpose);
+    for (const struct config_flag *flag = program->flags; flag && flag->name; flag++)
+        show_flag(flag->name, flag->value, flag->help, NULL);
+    show_flag("help", NULL, "show this help", NULL);
+    show_flag("version", NULL, "show the version", NULL);
+    printf("\nsettings of the node:\n");
     show_flag("config", "FILE", "YAML file with the keys below, with '_' instead of '-'", NULL);
     for (const struct config_key *key = config_keys; key->name; key++) {
         char name[32];
@@ -185,10 +190,6 @@ static void show_help(const struct config_program *program)
             strcat(name, "[=BOOL]");
         show_flag(name, kind_word(key->kind), key->help, key->fallback);
     }
-    for (const struct config_flag *flag = program->flags; flag && flag->name; flag++)
-        show_flag(flag->name, flag->value, flag->help, NULL);
-    show_flag("help", NULL, "show this help", NULL);
-    show_flag("version", NULL, "show the version", NULL);
     printf("\nVariables such as CONURE_SEEDS override the file, and flags override both.\n");
 }
 

@@ -26,8 +26,8 @@ static const char *moment, *is_list, *if_new, *is_forced;
 static struct move_options move;
 static const struct config_flag flags[] = {
     {"at", "MOMENT",
-     "point-in-time recovery to a revision, or a time such as '2026-12-01 14:03:20', from the "
-     "directory of a continuous backup (default: the latest state)",
+     "point-in-time recovery to a revision, or a time such as '2026-12-01 14:03:20' or 10m "
+     "(ten minutes ago), from the directory of a continuous backup (default: the latest state)",
      &moment},
     {"list", NULL, "only list the recovery points of a continuous backup", &is_list},
     {"if-new", NULL,

@@ -22,7 +22,7 @@ static int command_exit(const struct invocation *invocation)
 
 static const struct command table[] = {
     {"put", "KEY VALUE | KEY -x", "store a value (-x: from standard input)",
-     "-x --ttl --lease --json", 1, 2, command_put, true, true},
+     "-x --ttl --lease --json", 1, 2, command_put, true, true, .subject = "keys"},
     {"get", "KEY", "print the value of a key (--prefix: the same as scan)",
      "--at --stale --prefix " FORMATS, 1, 1, command_get, true},
     {"delete", "KEY [--prefix]", "delete a key if it exists, or all keys that begin with KEY",
@@ -35,30 +35,32 @@ static const struct command table[] = {
     {"scan", "[PREFIX]", "list the keys that begin with PREFIX",
      "--at --stale --limit --keys --delimiter --search --prefix " FORMATS, 0, 1, command_scan,
      true},
-    {"export", "[PREFIX]", "print a consistent view of keys and values as JSON lines, for import",
-     "--at --stale --keys --search --prefix --json", 0, 1, command_export, true},
+    {"watch", "[PREFIX]", "show changes of the keys that begin with PREFIX, until Ctrl-C",
+     "--at --authors --prefix " FORMATS, 0, 1, command_watch, true},
     {"du", "[PREFIX]", "show which folders use most space, or have grown most (--since)",
      "--at --since --depth --limit --delimiter --stale --prefix --json", 0, 1, command_du, true},
+    {"export", "[PREFIX]", "print a consistent view of keys and values as JSON lines, for import",
+     "--at --stale --keys --search --prefix --json", 0, 1, command_export, true,
+     .subject = "files"},
     {"import", "[FILE]", "store keys from an export, etcd, Consul or CSV",
      "--dry-run --if-absent --csv --json", 0, 1, command_import, false, true},
     {"push", "DIR PREFIX", "store the files of a folder as keys, and show the difference",
      "--delete --exclude --no-diff --dry-run --json", 2, 2, command_push, true, true},
-    {"watch", "[PREFIX]", "show changes of the keys that begin with PREFIX, until Ctrl-C",
-     "--at --authors --prefix " FORMATS, 0, 1, command_watch, true},
     {"pull", "PREFIX DIR [-- COMMAND ...]", "write keys as files, and then run a command",
      "--watch --delete --at --check --command-timeout --retries --json", 2, REPL_WORDS_MAX,
      command_pull, true},
     {"env", "PREFIX -- COMMAND ...", "run a program with keys as its environment",
      "--watch --allow --require-keys", 2, REPL_WORDS_MAX, command_env, true},
     {"log", "KEY", "list the versions of a key and their authors, the newest first",
-     "--stale --limit --authors " FORMATS, 1, 1, command_log, true},
+     "--stale --limit --authors " FORMATS, 1, 1, command_log, true, .subject = "history"},
     {"diff", "KEY [OLD [NEW]]", "compare two revisions of a key (default: its last change)",
      "--at --json", 1, 3, command_diff, true},
     {"revert", "KEY [REVISION]",
      "restore an earlier value of a key, or all keys that begin with KEY (--prefix)",
      "--at --prefix --dry-run " FORMATS, 1, 2, command_revert, true, true},
     {"lease", "ACTION TTL|ID", "keys that expire together: create TTL; renew, show or delete ID",
-     "--json", 2, 2, command_lease, false, true, "create renew show delete"},
+     "--json", 2, 2, command_lease, false, true, "create renew show delete",
+     .subject = "leases and locks"},
     {"lock", "NAME -- COMMAND ...", "run a program while holding a lock", "--ttl --wait --client",
      2, REPL_WORDS_MAX, command_lock, false, true},
     {"locks", "[PREFIX]", "list the locks that begin with PREFIX: owners, and who waits",
@@ -67,12 +69,13 @@ static const struct command table[] = {
      "--ttl --client", 2, REPL_WORDS_MAX, command_elect, false, true},
     {"token", "ACTION [ID]", "access tokens: create ID (--read, --write, ...), list, delete ID",
      "--read --write --cluster --tokens --all --json", 1, 2, command_token, false, true,
-     "create list delete"},
+     "create list delete", .subject = "administration"},
     {"backup", "FILE", "save a snapshot of the cluster to a file (-: standard output)", "--json", 1,
      1, command_backup, false},
     {"scrub", "", "check the files of each server on its disk, and wait for the result", "--json",
      0, 0, command_scrub, false},
-    {"status", "", "show the status of a node", "--json", 0, 0, command_status, false},
+    {"status", "", "show the status of a node", "--json", 0, 0, command_status, false,
+     .subject = "cluster"},
     {"members", "", "list the members of the cluster and how far each one lags", "--json", 0, 0,
      command_members, false},
     {"wait", "[N]", "wait until all members are connected, caught up and ready, and N vote",
@@ -88,8 +91,8 @@ static const struct command table[] = {
      0, 0, command_change, false, true},
     {"finish-upgrade", "", "enable all features of this release; rules out a downgrade", "--json",
      0, 0, command_change, false, true},
-    {"help", "[COMMAND]", "show the commands, or the options of one", "", 0, 1, command_help,
-     false},
+    {"help", "[COMMAND]", "show the commands, or the options of one; \"help options\" shows all",
+     "", 0, 1, command_help, false, .subject = "shell"},
     {"exit", "", "leave the shell", "", 0, 0, command_exit, false},
 };
 
@@ -166,12 +169,15 @@ static int fail_unknown(const struct invocation *invocation, const struct word *
         near ? ": did you mean " : "", near ? near : "", near ? "?" : " (see help)");
 }
 
-void command_append_help(struct buffer *into)
+static void command_append_help(struct buffer *into)
 {
-    for (size_t i = 0; i < COMMANDS_COUNT; i++)
+    for (size_t i = 0; i < COMMANDS_COUNT; i++) {
+        if (table[i].subject)
+            buffer_printf(into, "%s:\n", table[i].subject);
         help_append_usage(&table[i], into);
+    }
     buffer_printf(into,
-                  "Keys and values may be quoted. Within \"...\" and outside of quotes, \\xNN "
+                  "\nKeys and values may be quoted. Within \"...\" and outside of quotes, \\xNN "
                   "\\n \\r \\t \\\\ \\\" \\' and\n'\\ ' stand for one byte each; within '...' "
                   "every byte stands for itself. JSON objects and arrays need no quotes.\nOptions "
                   "may follow a command; \"help COMMAND\" "
@@ -187,6 +193,10 @@ static int command_help(const struct invocation *invocation)
     struct buffer text = {0};
     if (invocation->words_count == 1) {
         command_append_help(&text);
+        return print_result(invocation, &text);
+    }
+    if (word_is(&invocation->words[1], "options")) {
+        help_append_options(NULL, &text);
         return print_result(invocation, &text);
     }
     const struct command *command = command_find(&invocation->words[1]);

@@ -14,6 +14,7 @@ struct command {
     bool takes_key;      /* KEY, PREFIX, FROM and TO in `usage` are keys */
     bool changes;        /* keys, or something else that is stored */
     const char *actions; /* what ACTION in `usage` can be */
+    const char *subject; /* the heading in the help; NULL: that of the previous row */
 };
 
 /* The row with this index, or NULL after the last one. */
@@ -31,6 +32,3 @@ int command_run(const struct invocation *invocation);
 /* Runs a line of a script or a terminal. An empty line and one that begins with # do nothing.
  * Returns the exit code, and stores it in the session if it is not 0. */
 int command_run_line(struct session *session, const char *line, size_t length);
-
-/* Appends the table of all commands. */
-void command_append_help(struct buffer *into);

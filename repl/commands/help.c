@@ -42,8 +42,8 @@ void help_append_command(const struct command *command, struct buffer *into)
     for (unsigned i = 0; options_row(i); i++)
         if (word_is_listed(options_row(i)->name, command->options))
             append_option(options_row(i), options_row(i)->help, into);
-    buffer_printf(into,
-                  "\nconure-repl --help shows the options for every command, such as --server.\n");
+    buffer_printf(
+        into, "\n\"help options\" also shows the options for every command, such as --server.\n");
 }
 
 void help_append_users(const struct option_row *option, struct buffer *into)
@@ -54,9 +54,21 @@ void help_append_users(const struct option_row *option, struct buffer *into)
             buffer_printf(into, "%s%s", into->length > begin ? ", " : "", command_row(i)->name);
 }
 
-void help_append_options(struct buffer *into)
+void help_append_subjects(struct buffer *into)
+{
+    for (unsigned i = 0; command_row(i); i++) {
+        const struct command *command = command_row(i), *next = command_row(i + 1);
+        if (command->subject)
+            buffer_printf(into, "  %-*s", TEXT_COLUMN - 2, command->subject);
+        buffer_printf(into, "%s%s", command->name, next && !next->subject ? ", " : "\n");
+    }
+}
+
+void help_append_options(const char *names, struct buffer *into)
 {
     for (unsigned i = 0; options_row(i); i++) {
+        if (names && !word_is_listed(options_row(i)->name, names))
+            continue;
         struct buffer text = {0};
         help_append_users(options_row(i), &text);
         buffer_printf(&text, "%s%s", text.length ? ": " : "", options_row(i)->help);

@@ -9,8 +9,11 @@ void help_append_usage(const struct command *command, struct buffer *into);
 /* Appends the same, and the options of this command. */
 void help_append_command(const struct command *command, struct buffer *into);
 
-/* Appends all options, each with the commands that accept it. */
-void help_append_options(struct buffer *into);
+/* Appends a line for each subject, with the names of its commands. */
+void help_append_subjects(struct buffer *into);
+
+/* Appends the options with these names (NULL: all), each with the commands that accept it. */
+void help_append_options(const char *names, struct buffer *into);
 
 /* Appends the names of the commands that list the option, with commas between them. */
 void help_append_users(const struct option_row *option, struct buffer *into);

@@ -1,9 +1,9 @@
 /* wait: polls until the cluster is healthy.
  *
- * A node notices only after some seconds that it, or another one, is cut off or lags. So it is not
- * enough that all members are connected and ready. They must stay so until each has sent a new sample
- * over its Raft connection, which shows that it has applied what was committed before. One node has
- * all samples, and /readyz is public, so the other members get no token. */
+ * A node notices only after some seconds that it, or another one, is isolated or lags. So it is not
+ * enough that all members are connected and ready. They must stay so until each has sent a new
+ * sample over its Raft connection, which shows that it has applied what was committed before. One
+ * node has all samples, and /readyz is public, so the other members get no token. */
 #include "repl/commands/functions.h"
 
 #include "common/clock.h"

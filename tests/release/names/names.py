@@ -116,6 +116,8 @@ def keys_of(build):
 def names_in_help(build):
     for program in PROGRAMS:
         text = run(build, program, "--help")
+        if program == "conure-repl":
+            text += run(build, program, "help", "options")
         yield from (f"option {program} {name}" for name in options_of(text))
         yield from (f"variable {name}" for name in re.findall(r"\bCONURE_[A-Z]+", text))
     for command in ("restore", "recover"):
@@ -123,7 +125,7 @@ def names_in_help(build):
         yield from (f"option conure-launch {command} {name}" for name in options)
     for name in re.findall(r"^  ([a-z][a-z-]+) ", run(build, "conure-launch", "--help"), re.M):
         yield f"command conure-launch {name}"
-    commands, _, aliases = run(build, "conure-repl", "--help").split("\ncommands:\n")[1].partition("\nAliases:")
+    commands, _, aliases = run(build, "conure-repl", "help").partition("\nAliases:")
     for name in re.findall(r"^  ([a-z]+) ", commands, re.M) + re.findall(r"(\w+) \(\w+\)", aliases):
         yield f"command conure-repl {name}"
     yield from (f"key {name}" for name in keys_of(build))

@@ -3,7 +3,8 @@
 
 usage: reference.py SOURCE_ROOT BUILD
 
-- The man page of each program has every option, and every command of the shell, that --help shows.
+- The man page of each program has every option, and every command of the shell, that its help shows.
+- The shell's --help fits a screen and names every command. Commands of conure-launch list their own flags first.
 - conuredb.yaml(5) and deploy/docs/configuration.md have every configuration key and its default.
 - Every log event and metric in deploy/docs exists in the sources.
 - deploy/docs/limits.md lists exactly the labels of conure_limit_reached_total.
@@ -30,12 +31,12 @@ def read(*path):
         return file.read()
 
 
-def help_of(build, program):
-    return subprocess.run([os.path.join(build, program), "--help"], stdout=subprocess.PIPE, check=True, timeout=20).stdout.decode()
+def help_of(build, program, words="--help"):
+    return subprocess.run([os.path.join(build, program), *words.split()], stdout=subprocess.PIPE, check=True, timeout=20).stdout.decode()
 
 
 def keys_of(text):
-    """Each configuration key and its default: the options between --config and the program's own."""
+    """Each configuration key and its default: the options after --config."""
     options = re.findall(r"^  --([a-z-]+)(?:\[=BOOL\])?(?: \S+)? +(.*)", text, re.M)
     return {name.replace("-", "_"): re.search(r"\(default:? ([^ ,)]+)", description)
             for name, description in options if name not in ("config", "help", "version")}
@@ -65,6 +66,19 @@ def check_page(root, program, text, keys):
             yield f"{PAGES[program]}: {word} is missing"
 
 
+def check_help(root, build):
+    short, commands, options = (help_of(build, "conure-repl", words) for words in ("--help", "help", "help options"))
+    if len(short.splitlines()) > 36:
+        yield "conure-repl --help is longer than a screen"
+    for name in re.findall(r"^  ([a-z-]+) ", commands, re.M):
+        if not re.search(rf" {name}[,\n]", short):
+            yield f"conure-repl --help: {name} is missing"
+    yield from check_page(root, "conure-repl", commands + options, {})
+    for command, flag in ("restore", "--at"), ("ready", "--wait"), ("status", "--json"):
+        if f"\nflags:\n  {flag} " not in help_of(build, "conure-launch", f"{command} --help"):
+            yield f"conure-launch {command} --help does not begin with {flag}"
+
+
 def check_names(root):
     sources = "".join(read(path) for folder in ("common", "storaged", "raftd", "httpd", "deploy")
                       for path in glob.glob(os.path.join(root, folder, "**", "*.c"), recursive=True))
@@ -87,9 +101,9 @@ def check_limits(root):
 def main():
     root, build = sys.argv[1:]
     keys = keys_of(help_of(build, "conure-httpd"))
-    errors = [*check_keys(root, keys), *check_names(root), *check_limits(root)]
-    for program in PAGES:
-        errors += check_page(root, program, help_of(build, program), {} if program == "conure-repl" else keys)
+    errors = [*check_keys(root, keys), *check_names(root), *check_limits(root), *check_help(root, build)]
+    for program in sorted(PAGES.keys() - {"conure-repl"}):
+        errors += check_page(root, program, help_of(build, program), keys)
     print("\n".join(errors) or f"{len(keys)} keys, {len(PAGES)} man pages")
     sys.exit(1 if errors or len(keys) < 10 else 0)
 
