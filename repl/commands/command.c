@@ -209,7 +209,9 @@ static int command_help(const struct invocation *invocation)
 static int run_timed(const struct command *command, const struct invocation *invocation)
 {
     uint64_t began_us = clock_monotonic_us();
-    invocation->session->client.awaits_start = invocation->options->timeout_ms != 0;
+    /* With --watch, a command waits anyway, and reports that at once. */
+    invocation->session->client.awaits_start =
+        invocation->options->timeout_ms && !invocation->options->watch;
     int exit_code = command->fn(invocation);
     if (invocation->options->timing) {
         (void)fflush(stdout);

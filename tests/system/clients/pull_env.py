@@ -245,7 +245,7 @@ class Outages(Case):
         self.put("app/a", b"1")
         self.repl("backup", "backup")
         self.node.stop()
-        self.repl("pull", "app", "out", "--delete", code=5)
+        self.repl("pull", "app", "out", "--delete", "--timeout", "100ms", code=5)
         self.assertFalse(self.out.exists())
         pull = self.watch("echo $(cat out/*) >> runs", "--delete")
         self.expect_log("unavailable")
