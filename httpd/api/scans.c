@@ -397,7 +397,7 @@ static void add(struct request *request)
         open.flags |= SCAN_KEYS_ONLY;
         open.keys_max = 1;
     }
-    open.with_lineage = read->range->has_leases || open.lease;
+    open.with_lineage = open.shows_compacted = read->range->has_leases || open.lease;
     scan->flags = open.flags;
     scan->is_usage = open.usage.depth;
     scan->progress_due_ms = loop_now_ms(request->front->loop) + PROGRESS_MS;

@@ -1,6 +1,7 @@
 #include "httpd/report/pages.h"
 
 #include "common/buffer.h"
+#include "common/clock.h"
 #include "common/text.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/former_names.h"
@@ -69,6 +70,19 @@ static void status_add_raft(cJSON *object, const struct raft_status *raft)
     json_add_number(object, "repairs", raft->repairs);
 }
 
+/* The time is rounded up and the age down, so that the history has the moments that they name. */
+static void status_add_reach(cJSON *object, uint64_t oldest_ms)
+{
+    char time[32], age[32] = "none";
+    if (oldest_ms != UINT64_MAX) {
+        uint64_t now_ms = clock_wall_ms();
+        text_format_time(oldest_ms + 999, time);
+        text_format_duration(now_ms > oldest_ms ? now_ms - oldest_ms : 0, age);
+        cJSON_AddStringToObject(object, "oldest_time", time);
+    }
+    cJSON_AddStringToObject(object, "undo_reach", age);
+}
+
 static void status_add_store(cJSON *object, const struct store_status *store, bool shows_hash)
 {
     char hash[2 * sizeof(store->state_hash) + 1];
@@ -84,6 +98,8 @@ static void status_add_store(cJSON *object, const struct store_status *store, bo
     json_add_number(object, "file_bytes", store->file_bytes);
     json_add_number(object, "history_bytes", store->history_bytes);
     json_add_number(object, "oldest_revision", store->oldest_revision);
+    if (store->oldest_ms)
+        status_add_reach(object, store->oldest_ms);
     if (store->quota.bytes)
         json_add_number(object, "quota_bytes", store->quota.bytes);
     if (store->quota.is_counted)

@@ -76,7 +76,8 @@ struct scan_open {
     size_t delimiter_bytes, search_bytes;
     struct scan_usage usage;
     /* Only with `with_lineage`: */
-    uint64_t lease; /* only its current keys, without values and lineage; 0: all keys */
+    uint64_t lease;       /* only its current keys, without values and lineage; 0: all keys */
+    bool shows_compacted; /* `at` may precede the revision that etcd's clients have compacted */
     bool pins;
     /* Ignored without `pins`: */
     uint64_t scan;           /* 0: a new one */

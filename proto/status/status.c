@@ -30,7 +30,8 @@ const struct format store_status_format = {
             MEMBER(store_status, history.limit_bytes), MEMBER(store_status, history.dropped_bytes),
             PROCESS(store_status), SINCE(9), MEMBER(store_status, free_bytes),
             MEMBER(store_status, quota.bytes), MEMBER(store_status, quota.used_bytes),
-            MEMBER(store_status, quota.is_counted), MEMBER(store_status, quota.needs_checks))};
+            MEMBER(store_status, quota.is_counted), MEMBER(store_status, quota.needs_checks),
+            MEMBER(store_status, oldest_ms))};
 
 /* ---- raftd ---- */
 

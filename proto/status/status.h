@@ -174,6 +174,7 @@ struct store_status {
     uint64_t checkpoints; /* since this start */
     uint64_t history_bytes;
     uint64_t oldest_revision; /* whose state can still be read */
+    uint64_t oldest_ms;       /* the same as a time; 0: unknown; UINT64_MAX: no change is kept */
     uint8_t state_hash[16];   /* as clients see it (storaged/store/shown_hash.h) */
     struct archive_status archive;
     struct history_status history;

@@ -247,6 +247,8 @@ unsigned change_log_scout(const struct view *view, struct log_position *at, unsi
 
 /* The size of the blocks that one step reads. A block counts as at least a quarter full. */
 #define SEARCH_STEP_BYTES (16u << 10)
+/* If the history begins with more changes without a time, its oldest time counts as unknown. */
+#define UNDATED_CHANGES_MAX 256u
 
 static uint64_t earlier_of(uint64_t one_ms, uint64_t other_ms)
 {
@@ -324,4 +326,16 @@ void change_search_scout(struct change_search search, const struct view *view)
         scout_records(view,
                       (struct bytes){search.before.bytes, search.has_begun ? CHANGE_KEY_BYTES : 0},
                       BACKWARD);
+}
+
+uint64_t change_search_oldest_ms(const struct view *view, struct time_bound bound)
+{
+    struct change_cursor cursor;
+    struct change change = {0};
+    int code = is_complete(view) ? change_cursor_seek(&cursor, view, 1, 0) : CURSOR_END;
+    for (unsigned i = 0; !code && !change.time_ms && i <= UNDATED_CHANGES_MAX; i++)
+        code = change_cursor_next(&cursor, &change);
+    if (code == CURSOR_END && !change.revision)
+        return UINT64_MAX;
+    return code ? 0 : change_written_by(&change, bound);
 }

@@ -64,6 +64,9 @@ struct change_search {
  * far, -EDOM if the change `later` is misdated, -ESTALE or -EBADMSG. */
 int change_search_step(struct change_search *search, const struct view *view);
 void change_search_scout(struct change_search search, const struct view *view);
+/* The earliest time that a search finds: that of the first change with a time. 0: unknown. UINT64_MAX:
+ * the history has no change. */
+uint64_t change_search_oldest_ms(const struct view *view, struct time_bound bound);
 
 /* Positions the cursor before the first change of `revision`, not counting its first `skip`
  * changes, or of a later one. `revision` must be at least change_log_oldest. The functions return 0,

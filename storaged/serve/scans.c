@@ -16,7 +16,7 @@ struct session {
     enum scan_view policy;
     struct view *view;     /* the scan reads this one, or that of a transaction (result_views.h) */
     unsigned store_number; /* store_replacements when the session began */
-    bool is_short, with_lineage;
+    bool is_short, with_lineage, hides_compacted;
     uint32_t next_chunk;
     struct bus_route route; /* of the call for the chunk that is being read */
     struct steps_work work;
@@ -90,6 +90,7 @@ static struct session *session_new(struct scans *scans, uint64_t front,
     session->scan.store = scans->store;
     session->scan.cache = &scans->cache;
     session->with_lineage = open->with_lineage;
+    session->hides_compacted = open->with_lineage && !open->shows_compacted;
     session->is_short = open->flags & SCAN_SHORT;
     session->store_number = store_replacements(scans->store);
     if (session->store_number != scans->store_number)
@@ -122,7 +123,7 @@ static int open_view(struct session *session)
     struct store *store = session->scans->store;
     assert(!session->view); /* a borrowed one does not outlive its step */
     session->scan.view = session->view = store_borrow_view(store);
-    session->scan.compacted = session->with_lineage ? lineage_oldest(store) : 0;
+    session->scan.compacted = session->hides_compacted ? lineage_oldest(store) : 0;
     if (session->store_number != store_replacements(store))
         return -ESTALE;
     return session->policy >= SCAN_VIEW_RETAINED ? retain_view(session) : 0;

@@ -84,6 +84,7 @@ void store_fill_status(struct store *store, struct store_status *status)
         .checkpoints = store->checkpoints,
         .history_bytes = recorder_bytes(&store->recorder),
         .oldest_revision = range_oldest(view),
+        .oldest_ms = change_search_oldest_ms(view, store_time_bound(store)),
     };
     view_close(view);
     memcpy(status->state_hash, store->state_hash, STATE_HASH_BYTES);

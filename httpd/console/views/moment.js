@@ -21,10 +21,10 @@ async function timeOf(revision) {
   }
 }
 
-/* The first second that can be shown. */
+/* The first second that can be shown; null if the node does not know it. */
 async function beginOfHistory() {
-  const {oldest_revision: oldest} = await getJson('/status'), time = await timeOf(oldest + 1);
-  return time && new Date(time.getTime() + 1000);
+  const {oldest_time: time, undo_reach: reach} = await getJson('/status');
+  return reach ? new Date(time ?? Date.now()) : null;
 }
 
 /* Recent moments are needed more often, so they get more space: the right half covers an eighth of the time. */
@@ -64,7 +64,7 @@ export function openMoment(place, address) {
   slider.addEventListener('change', () => choose(atOf(timeOfStep(begin, slider.value))));
 
   async function showPast(at) {
-    begin ??= await beginOfHistory();
+    begin = await beginOfHistory();
     const isRevision = /^\d+$/.test(at), time = isRevision ? await timeOf(Number(at)) : new Date(at);
     if (isNaN(time))
       throw new Error('The address has an invalid time.');

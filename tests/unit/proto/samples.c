@@ -33,6 +33,10 @@
             "\x02\x00\x00\x00\x76\x76\x08\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x6c\x00\x00" \
             "\x00\x00")
 
+#define SCAN_OPEN_GOLDEN                                                                           \
+    "0500000000000000b80b000003070000000000000004000000000000000100000061010000006200000000"       \
+    "01000600010000002f01000000730000000000000000000200000000000000010300000000000000040000"       \
+    "000000000005000000000009000000000000"
 #define STORE_STATUS_GOLDEN                                                                        \
     "0000000000000100000000000000020000000000000007000000000000000100000000000000030000000000"     \
     "000000100000000000000500000000000000060000000000000008000000000000000900000000000000aa00"     \
@@ -275,6 +279,7 @@ const struct sample samples[] = {
                          .checkpoints = 6,
                          .history_bytes = 8,
                          .oldest_revision = 9,
+                         .oldest_ms = 13,
                          .state_hash = {0xaa, [15] = 0xbb},
                          .archive = {true, 5, 6, "x"},
                          .history = {1, 2, 3},
@@ -282,7 +287,7 @@ const struct sample samples[] = {
                          .quota = {11, 12, true, true},
                          .process = {1, 2, 3, 4, 5, 6}}),
      NULL, 0, STORE_STATUS_GOLDEN,
-     STORE_STATUS_GOLDEN "0a000000000000000b000000000000000c000000000000000101"},
+     STORE_STATUS_GOLDEN "0a000000000000000b000000000000000c0000000000000001010d00000000000000"},
     {PROTO_SNAPSHOT_OPEN, HEAD(snapshot_open, {1000}), NULL, 0, "e8030000"},
     {PROTO_SNAPSHOT_OPENED,
      HEAD(snapshot_opened, {.view = 1,
@@ -405,13 +410,11 @@ const struct sample samples[] = {
                       .search = TEXT_AT("s"),
                       .search_bytes = 1,
                       .scan = 2,
+                      .shows_compacted = true,
                       .sizes_only = true,
                       .entry = {3, 4, 5},
                       .usage.rows_max = 9}),
-     NULL, 0,
-     "0500000000000000b80b000003070000000000000004000000000000000100000061010000006200000000"
-     "01000600010000002f01000000730000000000000000000200000000000000010300000000000000040000"
-     "000000000005000000000009000000000000"},
+     NULL, 0, SCAN_OPEN_GOLDEN, SCAN_OPEN_GOLDEN "01"},
     {PROTO_SCAN_CHUNK,
      HEAD(scan_chunk_head, {.scan = 1, .index = 9, .oldest = 4, .keys = 3, .more = true}),
      RECORDS(scan_record, {{.revision = 8,
