@@ -20,8 +20,6 @@ struct config_unit {
 
 static const struct config_unit duration_units[] = {{"ms", 1},      {"s", 1000},     {"m", 60000},
                                                     {"h", 3600000}, {"d", 86400000}, {NULL, 0}};
-static const struct config_unit time_units[] = {
-    {"", 1000}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}, {NULL, 0}};
 static const struct config_unit size_units[] = {
     {"", 1}, {"B", 1}, {"KiB", 1u << 10}, {"MiB", 1u << 20}, {"GiB", 1u << 30}, {NULL, 0}};
 
@@ -37,16 +35,52 @@ static int parse_scaled(const char *text, const struct config_unit *units, uint6
     return -EINVAL;
 }
 
+/* Adds a number such as 90 or 1.5, times `scale`. It rounds up, because 0 often means "no limit". */
+static bool add_decimal(const char *text, size_t length, uint64_t scale, uint64_t *sum)
+{
+    size_t digits = strspn(text, "0123456789");
+    uint64_t whole, fraction = 0;
+    for (size_t i = length; i > digits + 1; i--) {
+        if (text[i - 1] == '.')
+            return false;
+        fraction = (fraction + (uint64_t)(text[i - 1] - '0') * scale + 9) / 10;
+    }
+    return length != digits + 1 && text_read_number(text, digits, &whole) &&
+           !__builtin_mul_overflow(whole, scale, &whole) &&
+           !__builtin_add_overflow(*sum, whole, sum) &&
+           !__builtin_add_overflow(*sum, fraction, sum);
+}
+
+/* Reads numbers with ever smaller units, such as 1h30m. A number alone has `bare_scale`, unless that is
+ * 0. */
+static int parse_duration(const char *text, uint64_t bare_scale, uint64_t *ret_ms)
+{
+    uint64_t ms = 0, last_scale = UINT64_MAX;
+    do {
+        size_t length = strspn(text, "0123456789."), letters = strcspn(text + length, "0123456789");
+        uint64_t scale = !letters && last_scale == UINT64_MAX ? bare_scale : 0;
+        for (const struct config_unit *unit = duration_units; unit->name; unit++)
+            if (strlen(unit->name) == letters && !strncmp(text + length, unit->name, letters))
+                scale = unit->scale;
+        if (!scale || scale >= last_scale || !add_decimal(text, length, scale, &ms))
+            return -EINVAL;
+        last_scale = scale;
+        text += length + letters;
+    } while (*text);
+    *ret_ms = ms;
+    return 0;
+}
+
 int config_parse_duration_ms(const char *text, uint64_t *ret_ms, struct error *error)
 {
-    if (parse_scaled(text, duration_units, ret_ms))
+    if (parse_duration(text, 0, ret_ms))
         return error_set(error, -EINVAL, "use a duration such as 500ms, 3s, 2m, 1h or 7d");
     return 0;
 }
 
 int config_parse_time_ms(const char *text, uint64_t *ret_ms, struct error *error)
 {
-    if (parse_scaled(text, time_units, ret_ms))
+    if (parse_duration(text, 1000, ret_ms))
         return error_set(error, -EINVAL,
                          "use a duration such as 30s, 2m, 1h or 7d, or a number of seconds");
     return 0;

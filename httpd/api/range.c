@@ -1,5 +1,6 @@
 #include "httpd/api/range.h"
 
+#include "common/config/config.h"
 #include "common/moment.h"
 #include "common/text.h"
 #include "httpd/backend/reads/bounds.h"
@@ -18,16 +19,25 @@ bool range_is_asked(const struct uri *uri)
     return false;
 }
 
+/* false: it is too long, or contains a NUL. */
+static bool copy_value(const struct uri_parameter *parameter, char *into, size_t into_bytes)
+{
+    if (parameter->value_bytes >= into_bytes)
+        return false;
+    memcpy(into, parameter->value, parameter->value_bytes);
+    into[parameter->value_bytes] = '\0';
+    return strlen(into) == parameter->value_bytes;
+}
+
 int range_read_flag(const struct uri *uri, const char *name, bool *ret_yes, struct problem *problem)
 {
     const struct uri_parameter *parameter = uri_find(uri, name);
     if (!parameter)
         return 0;
-    bool yes = uri_value_is(parameter, "true") || uri_value_is(parameter, "1");
-    if (!yes && !uri_value_is(parameter, "false") && !uri_value_is(parameter, "0"))
+    char text[8];
+    if (!copy_value(parameter, text, sizeof(text)) || config_parse_bool(text, ret_yes, NULL))
         return problem_set(problem, HTTP_BAD_REQUEST,
                            "query parameter %s: invalid value: use true, 1, false or 0", name);
-    *ret_yes = yes;
     return 0;
 }
 
@@ -213,12 +223,10 @@ static int read_at(const struct uri *uri, const char *name, struct kv_read *read
 {
     const struct uri_parameter *parameter = uri_find(uri, name);
     struct moment moment = {.value = 0};
-    char text[64] = "";
+    char text[64];
     if (!parameter)
         return 0;
-    if (parameter->value_bytes < sizeof(text))
-        memcpy(text, parameter->value, parameter->value_bytes);
-    if (strlen(text) != parameter->value_bytes || !moment_parse(text, &moment) || !moment.value)
+    if (!copy_value(parameter, text, sizeof(text)) || !moment_parse(text, &moment) || !moment.value)
         return problem_set(
             problem, HTTP_BAD_REQUEST,
             "query parameter %s: invalid value: use a revision, 1 or more, or a time "

@@ -41,8 +41,8 @@ int range_read_moment(const struct uri *uri, struct kv_read *read, struct proble
 void range_set_key(struct range *range, const uint8_t *key, size_t key_bytes);
 /* Ends the range after the last key that begins with `prefix`. */
 void range_set_end_after(struct range *range, struct bytes prefix);
-/* These two read a parameter with a number from 1, which is `what`, or with the value true, 1, false or
- * 0. Without the parameter, the result stays the same. */
+/* These two read a parameter with a number from 1, which is `what`, or with a boolean as in the
+ * configuration. Without the parameter, the result stays the same. */
 int range_read_number(const struct uri *uri, const char *name, const char *what,
                       uint64_t *ret_value, struct problem *problem);
 int range_read_flag(const struct uri *uri, const char *name, bool *ret_yes,

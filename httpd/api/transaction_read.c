@@ -82,9 +82,18 @@ struct record {
 
 enum kind { KIND_TEXT, KIND_BASE64, KIND_NUMBER, KIND_ID, KIND_BOOL, KIND_TTL };
 
-static bool read_kind(struct json_reader *json, enum kind kind, void *into)
+/* A string, or a number of seconds. */
+static bool read_ttl(struct json_reader *json, uint64_t *ret_ms)
 {
     struct json_text text;
+    if (json_peek(json) == '"')
+        return json_read_string(json, &text) && ttl_read(text.bytes, text.length, ret_ms);
+    const uint8_t *number = json->at;
+    return json_skip_value(json) && ttl_read(number, (size_t)(json->at - number), ret_ms);
+}
+
+static bool read_kind(struct json_reader *json, enum kind kind, void *into)
+{
     switch (kind) {
     case KIND_TEXT:
         return json_read_string(json, into);
@@ -97,7 +106,7 @@ static bool read_kind(struct json_reader *json, enum kind kind, void *into)
     case KIND_BOOL:
         return json_read_bool(json, into);
     case KIND_TTL:
-        return json_read_string(json, &text) && ttl_read(text.bytes, text.length, into);
+        return read_ttl(json, into);
     }
     return false;
 }
@@ -115,7 +124,7 @@ static const struct {
     {"value_base64", HAS_VALUE, KIND_BASE64, offsetof(struct record, value), "a string of base64"},
     {"revision", HAS_REVISION, KIND_NUMBER, offsetof(struct record, revision), "a whole number"},
     {"exists", HAS_EXISTS, KIND_BOOL, offsetof(struct record, exists), "true or false"},
-    {"ttl", HAS_TTL, KIND_TTL, offsetof(struct record, lease.ttl_ms), "a string with " TTL_ALLOWED},
+    {"ttl", HAS_TTL, KIND_TTL, offsetof(struct record, lease.ttl_ms), TTL_ALLOWED},
     {"lease", HAS_LEASE, KIND_ID, offsetof(struct record, lease.id),
      "the id of a lease, a number from 1"},
 };

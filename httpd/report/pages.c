@@ -5,6 +5,7 @@
 #include "common/text.h"
 #include "httpd/api/answer.h"
 #include "httpd/api/former_names.h"
+#include "httpd/api/range.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/auth/hash_access.h"
 #include "httpd/backend/status/expiring.h"
@@ -326,13 +327,18 @@ void pages_serve_live(struct request *request)
     request_answer(request, HTTP_OK, reply_ok());
 }
 
+/* As in the probes of Kubernetes, it needs no value. */
+static int read_verbose(const struct uri *uri, bool *ret_yes, struct problem *problem)
+{
+    *ret_yes = uri_has(uri, "verbose", "");
+    return *ret_yes ? 0 : range_read_flag(uri, "verbose", ret_yes, problem);
+}
+
 int pages_prepare_ready(struct request *request, struct problem *problem)
 {
-    const struct uri_parameter *verbose = uri_find(&request->uri, "verbose");
-    if (verbose && verbose->value_bytes && !uri_value_is(verbose, "true") &&
-        !uri_value_is(verbose, "1"))
-        return problem_set(problem, HTTP_BAD_REQUEST,
-                           "query parameter verbose: invalid value: use no value, true or 1");
+    int status = read_verbose(&request->uri, &(bool){false}, problem);
+    if (status)
+        return status;
     if (uri_find(&request->uri, "exclude") && !uri_has(&request->uri, "exclude", "disk_full"))
         return problem_set(problem, HTTP_BAD_REQUEST,
                            "query parameter exclude: invalid value: use disk_full");
@@ -438,7 +444,9 @@ static void answer_ready(struct request *request, const struct node_status *node
         if (checks[i].fails)
             failed = &checks[i];
     unsigned status = failed ? HTTP_SERVICE_UNAVAILABLE : HTTP_OK;
-    if (uri_find(&request->uri, "verbose")) {
+    bool is_verbose;
+    (void)read_verbose(&request->uri, &is_verbose, &problem);
+    if (is_verbose) {
         request_answer(request, status, reply_text(render_checks(checks, request)));
     } else if (!failed) {
         request_answer(request, status, reply_ok());

@@ -57,7 +57,7 @@ static void append_since(const char *since, struct buffer *into)
     struct error error;
     uint64_t ms, now_ms = clock_wall_ms();
     char time[32];
-    if (since && !moment_parse(since, &moment) && !config_parse_time_ms(since, &ms, &error) &&
+    if (since && !moment_parse(since, &moment) && !config_parse_duration_ms(since, &ms, &error) &&
         ms < now_ms) {
         text_format_time(now_ms - ms, time);
         since = time;

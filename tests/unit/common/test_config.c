@@ -331,8 +331,34 @@ START_TEST(test_config_values_grammar)
     ck_assert_uint_eq(number, 120000);
     ck_assert_int_eq(config_parse_duration_ms("7d", &number, NULL), 0);
     ck_assert_uint_eq(number, 604800000);
-    static const char *const bad_durations[] = {
-        "", "-1s", "3", "s", "1.5s", "3 s", "99999999999999999999s", "18446744073709551615m"};
+    static const char *const bad_durations[] = {"",
+                                                "-1s",
+                                                "3",
+                                                "s",
+                                                "1.5",
+                                                "3 s",
+                                                "99999999999999999999s",
+                                                "18446744073709551615m",
+                                                "1.s",
+                                                ".5s",
+                                                "1.2.3s",
+                                                "1h30",
+                                                "1m1h",
+                                                "1s1s",
+                                                "1h 30m",
+                                                "1M",
+                                                "1s18446744073709551615ms"};
+    static const struct {
+        const char *text;
+        uint64_t ms;
+    } durations[] = {{"1h30m", 5400000}, {"1.5h", 5400000}, {"4d03h", 356400000},
+                     {"1m0.25s", 60250}, {"1s1ms", 1001},   {"0h0m0s", 0},
+                     {"0.0001s", 1},     {"30.0", 30000}};
+    for (unsigned i = 0; i < sizeof(durations) / sizeof(*durations); i++) {
+        ck_assert_int_eq(config_parse_time_ms(durations[i].text, &number, NULL), 0);
+        ck_assert_uint_eq(number, durations[i].ms);
+    }
+    ck_assert_int_eq(config_parse_time_ms("1h30", &number, NULL), -EINVAL);
     for (unsigned i = 0; i < sizeof(bad_durations) / sizeof(*bad_durations); i++)
         ck_assert_int_eq(config_parse_duration_ms(bad_durations[i], &number, NULL), -EINVAL);
     ck_assert_int_eq(config_parse_time_ms("500ms", &number, NULL), 0);

@@ -63,7 +63,7 @@ END_TEST
 START_TEST(test_range_reads_all_parameters)
 {
     ck_assert_int_eq(read_query("start=a&end=b&limit=18446744073709551615&after=k&reverse=true&"
-                                "keys_only=1&count_only=0"),
+                                "keys_only=True&count_only=no"),
                      0);
     ck_assert_uint_eq(range.open.keys_max, UINT64_MAX);
     ck_assert_uint_eq(range.open.flags, SCAN_REVERSE | SCAN_KEYS_ONLY);
@@ -150,7 +150,7 @@ START_TEST(test_range_names_the_invalid_parameter)
         {"prefix=p&limit=%2b1", "query parameter limit"},
         {"prefix=p&limit=18446744073709551616", "query parameter limit"},
         {"prefix=p&reverse", "query parameter reverse: invalid value: use true, 1, false or 0"},
-        {"prefix=p&keys_only=yes", "query parameter keys_only"},
+        {"prefix=p&keys_only=true%00", "query parameter keys_only"},
         {"prefix=p&count_only=2", "query parameter count_only"},
         {"prefix=p&delimiter=", "query parameter delimiter: is empty"},
         {"prefix=p&delimiter", "query parameter delimiter: is empty"},

@@ -63,6 +63,11 @@ START_TEST(test_transaction_json_is_parsed)
     ck_assert_uint_eq(lists->result_bytes_max,
                       TXN_RESULT_HEAD_BYTES + 3 * TXN_RESULT_RECORD_BYTES + 1 + 20);
     ck_assert_uint_eq(lists->thens[0].lease.id + lists->thens[0].lease.ttl_ms, 0);
+    ck_assert_int_eq(read_text("{\"then\":[{\"put\":{\"key\":\"k\",\"value\":\"\",\"ttl\": 20}},"
+                               "{\"put\":{\"ttl\":1.5,\"key\":\"k\",\"value\":\"\"}}]}"),
+                     0);
+    ck_assert_uint_eq(lists->thens[0].lease.ttl_ms, 20000);
+    ck_assert_uint_eq(lists->thens[1].lease.ttl_ms, 1500);
     ck_assert_int_eq(
         read_text("{\"then\":[{\"put\":{\"key\":\"k\",\"value\":\"\",\"ttl\":\"30s\"}},"
                   "{\"put\":{\"lease\":5,\"key\":\"k\",\"value\":\"\"}}]}"),
@@ -113,8 +118,8 @@ START_TEST(test_transaction_json_errors_are_named)
          "else[0].put: the value has 21 bytes, the limit is 20"},
         {"{\"else\":[{\"put\":{\"key\":\"k\",\"value\":\"\",\"ttl\":\"30s\",\"lease\":5}}]}", 400,
          "else[0].put: ttl cannot be combined with lease"},
-        {"{\"else\":[{\"put\":{\"key\":\"k\",\"value\":\"\",\"ttl\":30}}]}", 400,
-         "else[0].put: ttl must be a string with a duration from 1s"},
+        {"{\"else\":[{\"put\":{\"key\":\"k\",\"value\":\"\",\"ttl\":-30}}]}", 400,
+         "else[0].put: ttl must be a duration from 1s"},
         {"{\"else\":[{\"put\":{\"key\":\"k\",\"value\":\"\",\"lease\":0}}]}", 400,
          "else[0].put: lease must be the id of a lease"},
         {"{\"else\":[{\"delete\":{\"key\":\"k\",\"ttl\":\"30s\"}}]}", 400, "unknown member 'ttl'"},

@@ -422,7 +422,7 @@ START_TEST(test_watches_refuse_invalid_requests)
         {"GET /watch?from=x", NULL, "query parameter from: invalid value: use a revision"},
         {"GET /watch?event=expire", NULL,
          "query parameter event: invalid value: use put or delete"},
-        {"GET /watch?times=yes", NULL, "query parameter times: invalid value: use true"},
+        {"GET /watch?times=maybe", NULL, "query parameter times: invalid value: use true"},
         {"GET /watch", "Last-Event-ID: x\r\n", "invalid Last-Event-ID"},
         {"GET /watch", "Last-Event-ID: 4.\r\n", "invalid Last-Event-ID"},
         {"GET /watch", "Last-Event-ID: 0.1\r\n", "invalid Last-Event-ID"},
