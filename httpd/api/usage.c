@@ -32,6 +32,8 @@ int usage_read_query(const struct uri *uri, struct kv_read *read, struct problem
     if (!status)
         status = read_up_to(uri, "limit", LIMIT_USAGE_ROWS_MAX, &usage.rows_max, problem);
     if (!status)
+        status = range_read_flag(uri, "colons", &usage.with_colons, problem);
+    if (!status)
         status = range_read_page(uri, read->range, problem);
     if (status)
         return status;

@@ -106,13 +106,13 @@ static struct bytes shorten(struct bytes text, size_t bytes_max)
 }
 
 /* The length of the prefix that follows the one with `length` bytes, or the same if there is none. A
- * slash at the beginning separates nothing, and a key without another one is its own prefix. */
+ * separator at the beginning does not count, and a key without another one is its own prefix. */
 static size_t deepen(struct bytes key, size_t length)
 {
-    size_t from = length ? length : 1;
-    const uint8_t *slash =
-        from < key.length ? memchr(key.bytes + from, '/', key.length - from) : NULL;
-    return slash ? (size_t)(slash - key.bytes) + 1 : length ? length : key.length;
+    for (size_t at = length ? length : 1; at < key.length; at++)
+        if (busy_is_separator(key.bytes[at]))
+            return at + 1;
+    return length ? length : key.length;
 }
 
 void busy_count(struct busy_period *period, const struct in6_addr *address, struct bytes name,

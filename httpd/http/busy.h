@@ -76,6 +76,12 @@ static inline uint64_t busy_work(const struct busy_load *load)
 /* Returns the period in which to count the load, which then also stands for those that were left out.
  * NULL: it is left out. */
 struct busy_period *busy_sample(struct busy *busy, struct busy_load *load, uint64_t now_ms);
+/* A prefix ends with such a byte, as in app/jobs/ or cache:user:. */
+static inline bool busy_is_separator(uint8_t byte)
+{
+    return byte == '/' || byte == ':';
+}
+
 /* `key` is NULL if the load has none. Only its first BUSY_PREFIX_BYTES_MAX + 1 bytes matter. */
 void busy_count(struct busy_period *period, const struct in6_addr *address, struct bytes name,
                 const struct bytes *key, const struct busy_load *load);

@@ -26,7 +26,7 @@ static size_t common_length(struct bytes a, struct bytes b)
 static size_t common_folder(struct bytes a, struct bytes b)
 {
     size_t length = common_length(a, b);
-    while (length && a.bytes[length - 1] != '/')
+    while (length && !busy_is_separator(a.bytes[length - 1]))
         length--;
     return length;
 }

@@ -48,7 +48,7 @@ static uint64_t minus(uint64_t a, uint64_t b)
 /* Whether `row` is within `outer` and a notable part of it, unlike one of a thousand sessions. */
 static bool is_part(const struct busy_row *row, const struct busy_row *outer)
 {
-    return outer->length && outer->text[outer->length - 1] == '/' && outer->length > 1 &&
+    return outer->length > 1 && busy_is_separator(outer->text[outer->length - 1]) &&
            row->length > outer->length && !memcmp(row->text, outer->text, outer->length) &&
            (busy_work(&row->load) > busy_work(&outer->load) / BUSY_PREFIXES_MAX ||
             operations_of(&row->load) > operations_of(&outer->load) / BUSY_PREFIXES_MAX);

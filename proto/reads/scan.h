@@ -48,7 +48,8 @@ struct scan_entry {
 struct scan_usage {
     uint16_t depth; /* levels of folders; 0: the scan returns keys */
     uint16_t rows_max;
-    bool is_growth; /* compare the current state with that of `at` */
+    bool is_growth;   /* compare the current state with that of `at` */
+    bool with_colons; /* a colon also ends the name of a folder */
     /* Blobs: only keys with one of these prefixes count. Empty: all keys of the range do. */
     const uint8_t *prefixes;
     size_t prefixes_bytes;

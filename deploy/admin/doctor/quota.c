@@ -51,8 +51,8 @@ static bool append_prefix(const struct config *config, const char *since, const 
 {
     const char *figure = since ? "bytes_grown" : "bytes";
     char path[128];
-    (void)snprintf(path, sizeof(path), "/usage?stale=true&depth=6%s%s", since ? "&since=" : "",
-                   since ? since : "");
+    (void)snprintf(path, sizeof(path), "/usage?stale=true&colons=true&depth=6%s%s",
+                   since ? "&since=" : "", since ? since : "");
     struct fetched usage =
         fetch(config, (struct fetch_call){.path = path, .wait_ms = USAGE_MS_MAX});
     const char *lines = (const char *)usage.body.bytes;

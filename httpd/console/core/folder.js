@@ -130,5 +130,6 @@ export function foldersOf(key, isFolder) {
 
 /** What an address names: {key, isFolder}. The option `key` says that a key that ends with '/' is meant itself. */
 export function chosenBy({key, options}) {
-  return {key, isFolder: !options.key && (!key || key.endsWith('/'))};
+  const isMeasured = Boolean(options.order || options.since && !options.at); // then a colon also ends a folder
+  return {key, isFolder: !options.key && (!key || key.endsWith('/') || isMeasured && key.endsWith('%3A'))};
 }

@@ -8,7 +8,7 @@ import {readableParts} from './scope.js';
 /** @typedef {{keys: number, bytes: number, keys_grown: number, bytes_grown: number, author?: string | null, author_bytes?: number}} Sum */
 /** @typedef {Sum & {key: string, isFolder: boolean}} Row */
 /** @typedef {{rows: Row[], total: Sum, omitted: number}} Usage */
-/** @typedef {{limit: number, at?: string, since?: string}} Query */
+/** @typedef {{limit: number, at?: string, since?: string, colons?: boolean}} Query */
 
 const FIGURES = /** @type {const} */ (['keys', 'bytes', 'keys_grown', 'bytes_grown']);
 

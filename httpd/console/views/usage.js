@@ -36,7 +36,8 @@ const keysText = (/** @type {number} */ count) => plural(count, 'key');
 export function showOrders(place, folder, {at, order, since}) {
   const choose = (/** @type {Options} */ options) => {
     wasChosen = true;
-    go('keys', folder, {at, ...options});
+    const isByName = !options.order && !options.since; // then only a slash ends a folder
+    go('keys', isByName ? folder.slice(0, folder.lastIndexOf('/') + 1) : folder, {at, ...options});
   };
   const chooseSince = (/** @type {number} */ time) => choose({since: atOf(time)});
   const button = (/** @type {string} */ text, /** @type {() => void} */ onclick, /** @type {boolean | null} */ isPressed = null) =>
@@ -115,7 +116,8 @@ export function openUsage(place, folder, {at, order, since}) {
     const onProgress = (/** @type {number} */ count) => fill(state, `Measuring: ${keysText(count)} so far …`);
     try {
       const inner = await branchingOf(folder, since ? [at, oldest ?? since] : [at]);
-      return {...await readUsage(inner, {limit: ROWS_MAX, at, since: oldest ?? since}, {signal, onProgress}), time: Date.now(), oldest};
+      const query = {limit: ROWS_MAX, colons: true, at, since: oldest ?? since};
+      return {...await readUsage(inner, query, {signal, onProgress}), time: Date.now(), oldest};
     } catch (/** @type {any} */ error) {
       const revision = error.fields?.oldest_revision;
       if (error.status !== 410 || !since || !(revision > Number(oldest ?? 0)))

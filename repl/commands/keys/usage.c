@@ -65,8 +65,11 @@ static void append_since(const char *since, struct buffer *into)
     url_append_moment(into, "since", since);
 }
 
-static void append_query(const struct options *options, struct buffer *into)
+static void append_query(const struct options *options, bool with_colons, struct buffer *into)
 {
+    into->length = 0;
+    if (with_colons)
+        buffer_printf(into, "&colons=true");
     url_append_parameter(into, "depth", options->depth);
     url_append_parameter(into, "delimiter", options->delimiter);
     append_since(options->since, into);
@@ -83,7 +86,8 @@ static int request_usage(struct usage *usage, struct word prefix)
     struct error error = {""};
     struct buffer query = {0};
     struct lines lines = {.on_line = on_line, .context = usage};
-    append_query(invocation->options, &query);
+    bool with_colons = !invocation->options->delimiter;
+    append_query(invocation->options, with_colons, &query);
     struct client_request request = {.method = "GET",
                                      .path = "/usage?prefix=",
                                      .operand = prefix,
@@ -92,6 +96,13 @@ static int request_usage(struct usage *usage, struct word prefix)
                                      .on_data = lines_on_data,
                                      .on_data_context = &lines};
     enum client_result result = request_send(invocation, &request, &error);
+    /* Release 0.5 refuses the parameter `colons`. */
+    if (with_colons && result == CLIENT_ANSWERED &&
+        invocation->session->client.answer.status == 400) {
+        append_query(invocation->options, false, &query);
+        request.query = (const char *)query.bytes;
+        result = request_send(invocation, &request, &error);
+    }
     if (usage->has_shown_progress)
         (void)fprintf(stderr, "\r\033[K");
     int exit_code = usage->error.text[0]

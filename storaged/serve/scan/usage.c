@@ -139,10 +139,21 @@ static void leave_folder(struct usage *usage)
     usage->cost += FOLDER_COST;
 }
 
+/* The length of the folder of this key that is directly in the innermost one; 0: there is none. */
+static size_t subfolder_bytes(const struct usage *usage, const struct range *range,
+                              struct bytes key)
+{
+    size_t from = usage->levels[usage->depth].length;
+    size_t length = range_folder_bytes_from(range, key, from), end = length ? length : key.length;
+    const uint8_t *colon =
+        usage->wanted.with_colons && from < end ? memchr(key.bytes + from, ':', end - from) : NULL;
+    return colon ? (size_t)(colon - key.bytes) + 1 : length;
+}
+
 static void enter_folders(struct usage *usage, const struct range *range, struct bytes key)
 {
     while (usage->depth < usage->wanted.depth) {
-        size_t length = range_folder_bytes_from(range, key, usage->levels[usage->depth].length);
+        size_t length = subfolder_bytes(usage, range, key);
         if (!length)
             return;
         memcpy(usage->path, key.bytes, length);

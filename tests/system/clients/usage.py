@@ -124,6 +124,16 @@ class Sums(Case):
     def setUp(self):
         self.start()
 
+    def test_keys_with_colons(self):
+        def rows(*words):
+            return [line.split()[:2] for line in self.node.shell("du", *words).splitlines()[1:4]]
+        self.write({b"cache:user:%d" % number: b"v" * 600 for number in range(2000)})
+        self.write({b"config/%d" % number: b"v" * 100 for number in range(20)} | {b"a/b:c/1": b"", b"a/b:c/2": b""})
+        self.assertEqual(rows(), [["cache:user:", "2000"], ["config/", "20"], ["a/b:c/", "2"]])
+        self.assertEqual(rows("a/", "--depth=1")[0], ["a/b:", "2"])
+        self.assertEqual(rows("--delimiter=/")[0], ["config/", "20"])
+        self.assertEqual(self.usage()[0][0]["folder"], "config/")
+
     def test_random_keys_agree_with_an_export(self):
         dice = random.Random(SEED)
 

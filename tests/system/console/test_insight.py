@@ -123,6 +123,16 @@ class InsightTest(PageTest):
         self.open("#/keys/du/only/")
         self.browser.find(".contents tr", "folder with 2 keys")
 
+    def test_sizes_lead_to_keys_with_colons(self):
+        self.put_all({"c/cache:user:1": "x" * 86, "c/cache:user:2": "x" * 86, "c/config/a": "x" * 140}, self.admin)
+        self.open_with(self.admin, "#/keys/c/?order=size")
+        self.wait_for_texts(".shares tbody tr", ["cache: 200 bytes 2 keys", "config/ 150 bytes 1 key"])
+        self.browser.click(".shares a", "cache:")
+        self.browser.click(".shares a", "user:")
+        self.wait_for_texts(".shares tbody tr", ["1 100 bytes 1 key", "2 100 bytes 1 key"])
+        self.browser.click("button", "By name")
+        self.browser.find(".contents tr", "cache:user:1")
+
     def test_growth_names_the_prefix_and_the_author(self):
         self.put_all({"grow/old/1": "x" * 900, "grow/gone": "x"}, self.admin)
         since = self.node.status()["applied_index"]

@@ -133,6 +133,11 @@ class OneNode(unittest.TestCase):
         calls = [self.etcd.start("Put", key=key, value=b"v") for key in [b"old", b"new", b"new"] * 100]
         self.assertEqual([call.code().name for call in calls], ["OK", *["RESOURCE_EXHAUSTED"] * 2] * 100)
 
+    def test_doctor_names_a_prefix_with_colons(self):
+        for number in range(10):
+            put(self.node, f"cache:user:{number}", QUOTA // 11)
+        self.assertIn('Largest prefix: "cache:user:"', self.doctor().stdout)
+
     def test_reports(self):
         node = self.node
         for key in "app/config/a", "other/b":

@@ -187,6 +187,22 @@ START_TEST(test_busy_unusual_keys_and_names)
 }
 END_TEST
 
-UNIT_MAIN("busy", test_busy_shows_the_last_period_of_all_processes,
+START_TEST(test_busy_colons_separate_prefixes)
+{
+    char key[32];
+    begin();
+    for (unsigned i = 0; i < 100; i++) {
+        (void)snprintf(key, sizeof(key), "cache:user:%u", i);
+        use("app", key, WRITE);
+    }
+    use("app", "config/a", (struct busy_load){.reads = 20});
+    report(BUSY_PERIOD_MS);
+    ck_assert_str_eq(column(prefixes, "prefix"), "cache:user: config/ ");
+    ck_assert_str_eq(column(clients, "prefix"), "cache:user: ");
+}
+END_TEST
+
+UNIT_MAIN("busy", test_busy_colons_separate_prefixes,
+          test_busy_shows_the_last_period_of_all_processes,
           test_busy_prefixes_are_shown_where_they_differ, test_busy_expensive_client_stands_out,
           test_busy_clients_by_operations_and_bytes, test_busy_unusual_keys_and_names)
