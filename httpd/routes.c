@@ -35,8 +35,9 @@ static const char *const page_parameters[] = {"limit", "after", NULL};
 static const char *const locks_parameters[] = {"prefix", "limit", "after", NULL};
 static const char *const lock_parameters[] = {"ttl", "wait", "client", NULL};
 static const char *const lease_parameter[] = {"lease", NULL};
-static const char *const watch_parameters[] = {"key",   "prefix",  "from",      "until",    "event",
-                                               "times", "authors", "keys_only", "previous", NULL};
+static const char *const watch_parameters[] = {"key",      "prefix",  "from",    "until",
+                                               "event",    "times",   "authors", "keys_only",
+                                               "previous", "initial", NULL};
 static const char *const backup_parameters[] = {"etcd", NULL};
 static const char *const since_parameter[] = {"since", NULL};
 static const char *const ready_parameters[] = {"verbose", "codes", "exclude", NULL};

@@ -17,7 +17,7 @@ struct range {
     bool has_leases;                      /* leases=true: also return the lease of each key */
 };
 
-/* What a GET /kv asks for; the data of its request. */
+/* What a GET /kv asks for; request.read points into it. */
 struct kv_read {
     struct view_slot view;
     struct read read;
@@ -26,7 +26,8 @@ struct kv_read {
     uint64_t at_ms;      /* the state at this time, in ms since 1970; 0: not asked for */
     bool all_versions;   /* of the key */
     struct range *range; /* NULL: the current value of the key */
-    struct buffer prefixes; /* of scan_usage */
+    struct buffer prefixes;           /* of scan_usage */
+    const struct scan_events *events; /* scans.h; NULL: the range is sent as lines */
 };
 
 /* Whether the query has a parameter that only ranges have. */

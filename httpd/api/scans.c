@@ -32,6 +32,7 @@ struct scans {
 /* A part is the body of a SCAN_CHUNK. */
 struct scan {
     struct parts parts; /* first */
+    const struct scan_events *events;
     uint8_t flags;
     struct scan_chunk_head head;
     uint64_t passed;             /* keys, for busy_request_pass */
@@ -63,13 +64,15 @@ static void add_line_end(struct scan *scan)
         buffer_printf(text, ",\"author\":");
         json_append_name(text, scan->record.author, scan->record.author_bytes);
     }
-    buffer_append(text, "}\n", 2);
+    buffer_append(text, "}\n\n", scan->events ? 3 : 2);
 }
 
 static void add_record(struct scan *scan)
 {
     const struct scan_record *record = &scan->record;
     struct buffer *text = &scan->parts.out.text;
+    if (scan->events)
+        buffer_printf(text, "event: put\ndata: ");
     buffer_append(text, "{", 1);
     if (!record->revision) {
         json_append_bytes(text, "folder", record->key, record->key_bytes);
@@ -206,12 +209,16 @@ static void end(struct parts *parts)
     struct scan *scan = (struct scan *)parts;
     if (parts->status == PROTO_STATUS_TIMEOUT || parts->status == PROTO_STATUS_NOT_FOUND)
         request_overrun(parts->out.request, OVERRUN_VIEW_AGE);
-    if (!parts->status && scan->is_usage)
+    if (scan->is_in_value)
+        return;
+    if (scan->events)
+        scan->events->end(&parts->out, parts->status);
+    else if (!parts->status && scan->is_usage)
         usage_append_last_line(&parts->out.text, &scan->summary, scan->head.index,
                                access_may_read_all(parts->out.request));
     else if (!parts->status)
         add_last_line(scan);
-    else if (!scan->is_in_value)
+    else
         add_failure(scan);
 }
 
@@ -219,7 +226,7 @@ static void end(struct parts *parts)
 
 static struct kv_read *read_of(const struct request *request)
 {
-    return request->data;
+    return (void *)((char *)request->read - offsetof(struct kv_read, read));
 }
 
 static void on_applied(void *context);
@@ -314,6 +321,9 @@ static void answer_failure(struct request *request, const struct scan *scan)
         request_move(request, NULL);
         budget_release(&request->claim);
         views_wait(&read_of(request)->view, request, on_view, request);
+    } else if (scan->events) {
+        scan->events->refuse(request,
+                             status == PROTO_STATUS_NOT_FOUND ? PROTO_STATUS_TIMEOUT : status);
     } else if (status == PROTO_STATUS_TIMEOUT && read_of(request)->at) {
         request_move(request, &scans->future);
         watch_future(scans);
@@ -346,6 +356,8 @@ static void begin(struct parts *parts)
         request_move(request, NULL);
     else if (is_for_value(request))
         answer_past_value(request, scan);
+    else if (scan->events)
+        parts_answer(parts, scan->events->begin(&parts->out, scan->head.index));
     else
         parts_answer(parts, read_of(request)->is_stale
                                 ? reply_stream_of(&parts->out, type, scan->head.index)
@@ -398,6 +410,7 @@ static void add(struct request *request)
         open.keys_max = 1;
     }
     open.with_lineage = open.shows_compacted = read->range->has_leases || open.lease;
+    scan->events = read->events;
     scan->flags = open.flags;
     scan->is_usage = open.usage.depth;
     scan->progress_due_ms = loop_now_ms(request->front->loop) + PROGRESS_MS;
@@ -426,7 +439,7 @@ static void on_timeout(struct request *request)
 /* Confirming the read has set a timeout. Searching the history takes longer. */
 void scans_add(struct request *request, uint64_t index_min)
 {
-    struct kv_read *read = request->data;
+    struct kv_read *read = read_of(request);
     struct scan_open *open = &read->range->open;
     if (open->usage.is_growth && read->at && read->at < index_min)
         read->at = index_min; /* it also reads the current state */

@@ -24,9 +24,18 @@
 
 struct scans;
 
+/* A range that is the beginning of a watch (watches.h). Each key is sent as an event. */
+struct scan_events {
+    /* Answers the request, because the scan could not begin. */
+    void (*refuse)(struct request *request, unsigned status);
+    /* These two append what precedes the first key, and what follows the last one or a failure. */
+    struct reply (*begin)(struct stream *out, uint64_t revision);
+    void (*end)(struct stream *out, unsigned status);
+};
+
 struct scans *scans_new(struct front *front);
 /* No answer may be in progress. */
 void scans_free(struct scans *scans);
-/* For read.on_index: reads the range at `index_min` or later. The data of the request is a `struct
+/* For read.on_index: reads the range at `index_min` or later. request.read is part of a `struct
  * kv_read` (range.h). */
 void scans_add(struct request *request, uint64_t index_min);

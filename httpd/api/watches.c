@@ -5,6 +5,7 @@
 #include "httpd/api/former_names.h"
 #include "httpd/api/httpd.h"
 #include "httpd/api/range.h"
+#include "httpd/api/scans.h"
 #include "httpd/backend/auth/access.h"
 #include "httpd/backend/daemons/rpc.h"
 #include "httpd/backend/reads/changes.h"
@@ -21,8 +22,14 @@
 
 enum watch_step { WATCH_STEP_EVENT, WATCH_STEP_VALUE, WATCH_STEP_PREVIOUS, WATCH_STEP_END };
 
-/* The data of a request until its answer begins, which then owns it: the connection requests text from
- * it (render) and frees it. */
+/* The scan for initial=true. */
+struct initial {
+    struct kv_read read;
+    struct range range;
+};
+
+/* The data of a request until its changes begin. The answer then owns it: the connection requests text
+ * from it (render) and frees it. */
 struct watch_stream {
     struct stream out; /* first */
     struct front *front;
@@ -31,7 +38,8 @@ struct watch_stream {
     struct watcher watcher; /* from 0: changes that are made from now on */
     bool until_now;         /* instead of watcher.until: the present revision */
     bool with_times, keys_only;
-    enum watch_kind only; /* the other events are left out; 0: none */
+    enum watch_kind only;    /* the other events are left out; 0: none */
+    struct initial *initial; /* NULL: not asked for, or the changes have begun */
 
     uint64_t revision_min;  /* "now" is not before it (invariant 21) */
     uint64_t first_applied; /* the node's revision when the answer began */
@@ -98,6 +106,38 @@ static int read_event_options(const struct uri *uri, struct watch_stream *stream
     return status;
 }
 
+static int read_initial(const struct uri *uri, struct watch_stream *stream, struct problem *problem)
+{
+    bool is_asked = false;
+    int status = range_read_flag(uri, "initial", &is_asked, problem);
+    const char *other = stream->watcher.watch.from     ? "from"
+                        : stream->watcher.until        ? "a revision in until"
+                        : stream->only == WATCH_DELETE ? "event=delete"
+                                                       : NULL;
+    if (is_asked && other)
+        return problem_set(problem, HTTP_BAD_REQUEST,
+                           "query parameter initial: cannot be combined with %s, because it begins "
+                           "with the current values",
+                           other);
+    if (is_asked)
+        stream->initial = memory_new_zeroed(1, sizeof(*stream->initial));
+    return status;
+}
+
+static void drop_initial(struct watch_stream *stream)
+{
+    if (stream->initial)
+        views_close(stream->front, &stream->initial->read.view);
+    free(stream->initial);
+    stream->initial = NULL;
+}
+
+static void free_data(void *data)
+{
+    drop_initial(data);
+    free(data);
+}
+
 /* Last-Event-ID has priority over `from`: a browser repeats the URL when it reconnects. */
 static int read_from(const struct request *request, struct watch_stream *stream,
                      struct problem *problem)
@@ -109,11 +149,15 @@ static int read_from(const struct request *request, struct watch_stream *stream,
         status = read_until(&request->uri, stream, problem);
     if (!status)
         status = read_event_options(&request->uri, stream, problem);
+    if (!status)
+        status = read_initial(&request->uri, stream, problem);
     if (status)
         return status;
     if (id && !read_event_id(id, watch))
         return problem_set(problem, HTTP_BAD_REQUEST,
                            "invalid Last-Event-ID header: it must be the id of an event");
+    if (stream->initial && watch->from == 1 && !watch->skip)
+        watch->from = 0; /* the id of `reset` */
     return 0;
 }
 
@@ -137,7 +181,8 @@ int watches_prepare(struct request *request, struct problem *problem)
     const struct uri_parameter *key = uri_find(&request->uri, "key");
     const struct uri_parameter *prefix = uri_find(&request->uri, "prefix");
     const struct uri_parameter *given = key ? key : prefix;
-    request_set_data(request, stream, free);
+    stream->front = request->front;
+    request_set_data(request, stream, free_data);
     if (key && prefix)
         return problem_set(problem, HTTP_BAD_REQUEST,
                            "query parameter prefix: cannot be combined with key");
@@ -426,37 +471,50 @@ static uint64_t last_revision(const struct watch_stream *stream, uint64_t applie
     return known > applied ? known : applied;
 }
 
+/* Takes the data from the request. The caller begins the watcher. */
+static struct watch_stream *open_stream(struct request *request, uint64_t applied)
+{
+    struct front *front = request->front;
+    struct watch_stream *stream = request->data;
+    struct watcher *watcher = &stream->watcher;
+    request->data = NULL;
+    request->read = NULL;
+    drop_initial(stream);
+    stream->out = (struct stream){
+        .request = request, .render = render, .free = stream_free, .is_patient = true};
+    watcher->until = last_revision(stream, applied);
+    watcher->on_news = on_news;
+    watcher->context = stream;
+    stream->last_id = watcher->watch.from ? watcher->watch.from - 1 : applied;
+    stream->first_applied = applied;
+    liveness_add_stream(front->liveness);
+    TAILQ_INSERT_TAIL(&httpd_of(front)->watches, stream, link);
+    share_own()->figures.now.watches++;
+    set_beat_timer(stream);
+    request->waits_long = true;
+    return stream;
+}
+
+static struct reply reply_of(struct stream *out, uint64_t applied)
+{
+    struct reply reply = reply_events(out, applied);
+    if (out->request->head.heartbeat)
+        reply_insert_field(&reply, "X-Conure-Heartbeat", out->request->head.heartbeat);
+    return reply;
+}
+
 /* The comment comes with the headers, although there is no event yet. A client that gave no revision
  * gets the current one as an id, so that it can continue from there even if the connection is lost
  * before the first event. */
 static void begin_answer(struct request *request, uint64_t applied, const struct wire_reader *reply)
 {
     struct front *front = request->front;
-    struct watch_stream *stream = request->data;
-    struct watcher *watcher = &stream->watcher;
-    uint64_t from = watcher->watch.from;
-    request->data = NULL;
-    stream->out = (struct stream){
-        .request = request, .render = render, .free = stream_free, .is_patient = true};
-    stream->front = front;
-    watcher->until = last_revision(stream, applied);
-    watcher->on_news = on_news;
-    watcher->context = stream;
-    stream->last_id = from ? from - 1 : applied;
+    struct watch_stream *stream = open_stream(request, applied);
     buffer_printf(&stream->out.text, ":\n\n");
-    if (!from && !stream->until_now)
+    if (!stream->watcher.watch.from && !stream->until_now)
         buffer_printf(&stream->out.text, "id: %llu\n\n", (unsigned long long)applied);
-    stream->first_applied = applied;
-    liveness_add_stream(front->liveness);
-    TAILQ_INSERT_TAIL(&httpd_of(front)->watches, stream, link);
-    share_own()->figures.now.watches++;
-    set_beat_timer(stream);
-    watcher_begin_with(front->feed, watcher, reply, changes_epoch(front));
-    request->waits_long = true;
-    struct reply answer = reply_events(&stream->out, applied);
-    if (request->head.heartbeat)
-        reply_insert_field(&answer, "X-Conure-Heartbeat", request->head.heartbeat);
-    request_answer(request, HTTP_OK, answer);
+    watcher_begin_with(front->feed, &stream->watcher, reply, changes_epoch(front));
+    request_answer(request, HTTP_OK, reply_of(&stream->out, applied));
 }
 
 /* ---- refusals ---- */
@@ -498,17 +556,81 @@ static void refuse(struct request *request, unsigned status)
         answer_status(request, status, NULL);
 }
 
+/* ---- initial values ---- */
+
+static void add_marker(struct stream *out, uint64_t id, const char *name, uint64_t revision)
+{
+    buffer_printf(&out->text, "id: %llu\nevent: %s\ndata: {\"revision\":%llu}\n\n",
+                  (unsigned long long)id, name, (unsigned long long)revision);
+}
+
+static struct reply begin_values(struct stream *out, uint64_t revision)
+{
+    struct watch_stream *stream = out->request->data;
+    stream->first_applied = revision;
+    add_marker(out, 0, "reset", revision);
+    return reply_of(out, revision);
+}
+
+static struct stream *follow_values(struct request *request)
+{
+    struct watch_stream *stream = request->data;
+    stream->watcher.watch.from = stream->first_applied + 1;
+    stream->watcher.watch.skip = 0;
+    open_stream(request, stream->first_applied);
+    watcher_begin(request->front->feed, &stream->watcher);
+    return &stream->out;
+}
+
+static void end_values(struct stream *out, unsigned status)
+{
+    const struct watch_stream *stream = out->request->data;
+    if (status) {
+        add_unavailable(&out->text, "the initial values are incomplete");
+        return;
+    }
+    add_marker(out, stream->first_applied, "synced", stream->first_applied);
+    out->make_next = follow_values;
+}
+
+static void on_values_timeout(struct request *request)
+{
+    refuse(request, PROTO_STATUS_TIMEOUT);
+}
+
+static void ask_values(struct request *request, uint64_t applied)
+{
+    static const struct scan_events events = {refuse, begin_values, end_values};
+    const struct watch_stream *stream = request->data;
+    const struct watch *watch = &stream->watcher.watch;
+    struct kv_read *read = &stream->initial->read;
+    struct range *range = read->range = &stream->initial->range;
+    range->open = (struct scan_open){.start = watch->key, .start_bytes = watch->key_bytes};
+    if (watch->filter == WATCH_KEY)
+        range_set_key(range, watch->key, watch->key_bytes);
+    else
+        range_set_end_after(range, (struct bytes){watch->key, watch->key_bytes});
+    range->open.flags = stream->keys_only ? SCAN_KEYS_ONLY : 0;
+    read->events = &events;
+    request->read = &read->read;
+    scans_add(request, applied);
+    request_set_timeout(request, HTTPD_STALE_READ_MS_MAX, on_values_timeout);
+}
+
 /* ---- requests ---- */
 
 static void on_reply(void *context, unsigned status, struct wire_reader *body)
 {
     struct request *request = context;
+    const struct watch_stream *stream = request->data;
     struct wire_reader reader = body ? *body : wire_reader_of(NULL, 0);
     struct watch_head head;
     struct message_list changes;
     if (!status)
         status = watch_ok_decode(&reader, &head, &changes) ? PROTO_STATUS_UNAVAILABLE : head.status;
-    if (status == PROTO_STATUS_GAP)
+    if (stream->initial && (status == PROTO_STATUS_GAP || (!status && !stream->watcher.watch.from)))
+        ask_values(request, head.applied);
+    else if (status == PROTO_STATUS_GAP)
         answer_gone(request, head.oldest);
     else if (!body)
         refuse(request, status);

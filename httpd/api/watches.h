@@ -13,6 +13,13 @@
  * it can continue from there even if its own keys change rarely. If a client reads so slowly that
  * the history no longer has the next change, it gets `event: gone`, and the answer ends.
  *
+ * With initial=true, the answer begins as a scan (scans.h), and the watch continues from its revision:
+ *
+ *   id: 0, event: reset       event: put, without an id, for each key       id: R, event: synced
+ *
+ * The id 0 replaces any earlier one, so a client that has only some of the keys gets all of them again.
+ * So does one whose id is no longer in the history. Any other id resumes the watch.
+ *
  * Every node answers from its own data. Each client uses the memory of one chunk of changes; the
  * next chunk is requested when the client has received it.
  *

@@ -31,6 +31,15 @@ void stream_continue(struct stream *stream)
     stream->is_ready = true;
 }
 
+static struct stream *replace(struct stream *stream)
+{
+    struct request *request = stream->request;
+    request->answer.stream = stream->make_next(request);
+    stream_stop(stream);
+    stream->free(stream);
+    return request->answer.stream;
+}
+
 /* Thousands of watches may wait for their turn, and their old texts would keep large responses waiting. */
 void stream_on_sent(struct stream *stream)
 {
@@ -39,7 +48,7 @@ void stream_on_sent(struct stream *stream)
         buffer_free(&stream->text);
         budget_hold(claim, &claim->sending, 0);
     }
-    stream_continue(stream);
+    stream_continue(stream->make_next ? replace(stream) : stream);
 }
 
 void stream_stop(struct stream *stream)

@@ -22,6 +22,9 @@ struct stream {
     struct request *request;
     enum stream_outcome (*render)(struct stream *stream); /* appends to `text`, which is empty */
     void (*free)(struct stream *stream);                  /* called when the answer ends */
+    /* If it is set when a text was sent, the stream is freed, and the answer continues with the one
+     * that this returns. */
+    struct stream *(*make_next)(struct request *request);
     struct buffer text; /* may have content before the first step */
     bool has_lines;     /* with HTTP/1.1, each line of a text is a chunk of its own */
     /* It holds nothing but its text, so the client may take any time to read that, unless the memory is
@@ -42,7 +45,7 @@ void stream_wake(struct stream *stream);
 
 /* Replaces the text, which was sent, by the next one. */
 enum stream_outcome stream_render(struct stream *stream);
-/* The client has received the text, and the next one can be rendered. */
+/* The client has received the text, and the next one can be rendered. It may free the stream. */
 void stream_on_sent(struct stream *stream);
 /* Makes it wait for its turn in server_run_streams. */
 void stream_continue(struct stream *stream);

@@ -234,7 +234,7 @@ test('slow_links', slow_links, suite: 'integration', timeout: 300, depends: bina
 test('slow_links_nightly', slow_links, suite: ['nightly', 'faults'], timeout: 1800, depends: binaries,
   args: [meson.project_build_root(), 'Outage', 'GreatDistance', 'Replacement'])
 
-foreach path : ['operation/in_pod', 'clients/undo_reach', 'clients/waiting', 'clients/wrong_scheme']
+foreach path : ['operation/in_pod', 'clients/initial_values', 'clients/undo_reach', 'clients/waiting', 'clients/wrong_scheme']
   test(fs.name(path), find_program(path + '.py'), suite: 'integration', timeout: 300, depends: binaries,
     args: meson.project_build_root())
 endforeach
