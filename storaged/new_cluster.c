@@ -1,8 +1,8 @@
 #include "storaged/new_cluster.h"
 
 #include "common/clock.h"
+#include "common/config/moment.h"
 #include "common/datadir.h"
-#include "common/moment.h"
 #include "storaged/archive/tool.h"
 #include "storaged/offline/follow.h"
 #include "storaged/offline/replay.h"

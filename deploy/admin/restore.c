@@ -1,8 +1,8 @@
 #include "deploy/admin/restore.h"
 
 #include "common/clock.h"
+#include "common/config/moment.h"
 #include "common/datadir.h"
-#include "common/moment.h"
 #include "deploy/admin/base/fail.h"
 #include "deploy/admin/base/user.h"
 #include "deploy/admin/founder.h"
@@ -195,11 +195,13 @@ static void print_restored(const struct restored *restored, unsigned long long r
 {
     struct moment at;
     bool is_time = moment && moment_parse(moment, &at) && at.kind == MOMENT_TIME;
-    printf("Restored %llu keys as of revision %llu%s%s%s%s. The new cluster continues at revision "
-           "%llu.\n"
-           "Start this node, then add the others with empty data directories.\n",
-           restored->keys, restored->index, restored->time[0] ? ", " : "", restored->time,
-           is_time ? ", the last entry at or before " : "", is_time ? moment : "", revision);
+    const char *ago = is_time && !strchr(moment, ':') ? " ago" : "";
+    printf(
+        "Restored %llu keys as of revision %llu%s%s%s%s%s. The new cluster continues at revision "
+        "%llu.\n"
+        "Start this node, then add the others with empty data directories.\n",
+        restored->keys, restored->index, restored->time[0] ? ", " : "", restored->time,
+        is_time ? ", the last entry at or before " : "", is_time ? moment : "", ago, revision);
 }
 
 static int restore(const struct config *config, const char *path)

@@ -1,7 +1,7 @@
 #include "httpd/api/range.h"
 
 #include "common/config/config.h"
-#include "common/moment.h"
+#include "common/config/moment.h"
 #include "common/text.h"
 #include "httpd/backend/reads/bounds.h"
 
@@ -230,7 +230,7 @@ static int read_at(const struct uri *uri, const char *name, struct kv_read *read
         return problem_set(
             problem, HTTP_BAD_REQUEST,
             "query parameter %s: invalid value: use a revision, 1 or more, or a time "
-            "such as 2026-12-01T14:03:20Z",
+            "such as 2026-12-01T14:03:20Z, or 10m for ten minutes ago",
             name);
     *(moment.kind == MOMENT_TIME ? &read->at_ms : &read->at) = moment.value;
     return 0;

@@ -1,7 +1,7 @@
 #include "repl/client/url.h"
 
+#include "common/config/moment.h"
 #include "common/datadir.h"
-#include "common/moment.h"
 
 #include <curl/curl.h>
 #include <errno.h>

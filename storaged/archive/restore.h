@@ -3,7 +3,7 @@
  * answers. Owner: storaged. */
 #pragma once
 
-#include "common/moment.h"
+#include "common/config/moment.h"
 #include "storaged/archive/timeline.h"
 #include "storaged/offline/restore.h"
 

@@ -1,7 +1,7 @@
 #include "storaged/archive/tool.h"
 
 #include "common/buffer.h"
-#include "common/moment.h"
+#include "common/config/moment.h"
 #include "storaged/archive/folder.h"
 
 #include <dirent.h>

@@ -5,8 +5,8 @@
 
 #include "common/clock.h"
 #include "common/config/members_file.h"
+#include "common/config/moment.h"
 #include "common/config/value.h"
-#include "common/moment.h"
 #include "deploy/admin/base/ports.h"
 #include "deploy/admin/base/url.h"
 #include "deploy/admin/doctor/checks.h"

@@ -1,7 +1,7 @@
 /* Checks when the node has last read its files from the disk. */
 #include "common/clock.h"
+#include "common/config/moment.h"
 #include "common/datadir.h"
-#include "common/moment.h"
 #include "deploy/admin/base/fetch.h"
 #include "deploy/admin/doctor/checks.h"
 

@@ -1,9 +1,6 @@
 /* The command du: the rows of GET /usage as a table. */
 #include "repl/commands/functions.h"
 
-#include "common/clock.h"
-#include "common/config/config.h"
-#include "common/moment.h"
 #include "common/text.h"
 #include "repl/client/record.h"
 #include "repl/client/request.h"
@@ -50,21 +47,6 @@ static bool on_line(void *context, char *line, size_t length)
     return !usage->error.text[0] && usage->lines.length <= REPL_LARGE_ANSWER_BYTES_MAX;
 }
 
-/* A duration counts back from the clock of this machine. */
-static void append_since(const char *since, struct buffer *into)
-{
-    struct moment moment;
-    struct error error;
-    uint64_t ms, now_ms = clock_wall_ms();
-    char time[32];
-    if (since && !moment_parse(since, &moment) && !config_parse_duration_ms(since, &ms, &error) &&
-        ms < now_ms) {
-        text_format_time(now_ms - ms, time);
-        since = time;
-    }
-    url_append_moment(into, "since", since);
-}
-
 static void append_query(const struct options *options, bool with_colons, struct buffer *into)
 {
     into->length = 0;
@@ -72,7 +54,7 @@ static void append_query(const struct options *options, bool with_colons, struct
         buffer_printf(into, "&colons=true");
     url_append_parameter(into, "depth", options->depth);
     url_append_parameter(into, "delimiter", options->delimiter);
-    append_since(options->since, into);
+    url_append_moment(into, "since", options->since);
     if (options->limit)
         buffer_printf(into, "&limit=%" PRIu64, options->limit);
     if (options->stale)

@@ -1,6 +1,7 @@
 #include "tests/unit/unit.h"
 
-#include "common/moment.h"
+#include "common/clock.h"
+#include "common/config/moment.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -76,6 +77,18 @@ START_TEST(test_moment_refuses_everything_else)
 }
 END_TEST
 
+START_TEST(test_moment_counts_a_duration_back)
+{
+    struct moment target;
+    uint64_t before_ms = clock_wall_ms();
+    ck_assert(moment_parse("1h30m", &target));
+    ck_assert_int_eq(target.kind, MOMENT_TIME);
+    ck_assert_uint_ge(target.value + 5400000, before_ms);
+    ck_assert_uint_le(target.value + 5400000, clock_wall_ms());
+    ck_assert(!moment_parse("99999d", &target)); /* before 1970 */
+}
+END_TEST
+
 START_TEST(test_moment_prints_what_it_accepts)
 {
     char text[MOMENT_BYTES];
@@ -87,4 +100,4 @@ START_TEST(test_moment_prints_what_it_accepts)
 END_TEST
 
 UNIT_MAIN("moment", test_moment_accepts_revisions_and_times, test_moment_refuses_everything_else,
-          test_moment_prints_what_it_accepts)
+          test_moment_counts_a_duration_back, test_moment_prints_what_it_accepts)

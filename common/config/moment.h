@@ -1,4 +1,4 @@
-/* Moments as people write them: a revision, or a time such as '2026-12-01 14:03'. */
+/* Moments as people write them: a revision, a time such as '2026-12-01 14:03', or an age such as 10m. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,10 +12,13 @@ struct moment {
 };
 
 /* For error messages. */
-#define MOMENT_ALLOWED "a revision, or a time such as '2026-12-01 14:03:20' or 2026-12-01T14:03:20Z"
+#define MOMENT_ALLOWED                                                                             \
+    "a revision, or a time such as '2026-12-01 14:03:20' or 2026-12-01T14:03:20Z, or 10m "         \
+    "for ten minutes ago"
 
 /* Parses a number as a revision, and otherwise a time: YYYY-MM-DD HH:MM[:SS[.FRACTION]], in the time
- * zone of this machine, or with Z or an offset such as +01:00 at its end. False: it is neither. */
+ * zone of this machine, or with Z or an offset such as +01:00 at its end. A duration is the time so
+ * long ago. False: it is none of these. */
 bool moment_parse(const char *text, struct moment *ret_moment);
 
 #define MOMENT_BYTES 48u

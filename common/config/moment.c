@@ -1,5 +1,7 @@
-#include "common/moment.h"
+#include "common/config/moment.h"
 
+#include "common/clock.h"
+#include "common/config/config.h"
 #include "common/text.h"
 
 #include <ctype.h>
@@ -94,12 +96,20 @@ static bool parse_time(const char *text, uint64_t *ret_ms)
     return true;
 }
 
+static bool parse_age(const char *text, uint64_t *ret_ms)
+{
+    uint64_t age_ms;
+    if (config_parse_duration_ms(text, &age_ms, NULL))
+        return false;
+    return !__builtin_sub_overflow(clock_wall_ms(), age_ms, ret_ms);
+}
+
 bool moment_parse(const char *text, struct moment *ret_moment)
 {
     struct moment moment = {.kind = MOMENT_TIME};
     if (text_read_number(text, strlen(text), &moment.value))
         moment.kind = MOMENT_REVISION;
-    else if (!parse_time(text, &moment.value))
+    else if (!parse_time(text, &moment.value) && !parse_age(text, &moment.value))
         return false;
     *ret_moment = moment;
     return true;
