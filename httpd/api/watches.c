@@ -237,8 +237,10 @@ static void add_value_begin(struct watch_stream *stream, const uint8_t *value, s
 
 static void add_previous_end(struct watch_stream *stream)
 {
-    buffer_printf(&stream->out.text, "%s\"revision\":%llu}", stream->keys_only ? "" : ",",
+    buffer_printf(&stream->out.text, "%s\"revision\":%llu", stream->keys_only ? "" : ",",
                   (unsigned long long)stream->change.replaced_revision);
+    unsigned long long lease = stream->change.replaced_lineage.lease;
+    buffer_printf(&stream->out.text, lease ? ",\"lease\":%llu}" : "}", lease);
     add_event_end(stream);
 }
 

@@ -61,7 +61,8 @@ struct watch_change {
         replaced_revision; /* 0: the key did not exist, or the call has neither `with_` option */
     const uint8_t *key, *value, *replaced_value;
     size_t key_bytes, value_bytes, replaced_value_bytes;
-    /* Of the new record, which a deletion does not have, and of the replaced one. */
+    /* Of the new record, which a deletion does not have, and of the replaced one. The lease of that
+     * also comes with `with_replaced` alone. */
     struct lineage lineage, replaced_lineage;
     const uint8_t
         *author; /* proto/author.h; empty: it has none, or the call lacks `with_authors` */

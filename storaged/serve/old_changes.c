@@ -90,6 +90,8 @@ void watch_reply_add(const struct watch *watch, struct buffer *into, const struc
                                  .replaced_value_bytes = old->value.length};
     if (watch->with_lineage)
         lineage_describe(&added, change->old_revision, &change->old_lineage, change->lease);
+    else if (watch->with_replaced)
+        added.replaced_lineage.lease = change->old_lineage.lease;
     if (watch->with_authors) {
         added.author = change->author;
         added.author_bytes = change->author_bytes;
