@@ -131,6 +131,10 @@
 /* log: the newest versions of a key, and the beginning of each value. Older ones are not shown. */
 #define REPL_LOG_VERSIONS_MAX 10000u
 #define REPL_LOG_VALUE_BYTES 60u
+/* log --prefix: the changes that it shows without --since or --limit, and the revisions that it reads
+ * first. If they have too few changes, it reads more. */
+#define REPL_LOG_CHANGES_DEFAULT 40u
+#define REPL_LOG_FIRST_REVISIONS 1024u
 
 /* Older lines of the history are deleted, and longer lines are not stored. */
 #define REPL_HISTORY_LINES_MAX 1000

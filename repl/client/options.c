@@ -171,10 +171,10 @@ static const struct option_row table[] = {
     {"--stale", NULL, NULL, "serializable read from any node; may be stale", SET(stale)},
     {"--at", NULL, "MOMENT",
      "read what was stored at this revision or time, "
-     "for example '2026-12-01 14:00'; a watch begins at this revision",
+     "for example '2026-12-01 14:00', or 10m ago; a watch begins there",
      SET(at)},
     {"--since", NULL, "MOMENT",
-     "show what has grown since this revision or time, or in the last 10m, 2h, ...", SET(since)},
+     "show what has changed since this revision or time, or in the last 10m, 2h, ...", SET(since)},
     {"--depth", NULL, "N", "add up N levels of folders (default 3)", SET(depth)},
     {"--limit", NULL, "N", "list at most N keys, versions, locks or folders", set_limit},
     {"--keys", NULL, NULL, "list keys without values", SET(keys_only)},
@@ -207,6 +207,11 @@ static const struct option_row table[] = {
      SET(client)},
     {"--lease", NULL, "ID", "attach the key to this lease", SET(lease)},
     {"--prefix", NULL, NULL, "the operand means all keys that begin with it", SET(prefix)},
+    {"--glob", NULL, NULL,
+     "the operands are patterns: * matches any text, and a final / all keys below", SET(glob)},
+    {"--deleted", NULL, NULL, "only keys that were deleted; implies --glob", SET(deleted)},
+    {"--author", NULL, "NAME",
+     "only the changes of this client, such as token:alice; implies --glob", SET(author)},
     {"--if-absent", NULL, NULL, "do not change keys that exist", SET(if_absent)},
     {"--dry-run", NULL, NULL, "only show what would change", SET(dry_run)},
     {"--overwrite", NULL, NULL, "replace keys that exist", SET(overwrite)},
@@ -258,6 +263,11 @@ bool options_contain(uint64_t set, const char *name)
         if (set >> i & 1 && !strcmp(table[i].name, name))
             return true;
     return false;
+}
+
+bool options_have_patterns(const struct options *options)
+{
+    return options->glob || options->deleted || options->author;
 }
 
 int options_default(struct options *ret_options, struct error *error)

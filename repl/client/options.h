@@ -21,11 +21,11 @@ struct options {
     struct exchange_tls tls;
     uint64_t timeout_ms; /* 0: the default of each command */
     enum display_format format;
-    uint64_t wait_ms;               /* lock */
-    bool stale;                     /* get, scan, log: read the state of any node */
-    const char *at;                 /* a revision or a time (common/moment.h); NULL: not given */
-    const char *since, *depth;      /* du: a moment, and as in the HTTP API; NULL: not given */
-    bool keys_only;                 /* scan: without values */
+    uint64_t wait_ms;          /* lock */
+    bool stale;                /* get, scan, log: read the state of any node */
+    const char *at;            /* a revision or a time (common/config/moment.h); NULL: not given */
+    const char *since, *depth; /* du: a moment, and as in the HTTP API; NULL: not given */
+    bool keys_only;            /* scan: without values */
     const char *delimiter, *search; /* scan: as in the HTTP API; NULL: not given */
     uint64_t limit; /* scan, log: largest number of keys or versions; 0: the default */
     bool json;
@@ -34,6 +34,9 @@ struct options {
     const char *ttl, *lease; /* put, lock, elect: as in the HTTP API; NULL: not given */
     const char *client;      /* lock, elect: the text that names this client; NULL: not given */
     bool prefix;             /* delete, revert: all keys that begin with the operand */
+    bool glob;               /* log, revert: the operands are patterns */
+    bool deleted;            /* log, revert: only deletions */
+    const char *author;      /* log, revert: only the changes of this client; NULL: of all */
     bool if_absent, dry_run; /* write only new keys; write nothing */
     bool deletes;            /* push, pull: also delete what the source lacks */
     bool overwrite;          /* copy, move: replace keys that exist */
@@ -93,6 +96,9 @@ const struct option_row *options_find(const struct word *word);
 
 /* True if `set`, which is `given` or `typed`, contains the option with this name. */
 bool options_contain(uint64_t set, const char *name);
+
+/* Keys may contain a *, so operands are patterns only with an option that says so. */
+bool options_have_patterns(const struct options *options);
 
 /* A negative errno with a line that contains neither the path nor the token. */
 int options_read_token(struct options *options, const char *path, struct error *error);

@@ -20,6 +20,33 @@ static bool read_text(struct json_reader *reader, const struct json_text *name, 
     return true;
 }
 
+typedef bool member_fn(struct json_reader *reader, const struct json_text *name,
+                       struct record *record);
+
+static bool read_object(struct json_reader *reader, member_fn *fn, struct record *record)
+{
+    struct json_text name;
+    if (!json_take(reader, '{'))
+        return false;
+    do {
+        if (!json_read_string(reader, &name) || !json_take(reader, ':') ||
+            !fn(reader, &name, record))
+            return false;
+    } while (json_take(reader, ','));
+    return json_take(reader, '}');
+}
+
+static bool read_previous(struct json_reader *reader, const struct json_text *name,
+                          struct record *record)
+{
+    bool read = false;
+    if (json_text_is(name, "lease"))
+        return json_read_number(reader, &record->previous.lease);
+    return read_text(reader, name, "value", &record->previous.value, &read)
+               ? read
+               : json_skip_value(reader);
+}
+
 static bool read_member(struct json_reader *reader, const struct json_text *name,
                         struct record *record)
 {
@@ -35,6 +62,10 @@ static bool read_member(struct json_reader *reader, const struct json_text *name
         read = json_read_number(reader, &record->revision);
     else if (json_text_is(name, "lease"))
         read = json_read_number(reader, &record->lease);
+    else if (json_text_is(name, "previous"))
+        read = record->previous.exists = read_object(reader, read_previous, record);
+    else if (json_text_is(name, "oldest_revision"))
+        read = json_read_number(reader, &record->oldest);
     else if (json_text_is(name, "time"))
         read = json_read_string(reader, &record->time);
     else if (json_text_is(name, "deleted"))
@@ -54,16 +85,13 @@ static bool read_member(struct json_reader *reader, const struct json_text *name
 bool record_parse(char *text, size_t length, struct record *ret_record)
 {
     struct json_reader reader = json_reader_of(text, length);
-    struct json_text name;
     *ret_record = (struct record){.more = false};
-    if (!json_take(&reader, '{'))
-        return false;
-    do {
-        if (!json_read_string(&reader, &name) || !json_take(&reader, ':') ||
-            !read_member(&reader, &name, ret_record))
-            return false;
-    } while (json_take(&reader, ','));
-    return json_take(&reader, '}') && json_finished(&reader);
+    return read_object(&reader, read_member, ret_record) && json_finished(&reader);
+}
+
+bool record_is_by(const struct record *record, const char *author)
+{
+    return !author || (record->author.length && json_text_is(&record->author, author));
 }
 
 bool lines_on_data(void *context, const char *bytes, size_t length)

@@ -15,8 +15,14 @@ struct record {
     struct json_text time;       /* when a version was written; empty if that is unknown */
     struct json_text author;     /* who made the change; empty if that is unknown */
     bool is_deleted, is_expired; /* a version that says that the key was deleted */
-    bool is_end;           /* the last line of a scan's page, which has no key but the following: */
-    bool more;             /* there is another page, */
+    struct record_previous {     /* what a change has replaced */
+        bool exists;
+        struct json_text value;
+        uint64_t lease;
+    } previous;
+    uint64_t oldest; /* revision of the history, if the server says that a request precedes it */
+    bool is_end;     /* the last line of a scan's page, which has no key but the following: */
+    bool more;       /* there is another page, */
     struct json_text next; /* which begins after this key */
 };
 
@@ -44,6 +50,9 @@ struct lines {
 };
 /* For client_request.on_data. */
 bool lines_on_data(void *lines, const char *bytes, size_t length);
+
+/* Whether the change has this author. NULL stands for any. */
+bool record_is_by(const struct record *record, const char *author);
 
 /* Appends the author as one column: escaped, or "(unknown)". Only a terminal gets padding. */
 void record_append_author(const struct record *record, const struct display *display,

@@ -23,7 +23,10 @@ static const struct hint {
     {"export", "--limit --delimiter", "use \"scan PREFIX --json\""},
     {"watch", "--limit --delimiter --search --keys", "filter its output, or use \"scan PREFIX\""},
     {"log", "--at", "use \"get KEY --at MOMENT\""},
-    {"log diff", "--prefix", "use \"watch PREFIX --at REVISION\""},
+    {"diff", "--prefix", "use \"log PREFIX --prefix\""},
+    {"log revert", "--delete", "did you mean --deleted?"},
+    {"revert", "--authors", "did you mean --author NAME?"},
+    {"revert", "--since", "name the moment with --at"},
     {"backup", "--at --prefix --search", "use \"export PREFIX\""},
     {"delete scan export watch", "--lease", "use \"lease show ID\" or \"lease delete ID\""},
     {"revert", "--ttl --lease", "a restored key does not expire, so use \"put\""},
@@ -45,8 +48,9 @@ static bool limits_change(const struct command *command, const struct options *o
                           const char *option)
 {
     return command->changes &&
-           (word_is_listed(option, "--dry-run --if-absent --delimiter --search") ||
-            (options->prefix && !strcmp(option, "--limit")) ||
+           (word_is_listed(option,
+                           "--dry-run --if-absent --delimiter --search --deleted --author") ||
+            ((options->prefix || options_have_patterns(options)) && !strcmp(option, "--limit")) ||
             (!strcmp(command->name, "import") && word_is_listed(option, "--ttl --lease")));
 }
 
@@ -59,7 +63,8 @@ static const char *find_obstacle(const struct command *command, const struct inv
         return "it works only on the command line";
     if (option->format && (options->json || options->format != option->format))
         return "another option sets the format";
-    if (option->format && !strcmp(command->name, "revert") && !options->prefix)
+    if (option->format && !strcmp(command->name, "revert") && !options->prefix &&
+        !options_have_patterns(options))
         return "it needs --prefix";
     if (word_is_listed(option->name, RIGHTS) && !word_is(&invocation->words[1], "create"))
         return "it is for token create";
@@ -67,7 +72,8 @@ static const char *find_obstacle(const struct command *command, const struct inv
         invocation->words_count == 3)
         return "there is no command and no --check";
     if (!strcmp(option->name, "--at") && word_is_listed(command->name, "diff revert") &&
-        invocation->words_count > 2 && (!command->changes || options->prefix))
+        invocation->words_count > 2 && !options_have_patterns(options) &&
+        (!command->changes || options->prefix))
         return "an operand names the revision";
     return NULL;
 }

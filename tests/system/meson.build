@@ -374,6 +374,9 @@ foreach name : ['Push', 'Sizes', 'Copy', 'Tokens']
     timeout: 600, depends: binaries, env: {'CONURE_BIN': meson.project_build_root()})
 endforeach
 
+test('undo', find_program('clients/undo.py'), suite: 'integration', timeout: 600, depends: binaries,
+  env: {'CONURE_BIN': meson.project_build_root()})
+
 large_deletes = find_program('clients/large_deletes.py')
 foreach name : ['Atomic', 'Limits', 'FullDisk']
   # etcd's deletes cannot be retried, and three sanitized nodes need the cores to finish one before its timeout.

@@ -1,10 +1,11 @@
-/* The server sends the oldest version of a key first. The log keeps the last ones, and prints them
- * in the opposite order. */
+/* The server sends the oldest version of a key, or the oldest change of a prefix, first. The log keeps
+ * the last ones, and prints them in the opposite order. */
 #include "repl/commands/history/log.h"
 
-#include "repl/client/record.h"
-#include "repl/client/request.h"
+#include "common/text.h"
+#include "repl/client/changes.h"
 #include "repl/commands/functions.h"
+#include "repl/commands/history/pattern.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -35,16 +36,21 @@ static bool shows_authors(const struct invocation *invocation)
                                             invocation->options->format == FORMAT_AUTO);
 }
 
-static void append_version(const struct invocation *invocation, const struct record *record,
-                           struct buffer *into)
+static void append_head(const struct record *record, struct buffer *into)
 {
     static const char *const kinds[] = {"put", "delete", "expire"};
-    enum display_format format = invocation->options->format;
-    const char *value = (const char *)record->value.bytes;
-    size_t length = format == FORMAT_AUTO ? short_length(&record->value) : record->value.length;
     buffer_printf(into, "%" PRIu64 "\t%-20.*s\t%s", record->revision, (int)record->time.length,
                   record->time.length ? (const char *)record->time.bytes : "",
                   kinds[record->is_deleted + record->is_expired]);
+}
+
+static void append_version(const struct invocation *invocation, const struct record *record,
+                           struct buffer *into)
+{
+    enum display_format format = invocation->options->format;
+    const char *value = (const char *)record->value.bytes;
+    size_t length = format == FORMAT_AUTO ? short_length(&record->value) : record->value.length;
+    append_head(record, into);
     if (shows_authors(invocation)) {
         buffer_append(into, "\t", 1);
         record_append_author(record, &invocation->session->display, into);
@@ -129,11 +135,10 @@ static int log_request(struct log *log)
     return exit_code;
 }
 
-static int log_open(struct log *log, const struct invocation *invocation, uint64_t versions_max)
+static void log_open(struct log *log, const struct invocation *invocation, uint64_t versions_max)
 {
     *log = (struct log){.invocation = invocation, .versions_max = versions_max};
     log->versions = memory_new_zeroed(versions_max, sizeof(*log->versions));
-    return log_request(log);
 }
 
 static void log_close(struct log *log)
@@ -146,20 +151,114 @@ static void log_close(struct log *log)
 int log_find_newest(const struct invocation *invocation, uint64_t *ret_revision)
 {
     struct log log;
-    int exit_code = log_open(&log, invocation, 1);
+    log_open(&log, invocation, 1);
+    int exit_code = log_request(&log);
     *ret_revision = log.newest;
     log_close(&log);
     return exit_code;
 }
 
+/* ---- the changes of many keys ---- */
+
+static void append_text_or_null(const char *name, const struct json_text *text, struct buffer *into)
+{
+    buffer_printf(into, text->length ? "," : ",\"%s\":null", name);
+    if (text->length)
+        json_append_bytes(into, name, text->bytes, text->length);
+}
+
+static void log_on_change(void *context, const struct record *record)
+{
+    struct log *log = context;
+    const struct options *options = log->invocation->options;
+    struct pattern pattern = pattern_of(options, log->invocation->words[1]);
+    struct buffer text = {0};
+    if (!pattern_matches(&pattern, record_key(record)) || !record_is_by(record, options->author) ||
+        (options->deleted && !record->is_deleted))
+        return;
+    if (options->json) { /* like a version, without its value */
+        buffer_printf(&text, "{");
+        json_append_bytes(&text, "key", record->key.bytes, record->key.length);
+        buffer_printf(&text, "%s%s,\"revision\":%" PRIu64,
+                      record->is_deleted ? ",\"deleted\":true" : "",
+                      record->is_expired ? ",\"expired\":true" : "", record->revision);
+        append_text_or_null("time", &record->time, &text);
+        append_text_or_null("author", &record->author, &text);
+        buffer_printf(&text, "}\n");
+    } else {
+        append_head(record, &text);
+        buffer_append(&text, "\t", 1);
+        record_append_author(record, &log->invocation->session->display, &text);
+        buffer_append(&text, "\t", 1);
+        record_append(record, options->format, &text);
+    }
+    log_add(log, &text);
+}
+
+/* Reads ever more of the revisions after `since`, until it has more changes than it shows. So recent
+ * changes do not need the whole history. */
+static int log_search(struct log *log, struct changes *changes, uint64_t since)
+{
+    for (uint64_t revisions = REPL_LOG_FIRST_REVISIONS;; revisions *= 8) {
+        uint64_t oldest;
+        bool is_all = since >= changes->until || changes->until - since <= revisions;
+        changes->after = is_all ? since : changes->until - revisions;
+        log->count = 0;
+        int exit_code = changes_read(changes, &oldest);
+        if (exit_code || (!oldest && (is_all || log->count > log->versions_max)))
+            return exit_code;
+        if (oldest) { /* the changes of that revision may be available, too */
+            since = oldest - 1 > changes->after ? oldest - 1 : changes->after + 1;
+            revisions /= 8;
+        }
+    }
+}
+
+static int log_request_changes(struct log *log)
+{
+    const struct invocation *invocation = log->invocation;
+    const char *moment = invocation->options->since;
+    struct pattern pattern = pattern_of(invocation->options, invocation->words[1]);
+    struct buffer prefix = {0};
+    struct changes changes = {.invocation = invocation,
+                              .prefix = pattern_prefix(&pattern, &prefix),
+                              .query = "&keys_only=true&times=true&authors=true",
+                              .on_change = log_on_change,
+                              .context = log};
+    uint64_t since = 0, oldest = 0;
+    int exit_code = changes_find_revision(invocation, changes.prefix, NULL, &changes.until, NULL);
+    if (!exit_code && moment)
+        exit_code = changes_find_revision(invocation, changes.prefix, moment, &since, &oldest);
+    if (oldest)
+        (void)FAIL(invocation, EXIT_CODE_OK, "the history begins later, at revision %" PRIu64,
+                   oldest);
+    if (!exit_code)
+        exit_code = log_search(log, &changes, since);
+    buffer_free(&prefix);
+    if (!exit_code && !log->count)
+        return FAIL(invocation, EXIT_NOT_FOUND, "the history has no such change");
+    return exit_code;
+}
+
 int command_log(const struct invocation *invocation)
 {
-    uint64_t limit = invocation->options->limit;
+    const struct options *options = invocation->options;
+    bool has_many = options_contain(options->typed, "--prefix") || options_have_patterns(options);
+    uint64_t limit = options->limit                ? options->limit
+                     : has_many && !options->since ? REPL_LOG_CHANGES_DEFAULT
+                                                   : REPL_LOG_VERSIONS_MAX;
     struct log log;
-    int exit_code = log_open(
-        &log, invocation, limit && limit < REPL_LOG_VERSIONS_MAX ? limit : REPL_LOG_VERSIONS_MAX);
+    if (!has_many && options_contain(options->typed, "--since"))
+        return FAIL(invocation, EXIT_CODE_USAGE, "--since needs --prefix or --glob");
+    log_open(&log, invocation, limit < REPL_LOG_VERSIONS_MAX ? limit : REPL_LOG_VERSIONS_MAX);
+    int exit_code = has_many ? log_request_changes(&log) : log_request(&log);
     if (!exit_code)
         exit_code = log_print(&log);
+    if (!exit_code && has_many && log.count > log.versions_max &&
+        options->limit != log.versions_max)
+        (void)FAIL(invocation, EXIT_CODE_OK, "there are older changes than these %" PRIu64 ": %s",
+                   log.versions_max,
+                   limit < REPL_LOG_VERSIONS_MAX ? "use --since or --limit" : "name fewer keys");
     log_close(&log);
     return exit_code;
 }

@@ -1,5 +1,6 @@
 #include "repl/commands/functions.h"
 
+#include "common/config/moment.h"
 #include "common/text.h"
 #include "repl/client/request.h"
 #include "repl/commands/history/diff.h"
@@ -147,22 +148,42 @@ static int restore(const struct invocation *invocation, const struct version *ve
     return exit_code ? exit_code : print_ok(invocation);
 }
 
-static int revert_prefix(const struct invocation *invocation)
+/* Without patterns, a second operand is the moment. */
+static int revert_many(const struct invocation *invocation)
 {
+    unsigned count = options_have_patterns(invocation->options) ? invocation->words_count - 1 : 1;
     const char *at =
-        invocation->words_count > 2 ? invocation->words[2].bytes : invocation->options->at;
+        invocation->words_count > count + 1 ? invocation->words[2].bytes : invocation->options->at;
     if (!at)
         return FAIL(invocation, EXIT_CODE_USAGE,
-                    "--prefix: name the moment with --at, for example --at '2026-12-01 14:00'");
-    return undo_prefix(invocation, at);
+                    "name the moment with --at, for example --at 10m or --at '2026-12-01 14:00'");
+    return undo_run(invocation, count, at);
+}
+
+/* The operands may be meant as patterns. */
+static int check_literal_operands(const struct invocation *invocation)
+{
+    const struct word *words = invocation->words;
+    struct moment moment;
+    if (invocation->words_count > 3 || (invocation->words_count == 3 && invocation->options->at &&
+                                        !moment_parse(words[2].bytes, &moment)))
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "several patterns need --deleted, --author or --glob; nothing was changed");
+    if (memchr(words[1].bytes, '*', words[1].length))
+        (void)FAIL(invocation, EXIT_CODE_OK,
+                   "warning: * is a wildcard only with --deleted, --author or --glob");
+    return EXIT_CODE_OK;
 }
 
 /* Without the program diff, the command does not show what it changes. */
 int command_revert(const struct invocation *invocation)
 {
     struct versions versions = {0};
-    if (invocation->options->prefix)
-        return revert_prefix(invocation);
+    bool has_patterns = options_have_patterns(invocation->options);
+    if (!has_patterns && check_literal_operands(invocation))
+        return EXIT_CODE_USAGE;
+    if (has_patterns || invocation->options->prefix)
+        return revert_many(invocation);
     if (invocation->words_count > 2 && invocation->options->at)
         return FAIL(invocation, EXIT_CODE_USAGE,
                     "use either REVISION or --at; nothing was changed");

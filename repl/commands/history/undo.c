@@ -1,335 +1,285 @@
-/* Compares the keys of the wanted moment with the current ones. Both are read at a revision, so they are
- * the same in both passes: the first pass prints the differences, the second one writes them.
+/* Shows a plan (undo_plan.h), and writes it. One transaction has as many keys as the server accepts.
+ * It fails if another client has changed one of them since the plan was made. Such keys are then
+ * skipped.
  *
- * One transaction writes as many keys as the server accepts. It fails if another client has changed one
- * of them since they were compared. Such keys are then left out.
- *
- * Keys that have expired since stay deleted, because the program that renewed them has ended. */
+ * Programs parse the output of a plain --prefix, so only patterns list the skipped keys. */
 #include "repl/commands/history/undo.h"
 
 #include "common/text.h"
-#include "repl/client/batch.h"
 #include "repl/client/listing.h"
-#include "repl/client/record.h"
-#include "repl/client/request.h"
+#include "repl/commands/history/undo_plan.h"
 
 #include <inttypes.h>
-#include <search.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* The wanted state, and the one that is replaced. */
-enum { PAST, NOW, SIDES };
-
 struct undo {
-    const struct invocation *invocation;
-    char revisions[SIDES][24];
-    uint64_t until; /* revisions[NOW] */
-    void *ended;    /* a tree of struct ended */
-    struct buffer output;
-    bool has_read_changes;
-    char id[24]; /* of the event that is being read */
-    uint64_t differences, written, deleted, left_out;
-    size_t count, json_bytes; /* of the changes */
-    struct change changes[REPL_BATCH_KEYS];
+    struct undo_plan plan;
+    bool has_patterns, has_conflict;
+    uint64_t written, deleted, skipped;
+    struct change batch[REPL_BATCH_KEYS]; /* their memory belongs to the plan */
 };
 
-static int compare_bytes(const void *a, size_t a_bytes, const void *b, size_t b_bytes)
-{
-    return bytes_compare((struct bytes){a, a_bytes}, (struct bytes){b, b_bytes});
-}
-
-/* ---- the revisions ---- */
-
-/* `at` is NULL for the current one. */
-static int find_revision(struct undo *undo, const char *at, char into[24])
-{
-    const struct buffer *body = &undo->invocation->session->client.answer.body;
-    struct record record;
-    struct client_request request = {.method = "GET",
-                                     .path = "/kv?prefix=",
-                                     .operand = undo->invocation->words[1],
-                                     .query = "&count_only=true",
-                                     .at = at};
-    int exit_code = request_run(undo->invocation, &request);
-    if (exit_code)
-        return exit_code;
-    if (!record_parse((char *)body->bytes, body->length, &record) || !record.is_end)
-        return request_fail_malformed(undo->invocation);
-    snprintf(into, 24, "%" PRIu64, record.revision);
-    return EXIT_CODE_OK;
-}
-
-/* ---- keys that do not exist any more ---- */
-
-struct ended {
-    size_t key_bytes;
-    bool is_expired; /* otherwise, a client has deleted it, or created it again */
-    char key[];
+static const struct skip {
+    const char *reason;
+    bool names_author;
+    bool is_conflict; /* the key needs a decision, so the exit code is not 0 */
+} skips[] = {
+    [UNDO_EXPIRED] = {"it has expired"},
+    [UNDO_LEASE_ENDED] = {"its lease or TTL has ended"},
+    [UNDO_LEASE_FORBIDDEN] = {"the token may not use its lease", .is_conflict = true},
+    [UNDO_NOT_DELETED] = {"not deleted, but changed by ", .names_author = true},
+    [UNDO_CREATED_LATER] = {"created after the moment, and deleted by ", .names_author = true},
+    [UNDO_OVERTAKEN] = {"changed later by ", .names_author = true, .is_conflict = true},
+    [UNDO_RACED] = {"changed while this command ran", .is_conflict = true},
 };
-
-static int compare_ended(const void *a, const void *b)
-{
-    const struct ended *first = a, *second = b;
-    return compare_bytes(first->key, first->key_bytes, second->key, second->key_bytes);
-}
-
-static struct ended *ended_new(const struct json_text *key)
-{
-    struct ended *ended = memory_new_zeroed(1, sizeof(*ended) + key->length);
-    ended->key_bytes = key->length;
-    memcpy(ended->key, key->bytes, key->length);
-    return ended;
-}
-
-static bool has_expired(const struct undo *undo, const struct json_text *key)
-{
-    struct ended *wanted = ended_new(key);
-    void *found = tfind(wanted, &undo->ended, compare_ended);
-    free(wanted);
-    return found && (*(struct ended **)found)->is_expired;
-}
-
-/* The last change of a key decides. */
-static void note_change(struct undo *undo, const struct record *record)
-{
-    struct ended *ended = ended_new(&record->key);
-    struct ended **found = tsearch(ended, &undo->ended, compare_ended);
-    if (!found)
-        abort(); /* out of memory, as in common/buffer.c */
-    (*found)->is_expired = record->is_expired;
-    if (*found != ended)
-        free(ended);
-}
-
-/* Returns false after the last change until `until`, or if the line is malformed. */
-static bool on_line(void *context, char *line, size_t length)
-{
-    struct undo *undo = context;
-    struct record record;
-    if (!line) { /* a new answer */
-        undo->id[0] = '\0';
-        return true;
-    }
-    if (length > 4 && !memcmp(line, "id: ", 4))
-        snprintf(undo->id, sizeof(undo->id), "%.*s", (int)(length - 4), line + 4);
-    if (length > 6 && !memcmp(line, "data: ", 6)) {
-        if (!record_parse(line + 6, length - 6, &record) || !record.has_key)
-            return false; /* the event `gone` has no key */
-        note_change(undo, &record);
-    }
-    undo->has_read_changes =
-        !length && !strchr(undo->id, '.') && strtoull(undo->id, NULL, 10) >= undo->until;
-    return !undo->has_read_changes;
-}
-
-/* Reads the changes between the two revisions. */
-static int find_expired(struct undo *undo)
-{
-    struct lines lines = {.on_line = on_line, .context = undo};
-    struct error error = {""};
-    char query[64];
-    uint64_t from = strtoull(undo->revisions[PAST], NULL, 10) + 1;
-    if (from > undo->until)
-        return EXIT_CODE_OK;
-    snprintf(query, sizeof(query), "&from=%" PRIu64 "&until=%" PRIu64, from, undo->until);
-    struct client_request request = {.method = "GET",
-                                     .path = "/watch?prefix=",
-                                     .operand = undo->invocation->words[1],
-                                     .query = query,
-                                     .on_data = lines_on_data,
-                                     .on_data_context = &lines};
-    enum client_result result = request_send(undo->invocation, &request, &error);
-    int exit_code =
-        undo->has_read_changes ? 0 : request_check(undo->invocation, &request, result, &error);
-    buffer_free(&lines.text);
-    return exit_code || undo->has_read_changes ? exit_code
-                                               : request_fail_malformed(undo->invocation);
-}
-
-/* ---- comparing ---- */
-
-static struct listing listing_of(const struct undo *undo, const char *at)
-{
-    return (struct listing){
-        .invocation = undo->invocation, .prefix = undo->invocation->words[1], .at = at};
-}
-
-static bool is_same(const struct record *old, const struct record *current)
-{
-    return old && current &&
-           (old->revision == current->revision ||
-            !compare_bytes(old->value.bytes, old->value.length, current->value.bytes,
-                           current->value.length));
-}
-
-/* Either record may be NULL: the key did not exist then, or does not exist now. */
-typedef int difference_fn(struct undo *undo, const struct record *old,
-                          const struct record *current);
-
-static int compare(struct undo *undo, difference_fn *fn)
-{
-    struct listing past = listing_of(undo, undo->revisions[PAST]);
-    struct listing now = listing_of(undo, undo->revisions[NOW]);
-    int exit_code = listing_next(&past);
-    if (!exit_code)
-        exit_code = listing_next(&now);
-    while (!exit_code && (past.has_record || now.has_record)) {
-        const struct json_text *a = &past.record.key, *b = &now.record.key;
-        int order = !now.has_record    ? -1
-                    : !past.has_record ? 1
-                                       : compare_bytes(a->bytes, a->length, b->bytes, b->length);
-        const struct record *old = order <= 0 ? &past.record : NULL;
-        const struct record *current = order >= 0 ? &now.record : NULL;
-        if (!is_same(old, current) && (current || !has_expired(undo, a)))
-            exit_code = fn(undo, old, current);
-        if (!exit_code && old)
-            exit_code = listing_next(&past);
-        if (!exit_code && current)
-            exit_code = listing_next(&now);
-    }
-    listing_free(&past);
-    listing_free(&now);
-    return exit_code;
-}
 
 /* ---- showing ---- */
 
-static int print_difference(struct undo *undo, const struct record *old,
-                            const struct record *current)
+/* `detail` follows the key, in JSON as the member `name`. Both may be NULL. */
+static int print_line(const struct undo *undo, const char *type, const struct undo_key *key,
+                      const char *name, const struct buffer *detail)
 {
-    const struct options *options = undo->invocation->options;
-    struct record shown = old ? *old : *current;
-    undo->differences++;
-    shown.has_value = old != NULL;
+    const struct options *options = undo->plan.invocation->options;
+    struct record line = {.key = {key->change.key.bytes, key->change.key.length},
+                          .has_value = detail};
+    struct buffer text = {0};
+    if (detail)
+        line.value = (struct json_text){detail->bytes, detail->length};
     if (options->json) {
-        buffer_printf(&undo->output, "{\"type\":\"%s\",", old ? "put" : "delete");
-        json_append_bytes(&undo->output, "key", shown.key.bytes, shown.key.length);
-        if (old) {
-            buffer_printf(&undo->output, ",");
-            json_append_bytes(&undo->output, "value", old->value.bytes, old->value.length);
+        buffer_printf(&text, "{\"type\":\"%s\",", type);
+        json_append_bytes(&text, "key", line.key.bytes, line.key.length);
+        if (detail) {
+            buffer_printf(&text, ",");
+            json_append_bytes(&text, name, detail->bytes, detail->length);
         }
-        buffer_printf(&undo->output, "}\n");
+        buffer_printf(&text, "}\n");
     } else {
-        buffer_printf(&undo->output, old ? "put\t" : "delete\t");
-        record_append(&shown, options->format, &undo->output);
+        buffer_printf(&text, "%s\t", type);
+        record_append(&line, key->verdict == UNDO_WRITE ? options->format : FORMAT_AUTO, &text);
     }
-    return print_result(undo->invocation, &undo->output);
+    return print_result(undo->plan.invocation, &text);
 }
 
-/* ---- writing ---- */
-
-static void drop_changes(struct undo *undo)
+/* A pattern may select secrets, so values need an option that names their format. */
+static int print_change(const struct undo *undo, const struct undo_key *key)
 {
-    while (undo->count)
-        change_free(&undo->changes[--undo->count]);
-    undo->json_bytes = 0;
+    const struct options *options = undo->plan.invocation->options;
+    bool shows_value = !undo->has_patterns || options->json || options->format != FORMAT_AUTO;
+    if (key->change.is_delete)
+        return print_line(undo, "delete", key, NULL, NULL);
+    return print_line(undo, "put", key, "value", shows_value ? &key->change.value : NULL);
 }
 
-/* Leaves out the changes whose keys have another revision now. Both lists are in the order of the keys. */
-static int leave_out_changed(struct undo *undo)
+static int skip_key(struct undo *undo, const struct undo_key *key)
 {
-    struct listing now = listing_of(undo, NULL);
-    int exit_code = EXIT_CODE_OK;
-    size_t kept = 0;
-    now.keys_only = true;
-    for (size_t i = 0; i < undo->count; i++) {
-        struct change *change = &undo->changes[i];
-        uint64_t revision = 0;
-        if (!exit_code)
-            exit_code = listing_seek(&now, buffer_bytes(&change->key), &revision);
-        if (revision == change->revision)
-            undo->changes[kept++] = *change;
-        else
-            change_free(change);
-    }
-    undo->left_out += undo->count - kept;
-    undo->count = kept;
-    listing_free(&now);
+    const struct skip *skip = &skips[key->verdict];
+    struct buffer reason = {0};
+    undo->skipped++;
+    if (!undo->has_patterns)
+        return EXIT_CODE_OK;
+    undo->has_conflict |= skip->is_conflict;
+    buffer_printf(&reason, "%s%s", skip->reason, skip->names_author ? key->author : "");
+    int exit_code = print_line(undo, "skip", key, "reason", &reason);
+    buffer_free(&reason);
     return exit_code;
 }
 
-static int write_changes(struct undo *undo)
+/* The skipped keys come last, where a long plan leaves them on the screen. */
+static int print_plan(struct undo *undo)
 {
-    bool has_succeeded = false;
+    const struct undo_plan *plan = &undo->plan;
     int exit_code = EXIT_CODE_OK;
-    while (!exit_code && !has_succeeded && undo->count) {
-        exit_code = batch_write(undo->invocation, undo->changes, undo->count, &has_succeeded);
-        if (!exit_code && !has_succeeded)
-            exit_code = leave_out_changed(undo);
-    }
-    for (size_t i = 0; !exit_code && i < undo->count; i++)
-        *(undo->changes[i].is_delete ? &undo->deleted : &undo->written) += 1;
-    drop_changes(undo);
-    return exit_code;
-}
-
-static int write_difference(struct undo *undo, const struct record *old,
-                            const struct record *current)
-{
-    const struct record *record = old ? old : current;
-    struct bytes value = record_value(record);
-    struct change change =
-        change_new(record_key(record), old ? &value : NULL, current ? current->revision : 0);
-    int exit_code = EXIT_CODE_OK;
-    if (undo->count == REPL_BATCH_KEYS || undo->json_bytes + change.json_bytes > REPL_BATCH_BYTES)
-        exit_code = write_changes(undo);
-    undo->changes[undo->count++] = change;
-    undo->json_bytes += change.json_bytes;
+    for (size_t i = 0; !exit_code && i < plan->count; i++)
+        if (plan->keys[i]->verdict == UNDO_WRITE)
+            exit_code = print_change(undo, plan->keys[i]);
+    for (size_t i = 0; !exit_code && undo->has_patterns && i < plan->count; i++)
+        if (skips[plan->keys[i]->verdict].reason)
+            exit_code = skip_key(undo, plan->keys[i]);
     return exit_code;
 }
 
 static int print_counts(const struct undo *undo)
 {
     struct buffer text = {0};
-    if (undo->invocation->options->json)
+    if (undo->plan.invocation->options->json)
         buffer_printf(&text,
                       "{\"written\":%" PRIu64 ",\"deleted\":%" PRIu64 ",\"skipped\":%" PRIu64 "}\n",
-                      undo->written, undo->deleted, undo->left_out);
+                      undo->written, undo->deleted, undo->skipped);
     else
-        buffer_printf(&text,
-                      "%-16s %" PRIu64 "\n%-16s %" PRIu64 "\n%-16s %" PRIu64
-                      " (changed by others in the meantime)\n",
-                      "written", undo->written, "deleted", undo->deleted, "skipped",
-                      undo->left_out);
-    return print_result(undo->invocation, &text);
+        buffer_printf(&text, "%-16s %" PRIu64 "\n%-16s %" PRIu64 "\n%-16s %" PRIu64 "%s\n",
+                      "written", undo->written, "deleted", undo->deleted, "skipped", undo->skipped,
+                      undo->has_patterns ? "" : " (changed by others in the meantime)");
+    return print_result(undo->plan.invocation, &text);
+}
+
+/* ---- likely mistakes ---- */
+
+/* A wrong pattern, author or moment would otherwise restore a part, and report success. */
+static int check_patterns(const struct undo_plan *plan)
+{
+    const struct options *options = plan->invocation->options;
+    int exit_code = EXIT_CODE_OK;
+    for (unsigned p = 0; p < plan->patterns_count; p++) {
+        const struct pattern *pattern = &plan->patterns[p];
+        bool has_key = false;
+        for (size_t i = 0; !has_key && i < plan->count; i++) {
+            const struct undo_key *key = plan->keys[i];
+            has_key = key->was_selected && !(options->deleted && key->change.is_delete) &&
+                      pattern_matches(pattern, buffer_bytes(&key->change.key));
+        }
+        if (!has_key)
+            exit_code =
+                FAIL(plan->invocation, EXIT_NOT_FOUND,
+                     "\"%.200s\" matches no key that %s revision %" PRIu64
+                     "%s%s%.100s; nothing was changed",
+                     pattern->text.bytes, options->deleted ? "existed at" : "was changed after",
+                     plan->revision, options->deleted ? " and was deleted" : "",
+                     options->author ? " by " : "", options->author ? options->author : "");
+    }
+    return exit_code;
+}
+
+static void warn_of_newer_values(const struct undo_plan *plan)
+{
+    const struct options *options = plan->invocation->options;
+    size_t count = 0;
+    for (size_t i = 0; i < plan->count; i++)
+        count += plan->keys[i]->verdict == UNDO_WRITE && plan->keys[i]->has_several_authors;
+    if (count && options->deleted && !options->author)
+        (void)FAIL(
+            plan->invocation, EXIT_CODE_OK,
+            "warning: other clients changed %zu of these keys before the deletion; to restore "
+            "their values, use a later moment, or name who deleted them with --author",
+            count);
+}
+
+/* ---- writing ---- */
+
+/* Fills the batch from the keys at `begin` and after. Returns its length; the next one begins at *ret_end. */
+static size_t fill_batch(struct undo *undo, size_t begin, size_t *ret_end)
+{
+    size_t length = 0, bytes = 0, i;
+    for (i = begin; i < undo->plan.count && length < REPL_BATCH_KEYS; i++) {
+        const struct undo_key *key = undo->plan.keys[i];
+        if (key->verdict != UNDO_WRITE)
+            continue;
+        bytes += key->change.json_bytes;
+        if (length && bytes > REPL_BATCH_BYTES)
+            break;
+        undo->batch[length++] = key->change;
+    }
+    *ret_end = i;
+    return length;
+}
+
+/* Skips the keys of one pattern, from `begin` on, that have another revision now. */
+static int skip_raced(struct undo *undo, unsigned pattern, size_t begin)
+{
+    const struct undo_plan *plan = &undo->plan;
+    struct buffer prefix = {0};
+    struct listing now = {.invocation = plan->invocation,
+                          .prefix = pattern_prefix(&plan->patterns[pattern], &prefix),
+                          .keys_only = true};
+    int exit_code = EXIT_CODE_OK;
+    for (size_t i = begin; !exit_code && i < plan->count; i++) {
+        struct undo_key *key = plan->keys[i];
+        uint64_t revision = 0;
+        if (key->verdict != UNDO_WRITE || key->pattern != pattern)
+            continue;
+        exit_code = listing_seek(&now, buffer_bytes(&key->change.key), &revision);
+        if (!exit_code && revision != key->change.revision) {
+            key->verdict = UNDO_RACED;
+            exit_code = skip_key(undo, key);
+        }
+    }
+    listing_free(&now);
+    buffer_free(&prefix);
+    return exit_code;
+}
+
+static int write_batches(struct undo *undo)
+{
+    int exit_code = EXIT_CODE_OK;
+    size_t begin = 0, end, length;
+    while (!exit_code && (length = fill_batch(undo, begin, &end))) {
+        bool holds = false;
+        exit_code = batch_write(undo->plan.invocation, undo->batch, length, &holds);
+        for (unsigned p = 0; !exit_code && !holds && p < undo->plan.patterns_count; p++)
+            exit_code = skip_raced(undo, p, begin);
+        if (exit_code || !holds)
+            continue;
+        for (size_t i = 0; i < length; i++)
+            *(undo->batch[i].is_delete ? &undo->deleted : &undo->written) += 1;
+        begin = end;
+    }
+    return exit_code;
 }
 
 /* ---- the command ---- */
 
+/* Says whether the plan is atomic. If it is not, missing rights must not stop it halfway. */
+static int announce(struct undo *undo)
+{
+    const struct invocation *invocation = undo->plan.invocation;
+    size_t transactions = 0, length;
+    int exit_code = EXIT_CODE_OK;
+    for (size_t at = 0; fill_batch(undo, at, &at);)
+        transactions++;
+    if (transactions == 1)
+        return undo->has_patterns && invocation->options->dry_run
+                   ? FAIL(invocation, EXIT_CODE_OK, "dry run: this takes one transaction")
+                   : EXIT_CODE_OK;
+    (void)FAIL(invocation, EXIT_CODE_OK,
+               "%sthis takes %zu transactions, in the order shown; after an interruption, repeat "
+               "the command with --at %" PRIu64,
+               invocation->options->dry_run ? "dry run: " : "", transactions, undo->plan.revision);
+    for (size_t at = 0;
+         !exit_code && !invocation->options->dry_run && (length = fill_batch(undo, at, &at));)
+        exit_code = batch_check_rights(invocation, undo->batch, length);
+    return exit_code;
+}
+
 static int run(struct undo *undo, const char *at)
 {
-    int exit_code = find_revision(undo, at, undo->revisions[PAST]);
+    const struct invocation *invocation = undo->plan.invocation;
+    size_t end;
+    int exit_code = undo_plan_make(&undo->plan, at);
+    if (!exit_code && undo->has_patterns)
+        exit_code = check_patterns(&undo->plan);
     if (!exit_code)
-        exit_code = find_revision(undo, NULL, undo->revisions[NOW]);
-    undo->until = strtoull(undo->revisions[NOW], NULL, 10);
-    if (!exit_code)
-        exit_code = find_expired(undo);
-    if (!exit_code)
-        exit_code = compare(undo, print_difference);
-    if (!exit_code && !undo->differences)
-        return FAIL(undo->invocation, EXIT_CODE_OK, "nothing to do: the keys are the same");
-    if (exit_code || undo->invocation->options->dry_run)
+        exit_code = print_plan(undo);
+    if (exit_code)
         return exit_code;
-    exit_code = compare(undo, write_difference);
-    if (!exit_code)
-        exit_code = write_changes(undo);
+    if (!fill_batch(undo, 0, &end))
+        return FAIL(invocation, EXIT_CODE_OK, "nothing to do: %s",
+                    !undo->has_patterns ? "the keys are the same"
+                    : undo->skipped     ? "only skipped keys remain"
+                                        : "the keys have been restored");
+    warn_of_newer_values(&undo->plan);
+    exit_code = announce(undo);
+    if (exit_code || invocation->options->dry_run)
+        return exit_code;
+    exit_code = write_batches(undo);
     if (exit_code && undo->written + undo->deleted)
-        (void)FAIL(undo->invocation, exit_code,
-                   "%" PRIu64 " keys were restored; you can repeat the command with --at %s",
-                   undo->written + undo->deleted, undo->revisions[PAST]);
+        (void)FAIL(invocation, exit_code,
+                   "%" PRIu64 " keys were restored; you can repeat the command with --at %" PRIu64,
+                   undo->written + undo->deleted, undo->plan.revision);
     return exit_code ? exit_code : print_counts(undo);
 }
 
-int undo_prefix(const struct invocation *invocation, const char *at)
+int undo_run(const struct invocation *invocation, unsigned patterns_count, const char *at)
 {
     struct undo *undo = memory_new_zeroed(1, sizeof(*undo));
-    undo->invocation = invocation;
+    undo->has_patterns = options_have_patterns(invocation->options);
+    undo->plan.invocation = invocation;
+    undo->plan.patterns_count = patterns_count;
+    for (unsigned i = 0; i < patterns_count; i++)
+        undo->plan.patterns[i] = pattern_of(invocation->options, invocation->words[1 + i]);
     int exit_code = run(undo, at);
-    tdestroy(undo->ended, free);
-    buffer_free(&undo->output);
-    drop_changes(undo);
+    if (!exit_code && undo->has_conflict && !invocation->options->dry_run)
+        exit_code = EXIT_PRECONDITION;
+    undo_plan_free(&undo->plan);
     free(undo);
     return exit_code;
 }

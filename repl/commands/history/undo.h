@@ -1,6 +1,6 @@
-/* revert --prefix: restores all keys below a prefix, as they were at a moment. */
+/* revert for many keys: those that the first `patterns_count` operands select. */
 #pragma once
 
 #include "repl/client/session.h"
 
-int undo_prefix(const struct invocation *invocation, const char *at);
+int undo_run(const struct invocation *invocation, unsigned patterns_count, const char *at);

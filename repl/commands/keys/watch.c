@@ -2,9 +2,8 @@
  * same or another server after the last complete event, whose id it sends as Last-Event-ID. */
 #include "repl/commands/functions.h"
 
-#include "common/text.h"
-#include "repl/client/record.h"
-#include "repl/client/request.h"
+#include "common/config/moment.h"
+#include "repl/client/changes.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -136,6 +135,24 @@ static bool watcher_continues(struct watcher *watcher, const struct client_reque
     return has_begun && is_unavailable;
 }
 
+/* A watch begins with the changes of a revision, or with those after a time. */
+static int find_first_revision(const struct invocation *invocation, struct word prefix,
+                               uint64_t *ret_revision)
+{
+    const char *at = invocation->options->at;
+    struct moment moment;
+    if (!moment_parse(at, &moment) || !moment.value)
+        return FAIL(invocation, EXIT_CODE_USAGE,
+                    "--at: a watch begins at a revision from 1, or at a time such as 10m or "
+                    "'2026-12-01 14:00'");
+    *ret_revision = moment.value;
+    if (moment.kind == MOMENT_REVISION)
+        return EXIT_CODE_OK;
+    int exit_code = changes_find_revision(invocation, prefix, at, ret_revision, NULL);
+    ++*ret_revision;
+    return exit_code;
+}
+
 int command_watch(const struct invocation *invocation)
 {
     struct watcher watcher = {.invocation = invocation};
@@ -150,17 +167,16 @@ int command_watch(const struct invocation *invocation)
     const char *at = invocation->options->at;
     char from[32] = "", query[64];
     uint64_t revision = 0;
-    if (at && (!text_read_number(at, strlen(at), &revision) || !revision))
-        return FAIL(
-            invocation, EXIT_CODE_USAGE,
-            "--at: a watch begins at a revision from 1, not at a time; \"log KEY\" shows both");
+    if (invocation->words_count > 1)
+        request.operand = invocation->words[1];
+    int exit_code = at ? find_first_revision(invocation, request.operand, &revision) : 0;
+    if (exit_code)
+        return exit_code;
     if (at) /* Last-Event-ID takes precedence */
         snprintf(from, sizeof(from), "&from=%" PRIu64, revision);
     snprintf(query, sizeof(query), "%s%s", from,
              invocation->options->authors ? "&authors=true" : "");
     request.query = query;
-    if (invocation->words_count > 1)
-        request.operand = invocation->words[1];
     while (
         watcher_continues(&watcher, &request, request_send(invocation, &request, &error), &error))
         (void)request_pause(); /* Ctrl-C ends the pause and the next request */

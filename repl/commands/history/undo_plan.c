@@ -1,0 +1,209 @@
+#include "repl/commands/history/undo_plan.h"
+
+#include "repl/client/changes.h"
+
+#include <inttypes.h>
+#include <search.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct replay {
+    const struct undo_plan *plan;
+    unsigned pattern;   /* whose changes are being read */
+    void *tree;         /* of struct undo_key */
+    struct buffer keys; /* pointers to the same */
+};
+
+static int compare_keys(const void *a, const void *b)
+{
+    const struct undo_key *first = a, *second = b;
+    if (first->pattern != second->pattern)
+        return first->pattern < second->pattern ? -1 : 1;
+    return bytes_compare(buffer_bytes(&first->change.key), buffer_bytes(&second->change.key));
+}
+
+/* ---- replaying a change ---- */
+
+static struct change inverse_of(const struct record *record)
+{
+    struct bytes value = {record->previous.value.bytes, record->previous.value.length};
+    /* The revision is not known yet, so the size allows for the longest one. */
+    struct change change =
+        change_new(record_key(record), record->previous.exists ? &value : NULL, UINT64_MAX);
+    change.lease = record->previous.lease;
+    return change;
+}
+
+static struct undo_key *find_key(const struct replay *replay, const struct record *record)
+{
+    struct undo_key wanted = {
+        .change.key = {.bytes = (uint8_t *)record->key.bytes, .length = record->key.length},
+        .pattern = replay->pattern};
+    void *found = tfind(&wanted, &replay->tree, compare_keys);
+    return found ? *(struct undo_key **)found : NULL;
+}
+
+static struct undo_key *add_key(struct replay *replay, const struct record *record)
+{
+    struct undo_key *key = memory_new_zeroed(1, sizeof(*key));
+    key->change = inverse_of(record);
+    key->pattern = replay->pattern;
+    if (!tsearch(key, &replay->tree, compare_keys))
+        abort(); /* out of memory, as in common/buffer.c */
+    buffer_append(&replay->keys, (const void *)&key, sizeof(struct undo_key *));
+    return key;
+}
+
+static void note_author(struct undo_key *key, const struct record *record)
+{
+    struct buffer name = {0};
+    record_append_author(record, &(struct display){0}, &name);
+    buffer_append(&name, "", 1);
+    bool is_other = key->author && strcmp(key->author, (char *)name.bytes) != 0;
+    key->has_several_authors = key->verdict != UNDO_DONE && (key->has_several_authors || is_other);
+    free(key->author);
+    key->author = memcpy(memory_new(name.length), name.bytes, name.length);
+    buffer_free(&name);
+}
+
+/* The verdict if this change is the last one of the key. */
+static enum undo_verdict judge(const struct undo_key *key, const struct record *record,
+                               bool is_selected, bool only_deleted)
+{
+    const struct change *old = &key->change;
+    if (only_deleted && old->is_delete)
+        return is_selected && !record->is_expired ? UNDO_CREATED_LATER : UNDO_UNCONCERNED;
+    if (old->is_delete == record->is_deleted &&
+        !bytes_compare(buffer_bytes(&old->value), record_value(record)))
+        return key->was_selected ? UNDO_DONE : UNDO_UNCONCERNED;
+    if (is_selected)
+        return record->is_expired ? UNDO_EXPIRED : UNDO_WRITE;
+    if (key->verdict == UNDO_DONE)
+        return UNDO_DONE; /* clients have worked with the restored key */
+    if (record->is_expired)
+        return UNDO_EXPIRED;
+    return key->was_selected || record->is_deleted ? UNDO_OVERTAKEN : UNDO_NOT_DELETED;
+}
+
+static void on_change(void *context, const struct record *record)
+{
+    struct replay *replay = context;
+    const struct options *options = replay->plan->invocation->options;
+    for (unsigned i = 0; i <= replay->pattern; i++)
+        if (pattern_matches(&replay->plan->patterns[i], record_key(record)) !=
+            (i == replay->pattern))
+            return;
+    bool is_by_author = record_is_by(record, options->author);
+    bool is_selected = is_by_author && (record->is_deleted || !options->deleted);
+    struct undo_key *key = find_key(replay, record);
+    if (!key && !is_by_author)
+        return;
+    if (!key) {
+        key = add_key(replay, record);
+    } else if (is_by_author && !key->is_by_author) { /* go back only to what the others wrote */
+        change_free(&key->change);
+        key->change = inverse_of(record);
+    }
+    note_author(key, record);
+    key->is_by_author = is_by_author;
+    key->was_selected |= is_selected;
+    key->change.revision = record->is_deleted ? 0 : record->revision;
+    key->verdict = judge(key, record, is_selected, options->deleted);
+}
+
+/* ---- leases ---- */
+
+static int judge_lease(const struct invocation *invocation, uint64_t lease,
+                       enum undo_verdict *ret_verdict)
+{
+    struct error error = {""};
+    char path[32];
+    snprintf(path, sizeof(path), "/leases/%" PRIu64, lease);
+    struct client_request request = {.method = "GET", .path = path};
+    enum client_result result = request_send(invocation, &request, &error);
+    long status = result == CLIENT_ANSWERED ? invocation->session->client.answer.status : 0;
+    *ret_verdict = status == 404   ? UNDO_LEASE_ENDED
+                   : status == 403 ? UNDO_LEASE_FORBIDDEN
+                                   : UNDO_WRITE;
+    return *ret_verdict == UNDO_WRITE ? request_check(invocation, &request, result, &error) : 0;
+}
+
+static int order_by_lease(const void *a, const void *b)
+{
+    uint64_t first = (*(struct undo_key *const *)a)->change.lease;
+    uint64_t second = (*(struct undo_key *const *)b)->change.lease;
+    return (first > second) - (first < second);
+}
+
+/* A key returns with its lease, or not at all. A plain --prefix restores it without the lease. */
+static int judge_leases(struct undo_plan *plan)
+{
+    enum undo_verdict verdict = UNDO_WRITE;
+    uint64_t judged = 0;
+    int exit_code = EXIT_CODE_OK;
+    qsort((void *)plan->keys, plan->count, sizeof(struct undo_key *), order_by_lease);
+    for (size_t i = 0; !exit_code && i < plan->count; i++) {
+        struct undo_key *key = plan->keys[i];
+        if (!options_have_patterns(plan->invocation->options))
+            key->change.lease = 0;
+        if (key->verdict != UNDO_WRITE)
+            continue;
+        if (key->change.lease != judged)
+            exit_code = judge_lease(plan->invocation, key->change.lease, &verdict);
+        judged = key->change.lease;
+        key->verdict = verdict;
+    }
+    return exit_code;
+}
+
+/* ---- the plan ---- */
+
+static int order_by_key(const void *a, const void *b)
+{
+    return compare_keys(*(struct undo_key *const *)a, *(struct undo_key *const *)b);
+}
+
+static void keep(void *key)
+{
+    (void)key;
+}
+
+int undo_plan_make(struct undo_plan *plan, const char *at)
+{
+    const struct invocation *invocation = plan->invocation;
+    struct replay replay = {.plan = plan};
+    struct buffer prefix = {0};
+    struct changes changes = {.invocation = invocation,
+                              .prefix = pattern_prefix(plan->patterns, &prefix),
+                              .query = "&previous=true&authors=true",
+                              .on_change = on_change,
+                              .context = &replay};
+    int exit_code = changes_find_revision(invocation, changes.prefix, at, &changes.after, NULL);
+    if (!exit_code)
+        exit_code = changes_find_revision(invocation, changes.prefix, NULL, &changes.until, NULL);
+    for (; !exit_code && replay.pattern < plan->patterns_count; replay.pattern++) {
+        changes.prefix = pattern_prefix(&plan->patterns[replay.pattern], &prefix);
+        exit_code = changes_read(&changes, NULL);
+    }
+    buffer_free(&prefix);
+    tdestroy(replay.tree, keep);
+    plan->revision = changes.after;
+    plan->keys = (struct undo_key **)replay.keys.bytes;
+    plan->count = replay.keys.length / sizeof(struct undo_key *);
+    if (exit_code || !plan->count)
+        return exit_code;
+    exit_code = judge_leases(plan);
+    qsort((void *)plan->keys, plan->count, sizeof(struct undo_key *), order_by_key);
+    return exit_code;
+}
+
+void undo_plan_free(struct undo_plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++) {
+        change_free(&plan->keys[i]->change);
+        free(plan->keys[i]->author);
+        free(plan->keys[i]);
+    }
+    free((void *)plan->keys);
+}

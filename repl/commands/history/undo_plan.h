@@ -1,0 +1,46 @@
+/* Decides what revert does to each key, by replaying the changes since the moment. Each change
+ * comes with the value that it replaced, so the plan needs no keys that have not changed. It holds
+ * one old value for each key that has. */
+#pragma once
+
+#include "repl/client/batch.h"
+#include "repl/commands/history/pattern.h"
+
+enum undo_verdict {
+    UNDO_UNCONCERNED, /* the options select none of its changes */
+    UNDO_DONE,        /* it has got the old value back already */
+    UNDO_WRITE,
+    /* Reasons to skip the key: */
+    UNDO_EXPIRED, /* so the program that renewed it has ended */
+    UNDO_LEASE_ENDED,
+    UNDO_LEASE_FORBIDDEN,
+    UNDO_NOT_DELETED,
+    UNDO_CREATED_LATER,
+    UNDO_OVERTAKEN, /* by a change that the options do not select */
+    UNDO_RACED,     /* by a change after the plan was made */
+};
+
+struct undo_key {
+    struct change change; /* restores the old state, if the key has not changed since the plan */
+    unsigned pattern;     /* the first one that matches */
+    enum undo_verdict verdict;
+    char *author;      /* of its last change, escaped */
+    bool is_by_author; /* --author selects that change */
+    bool was_selected; /* the options select one of its changes */
+    bool has_several_authors;
+};
+
+struct undo_plan {
+    /* Set by the owner. */
+    const struct invocation *invocation;
+    struct pattern patterns[REPL_WORDS_MAX];
+    unsigned patterns_count;
+    /* Set here. */
+    uint64_t revision;      /* of the moment */
+    struct undo_key **keys; /* in the order of the patterns, and then of the keys */
+    size_t count;
+};
+
+/* Returns an exit code after an error was printed. */
+int undo_plan_make(struct undo_plan *plan, const char *at);
+void undo_plan_free(struct undo_plan *plan);

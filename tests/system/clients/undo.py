@@ -1,0 +1,199 @@
+#!/usr/bin/python3
+"""revert with patterns, log --prefix, and moments such as 10m, against a node.
+
+usage: CONURE_BIN=BUILD undo.py [CLASS[.TEST]]
+"""
+import datetime
+import json
+import subprocess
+
+from support.lib.etcd_clients import Grpc
+from support.lib.http_client import request
+from support.lib.testing import run_tests
+from support.lib.timing import wait_for
+from system.clients import push_and_copy
+
+
+class Case(push_and_copy.Case):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.tokens = {name: cls.node.shell("token", "create", name, "--all") for name in ("root", "alice", "bob")}
+
+    def setUp(self):
+        super().setUp()
+        self.token = self.tokens["root"]
+
+    def change(self, author, keys, **more):
+        """None deletes a key. Returns the revision."""
+        operations = [{"delete": {"key": self.prefix + name}} if value is None else
+                      {"put": {"key": self.prefix + name, "value": value, **more}} for name, value in keys.items()]
+        for i in range(0, len(operations), 1000):
+            status, body = request(self.node.http, "POST /txn", self.tokens[author],
+                                   json.dumps({"then": operations[i:i + 1000]}).encode())[:2]
+            self.assertEqual(status, 200, body)
+        return json.loads(body)["revision"]
+
+    def lose(self, keys, **more):
+        """Returns the last revision with these keys."""
+        revision = self.change("alice", keys, **more)
+        self.change("alice", dict.fromkeys(keys))
+        return revision
+
+    def revert(self, patterns, at, *words, status=0):
+        return self.shell("revert", *(self.prefix + each for each in patterns.split()), f"--at={at}", *words,
+                          status=status)
+
+    def texts(self):
+        return {name.decode(): value.decode() for name, value in self.values().items()}
+
+    def log(self, pattern, *words):
+        lines = self.shell("log", self.prefix + pattern, *words).stdout.replace(self.prefix, "").splitlines()
+        return [" ".join(line.split("\t")[2:]) for line in lines]
+
+
+class Revert(Case):
+    def test_patterns(self):
+        at = self.lose(dict.fromkeys("a*b aab ab abab ns/shop ns/shop2 p/shop/1 p/shop2/1 s/t/shop/1".split(), "v"))
+        for patterns, options, keys in (("*/shop/ ns/shop", [], "p/shop/1 s/t/shop/1 ns/shop"),
+                                        ("s/ */shop/ p/shop/1", [], "s/t/shop/1 p/shop/1"),
+                                        ("ns/shop", ["--prefix"], "ns/shop ns/shop2"),
+                                        ("*ab", [], "aab ab abab"), ("a**b*b", [], "abab"), (r"a\*b", [], "a*b")):
+            with self.subTest(patterns), self.unchanged():
+                done = self.revert(patterns, at, "--glob", "--dry-run", *options)
+                self.assertEqual(self.outcomes(done, "put"), keys.split())
+                self.assertIn("one transaction", done.stderr)
+        self.assertIn("* is a wildcard only", self.revert("a*", at, "--prefix").stderr)
+        self.assertEqual(self.texts(), {"a*b": "v"})
+
+    def test_deleted(self):
+        at = self.change("alice", {"gone": "old", "empty": "", "marked": "old", "again": "old", "edited": "old"})
+        self.change("alice", {"marked": "terminating", "brief": "1"})
+        self.change("alice", dict.fromkeys(["gone", "empty", "marked", "again", "brief"]))
+        last = self.change("bob", {"again": "new", "edited": "new", "created": "new"})
+        Grpc(self.node.etcd, self.token).call("Compaction", revision=last)
+        done = self.revert("*", at, "--deleted", status=4)
+        self.assertEqual(self.outcomes(done, "skip"), ["again\tchanged later by token:bob",
+                                                       "brief\tcreated after the moment, and deleted by token:alice",
+                                                       "edited\tnot deleted, but changed by token:bob"])
+        self.assertEqual(self.texts(), {"gone": "old", "empty": "", "marked": "old", "again": "new", "edited": "new",
+                                        "created": "new"})
+        self.assertEqual(len(self.revisions() - {last}), 1)
+        self.change("bob", {"gone": "used again"})
+        with self.unchanged():
+            self.assertIn("have been restored", self.revert("gone marked", at, "--deleted").stderr)
+
+    def test_author(self):
+        at = self.change("root", dict.fromkeys("abcdef", "old"))
+        self.change("bob", {"a": "bob"})
+        self.change("alice", {"a": "1", "b": "1", "c": None, "d": "1", "e": "1", "new": "1"})
+        self.change("bob", {"b": "bob", "d": "bob", "e": None, "f": "bob"})
+        self.change("alice", {"a": "2", "d": "2"})
+        for author in "alice", "root":  # the second run finds nothing to do
+            self.token = self.tokens[author]
+            done = self.revert("*", at, "--author=token:alice", "--json", status=4)
+            lines = map(json.loads, done.stdout.splitlines())
+            self.assertEqual([line["key"][-1] for line in lines if line.get("type") == "skip"], ["b", "e"])
+            self.assertEqual(self.texts(), {"a": "bob", "b": "bob", "c": "old", "d": "bob", "f": "bob"})
+
+    def test_edit_before_the_deletion(self):
+        at = self.change("root", {"a": "old", "b": "old"})
+        self.change("bob", {"a": "bob", "b": None})
+        self.change("alice", {"a": None})
+        self.assertIn("other clients changed 1 of", self.revert("*", at, "--deleted", "--dry-run").stderr)
+        self.revert("*", at, "--deleted", "--author=token:alice")
+        self.assertEqual(self.texts(), {"a": "bob"})
+
+    def test_leases(self):
+        kept, revoked = (int(self.shell("lease", "create", "1h").stdout) for _ in range(2))
+        self.change("root", {"kept": "v"}, lease=kept)
+        self.change("root", {"revoked": "v"}, lease=revoked)
+        self.change("root", {"own": "v"}, ttl="1h")
+        at = self.change("root", {"expired": "v"}, ttl="1s")
+        self.shell("lease", "delete", str(revoked))
+        self.change("root", {"kept": None, "own": None})
+        wait_for("the key has expired", lambda: not self.records())
+        for restarts in False, True:  # recent changes are in memory
+            if restarts:
+                self.change("root", {"kept": None})
+                self.node.stop()
+                self.node.start()
+            self.assertEqual(self.outcomes(self.revert("*", at, "--deleted"), "skip"), [
+                "expired\tit has expired", "own\tits lease or TTL has ended", "revoked\tits lease or TTL has ended"])
+            self.assertEqual({name: line["lease"] for name, line in self.records().items()}, {b"kept": kept})
+        self.revert("own", at, "--prefix")
+        self.assertNotIn("lease", self.records()[b"own"])
+
+    def test_interruption_and_race(self):
+        keys = {f"{folder}/{i:04}": "old" for folder in "za" for i in range(1100)}
+        at = self.lose(keys)
+        with self.before_transaction(1, lambda: self.process.kill()):
+            done = self.revert("z/ a/", at, "--deleted", status=-9)
+        self.assertRegex(done.stderr, f"3 transactions.* --at {at}\n")
+        self.assertEqual(list(self.texts()), list(keys)[:1024])
+        with self.before_transaction(1, lambda: self.change("bob", {"z/1099": "bob", "a/1099": "bob"})):
+            done = self.revert("z/ a/", at, "--deleted", status=4)
+        self.assertEqual(self.outcomes(done, "skip"), [f"{each}/1099\tchanged while this command ran" for each in "za"])
+        self.assertEqual(self.texts(), keys | {"z/1099": "bob", "a/1099": "bob"})
+
+    def test_mistakes_change_nothing(self):
+        at = self.lose({f"a/{i}": "v" for i in range(1024)} | {"b/1": "v"})
+        later = self.change("bob", {"c": "v"})
+        with self.unchanged():
+            for patterns, moment, options, status, text in (
+                    ("a/ b", at, "--deleted", 3, 'b" matches no key'), ("a/", later, "--deleted", 3, "matches no key"),
+                    ("a/", 1, "--deleted", 3, "existed at revision 1 "), ("a/", at, "--author=alice", 3, "by alice"),
+                    ("a/", at, "--author=", 3, "matches no key"), ("a/ b/", at, "--prefix", 2, "several patterns"),
+                    ("a/", at, "--delete", 2, "--deleted?"), ("a/", at, "--glob --limit=1", 2, "--limit")):
+                self.assertIn(text, self.revert(patterns, moment, *options.split(), status=status).stderr)
+            self.shell("revert", self.prefix, "--deleted", status=2)
+            self.token = self.node.shell("token", "create", "a", "--read", self.prefix, "--write", self.prefix + "a/")
+            self.assertIn("403", self.revert("a/ b/", at, "--deleted", status=1).stderr)
+
+
+class Moments(Case):
+    flags = ("--history=1MiB",)
+
+    def test_log(self):
+        first = self.change("alice", {"a/1": "secret"})
+        self.change("bob", {"b/1": "v"})
+        self.change("bob", {"a/1": None})
+        changes = ["delete token:bob a/1", "put token:bob b/1", "put token:alice a/1"]
+        self.shell(stdin="put elsewhere 1\n" * 1030)  # beyond the revisions that are read first
+        self.assertEqual(self.log("", "--prefix"), changes)
+        self.assertEqual(self.log("", "--prefix", "--since=1d"), changes)
+        self.assertEqual(self.log("", "--prefix", f"--since={first}"), changes[:2])
+        self.assertEqual(self.log("", "--prefix", "--limit=2"), changes[:2])
+        self.assertEqual(self.log("*/1", "--author=token:alice"), changes[2:])
+        version = json.loads(self.shell("log", self.prefix + "a/1", "--json", "--limit=1").stdout)
+        self.assertEqual(json.loads(self.shell("log", self.prefix, "--deleted", "--json").stdout), version)
+        self.shell("log", "nothing/", "--prefix", status=3)
+
+    def test_trimmed_history(self):
+        at = self.lose({"lost": "v"})
+        wait_for("the history is trimmed", lambda: self.change("bob", {"large": "x" * 200_000}) and
+                 self.get("/status")[0]["oldest_revision"] > at + 1)
+        self.assertIn("does not go back", self.revert("*", at, "--deleted", status=1).stderr)
+        self.change("bob", {f"n/{i}": "v" for i in range(41)})
+        self.assertEqual(len(self.log("n/", "--prefix", "--since=1")), 41)
+        self.assertIn("older changes than these 40", self.shell("log", self.prefix + "n/", "--prefix").stderr)
+
+    def test_age(self):
+        key = self.prefix + "k"
+        self.change("alice", {"k": "v"})
+        self.assertIn("does not go back", self.shell("get", key, "--at=1h", status=1).stderr)
+        wait_for("it is a second old", lambda: request(self.node.http, f"GET /kv/{key}?at=1s", self.token)[0] == 200)
+        self.assertEqual(self.shell("get", key, "--at=1s").stdout, "v")
+        time = (datetime.datetime.now(datetime.UTC) - datetime.timedelta(seconds=0.5)).isoformat()
+        self.change("alice", {"k": "new"})
+        command = f"{self.node.build}/conure-repl", "--server", self.server, "watch", key, "--at", time
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env={"CONURE_TOKEN": self.token}) as watch:
+            line = watch.stdout.readline()
+            watch.terminate()
+        self.assertEqual(line, f"put\t{key}\tnew\n")
+        self.revert("k", time, "--author=token:alice")
+        self.assertEqual(self.texts(), {"k": "v"})
+
+
+if __name__ == "__main__":
+    run_tests()
