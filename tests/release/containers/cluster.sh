@@ -4,7 +4,7 @@
 # usage: cluster.sh images SOURCE     builds the images, one of them from SOURCE/deploy/Containerfile; needs apt's mirror
 #        cluster.sh layer TAG BUILD   makes conuredb:TAG from that image and the programs of a build
 #        cluster.sh pause             builds only the image that every pod needs
-#        cluster.sh up                starts an empty cluster on ConureDB, with volumes and DNS
+#        cluster.sh up                starts an empty cluster on ConureDB, with volumes, and DNS if its image exists
 #        cluster.sh up SNAPSHOT       starts a cluster on etcd, with leader election and an audit log of lists and watches
 #        cluster.sh run COMMAND...    runs a command on the node, with KUBECONFIG set
 #        cluster.sh start|kill NAME   on the node: starts or kills a component, such as etcd-store1 or scheduler
@@ -388,6 +388,7 @@ boot_on_conuredb() {
     echo --secure-port=0 --leader-elect=false | tee "$node"/etc/{controllers,scheduler}.flags > /dev/null
     start_kubernetes "$dir"/images/*.tar
     add_volumes > /dev/null
+    [ -e "$dir/images/coredns-test.tar" ] || return 0
     add_dns > /dev/null
     await "CoreDNS is ready" kubectl -n kube-system rollout status deployment/coredns --timeout=5s
 }

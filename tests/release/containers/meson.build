@@ -15,3 +15,5 @@ test('helm_pods', find_program('helm_pods.py'), suite: ['nightly', 'programs'], 
   depends: binaries, args: meson.project_build_root(), env: downloads + no_cache)
 test('kubernetes_move', find_program('kubernetes_move.py'), suite: ['nightly', 'programs'], timeout: 3600, is_parallel: false,
   depends: binaries, args: meson.project_build_root(), env: downloads + no_cache + {'CONURE_BENCH': '1'})
+test('kubernetes_undo', find_program('kubernetes_undo.py'), suite: ['nightly', 'programs'], timeout: 3600, is_parallel: false,
+  depends: binaries, args: meson.project_build_root(), env: downloads + no_cache)

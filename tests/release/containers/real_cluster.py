@@ -12,7 +12,8 @@ from etcd_compat.programs import install
 from support.lib import servers
 
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
-STAGED = "deploy/helm", "deploy/docs", "tests/release/containers", "tests/support/lib", "tests/etcd_compat/programs"
+STAGED = ("deploy/helm", "deploy/docs", "tests/release/containers", "tests/support/lib", "tests/etcd_compat/programs",
+          "tests/system/docs")
 PROGRAMS = ("kubeadm kubectl kubelet kube-apiserver kube-controller-manager kube-scheduler kube-proxy "
             "containerd containerd-shim-runc-v2 ctr").split()
 PATH = "/usr/lib/cni:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -70,7 +70,8 @@ def check_links():
 
 def check_examples():
     for page in files(".md"):
-        if "```console" in read(page) and f"'{page}'" not in read("tests/system/docs/meson.build"):
+        if "```console" in read(page) and f"'{page}'" not in read("tests/system/docs/meson.build") \
+                and f'"{page}"' not in read("tests/release/containers/undo_steps.py"):
             yield f"{page}: tests/system/docs/meson.build does not run its examples"
 
 

@@ -22,6 +22,7 @@ foreach name, document : {
   'rotation': 'deploy/docs/rotation.md',
   'security': 'deploy/docs/security.md',
   'tour': 'deploy/docs/tour.md',
+  'undo': 'deploy/docs/undo.md',
   'sizing': 'deploy/docs/sizing.md',
 }
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
