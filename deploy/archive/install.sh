@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs the unpacked archive that contains this file as the Debian package would: the programs, the user conuredb,
-# /etc/conuredb and the systemd unit. It starts nothing, and keeps an existing configuration.
+# Installs the unpacked archive that contains this file as the Debian package would: the programs, their man pages,
+# the user conuredb, /etc/conuredb and the systemd unit. It starts nothing, and keeps an existing configuration.
 #
 # usage: sudo ./install.sh
 set -eu
@@ -16,6 +16,10 @@ mkdir -p $top/etc /etc/conuredb /usr/local/bin
 # The programs and the unit look for the configuration below $top.
 [ -e $top/etc/conuredb ] || ln -s /etc/conuredb $top/etc/conuredb
 ln -sf $top/bin/conure-* /usr/local/bin
+for section in man1 man5 man8; do
+    mkdir -p /usr/local/share/man/$section
+    ln -sf $top/share/man/$section/* /usr/local/share/man/$section
+done
 id conuredb > /dev/null 2>&1 || useradd --system --user-group --home-dir /var/lib/conuredb --shell /bin/false conuredb
 cp $top/lib/systemd/system/conuredb.service /etc/systemd/system/
 systemctl daemon-reload
