@@ -14,7 +14,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} knows no leader: writes fail there'
           section: Most nodes are lost
-          runbook: deploy/docs/clustering.md#quorum-loss
+          runbook: deploy/docs/quorum-loss.md
 
       - alert: ConureDiskFull
         expr: conure_store_healthy == 0
@@ -161,7 +161,7 @@ groups:
         annotations:
           summary: 'the continuous backup of {{ $labels.instance }} lacks the latest changes'
           section: Restore an earlier moment
-          runbook: deploy/docs/backup-restore.md#point-in-time-recovery
+          runbook: deploy/docs/point-in-time.md
 
       - alert: ConureCertificateExpires
         expr: conure_certificate_expires_timestamp_seconds - time() < 14 * 86400
@@ -169,7 +169,7 @@ groups:
         annotations:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
           section: Encryption
-          runbook: deploy/docs/security.md#tls
+          runbook: deploy/docs/tls.md
 
       - alert: ConureClientCertificateExpires
         expr: conure_client_certificate_expires_timestamp_seconds - time() < 14 * 86400

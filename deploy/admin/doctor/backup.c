@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SECTION "backup-restore.md#point-in-time-recovery"
+#define SECTION "point-in-time.md"
 #define UNDER_WAY "a copy of the data is not complete yet" /* archive_fill_status */
 
 /* A new node creates its folder in the directory. Returns false after a problem. */

@@ -45,7 +45,7 @@ static void report_stranger(const struct config *config, const char *id, const c
     if (readiness_lacks_data(json_get_text(ready.json, "code"),
                              json_get_text(ready.json, "detail")))
         finding_problem(
-            "clustering.md#quorum-loss",
+            "quorum-loss.md",
             "%s runs, but without its data, so it does not count towards the quorum" THEN
             "With seeds, it joins again once there is a leader: start all members that have their "
             "data." THEN "Only if those are too few: stop all nodes, run conure-launch recover on "
@@ -238,7 +238,7 @@ void check_time(struct doctor *doctor)
     moment_format(now_ms, now);
     moment_format(last.value, dated);
     if (is_known && last.value > now_ms + CLOCK_SKEW_MS_MAX)
-        finding_problem("troubleshooting.md#changes-are-dated-in-the-future",
+        finding_problem("clocks.md#changes-are-dated-in-the-future",
                         "changes are dated %s, but the clock of this machine shows %s" THEN
                         "Correct the clocks. If all of them are right: conure-repl reset-clock",
                         dated, now);

@@ -36,7 +36,7 @@ void check_directory(struct doctor *doctor)
     struct error error = {""};
     uid_t user = user_of_node();
     if (doctor->is_new && !staging_has_data() && elsewhere_check(doctor->config, &error)) {
-        finding_problem("clustering.md#how-a-cluster-is-founded", "%s", error.text);
+        finding_problem("bootstrap.md#how-a-cluster-is-founded", "%s", error.text);
         return;
     }
     if (doctor->is_new) {

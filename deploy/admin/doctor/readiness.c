@@ -14,7 +14,7 @@
 #define POLL_US 100000u
 #define NEW_NODE "troubleshooting.md#a-new-node-is-not-ready"
 #define LOG "monitoring.md#log-events"
-#define QUORUM "clustering.md#quorum-loss"
+#define QUORUM "quorum-loss.md"
 #define REPLACE "clustering.md#replace-a-node"
 #define MEMBERS_FILE "clustering.md#scale-with-a-file"
 #define LACKS_DATA .lacks_data = true
@@ -77,7 +77,7 @@ static const struct advice
     for_initial_token = {"security.md#initial-token",
         THEN "The node creates it as soon as the cluster accepts writes."},
     for_let_it_stop = {LOG, THEN "Wait until the node has stopped."},
-    for_renew = {"security.md#tls", THEN "Replace the certificate."},
+    for_renew = {"tls.md", THEN "Replace the certificate."},
     for_renew_client = {"rotation.md#client-certificates", THEN "Give that client a new certificate, and "
         "make it reconnect."},
     for_unknown = {NEW_NODE, ""};

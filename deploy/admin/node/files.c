@@ -151,7 +151,7 @@ static void check_content(const struct config *config, const char *section)
 
 void files_check_certificate(const struct config *config)
 {
-    static const char section[] = "security.md#tls";
+    static const char section[] = "tls.md";
     const struct named_file files[] = {
         {"tls_cert", config->tls_cert, section, PUBLIC},
         {"tls_key", config->tls_key, section, GROUP_SECRET},
@@ -176,7 +176,7 @@ void files_check_identity(const struct config *config)
     else if (certificate_is_valid_for(host))
         finding_ok("%s, at %s, which its certificate names", config->node_id, host);
     else
-        finding_problem("security.md#tls",
+        finding_problem("tls.md",
                         "the certificate %s does not name %s, so clients and other nodes refuse "
                         "it at that address" THEN "If it is that of another node, copy the right "
                         "one. Otherwise issue one for this address, or correct "

@@ -124,10 +124,12 @@ def scale():
     db = shared()
     for count in 5, 3, 5:
         yield f"{count} pods: {db.scale(count)}"
+        assert db.execute(0, *SHELL, "wait", str(count)) == f"healthy: {count} voters"
     db.lose_volumes(0)
     yield f"pod 0 has lost its volume: {db.check(5)}"
     yield f"3 pods: {db.scale(3)}"
     db.upgrade("members=1")
+    assert db.execute(0, *SHELL, "wait", "1", "--timeout", "10m") == "healthy: 1 voter"
     wait("one member", lambda: db.has_members(1))
     yield f"1 pod, in two steps: {db.scale(1)}"
     yield f"3 pods: {db.scale(3)}"
@@ -315,6 +317,7 @@ def lone_container():
     kubectl("--namespace=default", "run", "conuredb", "--image=localhost/conuredb:test",
             *(f"--env={each}" for each in re.findall(r" -e (\S+)", run)))
     address = wait("an address", lambda: get("--namespace=default", "pod", "conuredb")["status"]["podIP"])
+    wait("the container", lambda: get("--namespace=default", "pod", "conuredb")["status"]["phase"] == "Running")
     rest = rest.replace("podman exec conuredb", "kubectl --namespace=default exec conuredb --")
     assert call("sh", "-ec", rest.replace("127.0.0.1:8081", f"-H Host:127.0.0.1:8081 {address}:8081")) == "ready\nOK"
     assert Client(address, None).refusal(address).startswith("401")

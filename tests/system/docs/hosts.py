@@ -34,7 +34,7 @@ rm -rf /etc/conuredb
 mkdir -p /etc/systemd/system opt usr/local var/lib/nginx var/log/nginx
 ln -s /etc usr/local/etc
 for folder in opt root usr/local var; do mount --bind $folder /$folder; done
-printf 'silent\\nshow-error\\n' > /root/.curlrc
+echo no-progress-meter > /root/.curlrc
 hostname $2
 echo booted
 exec sleep infinity

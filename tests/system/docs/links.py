@@ -5,7 +5,7 @@ usage: links.py SOURCE_ROOT
        links.py --installed FOLDER   checks the pages of an installation, or of an unpacked package
 
 - Each relative link leads to a file, and its anchor to a heading.
-- So does each page of the manual that a program, an alert or a man page names.
+- So does each page of the manual that a program, an alert or a man page names, also in an earlier release.
 - deploy/OPERATING.md has a link under each heading that released programs and alerts cite.
 - The README links to each page of the manual, and a test runs its examples.
 - A search for each of TERMS finds a page to which the README links.
@@ -27,6 +27,16 @@ RELEASED_HEADINGS = (
     "If a clock is wrong", "If a daemon does not run", "If a member cannot be reached", "If a port is in use",
     "If memory runs out", "If requests fail or are slow", "If the disk is full", "Install", "Limits", "Log",
     "Most nodes are lost", "Replace a machine or a disk", "Restore an earlier moment", "Use another directory")
+# Printed by later releases. If such a section moves, its heading stays, with a link. Never remove one.
+RELEASED_ANCHORS = {
+    "backup-restore.md": ("point-in-time-recovery",),
+    "clustering.md": ("membership-with-etcdctl", "quorum-loss", "replace-a-node", "scale-with-a-file"),
+    "install.md": ("data-directory",),
+    "monitoring.md": ("log-events",),
+    "security.md": ("authentication", "initial-token", "peer-encryption", "tls"),
+    "troubleshooting.md": ("a-new-node-is-not-ready", "clock-skew", "daemon-down", "disk-full",
+                           "errors-or-high-latency", "history-dropped", "out-of-memory", "port-in-use",
+                           "unreachable-member")}
 
 
 def files(*suffixes):
@@ -82,6 +92,9 @@ def check_programs():
             yield from check_link(source, "deploy/docs", link)
         for heading in re.findall(r'finding_problem\(\s*doctor,\s*"([^".]+)"', read(source)):
             yield f"{source}: '{heading}' is not a page of deploy/docs"
+    for page, released in RELEASED_ANCHORS.items():
+        for anchor in released:
+            yield from check_link("a released program", "deploy/docs", f"{page}#{anchor}")
     for heading in RELEASED_HEADINGS:
         if not re.search(rf"^## {heading}\n+\[.*\]\(docs/", read("deploy/OPERATING.md"), re.M):
             yield f"deploy/OPERATING.md: no link under the heading '{heading}'"

@@ -6,7 +6,10 @@ foreach name, document : {
   'api_leases': 'deploy/docs/api-leases.md',
   'api_sizes': 'deploy/docs/api-sizes.md',
   'api_watches': 'deploy/docs/api-watches.md',
+  'backup_formats': 'deploy/docs/backup-formats.md',
   'backup_restore': 'deploy/docs/backup-restore.md',
+  'bootstrap': 'deploy/docs/bootstrap.md',
+  'by_hand': 'deploy/docs/by-hand.md',
   'clustering': 'deploy/docs/clustering.md',
   'concepts': 'deploy/docs/concepts.md',
   'config_files': 'deploy/docs/config-files.md',
@@ -17,16 +20,19 @@ foreach name, document : {
   'install': 'deploy/docs/install.md',
   'limits': 'deploy/docs/limits.md',
   'monitoring': 'deploy/docs/monitoring.md',
+  'point_in_time': 'deploy/docs/point-in-time.md',
   'production': 'deploy/docs/production.md',
+  'quorum_loss': 'deploy/docs/quorum-loss.md',
   'quota': 'deploy/docs/quota.md',
   'rotation': 'deploy/docs/rotation.md',
   'security': 'deploy/docs/security.md',
+  'tls': 'deploy/docs/tls.md',
   'tour': 'deploy/docs/tour.md',
   'undo': 'deploy/docs/undo.md',
   'sizing': 'deploy/docs/sizing.md',
 }
   test('docs_' + name, find_program('examples.py'), suite: ['integration'] + (name == 'readme' ? ['quick'] : []),
-    timeout: 120, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])
+    timeout: 300, depends: binaries, args: [meson.project_build_root(), meson.project_source_root() / document])
 endforeach
 incidents_args = [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/incidents.md']
 test('docs_incidents', find_program('incidents.py'), suite: 'integration', timeout: 300, depends: binaries,

@@ -17,7 +17,7 @@ from system.docs import etcd_hosts, hosts
 from support.lib.timing import PATIENCE_S, wait_for
 
 SOURCE = Path(__file__).resolve().parents[3]
-UNPACK = "tar -xzf conuredb-*.tar.gz"
+INSTALL = "tar -xzf conuredb-*.tar.gz && conuredb-*/install.sh"
 NODES = ["node1", "node2", "node3"]
 PAUSE_S = 0.2
 TIMESTAMP_S = 0.2  # twice the resolution of the times in a backup
@@ -38,6 +38,8 @@ def pack(build, folder):
     with tarfile.open(path, "w:gz", compresslevel=0, dereference=True) as archive:
         archive.add(top, top.name)
         archive.add(SOURCE / "deploy/archive/install.sh", f"{top.name}/install.sh")
+        for page in SOURCE.glob("deploy/man/*.[158]"):
+            archive.add(page, f"{top.name}/share/man/man{page.suffix[1:]}/{page.name}")
         for program in Path(build).glob("conure-*"):
             if program.is_file():
                 archive.add(program, f"{top.name}/bin/{program.name}")
@@ -183,17 +185,21 @@ class Site:
         for other in set(kept.parent.iterdir()) - {kept}:
             shutil.rmtree(other)
 
-    def start_open_cluster(self, names):
+    def install(self, names):
         self.boot()
+        for name in names:
+            self.type_on(self.hosts[name], INSTALL)
+
+    def start_open_cluster(self, names):
+        self.install([*names, "admin"])
         seeds = ", ".join(f"http://{hosts.ADDRESSES[name]}:8081" for name in names)
         for name in names:
             settings = (f"node_id: {name}\ndata_dir: /var/lib/conuredb\nraft_addr: {hosts.ADDRESSES[name]}:7001\n"
                         f"seeds: [{seeds}]\ninsecure: true")
-            self.type_on(self.hosts[name], f"{UNPACK} && conuredb-*/install.sh && "
+            self.type_on(self.hosts[name],
                          f"echo '{settings}' > /etc/conuredb/conuredb.yaml && systemctl start conuredb")
         admin, shell = self.hosts["admin"], f"conure-repl --server {seeds.replace(' ', '')} --timeout 1m"
-        self.type_on(admin, f"{UNPACK} && conuredb-*/install.sh && {shell} put greeting hello")
-        self.type_on(admin, f"test $({shell} members | grep -cE '(leader|voter) +connected') = {len(names)} # repeat")
+        self.type_on(admin, f"{shell} wait {len(names)} && {shell} put greeting hello")
 
     def delete_after(self, words):
         """Returns once the continuous backup of node1 has the delete."""
@@ -248,6 +254,7 @@ class Site:
 
 
 EVENTS = {"destroy": Site.destroy, "new machine for": Site.renew, "isolate": Site.isolate, "keep only": Site.keep_only,
+          "the archive is installed on": Site.install,
           "an open cluster runs on": Site.start_open_cluster, "delete": Site.delete_after,
           "etcd runs on": Site.start_etcd, "kill a fenced move on": Site.kill_move,
           "files of root fail the dry run on": Site.refuse_owner, "nginx runs on": Site.start_nginx,

@@ -17,8 +17,9 @@ REMEDY = re.compile(r"(^|[.,:;] +|\b(?:or|then|so) |^ +)(add|check|choose|copy|c
 SYSTEM_ERROR = re.compile(r"^(bash|sh|cat|chown|install|ls|mv|rm|runuser|scp|sed|systemctl|tar): .*", re.MULTILINE)
 MISSING = re.compile("No such file or directory|does not exist")  # after the name of a file that a command needs
 PROBLEM = re.compile(r"^\[-\].*(?:\n +.*)*|^.*never started here.*", re.MULTILINE)  # in the output of the doctor
-SERVES = re.compile("# repeat|--follow|--dry-run")  # clients write after these commands
-PATIENT = "--timeout 1m"
+SERVES = re.compile(cases.WAIT.pattern + "|# repeat|--follow|--dry-run")  # clients write after these commands
+PATIENT = re.compile(cases.WAIT.pattern + "|# repeat")
+WAIT_S = 7  # for the first attempt at a command that waits; conure-repl wait needs up to 5 s in a healthy cluster
 
 
 class Refusal(Exception):
@@ -27,6 +28,8 @@ class Refusal(Exception):
 
 def is_expected(action: Action, printed: str) -> bool:
     """The oracle's writes change the numbers of keys that a page shows between its "..."."""
+    if action.is_varying:
+        return examples.matches_varying(action.expected, printed)
     expected = re.sub(r"(?<= )\d+(?=[ ,])", "...", action.expected) if "..." in action.expected else action.expected
     return examples.matches(expected, printed)
 
@@ -50,8 +53,8 @@ class Operator:
             else:
                 self.site.cause(action.command)
 
-    def attempt(self, action: Action) -> bool:
-        command = self.site.with_real_times(action.command).replace(PATIENT, "--timeout 2s")
+    def attempt(self, action: Action, wait_s: int = WAIT_S) -> bool:
+        command = cases.WAIT.sub(rf"\g<0> --timeout {wait_s}s", self.site.with_real_times(action.command))
         host = self.site.hosts[action.host]
         code, self.printed = host.run(f"set -o pipefail; {command}" if action.is_change else command)
         if not code and cases.SHELL_SETTING.match(command):
@@ -81,10 +84,15 @@ class Operator:
         return problems
 
     def type(self, action: Action) -> None:
-        """A command that the page says to repeat fails when the nodes are quiet, and something names a remedy."""
+        """A command that waits or is repeated fails when the nodes are quiet, and something names a remedy."""
         print(f"{action.host}# {action.command}", flush=True)
-        is_patient, until = "# repeat" in action.command or PATIENT in action.command, time.monotonic() + PATIENCE_S
-        while not (self.oracle.await_quiet(lambda: self.attempt(action)) if is_patient else self.attempt(action)):
+        is_patient, until, wait_s = PATIENT.search(action.command), time.monotonic() + PATIENCE_S, WAIT_S
+
+        def succeeds() -> bool:
+            return self.attempt(action, wait_s)
+
+        while not (self.oracle.await_quiet(succeeds) if is_patient else succeeds()):
+            wait_s += WAIT_S
             self.oracle.survey()
             if (advice := self.advice(action)) and not (is_patient and self.case.name.endswith(cases.NO_MISTAKE)):
                 raise Refusal(advice)

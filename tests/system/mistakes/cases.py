@@ -10,8 +10,10 @@ from system.docs.hosts import ADDRESSES
 from system.docs.procedures import NODES, SOURCE
 
 MANUAL = SOURCE / "deploy/docs"
+WAIT = re.compile(r"conure-repl .*\bwait\b|conure-launch ready .*--wait")
 # These commands change nothing, or only check the result. The operator types them without mistakes.
-CHECK = re.compile(r"# repeat|conure-repl .*\b(get|put)\b|^etcdctl |--dry-run|^echo no \||hostname; done")
+CHECK = re.compile(WAIT.pattern +
+                   r"|# repeat|conure-repl .*\b(get|put)\b|^etcdctl |--dry-run|^echo no \||hostname; done")
 LOOP = re.compile(r"for i in ([\d ]+)(;.*)", re.DOTALL)
 DESTINATION = re.compile(r"(?<=[ @])10\.0\.0\.(\d+|\$i)(?=:(/|$))")  # of scp
 SHELL_SETTING = re.compile("(export|umask) ")
@@ -36,9 +38,9 @@ PROCEDURES = {
     "replace": Procedure("clustering.md", ("Replace a node",), members=("spare", "node2", "node3")),
     "wipe": Procedure("clustering.md", ("Replace only the data",)),
     "restore": Procedure("backup-restore.md", ("Restore",), ("Snapshot backup",), is_new=True),
-    "moment": Procedure("backup-restore.md", ("Restore the cluster to a moment",), ("Enable the continuous backup",),
+    "moment": Procedure("point-in-time.md", ("Restore the cluster to a moment",), ("Enable the continuous backup",),
                         data=(("greeting", "hello"), ("shop/price", "10")), is_new=True),
-    "recover": Procedure("clustering.md", ("Quorum loss",), is_new=True),
+    "recover": Procedure("quorum-loss.md", ("Recover from one node",), is_new=True),
     "move": Procedure("move.md", ("Prepare", "Move while etcd runs"), ("The example cluster",), is_set_up=False),
 }
 
@@ -51,6 +53,7 @@ class Action:
     expected: str = ""
     line: str = dataclasses.field(default="", compare=False)  # the command with its prompt, as the page has it
     step: str = dataclasses.field(default="", compare=False)  # the bold title of its numbered step
+    is_varying: bool = dataclasses.field(default=False, compare=False)  # its figures may differ from `expected`
 
     @property
     def is_change(self) -> bool:
@@ -81,9 +84,10 @@ class Case:
 
 def read(page: str, sections: tuple[str, ...]) -> list[Action]:
     """A command for several nodes becomes an action for each."""
-    actions, seen, section, step = [], set(), "", ""
+    actions, seen, section, step, is_varying = [], set(), "", "", False
     for prompt, command, lines in examples.split(MANUAL / page):
         if not command:
+            is_varying = lines[:1] == ["```console varying\n"]
             for line in lines:
                 if heading := re.match(r"#+ (.*)", line):
                     section, step = heading[1], ""
@@ -94,7 +98,7 @@ def read(page: str, sections: tuple[str, ...]) -> list[Action]:
             host, text = (prompt or "")[:-1], re.sub(r"\s*\\\n\s*", " ", command)
             loop = not CHECK.search(text) and LOOP.match(text)
             texts = [f"for i in {number}{loop[2]}" for number in loop[1].split()] if loop else [text]
-            actions += [Action(each, typed, "".join(lines), f"{prompt} {text}", step)
+            actions += [Action(each, typed, "".join(lines), f"{prompt} {text}", step, is_varying)
                         for each in (NODES if host == "nodes" else [host]) for typed in texts]
     assert seen == set(sections), f"{page} has no commands in {set(sections) - seen}"
     return actions
