@@ -13,7 +13,7 @@
 #define START_MS 1500u
 #define POLL_US 100000u
 #define NEW_NODE "troubleshooting.md#a-new-node-is-not-ready"
-#define LOG "monitoring.md#log-events"
+#define LOG "log-events.md#log-events"
 #define QUORUM "quorum-loss.md"
 #define REPLACE "clustering.md#replace-a-node"
 #define MEMBERS_FILE "clustering.md#scale-with-a-file"

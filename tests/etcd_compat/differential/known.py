@@ -1,4 +1,5 @@
-"""The cases in which etcd contradicts its documentation, or two errors apply. deploy/docs/etcd.md lists them.
+"""The cases in which etcd contradicts its documentation, or two errors apply.
+deploy/docs/etcd-differences.md lists them.
 
 ConureDB always gets the original request. Where possible, etcd gets one that is equivalent by its documentation and
 avoids the bug, so the responses must still be equal.

@@ -135,6 +135,9 @@ def check(build, document, rewrite, folder, site=None):
             if command == "set up":
                 site.reset()
                 failed += check(build, os.path.join(os.path.dirname(document), "production.md"), False, folder, site)
+            elif command and command.startswith("follow "):
+                page = os.path.join(os.path.dirname(document), command.split()[1])
+                failed += check(build, page, rewrite, folder, site)
             elif command:
                 site.cause(command)
             continue

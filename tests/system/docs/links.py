@@ -79,9 +79,11 @@ def check_links():
 
 
 def check_examples():
+    run = [page for page in files(".md") if f"'{page}'" in read("tests/system/docs/meson.build")
+           or f'"{page}"' in read("tests/release/containers/undo_steps.py")]
+    run += [page.with_name(name) for page in run for name in re.findall(r"<!-- test: follow (\S+) -->", read(page))]
     for page in files(".md"):
-        if "```console" in read(page) and f"'{page}'" not in read("tests/system/docs/meson.build") \
-                and f'"{page}"' not in read("tests/release/containers/undo_steps.py"):
+        if "```console" in read(page) and page not in run:
             yield f"{page}: tests/system/docs/meson.build does not run its examples"
 
 
