@@ -20,13 +20,21 @@ RARE = [
     ("Watch", {"key": b"b", "start_revision": -1}),
     ("Watch", {"key": b"b", "range_end": b"b"}),
 ]
+# A large result of each method. They begin the sequence after that one.
+LARGE = [
+    ("Watch", {"key": b"b"}),
+    *[("Put", {"key": b"b", "value": LARGE_VALUES[-1], "prev_kv": True})] * 2,
+    ("Range", {"key": b"b"}),
+    ("Txn", {"success": [{"request_range": {"key": b"b"}}]}),
+    ("DeleteRange", {"key": b"b", "prev_kv": True}),
+]
 
 
 class Generator:
     def __init__(self, seed):
         self.random = random.Random(seed)
         self.pick = self.random.choice
-        self.opening = RARE if seed % 25 == 0 else []
+        self.opening = {0: RARE, 1: LARGE}.get(seed % 25, [])
         self.large_share = self.pick([0, 0, 0.02, 0.4])
 
     def chance(self, probability):
