@@ -113,7 +113,7 @@ static void on_hard_state(void *context, int code)
         logger_error("hard_state_damaged", "reason=%s",
                      logger_quoted(reason, sizeof(reason), scrub->error.text));
         repair_record(scrub->error.text);
-        code = hard_state_save(consensus_hard_state(scrub->consensus));
+        code = consensus_save(scrub->consensus, consensus_hard_state(scrub->consensus));
         if (code)
             consensus_fail(code, "hard state");
     }

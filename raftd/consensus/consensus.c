@@ -74,7 +74,7 @@ static void consensus_refresh_membership(struct consensus *consensus)
 static void consensus_save_hard_state(struct consensus *consensus)
 {
     consensus->hard_state.raft = consensus->raft.hard_state;
-    int code = hard_state_save(&consensus->hard_state);
+    int code = consensus_save(consensus, &consensus->hard_state);
     if (code)
         consensus_fail(code, "hard state");
 }
@@ -516,7 +516,7 @@ int consensus_install_begin(struct consensus *consensus, uint64_t index, uint64_
     memcpy(install.cluster_id, consensus->hard_state.identity.cluster_id,
            sizeof(install.cluster_id));
     consensus->hard_state.install = install;
-    int code = hard_state_save(&consensus->hard_state);
+    int code = consensus_save(consensus, &consensus->hard_state);
     if (code)
         consensus_fail(code, "hard state");
     consensus->phase = PHASE_INSTALLING;
@@ -547,6 +547,9 @@ void consensus_flush(struct consensus *consensus)
         consensus->persisted_index = 0;
         consensus_step(consensus, event);
     }
+    if (consensus->log && consensus->compaction.is_due)
+        consensus_compact(consensus);
+    consensus->compaction.is_due = false;
     if (consensus->log)
         log_flush(consensus->log);
     if (!consensus->members_changed)

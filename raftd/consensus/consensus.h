@@ -131,6 +131,8 @@ const struct membership *consensus_membership(const struct consensus *consensus)
 /* Empty if there is no leader, or it is not a member. */
 void consensus_fill_hint(const struct consensus *consensus, struct leader_hint *ret_hint);
 const struct hard_state *consensus_hard_state(const struct consensus *consensus);
+/* Use this instead of hard_state_save: a compaction may be saving an older state. */
+int consensus_save(struct consensus *consensus, const struct hard_state *state);
 /* NULL in NO_CLUSTER and WITHOUT_LOG, and for a short time in INSTALLING. */
 struct log *consensus_log(const struct consensus *consensus);
 /* What is wrong with the log, whether it is open or not; NULL: nothing. */
@@ -213,7 +215,8 @@ int consensus_install_store(struct consensus *consensus, uint64_t index, uint64_
 
 /* ---- compacting the log ---- */
 
-/* Removes what storaged has stored, if no follower needs it or if it is damaged. */
+/* Removes what storaged has stored, if no follower needs it or if it is damaged. That takes
+ * until a later consensus_flush. */
 void consensus_compact(struct consensus *consensus);
 /* storaged has stored the entries up to `durable_index` durably. Compacts the log, but keeps some
  * entries for followers that are behind. */

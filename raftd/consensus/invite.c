@@ -89,7 +89,7 @@ static int change_cluster(struct consensus *consensus, const uint8_t cluster_id[
     int code = identity_create(&renewed, consensus->options.config->node_id);
     consensus->hard_state.identity.number = renewed.number;
     if (!code)
-        code = hard_state_save(&consensus->hard_state);
+        code = consensus_save(consensus, &consensus->hard_state);
     if (code)
         return code;
     stop_running(consensus);
@@ -126,7 +126,7 @@ static int enter_cluster(struct consensus *consensus, const uint8_t cluster_id[1
     if (!code)
         code = file_sync_directory("raft.create", ".");
     if (!code)
-        code = hard_state_save(state);
+        code = consensus_save(consensus, state);
     if (!code)
         code = consensus_open_log(consensus, &error);
     if (!code)
@@ -146,7 +146,7 @@ static int renew_identity(struct consensus *consensus)
     consensus->hard_state.raft.vote = 0;
     consensus->removed_index = 0;
     if (!code)
-        code = hard_state_save(&consensus->hard_state);
+        code = consensus_save(consensus, &consensus->hard_state);
     if (code)
         return code;
     log_close(consensus->log); /* the core starts again with the durable entries */

@@ -15,6 +15,7 @@
 /* With less free space, no entries are kept for absent members. Otherwise they could take the space
  * of the history (LIMIT_DISK_HISTORY_BYTES) before the next checkpoint. */
 #define ABSENT_FREE_BYTES_MIN (512u << 20)
+#define SAVE_RETRY_MS 100u
 
 /* ---- opening, and what the log reports ---- */
 
@@ -144,6 +145,59 @@ static uint64_t index_to_compact(const struct consensus *consensus, uint64_t dur
     return MIN(index, durable_index);
 }
 
+int consensus_save(struct consensus *consensus, const struct hard_state *state)
+{
+    worker_drain(consensus->compaction.worker);
+    return hard_state_save(state);
+}
+
+static int save_copy(void *context)
+{
+    const struct consensus *consensus = context;
+    return hard_state_save(&consensus->compaction.state);
+}
+
+/* consensus_save may call this during a step of the core, so the log does not change here. */
+static void on_saved(void *context, int code)
+{
+    struct consensus *consensus = context;
+    struct compaction *compaction = &consensus->compaction;
+    if (code == -ENOSPC) {
+        compaction->retry_ms = loop_now_ms(consensus->options.loop) + SAVE_RETRY_MS;
+    } else if (code) {
+        consensus_fail(code, "log compaction");
+    } else {
+        compaction->saved_index = compaction->state.compacted_index;
+        compaction->is_due = true;
+    }
+}
+
+static void begin_save(struct consensus *consensus, uint64_t index, uint64_t term)
+{
+    struct compaction *compaction = &consensus->compaction;
+    if (compaction->job.is_submitted || loop_now_ms(consensus->options.loop) < compaction->retry_ms)
+        return;
+    consensus->hard_state.compacted_index = index;
+    consensus->hard_state.compacted_term = term;
+    consensus->hard_state.membership = consensus->membership;
+    compaction->state = consensus->hard_state;
+    compaction->job = (struct worker_job){.run = save_copy, .done = on_saved, .context = consensus};
+    worker_submit(compaction->worker, &compaction->job);
+}
+
+static void remove_segments(struct consensus *consensus, uint64_t index)
+{
+    uint64_t term;
+    index = log_compactable_index(consensus->log, index, &term);
+    if (index == 0)
+        return;
+    int code = log_compact(consensus->log, index);
+    if (code)
+        consensus_fail(code, "log compaction");
+    else
+        consensus_step(consensus, (struct raft_event){.type = RAFT_ON_COMPACTED, .index = index});
+}
+
 void consensus_compact(struct consensus *consensus)
 {
     uint64_t term = 0, durable_index = consensus->store_durable_index;
@@ -162,18 +216,9 @@ void consensus_compact(struct consensus *consensus)
      * `index`, and only the log contains it. */
     if (index == 0 || consensus->membership.index > index || consensus->phase != PHASE_RUNNING)
         return;
-    consensus->hard_state.compacted_index = index;
-    consensus->hard_state.compacted_term = term;
-    consensus->hard_state.membership = consensus->membership;
-    int code = hard_state_save(&consensus->hard_state);
-    if (code == -ENOSPC)
-        return; /* the next call tries again */
-    if (!code)
-        code = log_compact(consensus->log, index);
-    if (code)
-        consensus_fail(code, "log compaction");
-    else
-        consensus_step(consensus, (struct raft_event){.type = RAFT_ON_COMPACTED, .index = index});
+    if (index > consensus->compaction.saved_index)
+        begin_save(consensus, index, term);
+    remove_segments(consensus, MIN(index, consensus->compaction.saved_index));
 }
 
 void consensus_on_store_durable(struct consensus *consensus, uint64_t durable_index)

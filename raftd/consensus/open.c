@@ -93,7 +93,7 @@ int consensus_create_cluster(struct consensus *consensus, struct error *error)
     state.membership.numbers[0] = state.identity.number;
     consensus_own_server(consensus->options.config, &state.membership.servers[0]);
     if (!code)
-        code = hard_state_save(&state);
+        code = consensus_save(consensus, &state);
     if (code)
         return error_set_errno(error, code, "cannot write raft/");
     consensus->hard_state = state;
@@ -132,7 +132,7 @@ static int finish_install(struct consensus *consensus, struct error *error)
                 (unsigned long long)install->index, (unsigned long long)install->term);
     state.install.is_pending = false;
     if (!code)
-        code = hard_state_save(&state);
+        code = consensus_save(consensus, &state);
     if (code)
         return error_set_errno(error, code, "cannot write raft/");
     consensus->hard_state = state;
@@ -157,7 +157,7 @@ static int cancel_install(struct consensus *consensus, struct error *error)
     logger_warning("snapshot_not_installed", "index=%llu",
                    (unsigned long long)consensus->hard_state.install.index);
     consensus->hard_state.install.is_pending = false;
-    int code = hard_state_save(&consensus->hard_state);
+    int code = consensus_save(consensus, &consensus->hard_state);
     if (code)
         return error_set_errno(error, code, "cannot write raft/");
     return consensus->log ? 0 : consensus_open_log(consensus, error);
@@ -361,6 +361,8 @@ int consensus_open(struct consensus **ret_consensus, const struct consensus_opti
     if (!code)
         code = datadir_lock_directory(DATADIR_RAFT_PATH, "raftd", LIMIT_LOCK_WAIT_MS, &guard_fd,
                                       error);
+    if (!code && (code = worker_new(&consensus->compaction.worker, options->loop)))
+        (void)error_set_errno(error, code, "cannot start a thread");
     if (!code)
         code = open_state(consensus, error);
     if (code == -EBADMSG) {
@@ -380,6 +382,7 @@ void consensus_close(struct consensus *consensus)
     if (!consensus)
         return;
     loop_timer_cancel(consensus->options.loop, &consensus->tick_timer);
+    worker_free(consensus->compaction.worker);
     log_close(consensus->log);
     free(consensus);
 }

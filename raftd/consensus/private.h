@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/timeouts.h"
+#include "common/worker.h"
 #include "raftd/consensus/consensus.h"
 
 /* An invitation expires if the leader is silent for so long. */
@@ -21,6 +22,17 @@ struct member_clock {
     uint64_t ahead_us; /* of CLOCK_MONOTONIC on this node; may be "negative" */
 };
 
+/* Before segments are removed, a thread saves the new beginning of the log. In the event loop, the
+ * syncs would delay heartbeats, and a leader with a slow disk would seem dead. */
+struct compaction {
+    struct worker *worker;
+    struct worker_job job;
+    struct hard_state state; /* the job's copy */
+    uint64_t saved_index;    /* entries up to this one may be removed */
+    uint64_t retry_ms;       /* after the disk had no space for the hard state */
+    bool is_due;             /* the job has succeeded in this turn */
+};
+
 struct consensus {
     struct consensus_options options;
     enum consensus_phase phase;
@@ -33,6 +45,7 @@ struct consensus {
     struct error damage;                   /* what is wrong with it */
     uint64_t random_state;                 /* of consensus_random */
     uint64_t store_durable_index, keep_after_index, keep_bytes;
+    struct compaction compaction;
     uint64_t store_reports;
     struct loop_timer tick_timer;
     uint64_t tick_ms;          /* when the core last received RAFT_ON_TICK */

@@ -170,7 +170,8 @@ int log_compact(struct log *log, uint64_t index)
     }
     loop_timer_set(log->options.loop, &log->quiet_timer, loop_now_ms(log->options.loop) + QUIET_MS,
                    on_quiet, log);
-    if (!code)
+    /* A start removes segments that reappear. But their space may be free only after a sync. */
+    if (!code && log_is_disk_full(log))
         code = file_sync_directory("log.compact", "raft");
     if (log_needs_spare(log))
         writer_prepare_spare(log->writer);

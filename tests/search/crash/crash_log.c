@@ -286,7 +286,9 @@ static bool run_cut(struct round *round, struct log *log, struct disk *disk, uin
     log_release(log, round->durable);
     if (!place || place <= round->hards[round->now.hard_most].compacted_index)
         return true;
-    return run_save(round, disk, (struct hard){place, term}) && !log_compact(log, place);
+    bool is_delayed = !random_below(round->random, 4); /* the log can change during the save */
+    return run_save(round, disk, (struct hard){place, term}) &&
+           (is_delayed || !log_compact(log, place));
 }
 
 static bool run_truncate(struct round *round, struct log *log, struct disk *disk)

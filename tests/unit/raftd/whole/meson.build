@@ -11,7 +11,8 @@ whole_world = static_library('raftd_world', 'members.c', 'storaged.c', 'world.c'
   dependencies: [raftd_dep, check], implicit_include_directories: false)
 foreach name : ['test_backlog', 'test_backup_times', 'test_fitness', 'test_forwarding', 'test_lease_races', 'test_log_limits',
   'test_member_edits', 'test_member_limits', 'test_quota_checks', 'test_request_limits']
-  whole_test = executable('raftd_' + name, name + '.c', link_whole: whole_world, link_args: whole_wraps,
+  whole_test = executable('raftd_' + name, name + '.c', link_whole: whole_world,
+    link_args: whole_wraps + (name == 'test_log_limits' ? ['-Wl,--wrap=worker_drain'] : []),
     dependencies: [raftd_dep, check], implicit_include_directories: false)
   test(name, whole_test, suite: ['unit', 'raftd'], timeout: 300)
   if name == 'test_log_limits'

@@ -1,12 +1,16 @@
 /* How much of the log stays in memory and on the disk. */
 #include "tests/unit/raftd/whole/world.h"
 
+#include "common/file.h"
+#include "raftd/consensus/private.h"
 #include "raftd/disk/log_private.h"
 #include "raftd/disk/state_file.h"
 
 #include <errno.h>
 #include <glob.h>
+#include <semaphore.h>
 #include <string.h>
+#include <unistd.h>
 
 #define ENTRY_BYTES (SEGMENT_BYTES / 4 - 4096)
 
@@ -21,11 +25,19 @@ static void grow_beyond(uint64_t bytes)
         ck_assert_uint_eq(status_of(call_propose(1, ENTRY_BYTES)), PROTO_STATUS_OK);
 }
 
+/* Without a turn of the loop, which would undo consensus_keep_after. */
+static void checkpoint(void)
+{
+    consensus_on_store_durable(raftd.consensus, storaged.applied_index);
+    worker_drain(raftd.consensus->compaction.worker);
+    consensus_flush(raftd.consensus);
+}
+
 /* As after a checkpoint of storaged, while a snapshot at this index is being sent. */
 static void compact(uint64_t snapshot_index)
 {
     consensus_keep_after(raftd.consensus, snapshot_index, LIMIT_LOG_HELD_BYTES);
-    consensus_on_store_durable(raftd.consensus, storaged.applied_index);
+    checkpoint();
 }
 
 static void expect_bytes(uint64_t limit)
@@ -71,7 +83,7 @@ START_TEST(test_kept_bytes_and_recycled_segments)
     compact(1);
     ck_assert_uint_eq(log_first_index(own_log()), 1);
     consensus_keep_after(raftd.consensus, 1, log_bytes(own_log()) - 1);
-    consensus_on_store_durable(raftd.consensus, storaged.applied_index);
+    checkpoint();
     expect_bytes(LIMIT_LOG_KEPT_BYTES + SEGMENT_BYTES);
     if (getenv("CONURE_NIGHTLY")) {
         grow_beyond(LIMIT_LOG_HELD_BYTES);
@@ -162,6 +174,90 @@ START_TEST(test_full_disk_removes_entries_without_a_checkpoint)
 }
 END_TEST
 
+static unsigned loop_syncs;
+static bool is_held;
+static sem_t has_arrived, may_rename;
+
+static bool is_in_loop(void)
+{
+    return gettid() == getpid();
+}
+
+static int count_sync(int fd)
+{
+    if (is_in_loop())
+        loop_syncs++;
+    return file_layer_system.sync(fd);
+}
+
+static int hold_rename(const char *from, const char *to)
+{
+    if (!is_in_loop() && !strcmp(to, "raft/hard_state"))
+        ck_assert(!sem_post(&has_arrived) && !sem_wait(&may_rename));
+    return file_layer_system.rename(from, to);
+}
+
+static void begin_slow_compaction(void)
+{
+    static struct file_layer layer;
+    layer = file_layer_system;
+    layer.sync = layer.sync_full = count_sync;
+    layer.rename = hold_rename;
+    file_layer = &layer;
+    ck_assert(!sem_init(&has_arrived, 0, 0) && !sem_init(&may_rename, 0, 0));
+    write_without_a_member();
+    disk_free_bytes = LIMIT_DISK_HISTORY_BYTES;
+    loop_syncs = 0;
+    consensus_compact(raftd.consensus);
+    ck_assert_uint_eq(loop_syncs, 0);
+    ck_assert(!sem_wait(&has_arrived));
+    is_held = true;
+}
+
+START_TEST(test_writes_continue_while_a_compaction_waits_for_the_disk)
+{
+    begin_slow_compaction();
+    const struct call *call = call_propose(1, 1);
+    while (call->status == PENDING) {
+        loop_turn(raftd.loop, 1);
+        (void)members_reply();
+    }
+    ck_assert_uint_eq(call->status, PROTO_STATUS_OK);
+    ck_assert_uint_eq(log_first_index(own_log()), 1);
+    ck_assert(!sem_post(&may_rename));
+    world_settle();
+    expect_bytes(SEGMENT_BYTES);
+    ck_assert_uint_eq(loop_syncs, 0);
+    world_stop();
+}
+END_TEST
+
+/* The disk continues only when raftd waits for it. */
+__typeof__(worker_drain) __real_worker_drain;
+REPLACE(void, worker_drain, struct worker *worker)
+{
+    if (is_held)
+        ck_assert(!sem_post(&may_rename));
+    __real_worker_drain(worker);
+}
+
+START_TEST(test_new_term_is_saved_after_the_compaction_before_it)
+{
+    static struct hard_state saved;
+    struct error error;
+    begin_slow_compaction();
+    uint64_t term = core()->hard_state.term + 1;
+    members_lead(term);
+    ck_assert(!raftd.consensus->compaction.job.is_submitted);
+    world_settle();
+    expect_bytes(SEGMENT_BYTES);
+    ck_assert(!hard_state_load(&saved, NULL, &error));
+    ck_assert_uint_eq(saved.raft.term, term);
+    ck_assert_uint_eq(saved.compacted_index + 1, log_first_index(own_log()));
+    world_stop();
+}
+END_TEST
+
 /* As on a follower, LIMIT_UNCOMMITTED_BYTES_MAX does not apply to these entries. */
 START_TEST(test_entries_in_memory)
 {
@@ -206,4 +302,6 @@ UNIT_MAIN("log_limits", test_kept_entries, test_kept_bytes_and_recycled_segments
           test_tight_disk_keeps_no_entries_for_followers, test_entries_in_memory,
           test_entries_stay_until_an_absent_member_has_them,
           test_entries_for_an_absent_member_are_limited_and_leave_space_for_the_history,
-          test_full_disk_removes_entries_without_a_checkpoint, test_size_of_a_state_file)
+          test_full_disk_removes_entries_without_a_checkpoint, test_size_of_a_state_file,
+          test_writes_continue_while_a_compaction_waits_for_the_disk,
+          test_new_term_is_saved_after_the_compaction_before_it)

@@ -6,6 +6,7 @@
 #include "proto/commands/envelope.h"
 #include "proto/commands/lease.h"
 #include "proto/commands/work.h"
+#include "raftd/consensus/private.h"
 #include "tests/unit/raftd/proxy.h"
 
 #include <stdatomic.h>
@@ -116,7 +117,8 @@ void world_settle(void)
         for (unsigned i = 0; i < FRONTS_MAX; i++)
             if (fronts[i].in_flight)
                 round_trip(fronts[i].client);
-        while (core()->persisted_index < core()->terms.last_index)
+        while (core()->persisted_index < core()->terms.last_index ||
+               raftd.consensus->compaction.job.is_submitted)
             loop_turn(raftd.loop, 1);
         round_trip(feed_storaged(raftd.feed));
         quiet = members_reply() || work_done() != before ? 0 : quiet + 1;
