@@ -247,6 +247,13 @@ static struct node_state node_state_of(const struct raftd *raftd)
                                .is_full = feed_health(raftd->feed) == PROTO_STATUS_NO_SPACE};
 }
 
+/* Until the successor leads, forwarded writes can still arrive. They need a refusal to be retried. */
+static bool is_handing_over(const struct raftd *raftd)
+{
+    const struct raft *raft = consensus_raft(raftd->consensus);
+    return raft->transfer_to || (raftd->drains_as_leader && !raft->leader);
+}
+
 static void raftd_at_turn_end(void *context)
 {
     struct raftd *raftd = context;
@@ -254,7 +261,7 @@ static void raftd_at_turn_end(void *context)
     node_state_flush(&raftd->node_state, raftd->server, node_state_of(raftd));
     if (raftd->writes.is_draining && proposals_is_empty(raftd->proposals) &&
         router_is_idle(raftd->router) && quota_checks_are_idle(raftd->quota_checks) &&
-        !consensus_raft(raftd->consensus)->transfer_to)
+        !is_handing_over(raftd))
         loop_stop(raftd->loop, EXIT_CODE_OK);
 }
 

@@ -323,8 +323,10 @@ void raftd_begin_drain(struct raftd *raftd)
 {
     uint64_t successor = changes_successor(raftd->changes);
     raftd->writes.is_draining = true;
-    if (consensus_is_leader(raftd->consensus) && successor)
+    if (consensus_is_leader(raftd->consensus) && successor) {
+        raftd->drains_as_leader = true;
         (void)consensus_transfer(raftd->consensus, successor);
+    }
     loop_timer_set(raftd->loop, &raftd->drain_timer, loop_now_ms(raftd->loop) + RAFTD_DRAIN_MS_MAX,
                    on_drain_end, raftd);
 }

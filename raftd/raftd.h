@@ -107,6 +107,7 @@ struct raftd {
     struct bus_server *server;
     struct buffer reply;
     struct loop_timer drain_timer;
+    bool drains_as_leader;
     struct loop_timer files_timer;
     const char *hidden_file;
     uint64_t instance;   /* random; distinguishes processes with the same node_id */

@@ -190,6 +190,24 @@ START_TEST(test_time_of_a_drain)
 }
 END_TEST
 
+START_TEST(test_leader_stops_when_its_successor_leads)
+{
+    world_start(3);
+    uint64_t term = core()->hard_state.term + 1;
+    raftd_begin_drain(&raftd);
+    struct raft_message vote = {
+        .type = RAFT_VOTE, .from = OTHER, .to = core()->self, .term = term, .transfer = true};
+    events_on_message(&raftd, &vote);
+    world_settle();
+    ck_assert_uint_eq(core()->role, RAFT_FOLLOWER);
+    ck_assert(!has_stopped);
+    members_lead(term);
+    world_settle();
+    ck_assert(has_stopped);
+    world_stop();
+}
+END_TEST
+
 /* Heartbeats can only be sent between two turns. */
 START_TEST(test_large_entry_is_copied_once_in_a_turn)
 {
@@ -226,7 +244,8 @@ END_TEST
 
 UNIT_MAIN("request_limits", test_large_entry_is_copied_once_in_a_turn,
           test_storaged_has_more_time_for_a_large_entry, test_time_of_a_drain,
-          test_uncommitted_bytes, test_uncommitted_bytes_on_a_tight_disk,
-          test_results_that_exceed_a_frame_are_unknown, test_window_and_batches_of_entries,
-          test_waiting_reads, test_waiting_leases, test_calls_to_a_hung_storaged,
-          test_silence_of_storaged, test_absence_of_storaged, test_calls_for_expired_leases)
+          test_leader_stops_when_its_successor_leads, test_uncommitted_bytes,
+          test_uncommitted_bytes_on_a_tight_disk, test_results_that_exceed_a_frame_are_unknown,
+          test_window_and_batches_of_entries, test_waiting_reads, test_waiting_leases,
+          test_calls_to_a_hung_storaged, test_silence_of_storaged, test_absence_of_storaged,
+          test_calls_for_expired_leases)
