@@ -23,16 +23,6 @@ def changed(config: Config, changes: list[dict[str, Any]]) -> Config:
     return {key: value for key, value in merged.items() if value is not None}
 
 
-def load(prefix: str) -> tuple[Config, str]:
-    """Returns the keys and their revision."""
-    response = call("GET", "/kv", params={"prefix": prefix})
-    response.raise_for_status()
-    lines = [json.loads(line) for line in response.content.split(b"\n")[:-1]]
-    if not lines or "count" not in lines[-1]:
-        raise Unavailable("the list is truncated")
-    return changed({}, lines), str(lines[-1]["revision"])
-
-
 def events(response: requests.Response) -> Iterator[dict[str, str]]:
     """Parses server-sent events. The lines are split as bytes, because text would also be split at U+2028."""
     event: dict[str, str] = {}
@@ -47,25 +37,23 @@ def events(response: requests.Response) -> Iterator[dict[str, str]]:
 
 def follow(prefix: str) -> Iterator[Config]:
     """Yields the current state, and then that of each later revision. An outage only delays the next one."""
-    revision = None
+    config: Config = {}
+    last_id, query = "0", {"prefix": prefix, "initial": True}
     while True:
         try:
-            if revision is None:
-                config, revision = load(prefix)
-                yield config
-            headers = {"Last-Event-ID": revision, "X-Conure-Heartbeat": str(HEARTBEAT_S)}
-            with call("GET", "/watch", headers, SILENCE_S, params={"prefix": prefix}, stream=True) as response:
-                if response.status_code == 410:  # the history no longer has the revision
-                    revision = None
-                    continue
+            headers = {"Last-Event-ID": last_id, "X-Conure-Heartbeat": str(HEARTBEAT_S)}
+            with call("GET", "/watch", headers, SILENCE_S, params=query, stream=True) as response:
                 response.raise_for_status()
                 changes = []
-                for event in events(response):  # after the event "gone", the next request gets 410
-                    if event.get("event") in ("put", "delete"):
+                for event in events(response):
+                    kind = event.get("event")
+                    if kind == "reset":
+                        config = {}
+                    elif kind in ("put", "delete"):
                         changes.append(json.loads(event["data"]))
                     if event.get("id", "").isdigit():  # an id such as 12.3 is inside a transaction
-                        revision = event["id"]
-                        if changes:
+                        last_id = event["id"]
+                        if changes or kind == "synced":
                             config, changes = changed(config, changes), []
                             yield config
         except (Unavailable, requests.ConnectionError, requests.exceptions.ChunkedEncodingError) as error:

@@ -1,15 +1,15 @@
 // Keeps a copy of the keys under a prefix, and prints it after each change.
-// usage: node cached_config.js PREFIX
+// usage: node cached_config.ts PREFIX
 import {setTimeout as sleep} from 'node:timers/promises';
 import {fileURLToPath} from 'node:url';
-import {call, failure, ignoreUnavailable, type Schemas, Unavailable, useNextServer} from './cluster.js';
+import {call, failure, ignoreUnavailable, useNextServer} from './cluster.ts';
 
 export type Config = ReadonlyMap<string, string>;
-type Line = Schemas['ScanLine'];
+type Change = {key?: string; value?: string};
 const HEARTBEAT_S = 2, SILENCE_S = 4; // an idle watch gets heartbeats, so a longer silence means that the node has failed
 
 /** Returns a copy, so readers can keep the old one. Keys and values that are not UTF-8 are omitted. */
-function changed(config: Config, changes: Line[]): Config {
+function changed(config: Config, changes: Change[]): Config {
   const copy = new Map(config);
   for (const {key, value} of changes) {
     if (key === undefined) continue;
@@ -17,16 +17,6 @@ function changed(config: Config, changes: Line[]): Config {
     else copy.set(key, value);
   }
   return copy;
-}
-
-/** Returns the keys and their revision. */
-async function load(prefix: string): Promise<[Config, string]> {
-  const list = await call((api) => api.GET('/kv', {params: {query: {prefix}}, parseAs: 'text'}));
-  if (!list.response.ok) throw failure(list);
-  const lines = (list.data ?? '').split('\n').slice(0, -1).map((line): Line => JSON.parse(line));
-  const summary = lines.at(-1);
-  if (summary?.count === undefined) throw new Unavailable('the list is truncated');
-  return [changed(new Map(), lines), String(summary.revision)];
 }
 
 /** Yields the bytes of a stream, until it ends or is silent. */
@@ -63,26 +53,19 @@ async function* events(body: ReadableStream<Uint8Array>): AsyncGenerator<Partial
 /** Yields the current state, and then that of each later revision. An outage only delays the next one. */
 export async function* follow(prefix: string): AsyncGenerator<Config> {
   let config: Config = new Map();
-  let revision: string | undefined;
+  let lastId = '0';
   for (; ; await sleep(200)) {
     try {
-      if (revision === undefined) {
-        [config, revision] = await load(prefix);
-        yield config;
-      }
-      const params = {query: {prefix}, header: {'Last-Event-ID': revision, 'X-Conure-Heartbeat': HEARTBEAT_S}};
-      const watch = await call((api) => api.GET('/watch', {params, parseAs: 'stream'}));
-      if (watch.response.status === 410) { // the history no longer has the revision
-        revision = undefined;
-        continue;
-      }
-      if (!watch.data) throw failure(watch);
-      const changes: Line[] = [];
-      for await (const {data, id} of events(watch.data)) { // after the event "gone", the next request gets 410
-        if (data) changes.push(JSON.parse(data));
+      const headers = {'Last-Event-ID': lastId, 'X-Conure-Heartbeat': String(HEARTBEAT_S)};
+      const watch = await call('GET', '/watch', {query: {prefix, initial: 'true'}, headers, stream: true});
+      if (!watch.response.ok || !watch.response.body) throw failure(watch);
+      const changes: Change[] = [];
+      for await (const {event, data = '', id} of events(watch.response.body)) {
+        if (event === 'reset') config = new Map();
+        if (event === 'put' || event === 'delete') changes.push(JSON.parse(data));
         if (!id || id.includes('.')) continue; // an id such as 12.3 is inside a transaction
-        revision = id;
-        if (changes.length) yield (config = changed(config, changes.splice(0)));
+        lastId = id;
+        if (changes.length || event === 'synced') yield (config = changed(config, changes.splice(0)));
       }
       useNextServer();
     } catch (error) {

@@ -22,9 +22,11 @@ class Unavailable(Exception):
     """No node has answered in time. A write may or may not have been applied."""
 
 
-def use_next_server() -> None:
+def use_next_server(failed: str | None = None) -> None:
+    """If several threads name the same failed server, they skip only that one."""
     global current
-    current = (current + 1) % len(SERVERS)
+    if failed in (None, SERVERS[current]):
+        current = (current + 1) % len(SERVERS)
 
 
 def should_retry(response: requests.Response) -> bool:
@@ -38,17 +40,22 @@ def call(method: str, path: str, headers: dict[str, str] | None = None, timeout:
     headers = {"Idempotency-Key": str(uuid.uuid4()), **(headers or {})}
     if TOKEN:
         headers["Authorization"] = f"Bearer {TOKEN}"
-    deadline = time.monotonic() + RETRY_S
+    deadline, untrusted = time.monotonic() + RETRY_S, set()
     while True:
+        server = SERVERS[current]
         try:
-            response = requests.request(method, SERVERS[current] + path, headers=headers,
+            response = requests.request(method, server + path, headers=headers,
                                         timeout=(min(timeout, CONNECT_S), timeout), **options)
             if not should_retry(response):
                 return response
             reason = response.text
         except requests.RequestException as error:
             reason = str(error)
+            if "CERTIFICATE_VERIFY_FAILED" in reason:
+                untrusted.add(server)
+        if len(untrusted) > len(SERVERS) / 2:  # a single bad certificate is only a failed node
+            raise RuntimeError(f"cannot verify the nodes; does REQUESTS_CA_BUNDLE name their CA? {reason}")
         if time.monotonic() > deadline:
             raise Unavailable(reason)
-        use_next_server()
+        use_next_server(server)
         time.sleep(0.2)

@@ -1,24 +1,29 @@
 // Acquires a lock, prints its fencing token, and appends the lines of standard input to a journal in KEY.
-// usage: node lock.js NAME KEY
+// usage: node lock.ts NAME KEY
 import {createInterface} from 'node:readline';
 import {setTimeout as sleep} from 'node:timers/promises';
 import {fileURLToPath} from 'node:url';
-import {call, failure, ignoreUnavailable} from './cluster.js';
-import {update} from './compare_and_swap.js';
+import {call, failure, ignoreUnavailable} from './cluster.ts';
+import {update} from './compare_and_swap.ts';
 
 const TTL_MS = 30_000, RENEW_MS = 2_000, WAIT_MS = 60_000;
 
 export class LockLost extends Error {}
 
 export class Lock {
+  readonly fence: number;
+  readonly lease: number;
   private validUntil = 0;
 
-  constructor(readonly fence: number, readonly lease: number) {}
+  constructor({fence, lease}: {fence: number; lease: number}) {
+    this.fence = fence;
+    this.lease = lease;
+  }
 
   /** The TTL counts from before the request, because the response may be late. */
   async renew(): Promise<boolean> {
     const sent = performance.now();
-    const {response} = await call((api) => api.POST('/leases/{id}', {params: {path: {id: this.lease}}}), TTL_MS / 5);
+    const {response} = await call('POST', `/leases/${this.lease}`, {timeoutMs: TTL_MS / 5});
     this.validUntil = response.ok ? sent + TTL_MS : 0;
     return response.ok;
   }
@@ -29,19 +34,19 @@ export class Lock {
   }
 }
 
-async function acquire(name: string): Promise<Lock> {
-  const params = {path: {name}, query: {ttl: `${TTL_MS}ms`, wait: `${WAIT_MS}ms`}};
+async function acquire(path: string): Promise<Lock> {
+  const query = {ttl: `${TTL_MS}ms`, wait: `${WAIT_MS}ms`};
   for (;;) {
-    const result = await call((api) => api.POST('/locks/{name}', {params}), WAIT_MS + 10_000);
+    const result = await call('POST', path, {query, timeoutMs: WAIT_MS + 10_000});
     if ([409, 410].includes(result.response.status)) continue; // the wait is over, or its lease has expired
-    if (!result.data) throw failure(result);
-    const lock = new Lock(result.data.fence, result.data.lease);
+    if (!result.response.ok) throw failure(result);
+    const lock = new Lock(JSON.parse(result.text));
     if (await lock.renew()) return lock; // an unknown part of the TTL has passed while waiting
   }
 }
 
 export async function locked<T>(name: string, work: (lock: Lock) => Promise<T>): Promise<T> {
-  const lock = await acquire(name);
+  const path = `/locks/${encodeURIComponent(name)}`, lock = await acquire(path);
   let isReleased = false;
   const keepAlive = async () => {
     do await sleep(RENEW_MS, undefined, {ref: false});
@@ -52,8 +57,7 @@ export async function locked<T>(name: string, work: (lock: Lock) => Promise<T>):
     return await work(lock);
   } finally {
     isReleased = true;
-    const params = {path: {name}, query: {lease: lock.lease}};
-    await call((api) => api.DELETE('/locks/{name}', {params, parseAs: 'text'})).catch(ignoreUnavailable);
+    await call('DELETE', path, {query: {lease: String(lock.lease)}}).catch(ignoreUnavailable);
   }
 }
 

@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""Runs the programs of deploy/docs/api-clients.md on three nodes, under contention and while leaders are killed.
+"""Runs the programs in deploy/docs/examples on three nodes, under contention and while leaders are killed.
 
 usage: clients.py BUILD python|typescript|openapi
 
-`openapi` only lints openapi.json, from which the TypeScript client is generated.
+`openapi` only lints openapi.json.
 """
 import contextlib
 import http.server
@@ -11,19 +11,18 @@ import json
 import os
 import pathlib
 import queue
-import re
-import shutil
 import signal
 import subprocess
 import sys
 import tempfile
-import textwrap
 import threading
 import uuid
 
 import requests
 
 from support.lib.cluster import Cluster
+from support.lib.node import Node
+from support.lib.pki import self_signed
 from support.lib.relay import Relay
 from support.lib.timing import PATIENCE_S, wait_for
 from etcd_compat.programs import install
@@ -260,6 +259,15 @@ def lost_lock(world):
     assert code and "a later owner has written" in output, output
 
 
+def unknown_ca(world):
+    """The program ends instead of retrying, unless most nodes are trusted."""
+    first = world.cluster.nodes[0]
+    with Node(first.build, has_etcd=False, **self_signed(first.folder)) as node:
+        code, output = world.start("cached_config", "ca/", servers=[node.url]).end()
+        assert code and "name their CA?" in output, output
+        equal(world.start("cached_config", "ca/", servers=[node.url, *world.urls]).read(), {})
+
+
 def streamed_fetch(world):
     script = """const body = new Blob(["from ", "node"]).stream();
                 fetch(process.argv[1], {method: "PUT", body, duplex: "half"}).then(r => console.log(r.status))"""
@@ -270,36 +278,33 @@ def streamed_fetch(world):
 
 def run(build, folder, command, *more):
     with Cluster(build, "--history=256KiB") as cluster:
-        for test in (cached_config, failed_machine, compare_and_swap, lost_response, lock, lost_lock, *more):
+        for test in (cached_config, failed_machine, compare_and_swap, lost_response, lock, lost_lock, unknown_ca,
+                     *more):
             with World(cluster, command) as world:
                 test(world)
             print("passed:", test.__name__, flush=True)
 
 
 def python(build, folder):
-    sources = "".join(path.read_text() for path in EXAMPLES.glob("*.py"))
-    for excerpt in re.findall(r"```python\n(.*?)```", (EXAMPLES.parent / "api-clients.md").read_text(), re.S):
-        assert textwrap.indent(excerpt, "    ") in sources, f"no example contains:\n{excerpt}"
     run(build, folder, lambda name: [sys.executable, "-B", EXAMPLES / f"{name}.py"])
 
 
 def install_from_npm(build, *packages):
     """Returns the folder node_modules."""
     install.provide(build, [install.conda("nodejs=22", "node")])  # Debian 12 has version 18
-    if int(subprocess.check_output(["node", "-p", "parseInt(process.versions.node)"])) < 20:
-        install.skip("Node.js is older than version 20")
+    if subprocess.run(["node", "-e", "process.exit(+!process.features.typescript)"]).returncode:
+        install.skip("Node.js is older than version 22.18")
     install.provide(build, [install.npm(*packages)])
     return pathlib.Path(os.environ["NODE_PATH"])
 
 
 def typescript(build, folder):
-    project = shutil.copytree(EXAMPLES, pathlib.Path(folder, "examples"))
-    manifest = json.loads((project / "package.json").read_text())
-    versions = manifest["dependencies"] | manifest["devDependencies"]
-    (project / "node_modules").symlink_to(install_from_npm(build, *map("@".join, versions.items())))
-    shutil.copy(OPENAPI, project)
-    subprocess.run(["npm", "--no-update-notifier", "run", "build"], cwd=project, check=True)
-    run(build, folder, lambda name: ["node", project / f"{name}.js"], streamed_fetch)
+    """Only the type check needs packages."""
+    modules = install_from_npm(build, "typescript@5.9.3", "@types/node@18.19.130")
+    subprocess.run([modules / ".bin/tsc", "--noEmit", "--strict", "--skipLibCheck", "--allowImportingTsExtensions",
+                    "--target", "es2022", "--module", "preserve", "--typeRoots", modules / "@types",
+                    *EXAMPLES.glob("*.ts")], check=True)
+    run(build, folder, lambda name: ["node", EXAMPLES / f"{name}.ts"], streamed_fetch)
 
 
 def openapi(build, folder):

@@ -54,6 +54,8 @@ test('docs_installed', find_program('installed.sh'), suite: 'integration', timeo
   args: [meson.project_build_root()])
 
 # The programs in deploy/docs/examples, and the linter for openapi.json. The nightly ones need npm.
+test('docs_application', find_program('application.py'), suite: 'integration', timeout: 600, depends: binaries,
+  args: [meson.project_build_root(), meson.project_source_root() / 'deploy/docs/application.md'])
 test('docs_clients_python', find_program('clients.py'), suite: 'integration', timeout: 600, depends: binaries,
   args: [meson.project_build_root(), 'python'], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 foreach name : ['typescript', 'openapi']
