@@ -79,6 +79,7 @@ class Initial(unittest.TestCase):
                                 "keys_only=True": dict.fromkeys(["a", "ab", "b"])}.items():
             events = self.watch(query + "&until=now")
             self.assertEqual((self.values(events), list(events)), (expected, []))
+        self.assertEqual(self.values(self.watch("key=a", "0")), {"a": "1"})  # although the history is complete
         self.assertEqual(request(node.http, "HEAD /watch?initial=true"), (200, b""))
         self.assertNotIn("reset", node.ask("GET", "/watch?initial=false&from=1&until=now"))
         for other in "from=1", "until=5", "event=delete":
