@@ -40,6 +40,8 @@ static bool read_previous(struct json_reader *reader, const struct json_text *na
                           struct record *record)
 {
     bool read = false;
+    if (json_text_is(name, "revision"))
+        return json_read_number(reader, &record->previous.revision);
     if (json_text_is(name, "lease"))
         return json_read_number(reader, &record->previous.lease);
     return read_text(reader, name, "value", &record->previous.value, &read)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/json.h"
+#include "common/limits.h"
 #include "repl/client/display.h"
 
 #include <stdbool.h>
@@ -18,7 +19,7 @@ struct record {
     struct record_previous {     /* what a change has replaced */
         bool exists;
         struct json_text value;
-        uint64_t lease;
+        uint64_t revision, lease;
     } previous;
     uint64_t oldest; /* revision of the history, if the server says that a request precedes it */
     bool is_end;     /* the last line of a scan's page, which has no key but the following: */
@@ -34,6 +35,13 @@ static inline struct bytes record_key(const struct record *record)
 static inline struct bytes record_value(const struct record *record)
 {
     return (struct bytes){record->value.bytes, record->value.length};
+}
+
+/* Only the lease of a key with a TTL is created by the write of the key, and its id begins with that
+ * revision (choose_id in storaged/store/leases.c). No other key can use it. */
+static inline bool record_is_own_lease(uint64_t lease, uint64_t revision)
+{
+    return lease && lease / LIMIT_TXN_OPERATIONS_MAX == revision;
 }
 
 /* Decodes the strings inside `text`, which the record then points into. Unknown members are

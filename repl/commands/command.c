@@ -53,7 +53,7 @@ static const struct command table[] = {
      "--watch --allow --require-keys", 2, REPL_WORDS_MAX, command_env, true},
     {"log", "KEY",
      "list the versions of a key, or the changes of many (--prefix), with their authors",
-     "--stale --limit --authors --prefix --glob --deleted --author --since " FORMATS, 1, 1,
+     "--stale --limit --authors --prefix --glob --deleted --author --since " FORMATS, 0, 1,
      command_log, true, .subject = "history"},
     {"diff", "KEY [OLD [NEW]]", "compare two revisions of a key (default: its last change)",
      "--at --json", 1, 3, command_diff, true},
@@ -136,6 +136,7 @@ static const struct alias {
     {"exists", NULL, "\"get KEY\" exits with code 3 if the key does not exist"},
     {"kv", NULL, "type the command without kv, for example \"get KEY\""},
     {"member", NULL, "use \"members\", \"join ID ADDR\" or \"remove ID\""},
+    {"undo", NULL, "\"log --prefix\" shows recent changes, and \"revert\" undoes them"},
     {"txn", NULL, "use the HTTP API: POST /txn"},
 };
 

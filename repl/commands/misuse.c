@@ -22,7 +22,7 @@ static const struct hint {
 } hints[] = {
     {"export", "--limit --delimiter", "use \"scan PREFIX --json\""},
     {"watch", "--limit --delimiter --search --keys", "filter its output, or use \"scan PREFIX\""},
-    {"log", "--at", "use \"get KEY --at MOMENT\""},
+    {"log", "--at", "use \"get KEY --at MOMENT\", or \"log PREFIX --prefix --since MOMENT\""},
     {"diff", "--prefix", "use \"log PREFIX --prefix\""},
     {"log revert", "--delete", "did you mean --deleted?"},
     {"revert", "--authors", "did you mean --author NAME?"},

@@ -14,7 +14,8 @@ struct log {
     const struct invocation *invocation;
     struct buffer *versions; /* what is printed for version i is at i % versions_max */
     uint64_t versions_max, count;
-    uint64_t newest; /* the revision of the last version */
+    uint64_t newest;        /* the revision of the last version */
+    struct pattern pattern; /* for the changes of many keys */
     bool is_complete, is_malformed;
 };
 
@@ -171,10 +172,9 @@ static void log_on_change(void *context, const struct record *record)
 {
     struct log *log = context;
     const struct options *options = log->invocation->options;
-    struct pattern pattern = pattern_of(options, log->invocation->words[1]);
     struct buffer text = {0};
-    if (!pattern_matches(&pattern, record_key(record)) || !record_is_by(record, options->author) ||
-        (options->deleted && !record->is_deleted))
+    if (!pattern_matches(&log->pattern, record_key(record)) ||
+        !record_is_by(record, options->author) || (options->deleted && !record->is_deleted))
         return;
     if (options->json) { /* like a version, without its value */
         buffer_printf(&text, "{");
@@ -218,10 +218,12 @@ static int log_request_changes(struct log *log)
 {
     const struct invocation *invocation = log->invocation;
     const char *moment = invocation->options->since;
-    struct pattern pattern = pattern_of(invocation->options, invocation->words[1]);
+    log->pattern = invocation->words_count > 1
+                       ? pattern_of(invocation->options, invocation->words[1])
+                       : (struct pattern){.is_prefix = true};
     struct buffer prefix = {0};
     struct changes changes = {.invocation = invocation,
-                              .prefix = pattern_prefix(&pattern, &prefix),
+                              .prefix = pattern_prefix(&log->pattern, &prefix),
                               .query = "&keys_only=true&times=true&authors=true",
                               .on_change = log_on_change,
                               .context = log};
@@ -236,7 +238,8 @@ static int log_request_changes(struct log *log)
         exit_code = log_search(log, &changes, since);
     buffer_free(&prefix);
     if (!exit_code && !log->count)
-        return FAIL(invocation, EXIT_NOT_FOUND, "the history has no such change");
+        return FAIL(invocation, EXIT_NOT_FOUND, "the history has no such change%s",
+                    log->pattern.is_glob ? "" : "; for a pattern with *, use --glob");
     return exit_code;
 }
 
@@ -248,6 +251,8 @@ int command_log(const struct invocation *invocation)
                      : has_many && !options->since ? REPL_LOG_CHANGES_DEFAULT
                                                    : REPL_LOG_VERSIONS_MAX;
     struct log log;
+    if (!has_many && invocation->words_count == 1)
+        return FAIL(invocation, EXIT_CODE_USAGE, "name a key, or add --prefix for all keys");
     if (!has_many && options_contain(options->typed, "--since"))
         return FAIL(invocation, EXIT_CODE_USAGE, "--since needs --prefix or --glob");
     log_open(&log, invocation, limit < REPL_LOG_VERSIONS_MAX ? limit : REPL_LOG_VERSIONS_MAX);

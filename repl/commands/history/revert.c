@@ -175,6 +175,12 @@ static int check_literal_operands(const struct invocation *invocation)
     return EXIT_CODE_OK;
 }
 
+static bool looks_like_many(const struct word *key)
+{
+    return memchr(key->bytes, '*', key->length) ||
+           (key->length && memchr("/:", key->bytes[key->length - 1], 2));
+}
+
 /* Without the program diff, the command does not show what it changes. */
 int command_revert(const struct invocation *invocation)
 {
@@ -188,7 +194,12 @@ int command_revert(const struct invocation *invocation)
         return FAIL(invocation, EXIT_CODE_USAGE,
                     "use either REVISION or --at; nothing was changed");
     int exit_code = versions_fetch(invocation, &versions);
-    if (!exit_code && is_same(&versions.older, &versions.newer)) {
+    if (!exit_code && !versions.older.revision[0] && !versions.newer.revision[0] &&
+        looks_like_many(&invocation->words[1])) {
+        exit_code = FAIL(invocation, EXIT_NOT_FOUND,
+                         "no such key, then or now: for many keys, add --deleted, --author, "
+                         "--glob or --prefix");
+    } else if (!exit_code && is_same(&versions.older, &versions.newer)) {
         exit_code = FAIL(invocation, EXIT_CODE_OK, "nothing to do: the value is the same");
     } else if (!exit_code) {
         if (!invocation->options->json || invocation->options->dry_run)

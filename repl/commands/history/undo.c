@@ -26,7 +26,9 @@ static const struct skip {
     bool is_conflict; /* the key needs a decision, so the exit code is not 0 */
 } skips[] = {
     [UNDO_EXPIRED] = {"it has expired"},
-    [UNDO_LEASE_ENDED] = {"its lease or TTL has ended"},
+    [UNDO_LEASE_ENDED] = {"its lease has ended"},
+    [UNDO_TTL_LOST] = {"it had a TTL; revert KEY or a plain --prefix restores it without one",
+                       .is_conflict = true},
     [UNDO_LEASE_FORBIDDEN] = {"the token may not use its lease", .is_conflict = true},
     [UNDO_NOT_DELETED] = {"not deleted, but changed by ", .names_author = true},
     [UNDO_CREATED_LATER] = {"created after the moment, and deleted by ", .names_author = true},
@@ -78,7 +80,9 @@ static int skip_key(struct undo *undo, const struct undo_key *key)
     undo->skipped++;
     if (!undo->has_patterns)
         return EXIT_CODE_OK;
-    undo->has_conflict |= skip->is_conflict;
+    bool keeps_wrong_value = key->verdict == UNDO_LEASE_ENDED && key->change.revision;
+    bool was_permanent = key->verdict == UNDO_EXPIRED && !key->change.lease;
+    undo->has_conflict |= skip->is_conflict || keeps_wrong_value || was_permanent;
     buffer_printf(&reason, "%s%s", skip->reason, skip->names_author ? key->author : "");
     int exit_code = print_line(undo, "skip", key, "reason", &reason);
     buffer_free(&reason);
@@ -136,6 +140,10 @@ static int check_patterns(const struct undo_plan *plan)
                      pattern->text.bytes, options->deleted ? "existed at" : "was changed after",
                      plan->revision, options->deleted ? " and was deleted" : "",
                      options->author ? " by " : "", options->author ? options->author : "");
+        if (!has_key)
+            (void)FAIL(plan->invocation, exit_code,
+                       "%s\"log --prefix\" shows the keys, revisions and authors",
+                       pattern->is_prefix ? "" : "a pattern for many keys ends with / or *; ");
     }
     return exit_code;
 }
@@ -261,9 +269,12 @@ static int run(struct undo *undo, const char *at)
     if (exit_code || invocation->options->dry_run)
         return exit_code;
     exit_code = write_batches(undo);
+    if (exit_code == EXIT_NOT_FOUND) /* a lease has just ended */
+        exit_code = EXIT_CODE_FAILURE;
     if (exit_code && undo->written + undo->deleted)
         (void)FAIL(invocation, exit_code,
-                   "%" PRIu64 " keys were restored; you can repeat the command with --at %" PRIu64,
+                   "%" PRIu64
+                   " keys were restored before that; you can repeat the command with --at %" PRIu64,
                    undo->written + undo->deleted, undo->plan.revision);
     return exit_code ? exit_code : print_counts(undo);
 }

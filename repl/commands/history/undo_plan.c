@@ -1,6 +1,8 @@
 #include "repl/commands/history/undo_plan.h"
 
+#include "common/config/moment.h"
 #include "repl/client/changes.h"
+#include "repl/client/listing.h"
 
 #include <inttypes.h>
 #include <search.h>
@@ -23,16 +25,22 @@ static int compare_keys(const void *a, const void *b)
     return bytes_compare(buffer_bytes(&first->change.key), buffer_bytes(&second->change.key));
 }
 
+static int order_by_key(const void *a, const void *b)
+{
+    return compare_keys(*(struct undo_key *const *)a, *(struct undo_key *const *)b);
+}
+
 /* ---- replaying a change ---- */
 
-static struct change inverse_of(const struct record *record)
+static void aim_at_previous(struct undo_key *key, const struct record *record)
 {
     struct bytes value = {record->previous.value.bytes, record->previous.value.length};
+    change_free(&key->change);
     /* The revision is not known yet, so the size allows for the longest one. */
-    struct change change =
+    key->change =
         change_new(record_key(record), record->previous.exists ? &value : NULL, UINT64_MAX);
-    change.lease = record->previous.lease;
-    return change;
+    key->change.lease = record->previous.lease;
+    key->had_own_ttl = record_is_own_lease(record->previous.lease, record->previous.revision);
 }
 
 static struct undo_key *find_key(const struct replay *replay, const struct record *record)
@@ -47,12 +55,19 @@ static struct undo_key *find_key(const struct replay *replay, const struct recor
 static struct undo_key *add_key(struct replay *replay, const struct record *record)
 {
     struct undo_key *key = memory_new_zeroed(1, sizeof(*key));
-    key->change = inverse_of(record);
+    aim_at_previous(key, record);
     key->pattern = replay->pattern;
     if (!tsearch(key, &replay->tree, compare_keys))
         abort(); /* out of memory, as in common/buffer.c */
     buffer_append(&replay->keys, (const void *)&key, sizeof(struct undo_key *));
     return key;
+}
+
+static bool is_old_state(const struct undo_key *key, bool exists, const struct json_text *value)
+{
+    return key->change.is_delete != exists &&
+           !bytes_compare(buffer_bytes(&key->change.value),
+                          (struct bytes){value->bytes, value->length});
 }
 
 static void note_author(struct undo_key *key, const struct record *record)
@@ -61,7 +76,8 @@ static void note_author(struct undo_key *key, const struct record *record)
     record_append_author(record, &(struct display){0}, &name);
     buffer_append(&name, "", 1);
     bool is_other = key->author && strcmp(key->author, (char *)name.bytes) != 0;
-    key->has_several_authors = key->verdict != UNDO_DONE && (key->has_several_authors || is_other);
+    key->has_several_authors = (key->has_several_authors || is_other) &&
+                               !is_old_state(key, record->previous.exists, &record->previous.value);
     free(key->author);
     key->author = memcpy(memory_new(name.length), name.bytes, name.length);
     buffer_free(&name);
@@ -71,15 +87,16 @@ static void note_author(struct undo_key *key, const struct record *record)
 static enum undo_verdict judge(const struct undo_key *key, const struct record *record,
                                bool is_selected, bool only_deleted)
 {
-    const struct change *old = &key->change;
-    if (only_deleted && old->is_delete)
+    bool is_same = is_old_state(key, !record->is_deleted, &record->value);
+    if (only_deleted && key->change.is_delete)
         return is_selected && !record->is_expired ? UNDO_CREATED_LATER : UNDO_UNCONCERNED;
-    if (old->is_delete == record->is_deleted &&
-        !bytes_compare(buffer_bytes(&old->value), record_value(record)))
+    if (is_same && is_selected && !record->is_deleted)
+        return UNDO_SAME_VALUE;
+    if (is_same)
         return key->was_selected ? UNDO_DONE : UNDO_UNCONCERNED;
     if (is_selected)
         return record->is_expired ? UNDO_EXPIRED : UNDO_WRITE;
-    if (key->verdict == UNDO_DONE)
+    if ((key->verdict == UNDO_DONE || key->verdict == UNDO_SAME_VALUE) && !record->is_deleted)
         return UNDO_DONE; /* clients have worked with the restored key */
     if (record->is_expired)
         return UNDO_EXPIRED;
@@ -102,8 +119,7 @@ static void on_change(void *context, const struct record *record)
     if (!key) {
         key = add_key(replay, record);
     } else if (is_by_author && !key->is_by_author) { /* go back only to what the others wrote */
-        change_free(&key->change);
-        key->change = inverse_of(record);
+        aim_at_previous(key, record);
     }
     note_author(key, record);
     key->is_by_author = is_by_author;
@@ -113,6 +129,30 @@ static void on_change(void *context, const struct record *record)
 }
 
 /* ---- leases ---- */
+
+/* A change may have kept the value, and only added or removed an expiry. */
+static int compare_leases(const struct undo_plan *plan, unsigned pattern)
+{
+    struct buffer prefix = {0};
+    struct listing now = {.invocation = plan->invocation,
+                          .prefix = pattern_prefix(&plan->patterns[pattern], &prefix),
+                          .keys_only = true,
+                          .leases = true};
+    int exit_code = EXIT_CODE_OK;
+    for (size_t i = 0; !exit_code && i < plan->count; i++) {
+        struct undo_key *key = plan->keys[i];
+        uint64_t revision = 0;
+        if (key->verdict != UNDO_SAME_VALUE || key->pattern != pattern)
+            continue;
+        exit_code = listing_seek(&now, buffer_bytes(&key->change.key), &revision);
+        bool is_renewed = key->had_own_ttl && record_is_own_lease(now.record.lease, revision);
+        bool is_same = revision && (is_renewed || now.record.lease == key->change.lease);
+        key->verdict = is_same ? UNDO_DONE : UNDO_WRITE;
+    }
+    listing_free(&now);
+    buffer_free(&prefix);
+    return exit_code;
+}
 
 static int judge_lease(const struct invocation *invocation, uint64_t lease,
                        enum undo_verdict *ret_verdict)
@@ -136,17 +176,20 @@ static int order_by_lease(const void *a, const void *b)
     return (first > second) - (first < second);
 }
 
-/* A key returns with its lease, or not at all. A plain --prefix restores it without the lease. */
+/* A key returns with its lease, or not at all. */
 static int judge_leases(struct undo_plan *plan)
 {
     enum undo_verdict verdict = UNDO_WRITE;
     uint64_t judged = 0;
     int exit_code = EXIT_CODE_OK;
+    qsort((void *)plan->keys, plan->count, sizeof(struct undo_key *), order_by_key);
+    for (unsigned p = 0; !exit_code && p < plan->patterns_count; p++)
+        exit_code = compare_leases(plan, p);
     qsort((void *)plan->keys, plan->count, sizeof(struct undo_key *), order_by_lease);
     for (size_t i = 0; !exit_code && i < plan->count; i++) {
         struct undo_key *key = plan->keys[i];
-        if (!options_have_patterns(plan->invocation->options))
-            key->change.lease = 0;
+        if (key->verdict == UNDO_WRITE && key->had_own_ttl)
+            key->verdict = UNDO_TTL_LOST;
         if (key->verdict != UNDO_WRITE)
             continue;
         if (key->change.lease != judged)
@@ -159,9 +202,27 @@ static int judge_leases(struct undo_plan *plan)
 
 /* ---- the plan ---- */
 
-static int order_by_key(const void *a, const void *b)
+static int find_revisions(struct changes *changes, const char *at)
 {
-    return compare_keys(*(struct undo_key *const *)a, *(struct undo_key *const *)b);
+    const struct invocation *invocation = changes->invocation;
+    struct moment moment;
+    uint64_t oldest = 0;
+    int exit_code = changes_find_revision(invocation, changes->prefix, NULL, &changes->until, NULL);
+    if (exit_code)
+        return exit_code;
+    if (moment_parse(at, &moment) && moment.kind == MOMENT_REVISION &&
+        moment.value > changes->until)
+        return FAIL(invocation, EXIT_CODE_FAILURE,
+                    "revision %s is in the future: the current one is %" PRIu64, at,
+                    changes->until);
+    exit_code = changes_find_revision(invocation, changes->prefix, at, &changes->after, &oldest);
+    if (oldest)
+        return FAIL(
+            invocation, EXIT_CODE_FAILURE,
+            "the history does not go back that far; the oldest available revision is %" PRIu64
+            ", and \"status\" shows its time",
+            oldest);
+    return exit_code;
 }
 
 static void keep(void *key)
@@ -179,9 +240,7 @@ int undo_plan_make(struct undo_plan *plan, const char *at)
                               .query = "&previous=true&authors=true",
                               .on_change = on_change,
                               .context = &replay};
-    int exit_code = changes_find_revision(invocation, changes.prefix, at, &changes.after, NULL);
-    if (!exit_code)
-        exit_code = changes_find_revision(invocation, changes.prefix, NULL, &changes.until, NULL);
+    int exit_code = find_revisions(&changes, at);
     for (; !exit_code && replay.pattern < plan->patterns_count; replay.pattern++) {
         changes.prefix = pattern_prefix(&plan->patterns[replay.pattern], &prefix);
         exit_code = changes_read(&changes, NULL);
@@ -193,7 +252,11 @@ int undo_plan_make(struct undo_plan *plan, const char *at)
     plan->count = replay.keys.length / sizeof(struct undo_key *);
     if (exit_code || !plan->count)
         return exit_code;
-    exit_code = judge_leases(plan);
+    if (options_have_patterns(invocation->options))
+        exit_code = judge_leases(plan);
+    else /* a plain --prefix restores keys without their expiry */
+        for (size_t i = 0; i < plan->count; i++)
+            plan->keys[i]->change.lease = 0;
     qsort((void *)plan->keys, plan->count, sizeof(struct undo_key *), order_by_key);
     return exit_code;
 }

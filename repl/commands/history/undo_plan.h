@@ -10,9 +10,11 @@ enum undo_verdict {
     UNDO_UNCONCERNED, /* the options select none of its changes */
     UNDO_DONE,        /* it has got the old value back already */
     UNDO_WRITE,
+    UNDO_SAME_VALUE, /* until the leases have been compared */
     /* Reasons to skip the key: */
     UNDO_EXPIRED, /* so the program that renewed it has ended */
     UNDO_LEASE_ENDED,
+    UNDO_TTL_LOST,
     UNDO_LEASE_FORBIDDEN,
     UNDO_NOT_DELETED,
     UNDO_CREATED_LATER,
@@ -24,10 +26,11 @@ struct undo_key {
     struct change change; /* restores the old state, if the key has not changed since the plan */
     unsigned pattern;     /* the first one that matches */
     enum undo_verdict verdict;
-    char *author;      /* of its last change, escaped */
-    bool is_by_author; /* --author selects that change */
-    bool was_selected; /* the options select one of its changes */
-    bool has_several_authors;
+    char *author;             /* of its last change, escaped */
+    bool is_by_author;        /* --author selects that change */
+    bool was_selected;        /* the options select one of its changes */
+    bool has_several_authors; /* since it last had the old value */
+    bool had_own_ttl;
 };
 
 struct undo_plan {

@@ -21,13 +21,6 @@ struct copy {
     bool has_source;
 };
 
-/* Only the lease of a key with a TTL is created by the write of the key, and its id begins with that
- * revision (choose_id in storaged/store/leases.c). No other key can use it. */
-static bool has_own_lease(const struct record *source)
-{
-    return source->lease / LIMIT_TXN_OPERATIONS_MAX == source->revision;
-}
-
 /* Gives the change the expiry of the source. */
 static int keep_expiry(struct copy *copy, const struct record *source, struct change *change)
 {
@@ -57,7 +50,7 @@ static int keep_expiry(struct copy *copy, const struct record *source, struct ch
     cJSON_Delete(lease);
     if (!(left_s >= 0 && left_s <= UINT32_MAX))
         return request_fail_malformed(invocation);
-    if (has_own_lease(source)) {
+    if (record_is_own_lease(source->lease, source->revision)) {
         change->lease = 0;
         change->expires_ms = clock_boot_ms() + (uint64_t)(left_s * 1000);
     } else {

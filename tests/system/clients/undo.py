@@ -103,6 +103,8 @@ class Revert(Case):
         self.assertIn("other clients changed 1 of", self.revert("*", at, "--deleted", "--dry-run").stderr)
         self.revert("*", at, "--deleted", "--author=token:alice")
         self.assertEqual(self.texts(), {"a": "bob"})
+        self.change("bob", {"a": None})
+        self.assertIn("changed later", self.revert("*", at, "--author=token:alice", status=4).stdout)
 
     def test_leases(self):
         kept, revoked = (int(self.shell("lease", "create", "1h").stdout) for _ in range(2))
@@ -118,11 +120,27 @@ class Revert(Case):
                 self.change("root", {"kept": None})
                 self.node.stop()
                 self.node.start()
-            self.assertEqual(self.outcomes(self.revert("*", at, "--deleted"), "skip"), [
-                "expired\tit has expired", "own\tits lease or TTL has ended", "revoked\tits lease or TTL has ended"])
+            self.assertEqual(self.outcomes(self.revert("*e*", at, "--deleted"), "skip"),
+                             ["expired\tit has expired", "revoked\tits lease has ended"])
             self.assertEqual({name: line["lease"] for name, line in self.records().items()}, {b"kept": kept})
+        self.assertIn("it had a TTL", self.revert("own", at, "--deleted", status=4).stdout)
         self.revert("own", at, "--prefix")
         self.assertNotIn("lease", self.records()[b"own"])
+
+    def test_changed_expiry(self):
+        lease = int(self.shell("lease", "create", "1h").stdout)
+        self.change("root", {"leased": "v"}, lease=lease)
+        at = self.change("root", {"limited": "v", "expired": "v"})
+        self.change("alice", {"leased": "wrong"})
+        self.change("alice", {"limited": "v"}, ttl="1h")
+        self.change("alice", {"expired": "v"}, ttl="1s")
+        self.shell("lease", "delete", str(lease))
+        self.revert("limited", at, "--author=token:alice")
+        self.assertNotIn("lease", self.records()[b"limited"])
+        wait_for("the key has expired", lambda: b"expired" not in self.records())
+        with self.unchanged():
+            for key, status in ("limited", 0), ("leased", 4), ("expired", 4):
+                self.revert(key, at, "--glob", status=status)
 
     def test_interruption_and_race(self):
         keys = {f"{folder}/{i:04}": "old" for folder in "za" for i in range(1100)}
@@ -144,6 +162,7 @@ class Revert(Case):
                     ("a/ b", at, "--deleted", 3, 'b" matches no key'), ("a/", later, "--deleted", 3, "matches no key"),
                     ("a/", 1, "--deleted", 3, "existed at revision 1 "), ("a/", at, "--author=alice", 3, "by alice"),
                     ("a/", at, "--author=", 3, "matches no key"), ("a/ b/", at, "--prefix", 2, "several patterns"),
+                    ("a/", at, "", 3, "for many keys"), ("a/", later + 1000, "--glob", 1, "in the future"),
                     ("a/", at, "--delete", 2, "--deleted?"), ("a/", at, "--glob --limit=1", 2, "--limit")):
                 self.assertIn(text, self.revert(patterns, moment, *options.split(), status=status).stderr)
             self.shell("revert", self.prefix, "--deleted", status=2)
