@@ -103,8 +103,7 @@ static int fail_all_servers(const struct invocation *invocation)
     return EXIT_UNAVAILABLE;
 }
 
-/* If nothing answers at the default address, the user has often forgotten to name the cluster. */
-static const char *advise_on_default(const struct invocation *invocation)
+const char *request_advise_on_default(const struct invocation *invocation)
 {
     if (invocation->session->client.answer.status ||
         strcmp(invocation->options->servers.urls[0], DEFAULT_SERVER) != 0)
@@ -141,7 +140,7 @@ int request_check(const struct invocation *invocation, const struct client_reque
         return fail_by_status(invocation, request);
     case CLIENT_UNAVAILABLE:
         return FAIL(invocation, EXIT_UNAVAILABLE, "unavailable: %s%s", error->text,
-                    advise_on_default(invocation));
+                    request_advise_on_default(invocation));
     case CLIENT_UNKNOWN:
         return FAIL(invocation, EXIT_UNAVAILABLE, OUTCOME_UNKNOWN "%s", error->text);
     case CLIENT_INTERRUPTED:

@@ -13,6 +13,10 @@ enum client_result request_send(const struct invocation *invocation, struct clie
 int request_check(const struct invocation *invocation, const struct client_request *request,
                   enum client_result result, const struct error *error);
 
+/* If nothing answers at the default address, the user has often forgotten to name the cluster. Returns
+ * the end of an error message that says so, or "". */
+const char *request_advise_on_default(const struct invocation *invocation);
+
 /* --timeout, or its default. */
 uint64_t request_timeout_ms(const struct options *options);
 

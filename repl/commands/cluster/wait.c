@@ -186,6 +186,7 @@ int command_wait(const struct invocation *invocation)
     if (interrupt_requested || code != -EAGAIN)
         return FAIL(invocation, EXIT_CODE_FAILURE, "%s",
                     interrupt_requested ? "interrupted" : waiter.problem.text);
-    return FAIL(invocation, EXIT_UNAVAILABLE, "timed out: %s",
-                problem.text[0] ? problem.text : waiter.problem.text);
+    return FAIL(invocation, EXIT_UNAVAILABLE, "timed out: %s%s",
+                problem.text[0] ? problem.text : waiter.problem.text,
+                waiter.voters ? "" : request_advise_on_default(invocation));
 }
