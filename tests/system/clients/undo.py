@@ -117,7 +117,7 @@ class Revert(Case):
         wait_for("the key has expired", lambda: not self.records())
         for restarts in False, True:  # recent changes are in memory
             if restarts:
-                self.change("root", {"kept": None})
+                Grpc(self.node.etcd, self.token).call("Compaction", revision=self.change("root", {"kept": None}))
                 self.node.stop()
                 self.node.start()
             self.assertEqual(self.outcomes(self.revert("*e*", at, "--deleted"), "skip"),

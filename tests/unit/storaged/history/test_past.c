@@ -62,7 +62,12 @@ static void check_replaced(const struct watch *watch, const struct model_change 
     bool existed = before && before->kind == WATCH_PUT;
     bool has_revision = existed && (watch->with_replaced || has_lineage);
     REQUIRE(change->replaced_revision == (has_revision ? before->revision : 0));
-    check_lineage(&change->replaced_lineage, existed ? &before->lineage : NULL);
+    struct lineage lineage = change->replaced_lineage;
+    if (existed && watch->with_replaced && !has_lineage) { /* it then has only the lease */
+        REQUIRE(lineage.lease == before->lineage.lease);
+        lineage.lease = 0;
+    }
+    check_lineage(&lineage, existed ? &before->lineage : NULL);
     if (existed && watch->with_replaced)
         assert_value(before, change->replaced_value, change->replaced_value_bytes);
     else
