@@ -11,7 +11,7 @@ _Static_assert(LIMIT_TTL_MS_MIN == 1000 && LIMIT_TTL_MS_MAX == 8784ull * 60 * 60
 bool ttl_read_duration(const void *text, size_t length, uint64_t ms_min, uint64_t ms_max,
                        uint64_t *ret_ms)
 {
-    char copy[32] = ""; /* with a NUL */
+    char copy[24] = ""; /* with a NUL */
     if (length >= sizeof(copy) || memchr(text, '\0', length))
         return false;
     memcpy(copy, text, length);
