@@ -104,7 +104,8 @@ static int result_of(const struct client *client, const char *expected, bool is_
     snprintf(text, sizeof(text), "%d", status);
     if (!status || !is_whole)
         return client->http.was_sent ? UNKNOWN : NOT_DONE;
-    if (strstr(expected, text))
+    /* etcd's gateway has the same status for damage as for an expired session. */
+    if (strstr(expected, text) && !(status == 500 && strstr(body_of(client), "corrupt cluster")))
         return status;
     REQUIRE(status == 307 || status == 429 || status == 503 || status == 504 ||
                 (status == 500 && all_excuses & WAS_DAMAGED),
