@@ -25,6 +25,10 @@ static bool contains(const struct eval_item *item, struct bytes key)
 
 bool eval_keys_intersect(const struct eval_item *a, const struct eval_item *b)
 {
+    if (!(a->flags & EVAL_HAS_END))
+        return contains(b, eval_key(a));
+    if (!(b->flags & EVAL_HAS_END))
+        return contains(a, eval_key(b));
     /* Either range may be empty. Otherwise, the intersection begins with the later start. */
     struct bytes start = eval_key(bytes_compare(eval_key(a), eval_key(b)) > 0 ? a : b);
     return contains(a, start) && contains(b, start);
