@@ -216,6 +216,20 @@ void check_reach(struct cluster *cluster, struct node *node)
                         (unsigned long long)node->number);
 }
 
+/* After a promotion that was never committed, a node may need the vote of a learner with a newer log.
+ * That learner can neither grant the vote nor campaign itself. */
+static uint32_t count_lost_votes(const struct cluster *cluster, const struct raft *candidate)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < NODES; i++) {
+        const struct raft *raft = &cluster->nodes[i].raft;
+        count += raft_is_voter(&candidate->configuration, raft->self) &&
+                 !raft_is_voter(&raft->configuration, raft->self) &&
+                 terms_last(&raft->terms) > terms_last(&candidate->terms);
+    }
+    return count;
+}
+
 bool is_replaceable(const struct cluster *cluster, const struct node *node)
 {
     for (uint32_t i = 0; i < 2 * NODES; i++) {
@@ -225,7 +239,9 @@ bool is_replaceable(const struct cluster *cluster, const struct node *node)
         uint32_t voters = 0;
         for (uint32_t j = 0; j < configuration->members_count; j++)
             voters += configuration->members[j].voter;
-        if (voters && voters - raft_is_voter(configuration, node->number) < quorum_of(voters))
+        uint32_t lost = raft_is_voter(configuration, node->number) +
+                        (i % 2 ? count_lost_votes(cluster, raft) : 0);
+        if (voters && voters < quorum_of(voters) + lost)
             return false;
     }
     return true;
