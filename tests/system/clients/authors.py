@@ -159,6 +159,8 @@ class Etcd(Client):
         with contextlib.closing(connect(self.node.etcd, self.node.context)) as connection:
             connection.request("POST", "/v3/lock/lock", json.dumps(body), self.headers)
             wait_for("the client waits", lambda: exists(self.node, key))
+            if self.node.release:  # 0.5 leaves the key if the client ends before etcdd has the result of its write
+                self.grant()  # the results for one process arrive in order
         wait_for("the client has left the queue", lambda: not exists(self.node, key))
         self.did("put", key)
         self.did("delete", key)
@@ -434,8 +436,8 @@ class Upgrade(Case):
 
     def test_authors_begin_with_the_first_upgraded_node(self):
         """The upgrade from 0.4 was never finished."""
-        cluster, previous = Cluster(BUILD, *FLAGS, has_key=True), os.environ["CONURE_PREVIOUS"]
-        nodes = cluster.nodes
+        cluster = Cluster(BUILD, *FLAGS, "--etcd-processes=1", has_key=True)  # see give_up_waiting
+        nodes, previous = cluster.nodes, os.environ["CONURE_PREVIOUS"]
         for node in nodes:
             node.release = previous
         nodes[0].name = "node1"  # as in the archive
