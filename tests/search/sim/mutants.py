@@ -452,9 +452,9 @@ def link(objects, libraries, folder):
     return binary
 
 
-def first_violation(binary, seeds):
+def first_violation(command, seeds):
     """The first seed with a violation, counted from 1, and its text; (None, "") if there is none."""
-    done = run([binary, "--seeds", str(seeds), "--count"], timeout=800)
+    done = run([*command, "--seeds", str(seeds), "--count"], timeout=800)
     if done.returncode == 0:
         return None, ""
     lines = [line for line in done.stdout.splitlines() if line]
@@ -494,7 +494,7 @@ def first_violation_with(mutant, objects, options, folder):
             changed = sources_of(mutated_files(folder))
         objects = objects | compile_all(sorted(changed), [folder, options.root], folder)
         binary = link(objects, options.libraries, folder)
-        return first_violation(binary, options.seeds)
+        return first_violation([binary], options.seeds)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
