@@ -37,6 +37,10 @@ class Store:
     written: str = ""  # the key of a write that it has acknowledged
 
 
+def cluster_of(socket: Path) -> str:
+    return json.loads(request(socket, "GET /status")[1]).get("cluster_id", "")
+
+
 class Oracle:
     def __init__(self, site: Site, procedure: Procedure) -> None:
         self.site, self.procedure, self.owed = site, procedure, dict(procedure.data)
@@ -80,11 +84,12 @@ class Oracle:
     def ask_node(self, name: str, socket: Path) -> Store:
         store, key = Store(name, ""), f"probe/{next(self.numbers)}"
         with contextlib.suppress(OSError, http.client.HTTPException):
-            store.cluster = json.loads(request(socket, "GET /status")[1]).get("cluster_id", "")
+            store.cluster = cluster_of(socket)
             code, lines = request(socket, "GET /kv?prefix=")
             if code == 200:
                 store.keys = {row["key"]: row["value"] for row in map(json.loads, lines.splitlines()[:-1])}
             if request(socket, f"PUT /kv/{key}", body=key)[0] == 200:
+                store.cluster = store.cluster or cluster_of(socket)  # it may have joined one meanwhile
                 store.written = key
         return store
 
