@@ -99,10 +99,11 @@ static struct clients *start(struct cluster *cluster)
 
 static void finish(struct cluster *cluster, struct clients *clients, uint64_t began_ns)
 {
+    uint64_t ended_ns = clients_now_ns();
     clients_stop(clients);
     CLUSTER_WAIT(cluster, cluster_is_led(cluster), CLUSTER_SETTLE_MS);
     clients_read_all(clients);
-    unsigned gap_ms = clients_longest_gap_ms(clients, began_ns, clients_now_ns());
+    unsigned gap_ms = clients_longest_gap_ms(clients, began_ns, ended_ns);
     fprintf(stderr, "longest time without a write: %u ms\n", gap_ms);
     clients_check(clients);
     writer_finish(cluster);
