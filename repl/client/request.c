@@ -70,11 +70,11 @@ int print_object(const struct invocation *invocation)
 
 /* ---- requests ---- */
 
-static const char *advise_on_credentials(const struct invocation *invocation,
-                                         const struct exchange_answer *answer)
+const char *request_advise_on_credentials(const struct options *options,
+                                          const struct exchange_answer *answer)
 {
     cJSON *problem = client_json(answer);
-    bool lacks_certificate = !invocation->options->tls.certificate &&
+    bool lacks_certificate = !options->tls.certificate &&
                              !strcmp(json_get_text(problem, "code"), reason_certificate_refused);
     cJSON_Delete(problem);
     if (lacks_certificate)
@@ -91,7 +91,7 @@ static int fail_by_status(const struct invocation *invocation, const struct clie
                    !(request->is_change && answer->status == 502);
     return FAIL(invocation, outcome_exit_code(answer->status), "%s%s%s",
                 unknown ? OUTCOME_UNKNOWN : "", reason.text,
-                advise_on_credentials(invocation, answer));
+                request_advise_on_credentials(invocation->options, answer));
 }
 
 /* Prints one line for each server. */

@@ -16,6 +16,9 @@ int request_check(const struct invocation *invocation, const struct client_reque
 /* If nothing answers at the default address, the user has often forgotten to name the cluster. Returns
  * the end of an error message that says so, or "". */
 const char *request_advise_on_default(const struct invocation *invocation);
+/* The same for a response that asks for a token or a certificate. */
+const char *request_advise_on_credentials(const struct options *options,
+                                          const struct exchange_answer *answer);
 
 /* --timeout, or its default. */
 uint64_t request_timeout_ms(const struct options *options);

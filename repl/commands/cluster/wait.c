@@ -41,8 +41,13 @@ static int ask(struct waiter *waiter, struct client_request request, cJSON **ret
     if (result != CLIENT_ANSWERED)
         return result == CLIENT_FAILED ? -EINVAL : -EAGAIN;
     if (answer->status != 200) {
-        client_describe_failure(answer, &waiter->problem);
-        return answer->status == 401 && !waiter->options->token[0] ? -EACCES : -EAGAIN;
+        struct error reason;
+        client_describe_failure(answer, &reason);
+        bool may_learn_token = answer->status == 401 && waiter->options->token[0];
+        const char *advice =
+            may_learn_token ? "" : request_advise_on_credentials(waiter->options, answer);
+        return error_set(&waiter->problem, advice[0] ? -EACCES : -EAGAIN, "%s%s", reason.text,
+                         advice);
     }
     if (ret_json)
         *ret_json = client_json(answer);

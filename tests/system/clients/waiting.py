@@ -87,6 +87,7 @@ class RealNodes(Case):
         for child in early:
             self.ends(child, 0, "healthy: 3 voters")
         self.ends(self.begin("repl", "wait", *remote), 1, ".*requires a token.*")
+        self.ends(self.begin("repl", "wait", "--server", cluster.nodes[0].url, "--cacert", pki.ca), 1, ".*use --cert.*")
         self.times_out("certificate", local, "--cacert", pki.issue("stranger")[0])
         self.times_out("certificate", "--server", cluster.nodes[0].url, "--token-file", token)
         with frozen(cluster.nodes[2].child.pid, cluster.nodes[2].pid("httpd")):  # the launcher would replace it
