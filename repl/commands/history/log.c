@@ -238,7 +238,8 @@ static int log_request_changes(struct log *log)
         exit_code = log_search(log, &changes, since);
     buffer_free(&prefix);
     if (!exit_code && !log->count)
-        return FAIL(invocation, EXIT_NOT_FOUND, "the history has no such change%s",
+        return FAIL(invocation, EXIT_NOT_FOUND,
+                    "the history has no such change after revision %" PRIu64 "%s", changes.after,
                     log->pattern.is_glob ? "" : "; for a pattern with *, use --glob");
     return exit_code;
 }

@@ -186,7 +186,8 @@ class Moments(Case):
         self.assertEqual(self.log("*/1", "--author=token:alice"), changes[2:])
         version = json.loads(self.shell("log", self.prefix + "a/1", "--json", "--limit=1").stdout)
         self.assertEqual(json.loads(self.shell("log", self.prefix, "--deleted", "--json").stdout), version)
-        self.shell("log", "nothing/", "--prefix", status=3)
+        self.assertIn(f"after revision {first}",
+                      self.shell("log", "nothing/", "--prefix", f"--since={first}", status=3).stderr)
 
     def test_trimmed_history(self):
         at = self.lose({"lost": "v"})
