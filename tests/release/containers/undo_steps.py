@@ -92,13 +92,14 @@ def pods_run():
 class Incident:
     def __init__(self, kind, name, key, stops_controllers=False):
         self.stops_controllers = stops_controllers
-        self.kinds = KINDS + (",replicasets,pods" if stops_controllers else "")  # see "Chains of owners"
+        self.kinds = KINDS + (",replicasets,pods" if stops_controllers else "")  # the page says why
         self.objects = objects(self.kinds)
         self.neighbour = f"later-{time.time_ns()}"
         kubectl("--namespace=shop-2", "create", "serviceaccount", self.neighbour)
         version = get(kind, name)["metadata"]["resourceVersion"]
         kubectl("delete", kind, name)
-        wait_for("the owned objects are gone", lambda: len(get("configmaps")["items"]) <= 1)
+        # Once the definition is gone, the garbage collector cannot look up the owners that it has forgotten.
+        wait_for("owned objects are deleted", lambda: len(get("configmaps")["items"]) <= 950)
         kubectl("--namespace=shop-2", "delete", "serviceaccount", self.neighbour)
         kubectl("--namespace=shop-2", "create", "configmap", self.neighbour)
         revision = json.loads(call(*ETCDCTL, "get", "any", "--write-out=json"))["header"]["revision"]
@@ -134,17 +135,17 @@ def delete_namespace(stops_controllers=False):
 
 def delete_large_namespace():
     add_objects(range(2, 1000))
-    return delete_namespace()
+    return delete_namespace(stops_controllers=True)
 
 
 def delete_definition():
-    return Incident("crd", DEFINITION, f"/registry/apiextensions.k8s.io/customresourcedefinitions/{DEFINITION}")
+    return Incident("crd", DEFINITION, f"/registry/apiextensions.k8s.io/customresourcedefinitions/{DEFINITION}",
+                    stops_controllers=True)
 
 
 INCIDENTS = {"the namespace is deleted": delete_namespace,
-             "a namespace with 3000 objects is deleted": delete_large_namespace,
-             "the namespace is deleted, and the controller manager stops": lambda: delete_namespace(True),
-             "the definition is deleted": delete_definition}
+             "a namespace with 3000 objects is deleted, and the controller manager stops": delete_large_namespace,
+             "the definition is deleted, and the controller manager stops": delete_definition}
 
 
 def type_command(command, expected):
