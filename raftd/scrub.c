@@ -52,9 +52,15 @@ static void step(void *context);
 
 /* ---- the schedule ---- */
 
+/* Waits while storaged starts or connects, because the scrub would fail without it. */
 static void on_due(void *context)
 {
     struct scrub *scrub = context;
+    if (!bus_client_is_up(feed_storaged(scrub->feed))) {
+        loop_timer_set(scrub->loop, &scrub->timer, loop_now_ms(scrub->loop) + PAUSE_MS_MAX, on_due,
+                       scrub);
+        return;
+    }
     scrub->must_begin = true;
     step(scrub);
 }

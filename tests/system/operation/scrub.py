@@ -142,6 +142,17 @@ class Scrub(unittest.TestCase):
             self.assertNotIn("scrub_time", node.status())
         wait_for("a complete scrub", lambda: scrub(node)[0] == 0)
 
+    def test_the_schedule_waits_until_storaged_is_connected(self):
+        node = self.enterContext(new_node(scrub_interval="1ms"))
+        with frozen(node.pid("storaged")):
+            os.kill(node.pid("raftd"), signal.SIGKILL)
+            wait_for("a new raftd", lambda: node.output().count("daemon=raftd event=ready") == 2)
+            wait_for("it responds", lambda: request(node.http, "GET /scrub")[0] == 200)
+            self.assertEqual([scrub(node)[0] for _ in range(3)], [5] * 3)  # an operator does not wait
+            ended = node.output().count("scrub_ended")
+        wait_for("a scrub", lambda: node.output().count("scrub_ended") > ended)
+        self.assertEqual(node.output().count("scrub_failed"), 3)
+
     def test_no_false_alarm_under_load(self):
         """Checkpoints, compaction of the file, and recycling of segments."""
         node = self.enterContext(new_node(scrub_interval="1ms", history="1MiB"))
