@@ -1,5 +1,7 @@
 #include "repl/client/changes.h"
 
+#include "repl/client/events.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,47 +46,36 @@ int changes_find_revision(const struct invocation *invocation, struct word prefi
 
 struct reader {
     const struct changes *changes;
-    char id[48];     /* of the event that is being read */
-    bool is_deleted; /* its type */
-    char header[64]; /* with the id of the last change, or "" */
     uint64_t oldest; /* from the event `gone` */
     bool is_complete, is_malformed;
 };
 
-static void read_data(struct reader *reader, char *data, size_t length)
-{
-    struct record record;
-    reader->is_malformed =
-        !record_parse(data, length, &record) || !(record.has_key || record.oldest);
-    reader->oldest = record.oldest;
-    if (reader->is_malformed || reader->oldest)
-        return;
-    record.is_deleted = reader->is_deleted;
-    reader->changes->on_change(reader->changes->context, &record);
-    snprintf(reader->header, sizeof(reader->header), "Last-Event-ID: %s", reader->id);
-}
-
-static bool on_line(void *context, char *line, size_t length)
+static bool on_event(void *context, struct event *event)
 {
     struct reader *reader = context;
-    if (!line) /* a new response */
-        reader->id[0] = '\0';
-    else if (length > 4 && !memcmp(line, "id: ", 4))
-        snprintf(reader->id, sizeof(reader->id), "%.*s", (int)(length - 4), line + 4);
-    else if (length > 7 && !memcmp(line, "event: ", 7))
-        reader->is_deleted = !strncmp(line + 7, "delete", length - 7);
-    else if (length > 6 && !memcmp(line, "data: ", 6))
-        read_data(reader, line + 6, length - 6);
-    else if (!length && !strchr(reader->id, '.'))
-        reader->is_complete = strtoull(reader->id, NULL, 10) >= reader->changes->until;
-    return !reader->is_complete && !reader->is_malformed && !reader->oldest;
+    struct record record;
+    if (event->data.length) {
+        reader->is_malformed =
+            !record_parse((char *)event->data.bytes, event->data.length, &record) ||
+            !(record.has_key || record.oldest);
+        reader->oldest = record.oldest;
+        if (reader->is_malformed || reader->oldest)
+            return false;
+        record.is_deleted = !strcmp(event->type, "delete");
+        reader->changes->on_change(reader->changes->context, &record);
+    }
+    /* An id with a dot is within a transaction. */
+    reader->is_complete =
+        !strchr(event->id, '.') && strtoull(event->id, NULL, 10) >= reader->changes->until;
+    return !reader->is_complete;
 }
 
 int changes_read(const struct changes *changes, uint64_t *ret_oldest)
 {
     const struct invocation *invocation = changes->invocation;
     struct reader reader = {.changes = changes};
-    struct lines lines = {.on_line = on_line, .context = &reader};
+    struct events events = {.on_event = on_event, .context = &reader};
+    struct lines lines = {.on_line = events_on_line, .context = &events};
     struct error error = {""};
     char query[128];
     if (ret_oldest)
@@ -97,11 +88,12 @@ int changes_read(const struct changes *changes, uint64_t *ret_oldest)
                                      .path = "/watch?prefix=",
                                      .operand = changes->prefix,
                                      .query = query,
-                                     .header = reader.header,
+                                     .header = events.header,
                                      .on_data = lines_on_data,
                                      .on_data_context = &lines};
     enum client_result result = request_send(invocation, &request, &error);
     buffer_free(&lines.text);
+    events_free(&events);
     if (reader.is_complete)
         return EXIT_CODE_OK;
     if (reader.is_malformed)

@@ -4,35 +4,29 @@
 
 #include "common/config/moment.h"
 #include "repl/client/changes.h"
+#include "repl/client/events.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#define ID_BYTES_MAX 48u
-#define ID_HEADER "Last-Event-ID: "
-
 struct watcher {
     const struct invocation *invocation;
-    char
-        header[sizeof(ID_HEADER) + ID_BYTES_MAX]; /* with the id of the last event printed, or "" */
-    char id[ID_BYTES_MAX], type[16];              /* of the event being read */
-    struct buffer data;
-    char reason[256];     /* why the server has ended the answer, or "" */
+    struct events events;
     bool is_disconnected; /* no server is available, which has been printed */
     int exit_code;        /* ends the watch if it is not 0 */
 };
 
 /* ---- events ---- */
 
-static void watcher_print(struct watcher *watcher)
+static void watcher_print(struct watcher *watcher, struct event *event)
 {
     struct buffer text = {0};
     struct record record;
-    char *data = (char *)watcher->data.bytes;
-    size_t length = watcher->data.length;
+    char *data = (char *)event->data.bytes;
+    size_t length = event->data.length;
     const struct options *options = watcher->invocation->options;
-    buffer_printf(&text, options->json ? "{\"type\":\"%s\"," : "%s\t", watcher->type);
+    buffer_printf(&text, options->json ? "{\"type\":\"%s\"," : "%s\t", event->type);
     if (options->json && length > 1) {
         buffer_append(&text, data + 1, length - 1); /* record_parse changes the data */
         buffer_append(&text, "\n", 1);
@@ -52,50 +46,16 @@ static void watcher_print(struct watcher *watcher)
     watcher->exit_code = print_result(watcher->invocation, &text);
 }
 
-/* An empty line ends an event. An event without data only carries an id. */
-static void watcher_end_event(struct watcher *watcher)
+static bool watcher_on_event(void *context, struct event *event)
 {
-    if (!strcmp(watcher->type, "gone"))
+    struct watcher *watcher = context;
+    watcher->is_disconnected = false;
+    if (!strcmp(event->type, "gone"))
         watcher->exit_code =
             FAIL(watcher->invocation, EXIT_CODE_FAILURE,
                  "some changes were missed: the server no longer has them in its history");
-    else if (watcher->data.length)
-        watcher_print(watcher);
-    if (!watcher->exit_code && watcher->id[0])
-        snprintf(watcher->header, sizeof(watcher->header), ID_HEADER "%s", watcher->id);
-    watcher->id[0] = watcher->type[0] = '\0';
-    watcher->data.length = 0;
-}
-
-static bool read_field(const char *line, size_t length, const char *name, char *into,
-                       size_t into_bytes)
-{
-    size_t name_bytes = strlen(name);
-    if (length < name_bytes || memcmp(line, name, name_bytes))
-        return false;
-    snprintf(into, into_bytes, "%.*s", (int)(length - name_bytes), line + name_bytes);
-    return true;
-}
-
-/* Ignores other comments and unknown fields. */
-static bool watcher_on_line(void *context, char *line, size_t length)
-{
-    static const char data[] = "data: ";
-    const size_t name_bytes = sizeof(data) - 1;
-    struct watcher *watcher = context;
-    if (!line) { /* a new answer, which repeats an event that was incomplete */
-        watcher->data.length = 0;
-        watcher->id[0] = watcher->type[0] = '\0';
-        return true;
-    }
-    watcher->is_disconnected = false;
-    if (length == 0)
-        watcher_end_event(watcher);
-    else if (length >= name_bytes && !memcmp(line, data, name_bytes))
-        buffer_append(&watcher->data, line + name_bytes, length - name_bytes);
-    else if (!read_field(line, length, "id: ", watcher->id, sizeof(watcher->id)) &&
-             !read_field(line, length, ": unavailable: ", watcher->reason, sizeof(watcher->reason)))
-        (void)read_field(line, length, "event: ", watcher->type, sizeof(watcher->type));
+    else if (event->data.length)
+        watcher_print(watcher, event);
     return !watcher->exit_code;
 }
 
@@ -105,9 +65,9 @@ static void watcher_leave_server(struct watcher *watcher, const struct url_serve
 {
     struct client *client = &watcher->invocation->session->client;
     (void)FAIL(watcher->invocation, EXIT_UNAVAILABLE, "%s: %s; reconnecting",
-               servers->socket[0] ? servers->socket : client->preferred, watcher->reason);
+               servers->socket[0] ? servers->socket : client->preferred, watcher->events.reason);
     client_prefer_next(client, servers);
-    watcher->reason[0] = '\0';
+    watcher->events.reason[0] = '\0';
 }
 
 /* Returns true if the watch has to send another request. Once it has received an event, it waits
@@ -116,10 +76,10 @@ static bool watcher_continues(struct watcher *watcher, const struct client_reque
                               enum client_result result, const struct error *error)
 {
     long status = watcher->invocation->session->client.answer.status;
-    bool has_begun = watcher->header[0];
+    bool has_begun = watcher->events.header[0];
     if (watcher->exit_code || result == CLIENT_INTERRUPTED)
         return false;
-    if (watcher->reason[0])
+    if (watcher->events.reason[0])
         watcher_leave_server(watcher, request->servers);
     if (result == CLIENT_ANSWERED && status == 200)
         return true;
@@ -155,12 +115,13 @@ static int find_first_revision(const struct invocation *invocation, struct word 
 
 int command_watch(const struct invocation *invocation)
 {
-    struct watcher watcher = {.invocation = invocation};
-    struct lines lines = {.on_line = watcher_on_line, .context = &watcher};
+    struct watcher watcher = {.invocation = invocation,
+                              .events = {.on_event = watcher_on_event, .context = &watcher}};
+    struct lines lines = {.on_line = events_on_line, .context = &watcher.events};
     struct error error = {""};
     struct client_request request = {.method = "GET",
                                      .path = "/watch?prefix=",
-                                     .header = watcher.header,
+                                     .header = watcher.events.header,
                                      .is_watch = true,
                                      .on_data = lines_on_data,
                                      .on_data_context = &lines};
@@ -181,6 +142,6 @@ int command_watch(const struct invocation *invocation)
         watcher_continues(&watcher, &request, request_send(invocation, &request, &error), &error))
         (void)request_pause(); /* Ctrl-C ends the pause and the next request */
     buffer_free(&lines.text);
-    buffer_free(&watcher.data);
+    events_free(&watcher.events);
     return watcher.exit_code;
 }
