@@ -196,7 +196,8 @@ static void log_on_change(void *context, const struct record *record)
 }
 
 /* Reads ever more of the revisions after `since`, until it has more changes than it shows. So recent
- * changes do not need the whole history. */
+ * changes do not need the whole history. A search cannot begin among the revisions that a restore has
+ * skipped, but a wider one can pass them. */
 static int log_search(struct log *log, struct changes *changes, uint64_t since)
 {
     for (uint64_t revisions = REPL_LOG_FIRST_REVISIONS;; revisions *= 8) {
@@ -207,7 +208,7 @@ static int log_search(struct log *log, struct changes *changes, uint64_t since)
         int exit_code = changes_read(changes, &oldest);
         if (exit_code || (!oldest && (is_all || log->count > log->versions_max)))
             return exit_code;
-        if (oldest) { /* the changes of that revision may be available, too */
+        if (oldest && is_all) { /* the changes of that revision may be available, too */
             since = oldest - 1 > changes->after ? oldest - 1 : changes->after + 1;
             revisions /= 8;
         }

@@ -212,7 +212,7 @@ static int find_revisions(struct changes *changes, const char *at)
         return exit_code;
     if (moment_parse(at, &moment) && moment.kind == MOMENT_REVISION &&
         moment.value > changes->until)
-        return FAIL(invocation, EXIT_CODE_FAILURE,
+        return FAIL(invocation, EXIT_UNAVAILABLE,
                     "revision %s is in the future: the current one is %" PRIu64, at,
                     changes->until);
     exit_code = changes_find_revision(invocation, changes->prefix, at, &changes->after, &oldest);

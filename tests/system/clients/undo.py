@@ -3,9 +3,13 @@
 
 usage: CONURE_BIN=BUILD undo.py [CLASS[.TEST]]
 """
+import contextlib
 import datetime
+import http.server
 import json
+import shutil
 import subprocess
+import threading
 
 from support.lib.etcd_clients import Grpc
 from support.lib.http_client import request
@@ -162,12 +166,69 @@ class Revert(Case):
                     ("a/ b", at, "--deleted", 3, 'b" matches no key'), ("a/", later, "--deleted", 3, "matches no key"),
                     ("a/", 1, "--deleted", 3, "existed at revision 1 "), ("a/", at, "--author=alice", 3, "by alice"),
                     ("a/", at, "--author=", 3, "matches no key"), ("a/ b/", at, "--prefix", 2, "several patterns"),
-                    ("a/", at, "", 3, "for many keys"), ("a/", later + 1000, "--glob", 1, "in the future"),
+                    ("a/", at, "", 3, "for many keys"), ("a/", later + 1000, "--prefix", 5, "in the future"),
                     ("a/", at, "--delete", 2, "--deleted?"), ("a/", at, "--glob --limit=1", 2, "--limit")):
                 self.assertIn(text, self.revert(patterns, moment, *options.split(), status=status).stderr)
             self.shell("revert", self.prefix, "--deleted", status=2)
             self.token = self.node.shell("token", "create", "a", "--read", self.prefix, "--write", self.prefix + "a/")
             self.assertIn("403", self.revert("a/ b/", at, "--deleted", status=1).stderr)
+
+    def test_a_broken_stream_continues_on_another_server(self):
+        at = self.lose(dict.fromkeys("abc", "v"))
+        changes = self.log("", "--prefix")
+        for end in b'/b"', b"}\n", b"}\n\n":  # within a line, within an event, and within a transaction
+            with self.subTest(end), self.first_server_ends_watches_at(end):
+                self.assertEqual(self.log("", "--prefix"), changes)
+                self.assertEqual(self.outcomes(self.revert("*", at, "--deleted", "--dry-run"), "put"), list("abc"))
+
+    @contextlib.contextmanager
+    def first_server_ends_watches_at(self, end):
+        address, token, watches = self.node.http, self.token, []
+
+        class Proxy(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                status, body = request(address, f"GET {self.path}", token)[:2]
+                self.send_response_only(status)
+                self.send_header("Content-Length", len(body))
+                self.end_headers()
+                if self.path.startswith("/watch"):
+                    watches.append(self.path)
+                    body = body[:body.index(end) + len(end)]
+                self.wfile.write(body)
+
+        with http.server.HTTPServer(("127.0.0.1", 0), Proxy) as proxy:
+            threading.Thread(target=proxy.serve_forever, args=[0.01]).start()
+            self.server = f"127.0.0.1:{proxy.server_port},{address}"
+            try:
+                yield
+            finally:
+                proxy.shutdown()
+        self.assertTrue(watches)
+
+    def test_the_longest_log(self):
+        self.change("alice", {f"{i:05}": "v" for i in range(10_001)})
+        for option in "--since=1", "--limit=10001":
+            done = self.shell("log", self.prefix, "--prefix", option)
+            self.assertEqual([int(line[-5:]) for line in done.stdout.splitlines()], list(range(10_000, 0, -1)))
+            self.assertIn("older changes than these 10000: name fewer keys", done.stderr)
+
+
+class Restored(Case):
+    def test_the_history_of_the_backup_is_reached(self):
+        first, last = self.change("alice", {"a": "1"}), self.change("alice", {"a": "2"})
+        self.shell("backup", self.folder / "backup")
+        self.node.stop()
+        shutil.rmtree(self.node.data)
+        subprocess.run([f"{self.node.build}/conure-launch", "restore", self.folder / "backup", "--node-id=n0",
+                        "--data-dir", self.node.data], check=True, capture_output=True)
+        self.node.start()
+        self.change("bob", {"a": None})
+        changes = ["delete token:bob a", "put token:alice a", "put token:alice a"]
+        self.assertEqual(self.log("", "--prefix"), changes)
+        self.assertEqual(self.log("", "--prefix", f"--since={first}"), changes[:2])
+        for at, option, value in (last, "--deleted", "2"), (first, "--glob", "1"), (last, "--prefix", "2"):
+            self.revert("a", at, option)
+            self.assertEqual(self.texts(), {"a": value})
 
 
 class Moments(Case):
