@@ -105,6 +105,7 @@ def check_limit(store):
     with refused("20000 users"):
         root.call("AuthUserAdd", name="more", password="secret")
     assert len(root.call("AuthUserList").users) == 20000
+    root.call("AuthUserDelete", name="u2")  # a later check adds one
 
 
 def try_login(client, name, password):

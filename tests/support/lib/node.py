@@ -92,7 +92,9 @@ class Node(Member):
         launch, settings = f"{self.release or self.build}/conure-launch", self.configuration().items()
         if self.source == "file":
             text = "".join(f"{key}: {value}\n" for key, value in settings)
-            self.config.write_text(re.sub(r"(?m)(?<=_addr: )\[.*\]:\d+$", r'"\g<0>"', text))  # IPv6 needs quotes
+            content = re.sub(r"(?m)(?<=_addr: )\[.*\]:\d+$", r'"\g<0>"', text).encode()  # IPv6 needs quotes
+            if not self.config.exists() or self.config.read_bytes() != content:  # a starting node may be reading it
+                self.config.write_bytes(content)
             return [launch, "--config", self.config, *self.flags]
         flags = [f"--{key.replace('_', '-')}={value}" for key, value in settings if self.source == "flags"]
         return [launch, *flags, *self.flags]
