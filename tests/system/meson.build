@@ -244,7 +244,7 @@ some_states = []
 foreach state : ['without_directory_by_flags', 'stopped_with_environment', 'running_with_flags', 'owner_of_tls_key',
     'init_copied_without_modes', 'one_of_all_seeds_is_silent', 'other_list', 'wrong_key_with_tokens', 'wrong_ca', 'wrong_name',
     'http_seeds', 'no_bootstrap', 'unlisted', 'learner', 'removed', 'empty_beside_survivor', 'planted_start',
-    'owner_of_configuration', 'backup_dir_is_missing', 'certificate_of_another']
+    'owner_of_configuration', 'backup_dir_is_missing', 'certificate_of_another', 'store_in_use']
   some_states += 'NewNode.test_' + state
 endforeach
 test('new_node', new_node, suite: 'integration', timeout: 300, depends: binaries, args: [meson.project_build_root(), some_states])

@@ -89,7 +89,9 @@ void check_store(struct doctor *doctor)
     }
     int code = program_run(check, output, sizeof(output), NULL);
     output[strcspn(output, "\n")] = '\0';
-    if (code)
+    if (code && datadir_lock_owner("storaged")) /* the node is starting or ending */
+        finding_ok("not checked, because a storaged is using it");
+    else if (code)
         finding_problem(
             "damage.md#repair", "%s: %s", output,
             file_is_present(DATADIR_REPLICATED_PATH)

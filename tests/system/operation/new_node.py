@@ -18,6 +18,7 @@ from support.lib.cluster import Cluster
 from support.lib.node import new_secret, output_of
 from support.lib.pki import issue
 from support.lib.ports import free_port, port_of
+from support.lib.process import Process
 from support.lib.testing import run_tests
 from support.lib.timing import PATIENCE_S
 
@@ -528,6 +529,15 @@ class Check(unittest.TestCase):
 
 
 class NewNode(Check):
+    def test_store_in_use(self):
+        """A storaged can outlive its launcher. Its lock is no sign of damage."""
+        scene = self.new_scene()
+        node = scene.node().start()
+        node.stop()
+        with Process("storaged", f"{BUILD}/conure-storaged", *node.command()[1:]) as storaged:
+            storaged.wait_until("ready", lambda: "event=ready" in storaged.output())
+            self.assertRegex(scene.examine(), r"\[\+\] store +not checked")
+
     def test_planted_start(self):
         """The record of the last start gives no rights of root, and cannot forge a line."""
         scene = self.new_scene()
