@@ -66,6 +66,10 @@ accepts_name() {
     [ "$(curl -s -H 'Host: example.org' localhost:8081/readyz)" = OK ]
 }
 
+has_logged() {
+    journalctl --quiet --unit=conuredb --lines=20 | grep -q "$1"
+}
+
 restarted() {
     [ "$(systemctl show --property=NRestarts --value conuredb)" = 1 ]
 }
@@ -92,13 +96,17 @@ check_home() {
     mkdir -p /home/alice "${override%/*}"
     install -d -o conuredb -m 700 /home/alice/conuredb
     sed -i.before 's,^data_dir:.*,data_dir: /home/alice/conuredb,' /etc/conuredb/conuredb.yaml
+    systemctl restart conuredb 2> /dev/null && fail "the node has left its data behind"
+    await has_logged 'move its content to data_dir'
+    mv /var/lib/conuredb/* /home/alice/conuredb
     systemctl restart conuredb 2> /dev/null && fail "the service can use /home without the lines"
-    journalctl --quiet --unit=conuredb --lines=20 | grep -q ProtectHome || fail "the log does not name ProtectHome"
+    await has_logged ProtectHome
     sed -n '/^```ini$/,/^```$/{/^```/!p}' "$1" > $override
     systemctl daemon-reload
     systemctl start conuredb || fail "the lines do not allow a directory in /home"
-    [ -s /home/alice/conuredb/store/conure.db ] || fail "the data is not in /home"
+    [ "$(conure-repl get color)" = blue ] || fail "the node does not use the data in /home"
     systemctl stop conuredb
+    mv /home/alice/conuredb/* /var/lib/conuredb
     rm -r "${override%/*}" /home/alice
     mv /etc/conuredb/conuredb.yaml.before /etc/conuredb/conuredb.yaml
     systemctl daemon-reload
