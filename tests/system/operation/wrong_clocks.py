@@ -50,6 +50,7 @@ class Clocks(unittest.TestCase):
         self.shared.write_bytes(bytes(8 + 16 * NODES_MAX))
         self.options = {"source": "file", "environment": {
             "LD_PRELOAD": f"{BUILD}/tests/support/harness/wall_clock_preload.so",
+            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0",
             "WALL_CLOCK_CHANGES": str(self.shared)}}
 
     def new_node(self, **settings):

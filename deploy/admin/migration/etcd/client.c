@@ -68,10 +68,11 @@ struct etcd_client {
 
 /* ---- credentials ---- */
 
-static int complete_path(const char **path, const char *variable, struct error *error)
+static int complete_path(const char **path, const char *variable, char **ret_owned,
+                         struct error *error)
 {
     const char *given = *path ? *path : getenv(variable);
-    *path = given && given[0] ? realpath(given, NULL) : NULL;
+    *path = *ret_owned = given && given[0] ? realpath(given, NULL) : NULL;
     if (given && given[0] && (!*path || access(*path, R_OK) < 0))
         return error_set_errno(error, -errno, "cannot read %s", given);
     return 0;
@@ -89,9 +90,13 @@ static const char *choose_user(const char *flag, const char *variable)
 
 int etcd_credentials_complete(struct etcd_credentials *credentials, struct error *error)
 {
-    int code = complete_path(&credentials->cacert, "ETCDCTL_CACERT", error);
-    code = code ? code : complete_path(&credentials->cert, "ETCDCTL_CERT", error);
-    code = code ? code : complete_path(&credentials->key, "ETCDCTL_KEY", error);
+    int code =
+        complete_path(&credentials->cacert, "ETCDCTL_CACERT", &credentials->owned.cacert, error);
+    code = code
+               ? code
+               : complete_path(&credentials->cert, "ETCDCTL_CERT", &credentials->owned.cert, error);
+    code = code ? code
+                : complete_path(&credentials->key, "ETCDCTL_KEY", &credentials->owned.key, error);
     if (code)
         return code;
     if (!credentials->cert != !credentials->key)
@@ -106,8 +111,16 @@ int etcd_credentials_complete(struct etcd_credentials *credentials, struct error
         return error_set(error, -EINVAL,
                          "the user %s needs a password: set ETCDCTL_PASSWORD, or use NAME:PASSWORD",
                          credentials->user);
-    credentials->password = memory_copy_string(typed);
+    credentials->password = credentials->owned.password = memory_copy_string(typed);
     return 0;
+}
+
+void etcd_credentials_free(struct etcd_credentials *credentials)
+{
+    free(credentials->owned.cacert);
+    free(credentials->owned.cert);
+    free(credentials->owned.key);
+    free(credentials->owned.password);
 }
 
 /* ---- one request ---- */

@@ -55,11 +55,15 @@ struct etcd_credentials {
     const char *cacert, *cert, *key;
     const char *user; /* NAME or NAME:PASSWORD */
     const char *password;
+    struct {
+        char *cacert, *cert, *key, *password;
+    } owned; /* what etcd_credentials_complete has allocated; copies only borrow it */
 };
 
 /* Takes what is missing from etcdctl's variables, makes the paths absolute, and asks for a missing
  * password on the terminal. Fails if a file or the password is missing. */
 int etcd_credentials_complete(struct etcd_credentials *credentials, struct error *error);
+void etcd_credentials_free(struct etcd_credentials *credentials);
 
 struct etcd_client;
 struct etcd_stream;

@@ -54,6 +54,7 @@ static int read_running(struct conversion *conversion, struct settings *flags)
         code = membership_read(conversion, pid, settings_get(flags, "endpoints"), &credentials);
     if (!code)
         running_resolve_paths(pid, conversion->settings);
+    etcd_credentials_free(&credentials);
     return code;
 }
 
