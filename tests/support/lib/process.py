@@ -139,7 +139,7 @@ class Process(Service):
             with contextlib.suppress(ProcessLookupError):
                 exits.append(os.pidfd_open(pid))
         send(pids, signal.SIGSTOP)  # so that none reacts to the end of another
-        send(pids, signal.SIGKILL)
+        send(reversed(pids), signal.SIGKILL)  # parents last, because the kernel continues stopped orphans
         for descriptor in exits:
             poll = select.poll()
             poll.register(descriptor)
