@@ -25,8 +25,6 @@ struct reason {
 const struct reason *reason_set(struct reason *reason, const char *code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Whether a reason that another process has sent is `wanted`. `code` is empty if that process is of
- * release 0.5, or if the message is frozen; only then does the text count. */
+/* Whether a reason that another process has sent is `wanted`. `code` is empty if the reason has
+ * travelled in a frozen message; only then does the text count. */
 bool reason_is(const char *wanted, const char *code, const char *text);
-/* The closest code for a text of release 0.5; "" if there is none. */
-const char *reason_of_previous(const char *text);

@@ -7,8 +7,6 @@
 #include "proto/reads/watch.h"
 #include "proto/status/status.h"
 
-#include <string.h>
-
 /* Only local reads and status, which are neither stored nor forwarded to another node. */
 static const struct format *const extensible[PROTO_NUMBERS_END] = {
     [PROTO_READ] = &read_format,
@@ -44,36 +42,10 @@ static void convert(uint16_t type, struct wire_reader *body, uint16_t from, uint
         code ? (struct wire_reader){.failed = true} : wire_reader_of(space->bytes, space->length);
 }
 
-static void interpret(struct availability_state *state)
-{
-    strcpy(state->reason.code, reason_of_previous(state->reason.text));
-    state->has_doubt = reason_is(reason_cluster_may_exist, "", state->reason.text);
-    state->is_behind = reason_is(reason_catching_up, "", state->reason.text);
-}
-
-/* The raftd of release 0.5 sends only the sentence of a reason. `body` is in `space`. */
-static void add_code(uint16_t type, struct wire_reader *body, struct buffer *space)
-{
-    static struct raft_status status;
-    struct availability_reply reply;
-    if (type == PROTO_AVAILABILITY_OK && !availability_ok_decode(body, &reply)) {
-        interpret(&reply.state);
-        availability_ok_encode(space, &reply);
-    } else if (type == PROTO_RAFT_STATUS_OK &&
-               !raft_status_decode(body, &raft_status_format, &status)) {
-        interpret(&status.availability);
-        raft_status_encode(space, &raft_status_format, &status);
-    } else {
-        return;
-    }
-    *body = wire_reader_of(space->bytes, space->length);
-}
-
 /* The handshake refuses releases that are even older. */
 static uint16_t from_previous(uint16_t type, struct wire_reader *body, struct buffer *space)
 {
     convert(type, body, MESSAGES_VERSION_MIN, MESSAGES_VERSION, space);
-    add_code(type, body, space);
     return type;
 }
 

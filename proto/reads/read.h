@@ -23,7 +23,7 @@ LIST_FORMAT(read, read_head, read_key)
 
 struct read_ok_head {
     uint64_t applied_index;
-    bool knows_at; /* always true; front ends of release 0.5 require it */
+    bool knows_at; /* always true and unused, but part of the released format */
 };
 struct read_record {
     /* OK, NOT_FOUND, AGAIN (omitted because the reply is too large, or by `only_cached`; request it again), TIMEOUT (the

@@ -17,7 +17,7 @@ const struct format availability_ok_format = {
     MEMBERS(MEMBER(availability_reply, version),
             MEMBER_UP_TO(availability_reply, state.kind, AVAILABILITY_KIND_MAX),
             MEMBER(availability_reply, state.reason.text), COPY(availability_reply, proofs.hashes),
-            SINCE(9), MEMBER(availability_reply, state.reason.code),
+            MEMBER(availability_reply, state.reason.code),
             MEMBER(availability_reply, state.has_doubt),
             MEMBER(availability_reply, fitness.ailment.code),
             MEMBER(availability_reply, fitness.ailment.text),

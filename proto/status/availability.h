@@ -41,7 +41,7 @@ struct availability_proofs {
 
 /* Whether the clients of this node have somewhere else to go (raftd/fitness.h). */
 enum availability_others {
-    OTHERS_NONE = 0,      /* there is no other member, or raftd is of release 0.5 */
+    OTHERS_NONE = 0,      /* there is no other member */
     OTHERS_UNABLE = 1,    /* they are down, or report ailments themselves */
     OTHERS_MAY_SERVE = 2, /* at least one does, or nothing is known to the contrary */
 };

@@ -28,7 +28,7 @@ const struct format store_status_format = {
             MEMBER(store_status, archive.time_ms), MEMBER(store_status, archive.reason),
             MEMBER(store_status, history.compacted_revision),
             MEMBER(store_status, history.limit_bytes), MEMBER(store_status, history.dropped_bytes),
-            PROCESS(store_status), SINCE(9), MEMBER(store_status, free_bytes),
+            PROCESS(store_status), MEMBER(store_status, free_bytes),
             MEMBER(store_status, quota.bytes), MEMBER(store_status, quota.used_bytes),
             MEMBER(store_status, quota.is_counted), MEMBER(store_status, quota.needs_checks),
             MEMBER(store_status, oldest_ms))};
@@ -75,7 +75,7 @@ const struct format raft_status_format = {
     sizeof(struct raft_status),
     MEMBERS(
         SUMMARY_HEAD, MEMBER(raft_status, metrics.leaders), HISTOGRAM(raft_status, metrics.syncs),
-        PROCESS(raft_status), MEMBER(raft_status, metrics.synced_index), SINCE(9),
+        PROCESS(raft_status), MEMBER(raft_status, metrics.synced_index),
         MEMBER(raft_status, availability.reason.code), MEMBER(raft_status, availability.has_doubt),
         MEMBER(raft_status, availability.is_behind), MEMBER(raft_status, scrubbed_ms),
         MEMBER(raft_status, repairs)),

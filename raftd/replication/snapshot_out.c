@@ -214,9 +214,8 @@ static void on_end_accepted(void *context, enum bus_end end, uint16_t type,
 
 static void stream_adapt_window(struct stream *stream, uint64_t response_ms)
 {
-    uint16_t version = peers_version(stream->out->options.peers, stream->member);
     stream->shortest_ms = MIN(stream->shortest_ms, response_ms);
-    if (response_ms < 2 * stream->shortest_ms && version >= SNAPSHOT_OUT_WINDOW_SINCE)
+    if (response_ms < 2 * stream->shortest_ms)
         stream->window = MIN(stream->window + 1, SNAPSHOT_OUT_WINDOW_MAX);
     else
         stream->window = MAX(stream->window - 1, SNAPSHOT_OUT_WINDOW_MIN);

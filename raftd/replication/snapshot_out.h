@@ -27,8 +27,7 @@
  * within twice its shortest response time, so that distance does not limit the rate. It shrinks if
  * they queue for a slow link or disk, where more would only delay heartbeats and miss time limits. */
 #define SNAPSHOT_OUT_WINDOW_MIN 4u
-#define SNAPSHOT_OUT_WINDOW_MAX 32u  /* below INSTALL_STEPS_MAX of the receiver's storaged */
-#define SNAPSHOT_OUT_WINDOW_SINCE 9u /* a member of an earlier version only gets the minimum */
+#define SNAPSHOT_OUT_WINDOW_MAX 32u /* below INSTALL_STEPS_MAX of the receiver's storaged */
 /* The window also holds only so many bytes for each chunk, so that nothing follows a chunk with a
  * large value and shares its time limit. */
 #define SNAPSHOT_OUT_CHUNK_BYTES (256u << 10)

@@ -34,4 +34,4 @@ void check_members(struct doctor *doctor);
 void check_time(struct doctor *doctor);
 
 /* Whether a node whose /readyz gives this reason has no cluster, or only one of its own. */
-bool readiness_lacks_data(const char *code, const char *text);
+bool readiness_lacks_data(const char *code);

@@ -42,8 +42,7 @@ static void report_stranger(const struct config *config, const char *id, const c
 {
     struct fetched ready =
         fetch(config, (struct fetch_call){.url = url, .path = "/readyz", .is_unchecked = true});
-    if (readiness_lacks_data(json_get_text(ready.json, "code"),
-                             json_get_text(ready.json, "detail")))
+    if (readiness_lacks_data(json_get_text(ready.json, "code")))
         finding_problem(
             "quorum-loss.md",
             "%s runs, but without its data, so it does not count towards the quorum" THEN

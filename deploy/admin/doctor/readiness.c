@@ -83,10 +83,8 @@ static const struct advice
     for_unknown = {NEW_NODE, ""};
 /* clang-format on */
 
-/* `code` is empty if the node is of release 0.5. */
-static const struct advice *advice_for(const char *code, const char *text)
+static const struct advice *advice_for(const char *code)
 {
-    code = code[0] ? code : reason_of_previous(text);
 #define REASON(name, advice, sentence)                                                             \
     if (!strcmp(code, reason_##name))                                                              \
         return &for_##advice;
@@ -94,9 +92,9 @@ static const struct advice *advice_for(const char *code, const char *text)
     return &for_unknown;
 }
 
-bool readiness_lacks_data(const char *code, const char *text)
+bool readiness_lacks_data(const char *code)
 {
-    return advice_for(code, text)->lacks_data;
+    return advice_for(code)->lacks_data;
 }
 
 /* "leader election: there is no leader ...". `is_first`: no check before it has failed. */
@@ -112,7 +110,7 @@ static void take_line(struct doctor *doctor, char *line, bool is_first)
         return; /* a node without a cluster or without raftd has no leader and no token */
     if (doctor->is_damaged && !strcmp(code, reason_storaged_down))
         return; /* it runs, and waits for the repair */
-    const struct advice *advice = advice_for(code, line);
+    const struct advice *advice = advice_for(code);
     doctor->is_damaged = doctor->is_damaged || advice == &for_damage;
     doctor->is_outside = doctor->is_outside || !strcmp(name, "membership");
     if (advice->write)
@@ -131,10 +129,6 @@ static struct fetched fetch_readiness(const struct config *config)
 {
     for (uint64_t started_ms = datadir_lock_time_ms("launch");; (void)usleep(POLL_US)) {
         struct fetched ready = fetch(config, (struct fetch_call){.path = "/readyz?verbose&codes"});
-        if (ready.status == 400) { /* release 0.5 */
-            fetched_free(&ready);
-            ready = fetch(config, (struct fetch_call){.path = "/readyz?verbose"});
-        }
         if (ready.status == 200 || clock_wall_ms() - started_ms >= START_MS)
             return ready;
         fetched_free(&ready);

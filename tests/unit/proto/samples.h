@@ -9,8 +9,8 @@ struct sample {
     const void *records; /* the structs in its list */
     unsigned records_count;
     const char *golden; /* the expected bytes in hexadecimal; they never change after a release */
-    /* With the members SINCE(9), which `golden` lacks. NULL: there are none. */
-    const char *golden_9;
+    /* With the members SINCE(10), which `golden` lacks. NULL: there are none. */
+    const char *golden_10;
 };
 
 /* The last one has the number 0. */

@@ -127,7 +127,7 @@ static struct buffer released_bytes(uint16_t type)
     return bytes;
 }
 
-/* The message of 0.5 becomes a valid one of this release, and then the same bytes again. */
+/* The released message becomes a valid one of this release, and then the same bytes again. */
 static void check_round_trip(uint16_t type)
 {
     struct buffer released = released_bytes(type), received = {0}, sent = {0};
@@ -158,60 +158,6 @@ START_TEST(test_messages_of_the_previous_release_are_converted_in_both_direction
 }
 END_TEST
 
-/* What a front end receives if the raftd of the previous release has this reason. */
-static struct availability_state from_previous(uint16_t type, const char *text)
-{
-    static struct raft_status status = {.state = RAFT_STATE_FOLLOWER};
-    struct availability_reply reply = {0};
-    struct buffer message = {0}, sent = {0}, received = {0};
-    strcpy(status.availability.reason.text, text);
-    strcpy(reply.state.reason.text, text);
-    if (type == PROTO_AVAILABILITY_OK)
-        availability_ok_encode(&message, &reply);
-    else
-        raft_status_encode(&message, &raft_status_format, &status);
-    struct wire_reader body = wire_reader_of(message.bytes, message.length);
-    (void)converter()->to_send(type, &body, &sent);
-    (void)converter()->received(type, &body, &received);
-    int code = type == PROTO_AVAILABILITY_OK
-                   ? availability_ok_decode(&body, &reply)
-                   : raft_status_decode(&body, &raft_status_format, &status);
-    ck_assert_int_eq(code, 0);
-    buffer_free(&message);
-    buffer_free(&sent);
-    buffer_free(&received);
-    return type == PROTO_AVAILABILITY_OK ? reply.state : status.availability;
-}
-
-START_TEST(test_reasons_of_the_previous_release_get_a_code_and_flags)
-{
-    static const struct {
-        const char *text, *code;
-        bool has_doubt, is_behind;
-    } rows[] = {
-        {"", ""},
-        {"this node belongs to no cluster yet: it is asking its seeds", "no_cluster"},
-        {"this node belongs to no cluster yet, but one may exist: members_file has not been read",
-         "cluster_may_exist", true},
-        {"this node belongs to no cluster yet, but one may exist: no answer from http://a, and all",
-         "seed_silent", true},
-        {"this node is catching up: storaged does not answer on this node", "catching_up", false,
-         true},
-        {"this node was added to its cluster and is still catching up", "learning"},
-        {"there is no leader yet: an election is under way", "no_leader"},
-    };
-    for (unsigned i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
-        struct availability_state state = from_previous(PROTO_RAFT_STATUS_OK, rows[i].text);
-        ck_assert_str_eq(state.reason.text, rows[i].text);
-        ck_assert_str_eq(state.reason.code, rows[i].code);
-        ck_assert(state.has_doubt == rows[i].has_doubt && state.is_behind == rows[i].is_behind);
-        state = from_previous(PROTO_AVAILABILITY_OK, rows[i].text);
-        ck_assert_str_eq(state.reason.code, rows[i].code);
-        ck_assert(state.has_doubt == rows[i].has_doubt);
-    }
-}
-END_TEST
-
 START_TEST(test_refusals_are_not_converted)
 {
     struct buffer space = {0};
@@ -225,5 +171,4 @@ END_TEST
 UNIT_MAIN("convert", test_members_of_later_versions_are_left_out_and_read_as_zeros,
           test_only_local_reads_and_status_grow,
           test_messages_of_the_previous_release_are_converted_in_both_directions,
-          test_reasons_of_the_previous_release_get_a_code_and_flags,
           test_refusals_are_not_converted)

@@ -43,7 +43,8 @@ START_TEST(test_envelope_each_command_has_the_version_that_added_it)
     } released[] = {{0, {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13}},
                     {6, {14, 15, 16, 17}},
                     {7, {18, 19, 20, 21, 22, 25}},
-                    {8, {30, 31}}};
+                    {8, {30, 31}},
+                    {9, {33}}};
     static const uint8_t numbers[] = {
 #define COMMAND(name, number, since, audit) number,
 #define WRAPPER(name, number, since) number,

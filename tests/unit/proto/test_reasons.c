@@ -1,8 +1,7 @@
-/* The sentences that release 0.5 and the frozen messages depend on. tests/system/operation/reasons.py
+/* The sentences that the frozen messages depend on. tests/system/operation/reasons.py
  * shows with real nodes that the wording does not matter otherwise. */
 #include "tests/unit/unit.h"
 
-#include "httpd/http/distrust.h"
 #include "proto/contracts/reasons.h"
 
 #include <string.h>
@@ -14,47 +13,7 @@ struct pin {
     enum place place;
 };
 
-/* What the programs of 0.5 search for. Never change a phrase; delete it when no release needs it. */
-static const struct pin pinned[] = {
-    /* Its front ends. The first is the guard against a second cluster. */
-    {BECAUSE(cluster_may_exist),
-     "this node belongs to no cluster yet, but one may exist: ", AT_THE_START},
-    {BECAUSE(catching_up), "this node is catching up: ", AT_THE_START},
-    {BECAUSE(awaits_leader), "this node is catching up: ", AT_THE_START},
-    {BECAUSE(awaits_storaged), "this node is catching up: ", AT_THE_START},
-    {BECAUSE(awaits_upgrade), "this node is catching up: ", AT_THE_START},
-    /* Its seeds and conure-admin. */
-    {BECAUSE(needs_https), "this port uses TLS: use https:// instead of http://"},
-    {BECAUSE(certificate_refused), "only clients with a certificate of its authority"},
-    {BECAUSE(front_end_stopped), "%s of this node was stopped"},
-    /* Its doctor. */
-    {BECAUSE(no_cluster), "belongs to no cluster"},
-    {BECAUSE(first_seed_without_bootstrap), "bootstrap is false on this node"},
-    {BECAUSE(no_bootstrap), "bootstrap is false"},
-    {BECAUSE(seeds_differ), "different list of seeds"},
-    {BECAUSE(cluster_without_leader), "there is no leader"},
-    {BECAUSE(election), "there is no leader"},
-    {BECAUSE(quorum_unreachable), "there is no leader"},
-    {BECAUSE(quorum_without_data), "there is no leader"},
-    {BECAUSE(seed_needs_certificate), "certificate"},
-    {BECAUSE(needs_http), "instead of http"},
-    {BECAUSE(seed_needs_key), "cluster_key_file"},
-    {BECAUSE(node_unreachable), "cannot connect to"},
-    {BECAUSE(first_seed_waits), "has not created the cluster"},
-    {BECAUSE(too_few_seeds), "answer"},
-    {BECAUSE(first_seed_silent), "answer"},
-    {BECAUSE(member_silent), "answer"},
-    {BECAUSE(seed_silent), "answer"},
-    {BECAUSE(learning), "catching up"},
-    {BECAUSE(added), "waiting for its leader"},
-    {BECAUSE(removed), "delete its data directory and add it"},
-    {BECAUSE(removed_until_listed), "returns through its seeds"},
-    {BECAUSE(displaced), "a cluster of its own"},
-    {BECAUSE(storaged_down), "does not answer"},
-    {BECAUSE(awaits_token), "initial_token_file"},
-};
-
-/* The same for the frozen messages between nodes, which every release reads like this. */
+/* What every release searches for in the frozen messages between nodes. Never change a phrase. */
 static const struct pin frozen[] = {
     {BECAUSE(not_listed), "the members_file of the leader does not list it"},
     {BECAUSE(key_rejected), "Key was rejected"},
@@ -75,16 +34,6 @@ static void expect_phrase(const char *code, const char *sentence, const char *ph
                   phrase);
 }
 
-START_TEST(test_sentences_keep_the_phrases_that_the_previous_release_needs)
-{
-    for (unsigned i = 0; i < sizeof(pinned) / sizeof(*pinned); i++)
-        expect_phrase(pinned[i].code, pinned[i].sentence, pinned[i].phrase, pinned[i].place);
-    for (enum distrust cause = DISTRUST_EXPIRED; cause < DISTRUSTS_COUNT; cause++)
-        expect_phrase(reason_certificate_flawed, distrust_reason(cause),
-                      "the client certificate or one of its CAs ", AT_THE_START);
-}
-END_TEST
-
 START_TEST(test_each_reason_in_a_frozen_message_is_recognized_and_no_other)
 {
     for (unsigned i = 0; i < FROZEN_COUNT; i++) {
@@ -100,11 +49,11 @@ END_TEST
 
 START_TEST(test_the_text_does_not_count_if_there_is_a_code)
 {
-    ck_assert(reason_is(reason_needs_https, "needs_https", "other words"));
-    ck_assert(!reason_is(reason_needs_https, "of_a_later_release", sentence_needs_https));
-    ck_assert(reason_is(reason_needs_https, "", sentence_needs_https));
-    ck_assert(!reason_is(reason_needs_https, "", "other words"));
-    ck_assert_str_eq(reason_of_previous("other words"), "");
+    ck_assert(reason_is(reason_known_copy, "known_copy", "other words"));
+    ck_assert(!reason_is(reason_known_copy, "of_a_later_release", sentence_known_copy));
+    ck_assert(reason_is(reason_known_copy, "", sentence_known_copy));
+    ck_assert(!reason_is(reason_known_copy, "", "other words"));
+    ck_assert(!reason_is(reason_needs_https, "", sentence_needs_https));
 }
 END_TEST
 
@@ -120,6 +69,5 @@ START_TEST(test_a_long_sentence_is_truncated)
 }
 END_TEST
 
-UNIT_MAIN("reasons", test_sentences_keep_the_phrases_that_the_previous_release_needs,
-          test_each_reason_in_a_frozen_message_is_recognized_and_no_other,
+UNIT_MAIN("reasons", test_each_reason_in_a_frozen_message_is_recognized_and_no_other,
           test_the_text_does_not_count_if_there_is_a_code, test_a_long_sentence_is_truncated)

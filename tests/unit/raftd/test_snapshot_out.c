@@ -41,7 +41,6 @@ static struct {
     unsigned chunks;
     size_t chunk_bytes[CHUNKS_MAX];
     unsigned chunks_read, chunks_given, window, window_allowed;
-    uint16_t version; /* of the member */
     size_t window_bytes, window_bytes_max;
     unsigned opened, closed, begun, ended, sent_ok, sent_failed;
     bool failed; /* as reported to consensus */
@@ -84,13 +83,6 @@ void consensus_snapshot_sent(struct consensus *consensus, uint64_t member, uint6
     world.sent_ok += ok;
     world.sent_failed += !ok;
     world.failed = world.failed || !ok;
-}
-
-uint16_t peers_version(const struct peers *peers, uint64_t number)
-{
-    (void)peers;
-    ck_assert_uint_eq(number, MEMBER);
-    return world.version;
 }
 
 static int call(bool to_member, uint16_t type, const struct buffer *body, bus_reply_fn *fn,
@@ -287,7 +279,6 @@ static void begin(unsigned chunks, size_t chunk_bytes)
 {
     memset(&world, 0, sizeof(world));
     world.chunks = chunks;
-    world.version = MESSAGES_VERSION;
     world.window_allowed = SNAPSHOT_OUT_WINDOW_MIN;
     for (unsigned i = 0; i < chunks; i++)
         world.chunk_bytes[i] = chunk_bytes;
@@ -373,15 +364,12 @@ START_TEST(test_snapshot_out_window_grows_with_distance_and_shrinks_in_a_queue)
 }
 END_TEST
 
-START_TEST(test_snapshot_out_window_stays_small_for_a_slow_or_older_member)
+START_TEST(test_snapshot_out_window_stays_small_for_a_slow_member)
 {
-    for (unsigned is_older = 0; is_older < 2; is_older++) {
-        begin(CHUNKS_MAX, 100);
-        world.version = is_older ? SNAPSHOT_OUT_WINDOW_SINCE - 1 : MESSAGES_VERSION;
-        run_at_distance(50, is_older ? 1 : 250, CHUNKS_MAX);
-        ck_assert_uint_eq(world.window, SNAPSHOT_OUT_WINDOW_MIN);
-        end();
-    }
+    begin(CHUNKS_MAX, 100);
+    run_at_distance(50, 250, CHUNKS_MAX);
+    ck_assert_uint_eq(world.window, SNAPSHOT_OUT_WINDOW_MIN);
+    end();
 }
 END_TEST
 
@@ -510,7 +498,7 @@ UNIT_MAIN("snapshot_out", test_snapshot_out_pause_concerns_only_one_member,
           test_snapshot_out_pause_and_kept_entries_end, test_snapshot_out_sends_everything_in_order,
           test_snapshot_out_sends_large_chunks_alone,
           test_snapshot_out_window_grows_with_distance_and_shrinks_in_a_queue,
-          test_snapshot_out_window_stays_small_for_a_slow_or_older_member,
+          test_snapshot_out_window_stays_small_for_a_slow_member,
           test_snapshot_out_keeps_the_log_until_the_member_has_caught_up,
           test_snapshot_out_any_failure_ends_the_transfer_once,
           test_snapshot_out_sends_nothing_after_it_was_stopped)
